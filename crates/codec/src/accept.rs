@@ -117,6 +117,7 @@ fn negotiate_where(
     if is_plain || accept.trim().is_empty() {
         return Ok(Accepted::JSON);
     }
+
     clauses(accept).iter().filter_map(|clause| clause.choose(offer)).find(is_possible).ok_or_else(
         || {
             let names: Vec<&str> = offer.media_types.iter().map(|media| media.name()).collect();
@@ -182,6 +183,7 @@ impl<'a> Clause<'a> {
             None if text.trim() == "*" => ("*", "*"),
             None => return None,
         };
+
         let mut clause =
             Self { main: main.trim(), sub: sub.trim(), quality: 1.0, parameters: Vec::new() };
         for (name, value) in parts.filter_map(|part| part.split_once('=')) {
@@ -272,6 +274,7 @@ fn transform(
         ("meta.k8s.io", "v1beta1") => MetaVersion::V1Beta1,
         _ => return None,
     };
+
     match kind {
         "Table" if offer.tables && media_type != MediaType::Protobuf => {
             Some(Transform::Table(version))

@@ -124,6 +124,7 @@ pub fn read(
     if !read_as.is_typed() && media_type == MediaType::Protobuf {
         return Err(cannot_be_handled(kind, kind, NOT_MARSHALABLE));
     }
+
     let Parsed { tree, repeated_keys } =
         parse_strictly(text, media_type, Some(kind)).map_err(|error| match &error.kind {
             Some(found) => match check_kind(found, kind, kinds) {
@@ -135,6 +136,7 @@ pub fn read(
             },
             None => unrecognized(kind, &error.why, text),
         })?;
+
     let found = found_kind(&tree, kind).map_err(|why| unrecognized(kind, &why, text))?;
     let names_kind = tree.text_member("kind").is_some_and(|kind| !kind.is_empty());
     let refuse = |why: &str| {
@@ -144,6 +146,7 @@ pub fn read(
             unrecognized(kind, why, text)
         }
     };
+
     let checked = if read_as.is_typed() {
         check_version(&found, text)
             .map_err(WrongKind::Rejected)
@@ -155,6 +158,7 @@ pub fn read(
         WrongKind::Rejected(why) => refuse(&why),
         WrongKind::OtherVersion(message) => Status::bad_request(message),
     })?;
+
     let Decoded { mut value, problems } = read_as.decode(tree).map_err(|why| refuse(&why))?;
     let warnings = match field_validation {
         // Protobuf skips the fields of later releases in silence.
@@ -170,11 +174,13 @@ pub fn read(
             problems
         }
     };
+
     if read_as.is_typed() {
         set_type_meta(&mut value, kind);
     } else if (&found.group, &found.version) != (&kind.group, &kind.version) {
         return Err(Status::bad_request(other_version(&found, kind)));
     }
+
     let raw = read_as.raw_texts(text, media_type, &mut value);
     Ok(Body { object: value, warnings, raw })
 }
@@ -234,6 +240,7 @@ pub fn read_delete_options(text: &[u8], media_type: MediaType) -> Result<Value, 
     let tree = parsed.map_err(|error| error.why)?.tree;
     let found = found_kind(&tree, &expected)?;
     check_version(&found, text)?;
+
     if is_general(&found) {
         let kind = found.kind;
         return Err(format!("converting (v1.{kind}) to (v1.DeleteOptions): unknown conversion"));
@@ -241,6 +248,7 @@ pub fn read_delete_options(text: &[u8], media_type: MediaType) -> Result<Value, 
     if found.kind != expected.kind {
         return Err(no_kind(&found));
     }
+
     match DeleteOptions::type_def() {
         Some(type_def) => decode(type_def, tree).map(|read| read.value).map_err(|e| e.to_string()),
         None => Ok(tree.into_value()),
@@ -302,6 +310,7 @@ fn parse_strictly(
             tree
         }
     };
+
     Ok(Parsed { tree, repeated_keys: RepeatedKeys::default() })
 }
 
@@ -331,9 +340,11 @@ fn check_kind(
     if !is_general(found) && !kinds.is_known(found) {
         return Err(WrongKind::Rejected(no_kind(found)));
     }
+
     if found.group == expected.group && found.kind == expected.kind {
         return Err(WrongKind::OtherVersion(other_version(found, expected)));
     }
+
     let of_all = is_general(found) || is_in_each_version(&found.kind);
     let package = if of_all { "v1" } else { &found.version };
     Err(WrongKind::Rejected(format!(

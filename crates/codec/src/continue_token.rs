@@ -36,6 +36,7 @@ impl Wire {
                 "json: cannot unmarshal {found} into Go value of type storage.continueToken"
             ));
         }
+
         let wrong = |member: &str, found: &str, expected: &str| {
             format!(
                 "json: cannot unmarshal {found} into Go struct field continueToken.{member} of type \
@@ -47,6 +48,7 @@ impl Wire {
             Some(Tree::String(text)) => Ok(text.clone()),
             Some(other) => Err(wrong(member, other.kind(), "string")),
         };
+
         let rv = match tree.member("rv") {
             None | Some(Tree::Null) => 0,
             Some(Tree::Number(number)) => {
@@ -54,6 +56,7 @@ impl Wire {
             }
             Some(other) => return Err(wrong("rv", other.kind(), "int64")),
         };
+
         Ok(Self { v: text("v")?, rv, start: text("start")? })
     }
 }
@@ -96,8 +99,10 @@ impl ContinueToken {
             };
             format!("illegal base64 data at input byte {at}")
         })?;
+
         let tree = parse_json(&bytes).map_err(|error| error.to_string())?;
         let wire = Wire::read(&tree)?;
+
         if wire.v != VERSION {
             return Err(format!("server does not recognize this encoded version {}", wire.v));
         }
@@ -107,12 +112,14 @@ impl ContinueToken {
         if wire.start.is_empty() {
             return Err(format!("encoded start key empty (version {VERSION})"));
         }
+
         let relative = wire.start.trim_start_matches('/');
         let escapes =
             relative.split('/').any(|part| part.is_empty() || part == "." || part == "..");
         if escapes {
             return Err(wire.start);
         }
+
         Ok(Self { revision: u64::try_from(wire.rv).ok(), start: relative.to_owned() })
     }
 }
@@ -142,6 +149,7 @@ mod tests {
         let array = URL_SAFE_NO_PAD.encode("[]");
         let text = URL_SAFE_NO_PAD.encode(r#"{"v":"meta.k8s.io/v1","rv":"1"}"#);
         let other = URL_SAFE_NO_PAD.encode(r#"{"v":"v2"}"#);
+
         for (token, why) in [
             ("garbage", "invalid character '\\u0081' looking for beginning of value"),
             ("a", "illegal base64 data at input byte 0"),

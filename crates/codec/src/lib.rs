@@ -63,6 +63,7 @@ fn are_parameters(text: &str) -> bool {
             return false;
         }
         seen.push(name);
+
         rest = match behind.trim_start().strip_prefix(';') {
             Some(next) => next.trim(),
             None if behind.trim().is_empty() => "",

@@ -26,6 +26,7 @@ pub fn flow_control() -> Vec<(GroupVersion, Resource)> {
     });
     let current =
         current.map(|version| version.resources_in(Release::default())).unwrap_or_default();
+
     let all = VERSIONS.into_iter().flat_map(|(version, shares)| {
         let older = Older { package: format!("io.k8s.api.flowcontrol.{version}."), shares };
         let key = GroupVersion::new(GROUP, version);
@@ -79,6 +80,7 @@ impl Older {
             Some(name) => format!("{}{name}", self.package),
             None => return current.clone(),
         };
+
         let fields = current.fields.iter().map(|field| {
             let field = Field { shape: self.shape(&field.shape), ..field.clone() };
             if current.name == LIMITED && field.name == NOMINAL {

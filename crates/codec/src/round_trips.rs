@@ -54,6 +54,7 @@ fn check(media_type: MediaType, write: impl Fn(&Value) -> Vec<u8>) {
             assert!(found == value, "{} {seed}:\n{}", kind.kind, difference(&found, &value));
         }
     }
+
     assert!(kinds > 80, "{kinds}");
 }
 
@@ -100,6 +101,7 @@ fn disturb(value: &mut Value, source: &mut Source, rarity: usize) {
         Value::Array(items) => items.iter_mut().for_each(|it| disturb(it, source, rarity)),
         _ => {}
     }
+
     match (source.below(4 * rarity), value) {
         (0, Value::Object(fields)) => fields.sort_keys(),
         (1, Value::Object(fields)) => fields.retain(|_, _| source.below(2) == 0),
@@ -118,6 +120,7 @@ fn decoding_in_place_gives_the_same_object_problems_and_error() {
     let mut source = Source::new(1);
     let mut accepted = 0;
     let mut rejected = 0;
+
     for (kind, type_def) in known::kinds() {
         for rarity in [3, 5, 8, 12, 20, 50, 100, 1000] {
             let mut value = object(&mut source, &type_def, DEPTH);
@@ -127,6 +130,7 @@ fn decoding_in_place_gives_the_same_object_problems_and_error() {
             assert_eq!(decode_in_place(&type_def, value).map(text), expected, "{}", kind.kind);
         }
     }
+
     assert!(accepted > 100 && rejected > 50, "{accepted} {rejected}");
 }
 
@@ -135,6 +139,7 @@ fn text_gives_the_same_message_as_its_value() {
     let mut source = Source::new(1);
     let mut transcoded = 0;
     let mut declined = 0;
+
     for (kind, type_def) in known::kinds() {
         let of_text = |value: &Value| message_of_text(&type_def, &json::to_vec(value));
         for seed in 0..OBJECTS {
@@ -150,6 +155,7 @@ fn text_gives_the_same_message_as_its_value() {
             }
         }
     }
+
     assert!(transcoded > 300 && declined > 50, "{transcoded} {declined}");
 }
 

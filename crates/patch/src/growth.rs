@@ -12,6 +12,7 @@ pub(crate) fn assert_about_linear(size: usize, work: impl Fn(usize)) {
     if let Ok(size) = std::env::var(SIZE) {
         return work(size.parse().unwrap());
     }
+
     if !eventually::skip_without("valgrind") {
         // The difference to a tiny input leaves out the start of the process.
         let [start, small, large] = [10, 10 + 250, 10 + 8 * 250].map(instructions);
@@ -20,6 +21,7 @@ pub(crate) fn assert_about_linear(size: usize, work: impl Fn(usize)) {
         assert!(large > 4 * small, "the work ignores its size: {small}, then {large} instructions");
         assert!(large <= 12 * small, "8 times the input: {small}, then {large} instructions");
     }
+
     work(size);
 }
 

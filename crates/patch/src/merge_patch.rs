@@ -44,6 +44,7 @@ fn merged(target: Value, patch: Value) -> Value {
         (_, Value::Array(items)) => return items.into_iter().map(without_nulls).collect(),
         (_, patch) => return patch,
     };
+
     let mut gone = BTreeSet::new();
     for (name, value) in patch {
         if value.is_null() {
@@ -53,6 +54,7 @@ fn merged(target: Value, patch: Value) -> Value {
             *place = merged(place.take(), value);
         }
     }
+
     if !gone.is_empty() {
         members.retain(|name, _| !gone.contains(name));
     }

@@ -42,6 +42,7 @@ fn delete_options_are_accepted_from_any_group() {
     let read = |text: &str| read_delete_options(text.as_bytes(), MediaType::Json);
     assert_eq!(read("null").unwrap(), read("{}").unwrap());
     assert_eq!(read(r#"{"gracePeriodSeconds":5}"#).unwrap()["gracePeriodSeconds"], 5);
+
     for (text, expected) in [
         (
             "[]",

@@ -20,6 +20,7 @@ pub(super) fn found_kind(
             ));
         }
     }
+
     check_type_is_text(tree)?;
     let text = |field: &str| last_text(tree, field);
     let mut found = expected.clone();
@@ -27,6 +28,7 @@ pub(super) fn found_kind(
     if !kind.is_empty() {
         kind.clone_into(&mut found.kind);
     }
+
     let api_version = text("apiVersion");
     let (group, version) = match api_version.split_once('/') {
         None => ("", api_version),

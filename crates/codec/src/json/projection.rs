@@ -112,6 +112,7 @@ impl<'de> Visitor<'de> for Copier<'_> {
             close(out, ']');
             return Ok(());
         };
+
         out.push('{');
         while let Some(Name(name)) = fields.next_key()? {
             let Some(projection) = kept.get(&*name) else {
@@ -123,6 +124,7 @@ impl<'de> Visitor<'de> for Copier<'_> {
             fields.next_value_seed(Copier { projection, out })?;
             out.push(',');
         }
+
         close(out, '}');
         Ok(())
     }

@@ -129,6 +129,7 @@ fn schema_or(reader: &mut Reader<'_>, form: Form, bytes: &[u8]) -> Result<Tree, 
             _ => cursor.skip(tag)?,
         }
     }
+
     match (form, schema) {
         (Form::SchemaOrSchemas | Form::SchemaOrNames, _) if !items.is_empty() => {
             Ok(Tree::List(items))

@@ -31,6 +31,7 @@ impl Envelope {
         if message.is_empty() {
             return Err(DecodeError::EmptyBody);
         }
+
         let mut envelope =
             Self { api_version: String::new(), kind: String::new(), raw: Vec::new() };
         let mut cursor = Cursor::new(message);
@@ -55,6 +56,7 @@ impl Envelope {
                 _ => cursor.skip(tag)?,
             }
         }
+
         Ok(envelope)
     }
 
@@ -90,6 +92,7 @@ impl Envelope {
             Some((_, version)) if version.contains('/') => ("", ""),
             Some(parts) => parts,
         };
+
         let mut found = GroupVersionKind::new(group, version, &self.kind);
         if let Some(default) = default {
             if found.kind.is_empty() {
@@ -100,6 +103,7 @@ impl Envelope {
                 found.version.clone_from(&default.version);
             }
         }
+
         if found.kind.is_empty() {
             return Err(DecodeError::MissingKind(self.type_meta()));
         }
@@ -159,9 +163,11 @@ pub fn push_watch_event(out: &mut Vec<u8>, event_type: &str, kind: &GroupVersion
     put_head(&mut head, &kind.group_version(), &kind.kind, raw.len());
     let mut tail = Vec::new();
     put_tail(&mut tail);
+
     let sealed_length = head.len() + raw.len() + tail.len();
     let mut object_head = Vec::new();
     put_length(&mut object_head, 1, sealed_length);
+
     put_bytes(out, 1, event_type.as_bytes());
     put_length(out, 2, object_head.len() + sealed_length);
     for part in [&object_head[..], &head, raw, &tail] {

@@ -86,6 +86,7 @@ impl Source {
             "\0\u{7f}",
             "\u{feff}\u{a0}",
         ];
+
         match self.below(4) {
             0 | 1 => self.pick(&WHOLE).to_owned(),
             2 => (0..self.below(8)).map(|_| self.pick(&PARTS)).collect(),
@@ -124,6 +125,7 @@ pub(crate) fn object(source: &mut Source, type_def: &TypeDef, room: usize) -> Va
     let mut members = Map::new();
     let room = if source.structs == 0 { 0 } else { room };
     source.structs = source.structs.saturating_sub(1);
+
     for (index, field) in type_def.fields.iter().enumerate() {
         let of_kind = ["kind", "apiVersion"].contains(&field.name.as_str()) && field.number == 0;
         if of_kind && super::layout::Layout::of(type_def).number_of(index).is_none() {
@@ -136,6 +138,7 @@ pub(crate) fn object(source: &mut Source, type_def: &TypeDef, room: usize) -> Va
             // Terminates: fields that are always written never form a cycle.
             _ => value(source, &field.shape, room.saturating_sub(1)),
         };
+
         let omitted = match &field.shape {
             Shape::Struct(type_def) => value == type_def.zero(),
             shape => value == shape.zero() || value == json!([]) || value == json!({}),
@@ -148,6 +151,7 @@ pub(crate) fn object(source: &mut Source, type_def: &TypeDef, room: usize) -> Va
             _ => drop(members.insert(field.name.clone(), value)),
         }
     }
+
     Value::Object(members)
 }
 

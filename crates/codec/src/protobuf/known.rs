@@ -52,6 +52,7 @@ fn load(release: Release, adapt: fn(&Arc<TypeDef>) -> Arc<TypeDef>) -> Types {
             types.insert(name, resource.type_def);
         }
     }
+
     for (key, resource) in older_versions::flow_control() {
         types.insert((key.group, key.version, resource.kind), resource.type_def);
     }

@@ -38,6 +38,7 @@ impl<'t> Layout<'t> {
                 layout.insert(path, Slot::Field(index, field));
             }
         }
+
         layout.sort();
         layout
     }
@@ -76,6 +77,7 @@ impl<'t> Layout<'t> {
                     Slot::Message(layout) if known == number => Some(layout),
                     _ => None,
                 });
+
                 if let Some(layout) = known {
                     return layout.insert(rest, slot);
                 }
@@ -136,6 +138,7 @@ impl fmt::Display for GoName<'_> {
         {
             return out.write_str(&type_def.name);
         }
+
         let word = name.split(|letter: char| !letter.is_ascii_lowercase()).next().unwrap_or("");
         let capitals = if ABBREVIATIONS.contains(&word) { word.len() } else { word.len().min(1) };
         let (start, rest) = name.split_at(capitals);

@@ -27,10 +27,12 @@ impl ListEnvelope {
             let write = |out: &mut Vec<u8>| write::message(out, type_def, metadata);
             wire::put_message(&mut list_meta, METADATA_FIELD, write);
         }
+
         let mut head = Vec::new();
         let length = list_meta.len() + items_bytes;
         envelope::put_head(&mut head, &kind.group_version(), &kind.kind, length);
         head.extend(list_meta);
+
         let mut tail = Vec::new();
         envelope::put_tail(&mut tail);
         Self { head, tail }

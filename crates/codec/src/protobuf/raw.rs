@@ -30,6 +30,7 @@ fn collect(
 ) -> Result<(), WireError> {
     let Some((name, rest)) = names.split_first() else { return Ok(()) };
     let Some(field) = type_def.field(name).filter(|field| field.number != 0) else { return Ok(()) };
+
     let mut index = 0;
     let mut cursor = Cursor::new(message);
     while let Some(tag) = cursor.tag(&type_def.name)? {
@@ -37,6 +38,7 @@ fn collect(
             cursor.skip(tag)?;
             continue;
         }
+
         let bytes = cursor.bytes()?;
         let depth = path.len();
         path.push(Step::Member(name));
@@ -57,6 +59,7 @@ fn collect(
             }
             _ => {}
         }
+
         path.truncate(depth);
     }
     Ok(())
@@ -88,11 +91,13 @@ fn put(
     loop {
         let before = cursor.rest();
         let Some(tag) = cursor.tag(&type_def.name)? else { return Ok(()) };
+
         let found = layout.field(tag.number).filter(|_| tag.wire_type == BYTES);
         let below = found.map(|(index, field)| {
             let at = seen.get_mut(index).map(|seen| std::mem::replace(seen, *seen + 1));
             (&field.shape, below(paths, &field.name, &field.shape, at.unwrap_or_default()))
         });
+
         match below {
             Some((shape, paths)) if !paths.is_empty() => {
                 let bytes = cursor.bytes()?;

@@ -80,10 +80,12 @@ impl<'l> Reader<'l> {
         }
         self.depth += 1;
         self.charge(STRUCT_COST)?;
+
         let mut found: FoundFields<'_> = Vec::new();
         found.resize_with(type_def.fields.len(), || None);
         let layout = Layout::of(type_def);
         self.slots(type_def, &layout, bytes, &mut found)?;
+
         let mut members = Vec::with_capacity(found.iter().flatten().count());
         for (index, (field, found)) in type_def.fields.iter().zip(found).enumerate() {
             // `apiVersion` and `kind` are in the envelope. Most fields have a number, which saves the search.
@@ -95,6 +97,7 @@ impl<'l> Reader<'l> {
                 members.push((field.name.clone(), value));
             }
         }
+
         self.depth -= 1;
         Ok(Tree::Object(members))
     }
@@ -223,6 +226,7 @@ impl<'l> Reader<'l> {
             Some(Found::Message(bytes)) => Some(self.single(&field.shape, &bytes)?),
         };
         let value = value.filter(|value| *value != Tree::Null);
+
         Ok(match field.presence {
             Presence::Optional => value,
             Presence::OmitZero => value.filter(|value| !is_zero(&field.shape, value)),

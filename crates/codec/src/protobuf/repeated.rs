@@ -27,6 +27,7 @@ impl Reader<'_> {
             items.push(self.value(shape, payload)?);
             return Ok(());
         }
+
         let mut packed = Cursor::new(cursor.bytes()?);
         while !packed.is_empty() {
             self.charge(1)?;
@@ -64,6 +65,7 @@ impl Reader<'_> {
         bytes: &[u8],
     ) -> Result<(String, Tree), DecodeError> {
         self.charge(1)?;
+
         let mut key = Cow::Borrowed("");
         let mut value = None;
         let mut cursor = Cursor::new(bytes);
@@ -77,6 +79,7 @@ impl Reader<'_> {
                 _ => cursor.skip(tag)?,
             }
         }
+
         let value = match (shape, value) {
             (Shape::List(_), Some(Payload::Bytes(bytes))) => self.list_message(shape, bytes)?,
             (Shape::List(_), _) => self.list_message(shape, &[])?,

@@ -30,6 +30,7 @@ pub(super) fn time(bytes: &[u8], with_nanos: bool) -> Result<Value, DecodeError>
     if bytes.is_empty() {
         return Ok(Value::Null);
     }
+
     let mut seconds = 0;
     let mut nanos = 0_i32;
     let mut cursor = Cursor::new(bytes);
@@ -46,15 +47,18 @@ pub(super) fn time(bytes: &[u8], with_nanos: bool) -> Result<Value, DecodeError>
             _ => cursor.skip(tag)?,
         }
     }
+
     // Truncate to JSON's precision, so that both encodings give the same object.
     let nanos = if with_nanos { nanos / 1000 * 1000 } else { 0 };
     if seconds == ZERO_SECONDS && nanos == 0 {
         return Ok(Value::Null);
     }
+
     if !with_nanos {
         let time = Timestamp::from_unix_seconds(seconds).ok_or(DecodeError::Time)?;
         return Ok(Value::from(time.to_string()));
     }
+
     let since =
         SignedDuration::from_secs(seconds).saturating_add(SignedDuration::from_nanos(nanos.into()));
     let time = UtcTime::from_unix(since).ok_or(DecodeError::Time)?;

@@ -122,6 +122,7 @@ impl<'de> Visitor<'de> for Struct<'_> {
         let layout = Layout::of(type_def);
         let mut fields = type_def.cursor();
         let mut written: Vec<Option<Range<usize>>> = vec![None; type_def.fields.len()];
+
         while let Some(Name(name)) = members.next_key()? {
             let found = fields.find(&name);
             let found =
@@ -130,14 +131,17 @@ impl<'de> Visitor<'de> for Struct<'_> {
                 members.next_value::<IgnoredAny>()?;
                 continue;
             };
+
             // Only discovery has one, and that is not stored.
             if is_wrapped_list(type_def, field) {
                 return Err(unsupported());
             }
+
             let from = out.len();
             let is_written = members.next_value_seed(Put { out, number, shape: &field.shape })?;
             written[index] = is_written.then_some(from..out.len());
         }
+
         let unordered = start..out.len();
         put_slots(out, &layout, &|out, number, index, field| match written[index].clone() {
             Some(bytes) => out.extend_from_within(bytes),
@@ -160,12 +164,14 @@ fn put_entries<'de, A: MapAccess<'de>>(
         if previous.is_some_and(|previous| previous >= key) {
             return Err(unsupported());
         }
+
         let mut put = |out: &mut Vec<u8>, number| {
             if !entries.next_value_seed(Put { out, number, shape })? {
                 put_value(out, number, shape, &Value::Null);
             }
             Ok(())
         };
+
         try_message(out, number, |out| {
             put_bytes(out, 1, key.as_bytes());
             match shape {
@@ -173,6 +179,7 @@ fn put_entries<'de, A: MapAccess<'de>>(
                 _ => put(out, 2),
             }
         })?;
+
         previous = Some(key);
     }
     Ok(())

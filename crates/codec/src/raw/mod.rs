@@ -169,6 +169,7 @@ impl RawTexts {
             }
             return;
         };
+
         if *name == EACH {
             let items: Vec<&RawValue> = serde_json::from_str(value.get()).unwrap_or_default();
             for (index, item) in items.into_iter().enumerate() {
@@ -178,6 +179,7 @@ impl RawTexts {
             }
             return;
         }
+
         let members: BTreeMap<String, &RawValue> =
             serde_json::from_str(value.get()).unwrap_or_default();
         if let Some(member) = members.get(*name) {
@@ -238,6 +240,7 @@ fn paths(member: &RawMember, object: &Value) -> Vec<Vec<Step>> {
                 path.push(step);
                 next.push((path, value));
             };
+
             match value {
                 Value::Array(items) if *name == EACH => {
                     items.iter().enumerate().for_each(|(index, item)| go(Step::Item(index), item));
@@ -250,6 +253,7 @@ fn paths(member: &RawMember, object: &Value) -> Vec<Vec<Step>> {
                 _ => {}
             }
         }
+
         found = next;
     }
     found.into_iter().map(|(path, _)| path).collect()
@@ -281,6 +285,7 @@ impl Serialize for WithTexts<'_> {
         if let Some((_, text)) = self.texts.iter().find(|(path, _)| path.is_empty()) {
             return text.serialize(serializer);
         }
+
         let below = |step: Step| -> Vec<(&[Step], &RawValue)> {
             let ways = self.texts.iter().filter_map(|(path, text)| {
                 let (first, rest) = path.split_first()?;
@@ -288,6 +293,7 @@ impl Serialize for WithTexts<'_> {
             });
             ways.collect()
         };
+
         match self.value {
             Value::Object(members) if !self.texts.is_empty() => {
                 let mut map = serializer.serialize_map(Some(members.len()))?;

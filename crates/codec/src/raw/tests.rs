@@ -128,6 +128,7 @@ fn the_list_of_kinds_names_all_raw_json_of_their_types() {
             return;
         }
         types.push(&type_def.openapi_name);
+
         for field in &type_def.fields {
             let before = path.len();
             path.push(&field.name);

@@ -20,6 +20,7 @@ pub(super) fn compact(text: &str) -> String {
             }
             continue;
         }
+
         quoted = escaped || character != '"';
         escaped = !escaped && character == '\\';
         match json_escape(character) {

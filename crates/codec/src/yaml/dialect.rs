@@ -43,6 +43,7 @@ impl<'t> Prepared<'t> {
             }),
             None => text.into(),
         };
+
         let is_padded = !text.ends_with(['\n', '\r', '\u{85}', LINE_SEPARATOR, '\u{2029}']);
         if is_padded {
             text.to_mut().push(LINE_SEPARATOR);

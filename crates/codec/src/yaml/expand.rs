@@ -94,10 +94,12 @@ impl Expansion<'_> {
                 }
                 continue;
             }
+
             let line = self.nodes[value].line;
             let key_line = self.nodes[key].line;
             let key = self.key(key, depth)?;
             let value = self.value(value, depth)?;
+
             let Some(name) = key.name() else { return Err(unsupported(&key, &value).at(key_line)) };
             let is_text = matches!(key, Typed::Text(_));
             if let Some(before) = fields.insert((name, is_text), Field { value, is_merged }) {
@@ -145,6 +147,7 @@ impl Expansion<'_> {
         if self.following.len() >= limits::DEPTH_MAX {
             return Err(Problem::TooDeep.at(line));
         }
+
         self.following.push(alias);
         let result = target(self);
         self.following.pop();
@@ -161,6 +164,7 @@ impl Expansion<'_> {
                 self.aliased_bytes += scalar.text.len();
             }
         }
+
         let is_collection = matches!(content, Content::Sequence(_) | Content::Mapping(_));
         let problem = if is_collection && depth >= limits::DEPTH_MAX {
             Problem::TooDeep

@@ -25,9 +25,11 @@ fn hint(error: &Error, text: &str, first_line: usize) -> Option<String> {
     if !matches!(error.problem, Problem::Scanner(_) | Problem::Parser(_)) {
         return None;
     }
+
     let lines: Vec<_> = text.lines().take(error.line + 1).enumerate().collect();
     let has_content =
         |line: &str| !matches!(line.trim_start_matches(' ').as_bytes(), [] | [b'#', ..]);
+
     // The parser often stops only at the line after the mistake.
     let mut suspects = lines.into_iter().rev().filter(|(_, line)| has_content(line)).take(2);
     suspects.find_map(|(index, line)| {
@@ -42,6 +44,7 @@ fn false_space(line: &str) -> Option<String> {
     if first == '\t' {
         return Some("a tab".to_owned());
     }
+
     let after_key = line.split_once(':').and_then(|(_, value)| value.chars().next());
     let mut candidates = [first].into_iter().chain(after_key);
     Some(match candidates.find(|it| it.is_whitespace() && !it.is_ascii())? {

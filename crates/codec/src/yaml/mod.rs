@@ -60,6 +60,7 @@ pub fn read(text: &[u8]) -> Result<Document, String> {
     if let Some(tree) = plain_json::read(text) {
         return Ok(Document { tree, repeated_keys: RepeatedKeys { lines: Vec::new() } });
     }
+
     let (tree, repeated) = first_document(text).map_err(|error| error.go_message())?;
     let message =
         |RepeatedKey { line, key, .. }| format!("line {}: key {key} already set in map", line + 1);

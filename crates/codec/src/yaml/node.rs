@@ -51,10 +51,12 @@ pub(super) struct Nodes {
 pub(super) fn parse(text: &str) -> Result<Nodes, Error> {
     check_characters(text)?;
     let prepared = Prepared::new(text);
+
     let mut parser = Parser::new();
     parser.set_encoding(Encoding::Utf8);
     // Without a buffer between, the parser would expand the whole text to four bytes a character.
     parser.set_input(BufReader::with_capacity(4096, prepared.text.as_bytes()));
+
     let mut builder = Builder::default();
     loop {
         let event = parser.parse().map_err(|error| syntax_error(&error, &prepared))?;
@@ -64,6 +66,7 @@ pub(super) fn parse(text: &str) -> Result<Nodes, Error> {
             _ => builder.add(event, &prepared)?,
         }
     }
+
     let trailing_line = match parser.parse() {
         Ok(Event { data: EventData::StreamEnd, .. }) => None,
         Ok(event) => Some(event.start_mark.line as usize),
@@ -124,6 +127,7 @@ impl Builder {
             }
             _ => return Ok(()),
         };
+
         let id = self.nodes.len();
         if let Some(&(parent, _)) = self.open.last()
             && let Content::Sequence(children) | Content::Mapping(children) =
@@ -132,6 +136,7 @@ impl Builder {
             children.push(id);
         }
         self.nodes.push(Node { line, content });
+
         self.anchors.extend(anchor.map(|name| (name, id)));
         self.open.extend(is_flow.map(|is_flow| (id, is_flow)));
         if self.open.len() > limits::DEPTH_MAX { Err(Problem::TooDeep.at(line)) } else { Ok(()) }

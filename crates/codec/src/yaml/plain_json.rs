@@ -15,6 +15,7 @@ pub(super) fn read(text: &[u8]) -> Option<Tree> {
         && !text.windows(3).any(|three| {
             matches!(three, [b'\\', b'/', _] | [b'\\', b'u', b'd' | b'D'] | [b' ', b':', _])
         });
+
     let mut tree = is_plain.then(|| parse_json(text))?.ok()?;
     sort(&mut tree, 1).then_some(tree)
 }

@@ -113,10 +113,12 @@ fn integer(text: &str) -> Option<Typed> {
         [b'0', ..] => (8, unsigned),
         _ => (10, unsigned),
     };
+
     if digits.starts_with(['+', '-']) {
         // go-yaml reads what follows `0b` a second time, with its sign.
         return i64::from_str_radix(text.strip_prefix("0b")?, 2).ok().map(Typed::Int);
     }
+
     let size = u64::from_str_radix(digits, radix).ok()?;
     let signed = if text.starts_with('-') { -i128::from(size) } else { size.into() };
     i64::try_from(signed).ok().map(Typed::Int).or((text == unsigned).then_some(Typed::Uint(size)))

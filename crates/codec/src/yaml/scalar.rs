@@ -154,6 +154,7 @@ fn double_quoted(out: &mut String, text: &str, position: Position) {
     let by_code = text.starts_with(BYTE_ORDER_MARK);
     out.push('"');
     column += 1;
+
     let characters: Vec<char> = text.chars().collect();
     for (at, &character) in characters.iter().enumerate() {
         let before = out.len();
@@ -187,6 +188,7 @@ fn double_quoted(out: &mut String, text: &str, position: Position) {
         }
         column += out[before..].chars().count();
     }
+
     out.push('"');
 }
 
@@ -215,6 +217,7 @@ fn literal(out: &mut String, text: &str, indent: usize) {
     } else if text == "\n" || text.ends_with("\n\n") {
         out.push('+');
     }
+
     let body = text.strip_suffix('\n').unwrap_or(text);
     for line in body.split('\n') {
         out.push('\n');

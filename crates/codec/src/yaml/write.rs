@@ -47,6 +47,7 @@ fn mapping(out: &mut String, fields: &Map<String, Value>, indent: usize) {
         if at > 0 {
             new_line(out, indent);
         }
+
         if needs_question(key) {
             out.push_str("? ");
             scalar::write(out, key, Position::new(indent + 2, indent + 2));
@@ -55,6 +56,7 @@ fn mapping(out: &mut String, fields: &Map<String, Value>, indent: usize) {
             node(out, value, indent + 2);
             continue;
         }
+
         scalar::write(out, key, Position::of_key(indent));
         out.push(':');
         match value {
@@ -117,6 +119,7 @@ fn natural_order(a: &str, b: &str) -> Ordering {
     let Some(at) = a.iter().zip(&b).position(|(x, y)| x != y) else {
         return a.len().cmp(&b.len());
     };
+
     let x = a[at];
     let y = b[at];
     match (x.is_alphabetic(), y.is_alphabetic()) {

@@ -32,6 +32,7 @@ impl FieldSet {
         if has_dot {
             members.insert(".".to_owned(), Value::Object(Map::new()));
         }
+
         for (element, member, below) in self.steps() {
             let below = if below.is_empty() { Map::new() } else { below.encoded(member) };
             members.insert(element.encoded(), Value::Object(below));
@@ -78,6 +79,7 @@ fn decoded(value: &Value) -> Result<(FieldSet, bool), FieldsError> {
         Value::Object(_) | Value::Null => return Ok((FieldSet::new(), true)),
         other => return Err(FieldsError::Node(other.to_string())),
     };
+
     let mut is_member = false;
     for (key, value) in members {
         if key == "." {
@@ -88,6 +90,7 @@ fn decoded(value: &Value) -> Result<(FieldSet, bool), FieldsError> {
         let (below, member) = decoded(value)?;
         steps.add(|| element, member, below);
     }
+
     let set = steps.finish();
     let is_member = is_member || set.is_empty();
     Ok((set, is_member))
@@ -121,6 +124,7 @@ impl PathElement {
     fn decoded(text: &str) -> Result<Option<Self>, FieldsError> {
         let refused = || FieldsError::Key(text.to_owned());
         let json = |text: &str| api::json::parse(text.as_bytes()).ok_or_else(refused);
+
         let mut characters = text.chars();
         let kind = characters.next();
         let colon = characters.next();
@@ -128,6 +132,7 @@ impl PathElement {
             return Err(refused());
         }
         let rest = characters.as_str();
+
         Ok(match kind {
             Some('f') => Some(Self::Field(rest.to_owned())),
             Some('v') => Some(Self::Value(Literal(json(rest)?))),

@@ -80,12 +80,14 @@ impl Document {
     /// Inserts `value` at `path`. `op` names the operation in errors.
     fn put(&mut self, op: &str, path: &str, value: Node) -> Result<(), Failure> {
         let values = fitting(path, &value)?;
+
         let Some((container, name)) = self.find(path) else {
             return Err(match op {
                 "add" => Failure::nowhere(op, "doc is missing path", &format!("\"{path}\"")),
                 _ => Failure::nowhere(op, "doc is missing destination path", path),
             });
         };
+
         let moved = container.add(name, value).map_err(|why| {
             Failure::Other(match op {
                 "copy" => format!("error while adding value during copy: {why}"),
@@ -120,6 +122,7 @@ impl Document {
             self.root = Node::Untouched(value);
             return Ok(());
         }
+
         let value = Node::Untouched(value);
         fitting(path, &value)?;
         let nowhere = |what: &str| Failure::nowhere("replace", what, path);
@@ -166,11 +169,13 @@ impl Document {
     fn copied(&mut self, from: &str) -> Result<Value, Failure> {
         let nowhere = || Failure::nowhere("copy", "doc is missing from path", from);
         let (container, name) = self.find(from).ok_or_else(nowhere)?;
+
         let value = container.get(&name);
         let value = value
             .map_err(|why| Failure::Other(format!("error in copy for from: '{from}': {why}")))?
             .map(Node::to_value)
             .unwrap_or_default();
+
         self.copied_bytes += value.to_string().len();
         if self.copied_bytes > COPIED_BYTES_MAX {
             return Err(Failure::Other(format!(
@@ -196,6 +201,7 @@ impl Document {
                 }
             };
         }
+
         Some((place.open()?, last))
     }
 }

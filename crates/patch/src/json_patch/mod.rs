@@ -33,12 +33,14 @@ pub fn json_patch(target: Value, patch: Tree) -> Result<Patched, PatchError> {
             operations.len()
         )));
     }
+
     let value = apply::apply(target, operations).map_err(|failure| match failure {
         apply::Failure::TestFailed(_) => PatchError::TestFailed(failure.to_string()),
         apply::Failure::TooManyMoved | apply::Failure::TooDeep | apply::Failure::Other(_) => {
             PatchError::Unprocessable(failure.to_string())
         }
     })?;
+
     problems.extend(in_document);
     Ok(Patched { value, problems })
 }

@@ -33,6 +33,7 @@ impl Node {
             }
             _ => {}
         }
+
         match self {
             Self::Object(members) => Some(Container::Object(members)),
             Self::List(items) => Some(Container::List(items)),

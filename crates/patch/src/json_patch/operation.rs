@@ -38,6 +38,7 @@ pub(super) fn read(patch: Tree) -> Result<Read, PatchError> {
                 let mut value = Tree::Null;
                 let operation = operation(index, item, &mut value, &mut read.problems)?;
                 taken_over.retain(|(place, _)| !operation.looks_into(place));
+
                 if matches!(operation.op.as_deref(), Some("add" | "replace")) {
                     let place = operation.path.clone().unwrap_or_default();
                     let mut twice = Vec::new();
@@ -46,8 +47,10 @@ pub(super) fn read(patch: Tree) -> Result<Read, PatchError> {
                         taken_over.push((place, twice));
                     }
                 }
+
                 read.operations.push(Operation { value: value.into_value(), ..operation });
             }
+
             read.in_document = taken_over.into_iter().flat_map(|(_, twice)| twice).collect();
         }
         other => return Err(mismatch(&other, "value", "[]handlers.jsonPatchOp")),
@@ -88,6 +91,7 @@ fn operation(
         Tree::Null => return Ok(Operation::default()),
         other => return Err(mismatch(&other, "value", "handlers.jsonPatchOp")),
     };
+
     let mut operation = Operation::default();
     let mut seen = BTreeSet::new();
     for (name, tree) in members {
@@ -96,6 +100,7 @@ fn operation(
             note(problems, format!("json patch unknown field {}", go_quote(&path)));
             continue;
         }
+
         if seen.contains(&name) {
             note(problems, format!("json patch duplicate field {}", go_quote(&path)));
         }
@@ -108,6 +113,7 @@ fn operation(
                 *value = tree;
             }
         }
+
         seen.insert(name);
     }
     Ok(operation)

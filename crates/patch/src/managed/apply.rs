@@ -77,19 +77,23 @@ pub fn apply_and_compare(
     force: bool,
 ) -> Result<Merged, ApplyError> {
     check_body(endpoint, applied)?;
+
     let type_def = endpoint
         .versions
         .type_def(endpoint.group_version)
         .ok_or_else(|| ApplyError::Internal(format!("{} is not served", endpoint.group_version)))?;
+
     let entries =
         Entries::decode(live.map(managed_fields).unwrap_or_default()).map_err(|error| {
             ApplyError::Internal(format!("failed to decode managed fields: {error}"))
         })?;
     let live = live.map_or_else(|| type_def.zero(), copy_without_managed_fields);
+
     if entries.0.is_empty() {
         check_untracked(endpoint, type_def, &live)?;
     }
     check_types(endpoint, type_def, &live, applied)?;
+
     let application = Application { endpoint, type_def, live: &live, applied, writer };
     let entries = application.with_untracked_fields(entries);
     match application.run(&entries, force) {
@@ -109,6 +113,7 @@ fn check_body(endpoint: &Endpoint<'_>, applied: &Value) -> Result<(), ApplyError
             api::decode::Tree::from(applied.clone()).kind()
         ));
     }
+
     let member = |name: &str| applied.get(name).and_then(Value::as_str).unwrap_or_default();
     let group_version = member("apiVersion");
     let kind = member("kind");
@@ -125,6 +130,7 @@ fn check_body(endpoint: &Endpoint<'_>, applied: &Value) -> Result<(), ApplyError
             format!("invalid object type: {}", group_version_kind(group_version, kind))
         });
     }
+
     if applied
         .get("metadata")
         .and_then(|metadata| metadata.get("managedFields"))
@@ -213,6 +219,7 @@ impl Application<'_> {
         entries.follow_schema(self.endpoint, self.live);
         let last = entries.0.remove(&identity);
         entries.0.insert(identity.clone(), self.owned(last.as_ref()));
+
         let merged = merge(self.type_def, self.live, self.applied);
         let last = last.filter(|last| !last.fields.is_empty()).filter(|last| {
             let may_prune = self.may_prune(last, &entries, &identity);
@@ -227,10 +234,12 @@ impl Application<'_> {
         entries.take_over(&mut change, Some(&identity), force).map_err(ApplyError::Conflict)?;
         // A new order of a list counts here, and so do changes to reset fields, which the caller resets only later.
         let is_same = equal(self.live, &pruned);
+
         Self::strip(&mut entries, &identity);
         if !is_same && let Some(owned) = entries.0.get_mut(&identity) {
             owned.time = Some(self.writer.now);
         }
+
         let mut object = if is_same { self.live.clone() } else { self.completed(pruned)? };
         if self.writer.manager == KUBECTL {
             refresh(&mut object, self.applied);
@@ -322,6 +331,7 @@ impl Application<'_> {
             by_version.entry(&owned.group_version).or_default().add(owned.fields.clone());
         }
         let first = by_version.remove_entry(version);
+
         let mut kept = pruned;
         for (other, fields) in first.into_iter().chain(by_version) {
             let with_owned = || {
@@ -331,11 +341,13 @@ impl Application<'_> {
                         "failed add back owned items: failed to convert {which} object at version {other}: "
                     )
                 };
+
                 let merged = self.converted(&step("merged"), merged, version, other)?;
                 let kept = self.converted(&step("pruned"), &kept, version, other)?;
                 let kept = with_fields(type_def, &merged, &kept, &fields);
                 Some(self.converted("", &kept, other, version)?.into_owned())
             };
+
             if let Some(with_owned) = with_owned() {
                 kept = with_owned;
             }

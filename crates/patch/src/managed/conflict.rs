@@ -61,11 +61,13 @@ impl fmt::Display for Conflicts {
             let path = &conflict.path;
             return write!(f, "Apply failed with 1 conflict: conflict with {manager}: {path}");
         }
+
         write!(f, "Apply failed with {} conflicts: ", self.0.len())?;
         let mut by_manager: BTreeMap<&Identity, Vec<&Path>> = BTreeMap::new();
         for conflict in &self.0 {
             by_manager.entry(&conflict.identity).or_default().push(&conflict.path);
         }
+
         for (index, (identity, paths)) in by_manager.into_iter().enumerate() {
             let separator = if index == 0 { "" } else { "\n" };
             write!(f, "{separator}conflicts with {}:", Shown(identity))?;

@@ -137,6 +137,7 @@ impl Entries {
             return;
         }
         updates.sort();
+
         let mut first_of_version: BTreeMap<String, Identity> = BTreeMap::new();
         let mut folded: BTreeMap<Identity, Vec<FieldSet>> = BTreeMap::new();
         for (_, identity) in updates {
@@ -148,6 +149,7 @@ impl Entries {
             else {
                 continue;
             };
+
             let bucket = Identity::new(bucket, Operation::Update, &group_version, "");
             match first_of_version.get(&group_version) {
                 None => drop(first_of_version.insert(group_version, identity)),
@@ -158,6 +160,7 @@ impl Entries {
                 }
             }
         }
+
         for (bucket, fields) in folded {
             self.0.entry(bucket).and_modify(|kept| kept.fields.add_all(fields));
         }
@@ -192,21 +195,25 @@ fn decode_entry(index: usize, entry: &Value) -> Result<(Identity, Owned), EntryE
         "Update" => Operation::Update,
         _ => return Err(EntryError::Operation),
     };
+
     let group_version = text("apiVersion");
     if group_version.is_empty() {
         return Err(EntryError::GroupVersion);
     }
+
     match text("fieldsType") {
         FIELDS_V1 => {}
         "" => return Err(EntryError::MissingFieldsType(index)),
         other => return Err(EntryError::FieldsType(index, other.to_owned())),
     }
+
     let fields = match entry.get("fieldsV1") {
         Some(fields) => {
             FieldSet::from_fields_v1(fields).map_err(|error| EntryError::Fields(index, error))?
         }
         None => FieldSet::new(),
     };
+
     let identity = Identity::new(text("manager"), operation, group_version, text("subresource"));
     let time = text("time").parse().ok();
     Ok((identity, Owned { fields, group_version: group_version.to_owned(), time }))
@@ -255,6 +262,7 @@ pub fn join_updates(entries: Vec<Value>) -> Vec<Value> {
         }
         joined.push(entry);
     }
+
     for (identity, (place, mut alike)) in updates {
         let Some(mut all) = alike.pop().filter(|_| !alike.is_empty()) else { continue };
         all.time = alike.iter().map(|owned| owned.time).fold(all.time, Ord::max);

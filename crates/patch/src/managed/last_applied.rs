@@ -22,9 +22,11 @@ pub(super) fn fields_of_last_applied(endpoint: &Endpoint<'_>, live: &Value) -> O
     if text("apiVersion") != Some(endpoint.group_version) || text("kind").is_none() {
         return None;
     }
+
     let type_def = endpoint.versions.type_def(endpoint.group_version)?;
     validate(type_def, live, Duplicates::Allowed).ok()?;
     validate(type_def, &last_applied, Duplicates::Refused).ok()?;
+
     let differences = compare(type_def, &last_applied, live);
     let fields = field_set(type_def, &last_applied)
         .difference(&differences.modified)
@@ -41,6 +43,7 @@ pub(super) fn refresh(object: &mut Value, applied: &Value) {
     let text = annotation_text(applied);
     let Some(annotations) = annotations_mut(object) else { return };
     annotations.insert(LAST_APPLIED.to_owned(), Value::String(text));
+
     let bytes: usize = annotations
         .iter()
         .map(|(name, value)| name.len() + value.as_str().map_or(0, str::len))

@@ -67,12 +67,14 @@ impl Entries {
         self.0.retain(|identity, owned| {
             Some(identity) == writer || change.in_version(&owned.group_version).is_some()
         });
+
         if !force {
             let conflicts = self.conflicts(change, writer);
             if !conflicts.is_empty() {
                 return Err(Conflicts::new(conflicts));
             }
         }
+
         for (_, owned) in self.0.iter_mut().filter(|(identity, _)| Some(*identity) != writer) {
             if let Some(Comparison { added, modified, removed }) =
                 change.in_version(&owned.group_version)
@@ -80,6 +82,7 @@ impl Entries {
                 [added, modified, removed].into_iter().for_each(|set| owned.fields.remove(set));
             }
         }
+
         self.0.retain(|_, owned| !owned.fields.is_empty());
         Ok(())
     }
@@ -113,10 +116,12 @@ impl Entries {
         if !are_valid(type_def, old, new) {
             return false;
         }
+
         self.follow_schema(endpoint, old);
         let mut change = Change::new(endpoint, old, new);
         // Updates are always forced, so this cannot fail.
         let _unused = self.take_over(&mut change, None, true);
+
         let Comparison { mut added, modified, .. } = change.into_comparison();
         added.add(modified);
         self.give(endpoint, writer, added);
@@ -130,6 +135,7 @@ impl Entries {
         if fields.is_empty() {
             return;
         }
+
         let identity = Identity::new(
             writer.name(),
             Operation::Update,
@@ -154,6 +160,7 @@ pub(super) fn base_of_update(endpoint: &Endpoint<'_>, live: &Value, new: &Value)
         [Value::Object(entry)] => entry.is_empty(),
         _ => false,
     };
+
     if endpoint.subresource.is_empty() {
         if resets {
             return Entries::default();

@@ -61,10 +61,12 @@ impl ScaleParent {
                 owned.fields.remove(&former.fields);
             }
         }
+
         written.retain(|_, owned| owned.fields.contains(&in_scale().0));
         let gained =
             written.into_keys().map(|identity| (identity, only(replicas.clone(), group_version)));
         self.entries.0.extend(gained);
+
         self.entries.0.retain(|_, owned| !owned.fields.is_empty());
         self.entries.encode()
     }

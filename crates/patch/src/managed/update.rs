@@ -51,6 +51,7 @@ pub fn updated_entries_with(
     let Some(type_def) = endpoint.versions.type_def(endpoint.group_version) else {
         return Vec::new();
     };
+
     let live = live.map_or_else(|| Cow::Owned(type_def.zero()), Cow::Borrowed);
     let mut entries = base_of_update(endpoint, &live, new);
     let tracks = !entries.0.is_empty() || is_new(&live);
@@ -58,5 +59,6 @@ pub fn updated_entries_with(
         let keeps = endpoint.versions.keeps_entries_on_failure();
         return if keeps { managed_fields(&live).to_vec() } else { Vec::new() };
     }
+
     entries.encode_with(encode)
 }

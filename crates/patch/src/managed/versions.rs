@@ -66,11 +66,13 @@ pub(super) fn converted<'v>(
     if from == to {
         return Some(Cow::Borrowed(object));
     }
+
     let type_def = versions.type_def(to)?;
     let object = copy_without_managed_fields(object);
     if !versions.is_typed() {
         return versions.convert_in_step(step, &object, from, to).map(Cow::Owned);
     }
+
     let canonical = decode_value(versions.type_def(from)?, object).ok()?;
     let converted = versions.convert(&canonical, from, to)?;
     // A field that Go always writes, even as `null`, counts as present when an apply prunes.
@@ -121,9 +123,11 @@ impl<'a> Change<'a> {
             ("failed to convert old object: ", self.old),
             ("failed to convert new object: ", self.new),
         ];
+
         let [old, new] = steps.map(|(step, object)| {
             converted(self.versions, step, object, self.group_version, group_version)
         });
+
         let mut comparison = compare_objects(type_def, &*old?, &*new?);
         // A custom resource's endpoint knows the reset fields of its own version only.
         if self.versions.is_typed() || group_version == self.group_version {

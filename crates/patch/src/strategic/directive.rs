@@ -44,6 +44,7 @@ pub(super) fn retain_keys(
     let Some(listed) = patch.shift_remove(RETAIN_KEYS) else { return Ok(()) };
     let refused = || PatchError::BadRequest("invalid patch format of retainKeys".to_owned());
     let Value::Array(listed) = listed else { return Err(refused()) };
+
     let listed: BTreeSet<&str> = listed.iter().filter_map(Value::as_str).collect();
     let is_listed = |name: &str| listed.contains(name);
     let sets = |name: &str, value: &Value| {
@@ -51,9 +52,11 @@ pub(super) fn retain_keys(
             && !name.starts_with(DELETE_FROM_PRIMITIVE_LIST)
             && !name.starts_with(SET_ELEMENT_ORDER)
     };
+
     if patch.iter().any(|(name, value)| sets(name, value) && !is_listed(name)) {
         return Err(refused());
     }
+
     target.retain(|name, _| is_listed(name));
     Ok(())
 }

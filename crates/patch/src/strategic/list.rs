@@ -24,10 +24,12 @@ pub(super) fn merge(
     if target.is_empty() && patch.is_empty() {
         return Ok(target);
     }
+
     if !are_maps(&[&target, &patch])? {
         let merged = merge_scalars(&target, &patch);
         return order::enforce(merged, &patch, &target, lookup);
     }
+
     let key = lookup.merge_key().ok_or_else(|| no_merge_key_declared(lookup.item))?;
     let (target, patch) = carry_out_directives(target, patch, key)?;
     let merged = merge_maps(target.clone(), &patch, key, lookup.item)?;
@@ -43,6 +45,7 @@ pub(super) fn stored_order(
 ) -> Result<Vec<Value>, PatchError> {
     let deletes = patch.iter().any(|item| item[PATCH] == "delete");
     let Some(key) = lookup.merge_key().filter(|_| deletes) else { return Ok(target) };
+
     let length = target.len();
     let (mut order, patch) = carry_out_directives(target, patch.to_vec(), key)?;
     let mut places = Places::of(&order, Some(key));
@@ -83,9 +86,11 @@ pub(super) fn are_maps(lists: &[&[Value]]) -> Result<bool, PatchError> {
     let Some(first) = items.next() else {
         return Err(PatchError::Internal("no elements in any of the given slices".to_owned()));
     };
+
     if first.is_array() {
         return Err(PatchError::Unprocessable("lists of lists are not supported".to_owned()));
     }
+
     let first_type = go_text::type_name(first);
     if first.is_null() || items.any(|item| go_text::type_name(item) != first_type) {
         let shown: Vec<String> =
@@ -114,6 +119,7 @@ fn carry_out_directives(
     let mut plain = Vec::with_capacity(patch.len());
     let mut deleted = BTreeSet::new();
     let mut replace = false;
+
     for item in patch {
         let Value::Object(members) = item else {
             plain.push(item);
@@ -137,6 +143,7 @@ fn carry_out_directives(
             _ => return Err(unknown(members)),
         }
     }
+
     if !deleted.is_empty() {
         target.retain(|item| !deleted.contains(&identity(item, Some(key))));
     }

@@ -67,6 +67,7 @@ impl<'s> Lookup<'s> {
                 "unable to find api field in struct {owner} for the json field \"{name}\""
             ))
         };
+
         if matches!(self, Self::Raw) {
             return Err(no_field("RawExtension"));
         }

@@ -23,8 +23,10 @@ pub(super) fn merge(
     if patch.contains_key(PATCH) {
         return directed_map(patch);
     }
+
     retain_keys(&mut target, &mut patch)?;
     merge_ordered_lists(&mut target, &mut patch, lookup)?;
+
     let mut gone = BTreeSet::new();
     for (key, value) in patch {
         if key.starts_with(DELETE_FROM_PRIMITIVE_LIST) {
@@ -38,6 +40,7 @@ pub(super) fn merge(
             gone.insert(key);
         }
     }
+
     if !gone.is_empty() {
         target.retain(|name, _| !gone.contains(name));
     }
@@ -55,6 +58,7 @@ fn merge_member(
     if patch.is_null() {
         return Ok(false);
     }
+
     let after = match (before, patch) {
         (Some(Value::Object(_)), patch @ Value::Object(_)) if lookup.replaces(name) => Some(patch),
         (Some(Value::Object(before)), Value::Object(patch)) => {
@@ -69,6 +73,7 @@ fn merge_member(
             without_directives(patch)
         }
     };
+
     let Some(after) = after else { return Ok(false) };
     target.insert(name.to_owned(), after);
     Ok(true)
@@ -110,6 +115,7 @@ fn merge_ordered_lists(
         let before = target.get(name).cloned().map(list_value).transpose()?;
         let patched = patch.get(name).cloned().map(list_value).transpose()?;
         let list_lookup = lookup.list_member(name)?;
+
         let Some(patched_items) = &patched else {
             if let Some(before) = before {
                 let ordered = order::enforce(before.clone(), &element_order, &before, list_lookup)?;
@@ -117,11 +123,13 @@ fn merge_ordered_lists(
             }
             continue;
         };
+
         order::check(patched_items, &element_order, list_lookup)?;
         let merged = match &before {
             Some(before) => list::merge(before.clone(), patched_items.clone(), list_lookup)?,
             None => patched_items.iter().cloned().filter_map(without_directives).collect(),
         };
+
         let before = before.map(|before| list::stored_order(before, patched_items, list_lookup));
         let before = before.transpose()?.unwrap_or_default();
         list::are_maps(&[&before, patched_items])?;

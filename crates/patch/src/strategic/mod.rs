@@ -31,10 +31,12 @@ use crate::{PatchError, Patched};
 pub fn strategic(type_def: &TypeDef, target: Value, patch: Tree) -> Result<Patched, PatchError> {
     let mut problems = Vec::new();
     note_duplicates(&patch, "", &mut problems);
+
     let target = match target {
         Value::Object(members) => members,
         _ => Map::new(),
     };
+
     let patch = match patch.into_value() {
         Value::Object(members) => members,
         Value::Null => Map::new(),
@@ -45,6 +47,7 @@ pub fn strategic(type_def: &TypeDef, target: Value, patch: Tree) -> Result<Patch
             )));
         }
     };
+
     let merged = map::merge(target, patch, lookup::Lookup::Struct(type_def))?;
     Ok(Patched { value: Value::Object(merged), problems })
 }

@@ -22,6 +22,7 @@ pub(super) fn enforce(
     for item in merged.iter().chain(patch_order) {
         require_key(item, key)?;
     }
+
     let in_patch = Places::of(patch_order, key);
     let in_before = Places::of(before, key);
     let placed = |item: Value| Placed {
@@ -69,6 +70,7 @@ pub(super) fn check(
     if element_order.is_empty() {
         return Ok(());
     }
+
     let key = lookup.merge_key();
     let mut expected = element_order.iter().peekable();
     let kept =
@@ -78,6 +80,7 @@ pub(super) fn check(
         if item.get(PATCH).is_some() && expected.peek().is_some() {
             continue;
         }
+
         let wanted = identity(item, key);
         loop {
             let Some(listed) = expected.next() else {

@@ -21,6 +21,7 @@ pub fn restore(type_def: &TypeDef, document: &mut Value) -> Result<(), String> {
     let Value::Object(members) = document else {
         return Err(format!("cannot restore struct from: {}", kind(document)));
     };
+
     let mut fields = type_def.cursor();
     let declared =
         members.iter_mut().filter_map(|(name, member)| Some((fields.find(name)?, member)));
@@ -44,6 +45,7 @@ fn put_back(shape: &Shape, value: &mut Value) -> Result<(), String> {
     if value.is_null() {
         return Ok(());
     }
+
     match shape {
         Shape::String(_) => match value {
             Value::String(_) => Ok(()),
@@ -165,12 +167,14 @@ fn int_or_string(value: &mut Value) -> Result<(), String> {
         Value::Number(number) => number,
         other => return wrong(kind_of(other)),
     };
+
     if let Some(whole) = number.as_i64() {
         return match i32::try_from(whole) {
             Ok(_) => Ok(()),
             Err(_) => wrong(&format!("number {whole}")),
         };
     }
+
     let float = number.as_f64().unwrap_or_default();
     if float.trunc() == float && (f64::from(i32::MIN)..=f64::from(i32::MAX)).contains(&float) {
         *value = Value::from(converted(float));
@@ -200,6 +204,7 @@ mod tests {
         const FORMAT: &str = "quantities must match the regular expression '^([+-]?[0-9.]+)([eEinumkKMGTP]*[-+]?[0-9]*)$'";
         let string = Shape::String(&[]);
         let map = Shape::Map(Box::new(Shape::String(&[])));
+
         for (shape, value, expected) in [
             (&string, json!("x"), "\"x\""),
             (&string, json!(1), "cannot convert int64 to string"),

@@ -27,6 +27,7 @@ fn remove_applied_directives(target: &Value, patch: &mut Map<String, Value>, loo
         }
         return;
     }
+
     let orders = patch
         .keys()
         .filter_map(|key| Some([key.as_str(), list_name(key, SET_ELEMENT_ORDER).ok()?]));
@@ -34,6 +35,7 @@ fn remove_applied_directives(target: &Value, patch: &mut Map<String, Value>, loo
     for name in spent {
         patch.swap_remove(&name);
     }
+
     for (name, value) in patch {
         match (&target[name], value) {
             _ if name.starts_with(DELETE_FROM_PRIMITIVE_LIST) => {}

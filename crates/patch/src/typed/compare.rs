@@ -108,6 +108,7 @@ fn value(node: Node<'_>, scope: Scope, old: Option<&Value>, new: Option<&Value>)
         (Some(before), Some(after)) => {
             let before = node.resolved(before);
             let after = node.resolved(after);
+
             let mut difference = walk(after, scope, old, new);
             if before.form() != after.form() {
                 // At most one of the two is a map, and the other is compared as a whole.
@@ -150,6 +151,7 @@ fn all_fields(node: Node<'_>, scope: Scope, value: &Value) -> FieldSet {
         }
         _ => {}
     }
+
     steps.finish()
 }
 
@@ -165,6 +167,7 @@ fn walk(node: Node<'_>, scope: Scope, old: Option<&Value>, new: Option<&Value>) 
         let modified = old.zip(new).is_some_and(|(old, new)| !equal(old, new));
         return Difference { modified, ..Difference::default() };
     }
+
     match node.form() {
         Form::List => of_items(node, items(old), items(new)),
         Form::Map | Form::Scalar => of_members(node, scope, old, new),
@@ -179,11 +182,13 @@ fn of_members(
 ) -> Difference {
     let old = members(old);
     let new = members(new);
+
     let in_new = new.into_iter().flatten();
     let in_new =
         in_new.map(|(name, after)| (name, old.and_then(|old| find(old, name)), Some(after)));
     let only_old = old.into_iter().flatten();
     let only_old = only_old.filter(|(name, _)| new.is_none_or(|new| find(new, name).is_none()));
+
     let mut parts = Parts::default();
     for (name, before, after) in in_new.chain(only_old.map(|(name, old)| (name, Some(old), None))) {
         // Only near the root, so that a deep change is not compared again at every level.
@@ -206,12 +211,14 @@ fn of_items(node: Node<'_>, old: &[Value], new: &[Value]) -> Difference {
     if all_equal(old, new) {
         return Difference::default();
     }
+
     let mut old = by_element(node, old);
     let mut parts = Parts::default();
     for (element, after) in by_element(node, new) {
         let before = old.remove(&element).unwrap_or_default();
         parts.add(|| element.clone(), of_item(node.item(), &before, &after));
     }
+
     for (element, before) in old {
         parts.add(|| element.clone(), of_item(node.item(), &before, &[]));
     }

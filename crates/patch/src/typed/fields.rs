@@ -22,6 +22,7 @@ fn collect(node: Node<'_>, value: &Value) -> (bool, FieldSet) {
     if node.is_atomic() {
         return (true, FieldSet::new());
     }
+
     let mut steps = Steps::default();
     match node.form() {
         Form::Map => {
@@ -44,6 +45,7 @@ fn collect(node: Node<'_>, value: &Value) -> (bool, FieldSet) {
         }
         Form::Scalar => {}
     }
+
     (false, steps.finish())
 }
 

@@ -54,6 +54,7 @@ fn merged_members(
         in_live.map(|(name, live)| (name, Some(live), applied.and_then(|all| find(all, name))));
     let new = applied.into_iter().flatten();
     let new = new.filter(|(name, _)| live.is_none_or(|live| find(live, name).is_none()));
+
     let mut members = Map::with_capacity(live.or(applied).map_or(0, Map::len));
     for (name, live, applied) in in_live.chain(new.map(|(name, new)| (name, None, Some(new)))) {
         if let Some(member) = merged(node.member_or_untyped(name), live, applied) {
@@ -69,10 +70,12 @@ fn merged_items(node: Node<'_>, live: &[Value], applied: &[Value]) -> Vec<Value>
     };
     let live_elements = elements(live);
     let applied_elements = elements(applied);
+
     if live_elements.len() != live.len() || applied_elements.len() != applied.len() {
         // Unreachable for validated values. A list with unidentifiable items is replaced.
         return applied.to_vec();
     }
+
     // Most applies repeat the items of the last one, so there is nothing to interleave.
     if live_elements == applied_elements && BTreeSet::from_iter(&live_elements).len() == live.len()
     {
@@ -81,6 +84,7 @@ fn merged_items(node: Node<'_>, live: &[Value], applied: &[Value]) -> Vec<Value>
             .filter_map(|(live, applied)| merged(node.item(), Some(live), Some(applied)))
             .collect();
     }
+
     let mut merger = Merger {
         node: node.item(),
         live_values: live_values(&live_elements, live),
@@ -125,6 +129,7 @@ impl<'v> Merger<'_, 'v> {
         let mut shared: VecDeque<PathElement> = applied.iter().filter(is_shared).cloned().collect();
         // The next shared item in the applied order: live items may not overtake it.
         let mut next_shared = shared.pop_front();
+
         while let Some(next_item) = self.next_item(&live, &applied, next_shared.as_ref()) {
             match next_item {
                 NextItem::Skip => drop(live.pop_front()),
@@ -141,6 +146,7 @@ impl<'v> Merger<'_, 'v> {
                     if with_live || next_shared.as_ref() == Some(&element) {
                         next_shared = shared.pop_front();
                     }
+
                     let live_value = self.live_values.get(&element).copied().flatten();
                     self.push(live_value, self.applied_values.get(&element).copied());
                     self.done.insert(element);
@@ -159,6 +165,7 @@ impl<'v> Merger<'_, 'v> {
         let Some((live_element, _)) = live.front() else {
             return applied.front().map(|_| NextItem::Applied { with_live: false });
         };
+
         let is_applied = self.applied_values.contains_key(live_element);
         if let Some(applied_element) = applied.front() {
             if live_element == applied_element {
@@ -168,9 +175,11 @@ impl<'v> Merger<'_, 'v> {
                 return Some(NextItem::Skip);
             }
         }
+
         if !is_applied {
             return Some(NextItem::Live);
         }
+
         let is_done = self.done.contains(live_element);
         if applied.is_empty() {
             Some(NextItem::Skip)

@@ -26,6 +26,7 @@ pub fn with_sent_quantities(
     let mut found = Vec::new();
     in_struct(type_def, object, false, &mut found);
     let sent = (!found.is_empty()).then(sent)?;
+
     let mut respelt = None;
     for Found { pointer, is_in_map } in found {
         let Some(decoded) = object.pointer(&pointer).and_then(Value::as_str) else { continue };
@@ -36,9 +37,11 @@ pub fn with_sent_quantities(
             Some(_) if !is_in_map && decoded == "0" => "0m".to_owned(),
             _ => decoded.to_owned(),
         };
+
         if !is_in_map && is_binary_multiple_of_eight(&given) {
             given.insert(0, '0');
         }
+
         if given != decoded {
             *respelt.get_or_insert_with(|| object.clone()).pointer_mut(&pointer)? = given.into();
         }
@@ -70,6 +73,7 @@ fn below(
     found: &mut Vec<Found>,
 ) {
     let start = found.len();
+
     match (shape, value) {
         (Shape::Quantity, _) if is_atomic => {
             found.push(Found { pointer: String::new(), is_in_map: false });
@@ -89,6 +93,7 @@ fn below(
         }
         _ => {}
     }
+
     for Found { pointer, .. } in &mut found[start..] {
         *pointer = format!("/{}{pointer}", key.to_string().replace('~', "~0").replace('/', "~1"));
     }

@@ -74,6 +74,7 @@ pub(crate) fn are_valid(type_def: &TypeDef, old: &Value, new: &Value) -> bool {
     let root = Node::Struct(type_def);
     let mut validator = Validator { duplicates: Duplicates::Allowed, problems: Vec::new() };
     validator.value(root, Scope::Object, old);
+
     if let Value::Object(members) = new {
         let changed =
             members.iter().filter(|(name, new)| new.is_null() || !is_copy(old.member(name), new));
@@ -81,6 +82,7 @@ pub(crate) fn are_valid(type_def: &TypeDef, old: &Value, new: &Value) -> bool {
     } else {
         validator.value(root, Scope::Object, new);
     }
+
     validator.problems.is_empty()
 }
 

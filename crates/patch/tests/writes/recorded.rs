@@ -94,9 +94,11 @@ fn replay_step(server: &mut Server, step: &Value, at: &str) -> bool {
     let request = Request::of(step);
     let expected = &step["expect"];
     let succeeded = expected["status"].as_u64().unwrap() < 400;
+
     if step["method"] != "POST" {
         server.settle();
     }
+
     match step["method"].as_str().unwrap() {
         "GET" => {
             let found = server.get(request.kind, &request.name);
@@ -194,6 +196,7 @@ fn compare_refusals(refusal: Refusal, expected: &Value, at: &str) -> bool {
             (409, conflicts.to_string())
         }
     };
+
     assert_eq!(json!(status), expected["status"], "{at}: {text}");
     let Some(message) = expected["json"]["message"].as_str() else { return true };
     if status != 404 && !message.contains("is invalid:") {

@@ -132,11 +132,13 @@ impl Server {
     pub(crate) fn write(&mut self, target: Target<'_>, write: Write) -> Result<Value, Refusal> {
         self.seconds += 1;
         let now = Timestamp::from_unix_seconds(1_700_000_000 + self.seconds).unwrap();
+
         let type_def = target.kind.type_def();
         let live = self.get(target.kind, target.name);
         if live.is_none() && !matches!(write, Write::Create(_) | Write::Apply { .. }) {
             return Err(Refusal::Status(404, "not found".to_owned()));
         }
+
         let reset = match target.subresource {
             "" => managed::reset_on_main(),
             _ => managed::reset_on_status(),
@@ -144,10 +146,12 @@ impl Server {
         let versions = OneVersion { group_version: GROUP_VERSION, type_def };
         let endpoint = endpoint(target, &reset, &versions);
         let writer = Writer { manager: target.manager, now };
+
         let mut new = match write {
             Write::Apply { body, force } => managed::apply(&endpoint, live, &body, writer, force)?,
             other => managed::update(&endpoint, live, requested(type_def, live, other)?, writer),
         };
+
         reset_fields(live, &mut new, target);
         if let Some(live) = live {
             managed::keep_times_if_unchanged(live, &mut new);
@@ -172,6 +176,7 @@ impl Server {
             if has_it {
                 continue;
             }
+
             let body = json!({
                 "apiVersion": GROUP_VERSION, "kind": "FlowSchema", "metadata": {"name": name},
                 "status": {"conditions": [condition]},
@@ -227,10 +232,12 @@ fn requested(type_def: &TypeDef, live: Option<&Value>, write: Write) -> Result<V
         Write::Strategic(patch) => patch::strategic(type_def, live, patch)?,
         Write::Apply { .. } => panic!("applies are not requested objects"),
     };
+
     let mut object = decode(type_def, Tree::from(value))
         .map_err(|error| Refusal::Status(422, error.to_string()))?
         .value;
     type_def.apply_defaults(&mut object);
+
     if is_create {
         let metadata = object["metadata"].as_object_mut().unwrap();
         for name in WIPED_ON_CREATE {
@@ -254,6 +261,7 @@ fn reset_fields(live: Option<&Value>, new: &mut Value, target: Target<'_>) {
         metadata.shift_remove("managedFields");
         metadata.extend(entries.map(|entries| ("managedFields".to_owned(), entries)));
     }
+
     let system = [
         ("uid", json!(format!("uid-of-{}", target.name))),
         ("resourceVersion", json!("1")),
@@ -263,5 +271,6 @@ fn reset_fields(live: Option<&Value>, new: &mut Value, target: Target<'_>) {
     for (name, value) in system {
         new["metadata"][name] = value;
     }
+
     *new = decode_value(target.kind.type_def(), std::mem::take(new)).unwrap();
 }

@@ -86,6 +86,7 @@ impl<'a> MetadataFields<'a> {
     fn read(reader: &mut JsonReader<'a>, resource_version: &'a str) -> Option<Self> {
         let resource_version = resource_version.as_bytes().into();
         let mut fields = Self { resource_version, ..Self::default() };
+
         reader.object(|reader, name| {
             match &*name {
                 b"name" => fields.name = reader.string()?,
@@ -107,6 +108,7 @@ impl<'a> MetadataFields<'a> {
             }
             Some(())
         })?;
+
         Some(fields)
     }
 
@@ -114,6 +116,7 @@ impl<'a> MetadataFields<'a> {
         let gaps_len: usize = self.managers.iter().map(|manager| manager.fields_v1.len()).sum();
         let mut encoded = Vec::with_capacity(json_len - gaps_len);
         let out = &mut encoded;
+
         put_bytes(out, 1, &self.name);
         put_bytes(out, 2, &self.generate_name);
         put_bytes(out, 3, &self.namespace);
@@ -121,6 +124,7 @@ impl<'a> MetadataFields<'a> {
         put_bytes(out, 5, &self.uid);
         put_bytes(out, 6, &self.resource_version);
         put_integer(out, 7, self.generation);
+
         match self.creation_timestamp {
             Some(time) => put_timestamp(out, 8, time),
             None => put_bytes(out, 8, &[]),
@@ -131,6 +135,7 @@ impl<'a> MetadataFields<'a> {
         if let Some(seconds) = self.grace_period {
             put_integer(out, 10, seconds);
         }
+
         put_map(out, 11, &self.labels);
         put_map(out, 12, &self.annotations);
         for owner in &self.owners {
@@ -139,10 +144,12 @@ impl<'a> MetadataFields<'a> {
         for finalizer in &self.finalizers {
             put_bytes(out, 14, finalizer);
         }
+
         let mut gaps = Vec::with_capacity(self.managers.len());
         for manager in &self.managers {
             gaps.push((manager.put_with_gap(out, 17), manager.fields_v1.clone()));
         }
+
         MetadataMessage { encoded, gaps }
     }
 }
@@ -235,6 +242,7 @@ impl<'a> ManagerFields<'a> {
             put_timestamp(out, 4, time);
         }
         put_bytes(out, 6, &self.fields_type);
+
         let gap_len = self.fields_v1.len();
         if gap_len > 0 {
             put_length(out, 7, bytes_field_len(gap_len));

@@ -80,16 +80,19 @@ impl<'a> JsonReader<'a> {
     pub(super) fn unix_seconds(&mut self) -> Option<i64> {
         self.skip(b'"')?;
         let year = i16::from(self.two_digits()?) * 100 + i16::from(self.two_digits()?);
+
         let mut parts = [0; 5];
         for (part, separator) in parts.iter_mut().zip(*b"--T::") {
             self.skip(separator)?;
             *part = self.two_digits()?;
         }
         self.rest = self.rest.strip_prefix(b"Z\"")?;
+
         // Go's zero time, in the year 1, has an encoding of its own.
         if year == 1 {
             return None;
         }
+
         let [month, day, hour, minute, second] = parts;
         let time = DateTime::new(year, month, day, hour, minute, second, 0).ok()?;
         Some(Offset::UTC.to_timestamp(time).ok()?.as_second())
@@ -139,6 +142,7 @@ impl<'a> JsonReader<'a> {
         if !self.rest.starts_with(b"{") {
             return None;
         }
+
         let (_, inside_entry) = self.rest[..find_boundary(self.rest)?].split_last()?;
         let length = inside_entry.iter().rposition(|byte| *byte == b'}')? + 1;
         let start = self.total_len - self.rest.len();

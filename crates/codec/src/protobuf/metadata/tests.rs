@@ -16,6 +16,7 @@ fn check(metadata: Value) -> bool {
         let Some(fast) = MetadataMessage::of(&json, "7") else { return false };
         let mut bytes = Vec::new();
         fast.push(&json, &mut bytes);
+
         metadata.as_object_mut().unwrap().entry("resourceVersion").or_insert(json!("7"));
         let general = message(partial_object_metadata(), &json!({ "metadata": metadata }), None);
         assert_eq!(bytes, general, "{metadata}");
@@ -30,6 +31,7 @@ fn every_field_of_object_meta_is_encoded_as_by_the_general_encoder() {
     for seed in 0..500 {
         let mut metadata = object(&mut Source::new(seed), ObjectMeta::type_def().unwrap(), 10);
         check(metadata.clone());
+
         let entries = metadata.get_mut("managedFields").and_then(Value::as_array_mut);
         for entry in entries.into_iter().flatten() {
             // The growing key moves the end through each offset of a search block.
@@ -37,6 +39,7 @@ fn every_field_of_object_meta_is_encoded_as_by_the_general_encoder() {
             entry["fieldsV1"] =
                 json!({ key: { r#"k:{"port":80,"protocol":"TCP"}"#: { ".": {} } } });
         }
+
         metadata["annotations"] = json!({ "a": "\"b\\\n.".repeat(seed as usize) });
         assert!(check(metadata.clone()), "{metadata}");
     }

@@ -60,6 +60,7 @@ fn invalid_wire_format_is_rejected_like_kube_apiserver() {
         "proto: wrong wireType = 2 for field MatchingPrecedence"
     );
     assert_eq!(rejected_raw("0a 02 28 01"), "proto: wrong wireType = 0 for field UID");
+
     assert_eq!(rejected_raw("0a 05 01"), "unexpected EOF");
     assert_eq!(rejected_raw("0c"), "proto: FlowSchema: wiretype end group for non-group");
     assert_eq!(rejected_raw("00 01"), "proto: FlowSchema: illegal tag 0 (wire type 0)");
@@ -68,6 +69,7 @@ fn invalid_wire_format_is_rejected_like_kube_apiserver() {
         "proto: FlowSchema: illegal tag 0 (wire type 34359738368)"
     );
     assert_eq!(rejected_raw("7f"), "proto: illegal wireType 7");
+
     assert_eq!(
         rejected_raw("08 80 80 80 80 80 80 80 80 80 80 01"),
         "proto: wrong wireType = 0 for field ObjectMeta"
@@ -147,6 +149,7 @@ fn random_bytes_are_decoded_or_rejected() {
 fn corrupted_objects_are_decoded_or_rejected() {
     let (_, kind) = flow_schema();
     let mut read = 0;
+
     for name in [
         "io.k8s.api.flowcontrol.v1.FlowSchema",
         "io.k8s.api.core.v1.Pod",
@@ -158,6 +161,7 @@ fn corrupted_objects_are_decoded_or_rejected() {
             let mut source = Source::new(seed);
             let value = object(&mut source, type_def, 8);
             let mut message = encode(type_def, &kind, &value);
+
             for _ in 0..=source.below(3) {
                 let at = source.below(message.len());
                 match source.below(3) {
@@ -169,5 +173,6 @@ fn corrupted_objects_are_decoded_or_rejected() {
             read += usize::from(is_stable(type_def, &message));
         }
     }
+
     assert!(read > 20, "too few of them were read to show anything: {read}");
 }

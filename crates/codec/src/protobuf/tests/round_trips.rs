@@ -93,6 +93,7 @@ fn object_from_kube_apiserver_round_trips() {
         },
         "status": {}
     });
+
     let (_, read) = decode_as(type_def, &encode(type_def, &kind, &recorded)).unwrap();
     assert_eq!(read.to_string(), recorded.to_string());
 }

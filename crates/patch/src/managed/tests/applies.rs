@@ -56,12 +56,14 @@ fn conflicts_are_listed_manager_by_manager() {
     new["metadata"]["labels"]["b"] = json!("2");
     new["metadata"]["labels"]["c"] = json!("3");
     let live = stored(&updated(Some(&live), new, "smp", 2));
+
     let labels = json!({"a": "9", "b": "9", "c": "9"});
     let Err(ApplyError::Conflict(conflicts)) =
         applied_labels(Some(&live), &labels, ("two", 2), false)
     else {
         panic!("no conflict")
     };
+
     assert_eq!(
         conflicts.to_string(),
         "Apply failed with 3 conflicts: conflicts with \"smp\" using \
@@ -103,6 +105,7 @@ fn applies_of_bodies_that_are_no_such_object_are_refused() {
             .unwrap_err()
     };
     let bad = |text: &str| ApplyError::BadRequest(text.to_owned());
+
     assert_eq!(refusal(json!(null)), bad("invalid object type: /, Kind="));
     assert_eq!(
         refusal(json!({"apiVersion": "v2", "kind": "ConfigMap"})),
@@ -116,12 +119,14 @@ fn applies_of_bodies_that_are_no_such_object_are_refused() {
         refusal(json!({"apiVersion": format!("/{GROUP_VERSION}"), "kind": "FlowSchema"})),
         bad("invalid object type: /, Kind=")
     );
+
     assert_eq!(
         refusal(
             json!({"apiVersion": GROUP_VERSION, "kind": "FlowSchema", "metadata": {"managedFields": []}})
         ),
         bad("metadata.managedFields must be nil")
     );
+
     assert!(matches!(refusal(json!([])), ApplyError::BadRequest(_)));
     assert_eq!(
         refusal(
