@@ -5,25 +5,25 @@ use super::MediaType;
 /// The representations that a route can respond with.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Offer {
-    /// The media types, preferred first.
+    /// The media types, most preferred first.
     pub media_types: &'static [MediaType],
-    /// Whether objects can be turned into Tables.
+    /// Whether clients can request the response as a Table.
     pub tables: bool,
-    /// Whether objects can be cut down to their metadata.
+    /// Whether clients can request the response as PartialObjectMetadata.
     pub partial_metadata: bool,
 }
 
-/// The offer for plain documents and virtual objects.
+/// The offer for responses that have neither a Table nor a metadata-only form, such as discovery.
 pub const DOCUMENT: Offer =
     Offer { media_types: &MediaType::ALL, tables: false, partial_metadata: false };
 
-/// The offer for objects that are built for the response and not stored.
+/// The offer for objects that are not stored, such as the response to a TokenReview.
 pub const ANSWER: Offer = Offer { partial_metadata: true, ..DOCUMENT };
 
 /// The offer for stored objects.
 pub const OBJECT: Offer = Offer { tables: true, partial_metadata: true, ..DOCUMENT };
 
-/// The kind and group by which clients request aggregated discovery.
+/// The kind, group and version by which clients request aggregated discovery.
 const AGGREGATED_KIND: &str = "APIGroupDiscoveryList";
 const AGGREGATED_GROUP: &str = "apidiscovery.k8s.io";
 const AGGREGATED_VERSION: &str = "v2";
@@ -33,9 +33,9 @@ const AGGREGATED_VERSION: &str = "v2";
 pub struct Accepted {
     /// The media type.
     pub media_type: MediaType,
-    /// The form of the object.
+    /// The conversion to apply to the object before encoding it.
     pub transform: Transform,
-    /// The client asked for indented JSON.
+    /// Whether the client asked for indented JSON.
     pub pretty: bool,
 }
 
@@ -48,7 +48,7 @@ impl Accepted {
     ///
     /// # Errors
     ///
-    /// The message of the 406 that names what is offered.
+    /// The message for a 406 response, which lists the media types that can be streamed.
     pub fn check_stream(self) -> Result<(), String> {
         if self.media_type != MediaType::Yaml {
             return Ok(());
@@ -62,17 +62,17 @@ impl Accepted {
 /// The conversion applied to the object before it is encoded.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Transform {
-    /// Nothing.
+    /// The object is sent as it is.
     None,
     /// A `meta.k8s.io` Table.
     Table(MetaVersion),
-    /// Its metadata only.
+    /// Only the object's metadata.
     PartialObjectMetadata(MetaVersion),
-    /// The metadata of each item.
+    /// Only the metadata of each item of a list.
     PartialObjectMetadataList(MetaVersion),
 }
 
-/// The version of `meta.k8s.io` that the client knows.
+/// The version of `meta.k8s.io` that the client asked for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum MetaVersion {
     /// `v1`
@@ -96,7 +96,7 @@ impl MetaVersion {
 ///
 /// # Errors
 ///
-/// The message of the 406 that names what is offered.
+/// The message for a 406 response, which lists the offered media types.
 pub fn negotiate(accept: &str, offer: &Offer) -> Result<Accepted, String> {
     negotiate_where(accept, offer, |_| true)
 }
@@ -126,8 +126,8 @@ fn negotiate_where(
     )
 }
 
-/// The first offered media type that matches the best clause, for documents with their own media
-/// types.
+/// Picks the offered media type that the client prefers, or the first one on a tie. This is for
+/// documents whose media types are not in `MediaType`.
 #[must_use]
 pub fn choose<'o>(accept: &str, offered: &[&'o str]) -> Option<&'o str> {
     let accept = if accept.trim().is_empty() { "*/*" } else { accept };
@@ -147,7 +147,7 @@ pub fn negotiate_aggregated(accept: &str) -> Option<Accepted> {
 ///
 /// # Errors
 ///
-/// The message of the 406 that names what the route produces.
+/// The message for a 406 response, which lists the media types that the route produces.
 pub fn check_route(accept: &str, produces: &[&str]) -> Result<(), String> {
     let accept = if accept.trim().is_empty() { "*/*" } else { accept };
     let taken = accept.split(',').any(|clause| {
@@ -160,7 +160,7 @@ pub fn check_route(accept: &str, produces: &[&str]) -> Result<(), String> {
     Err(format!("406: Not Acceptable\n\nAvailable representations: {}", produces.join(", ")))
 }
 
-/// One part of an `Accept` header.
+/// One comma-separated media range of an `Accept` header, with its parameters.
 struct Clause<'a> {
     main: &'a str,
     sub: &'a str,
@@ -168,7 +168,7 @@ struct Clause<'a> {
     parameters: Vec<(&'a str, &'a str)>,
 }
 
-/// The clauses, best first; equal ones keep their order.
+/// Parses the clauses and sorts them by descending `q` value. Ties keep the header's order.
 fn clauses(accept: &str) -> Vec<Clause<'_>> {
     let mut clauses: Vec<Clause<'_>> = accept.split(',').filter_map(Clause::parse).collect();
     clauses.sort_by(|a, b| b.quality.total_cmp(&a.quality));

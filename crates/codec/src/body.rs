@@ -21,12 +21,12 @@ pub use type_meta::not_text;
 /// How many bytes of a body an error quotes.
 const SUMMARY_BYTES: usize = 30;
 
-/// How unknown and duplicate fields are handled.
+/// The `fieldValidation` parameter: how unknown and duplicate fields are handled.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FieldValidation {
-    /// Nothing.
+    /// They are not reported.
     Ignore,
-    /// A warning for each.
+    /// Each one causes a warning.
     Warn,
     /// The request fails.
     Strict,
@@ -43,13 +43,13 @@ pub struct Body {
     pub raw: RawTexts,
 }
 
-/// The kinds that are known, served or not.
+/// Tells which kinds are registered, whether or not the server serves them.
 pub trait Kinds {
     /// Whether the kind is registered.
     fn is_known(&self, kind: &GroupVersionKind) -> bool;
 }
 
-/// Kinds that kube-apiserver registers anew for each group and version.
+/// Whether kube-apiserver registers this kind separately in every group and version.
 #[must_use]
 pub fn is_in_each_version(kind: &str) -> bool {
     const KINDS: [&str; 7] = [
@@ -66,14 +66,14 @@ pub fn is_in_each_version(kind: &str) -> bool {
 
 /// The kind that a body is decoded as.
 pub trait ReadAs {
-    /// The kind.
+    /// The kind that the route expects.
     fn kind(&self) -> &GroupVersionKind;
 
-    /// Whether the kind has a Rust or recorded type. Bodies of other kinds must state their kind,
-    /// which is trusted until validation.
+    /// Whether the kind has a fixed type, as built-in kinds do. The body of a custom resource must
+    /// state its kind, which is not checked until validation.
     fn is_typed(&self) -> bool;
 
-    /// Reads a document.
+    /// Decodes a parsed body into canonical form.
     ///
     /// # Errors
     ///
@@ -86,11 +86,11 @@ pub trait ReadAs {
     }
 }
 
-/// A kind without a resource of its own, such as Scale.
+/// Decodes a body with a given type. This is for kinds without their own resource, such as Scale.
 pub struct Typed<'a> {
     /// The kind.
     pub kind: &'a GroupVersionKind,
-    /// Its type.
+    /// The kind's type.
     pub type_def: &'a TypeDef,
 }
 
@@ -108,11 +108,11 @@ impl ReadAs for Typed<'_> {
     }
 }
 
-/// Reads a body as an object of the kind that the route takes.
+/// Decodes a request body as an object of the kind that the route expects.
 ///
 /// # Errors
 ///
-/// 400 in kube-apiserver's form.
+/// A 400 Status with kube-apiserver's message.
 pub fn read(
     text: &[u8],
     media_type: MediaType,
@@ -128,7 +128,8 @@ pub fn read(
     let Parsed { tree, repeated_keys } =
         parse_strictly(text, media_type, Some(kind)).map_err(|error| match &error.kind {
             Some(found) => match check_kind(found, kind, kinds) {
-                // A kind can be known even if it has no protobuf encoding.
+                // A kind without a protobuf encoding can still be known. Report it as the wrong
+                // kind then, as for a JSON body.
                 Err(WrongKind::Rejected(why)) if error.lacks_encoding => {
                     cannot_be_handled(found, kind, &why)
                 }
@@ -161,7 +162,7 @@ pub fn read(
 
     let Decoded { mut value, problems } = read_as.decode(tree).map_err(|why| refuse(&why))?;
     let warnings = match field_validation {
-        // Protobuf skips the fields of later releases in silence.
+        // Unknown fields of a protobuf body, such as those of newer releases, are dropped silently.
         _ if media_type == MediaType::Protobuf => Vec::new(),
         FieldValidation::Ignore => Vec::new(),
         FieldValidation::Warn => [repeated_keys.lines, problems].concat(),
@@ -198,7 +199,7 @@ fn cannot_be_handled(found: &GroupVersionKind, kind: &GroupVersionKind, why: &st
     ))
 }
 
-/// Checks that an unstructured document states its type.
+/// Checks that the body of a custom resource has a `kind` and an `apiVersion`.
 fn check_type_meta(tree: &Tree, kind: &GroupVersionKind, text: &[u8]) -> Result<(), WrongKind> {
     let is_missing_in = |field| tree.text_member(field).is_none_or(str::is_empty);
     if is_missing_in("kind") {
@@ -211,7 +212,8 @@ fn check_type_meta(tree: &Tree, kind: &GroupVersionKind, text: &[u8]) -> Result<
     Ok(())
 }
 
-/// Rejects an `apiVersion` without a version; the route's own group has been defaulted by now.
+/// Rejects an `apiVersion` that names another group than the route's, and no version. In the
+/// route's own group, a missing version has already been defaulted.
 fn check_version(found: &GroupVersionKind, text: &[u8]) -> Result<(), String> {
     if found.version.is_empty() { Err(is_missing("apiVersion", text)) } else { Ok(()) }
 }
@@ -224,7 +226,7 @@ fn is_missing(name: &str, text: &[u8]) -> String {
 ///
 /// # Errors
 ///
-/// kube-apiserver's text for bodies that do not parse.
+/// kube-apiserver's message for a body that does not parse.
 pub fn parse(text: &[u8], media_type: MediaType) -> Result<Tree, String> {
     parse_strictly(text, media_type, None).map(|parsed| parsed.tree).map_err(|error| error.why)
 }
@@ -233,7 +235,7 @@ pub fn parse(text: &[u8], media_type: MediaType) -> Result<Tree, String> {
 ///
 /// # Errors
 ///
-/// kube-apiserver's text.
+/// kube-apiserver's message for a body that is not a valid DeleteOptions.
 pub fn read_delete_options(text: &[u8], media_type: MediaType) -> Result<Value, String> {
     let expected = GroupVersionKind::new("meta.k8s.io", "v1", "DeleteOptions");
     let parsed = parse_strictly(text, media_type, Some(&expected));
@@ -255,8 +257,8 @@ pub fn read_delete_options(text: &[u8], media_type: MediaType) -> Result<Value, 
     }
 }
 
-/// A parsed body, with the problems that only the parser can detect. Duplicate JSON fields remain
-/// in the tree.
+/// A parsed body, with the duplicate keys that the YAML parser found. Duplicate JSON fields remain
+/// in the tree, and decoding reports them.
 struct Parsed {
     tree: Tree,
     repeated_keys: RepeatedKeys,
@@ -266,7 +268,7 @@ struct Parsed {
 struct ParseError {
     kind: Option<GroupVersionKind>,
     why: String,
-    /// The kind has no protobuf encoding.
+    /// Whether the error is that the kind has no protobuf encoding.
     lacks_encoding: bool,
 }
 
@@ -282,7 +284,8 @@ impl From<DecodeError> for ParseError {
     }
 }
 
-/// Protobuf bodies may omit their kind if an expected kind is given.
+/// Parses a body and collects its duplicate YAML keys. A protobuf body may omit its kind if
+/// `expected` is given.
 fn parse_strictly(
     text: &[u8],
     media_type: MediaType,
@@ -355,7 +358,7 @@ fn check_kind(
     )))
 }
 
-/// Whether a kind is the same in all groups and versions.
+/// Whether a kind is unversioned, which means that it is the same in all groups and versions.
 fn is_general(kind: &GroupVersionKind) -> bool {
     const GENERAL: [&str; 5] =
         ["Status", "APIVersions", "APIGroupList", "APIGroup", "APIResourceList"];
@@ -388,7 +391,7 @@ fn unrecognized(kind: &GroupVersionKind, why: &str, text: &[u8]) -> Status {
     ))
 }
 
-/// The start of a body: as text if it looks like JSON, else in hexadecimal digits.
+/// The start of a body for an error message: as text if it looks like JSON, else in hexadecimal.
 fn summary(text: &[u8]) -> String {
     let Some(first) = text.first() else { return "<empty>".to_owned() };
     let cut = &text[..text.len().min(SUMMARY_BYTES)];

@@ -6,7 +6,7 @@ use base64::engine::general_purpose::{GeneralPurpose, NO_PAD, URL_SAFE_NO_PAD};
 use base64::{DecodeError, Engine as _, alphabet};
 use serde::Serialize;
 
-/// Accepts any trailing bits after the last byte.
+/// A base64 decoder that, like Go's, accepts non-zero trailing bits in the last character.
 const LENIENT: GeneralPurpose =
     GeneralPurpose::new(&alphabet::URL_SAFE, NO_PAD.with_decode_allow_trailing_bits(true));
 
@@ -17,7 +17,7 @@ const VERSION: &str = "meta.k8s.io/v1";
 pub struct ContinueToken {
     /// The revision of the list; `None` resumes at the latest one.
     pub revision: Option<u64>,
-    /// The first key that may come next, relative to the resource.
+    /// The lowest key that the next page may contain, relative to the resource's key prefix.
     pub start: String,
 }
 
@@ -68,7 +68,7 @@ impl ContinueToken {
         Self { revision, start: format!("{key}\0") }
     }
 
-    /// The token as clients get it.
+    /// Encodes the token as the string that clients receive.
     #[must_use]
     pub fn encode(&self) -> String {
         let rv = self.revision.map_or(-1, |revision| i64::try_from(revision).unwrap_or(i64::MAX));
@@ -77,11 +77,11 @@ impl ContinueToken {
         URL_SAFE_NO_PAD.encode(serde_json::to_vec(&wire).unwrap_or_default())
     }
 
-    /// Reads a token.
+    /// Decodes a token that a client sent.
     ///
     /// # Errors
     ///
-    /// 400
+    /// A 400 Status if the token is malformed.
     pub fn decode(token: &str) -> Result<Self, Status> {
         Self::read(token).map_err(|why| {
             Status::bad_request(format!("invalid continue token: continue key is not valid: {why}"))

@@ -1,4 +1,4 @@
-//! JSON as kube-apiserver writes it: `<`, `>`, `&`, U+2028 and U+2029 escaped, a newline at the end.
+//! Writes JSON with kube-apiserver's escapes for `<`, `>`, `&`, U+2028 and U+2029.
 
 mod members;
 pub(crate) mod projection;
@@ -35,7 +35,7 @@ fn write(value: &impl Serialize, formatter: impl Formatter) -> Vec<u8> {
     out
 }
 
-/// A formatter that escapes what could be taken for HTML.
+/// A formatter that also escapes `<`, `>`, `&`, U+2028 and U+2029, as Go's JSON encoder does.
 struct Escaping<F>(F);
 
 macro_rules! delegate {
@@ -70,7 +70,7 @@ impl<F: Formatter> Formatter for Escaping<F> {
 
 /// The first character to escape: its offset, its escape sequence and its length in bytes.
 fn next_escape(text: &str) -> Option<(usize, &'static [u8], usize)> {
-    // Fast path: most strings have none. 0xE2 is the first byte of U+2028 and U+2029.
+    // Fast path: most strings need no escape. 0xE2 is the first byte of U+2028 and U+2029.
     if !text.bytes().any(|byte| matches!(byte, b'<' | b'>' | b'&' | 0xE2)) {
         return None;
     }

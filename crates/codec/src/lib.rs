@@ -18,7 +18,7 @@ pub mod raw;
 mod round_trips;
 pub mod yaml;
 
-/// A media type that objects are read and written in.
+/// A media type in which objects can be read and written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum MediaType {
     /// `application/json`
@@ -30,10 +30,10 @@ pub enum MediaType {
 }
 
 impl MediaType {
-    /// Every media type, in the order in which the server prefers and names them.
+    /// Every media type, in the server's order of preference. Error messages use the same order.
     pub const ALL: [Self; 3] = [Self::Json, Self::Yaml, Self::Protobuf];
 
-    /// The name.
+    /// The media type as written in a `Content-Type` header.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {

@@ -1,4 +1,4 @@
-//! The types of older API versions, made from those of v1.
+//! Derives the types of older API versions from the v1 types.
 
 use std::sync::Arc;
 
@@ -8,9 +8,9 @@ use features::{Release, ResourceHistory};
 use openapi::recorded;
 use openapi::resource::{GroupVersion, Resource, Serves};
 
-/// The package prefix that identifies v1's own types.
+/// The prefix of the OpenAPI names of flowcontrol's v1 types.
 const PACKAGE: &str = "io.k8s.api.flowcontrol.v1.";
-/// The type that differs.
+/// The only type whose fields differ between the flowcontrol versions.
 const LIMITED: &str = "LimitedPriorityLevelConfiguration";
 const NOMINAL: &str = "nominalConcurrencyShares";
 const ASSURED: &str = "assuredConcurrencyShares";
@@ -18,7 +18,7 @@ const ASSURED: &str = "assuredConcurrencyShares";
 const VERSIONS: [(&str, &str); 3] =
     [("v1beta3", NOMINAL), ("v1beta2", ASSURED), ("v1beta1", ASSURED)];
 
-/// The resources of the older versions, newest first.
+/// The resources of flowcontrol's beta versions, newest version first.
 pub fn flow_control() -> Vec<(GroupVersion, Resource)> {
     let current = recorded::group_versions().iter().find(|recorded| {
         let key = recorded.group_version();
@@ -38,7 +38,7 @@ pub fn flow_control() -> Vec<(GroupVersion, Resource)> {
     all.collect()
 }
 
-/// The beta versions that have the same fields as a resource of `v1`, in any release.
+/// Copies of a `v1` resource for each beta version that has the same fields, in any release.
 pub fn aliases<'a>(
     key: &'a GroupVersion,
     current: &'a Resource,
@@ -63,7 +63,7 @@ fn with_type(current: &Resource, type_def: TypeDef) -> Resource {
     resource
 }
 
-/// A version, and how it differs from v1.
+/// A beta version of flowcontrol: its OpenAPI package, and its name for the shares field.
 struct Older {
     package: String,
     shares: &'static str,
@@ -92,7 +92,8 @@ impl Older {
         TypeDef { openapi_name, fields: fields.collect(), ..current.clone() }
     }
 
-    /// A shares field that is always serialized; its default depends on more than its own value.
+    /// The shares field of a beta version, which is always serialized. It has no schema default,
+    /// because defaulting also replaces 0, and in v1beta3 depends on an annotation.
     fn plain_shares(&self, field: Field) -> Field {
         Field {
             name: self.shares.to_owned(),

@@ -13,7 +13,7 @@ use api::meta::GroupVersionKind;
 
 /// The number of objects per kind.
 const OBJECTS: u64 = 12;
-/// Their maximum depth.
+/// The depth below which generated objects get no optional fields.
 const DEPTH: usize = 8;
 
 /// An object in canonical form, generated from a seed.
@@ -26,13 +26,13 @@ fn canonical(kind: &GroupVersionKind, type_def: &TypeDef, seed: u64) -> Value {
     value
 }
 
-/// Reads what was written.
+/// Parses and decodes an encoded object.
 fn read(type_def: &TypeDef, text: &[u8], media_type: MediaType) -> Result<Value, String> {
     let tree = body::parse(text, media_type)?;
     decode(type_def, tree).map(|decoded| decoded.value).map_err(|mismatch| mismatch.to_string())
 }
 
-/// The texts from shortly before they differ.
+/// Excerpts of both texts around their first difference, for a failure message.
 fn difference(found: &str, expected: &str) -> String {
     let same = found.chars().zip(expected.chars()).take_while(|(a, b)| a == b).count();
     let part =
@@ -94,7 +94,7 @@ fn json_is_the_same_when_written_in_pieces() {
     }
 }
 
-/// Replaces, removes, adds or moves about one in `rarity` of the values.
+/// Randomly mutates about one in `rarity` values: replaces them, or sorts, drops or adds fields.
 fn disturb(value: &mut Value, source: &mut Source, rarity: usize) {
     match value {
         Value::Object(fields) => fields.values_mut().for_each(|it| disturb(it, source, rarity)),

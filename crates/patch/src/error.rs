@@ -18,7 +18,7 @@ pub enum PatchError {
     /// 400 with this message.
     #[error("{0}")]
     BadRequest(String),
-    /// 422 with a generic message; this one is only logged.
+    /// 422. The response to a PATCH request has a generic message instead of this one.
     #[error("{0}")]
     Unprocessable(String),
     /// Like [`Self::Unprocessable`], for a failed `test` operation.

@@ -1,20 +1,20 @@
-//! Bounds the work of a test by counting instructions, which a busy machine does not change.
+//! Tests how work grows with input size by counting instructions, which machine load cannot skew.
 
 use std::process::Command;
 
-/// Holds the size of the input in a process whose instructions are counted.
+/// The environment variable that passes the input size to the test process under Valgrind.
 const SIZE: &str = "COUNTED_INPUT_SIZE";
 
-/// Runs `work` on an input of `size`. With Valgrind on the `PATH`, the calling test then runs again
-/// on two smaller inputs, and fails if eight times the input takes over twelve times the
-/// instructions. That leaves room for sorting; quadratic code approaches 64 times.
+/// Runs `work` on an input of `size`. With Valgrind on the `PATH`, it also reruns the calling test
+/// on small inputs, and fails if eight times the input takes over twelve times the instructions.
+/// That leaves room for sorting, whereas quadratic code approaches 64 times.
 pub(crate) fn assert_about_linear(size: usize, work: impl Fn(usize)) {
     if let Ok(size) = std::env::var(SIZE) {
         return work(size.parse().unwrap());
     }
 
     if !eventually::skip_without("valgrind") {
-        // The difference to a tiny input leaves out the start of the process.
+        // Subtracting the count for a tiny input removes the cost of starting the process.
         let [start, small, large] = [10, 10 + 250, 10 + 8 * 250].map(instructions);
         let small = small - start;
         let large = large - start;

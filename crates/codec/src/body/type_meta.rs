@@ -67,14 +67,14 @@ fn last_text<'t>(tree: &'t Tree, wanted: &str) -> &'t str {
     texts.next().unwrap_or_default()
 }
 
-/// The TypeMeta field that a name matches. kube-apiserver finds these two case-insensitively,
-/// however it decodes the rest.
+/// The TypeMeta field that a name matches. kube-apiserver looks up `kind` and `apiVersion`
+/// case-insensitively, although other field names are case-sensitive.
 fn names_type(name: &str) -> Option<&'static str> {
     let is = |wanted: &str| name.chars().map(folded).eq(wanted.chars().map(folded));
     ["kind", "apiVersion"].into_iter().find(|wanted| is(wanted))
 }
 
-/// Folds case as Go does; two non-ASCII letters fold to ASCII ones.
+/// Folds case as Go does: the Kelvin sign and the long s fold to ASCII `k` and `s`.
 fn folded(letter: char) -> char {
     match letter {
         '\u{212a}' => 'k',
@@ -104,7 +104,7 @@ mod tests {
         Ok(format!("{} {}", kind.group_version(), kind.kind))
     }
 
-    /// Matches kube-apiserver's responses to creates.
+    /// The expected values are from kube-apiserver's responses to create requests.
     #[test]
     fn kind_and_version_are_matched_case_insensitively() {
         for (text, expected) in [

@@ -22,12 +22,12 @@ impl<'a> Members<'a> {
         serde_json::from_str(text).ok()
     }
 
-    /// The names and the texts.
+    /// Iterates over the name and the JSON text of each field.
     pub fn iter(&self) -> impl Iterator<Item = (&str, &'a str)> {
         self.0.iter().map(|(name, value)| (&*name.0, value.get()))
     }
 
-    /// The text of a field.
+    /// The JSON text of a field's value.
     #[must_use]
     pub fn get(&self, name: &str) -> Option<&'a str> {
         self.iter().find(|(found, _)| *found == name).map(|(_, text)| text)

@@ -9,15 +9,15 @@ use serde_json::value::RawValue;
 
 use super::Name;
 
-/// A longer path keeps all that is below this depth, so that no path can exhaust the stack.
+/// Longer paths are cut to this depth, and the whole value there is kept. This bounds stack use.
 const DEPTH_MAX: usize = 8;
 
 /// The parts of a JSON value to keep.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Projection {
-    /// All of it.
+    /// The whole value.
     Whole,
-    /// Only how many fields or items it has. It becomes a list of as many zeros.
+    /// Only the number of fields or items. The value is replaced by a list of that many zeros.
     Count,
     /// These fields of an object, or of each object in a list.
     Fields(BTreeMap<String, Self>),
@@ -37,14 +37,14 @@ impl Projection {
         }
     }
 
-    /// Also keeps the size of the map or list at a path, of which nothing else may be kept.
+    /// Also keeps the size of the map or list at a path. Nothing inside that value can be kept.
     pub fn count<'p>(&mut self, path: impl IntoIterator<Item = &'p str>) {
         if let Some(place) = self.place_of(path) {
             *place = Self::Count;
         }
     }
 
-    /// `None` if a parent of the path is kept whole.
+    /// Finds or adds the node for a path; `None` if an ancestor is kept whole or counted.
     fn place_of<'p>(&mut self, path: impl IntoIterator<Item = &'p str>) -> Option<&mut Self> {
         path.into_iter().take(DEPTH_MAX).try_fold(self, |parent, name| match parent {
             Self::Fields(fields) => Some(fields.entry(name.to_owned()).or_default()),
@@ -75,7 +75,7 @@ impl Copier<'_> {
     }
 }
 
-/// Ends a list or an object, each of whose parts was followed by a comma.
+/// Closes a list or an object, after removing the comma that follows its last element.
 fn close(out: &mut String, bracket: char) {
     if out.ends_with(',') {
         out.pop();
@@ -176,8 +176,12 @@ mod tests {
 
     fn project(kept: &[&str], counted: &[&str], json: &str) -> Option<String> {
         let mut projection = Projection::default();
-        kept.iter().for_each(|path| projection.keep(path.split('.')));
-        counted.iter().for_each(|path| projection.count(path.split('.')));
+        for path in kept {
+            projection.keep(path.split('.'));
+        }
+        for path in counted {
+            projection.count(path.split('.'));
+        }
         projection.apply(json.as_bytes())
     }
 

@@ -14,7 +14,7 @@ use crate::json;
 
 const SCHEMA: &str = "io.k8s.apiextensions-apiserver.pkg.apis.apiextensions.v1.JSONSchemaProps";
 
-/// The message layout of a free-form value.
+/// The message layout of a free-form value. The variants list their field numbers and names.
 #[derive(Clone, Copy)]
 enum Form {
     /// `{1 raw}`
@@ -45,12 +45,12 @@ impl Form {
     }
 }
 
-/// Writes the message body of a value.
+/// Writes the fields of the message that holds a free-form value.
 pub(super) fn put(out: &mut Vec<u8>, openapi_name: &str, value: &Value) {
     let form = Form::of(openapi_name);
     match (form, value) {
         (Form::Raw, Value::Null) => {}
-        // Escaped as in a JSON response.
+        // A RawExtension gets the same HTML escapes as a JSON response.
         (Form::Raw, value) if openapi_name == RAW_EXTENSION => {
             put_bytes(out, 1, &json::to_vec(value));
         }
@@ -77,7 +77,7 @@ fn put_schema(out: &mut Vec<u8>, number: u32, value: &Value) {
     }
 }
 
-/// Reads the message of a value.
+/// Decodes the message that holds a free-form value.
 pub(super) fn read(
     reader: &mut Reader<'_>,
     openapi_name: &str,
@@ -89,7 +89,7 @@ pub(super) fn read(
     }
 }
 
-/// JSON, or an object in an envelope of its own.
+/// Decodes the `raw` field, which holds either JSON or a protobuf object in its own envelope.
 fn raw(reader: &mut Reader<'_>, openapi_name: &str, bytes: &[u8]) -> Result<Tree, DecodeError> {
     let name = openapi_name.rsplit('.').next().unwrap_or_default();
     match scalar::last_bytes(bytes, name, "Raw")? {

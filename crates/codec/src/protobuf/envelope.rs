@@ -1,4 +1,4 @@
-//! The envelope around an object: the prefix, its kind, and for watches a frame.
+//! The `runtime.Unknown` envelope that carries an object's kind, and the framing of watch events.
 
 use validation::text::go_quote as quote;
 
@@ -6,7 +6,7 @@ use super::wire::{BYTES, Cursor, put_bytes, put_length, put_message};
 use super::{DecodeError, PREFIX};
 use api::meta::GroupVersionKind;
 
-/// An object whose kind is decoded and whose message is not.
+/// An object's `apiVersion` and `kind`, with its message still encoded.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Envelope {
     /// The API version, such as `v1`; empty if the body has none.
@@ -113,7 +113,7 @@ impl Envelope {
         Ok(found)
     }
 
-    /// As Go shows the struct.
+    /// Formats the TypeMeta as Go's `%#v` does, for error messages.
     fn type_meta(&self) -> String {
         format!(
             "runtime.TypeMeta{{APIVersion:{}, Kind:{}}}",
@@ -123,7 +123,7 @@ impl Envelope {
     }
 }
 
-/// Wraps a message in an envelope, with the two empty strings that kube-apiserver appends.
+/// Wraps a message in an envelope.
 pub(super) fn seal(api_version: &str, kind: &str, raw: &[u8]) -> Vec<u8> {
     let mut out = Vec::with_capacity(api_version.len() + kind.len() + raw.len() + 32);
     put_head(&mut out, api_version, kind, raw.len());
@@ -132,7 +132,7 @@ pub(super) fn seal(api_version: &str, kind: &str, raw: &[u8]) -> Vec<u8> {
     out
 }
 
-/// Appends what precedes a message of this length in its envelope.
+/// Appends the part of the envelope that precedes a message of `length` bytes.
 pub(super) fn put_head(out: &mut Vec<u8>, api_version: &str, kind: &str, length: usize) {
     out.extend_from_slice(&PREFIX);
     put_message(out, 1, |out| {
@@ -142,13 +142,14 @@ pub(super) fn put_head(out: &mut Vec<u8>, api_version: &str, kind: &str, length:
     put_length(out, 2, length);
 }
 
-/// Appends what follows the message.
+/// Appends the rest of the envelope: `contentEncoding` and `contentType`, which kube-apiserver
+/// writes as empty strings.
 pub(super) fn put_tail(out: &mut Vec<u8>) {
     put_bytes(out, 3, &[]);
     put_bytes(out, 4, &[]);
 }
 
-/// One event of a watch: `object` is in its envelope, the event is not.
+/// Encodes a watch event. `object` must be in its envelope; the event itself gets no envelope.
 #[must_use]
 pub fn watch_event(event_type: &str, object: &[u8]) -> Vec<u8> {
     let mut event = Vec::with_capacity(object.len() + 32);
@@ -157,7 +158,7 @@ pub fn watch_event(event_type: &str, object: &[u8]) -> Vec<u8> {
     event
 }
 
-/// Appends the [`watch_event`] of a message, which is copied only once.
+/// Wraps the message `raw` in an envelope and appends its [`watch_event`], copying `raw` only once.
 pub fn push_watch_event(out: &mut Vec<u8>, event_type: &str, kind: &GroupVersionKind, raw: &[u8]) {
     let mut head = Vec::new();
     put_head(&mut head, &kind.group_version(), &kind.kind, raw.len());
@@ -175,7 +176,7 @@ pub fn push_watch_event(out: &mut Vec<u8>, event_type: &str, kind: &GroupVersion
     }
 }
 
-/// A message of a stream, with its length in front. `None` for one of 4 GiB or more.
+/// Frames a message for a stream with a 4-byte length prefix; `None` if it has 4 GiB or more.
 #[must_use]
 pub fn with_length(message: &[u8]) -> Option<Vec<u8>> {
     let length = u32::try_from(message.len()).ok()?;

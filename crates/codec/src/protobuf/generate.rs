@@ -1,4 +1,4 @@
-//! Values in canonical form, made from a type's table and a seed.
+//! Generates random objects in canonical form for tests, from a `TypeDef` and a seed.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +8,7 @@ use serde_json::{Map, Value, json};
 /// A seeded RNG (SplitMix64).
 pub(crate) struct Source {
     state: u64,
-    /// How many more structs get fields that may be absent.
+    /// How many more structs may get optional fields. This bounds the size of the objects.
     structs: usize,
 }
 
@@ -90,14 +90,14 @@ impl Source {
         match self.below(4) {
             0 | 1 => self.pick(&WHOLE).to_owned(),
             2 => (0..self.below(8)).map(|_| self.pick(&PARTS)).collect(),
-            // Longer than a line.
+            // Often long enough for the YAML writer to wrap it.
             _ => {
                 (0..self.below(60)).map(|_| self.pick(&["word", " ", " ", "it's", "x: "])).collect()
             }
         }
     }
 
-    /// Any JSON.
+    /// A random JSON value with at most `room` levels of non-empty containers.
     fn json(&mut self, room: usize) -> Value {
         let kinds = if room == 0 { 6 } else { 8 };
         match self.below(kinds) {
@@ -120,7 +120,7 @@ impl Source {
     }
 }
 
-/// An object of a type; `room` bounds how deep it gets.
+/// A random object of a type. Optional fields are left out below the depth `room`.
 pub(crate) fn object(source: &mut Source, type_def: &TypeDef, room: usize) -> Value {
     let mut members = Map::new();
     let room = if source.structs == 0 { 0 } else { room };
@@ -135,7 +135,7 @@ pub(crate) fn object(source: &mut Source, type_def: &TypeDef, room: usize) -> Va
         let value = match field.presence {
             Presence::Optional | Presence::OmitZero if absent => continue,
             Presence::Nullable if absent => Value::Null,
-            // Terminates: fields that are always written never form a cycle.
+            // The recursion ends, because fields that are always written never form a cycle.
             _ => value(source, &field.shape, room.saturating_sub(1)),
         };
 

@@ -29,7 +29,8 @@ type Types = BTreeMap<(String, String, String), Arc<TypeDef>>;
 
 static TYPES: PerRelease<Types> = PerRelease::new(|release| load(release, Arc::clone));
 
-/// With the fields of all releases. A body then loses those that its release lacks, as JSON does.
+/// The types with the fields of all releases. Fields that the server's release lacks are dropped
+/// from a protobuf body in a later step, as they are from a JSON body.
 static WIRE_TYPES: LazyLock<Types> =
     LazyLock::new(|| load(Release::LATEST, openapi::internal::wire_type));
 

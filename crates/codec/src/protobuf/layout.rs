@@ -12,7 +12,7 @@ const META: &str = "io.k8s.apimachinery.pkg.apis.meta.v1.";
 pub(super) const FIELDS_V1: &str = "io.k8s.apimachinery.pkg.apis.meta.v1.FieldsV1";
 pub(super) const RAW_EXTENSION: &str = "io.k8s.apimachinery.pkg.runtime.RawExtension";
 
-/// A numbered slot in a message.
+/// What a field number of a message stands for.
 #[derive(Debug)]
 pub(super) enum Slot<'t> {
     /// A field, and its index in the type.
@@ -98,13 +98,13 @@ impl<'t> Layout<'t> {
     }
 }
 
-/// Whether a field is written even when absent, as Go's non-pointer values are. Pointers, lists,
-/// maps and bytes are written only when present.
+/// Whether a field is written even when it is absent from the JSON, as Go's non-pointer values are.
+/// Pointers, lists, maps and bytes are written only when present.
 pub(super) fn is_plain(type_def: &TypeDef, field: &Field) -> bool {
     match (&field.shape, field.presence) {
         (Shape::List(_) | Shape::Map(_) | Shape::Bytes, _) => false,
         (_, Presence::Always | Presence::OmitZero) => true,
-        // Plain structs that JSON shows as null when they are zero.
+        // Non-pointer structs that JSON shows as null when they are zero.
         (Shape::Time | Shape::MicroTime, Presence::Nullable) => true,
         (Shape::Json(name), Presence::Nullable) => *name == RAW_EXTENSION,
         // The only non-pointer time that JSON omits when it is zero.
@@ -115,8 +115,8 @@ pub(super) fn is_plain(type_def: &TypeDef, field: &Field) -> bool {
     }
 }
 
-/// Whether a list is wrapped in its own message, with the items in field 1. All other wrapped lists
-/// are map values.
+/// Whether a list field is wrapped in its own message, with the items in field 1. Lists that are
+/// map values are wrapped too, but the code for maps handles them.
 pub(super) fn is_wrapped_list(type_def: &TypeDef, field: &Field) -> bool {
     field.name == "verbs" && is_meta(type_def, "APIResource")
 }
@@ -125,7 +125,7 @@ fn is_meta(type_def: &TypeDef, name: &str) -> bool {
     type_def.openapi_name.strip_prefix(META) == Some(name)
 }
 
-/// Shows a field's Go name, for error messages.
+/// Formats a field's Go name, which is guessed from its JSON name, for error messages.
 #[derive(Clone, Copy)]
 pub(super) struct GoName<'f>(pub(super) &'f Field);
 

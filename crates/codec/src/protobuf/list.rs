@@ -1,4 +1,4 @@
-//! A list in protobuf, in parts, so that it can be sent item by item.
+//! Encodes a list in parts, so that a response can be streamed item by item.
 
 use api::meta::{GroupVersionKind, ListMeta};
 use api::schema::Described as _;
@@ -12,14 +12,14 @@ const ITEMS_FIELD: u32 = 2;
 /// The bytes around the items of a list.
 #[derive(Debug)]
 pub struct ListEnvelope {
-    /// What precedes the items.
+    /// The bytes before the first item.
     pub head: Vec<u8>,
-    /// What follows them.
+    /// The bytes after the last item.
     pub tail: Vec<u8>,
 }
 
 impl ListEnvelope {
-    /// `kind` is that of the list, and `items_bytes` the sum of [`Self::item_len`] over its items.
+    /// `kind` is the list's kind, and `items_bytes` the sum of [`Self::item_len`] over its items.
     #[must_use]
     pub fn new(kind: &GroupVersionKind, metadata: &Value, items_bytes: usize) -> Self {
         let mut list_meta = Vec::new();

@@ -1,6 +1,6 @@
 //! `application/vnd.kubernetes.protobuf`: objects as protobuf messages in an envelope.
 //!
-//! There is no generated code: each type's table gives the field numbers. The output matches
+//! There is no generated code: each `TypeDef` gives the field numbers. The output matches
 //! kube-apiserver byte for byte: fields ordered by number, map entries ordered by key, and
 //! non-pointer values written even when zero.
 
@@ -45,7 +45,7 @@ const LEVELS_MAX: usize = 127;
 /// A decoding error, with kube-apiserver's message where it has one.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum DecodeError {
-    /// There are no bytes.
+    /// The input is empty.
     #[error("empty data")]
     Empty,
     /// The prefix is missing.
@@ -53,7 +53,7 @@ pub enum DecodeError {
         "provided data does not appear to be a protobuf message, expected prefix [107 56 115 0]"
     )]
     Prefix,
-    /// There is only the prefix.
+    /// Nothing follows the prefix.
     #[error("empty body")]
     EmptyBody,
     /// No kind is given.
@@ -62,7 +62,7 @@ pub enum DecodeError {
     /// No version is given.
     #[error("Object 'apiVersion' is missing in '{0}'")]
     MissingVersion(String),
-    /// The kind has no type.
+    /// No type is known for the kind.
     #[error("no kind {:?} is registered for version {:?}", .0.kind, .0.group_version())]
     NoKind(GroupVersionKind),
     /// The bytes are not in the wire format.
@@ -71,7 +71,7 @@ pub enum DecodeError {
     /// Embedded JSON is invalid.
     #[error("not JSON: {0}")]
     Json(String),
-    /// A time that RFC 3339 cannot write.
+    /// A time is outside the range that RFC 3339 can represent.
     #[error("Time.MarshalJSON: year outside of range [0,9999]")]
     Time,
     /// Messages are nested too deeply.
@@ -82,7 +82,7 @@ pub enum DecodeError {
     TooLarge,
 }
 
-/// An object in its envelope.
+/// Encodes an object in its envelope.
 #[must_use]
 pub fn encode(type_def: &TypeDef, kind: &GroupVersionKind, object: &Value) -> Vec<u8> {
     seal(kind, &message(type_def, object, None))
@@ -99,7 +99,8 @@ pub fn encode_list<'v>(
     seal_list(kind, metadata, items.into_iter().map(|value| message(item, value, None)))
 }
 
-/// Encodes an object without an envelope, as a list item is, preserving its raw JSON.
+/// Encodes an object without an envelope, as needed for a list item. `texts` gives the original
+/// bytes of its raw JSON fields.
 #[must_use]
 pub fn message(type_def: &TypeDef, object: &Value, texts: Option<&RawTexts>) -> Vec<u8> {
     let mut message = Vec::new();
@@ -110,13 +111,13 @@ pub fn message(type_def: &TypeDef, object: &Value, texts: Option<&RawTexts>) -> 
     }
 }
 
-/// A [`message`] in its envelope.
+/// Wraps a [`message`] in an envelope.
 #[must_use]
 pub fn seal(kind: &GroupVersionKind, message: &[u8]) -> Vec<u8> {
     envelope::seal(&kind.group_version(), &kind.kind, message)
 }
 
-/// A list of [`message`]s in its envelope; `kind` is that of the list.
+/// Encodes a list of [`message`]s in its envelope; `kind` is the list's kind.
 #[must_use]
 pub fn seal_list(
     kind: &GroupVersionKind,
@@ -131,7 +132,7 @@ pub fn seal_list(
     [head, items, tail].concat()
 }
 
-/// A Status in its envelope.
+/// Encodes a Status in its envelope.
 #[must_use]
 #[deprecated(since = "0.1.5", note = "use `codec::protobuf::known::write`")]
 pub fn encode_status(status: &Status) -> Vec<u8> {
@@ -159,7 +160,8 @@ pub fn decode(
     Ok((kind, object.into_value()))
 }
 
-/// [`decode`] for a request body, which is decoded further from its tree.
+/// Like [`decode`], but returns a `Tree`, so that a request body can go through the same decoding
+/// as JSON.
 pub(crate) fn decode_tree(
     envelope: &Envelope,
     default: Option<&GroupVersionKind>,
@@ -177,7 +179,7 @@ fn levels(tree: &Tree) -> usize {
     }
 }
 
-/// The raw JSON of an object in its envelope.
+/// Extracts the original text of the raw JSON fields `members` from an object in its envelope.
 #[must_use]
 pub fn raw_texts(bytes: &[u8], type_def: &TypeDef, members: &[RawMember]) -> RawTexts {
     if members.is_empty() {

@@ -31,7 +31,8 @@ pub fn partial_object_metadata() -> &'static TypeDef {
     &TYPE
 }
 
-/// The first field of an object's message, which is that object as a `PartialObjectMetadata`.
+/// The leading metadata field of an object's message, with its tag and length. These bytes are
+/// also a complete `PartialObjectMetadata` message.
 #[must_use]
 pub fn leading_metadata(message: &[u8]) -> Option<&[u8]> {
     let mut cursor = Cursor::new(message);

@@ -1,7 +1,7 @@
-//! Raw JSON in messages, byte for byte.
+//! Preserves the raw JSON fields of a message byte for byte.
 //!
-//! Encoding and decoding use values, which lose the original text of raw JSON. For the few kinds
-//! that have any (`kinds::raw`), a second pass walks only the paths that lead to it.
+//! Encoding and decoding go through JSON values, which lose the original text. For the few kinds
+//! that have raw JSON fields (`kinds::raw`), a second pass walks only the paths to these fields.
 
 use api::internal::{EACH, RawMember};
 use api::schema::{Shape, TypeDef};
@@ -65,7 +65,7 @@ fn collect(
     Ok(())
 }
 
-/// Rewrites a message with `texts` as its raw JSON.
+/// Copies a message, and replaces its raw JSON fields with `texts`.
 pub(super) fn write(type_def: &TypeDef, message: &[u8], texts: &RawTexts) -> Vec<u8> {
     let paths: Vec<_> = texts.iter().map(|text| (text.path(), text.text())).collect();
     let mut out = Vec::with_capacity(message.len());
@@ -76,7 +76,7 @@ pub(super) fn write(type_def: &TypeDef, message: &[u8], texts: &RawTexts) -> Vec
     }
 }
 
-/// A path from a message to raw JSON, and its text.
+/// The path from a message to a raw JSON field, and that field's text.
 type TextAt<'t> = (&'t [Step], &'t str);
 
 fn put(
@@ -122,7 +122,8 @@ fn put(
     }
 }
 
-/// The remainders of the paths that go through a field; `index` selects a list item.
+/// Selects the paths that go through the field `name`, and makes them relative to that field. If
+/// the field is a list, they are relative to its item `index`.
 fn below<'t>(paths: &[TextAt<'t>], name: &str, shape: &Shape, index: usize) -> Vec<TextAt<'t>> {
     let through = paths.iter().filter_map(|(path, text)| {
         let rest = match path {

@@ -17,7 +17,8 @@ use api::meta::GroupVersionKind;
 
 /// The maximum nesting of messages, which bounds stack use.
 const DEPTH_MAX: usize = 64;
-/// The maximum cost of a decoded object: two bytes can expand to a struct of many fields.
+/// Bounds the size of a decoded object, because two bytes can expand to a struct of many fields.
+/// Each field, list item and map entry costs 1.
 const COST_MAX: usize = 1 << 20;
 /// The cost of a struct, excluding its fields.
 const STRUCT_COST: usize = 4;
@@ -50,8 +51,8 @@ impl<'l> Reader<'l> {
         Self { lookup, depth: 0, cost: 0 }
     }
 
-    /// An object in its envelope, with `kind` and `apiVersion` as its first fields. Missing parts of
-    /// the kind come from `default`.
+    /// Decodes an object from its envelope, with `kind` and `apiVersion` as its first fields.
+    /// Missing parts of the kind come from `default`.
     pub(super) fn object(
         &mut self,
         envelope: &Envelope,
@@ -69,7 +70,7 @@ impl<'l> Reader<'l> {
         Ok((kind, object))
     }
 
-    /// A struct in canonical form.
+    /// Decodes a message into an object in canonical form.
     pub(super) fn message(
         &mut self,
         type_def: &TypeDef,
@@ -88,7 +89,8 @@ impl<'l> Reader<'l> {
 
         let mut members = Vec::with_capacity(found.iter().flatten().count());
         for (index, (field, found)) in type_def.fields.iter().zip(found).enumerate() {
-            // `apiVersion` and `kind` are in the envelope. Most fields have a number, which saves the search.
+            // Skip fields that the message lacks, such as `apiVersion` and `kind`, which are in the
+            // envelope. `field.number` is tested first, because `number_of` is a linear search.
             if field.number == 0 && found.is_none() && layout.number_of(index).is_none() {
                 continue;
             }
@@ -214,7 +216,7 @@ impl<'l> Reader<'l> {
     ) -> Result<Option<Tree>, DecodeError> {
         let value = match found {
             None => None,
-            // Rules tell a pointer to the zero time from none.
+            // Validation distinguishes a pointer to Go's zero time from a nil pointer.
             Some(Found::Value(Tree::Null))
                 if matches!(&*field.name, "completionTime" | "deletionTimestamp") =>
             {

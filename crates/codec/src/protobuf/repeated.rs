@@ -37,7 +37,7 @@ impl Reader<'_> {
         Ok(())
     }
 
-    /// A list that is a message of its own.
+    /// Decodes a list that is wrapped in its own message, with the items in field 1.
     pub(super) fn list_message(
         &mut self,
         shape: &Shape,
@@ -56,8 +56,8 @@ impl Reader<'_> {
         Ok(Tree::List(items))
     }
 
-    /// Decodes a map entry; a missing key or value is zero. kube-apiserver ignores their wire
-    /// types.
+    /// Decodes a map entry; a missing key or value is the zero value. A key or value of the wrong
+    /// wire type is an error here, whereas kube-apiserver does not check these wire types.
     pub(super) fn entry(
         &mut self,
         shape: &Shape,

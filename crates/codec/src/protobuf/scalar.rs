@@ -10,7 +10,7 @@ use super::wire::{BYTES, Cursor, VARINT, put_bytes, put_integer};
 /// The zero time of Go, in seconds since the Unix epoch; it is written as an empty message.
 const ZERO_SECONDS: i64 = -62_135_596_800;
 
-/// Writes a time; anything else is written as the zero time.
+/// Writes the fields of a time message. The zero time and values that are not times get no fields.
 pub(super) fn put_time(out: &mut Vec<u8>, value: &Value, with_nanos: bool) {
     let Some(time) = value.as_str().and_then(|text| text.parse::<UtcTime>().ok()) else {
         return;
@@ -114,7 +114,8 @@ pub(super) fn int_or_string(bytes: &[u8]) -> Result<Value, DecodeError> {
     Ok(if is_text { self::text(text) } else { Value::from(number) })
 }
 
-/// The last value of the field with the number 1, in a message that has no other.
+/// The last occurrence of the bytes field number 1 in a message. Other fields are skipped.
+/// `message` and `field` are the names for error messages.
 pub(super) fn last_bytes<'b>(
     bytes: &'b [u8],
     message: &str,
@@ -138,7 +139,7 @@ pub(super) fn text(bytes: &[u8]) -> Value {
     Value::from(String::from_utf8_lossy(bytes))
 }
 
-/// A double as JSON has it: whole numbers become integers.
+/// Converts a double to JSON. Whole numbers up to 2^53 become integers.
 pub(super) fn double(number: f64) -> Value {
     const EXACT: f64 = 9_007_199_254_740_992.0;
     if number.fract() == 0.0 && number.abs() <= EXACT {

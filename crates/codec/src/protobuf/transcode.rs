@@ -1,7 +1,7 @@
 //! Encodes JSON text as a message in one pass, without building its value.
 //!
-//! It writes the same bytes as [`super::write`], but copies `fieldsV1` as it is stored. It fails if a
-//! value is not of its field's type or a map is not sorted; such text needs `write`.
+//! It writes the same bytes as [`super::write`], but copies `fieldsV1` as it is stored. It fails if
+//! a value is not of its field's type or a map is not sorted; the caller must then use `write`.
 
 use std::fmt;
 use std::ops::Range;
@@ -17,7 +17,8 @@ use super::wire::{put_bytes, put_message};
 use super::write::{put_absent, put_slots, put_value};
 use crate::json::Name;
 
-/// The [`super::message`] of an object's stored JSON; `None` if that must be made from its value.
+/// Encodes an object's stored JSON as a message. On `None`, the caller must parse the JSON and use
+/// [`super::message`].
 #[must_use]
 pub fn message_of_text(type_def: &TypeDef, json: &[u8]) -> Option<Vec<u8>> {
     let mut out = Vec::with_capacity(2 * json.len());
@@ -26,7 +27,7 @@ pub fn message_of_text(type_def: &TypeDef, json: &[u8]) -> Option<Vec<u8>> {
     Some(out)
 }
 
-/// Writes a value as the field `number`. For `null` it writes nothing, and gives `false`.
+/// Writes a JSON value as the field `number`. For `null` it writes nothing and returns `false`.
 struct Put<'a> {
     out: &'a mut Vec<u8>,
     number: u32,
@@ -115,7 +116,7 @@ impl<'de> Visitor<'de> for Struct<'_> {
         out.write_str("an object")
     }
 
-    /// Writes the fields in the order of the text, and then replaces that by the order of numbers.
+    /// Encodes the fields in the order of the JSON, then rearranges the bytes by field number.
     fn visit_map<A: MapAccess<'de>>(self, mut members: A) -> Result<(), A::Error> {
         let Self { out, type_def } = self;
         let start = out.len();
@@ -132,7 +133,7 @@ impl<'de> Visitor<'de> for Struct<'_> {
                 continue;
             };
 
-            // Only discovery has one, and that is not stored.
+            // Only discovery documents have a wrapped list, and they are never stored.
             if is_wrapped_list(type_def, field) {
                 return Err(unsupported());
             }

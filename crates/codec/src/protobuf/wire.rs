@@ -1,4 +1,5 @@
-//! Reading the wire format: varints, tags, lengths. Most writers are those of [`api::protobuf`].
+//! The protobuf wire format: varints, tags and lengths. Most functions for writing it are
+//! re-exported from [`api::protobuf`].
 
 use std::fmt::Display;
 
@@ -75,7 +76,7 @@ pub(super) enum Payload<'b> {
     Bytes(&'b [u8]),
 }
 
-/// Reads bytes from the front.
+/// Reads wire format values from the front of a byte slice.
 #[derive(Debug, Clone)]
 pub(super) struct Cursor<'b> {
     rest: &'b [u8],
@@ -95,7 +96,7 @@ impl<'b> Cursor<'b> {
         self.rest.is_empty()
     }
 
-    /// The next tag of a message, `None` at its end.
+    /// Reads the next tag; `None` at the end. `message` names the message in errors.
     pub(super) fn tag(&mut self, message: impl Display) -> Result<Option<Tag>, WireError> {
         if self.rest.is_empty() {
             return Ok(None);
@@ -191,13 +192,13 @@ impl<'b> Cursor<'b> {
     }
 }
 
-/// Appends a field with the message that `append` appends. Unlike [`api::protobuf::put_message`] it
-/// needs no buffer of its own.
+/// Appends a message field whose content is written by `append`. Unlike
+/// [`api::protobuf::put_message`], this needs no temporary buffer.
 pub(super) fn put_message(out: &mut Vec<u8>, number: u32, append: impl FnOnce(&mut Vec<u8>)) {
     put_bytes(out, number, &[]);
     let start = out.len();
     append(out);
-    // Replaces the length 0 by the real one, seven bits at a time.
+    // Replace the placeholder length 0 with the real length, as a varint.
     let mut at = start - 1;
     let mut length = out.len() - start;
     while length >= 0x80 {
@@ -216,7 +217,7 @@ pub(super) const DOUBLE: u8 = FIXED64;
 
 /// Appends the tag and the length of a field whose bytes the caller appends.
 pub(super) fn put_length(out: &mut Vec<u8>, number: u32, length: usize) {
-    // An integer field has the same bytes, but for the wire type in the low bits of the first one.
+    // An integer field has the same bytes, except for the wire type in the tag's low bits.
     let tag = out.len();
     put_integer(out, number, length as i64);
     out[tag] |= BYTES;

@@ -10,7 +10,7 @@ use super::layout::{Layout, Slot, is_plain, is_wrapped_list};
 use super::wire::{put_bytes, put_double, put_integer, put_message};
 use super::{any, scalar};
 
-/// Writes the fields of a struct; anything but an object is a struct of zero values.
+/// Writes the fields of a struct. A value that is not an object is written as the zero struct.
 pub(super) fn message(out: &mut Vec<u8>, type_def: &TypeDef, value: &Value) {
     let members = value.as_object();
     put_slots(out, &Layout::of(type_def), &|out, number, _, field| {
@@ -25,7 +25,7 @@ pub(super) fn message(out: &mut Vec<u8>, type_def: &TypeDef, value: &Value) {
     });
 }
 
-/// Calls `put` with the number and the index of each field, in the order of the message.
+/// Calls `put` with the number and the index of each field, in the order of the field numbers.
 pub(super) fn put_slots(
     out: &mut Vec<u8>,
     layout: &Layout<'_>,
@@ -39,7 +39,7 @@ pub(super) fn put_slots(
     }
 }
 
-/// Writes what stands for a field that the JSON lacks.
+/// Handles a field that the JSON lacks: writes its zero value if Go would, and otherwise nothing.
 pub(super) fn put_absent(out: &mut Vec<u8>, number: u32, type_def: &TypeDef, field: &Field) {
     if is_plain(type_def, field) {
         put_value(out, number, &field.shape, &Value::Null);

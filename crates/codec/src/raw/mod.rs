@@ -1,10 +1,11 @@
 //! Raw JSON fields, which are preserved byte for byte (`kinds::raw`).
 //!
-//! Objects are handled as values, which lose whitespace and number formatting. When raw JSON
-//! differs from how its value would be serialized, [`RawTexts`] travels with the object: from the
-//! request body to storage, which has the text in the field itself, and on to comparisons. JSON
-//! responses have it compacted, protobuf responses byte for byte. A text that no longer matches its
-//! value is dropped; a field without a text is serialized normally.
+//! Objects are handled as values, which lose whitespace and number formatting. If the text of a raw
+//! JSON field differs from its value's serialization, [`RawTexts`] accompanies the object from the
+//! request body to storage and to comparisons. Storage holds the text in the field itself.
+//!
+//! JSON responses contain the text compacted, and protobuf responses contain it byte for byte. A
+//! text that no longer matches its value is dropped. A field without a text is serialized normally.
 
 mod text;
 
@@ -17,12 +18,12 @@ use serde_json::value::RawValue;
 
 use super::json;
 
-/// A step from an object to a value inside it.
+/// One element of the path to a raw JSON field.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Step {
-    /// To a field.
+    /// A field of an object, by name.
     Member(&'static str),
-    /// To an item of a list.
+    /// An item of a list, by index.
     Item(usize),
 }
 
@@ -114,7 +115,7 @@ impl RawTexts {
         texts
     }
 
-    /// Keeps the texts under the path `names`, and takes the rest from `others`.
+    /// Keeps only the texts under the path `names`, and takes the texts outside it from `others`.
     #[must_use]
     pub fn below(mut self, names: &[&str], others: &Self) -> Self {
         self.0.retain(|text| leads_below(&text.path, names));
@@ -133,18 +134,18 @@ impl RawTexts {
         });
     }
 
-    /// Whether there are none.
+    /// Whether there are no texts.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// All of them.
+    /// Iterates over the texts.
     pub fn iter(&self) -> impl Iterator<Item = &RawText> {
         self.0.iter()
     }
 
-    /// The stored text at each path of a raw JSON field.
+    /// Each path at which `member` occurs in the object, with the text that would be stored there.
     #[must_use]
     pub fn of_member(&self, member: &RawMember, object: &Value) -> Vec<(Vec<Step>, String)> {
         let written = |path: &[Step]| match self.0.iter().find(|text| text.path == path) {
@@ -243,7 +244,9 @@ fn paths(member: &RawMember, object: &Value) -> Vec<Vec<Step>> {
 
             match value {
                 Value::Array(items) if *name == EACH => {
-                    items.iter().enumerate().for_each(|(index, item)| go(Step::Item(index), item));
+                    for (index, item) in items.iter().enumerate() {
+                        go(Step::Item(index), item);
+                    }
                 }
                 Value::Object(members) => {
                     if let Some(value) = members.get(*name) {

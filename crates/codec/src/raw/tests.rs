@@ -18,7 +18,7 @@ fn text_is_kept_only_if_it_differs_from_the_serialization() {
     for plain in [r#"{"b":1,"a":"é"}"#, "{}", "[1,2]", "5", "null"] {
         assert!(texts_of(DATA, &format!(r#"{{"data":{plain}}}"#)).is_empty(), "{plain}");
     }
-    // As kube-apiserver keeps them.
+    // kube-apiserver keeps each of these texts unchanged.
     for other in [r#"{"a": 1}"#, r#"{"a":1e3}"#, r#"{"a":1,"a":1}"#, r#"{"a":"\u0041"}"#, r#""<""#]
     {
         assert_eq!(texts_of(DATA, &format!(r#" {{"x":1, "data" :  {other} }}"#)), [other]);
@@ -52,7 +52,7 @@ fn compact_text_keeps_all_but_spaces() {
 
 #[test]
 fn canonical_form_sorts_keys_and_normalizes_numbers() {
-    // Matches kube-apiserver's response to an apply of each.
+    // The expected texts are from kube-apiserver's responses to server-side applies.
     for (sent, kept) in [
         (r#"{"b":1,"a":{"d":1,"c":2}}"#, r#"{"a":{"c":2,"d":1},"b":1}"#),
         (r#"{"a":1.0,"b":1e3,"c":1E5}"#, r#"{"a":1,"b":1000,"c":100000}"#),
@@ -113,7 +113,7 @@ fn subresource_replaces_only_its_own_texts() {
     assert_eq!(texts.iter().map(RawText::text).collect::<Vec<_>>(), ["[ 2]", "[3 ]"]);
 }
 
-/// The list of kinds must agree with the types on where raw JSON is.
+/// `kinds::raw::members` must list exactly the RawExtension fields of the built-in types.
 #[test]
 fn the_list_of_kinds_names_all_raw_json_of_their_types() {
     use api::schema::{Shape, TypeDef};

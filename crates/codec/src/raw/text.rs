@@ -31,7 +31,7 @@ pub(super) fn compact(text: &str) -> String {
     out
 }
 
-/// Serializes a value as kube-apiserver does maps: sorted keys, normalized numbers.
+/// Serializes a value as Go serializes untyped maps: with sorted keys and normalized numbers.
 pub(super) fn of_maps(value: &Value) -> String {
     let mut out = String::new();
     put(&mut out, value);

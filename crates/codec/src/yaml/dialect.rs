@@ -1,29 +1,30 @@
-//! Makes libyaml read what go-yaml reads.
+//! Preprocesses YAML text so that libyaml accepts what go-yaml accepts.
 //!
-//! go-yaml, which Kubernetes uses, is a port of an older libyaml. Where today's libyaml rejects
-//! what go-yaml takes, or its Rust port panics, a marker is put into the text that keeps two
-//! characters apart. The markers are taken out of every scalar again.
+//! go-yaml, which Kubernetes uses, is a port of an older libyaml. Current libyaml rejects some text
+//! that go-yaml accepts, and its Rust port panics on some. In these places a marker is inserted to
+//! separate two characters. After parsing, the markers are removed from every scalar.
 
 use std::borrow::Cow;
 use std::sync::LazyLock;
 
 use regex::{Captures, Regex};
 
-/// Ends a text that has no last line break: the port panics in a block scalar that lacks one.
-/// YAML counts it as a line break, and keeps it as it is, so it can be told from a real one.
+/// Appended to a text without a final line break, because the Rust port of libyaml panics if a
+/// block scalar lacks one. YAML counts U+2028 as a line break but does not normalize it to `\n`, so
+/// it can be recognized and removed afterwards.
 const LINE_SEPARATOR: char = '\u{2028}';
 
-/// The marker goes after the first group that matches:
-/// - `\'`, an escape that only go-yaml has. `\/` is one in both.
+/// Matches the places that need a marker. The marker goes after the first group that matched:
+/// - `\'`, an escape that only go-yaml has. The marker turns it into `\/`, which libyaml accepts.
 /// - A colon that ends a word in a flow collection, as in `[redis:, b]`.
-/// - A tag that runs into a comma, on which the port panics. With the marker it is an error.
+/// - A tag directly before a comma, on which the Rust port panics. With the marker it is an error.
 static TROUBLE: LazyLock<Option<Regex>> = LazyLock::new(|| {
     let colon = r#"([^\s"'\[\]{},][ \t]*:)[,?\[\]{}]"#;
     let tag = r"(!)(?:<[^<>\s]*>|[0-9A-Za-z_;/?:@&=+$.%~*'()-]*),";
     Regex::new(&format!(r"(\\)'|{colon}|{tag}")).ok()
 });
 
-/// A text as libyaml gets it.
+/// The text that is passed to libyaml, and what is needed to undo the changes to it.
 pub(super) struct Prepared<'t> {
     pub(super) text: Cow<'t, str>,
     marker: Option<String>,
@@ -51,12 +52,12 @@ impl<'t> Prepared<'t> {
         Self { text, marker, is_padded }
     }
 
-    /// Whether a byte offset lies past the original text.
+    /// Whether a byte offset is just after the appended `LINE_SEPARATOR`.
     pub(super) fn is_in_padding(&self, offset: u64) -> bool {
         self.is_padded && offset == self.text.len() as u64
     }
 
-    /// A scalar that ends at that offset, as it stood in the original text.
+    /// Removes the markers and the appended line break from a scalar that ends at the offset `end`.
     pub(super) fn restore(&self, mut scalar: String, end: u64) -> String {
         if self.is_in_padding(end) && scalar.ends_with(LINE_SEPARATOR) {
             scalar.pop();
@@ -68,8 +69,8 @@ impl<'t> Prepared<'t> {
     }
 }
 
-/// A slash and two private-use characters. They are made from the hash of the text, so that it does
-/// not contain them, not even as escapes.
+/// Builds the marker: a slash and two private-use characters. The characters are derived from the
+/// text's hash, so that the text is very unlikely to contain them, even as escapes.
 fn marker(text: &str) -> String {
     let hash = ring::digest::digest(&ring::digest::SHA256, text.as_bytes());
     let (pairs, _) = hash.as_ref().as_chunks::<2>();

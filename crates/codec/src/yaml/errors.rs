@@ -5,12 +5,12 @@ use super::limits;
 /// A YAML error and its line.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Error {
-    /// From 0.
+    /// The line number, starting at 0.
     pub line: usize,
     pub problem: Problem,
 }
 
-/// What is wrong.
+/// The cause of a YAML error.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Problem {
     #[error("yaml: {0}")]
@@ -55,7 +55,8 @@ impl Problem {
 }
 
 impl Error {
-    /// go-yaml names no line for the first one, and its parser counts from 0.
+    /// Formats the error as go-yaml does. It omits the line number for the first line, and counts
+    /// lines from 1 in scanner errors but from 0 in parser errors.
     pub(super) fn go_message(&self) -> String {
         match (&self.problem, self.line) {
             (Problem::Scanner(problem), line @ 1..) => {

@@ -1,4 +1,4 @@
-//! From nodes to the tree that JSON would give: follows aliases and merge keys, within limits.
+//! Converts YAML nodes to a JSON tree, expanding aliases and merge keys within limits.
 
 use std::collections::BTreeMap;
 
@@ -12,11 +12,11 @@ use super::resolve::Typed;
 /// A key that was set twice in one mapping.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RepeatedKey {
-    /// The line of the second value, from 0.
+    /// The line of the second value, starting at 0.
     pub line: usize,
-    /// As Go shows it.
+    /// The key, formatted as by Go's `%#v`.
     pub key: String,
-    /// One of the two came from a merge key, which exists to be overridden.
+    /// Whether either value came from a merge key (`<<`), whose fields are meant to be overridden.
     pub is_merged: bool,
 }
 
@@ -30,7 +30,8 @@ pub(super) fn expand(nodes: &[Node]) -> Result<(Tree, Vec<RepeatedKey>), Error> 
     Ok((tree, expansion.repeated))
 }
 
-/// The fields of a mapping by name, and by whether the key was text: `1` and `"1"` differ in YAML.
+/// The fields of a mapping, keyed by name and by whether the YAML key was a string, because `1` and
+/// `"1"` are different keys in YAML.
 type Fields = BTreeMap<(String, bool), Field>;
 
 struct Field {
@@ -75,7 +76,7 @@ impl Expansion<'_> {
         }
     }
 
-    /// Sets keys in their order. The last wins, also if it comes from a merge key.
+    /// Adds a mapping's entries in order. The last value of a key wins, even if it was merged in.
     fn fill(
         &mut self,
         fields: &mut Fields,
@@ -86,7 +87,7 @@ impl Expansion<'_> {
         for &[key, value] in children.as_chunks().0 {
             if matches!(&self.nodes[key].content, Content::Scalar(key) if key.is_merge_key()) {
                 match &self.nodes[value].content {
-                    // The first of a list wins.
+                    // In a list of mappings to merge, earlier ones take precedence.
                     Content::Sequence(list) => {
                         list.iter().rev().try_for_each(|item| self.merge(fields, *item, depth))?;
                     }
@@ -143,7 +144,7 @@ impl Expansion<'_> {
         if self.following.contains(&alias) {
             return Err(Problem::Recursive(name.to_owned()).at(line));
         }
-        // Merge keys follow aliases without going deeper into the tree.
+        // Aliases in merge keys recurse without deepening the tree, so they need their own limit.
         if self.following.len() >= limits::DEPTH_MAX {
             return Err(Problem::TooDeep.at(line));
         }
@@ -185,7 +186,8 @@ fn unsupported(key: &Typed, value: &Tree) -> Problem {
     Problem::UnsupportedKey { go_type, key: key.shown(), value }
 }
 
-/// As Go's `%#v` shows it. People meet this with a template that was not rendered: `{{ name }}`.
+/// Formats a value as Go's `%#v` does. Users usually see this output when an unrendered template
+/// such as `{{ name }}` is parsed as a mapping key.
 fn shown(tree: &Tree) -> String {
     let quote = validation::text::go_quote;
     match tree {

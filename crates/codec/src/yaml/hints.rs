@@ -1,6 +1,6 @@
 //! Names the invisible character that probably caused a syntax error in a user's file.
 //!
-//! Responses get no hints, because their texts must be kube-apiserver's.
+//! API responses get no hints, because their messages must match kube-apiserver's.
 
 use api::decode::Tree;
 
@@ -16,7 +16,8 @@ pub fn parse_yaml_file(bytes: &[u8]) -> Result<Tree, String> {
     })
 }
 
-/// The problem and its hint. `text` is what was parsed, and starts at `first_line` of its file.
+/// Formats an error with its hint. `text` is what was parsed, and starts at `first_line` of its
+/// file.
 pub fn describe_yaml_error(error: &Error, text: &str, first_line: usize) -> String {
     format!("{}{}", error.problem, hint(error, text, first_line).unwrap_or_default())
 }

@@ -3,11 +3,11 @@
 /// The maximum nesting of collections, as in JSON.
 pub(super) const DEPTH_MAX: usize = 127;
 
-/// The text that aliases may add to a document.
+/// The maximum number of bytes of scalars that aliases may add to a document.
 pub(super) const ALIASED_BYTES_MAX: usize = 32 << 20;
 
-/// go-yaml's limit: aliases may make 99 % of up to 400,000 nodes, falling evenly to 10 % of
-/// 4,000,000 and more. Small documents are not limited.
+/// go-yaml's limit on the share of nodes that come from aliases. It is 99 % for up to 400,000
+/// nodes, and falls linearly to 10 % at 4,000,000 nodes. Small documents are not limited.
 pub(super) fn is_excessive_aliasing(aliased: usize, visited: usize) -> bool {
     if aliased <= 100 || visited <= 1_000 {
         return false;

@@ -1,7 +1,7 @@
 //! YAML, read and written as Kubernetes does it.
 //!
-//! libyaml parses a text into nodes (`node`, helped by `dialect`). `expand` and `resolve` then give
-//! them the meaning that go-yaml gives them, as the same tree that JSON is read into.
+//! `dialect` preprocesses the text, and `node` parses it with libyaml. `expand` and `resolve` then
+//! interpret the nodes as go-yaml does, and build the same `Tree` that JSON is parsed into.
 
 mod dialect;
 mod errors;
@@ -37,12 +37,12 @@ pub struct Document {
 /// The duplicate keys of a document.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct RepeatedKeys {
-    /// One text for each, as `line 8: key "type" already set in map`.
+    /// One message per duplicate key, such as `line 8: key "type" already set in map`.
     pub lines: Vec<String>,
 }
 
 impl RepeatedKeys {
-    /// All of them as one error of kube-apiserver's parser; `None` if there are none.
+    /// The duplicate keys as one error in kube-apiserver's format; `None` if there are none.
     #[must_use]
     pub fn message(&self) -> Option<String> {
         let lines = self.lines.join("\n  ");
@@ -81,11 +81,12 @@ pub fn exceeds_yaml_limit(text: &[u8]) -> bool {
         .is_err_and(|error| matches!(error.problem, Problem::TooDeep | Problem::AliasesTooLarge))
 }
 
-/// Like [`exceeds_yaml_limit`], for a shallow type whose strict decoding rejects a deep value anyway.
+/// Like [`exceeds_yaml_limit`], for a document that is decoded strictly into a shallow type. Deep
+/// nesting usually does not count, because Go would reject such a value too.
 #[doc(hidden)]
 pub fn exceeds_strict_yaml_limit(text: &[u8]) -> bool {
     first_document(text).is_err_and(|error| match error.problem {
-        // Only merge keys can make a shallow value of a deep text.
+        // Only with merge keys can deeply nested text result in a shallow value.
         Problem::TooDeep => api::text::decode_lossy(text).contains("<<"),
         Problem::AliasesTooLarge => true,
         _ => false,
@@ -102,7 +103,8 @@ fn decode(bytes: &[u8]) -> Result<Cow<'_, str>, Error> {
     Ok(text.strip_prefix('\u{feff}').unwrap_or(text).into())
 }
 
-/// Reads one document of a file. Unlike in a body, nothing may follow it.
+/// Reads one document of a manifest file. Text after the document is an error, whereas it is
+/// ignored in a request body.
 pub fn read_manifest(text: &str) -> Result<(Tree, Vec<RepeatedKey>), Error> {
     let nodes = node::parse(text)?;
     match nodes.trailing_line {
@@ -141,7 +143,7 @@ mod tests {
     #[derive(serde::Deserialize)]
     struct Recorded {
         text: String,
-        /// The JSON it makes; empty where there is an error.
+        /// The resulting JSON; empty if parsing fails.
         json: String,
         error: Option<String>,
         /// The error in strict mode.

@@ -1,4 +1,4 @@
-//! A YAML document as it was written: scalars without types, aliases not yet followed, and lines.
+//! Parses YAML into nodes with line numbers. Scalars are still untyped, and aliases unexpanded.
 
 use std::collections::BTreeMap;
 use std::io::BufReader;
@@ -16,7 +16,7 @@ pub(super) type Id = usize;
 
 #[derive(Debug)]
 pub(super) struct Node {
-    /// From 0.
+    /// The line number, starting at 0.
     pub(super) line: usize,
     pub(super) content: Content,
 }
@@ -54,7 +54,7 @@ pub(super) fn parse(text: &str) -> Result<Nodes, Error> {
 
     let mut parser = Parser::new();
     parser.set_encoding(Encoding::Utf8);
-    // Without a buffer between, the parser would expand the whole text to four bytes a character.
+    // The parser decodes all available input to four bytes per character, so feed it in chunks.
     parser.set_input(BufReader::with_capacity(4096, prepared.text.as_bytes()));
 
     let mut builder = Builder::default();
@@ -142,7 +142,8 @@ impl Builder {
         if self.open.len() > limits::DEPTH_MAX { Err(Problem::TooDeep.at(line)) } else { Ok(()) }
     }
 
-    /// In a flow collection go-yaml ends a plain scalar at `?`, so `[https://a?b]` fails there.
+    /// In a flow collection go-yaml ends a plain scalar at `?`, so it rejects `[https://a?b]`.
+    /// libyaml accepts that, so this produces go-yaml's error.
     fn check_question_mark(&self, scalar: &Scalar, line: usize) -> Result<(), Error> {
         match self.open.last() {
             Some(&(parent, true)) if scalar.is_plain && scalar.text.contains('?') => {

@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 use super::node::{self, Content, Id, Node};
 use super::resolve::Typed;
 
-/// A value and its children. Aliases are not followed: their content has the alias's line.
+/// The lines of a value and of its children. An alias is a leaf: its content is not included.
 #[derive(Debug, Default)]
 pub struct Outline {
-    /// The line of its key, or of itself if it has none; from 0.
+    /// The line of the value's key, or of the value itself if it has no key. Starts at 0.
     pub line: usize,
-    /// Its type in JSON.
+    /// The value's JSON type; empty for an alias or an invalid scalar.
     kind: &'static str,
     fields: BTreeMap<String, Self>,
     items: Vec<Self>,
@@ -44,7 +44,7 @@ impl Outline {
         }
     }
 
-    /// An item of a List.
+    /// The outline of `items[index]` in a List object.
     pub fn list_item(&self, index: usize) -> Option<&Self> {
         self.fields.get("items")?.items.get(index)
     }
@@ -58,7 +58,7 @@ impl Outline {
                 let item = key.parse().ok().and_then(|index: usize| self.items.get(index));
                 item.or_else(|| self.fields.get(key)).map(|inner| (inner, rest))
             }
-            // A name may have dots of its own.
+            // A field name may contain dots, so try each prefix of the path as the name.
             None => (path.match_indices(['.', '[']).map(|(at, _)| at).chain([path.len()]))
                 .take(64)
                 .find_map(|at| Some((self.fields.get(&path[..at])?, &path[at..]))),
@@ -66,8 +66,8 @@ impl Outline {
         step.map_or(self, |(inner, rest)| inner.nearest(rest))
     }
 
-    /// The first value of a JSON type at a path as Go's decoder names it: without indexes and
-    /// map keys, and with the names of embedded structs.
+    /// Finds the first value of the JSON type `kind` at a path from one of Go's decoding errors.
+    /// Such a path omits indexes and map keys, and includes the names of embedded structs.
     pub fn of_type(&self, names: &[&str], kind: &str) -> Option<&Self> {
         let in_items = || self.items.iter().find_map(|item| item.of_type(names, kind));
         match names.split_first() {

@@ -1,13 +1,15 @@
-//! Reads JSON without the YAML parser, which is several times slower. Most clients apply JSON.
+//! A fast path for YAML bodies that are plain JSON, as most server-side apply requests are. The
+//! YAML parser is several times slower than the JSON parser.
 
 use api::decode::{Tree, parse_json};
 
 use super::limits::DEPTH_MAX;
 
-/// With every character escaped, such a name still fits the 1,024 that YAML allows a key.
+/// A field name of this length fits YAML's limit of 1,024 characters per key, even if every
+/// character is escaped.
 const NAME_BYTES_MAX: usize = 160;
 
-/// `None` unless the text is JSON that means the same as YAML.
+/// Parses the text as JSON; `None` unless the YAML parser is sure to give the same result.
 pub(super) fn read(text: &[u8]) -> Option<Tree> {
     let text = text.strip_suffix(b"\n").unwrap_or(text);
     let is_plain = text.starts_with(b"{")
@@ -20,7 +22,8 @@ pub(super) fn read(text: &[u8]) -> Option<Tree> {
     sort(&mut tree, 1).then_some(tree)
 }
 
-/// Sorts fields as the YAML reader does. Returns false at anything that it reports or reads differently.
+/// Sorts fields as the YAML reader does. Returns `false` on anything that the YAML reader might
+/// reject, report or read differently, such as duplicate keys and floats.
 fn sort(tree: &mut Tree, depth: usize) -> bool {
     match tree {
         _ if depth >= DEPTH_MAX => false,

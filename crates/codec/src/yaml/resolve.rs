@@ -1,4 +1,4 @@
-//! The type of a scalar, by go-yaml's reading of YAML 1.1.
+//! Resolves the type of a scalar by the rules of YAML 1.1, as go-yaml implements them.
 
 use api::decode::{Tree, canonical_base64};
 use base64::Engine as _;
@@ -18,7 +18,7 @@ pub(super) enum Typed {
     Null,
     Bool(bool),
     Int(i64),
-    /// Above the largest `i64`.
+    /// An integer above `i64::MAX`.
     Uint(u64),
     Float(f64),
     Text(String),
@@ -88,7 +88,8 @@ fn other_than_text(text: &str) -> Option<Typed> {
     })
 }
 
-/// Underscores are ignored; after a leading point they must be between digits.
+/// Parses a number. Underscores are ignored, but in a number that starts with `.` they must be
+/// between digits.
 fn number(text: &str) -> Option<Typed> {
     let is_digit = |character: char| character.is_ascii_digit();
     let is_between_digits =
@@ -103,7 +104,7 @@ fn number(text: &str) -> Option<Typed> {
     }
 }
 
-/// As in Go source: `0x`, `0o`, `0b` or a leading zero name the base.
+/// Parses an integer with Go's syntax: `0x`, `0o`, `0b` or a leading zero selects the base.
 fn integer(text: &str) -> Option<Typed> {
     let unsigned = text.strip_prefix(['+', '-']).unwrap_or(text);
     let (radix, digits) = match unsigned.as_bytes() {
@@ -115,7 +116,7 @@ fn integer(text: &str) -> Option<Typed> {
     };
 
     if digits.starts_with(['+', '-']) {
-        // go-yaml reads what follows `0b` a second time, with its sign.
+        // go-yaml parses the text after `0b` separately, so it accepts a sign there: `0b-1`.
         return i64::from_str_radix(text.strip_prefix("0b")?, 2).ok().map(Typed::Int);
     }
 
@@ -124,7 +125,7 @@ fn integer(text: &str) -> Option<Typed> {
     i64::try_from(signed).ok().map(Typed::Int).or((text == unsigned).then_some(Typed::Uint(size)))
 }
 
-/// A number too large for a float, such as the hash `123e4567`, is text.
+/// Parses a float. `None` if it overflows, so that a commit hash like `123e4567` stays a string.
 fn float(text: &str) -> Option<Typed> {
     text.parse().ok().filter(|number: &f64| number.is_finite()).map(Typed::Float)
 }
@@ -162,7 +163,7 @@ impl Typed {
         })
     }
 
-    /// The name of a JSON field with this key; `None` for the types that cannot be one.
+    /// The JSON field name for this key; `None` for the key types that kube-apiserver rejects.
     pub(super) fn name(&self) -> Option<String> {
         match self {
             Self::Null | Self::Uint(_) => None,
@@ -177,7 +178,7 @@ impl Typed {
         }
     }
 
-    /// As Go's `%#v` shows it.
+    /// Formats the value for error messages, like Go's `%#v`.
     pub(super) fn shown(&self) -> String {
         match self {
             Self::Null => "<nil>".to_owned(),
@@ -188,7 +189,7 @@ impl Typed {
     }
 }
 
-/// Go's format `g`.
+/// Formats a float like Go's `%g`.
 fn shortest(number: f32) -> String {
     let scientific = format!("{number:e}");
     let (digits, exponent) = scientific.split_once('e').unwrap_or_default();

@@ -10,12 +10,12 @@ const WIDTH: usize = 80;
 /// kube-apiserver escapes every character of a string that begins with this.
 const BYTE_ORDER_MARK: char = '\u{feff}';
 
-/// The position of a scalar.
+/// Where a scalar starts in the output, and how its lines are wrapped.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Position {
-    /// The column it starts at.
+    /// The column at which the scalar starts.
     pub(super) column: usize,
-    /// How far its further lines are indented.
+    /// The indentation of continuation lines.
     pub(super) indent: usize,
     /// The column after which the next space becomes a line break.
     width: usize,
@@ -24,7 +24,7 @@ pub(super) struct Position {
 impl Position {
     /// A position at which long lines are wrapped.
     pub(super) fn new(column: usize, indent: usize) -> Self {
-        // A top-level string is indented too.
+        // Indent even a top-level string, so that no continuation line can start with `---`.
         Self { column, indent: indent.max(2), width: WIDTH }
     }
 
@@ -49,7 +49,7 @@ pub(super) fn write(out: &mut String, text: &str, position: Position) {
 
 /// Whether the unquoted text would be read as text, and not as a number, boolean, time or null.
 fn resolves_to_text(text: &str) -> bool {
-    // kube-apiserver leaves `<<` plain, but as a key that would be read as a merge.
+    // kube-apiserver does not quote `<<`, but unquoted it would be read back as a merge key.
     resolve::is_text(text) && text != "<<" && !is_time(text) && !is_base_sixty(text)
 }
 
@@ -82,7 +82,7 @@ fn is_base_sixty(text: &str) -> bool {
         })
 }
 
-/// kube-apiserver escapes characters above U+FFFF, such as emoji.
+/// Whether a character needs no escape. kube-apiserver escapes all above U+FFFF, such as emoji.
 fn is_printable(character: char) -> bool {
     matches!(character, '\n' | ' '..='~' | '\u{a0}'..='\u{d7ff}' | '\u{e000}'..='\u{fffd}')
         && character != BYTE_ORDER_MARK
@@ -192,7 +192,8 @@ fn double_quoted(out: &mut String, text: &str, position: Position) {
     out.push('"');
 }
 
-/// Whether this space can become a line break; after another space, that one would be lost.
+/// Whether the space at `at` can become a line break. It cannot after another space, because YAML
+/// strips spaces at the end of a line.
 fn may_break_at(characters: &[char], at: usize) -> bool {
     at > 0 && at + 1 < characters.len() && characters[at - 1] != ' '
 }

@@ -1,4 +1,4 @@
-//! Writing values as YAML: keys in order, two spaces, lists level with their key.
+//! Writes values as YAML: sorted keys, two-space indentation, and lists not indented under a key.
 
 use std::cmp::Ordering;
 
@@ -14,7 +14,7 @@ const KEY_BYTES_MAX: usize = 128;
 pub fn to_vec(value: &Value) -> Vec<u8> {
     let mut out = String::new();
     node(&mut out, value, 0);
-    // Also needed after a block scalar that ends with an empty line.
+    // Scalars are written without their last line break, so a block scalar needs this one too.
     out.push('\n');
     out.into_bytes()
 }
@@ -96,7 +96,8 @@ fn new_line(out: &mut String, indent: usize) {
     out.extend(std::iter::repeat_n(' ', indent));
 }
 
-/// Merge sort. The order has cycles (`1a`, `2`, `12`, `1a`), on which `sort_by` panics.
+/// Sorts fields by key with a merge sort. `sort_by` could panic, because `natural_order` is not
+/// transitive: `1a` < `2` < `12` < `1a`.
 fn by_key<'a>(mut fields: Vec<(&'a String, &'a Value)>) -> Vec<(&'a String, &'a Value)> {
     if fields.len() < 2 {
         return fields;
@@ -129,7 +130,7 @@ fn natural_order(a: &str, b: &str) -> Ordering {
         (false, false) => {
             let first = digits(&a[at..]);
             let second = digits(&b[at..]);
-            // Zeros inside a number count: `100` sorts after `19`.
+            // A zero after a non-zero digit is not a leading zero: `100` sorts after `19`.
             let mut before = a[..at].iter().rev().take_while(|c| c.is_ascii_digit());
             let lead = u128::from((x == '0' || y == '0') && before.any(|digit| *digit != '0'));
             let by_number = number(lead, first).cmp(&number(lead, second));

@@ -9,7 +9,7 @@ use validation::text::go_quote;
 
 use crate::go_text;
 
-/// A value of a set, or of a key in a list.
+/// The value in a path element: an item of a set, or a key field of a list map.
 #[derive(Debug, Clone)]
 pub struct Literal(pub Value);
 
@@ -33,7 +33,7 @@ impl PartialEq for Literal {
 
 impl Eq for Literal {}
 
-/// As in paths: `"text"`, `5`, `true`.
+/// Formats the value as in a field path: `"text"`, `5`, `true`.
 impl fmt::Display for Literal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.0 {
@@ -57,7 +57,7 @@ pub(crate) fn equal(left: &Value, right: &Value) -> bool {
     match (left, right) {
         (Value::Array(left), Value::Array(right)) => all_equal(left, right),
         (Value::Object(left), Value::Object(right)) => {
-            // Most objects are compared with a copy, which has each field in the same place.
+            // Try the same position first: objects are mostly compared with their own copies.
             left.len() == right.len()
                 && left.iter().zip(right).all(|((name, left), opposite)| {
                     let right =

@@ -5,7 +5,7 @@ use super::{Path, PathElement};
 /// A set of paths. Owning a path does not mean owning what is below it.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct FieldSet {
-    /// Sorted. Most levels have few elements, so a `BTreeMap` would waste memory.
+    /// Sorted by element. Most levels have few elements, so a `BTreeMap` would waste memory.
     nodes: Vec<(PathElement, Node)>,
 }
 
@@ -106,7 +106,8 @@ impl FieldSet {
         }
     }
 
-    /// Adds many sets. They are joined in halves, because each [`Self::add`] may move all that is there.
+    /// Adds many sets. They are merged in halves, as in a merge sort, because adding them one by
+    /// one would take quadratic time.
     pub(crate) fn add_all(&mut self, mut others: Vec<Self>) {
         while let Some(mut joined) = others.pop() {
             joined.add_all(others.split_off(others.len() / 2));
@@ -127,7 +128,7 @@ impl FieldSet {
         both.finish()
     }
 
-    /// Whether the other set has all these paths.
+    /// Whether every path of this set is also in `other`.
     pub(crate) fn is_subset(&self, other: &Self) -> bool {
         self.nodes.iter().all(|(element, node)| {
             let Some(theirs) = other.node(element) else { return false };
@@ -153,7 +154,7 @@ impl FieldSet {
         });
     }
 
-    /// Removes the paths of the other set, and those below them.
+    /// Removes the paths of `other` and all their descendants.
     pub(crate) fn remove_recursively(&mut self, other: &Self) {
         self.nodes.retain_mut(|(element, node)| {
             let Some(theirs) = other.node(element) else { return true };
@@ -162,7 +163,7 @@ impl FieldSet {
         });
     }
 
-    /// All paths: at each level first the members, then what is below them.
+    /// All paths. At each level, the paths that end there come before the longer ones.
     #[must_use]
     pub fn paths(&self) -> Vec<Path> {
         self.first_paths(&mut { usize::MAX })
@@ -219,7 +220,7 @@ impl Steps {
         }
     }
 
-    /// Builds the set. Of duplicate elements the last wins.
+    /// Builds the set. If an element was added twice, the last one wins.
     pub(crate) fn finish(self) -> FieldSet {
         let mut nodes = self.0;
         if !nodes.is_sorted_by(|(left, _), (right, _)| left < right) {

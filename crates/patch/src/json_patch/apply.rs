@@ -5,16 +5,16 @@ use serde_json::Value;
 use super::node::{Container, Node};
 use super::operation::Operation;
 
-/// How many bytes of JSON all `copy` operations of a patch may add up to.
+/// The maximum number of bytes of JSON that all `copy` operations of a patch may copy.
 const COPIED_BYTES_MAX: usize = 3 * 1024 * 1024;
-/// How many values all operations of a patch may move.
+/// The maximum number of values that a patch may insert or shift, which bounds its CPU time.
 const MOVED_VALUES_MAX: usize = 50_000_000;
 /// The maximum nesting depth, so that the result can be parsed again. Copying a value into itself
 /// doubles its depth, which could otherwise overflow the stack.
 const LEVELS_MAX: usize = 127;
 
-/// Why an operation failed, with kube-apiserver's message. Clients see it only when the patch comes
-/// from an admission policy.
+/// Why an operation failed, with kube-apiserver's message. API clients see the message only if the
+/// patch comes from an admission webhook or policy.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(super) enum Failure {
     /// A `test` operation failed.
@@ -112,7 +112,7 @@ impl Document {
         if self.moved_values > MOVED_VALUES_MAX { Err(Failure::TooManyMoved) } else { Ok(()) }
     }
 
-    /// A missing field is added.
+    /// Performs `replace`. Unlike in RFC 6902, a missing field is added.
     fn replace(&mut self, path: &str, value: Value) -> Result<(), Failure> {
         if path.is_empty() {
             if !value.is_object() && !value.is_array() {
@@ -139,7 +139,7 @@ impl Document {
         Ok(())
     }
 
-    /// A missing field equals `null`.
+    /// Performs `test`. A missing field equals `null`.
     fn test(&mut self, path: &str, expected: &Value) -> Result<(), Failure> {
         let is_same = if path.is_empty() {
             self.root.is(expected)
@@ -207,7 +207,7 @@ impl Document {
 }
 
 impl<'d> Container<'d> {
-    /// `None` for a missing field.
+    /// Looks up a field or item. A missing field is `None`, but an invalid index is an error.
     fn get(self, name: &str) -> Result<Option<&'d Node>, String> {
         match self {
             Self::Object(members) => Ok(members.get(name)),
@@ -215,7 +215,7 @@ impl<'d> Container<'d> {
         }
     }
 
-    /// Returns how many items had to move.
+    /// Sets a field or inserts an item. Returns the number of items shifted, including the new one.
     fn add(self, name: String, value: Node) -> Result<usize, String> {
         match self {
             Self::Object(members) => {
@@ -471,7 +471,7 @@ mod tests {
         assert_eq!(run(json!({"b": {}}), &[replaced]), Err(Failure::TooDeep));
     }
 
-    /// Ten thousand operations on documents the size of a large request body.
+    /// Applies 10,000 operations to a document that is as big as a large request body.
     #[test]
     #[ignore = "slow: counts instructions under Valgrind"]
     fn many_operations_on_large_documents_are_carried_out_in_time() {

@@ -1,7 +1,7 @@
-//! JSON patches (RFC 6902), with kube-apiserver's limits and leniences.
+//! JSON patches (RFC 6902), with kube-apiserver's limits and deviations from the RFC.
 //!
-//! It is implemented here because the total size of copies is limited, indices may be negative, and
-//! the objects that a patch touches get sorted fields.
+//! No library is used, because kube-apiserver limits the total size of copies, accepts negative
+//! indices, and sorts the fields of the objects that a patch touches.
 //!
 //! Upstream: `Patch.Apply` in `gopkg.in/evanphx/json-patch.v4`.
 

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-/// A value in the document. Containers are converted lazily along each operation's path, so that
-/// the rest costs nothing. Converted objects end up with sorted fields.
+/// A value in the document. Only the containers along an operation's path are converted from
+/// `Value`, so the rest of the document costs no time. Converted objects end up with sorted fields.
 pub(super) enum Node {
     Untouched(Value),
     Object(BTreeMap<String, Self>),

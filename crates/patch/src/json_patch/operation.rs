@@ -24,7 +24,8 @@ pub(super) struct Read {
     pub(super) operations: Vec<Operation>,
     /// Errors in the patch itself.
     pub(super) problems: Vec<String>,
-    /// Errors in values that reach the document verbatim, because no later operation touches them.
+    /// Duplicate fields in added or replaced values that no later operation touches. They are
+    /// reported with their paths in the patched document.
     pub(super) in_document: Vec<String>,
 }
 

@@ -60,7 +60,8 @@ pub fn apply(
 pub struct Merged {
     /// The new object.
     pub object: Value,
-    /// Whether it equalled the live object even before decoding and defaults, which can undo a change.
+    /// Whether the merge result equalled the live object. This is checked before decoding and
+    /// defaulting, so `object` can equal the live object even if this is false.
     pub is_same: bool,
 }
 
@@ -151,7 +152,7 @@ fn group_version_kind(group_version: &str, kind: &str) -> String {
     format!("{group}/{version}, Kind={kind}")
 }
 
-/// Validates a live object without managedFields, before its fields get an initial manager.
+/// Validates a live object that has no managedFields, before `before-first-apply` gets its fields.
 fn check_untracked(
     endpoint: &Endpoint<'_>,
     type_def: &TypeDef,
@@ -181,7 +182,7 @@ fn check_types(
     validate(type_def, live, Duplicates::Allowed).map_err(|error| internal("live", live, &error))
 }
 
-/// `<namespace>/<name>; <group>/<version>, Kind=<kind>`
+/// Names an object in errors: `<namespace>/<name>; <group>/<version>, Kind=<kind>`.
 fn object_text(endpoint: &Endpoint<'_>, object: &Value) -> String {
     let namespace = text(object, "namespace");
     let name = text(object, "name");
@@ -232,7 +233,8 @@ impl Application<'_> {
 
         let mut change = Change::new(self.endpoint, self.live, &pruned);
         entries.take_over(&mut change, Some(&identity), force).map_err(ApplyError::Conflict)?;
-        // A new order of a list counts here, and so do changes to reset fields, which the caller resets only later.
+        // Reordering a list counts as a change here. So does changing a reset field, because the
+        // caller resets these fields only later.
         let is_same = equal(self.live, &pruned);
 
         Self::strip(&mut entries, &identity);
@@ -247,7 +249,7 @@ impl Application<'_> {
         Ok(Merged { object: with_managed_fields(object, entries.encode()), is_same })
     }
 
-    /// The manager's new entry: the fields of the body, except reset fields.
+    /// The manager's new entry: the fields of the body, except the endpoint's `reset_fields`.
     fn owned(&self, last: Option<&Owned>) -> Owned {
         let mut fields = field_set(self.type_def, self.applied);
         fields.remove_recursively(self.endpoint.reset_fields);
@@ -267,7 +269,7 @@ impl Application<'_> {
         }
     }
 
-    /// The object in canonical form, with defaults.
+    /// Decodes and defaults the merged object. A custom resource is returned unchanged.
     fn completed(&self, mut object: Value) -> Result<Value, ApplyError> {
         if !self.endpoint.versions.is_typed() {
             return Ok(object);
@@ -281,7 +283,7 @@ impl Application<'_> {
             ))
         };
         restore(self.type_def, &mut object).map_err(failed)?;
-        // Empty lists stay, because validation must see them.
+        // This decoding keeps empty lists, because validation must see them.
         let decoded = decode_in_place(self.type_def, object);
         let mut object = decoded.map_err(|error| failed(error.to_string()))?.value;
         self.type_def.apply_defaults(&mut object);
@@ -355,7 +357,7 @@ impl Application<'_> {
         kept
     }
 
-    /// Converts during a step of pruning.
+    /// Converts an object between API versions for pruning. `step` becomes part of the error.
     fn converted<'v>(
         &self,
         step: &str,
@@ -380,7 +382,8 @@ fn with_fields(type_def: &TypeDef, merged: &Value, pruned: &Value, fields: &Fiel
     remove(type_def, merged, &named(&field_set(type_def, merged)).difference(&kept))
 }
 
-/// Removes from `merged` only the pruned fields that are in `last`, so that unowned fields stay.
+/// Removes from `merged` the fields that `pruned` lacks and that the manager applied last time
+/// (`last`). Fields that never had an owner thus stay.
 fn with_dangling(type_def: &TypeDef, merged: &Value, pruned: &Value, last: &FieldSet) -> Value {
     let named = |fields: &FieldSet| with_named_fields(type_def, fields);
     let gone = named(&field_set(type_def, merged)).difference(&named(&field_set(type_def, pruned)));

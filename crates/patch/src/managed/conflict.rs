@@ -23,7 +23,7 @@ pub struct Conflicts(Vec<Conflict>);
 /// One entry of `details.causes`, with the reason `FieldManagerConflict`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Cause {
-    /// `conflict with "manager"`, and how it manages the field.
+    /// `conflict with "manager"`, followed by the subresource and API version where they apply.
     pub message: String,
     /// The field, such as `.spec.matchingPrecedence`.
     pub field: String,

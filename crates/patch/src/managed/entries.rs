@@ -10,7 +10,7 @@ use serde_json::{Map, Value};
 
 use crate::fieldset::{FieldSet, FieldsError};
 
-/// The only format of field sets.
+/// The only valid `fieldsType`.
 const FIELDS_V1: &str = "FieldsV1";
 
 /// The operation of an entry. `Apply` sorts first.
@@ -62,7 +62,7 @@ impl Identity {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Owned {
     pub(super) fields: FieldSet,
-    /// The version in which the fields are named.
+    /// The API version that the field paths refer to.
     pub(super) group_version: String,
     pub(super) time: Option<Timestamp>,
 }
@@ -73,11 +73,11 @@ impl Owned {
     }
 }
 
-/// All entries of an object.
+/// All managedFields entries of an object.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(super) struct Entries(pub(super) BTreeMap<Identity, Owned>);
 
-/// An invalid entry.
+/// Why a managedFields entry cannot be decoded.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(super) enum EntryError {
     #[error("operation must be `Apply` or `Update`")]
@@ -93,7 +93,7 @@ pub(super) enum EntryError {
 }
 
 impl Entries {
-    /// Decodes all entries. Of two with the same identity the later wins.
+    /// Decodes all entries. If two have the same identity, the later one wins.
     pub(super) fn decode(entries: &[Value]) -> Result<Self, EntryError> {
         entries
             .iter()
@@ -123,8 +123,8 @@ impl Entries {
             .collect()
     }
 
-    /// Merges the oldest `Update` entries into one `bucket` entry per API version, until at most
-    /// `max` remain.
+    /// Merges the oldest `Update` entries until at most `max` remain. They are merged into one
+    /// entry per API version, whose manager is named `bucket`.
     pub(super) fn cap_updates(&mut self, max: usize, bucket: &str) {
         let mut updates: Vec<(i64, Identity)> = self
             .0
@@ -166,8 +166,8 @@ impl Entries {
         }
     }
 
-    /// Removes an entry in favour of `bucket`, which is created from the entry `first` if needed.
-    /// Returns the fields that the bucket must get.
+    /// Removes the entry `identity`, and returns its fields for the caller to add to `bucket`. If
+    /// the entry `bucket` does not exist yet, the entry `first` is renamed to it.
     fn fold(
         &mut self,
         identity: &Identity,
@@ -238,14 +238,14 @@ fn encode_entry(identity: &Identity, owned: &Owned, fields: Value) -> Value {
     Value::Object(entry)
 }
 
-/// Why the managedFields of an object cannot be decoded, if so.
+/// The error from decoding an object's managedFields; `None` if they are valid.
 #[must_use]
 pub fn decoding_error(object: &Value) -> Option<String> {
     Entries::decode(super::metadata::managed_fields(object)).err().map(|why| why.to_string())
 }
 
-/// Joins the `Update` entries that have one manager, version and subresource, of which decoding
-/// would keep only the last. The first gets all their fields and the latest time.
+/// Merges `Update` entries with the same manager, API version and subresource, because decoding
+/// would keep only the last of them. The first one gets all their fields and the latest time.
 #[must_use]
 pub fn join_updates(entries: Vec<Value>) -> Vec<Value> {
     let mut joined = Vec::with_capacity(entries.len());

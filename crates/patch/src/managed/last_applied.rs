@@ -9,7 +9,7 @@ use crate::fieldset::FieldSet;
 use crate::typed::{Duplicates, compare, field_set, validate};
 
 const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
-/// The only manager for which the annotation is used.
+/// The only field manager whose applies read and update the annotation.
 pub(super) const KUBECTL: &str = "kubectl";
 /// The limit on the total size of an object's annotation keys and values.
 const ANNOTATIONS_BYTES_MAX: usize = 256 * 1024;
@@ -35,7 +35,8 @@ pub(super) fn fields_of_last_applied(endpoint: &Endpoint<'_>, live: &Value) -> O
     Some(fields)
 }
 
-/// Sets the annotation to `applied` if the object has it, or removes it if that is too large.
+/// Updates an existing annotation to `applied`. Removes it instead if the object's annotations
+/// would exceed their size limit.
 pub(super) fn refresh(object: &mut Value, applied: &Value) {
     if annotation(object).is_none() {
         return;

@@ -1,4 +1,4 @@
-//! `metadata.managedFields` in an object.
+//! Reads, sets and removes an object's `metadata.managedFields`.
 
 use serde_json::{Map, Value};
 
@@ -21,7 +21,7 @@ pub(super) fn without_managed_fields(mut object: Value) -> Value {
     object
 }
 
-/// A copy of an object without its managedFields, which often are half of it.
+/// Copies an object without its managedFields, which are often half of its size.
 #[must_use]
 pub fn copy_without_managed_fields(object: &Value) -> Value {
     copy(object, Scope::Object)

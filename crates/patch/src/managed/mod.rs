@@ -31,7 +31,7 @@ pub use versions::{OneVersion, Versions};
 
 use crate::fieldset::{FieldSet, Path};
 
-/// The manager of fields that were there before the first apply to an object.
+/// The manager that gets the existing fields in an apply to an object without managedFields.
 const BEFORE_FIRST_APPLY: &str = "before-first-apply";
 /// The manager into which the oldest `Update` entries are merged.
 const ANCIENT_CHANGES: &str = "ancient-changes";
@@ -50,7 +50,8 @@ pub struct Endpoint<'a> {
     pub kind: &'a str,
     /// The subresource, such as `status`; empty for the object itself.
     pub subresource: &'a str,
-    /// The fields that a write to this endpoint does not change; they are never owned through it.
+    /// The fields that this endpoint cannot change, such as `status` for the object itself. Writes
+    /// to this endpoint never gain ownership of them.
     pub reset_fields: &'a FieldSet,
     /// The versions of the kind.
     pub versions: &'a dyn Versions,
@@ -82,13 +83,13 @@ impl<'a> Writer<'a> {
     }
 }
 
-/// The fields that a write to the object itself resets, for kinds with a status.
+/// The `reset_fields` for a write to the object itself, for kinds with a status subresource.
 #[must_use]
 pub fn reset_on_main() -> FieldSet {
     [Path::of_fields(&["status"])].into_iter().collect()
 }
 
-/// The fields that a write to `/status` resets, for kinds that take only the status from it.
+/// The `reset_fields` for a write to `/status`, for kinds where it can change only the status.
 #[must_use]
 pub fn reset_on_status() -> FieldSet {
     [Path::of_fields(&["metadata"]), Path::of_fields(&["spec"])].into_iter().collect()

@@ -37,12 +37,14 @@ pub(super) static NEVER_OWNED: LazyLock<FieldSet> = LazyLock::new(|| {
 });
 
 impl Entries {
-    /// A CRD can make a map or list atomic at any time. Owners of a part then own the whole.
+    /// Adapts the entries of a custom resource to its current schema. A CRD change can make a map
+    /// or list atomic, and managers that owned a part of it then own all of it.
     pub(super) fn follow_schema(&mut self, endpoint: &Endpoint<'_>, live: &Value) {
         let versions = endpoint.versions;
         let mut tried = BTreeSet::new();
         for owned in self.0.values_mut().filter(|_| !versions.is_typed()) {
-            // As in kube-apiserver, the write fails here if the live object does not fit a manager's version.
+            // The result is not needed, but `versions` records a failed conversion. As in
+            // kube-apiserver, the write fails if the live object does not fit a manager's version.
             if tried.insert(&owned.group_version) {
                 drop(converted(versions, "", live, endpoint.group_version, &owned.group_version));
             }
@@ -79,7 +81,9 @@ impl Entries {
             if let Some(Comparison { added, modified, removed }) =
                 change.in_version(&owned.group_version)
             {
-                [added, modified, removed].into_iter().for_each(|set| owned.fields.remove(set));
+                for set in [added, modified, removed] {
+                    owned.fields.remove(set);
+                }
             }
         }
 

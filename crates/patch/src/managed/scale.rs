@@ -1,5 +1,5 @@
-//! A write to the `scale` subresource is tracked on the Scale. Its managers are those of the
-//! parent's replicas field.
+//! Field ownership for the `scale` subresource. A write is tracked on the Scale object, whose
+//! managedFields are derived from the owners of the parent's replicas field and then copied back.
 //!
 //! Upstream: `ScaleHandler`.
 
@@ -18,7 +18,8 @@ pub struct ScaleParent {
 }
 
 impl ScaleParent {
-    /// `replicas` gives the path of the field in an API version, if that is scalable.
+    /// Reads the parent's managedFields. `replicas` returns the path of the replicas field in an
+    /// API version, or `None` if that version is not scalable.
     pub fn of(parent: &Value, replicas: impl Fn(&str) -> Option<Path>) -> Self {
         let entries = Entries::decode(managed_fields(parent)).unwrap_or_default();
         let owners = entries.0.iter().filter_map(|(identity, owned)| {
@@ -38,14 +39,17 @@ impl ScaleParent {
     #[must_use]
     pub fn scale_entries(&self) -> Vec<Value> {
         let mut owners = self.owners.clone();
-        owners.0.values_mut().for_each(|owned| owned.fields = FieldSet::from_iter([in_scale()]));
+        for owned in owners.0.values_mut() {
+            owned.fields = FieldSet::from_iter([in_scale()]);
+        }
         owners.encode()
     }
 
     /// The managedFields of the parent after a write in `group_version` has resulted in `scale`.
     ///
-    /// An updater's identity includes its API version, so the Scale's is never the parent's. As in
-    /// kube-apiserver, one that keeps the replicas gets a second entry for them.
+    /// The identity of an `Update` entry includes its API version, so an entry of the Scale never
+    /// matches the parent's. As in kube-apiserver, an updater that still owns the replicas after
+    /// the write therefore gets a second entry for them.
     #[must_use]
     pub fn entries_after(
         mut self,

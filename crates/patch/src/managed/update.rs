@@ -1,4 +1,4 @@
-//! Writes that are not applies.
+//! Field ownership for all writes other than server-side apply.
 //!
 //! Upstream: `FieldManager.Update` and `Updater.Update`.
 

@@ -20,7 +20,7 @@ pub trait Versions {
     /// the entries of that version.
     fn convert(&self, object: &Value, from: &str, to: &str) -> Option<Value>;
 
-    /// Like [`Self::convert`], with the start of the error message for this step of a write.
+    /// Like [`Self::convert`]. `_step` is the prefix for the error message if the conversion fails.
     fn convert_in_step(&self, _step: &str, object: &Value, from: &str, to: &str) -> Option<Value> {
         self.convert(object, from, to)
     }
@@ -30,7 +30,8 @@ pub trait Versions {
         true
     }
 
-    /// Whether an update that cannot be tracked keeps the stored managedFields, instead of clearing them.
+    /// Whether an update that cannot be tracked keeps the stored managedFields. If not, it clears
+    /// them.
     fn keeps_entries_on_failure(&self) -> bool {
         true
     }
@@ -55,7 +56,8 @@ impl Versions for OneVersion<'_> {
     }
 }
 
-/// Converts an object to version `to`, dropping managedFields; `None` if that is not served.
+/// Converts an object to version `to`; `None` if that is not served or the conversion fails.
+/// managedFields are dropped, unless both versions are the same.
 pub(super) fn converted<'v>(
     versions: &dyn Versions,
     step: &str,
@@ -75,7 +77,8 @@ pub(super) fn converted<'v>(
 
     let canonical = decode_value(versions.type_def(from)?, object).ok()?;
     let converted = versions.convert(&canonical, from, to)?;
-    // A field that Go always writes, even as `null`, counts as present when an apply prunes.
+    // Decode again to add the fields that Go always writes, even as `null`. An apply counts them as
+    // present when it prunes.
     decode_value(type_def, converted).ok().map(Cow::Owned)
 }
 

@@ -36,8 +36,9 @@ pub(super) fn merge(
     order::enforce(merged, &patch, &target, lookup)
 }
 
-/// The order that `$setElementOrder` takes as the stored one. kube-apiserver merges in place before
-/// it reads that order, so as many new items as the patch deleted count as stored, after the others.
+/// The list that `$setElementOrder` treats as the stored order. kube-apiserver merges the patch in
+/// place before it reads that order, so new items fill the slots that deleted items leave at the
+/// end of the slice. These new items then count as stored.
 pub(super) fn stored_order(
     target: Vec<Value>,
     patch: &[Value],
@@ -80,7 +81,7 @@ fn no_merge_key_declared(item: Lookup<'_>) -> PatchError {
     PatchError::Internal(format!("cannot merge lists without merge key for {}", item.kind()))
 }
 
-/// Whether the items of the lists are maps; they all have to be of one type.
+/// Whether the items of the lists are maps. Fails unless all items have the same type.
 pub(super) fn are_maps(lists: &[&[Value]]) -> Result<bool, PatchError> {
     let mut items = lists.iter().flat_map(|list| list.iter());
     let Some(first) = items.next() else {

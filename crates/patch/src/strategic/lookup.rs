@@ -20,7 +20,7 @@ pub(super) enum Lookup<'s> {
 pub(super) struct ListLookup<'s> {
     /// The type of the items.
     pub(super) item: Lookup<'s>,
-    /// `None`: the list is replaced.
+    /// The merge strategy; `None` if a patch replaces the list.
     pub(super) merge: Option<&'s PatchMerge>,
 }
 
@@ -45,7 +45,7 @@ impl<'s> Lookup<'s> {
         let Self::Struct(type_def) = self else { return false };
         match patch_strategy(&type_def.openapi_name, name) {
             Some(PatchStrategy::Replace) => true,
-            // These only tell clients to send `$retainKeys`, which is obeyed in any map.
+            // These strategies only tell clients to send `$retainKeys`, which works in any map.
             Some(PatchStrategy::RetainKeys | PatchStrategy::MergeRetainKeys) | None => false,
         }
     }

@@ -47,7 +47,8 @@ pub(super) fn merge(
     Ok(target)
 }
 
-/// Merges one field. Returns `false` if the caller must remove it; it may be left as `null`.
+/// Merges one field. Returns `false` if the caller must remove the field, which may have been left
+/// in `target` as `null`.
 fn merge_member(
     target: &mut Map<String, Value>,
     name: &str,

@@ -10,8 +10,8 @@ use super::lookup::ListLookup;
 use super::places::{Places, identity};
 use crate::{PatchError, go_text};
 
-/// Sorts the items of `patch_order` in that order, and the rest as in `before`. The two sequences
-/// are interleaved as in `before` where it has both items.
+/// Sorts `merged`. Items that are in `patch_order` follow that order, and the other items follow
+/// their order in `before`. The two groups are interleaved by their positions in `before`.
 pub(super) fn enforce(
     merged: Vec<Value>,
     patch_order: &[Value],
@@ -76,7 +76,8 @@ pub(super) fn check(
     let kept =
         patch.iter().filter(|item| item.get(PATCH).and_then(Value::as_str) != Some("delete"));
     for item in kept {
-        // kube-apiserver skips another directive, but only while the order has items left.
+        // kube-apiserver skips items with any other `$patch` directive, but only while the
+        // `$setElementOrder` list has items left.
         if item.get(PATCH).is_some() && expected.peek().is_some() {
             continue;
         }

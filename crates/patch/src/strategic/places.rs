@@ -7,7 +7,7 @@ use serde_json::Value;
 /// An item's merge key or scalar value, as JSON; `None` if it lacks its key.
 pub(super) type Identity = Option<String>;
 
-/// `key` is the merge key; `None` for lists of scalars.
+/// The identity of a list item. `key` is the merge key, or `None` for a list of scalars.
 pub(super) fn identity(item: &Value, key: Option<&str>) -> Identity {
     match key {
         Some(key) => item.get(key).map(Value::to_string),

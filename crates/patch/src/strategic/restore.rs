@@ -30,7 +30,7 @@ pub fn restore(type_def: &TypeDef, document: &mut Value) -> Result<(), String> {
     declared.sort_by_key(|((position, _), _)| *position);
     for ((_, field), member) in declared {
         match (&field.shape, &*member) {
-            // A string field may have a named Go type.
+            // The message names the field's Go type, which can be a named string type.
             (Shape::String(_), Value::Number(number)) if number.is_i64() => {
                 let text = declared_name(type_def, &field.name).unwrap_or("string");
                 return Err(format!("cannot convert int64 to {text}"));
@@ -108,7 +108,7 @@ fn whole(value: &mut Value, name: &str, cut: impl Fn(i64) -> i64) -> Result<(), 
     Ok(())
 }
 
-/// Converts like x86-64: a value out of range becomes `i64::MIN`.
+/// Converts a float as Go does on x86-64: a value out of range becomes `i64::MIN`.
 fn converted(float: f64) -> i64 {
     const LIMIT: f64 = 9_223_372_036_854_775_808.0;
     if (-LIMIT..LIMIT).contains(&float) { float as i64 } else { i64::MIN }

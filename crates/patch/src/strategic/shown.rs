@@ -1,4 +1,5 @@
-//! What kube-apiserver's errors and warnings show of a strategic merge patch and its result.
+//! Reproduces the parts of a strategic merge patch and its result that appear in kube-apiserver's
+//! errors and warnings.
 
 use api::schema::{Shape, TypeDef};
 use serde_json::{Map, Value};
@@ -10,8 +11,8 @@ use super::directive::{
 use super::lookup::{ListLookup, Lookup};
 use super::places::Places;
 
-/// What is left of a patch after it was merged into `target`: kube-apiserver removes the
-/// directives that it has obeyed, and the lists that had an order.
+/// The patch as kube-apiserver leaves it after merging it into `target`: without the directives
+/// that were applied, and without the lists that had a `$setElementOrder`.
 #[must_use]
 pub fn remainder_after_merge(type_def: &TypeDef, target: &Value, mut patch: Value) -> Value {
     if let Value::Object(fields) = &mut patch {
@@ -69,8 +70,8 @@ fn spend_list(target: &[Value], patch: &mut [Value], lookup: ListLookup<'_>) {
     }
 }
 
-/// The paths of a patched object's first `max` unknown fields, sorted. They leave out the keys of
-/// maps, unlike those that decoding reports.
+/// The sorted paths of the first `max` unknown fields of a patched object. Unlike the paths that
+/// decoding reports, these paths omit map keys.
 #[must_use]
 pub fn unknown_fields(type_def: &TypeDef, object: &Value, max: usize) -> Vec<String> {
     let mut search = Search { path: String::new(), found: Vec::new(), max };
@@ -111,7 +112,9 @@ impl Search {
                 }
             }
             (Shape::Map(shape), Value::Object(members)) => {
-                members.values().for_each(|member| self.value(shape, member));
+                for member in members.values() {
+                    self.value(shape, member);
+                }
             }
             _ => {}
         }

@@ -111,7 +111,8 @@ fn value(node: Node<'_>, scope: Scope, old: Option<&Value>, new: Option<&Value>)
 
             let mut difference = walk(after, scope, old, new);
             if before.form() != after.form() {
-                // At most one of the two is a map, and the other is compared as a whole.
+                // An untyped value changed its form. At most one form is a map, and the other is
+                // compared as a whole.
                 let other = walk(before, scope, old, new);
                 difference.modified |= other.modified;
                 if difference.below.is_same() {
@@ -191,7 +192,8 @@ fn of_members(
 
     let mut parts = Parts::default();
     for (name, before, after) in in_new.chain(only_old.map(|(name, old)| (name, Some(old), None))) {
-        // Only near the root, so that a deep change is not compared again at every level.
+        // Unchanged fields are skipped only at the top level and in the metadata. Otherwise a deep
+        // change would be compared again at every level.
         let is_same = || {
             scope != Scope::Everything
                 && before.zip(after).is_some_and(|(old, new)| equal(old, new))
@@ -225,7 +227,7 @@ fn of_items(node: Node<'_>, old: &[Value], new: &[Value]) -> Difference {
     parts.finish()
 }
 
-/// Compares the items with one key. Duplicates are compared as a unit.
+/// Compares the old and new items that have the same key. Duplicates are compared as a unit.
 fn of_item(node: Node<'_>, old: &[&Value], new: &[&Value]) -> Difference {
     let before = old.first().copied();
     let after = new.first().copied();

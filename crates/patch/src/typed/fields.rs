@@ -16,7 +16,7 @@ pub fn field_set(type_def: &TypeDef, value: &Value) -> FieldSet {
     collect(Node::Struct(type_def), value).1
 }
 
-/// Whether the value is owned as a whole, and the fields in it.
+/// Returns whether the value is atomic, and the ownable fields inside it.
 fn collect(node: Node<'_>, value: &Value) -> (bool, FieldSet) {
     let node = node.resolved(value);
     if node.is_atomic() {

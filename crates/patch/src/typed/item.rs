@@ -31,7 +31,8 @@ pub(super) enum ItemError {
     Null,
 }
 
-/// The path element of an item of a set or list map. It may lack some of its keys, but not all.
+/// The path element of an item of a set or list map. An item of a list map needs at least one of
+/// its key fields, or a default for one.
 pub(super) fn path_element(node: Node<'_>, item: &Value) -> Result<PathElement, ItemError> {
     let Node::List(list) = node else { return Err(ItemError::NotAssociative) };
     match &list.list_type {
@@ -50,7 +51,7 @@ pub(super) fn path_element(node: Node<'_>, item: &Value) -> Result<PathElement, 
     }
 }
 
-/// The error of [`path_element`], without building the element of a usual item.
+/// Fails exactly when [`path_element`] does, but avoids building the element in the common case.
 pub(super) fn check_element(node: Node<'_>, item: &Value) -> Result<(), ItemError> {
     if let (Node::List(list), Value::Object(members)) = (node, item)
         && let ListType::Map(keys) = &list.list_type

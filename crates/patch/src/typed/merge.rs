@@ -19,7 +19,7 @@ pub fn merge(type_def: &TypeDef, live: &Value, applied: &Value) -> Value {
     merged(Node::Struct(type_def), Some(live), Some(applied)).unwrap_or(Value::Null)
 }
 
-/// `None` if nothing is left.
+/// Merges two values, either of which may be absent; `None` if the result must be omitted.
 fn merged(node: Node<'_>, live: Option<&Value>, applied: Option<&Value>) -> Option<Value> {
     let node = node.resolved(applied.or(live)?);
     match node.form() {
@@ -76,7 +76,7 @@ fn merged_items(node: Node<'_>, live: &[Value], applied: &[Value]) -> Vec<Value>
         return applied.to_vec();
     }
 
-    // Most applies repeat the items of the last one, so there is nothing to interleave.
+    // Fast path: most applies send the same keys in the same order as the live list has.
     if live_elements == applied_elements && BTreeSet::from_iter(&live_elements).len() == live.len()
     {
         let pairs = live.iter().zip(applied);
@@ -108,8 +108,8 @@ fn live_values<'v>(
     values
 }
 
-/// Interleaves two lists: applied items keep the applied order, items that only the live list has
-/// keep their place among the others as far as that order allows.
+/// Interleaves two lists. Applied items keep the applied order. Items that only the live list has
+/// keep their relative position as far as the applied order allows.
 struct Merger<'s, 'v> {
     node: Node<'s>,
     live_values: BTreeMap<PathElement, Option<&'v Value>>,
@@ -127,7 +127,8 @@ impl<'v> Merger<'_, 'v> {
     ) {
         let is_shared = |element: &&PathElement| self.live_values.contains_key(*element);
         let mut shared: VecDeque<PathElement> = applied.iter().filter(is_shared).cloned().collect();
-        // The next shared item in the applied order: live items may not overtake it.
+        // The next item that is in both lists, in the applied order. Other shared items are skipped
+        // in the live list until it has been merged.
         let mut next_shared = shared.pop_front();
 
         while let Some(next_item) = self.next_item(&live, &applied, next_shared.as_ref()) {
@@ -194,7 +195,7 @@ impl<'v> Merger<'_, 'v> {
 }
 
 enum NextItem {
-    /// The live item is merged elsewhere.
+    /// Skip the live item, because it is merged at its position in the applied list.
     Skip,
     /// Take the live item, which is not in the applied list.
     Live,

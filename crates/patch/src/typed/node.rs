@@ -32,7 +32,7 @@ pub(super) enum Scalar {
     Any,
 }
 
-/// The three ways in which values are walked.
+/// Whether a value is traversed as a scalar, a list or a map.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Form {
     Scalar,
@@ -97,7 +97,7 @@ impl<'s> Node<'s> {
         }
     }
 
-    /// The declared field of that name, in structs.
+    /// The declared field of that name; `None` if there is none or this is not a struct.
     pub(super) fn named_field(self, name: &str) -> Option<&'s Field> {
         match self {
             Self::Struct(type_def) => type_def.field(name),
@@ -142,13 +142,13 @@ pub(super) fn members(value: Option<&Value>) -> Option<&Map<String, Value>> {
     value.and_then(Value::as_object).filter(|members| !members.is_empty())
 }
 
-/// How much of a value a walk visits.
+/// Tracks where a traversal is, so that it can skip `metadata.managedFields`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Scope {
     Everything,
-    /// An object, except `metadata.managedFields`.
+    /// The root of an object, whose `metadata.managedFields` is skipped.
     Object,
-    /// Its metadata, except `managedFields`.
+    /// The object's metadata, whose `managedFields` is skipped.
     Metadata,
 }
 

@@ -1,8 +1,11 @@
-//! kube-apiserver compares atomic lists as Go values, in which a quantity keeps its spelling. So an
-//! update that sends `1000m` for a stored `1` changes the list, and takes it over.
+//! Makes the spelling of quantities count as a change for managedFields, as in kube-apiserver.
 //!
-//! A stored quantity also remembers its text, unless it is in a map. The parser does not note the text of
-//! a binary quantity that is a multiple of 8, so one such as `512Mi` counts as changed in every update.
+//! kube-apiserver compares atomic lists as Go values, in which a quantity keeps its spelling. So an
+//! update that sends `1000m` for a stored `1` changes the list, and takes ownership of it.
+//!
+//! A stored Go quantity also caches its text, unless it is in a map. Go's parser does not cache the
+//! text of a binary quantity whose number is a multiple of 8. So outside maps, a quantity such as
+//! `512Mi` counts as changed in every update.
 
 use api::schema::{Shape, TypeDef};
 use serde_json::Value;
@@ -16,8 +19,10 @@ struct Found {
     is_in_map: bool,
 }
 
-/// The decoded `object` with another spelling for each quantity in its atomic lists that differs from the
-/// stored form; `None` if none does. `sent` is called only if there are any quantities.
+/// A copy of the decoded `object` in which the quantities of atomic lists are respelled wherever
+/// kube-apiserver would see a difference from the stored form; `None` if there is no such quantity.
+/// `sent` returns the object as the client sent it, and is called only if atomic lists contain
+/// quantities.
 pub fn with_sent_quantities(
     type_def: &TypeDef,
     object: &Value,
@@ -33,7 +38,7 @@ pub fn with_sent_quantities(
         let mut given = match sent.as_ref().map(|sent| sent.pointer(&pointer)) {
             Some(Some(Value::String(text))) => text.trim().to_owned(),
             Some(Some(Value::Number(number))) => number.to_string(),
-            // An omitted quantity is not the `0` as which it is stored.
+            // An omitted quantity is stored as `0`, but differs from a parsed `0` in Go.
             Some(_) if !is_in_map && decoded == "0" => "0m".to_owned(),
             _ => decoded.to_owned(),
         };
@@ -64,7 +69,8 @@ fn in_struct(type_def: &TypeDef, value: &Value, is_atomic: bool, found: &mut Vec
     }
 }
 
-/// Adds the JSON pointers, which start at `key`, of the quantities in atomic lists.
+/// Adds the quantities in atomic lists within `value` to `found`. Their JSON pointers start with
+/// `key`.
 fn below(
     key: &dyn ToString,
     shape: &Shape,
@@ -80,7 +86,9 @@ fn below(
         }
         (Shape::Struct(type_def), _) => in_struct(type_def, value, is_atomic, found),
         (Shape::Map(shape), Value::Object(entries)) => {
-            entries.iter().for_each(|(key, entry)| below(key, shape, entry, is_atomic, found));
+            for (key, entry) in entries {
+                below(key, shape, entry, is_atomic, found);
+            }
             for each in &mut found[start..] {
                 each.is_in_map |= each.pointer.matches('/').count() <= 2;
             }

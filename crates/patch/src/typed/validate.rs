@@ -18,9 +18,9 @@ use crate::go_text;
 /// Whether sets and list maps may have duplicate items.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Duplicates {
-    /// Stored objects may have them.
+    /// Duplicates are accepted, as in stored objects.
     Allowed,
-    /// Applied objects may not.
+    /// Duplicates are errors, as in applied objects.
     Refused,
 }
 
@@ -69,7 +69,7 @@ pub fn validate(type_def: &TypeDef, value: &Value, duplicates: Duplicates) -> Re
 }
 
 /// Whether both objects of an update are valid, with duplicates allowed and managedFields skipped.
-/// A top-level field that the update has only copied is checked once.
+/// A top-level field that is the same in both objects is checked only once.
 pub(crate) fn are_valid(type_def: &TypeDef, old: &Value, new: &Value) -> bool {
     let root = Node::Struct(type_def);
     let mut validator = Validator { duplicates: Duplicates::Allowed, problems: Vec::new() };
@@ -86,7 +86,8 @@ pub(crate) fn are_valid(type_def: &TypeDef, old: &Value, new: &Value) -> bool {
     validator.problems.is_empty()
 }
 
-/// Problems are rare, so their paths are built only as the recursion unwinds.
+/// Collects schema violations. They are rare, so their paths are built only as the recursion
+/// unwinds.
 struct Validator {
     duplicates: Duplicates,
     problems: Vec<Problem>,
@@ -133,7 +134,7 @@ impl Validator {
                 },
             );
             if declared.is_none() {
-                // kube-apiserver looks no further in this map.
+                // kube-apiserver stops validating a map at its first undeclared field.
                 return;
             }
         }

@@ -336,7 +336,7 @@ fn parents(fields: &FieldSet) -> FieldSet {
         .collect()
 }
 
-/// The merge patch that leads from one document to another.
+/// The merge patch that turns `from` into `to`.
 fn difference(from: &Value, to: &Value) -> Value {
     let (Value::Object(from), Value::Object(to)) = (from, to) else { return to.clone() };
     let mut patch = Map::new();

@@ -130,7 +130,7 @@ fn replay_write(
             }
             compared
         }
-        // Rejected by validation or preconditions, which the fake server lacks.
+        // kube-apiserver rejected the write by validation or preconditions, which the fake lacks.
         Ok(_) => false,
         Err(refusal) => {
             assert!(!succeeded, "{at}: {refusal:?}");

@@ -8,13 +8,13 @@ use jiff::civil::DateTime;
 use jiff::tz::Offset;
 use serde::de::DeserializeOwned;
 
-/// How many bytes of a long text are searched or copied at once.
+/// The size of the blocks in which a long text is searched or copied.
 const BLOCK_BYTES: usize = 32;
 
 /// The bytes of a string, which are copied only if the JSON has escapes.
 pub(super) type Text<'a> = Cow<'a, [u8]>;
 
-/// A position in JSON text. Each method returns `None` if the text there is not what it reads.
+/// A cursor in JSON text. Each method returns `None` if the next token is not of the expected type.
 pub(super) struct JsonReader<'a> {
     rest: &'a [u8],
     total_len: usize,
@@ -88,7 +88,7 @@ impl<'a> JsonReader<'a> {
         }
         self.rest = self.rest.strip_prefix(b"Z\"")?;
 
-        // Go's zero time, in the year 1, has an encoding of its own.
+        // Go's zero time, in the year 1, is an empty message. Leave that to the general encoder.
         if year == 1 {
             return None;
         }
@@ -177,7 +177,8 @@ impl<'a> JsonReader<'a> {
 
 /// Whether the search for the end of `fieldsV1` stops at `byte`. It stops at whatever can delimit
 /// the items of an array: a square bracket, or a comma that no key follows. It also stops at `\u`,
-/// because stored JSON escapes characters such as `<`, and the message does not.
+/// because stored JSON escapes characters such as `<` while protobuf does not, so such text cannot
+/// be copied.
 #[inline]
 fn is_boundary(byte: u8, next: u8) -> bool {
     let is_bracket = (byte == b'[') | (byte == b']');

@@ -34,7 +34,7 @@ fn every_field_of_object_meta_is_encoded_as_by_the_general_encoder() {
 
         let entries = metadata.get_mut("managedFields").and_then(Value::as_array_mut);
         for entry in entries.into_iter().flatten() {
-            // The growing key moves the end through each offset of a search block.
+            // The key grows with the seed, so `fieldsV1` ends at every offset of a search block.
             let key = format!("f:{}", "x".repeat(seed as usize));
             entry["fieldsV1"] =
                 json!({ key: { r#"k:{"port":80,"protocol":"TCP"}"#: { ".": {} } } });
@@ -45,7 +45,7 @@ fn every_field_of_object_meta_is_encoded_as_by_the_general_encoder() {
     }
 }
 
-/// A string that looks like the JSON around it.
+/// A string made of JSON punctuation and field names, to mislead the search for a field's end.
 fn misleading_text(source: &mut Source) -> String {
     const PARTS: [&str; 16] = [
         "manager", "fieldsV1", "name", "f:a", "f:b", "}", "}}", "{", ",", "}},{", "}}]}", "}}],",

@@ -1,11 +1,11 @@
-//! Discovery documents.
+//! Tests of the protobuf encoding of discovery documents.
 
 use openapi::discovery;
 use openapi::resource::GroupVersion;
 
 use super::*;
 
-/// Writes a document by its own kind and reads it back by its type.
+/// Encodes a document as the kind that it declares, decodes it as `T`, and compares the result.
 fn round_trip<T: Described>(document: &impl serde::Serialize) {
     let document = serde_json::to_value(document).unwrap();
     let written = known::write(&document).unwrap();

@@ -125,7 +125,7 @@ fn out_of_range_times_are_rejected() {
     assert_eq!(read_raw(meta, &far), Err(DecodeError::Time));
 }
 
-/// Checks that whatever decodes also round-trips.
+/// Returns whether the bytes decode. If they do, asserts that the object survives a round trip.
 fn is_stable(type_def: &Arc<TypeDef>, bytes: &[u8]) -> bool {
     let Ok((kind, object)) = decode_as(type_def, bytes) else { return false };
     let (_, again) = decode_as(type_def, &encode(type_def, &kind, &object)).unwrap();

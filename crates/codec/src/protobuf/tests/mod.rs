@@ -17,7 +17,7 @@ fn flow_schema() -> (&'static Arc<TypeDef>, GroupVersionKind) {
     (FlowSchema::type_def().unwrap(), kind)
 }
 
-/// Reads whatever kind is named as an object of that type.
+/// Decodes an object as `type_def`, whichever kind its envelope names.
 fn decode_as(
     type_def: &Arc<TypeDef>,
     bytes: &[u8],
@@ -29,7 +29,7 @@ fn recorded(name: &str) -> &'static Arc<TypeDef> {
     openapi::recorded::type_def(name).unwrap()
 }
 
-/// Bytes from hexadecimal digits; text in quotes stands for itself.
+/// Parses hexadecimal bytes. Text in single quotes is taken literally.
 fn bytes(text: &str) -> Vec<u8> {
     let mut out = Vec::new();
     for (index, part) in text.split('\'').enumerate() {
@@ -44,7 +44,7 @@ fn bytes(text: &str) -> Vec<u8> {
     out
 }
 
-/// The message of a value without an envelope.
+/// Encodes a value without an envelope.
 fn raw(type_def: &TypeDef, value: &Value) -> Vec<u8> {
     let mut out = Vec::new();
     write::message(&mut out, type_def, value);

@@ -1,4 +1,4 @@
-//! Bytes put together by hand from the published messages.
+//! Tests against bytes that were derived from Kubernetes' published protobuf definitions.
 
 use api::meta::discovery::ApiResource;
 use api::meta::{DeleteOptions, ObjectMeta};

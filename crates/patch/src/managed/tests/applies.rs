@@ -165,7 +165,7 @@ fn a_wrong_value_that_the_schema_cannot_tell_is_refused_when_it_is_decoded() {
     assert!(matches!(result, Err(ApplyError::Internal(_))), "{result:?}");
 }
 
-/// An object that `kubectl apply` wrote without `--server-side`, then changed by another manager.
+/// An object that was created by client-side `kubectl apply`, and then changed by another manager.
 fn client_side_applied() -> Value {
     let last_applied = json!({
         "apiVersion": GROUP_VERSION, "kind": "FlowSchema",

@@ -49,7 +49,7 @@ fn updated(live: Option<&Value>, new: Value, manager: &str, second: i64) -> Valu
     with_endpoint("", |endpoint| update(endpoint, live, new, writer(manager, second)))
 }
 
-/// Applies labels, after which the object has a uid.
+/// Applies a FlowSchema with these labels, and returns the result as it would be stored.
 fn applied_labels(
     live: Option<&Value>,
     labels: &Value,
