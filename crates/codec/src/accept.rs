@@ -131,7 +131,8 @@ fn negotiate_where(
 #[must_use]
 pub fn choose<'o>(accept: &str, offered: &[&'o str]) -> Option<&'o str> {
     let accept = if accept.trim().is_empty() { "*/*" } else { accept };
-    let suits = |clause: &Clause<'_>| offered.iter().copied().find(|name| clause.names(name));
+    let suits =
+        |clause: &Clause<'_>| offered.iter().copied().find(|name| clause.matches_name(name));
     clauses(accept).iter().find_map(suits)
 }
 
@@ -205,10 +206,10 @@ impl<'a> Clause<'a> {
     }
 
     fn matches(&self, media: MediaType) -> bool {
-        self.names(media.name())
+        self.matches_name(media.name())
     }
 
-    fn names(&self, media: &str) -> bool {
+    fn matches_name(&self, media: &str) -> bool {
         let (main, sub) = media.split_once('/').unwrap_or_default();
         (self.main == "*" && self.sub == "*")
             || (self.main == main && (self.sub == "*" || self.sub == sub))
@@ -223,7 +224,7 @@ impl<'a> Clause<'a> {
             }
             let asks = self.parameter("g") == Some(AGGREGATED_GROUP)
                 && self.parameter("v") == Some(AGGREGATED_VERSION)
-                && self.streams();
+                && self.has_valid_stream_parameter();
             asks.then(|| Some(self.accepted(media_type, Transform::None)))
         })
     }
@@ -235,7 +236,7 @@ impl<'a> Clause<'a> {
     }
 
     /// Whether the `stream` parameter is absent, empty or `watch`.
-    fn streams(&self) -> bool {
+    fn has_valid_stream_parameter(&self) -> bool {
         self.parameter("stream").is_none_or(|stream| stream.is_empty() || stream == "watch")
     }
 
@@ -245,7 +246,7 @@ impl<'a> Clause<'a> {
 
     /// Reads the parameters; `None` if they ask for something that is not offered.
     fn accept(&self, media_type: MediaType, offer: &Offer) -> Option<Accepted> {
-        if !self.streams() {
+        if !self.has_valid_stream_parameter() {
             return None;
         }
         let transform = match self.parameter("as") {

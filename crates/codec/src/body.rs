@@ -15,7 +15,7 @@ use api::meta::GroupVersionKind;
 
 mod type_meta;
 
-use type_meta::found_kind;
+use type_meta::declared_kind;
 pub use type_meta::not_text;
 
 /// How many bytes of a body an error quotes.
@@ -125,8 +125,8 @@ pub fn read(
         return Err(cannot_be_handled(kind, kind, NOT_MARSHALABLE));
     }
 
-    let Parsed { tree, repeated_keys } =
-        parse_strictly(text, media_type, Some(kind)).map_err(|error| match &error.kind {
+    let ParsedBody { tree, repeated_keys } =
+        parse_body(text, media_type, Some(kind)).map_err(|error| match &error.kind {
             Some(found) => match check_kind(found, kind, kinds) {
                 // A kind without a protobuf encoding can still be known. Report it as the wrong
                 // kind then, as for a JSON body.
@@ -135,16 +135,16 @@ pub fn read(
                 }
                 _ => cannot_be_handled(found, kind, &error.why),
             },
-            None => unrecognized(kind, &error.why, text),
+            None => unrecognized_object(kind, &error.why, text),
         })?;
 
-    let found = found_kind(&tree, kind).map_err(|why| unrecognized(kind, &why, text))?;
+    let found = declared_kind(&tree, kind).map_err(|why| unrecognized_object(kind, &why, text))?;
     let names_kind = tree.text_member("kind").is_some_and(|kind| !kind.is_empty());
     let refuse = |why: &str| {
         if names_kind || read_as.is_typed() {
             cannot_be_handled(&found, kind, why)
         } else {
-            unrecognized(kind, why, text)
+            unrecognized_object(kind, why, text)
         }
     };
 
@@ -179,7 +179,7 @@ pub fn read(
     if read_as.is_typed() {
         set_type_meta(&mut value, kind);
     } else if (&found.group, &found.version) != (&kind.group, &kind.version) {
-        return Err(Status::bad_request(other_version(&found, kind)));
+        return Err(Status::bad_request(version_mismatch_message(&found, kind)));
     }
 
     let raw = read_as.raw_texts(text, media_type, &mut value);
@@ -203,11 +203,11 @@ fn cannot_be_handled(found: &GroupVersionKind, kind: &GroupVersionKind, why: &st
 fn check_type_meta(tree: &Tree, kind: &GroupVersionKind, text: &[u8]) -> Result<(), WrongKind> {
     let is_missing_in = |field| tree.text_member(field).is_none_or(str::is_empty);
     if is_missing_in("kind") {
-        return Err(WrongKind::Rejected(is_missing("Kind", text)));
+        return Err(WrongKind::Rejected(missing_field_message("Kind", text)));
     }
     if is_missing_in("apiVersion") {
         let nothing = GroupVersionKind::new("", "", "");
-        return Err(WrongKind::OtherVersion(other_version(&nothing, kind)));
+        return Err(WrongKind::OtherVersion(version_mismatch_message(&nothing, kind)));
     }
     Ok(())
 }
@@ -215,10 +215,10 @@ fn check_type_meta(tree: &Tree, kind: &GroupVersionKind, text: &[u8]) -> Result<
 /// Rejects an `apiVersion` that names another group than the route's, and no version. In the
 /// route's own group, a missing version has already been defaulted.
 fn check_version(found: &GroupVersionKind, text: &[u8]) -> Result<(), String> {
-    if found.version.is_empty() { Err(is_missing("apiVersion", text)) } else { Ok(()) }
+    if found.version.is_empty() { Err(missing_field_message("apiVersion", text)) } else { Ok(()) }
 }
 
-fn is_missing(name: &str, text: &[u8]) -> String {
+fn missing_field_message(name: &str, text: &[u8]) -> String {
     format!("Object '{name}' is missing in '{}'", String::from_utf8_lossy(text))
 }
 
@@ -228,7 +228,7 @@ fn is_missing(name: &str, text: &[u8]) -> String {
 ///
 /// kube-apiserver's message for a body that does not parse.
 pub fn parse(text: &[u8], media_type: MediaType) -> Result<Tree, String> {
-    parse_strictly(text, media_type, None).map(|parsed| parsed.tree).map_err(|error| error.why)
+    parse_body(text, media_type, None).map(|parsed| parsed.tree).map_err(|error| error.why)
 }
 
 /// Decodes the body of a DELETE request as DeleteOptions of any group and version.
@@ -238,12 +238,12 @@ pub fn parse(text: &[u8], media_type: MediaType) -> Result<Tree, String> {
 /// kube-apiserver's message for a body that is not a valid DeleteOptions.
 pub fn read_delete_options(text: &[u8], media_type: MediaType) -> Result<Value, String> {
     let expected = GroupVersionKind::new("meta.k8s.io", "v1", "DeleteOptions");
-    let parsed = parse_strictly(text, media_type, Some(&expected));
+    let parsed = parse_body(text, media_type, Some(&expected));
     let tree = parsed.map_err(|error| error.why)?.tree;
-    let found = found_kind(&tree, &expected)?;
+    let found = declared_kind(&tree, &expected)?;
     check_version(&found, text)?;
 
-    if is_general(&found) {
+    if is_unversioned(&found) {
         let kind = found.kind;
         return Err(format!("converting (v1.{kind}) to (v1.DeleteOptions): unknown conversion"));
     }
@@ -259,7 +259,7 @@ pub fn read_delete_options(text: &[u8], media_type: MediaType) -> Result<Value, 
 
 /// A parsed body, with the duplicate keys that the YAML parser found. Duplicate JSON fields remain
 /// in the tree, and decoding reports them.
-struct Parsed {
+struct ParsedBody {
     tree: Tree,
     repeated_keys: RepeatedKeys,
 }
@@ -286,17 +286,17 @@ impl From<DecodeError> for ParseError {
 
 /// Parses a body and collects its duplicate YAML keys. A protobuf body may omit its kind if
 /// `expected` is given.
-fn parse_strictly(
+fn parse_body(
     text: &[u8],
     media_type: MediaType,
     expected: Option<&GroupVersionKind>,
-) -> Result<Parsed, ParseError> {
+) -> Result<ParsedBody, ParseError> {
     let tree = match media_type {
         MediaType::Json => parse_json(text)
             .map_err(|error| format!("couldn't get version/kind; json parse error: {error}"))?,
         MediaType::Yaml => {
             let yaml::Document { tree, repeated_keys } = yaml::read(text)?;
-            return Ok(Parsed { tree, repeated_keys });
+            return Ok(ParsedBody { tree, repeated_keys });
         }
         MediaType::Protobuf => {
             let envelope = protobuf::Envelope::open(text)?;
@@ -314,7 +314,7 @@ fn parse_strictly(
         }
     };
 
-    Ok(Parsed { tree, repeated_keys: RepeatedKeys::default() })
+    Ok(ParsedBody { tree, repeated_keys: RepeatedKeys::default() })
 }
 
 /// Sets `kind` and `apiVersion` as the object's first fields.
@@ -340,15 +340,15 @@ fn check_kind(
     if found == expected {
         return Ok(());
     }
-    if !is_general(found) && !kinds.is_known(found) {
+    if !is_unversioned(found) && !kinds.is_known(found) {
         return Err(WrongKind::Rejected(no_kind(found)));
     }
 
     if found.group == expected.group && found.kind == expected.kind {
-        return Err(WrongKind::OtherVersion(other_version(found, expected)));
+        return Err(WrongKind::OtherVersion(version_mismatch_message(found, expected)));
     }
 
-    let of_all = is_general(found) || is_in_each_version(&found.kind);
+    let of_all = is_unversioned(found) || is_in_each_version(&found.kind);
     let package = if of_all { "v1" } else { &found.version };
     Err(WrongKind::Rejected(format!(
         "converting ({package}.{}) to ({}.{}): unknown conversion",
@@ -359,13 +359,13 @@ fn check_kind(
 }
 
 /// Whether a kind is unversioned, which means that it is the same in all groups and versions.
-fn is_general(kind: &GroupVersionKind) -> bool {
-    const GENERAL: [&str; 5] =
+fn is_unversioned(kind: &GroupVersionKind) -> bool {
+    const UNVERSIONED: [&str; 5] =
         ["Status", "APIVersions", "APIGroupList", "APIGroup", "APIResourceList"];
-    GENERAL.contains(&kind.kind.as_str())
+    UNVERSIONED.contains(&kind.kind.as_str())
 }
 
-fn other_version(found: &GroupVersionKind, expected: &GroupVersionKind) -> String {
+fn version_mismatch_message(found: &GroupVersionKind, expected: &GroupVersionKind) -> String {
     format!(
         "the API version in the data ({}) does not match the expected API version ({})",
         found.group_version(),
@@ -383,16 +383,16 @@ pub fn no_kind(kind: &GroupVersionKind) -> String {
     )
 }
 
-fn unrecognized(kind: &GroupVersionKind, why: &str, text: &[u8]) -> Status {
+fn unrecognized_object(kind: &GroupVersionKind, why: &str, text: &[u8]) -> Status {
     Status::bad_request(format!(
         "the object provided is unrecognized (must be of type {}): {why} ({})",
         kind.kind,
-        summary(text)
+        body_excerpt(text)
     ))
 }
 
 /// The start of a body for an error message: as text if it looks like JSON, else in hexadecimal.
-fn summary(text: &[u8]) -> String {
+fn body_excerpt(text: &[u8]) -> String {
     let Some(first) = text.first() else { return "<empty>".to_owned() };
     let cut = &text[..text.len().min(SUMMARY_BYTES)];
     let shown = if *first == b'{' {

@@ -7,7 +7,7 @@ use base64::{DecodeError, Engine as _, alphabet};
 use serde::Serialize;
 
 /// A base64 decoder that, like Go's, accepts non-zero trailing bits in the last character.
-const LENIENT: GeneralPurpose =
+const LENIENT_BASE64: GeneralPurpose =
     GeneralPurpose::new(&alphabet::URL_SAFE, NO_PAD.with_decode_allow_trailing_bits(true));
 
 const VERSION: &str = "meta.k8s.io/v1";
@@ -22,13 +22,13 @@ pub struct ContinueToken {
 }
 
 #[derive(Serialize)]
-struct Wire {
+struct TokenJson {
     v: String,
     rv: i64,
     start: String,
 }
 
-impl Wire {
+impl TokenJson {
     fn read(tree: &Tree) -> Result<Self, String> {
         if !matches!(tree, Tree::Object(_) | Tree::Null) {
             let found = tree.kind();
@@ -73,7 +73,7 @@ impl ContinueToken {
     pub fn encode(&self) -> String {
         let rv = self.revision.map_or(-1, |revision| i64::try_from(revision).unwrap_or(i64::MAX));
         // The key is encoded with a leading slash, which is optional when decoding.
-        let wire = Wire { v: VERSION.to_owned(), rv, start: format!("/{}", self.start) };
+        let wire = TokenJson { v: VERSION.to_owned(), rv, start: format!("/{}", self.start) };
         URL_SAFE_NO_PAD.encode(serde_json::to_vec(&wire).unwrap_or_default())
     }
 
@@ -89,7 +89,7 @@ impl ContinueToken {
     }
 
     fn read(token: &str) -> Result<Self, String> {
-        let bytes = LENIENT.decode(token).map_err(|error| {
+        let bytes = LENIENT_BASE64.decode(token).map_err(|error| {
             let at = match error {
                 DecodeError::InvalidByte(at, _)
                 | DecodeError::InvalidLastSymbol { offset: at, .. } => at,
@@ -101,7 +101,7 @@ impl ContinueToken {
         })?;
 
         let tree = parse_json(&bytes).map_err(|error| error.to_string())?;
-        let wire = Wire::read(&tree)?;
+        let wire = TokenJson::read(&tree)?;
 
         if wire.v != VERSION {
             return Err(format!("server does not recognize this encoded version {}", wire.v));

@@ -18,13 +18,13 @@ pub use crate::compat::push_string;
 /// Compact JSON without a newline at the end.
 #[must_use]
 pub fn to_vec(value: &impl Serialize) -> Vec<u8> {
-    write(value, Escaping(CompactFormatter))
+    write(value, HtmlEscapingFormatter(CompactFormatter))
 }
 
 /// JSON indented by two spaces, without a newline at the end.
 #[must_use]
 pub fn to_vec_pretty(value: &impl Serialize) -> Vec<u8> {
-    write(value, Escaping(PrettyFormatter::with_indent(b"  ")))
+    write(value, HtmlEscapingFormatter(PrettyFormatter::with_indent(b"  ")))
 }
 
 fn write(value: &impl Serialize, formatter: impl Formatter) -> Vec<u8> {
@@ -36,7 +36,7 @@ fn write(value: &impl Serialize, formatter: impl Formatter) -> Vec<u8> {
 }
 
 /// A formatter that also escapes `<`, `>`, `&`, U+2028 and U+2029, as Go's JSON encoder does.
-struct Escaping<F>(F);
+struct HtmlEscapingFormatter<F>(F);
 
 macro_rules! delegate {
     ($($name:ident($($argument:ident: $type:ty),*)),* $(,)?) => {$(
@@ -46,7 +46,7 @@ macro_rules! delegate {
     )*};
 }
 
-impl<F: Formatter> Formatter for Escaping<F> {
+impl<F: Formatter> Formatter for HtmlEscapingFormatter<F> {
     delegate! {
         begin_array(), end_array(), begin_array_value(first: bool), end_array_value(),
         begin_object(), end_object(), begin_object_key(first: bool), end_object_key(),

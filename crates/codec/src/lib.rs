@@ -49,16 +49,16 @@ impl MediaType {
         let (essence, parameters) = content_type.split_once(';').unwrap_or((content_type, ""));
         let essence = essence.trim();
         let found = Self::ALL.into_iter().find(|media| media.name().eq_ignore_ascii_case(essence));
-        found.filter(|_| are_parameters(parameters))
+        found.filter(|_| are_valid_parameters(parameters))
     }
 }
 
 /// Whether `text` is valid media type parameters: names with token or quoted-string values.
-fn are_parameters(text: &str) -> bool {
+fn are_valid_parameters(text: &str) -> bool {
     let mut rest = text.trim();
     let mut seen = Vec::new();
     while !rest.is_empty() {
-        let Some((name, behind)) = parameter(rest) else { return false };
+        let Some((name, behind)) = split_first_parameter(rest) else { return false };
         if seen.contains(&name) {
             return false;
         }
@@ -74,7 +74,7 @@ fn are_parameters(text: &str) -> bool {
 }
 
 /// The name of the first parameter, and the text after its value.
-fn parameter(text: &str) -> Option<(String, &str)> {
+fn split_first_parameter(text: &str) -> Option<(String, &str)> {
     let is_token = |c: char| c.is_ascii_graphic() && !"()<>@,;:\\\"/[]?=".contains(c);
     let end = |text: &str| text.find(|c| !is_token(c)).unwrap_or(text.len());
     let (name, rest) = text.split_at(end(text));

@@ -28,7 +28,7 @@ pub fn flow_control() -> Vec<(GroupVersion, Resource)> {
         current.map(|version| version.resources_in(Release::default())).unwrap_or_default();
 
     let all = VERSIONS.into_iter().flat_map(|(version, shares)| {
-        let older = Older { package: format!("io.k8s.api.flowcontrol.{version}."), shares };
+        let older = BetaVersion { package: format!("io.k8s.api.flowcontrol.{version}."), shares };
         let key = GroupVersion::new(GROUP, version);
         current
             .iter()
@@ -64,12 +64,12 @@ fn with_type(current: &Resource, type_def: TypeDef) -> Resource {
 }
 
 /// A beta version of flowcontrol: its OpenAPI package, and its name for the shares field.
-struct Older {
+struct BetaVersion {
     package: String,
     shares: &'static str,
 }
 
-impl Older {
+impl BetaVersion {
     fn resource(&self, current: &Resource) -> Resource {
         with_type(current, self.type_def(&current.type_def))
     }
@@ -84,7 +84,7 @@ impl Older {
         let fields = current.fields.iter().map(|field| {
             let field = Field { shape: self.shape(&field.shape), ..field.clone() };
             if current.name == LIMITED && field.name == NOMINAL {
-                self.plain_shares(field)
+                self.always_serialized_shares(field)
             } else {
                 field
             }
@@ -94,7 +94,7 @@ impl Older {
 
     /// The shares field of a beta version, which is always serialized. It has no schema default,
     /// because defaulting also replaces 0, and in v1beta3 depends on an annotation.
-    fn plain_shares(&self, field: Field) -> Field {
+    fn always_serialized_shares(&self, field: Field) -> Field {
         Field {
             name: self.shares.to_owned(),
             presence: Presence::Always,

@@ -5,7 +5,7 @@ use api::internal::{Order, decode_in_place, push_value};
 use api::schema::TypeDef;
 use serde_json::{Value, json};
 
-use super::protobuf::generate::{Source, object};
+use super::protobuf::generate::{RandomSource, object};
 use super::protobuf::transcode::message_of_text;
 use super::protobuf::{known, message};
 use super::{MediaType, body, json, yaml};
@@ -18,7 +18,7 @@ const DEPTH: usize = 8;
 
 /// An object in canonical form, generated from a seed.
 fn canonical(kind: &GroupVersionKind, type_def: &TypeDef, seed: u64) -> Value {
-    let mut value = object(&mut Source::new(seed), type_def, DEPTH);
+    let mut value = object(&mut RandomSource::new(seed), type_def, DEPTH);
     body::set_type_meta(&mut value, kind);
     let tree = parse_json(value.to_string().as_bytes()).unwrap();
     let Decoded { value, problems } = decode(type_def, tree).unwrap();
@@ -95,10 +95,12 @@ fn json_is_the_same_when_written_in_pieces() {
 }
 
 /// Randomly mutates about one in `rarity` values: replaces them, or sorts, drops or adds fields.
-fn disturb(value: &mut Value, source: &mut Source, rarity: usize) {
+fn mutate_randomly(value: &mut Value, source: &mut RandomSource, rarity: usize) {
     match value {
-        Value::Object(fields) => fields.values_mut().for_each(|it| disturb(it, source, rarity)),
-        Value::Array(items) => items.iter_mut().for_each(|it| disturb(it, source, rarity)),
+        Value::Object(fields) => {
+            fields.values_mut().for_each(|it| mutate_randomly(it, source, rarity))
+        }
+        Value::Array(items) => items.iter_mut().for_each(|it| mutate_randomly(it, source, rarity)),
         _ => {}
     }
 
@@ -117,14 +119,14 @@ fn disturb(value: &mut Value, source: &mut Source, rarity: usize) {
 #[test]
 fn decoding_in_place_gives_the_same_object_problems_and_error() {
     let text = |decoded: Decoded| (decoded.value.to_string(), decoded.problems);
-    let mut source = Source::new(1);
+    let mut source = RandomSource::new(1);
     let mut accepted = 0;
     let mut rejected = 0;
 
     for (kind, type_def) in known::kinds() {
         for rarity in [3, 5, 8, 12, 20, 50, 100, 1000] {
             let mut value = object(&mut source, &type_def, DEPTH);
-            disturb(&mut value, &mut source, rarity);
+            mutate_randomly(&mut value, &mut source, rarity);
             let expected = decode(&type_def, value.clone().into()).map(text);
             *(if expected.is_ok() { &mut accepted } else { &mut rejected }) += 1;
             assert_eq!(decode_in_place(&type_def, value).map(text), expected, "{}", kind.kind);
@@ -136,7 +138,7 @@ fn decoding_in_place_gives_the_same_object_problems_and_error() {
 
 #[test]
 fn text_gives_the_same_message_as_its_value() {
-    let mut source = Source::new(1);
+    let mut source = RandomSource::new(1);
     let mut transcoded = 0;
     let mut declined = 0;
 
@@ -145,7 +147,7 @@ fn text_gives_the_same_message_as_its_value() {
         for seed in 0..OBJECTS {
             let mut value = canonical(&kind, &type_def, seed);
             assert_eq!(of_text(&value), Some(message(&type_def, &value, None)), "{value}");
-            disturb(&mut value, &mut source, 5 << (seed / 2));
+            mutate_randomly(&mut value, &mut source, 5 << (seed / 2));
             match of_text(&value) {
                 Some(found) => {
                     assert_eq!(found, message(&type_def, &value, None), "{value}");
@@ -160,7 +162,7 @@ fn text_gives_the_same_message_as_its_value() {
 }
 
 #[test]
-fn text_with_escaped_field_sets_or_unsorted_maps_gives_no_other_message() {
+fn transcoding_handles_escaped_field_sets_and_declines_unsorted_maps() {
     let type_def = known::wire_type(&GroupVersionKind::new("", "v1", "ConfigMap")).unwrap();
     let of_text = |value: &Value| message_of_text(&type_def, &json::to_vec(value));
     for key in ["f:a", "k:{\"name\":\"a\"}", "f:<&>\u{2028}", "f:\u{1}"] {

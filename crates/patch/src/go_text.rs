@@ -139,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn numbers_have_an_exponent_where_they_are_no_int64_and_far_from_one() {
+    fn large_and_small_floats_are_shown_with_an_exponent() {
         for (text, shown) in [
             ("18446744073709551615", "1.8446744073709552e+19"),
             ("9223372036854775807", "9223372036854775807"),

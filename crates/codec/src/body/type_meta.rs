@@ -5,7 +5,7 @@ use api::decode::Tree;
 use api::meta::GroupVersionKind;
 
 /// The body's kind; missing parts default to the route's.
-pub(super) fn found_kind(
+pub(super) fn declared_kind(
     tree: &Tree,
     expected: &GroupVersionKind,
 ) -> Result<GroupVersionKind, String> {
@@ -21,8 +21,8 @@ pub(super) fn found_kind(
         }
     }
 
-    check_type_is_text(tree)?;
-    let text = |field: &str| last_text(tree, field);
+    check_type_meta_strings(tree)?;
+    let text = |field: &str| last_string_field(tree, field);
     let mut found = expected.clone();
     let kind = text("kind");
     if !kind.is_empty() {
@@ -44,10 +44,10 @@ pub(super) fn found_kind(
 }
 
 /// Checks that `apiVersion` and `kind` are strings; the error names the first that is not.
-fn check_type_is_text(tree: &Tree) -> Result<(), String> {
+fn check_type_meta_strings(tree: &Tree) -> Result<(), String> {
     let Tree::Object(fields) = tree else { return Ok(()) };
     for (name, value) in fields {
-        if let Some(field) = names_type(name)
+        if let Some(field) = type_meta_field(name)
             && !matches!(value, Tree::Null | Tree::String(_))
         {
             return Err(not_text(field, value.kind()));
@@ -57,9 +57,9 @@ fn check_type_is_text(tree: &Tree) -> Result<(), String> {
 }
 
 /// The string value of the last field whose name matches `wanted`.
-fn last_text<'t>(tree: &'t Tree, wanted: &str) -> &'t str {
+fn last_string_field<'t>(tree: &'t Tree, wanted: &str) -> &'t str {
     let Tree::Object(fields) = tree else { return "" };
-    let texts = fields.iter().rev().filter(|(name, _)| names_type(name) == Some(wanted));
+    let texts = fields.iter().rev().filter(|(name, _)| type_meta_field(name) == Some(wanted));
     let mut texts = texts.filter_map(|(_, value)| match value {
         Tree::String(text) => Some(text.as_str()),
         _ => None,
@@ -69,13 +69,13 @@ fn last_text<'t>(tree: &'t Tree, wanted: &str) -> &'t str {
 
 /// The TypeMeta field that a name matches. kube-apiserver looks up `kind` and `apiVersion`
 /// case-insensitively, although other field names are case-sensitive.
-fn names_type(name: &str) -> Option<&'static str> {
-    let is = |wanted: &str| name.chars().map(folded).eq(wanted.chars().map(folded));
+fn type_meta_field(name: &str) -> Option<&'static str> {
+    let is = |wanted: &str| name.chars().map(fold_case).eq(wanted.chars().map(fold_case));
     ["kind", "apiVersion"].into_iter().find(|wanted| is(wanted))
 }
 
 /// Folds case as Go does: the Kelvin sign and the long s fold to ASCII `k` and `s`.
-fn folded(letter: char) -> char {
+fn fold_case(letter: char) -> char {
     match letter {
         '\u{212a}' => 'k',
         '\u{17f}' => 's',
@@ -100,7 +100,7 @@ mod tests {
 
     fn found(text: &str) -> Result<String, String> {
         let expected = GroupVersionKind::new("apps", "v1", "Deployment");
-        let kind = found_kind(&parse_json(text.as_bytes()).unwrap(), &expected)?;
+        let kind = declared_kind(&parse_json(text.as_bytes()).unwrap(), &expected)?;
         Ok(format!("{} {}", kind.group_version(), kind.kind))
     }
 

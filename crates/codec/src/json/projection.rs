@@ -32,20 +32,20 @@ impl Default for Projection {
 impl Projection {
     /// Also keeps the value at a path of field names.
     pub fn keep<'p>(&mut self, path: impl IntoIterator<Item = &'p str>) {
-        if let Some(place) = self.place_of(path) {
+        if let Some(place) = self.node_at(path) {
             *place = Self::Whole;
         }
     }
 
     /// Also keeps the size of the map or list at a path. Nothing inside that value can be kept.
     pub fn count<'p>(&mut self, path: impl IntoIterator<Item = &'p str>) {
-        if let Some(place) = self.place_of(path) {
+        if let Some(place) = self.node_at(path) {
             *place = Self::Count;
         }
     }
 
     /// Finds or adds the node for a path; `None` if an ancestor is kept whole or counted.
-    fn place_of<'p>(&mut self, path: impl IntoIterator<Item = &'p str>) -> Option<&mut Self> {
+    fn node_at<'p>(&mut self, path: impl IntoIterator<Item = &'p str>) -> Option<&mut Self> {
         path.into_iter().take(DEPTH_MAX).try_fold(self, |parent, name| match parent {
             Self::Fields(fields) => Some(fields.entry(name.to_owned()).or_default()),
             Self::Whole | Self::Count => None,
@@ -58,17 +58,17 @@ impl Projection {
     pub fn apply(&self, json: &[u8]) -> Option<String> {
         let mut out = String::new();
         let mut parser = serde_json::Deserializer::from_str(str::from_utf8(json).ok()?);
-        Copier { projection: self, out: &mut out }.deserialize(&mut parser).ok()?;
+        ProjectionWriter { projection: self, out: &mut out }.deserialize(&mut parser).ok()?;
         Some(out)
     }
 }
 
-struct Copier<'a> {
+struct ProjectionWriter<'a> {
     projection: &'a Projection,
     out: &'a mut String,
 }
 
-impl Copier<'_> {
+impl ProjectionWriter<'_> {
     fn write_null<E>(self) -> Result<(), E> {
         self.out.push_str("null");
         Ok(())
@@ -76,14 +76,14 @@ impl Copier<'_> {
 }
 
 /// Closes a list or an object, after removing the comma that follows its last element.
-fn close(out: &mut String, bracket: char) {
+fn close_container(out: &mut String, bracket: char) {
     if out.ends_with(',') {
         out.pop();
     }
     out.push(bracket);
 }
 
-impl<'de> DeserializeSeed<'de> for Copier<'_> {
+impl<'de> DeserializeSeed<'de> for ProjectionWriter<'_> {
     type Value = ();
 
     fn deserialize<D: Deserializer<'de>>(self, json: D) -> Result<(), D::Error> {
@@ -95,7 +95,7 @@ impl<'de> DeserializeSeed<'de> for Copier<'_> {
     }
 }
 
-impl<'de> Visitor<'de> for Copier<'_> {
+impl<'de> Visitor<'de> for ProjectionWriter<'_> {
     type Value = ();
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -109,7 +109,7 @@ impl<'de> Visitor<'de> for Copier<'_> {
             while fields.next_entry::<IgnoredAny, IgnoredAny>()?.is_some() {
                 out.push_str("0,");
             }
-            close(out, ']');
+            close_container(out, ']');
             return Ok(());
         };
 
@@ -121,11 +121,11 @@ impl<'de> Visitor<'de> for Copier<'_> {
             };
             api::internal::push_string(out, &name);
             out.push(':');
-            fields.next_value_seed(Copier { projection, out })?;
+            fields.next_value_seed(ProjectionWriter { projection, out })?;
             out.push(',');
         }
 
-        close(out, '}');
+        close_container(out, '}');
         Ok(())
     }
 
@@ -137,11 +137,11 @@ impl<'de> Visitor<'de> for Copier<'_> {
                 out.push_str("0,");
             }
         } else {
-            while items.next_element_seed(Copier { projection, out })?.is_some() {
+            while items.next_element_seed(ProjectionWriter { projection, out })?.is_some() {
                 out.push(',');
             }
         }
-        close(out, ']');
+        close_container(out, ']');
         Ok(())
     }
 

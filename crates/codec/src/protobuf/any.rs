@@ -16,7 +16,7 @@ const SCHEMA: &str = "io.k8s.apiextensions-apiserver.pkg.apis.apiextensions.v1.J
 
 /// The message layout of a free-form value. The variants list their field numbers and names.
 #[derive(Clone, Copy)]
-enum Form {
+enum ValueLayout {
     /// `{1 raw}`
     Raw,
     /// `{1 allows, 2 schema}`
@@ -27,7 +27,7 @@ enum Form {
     SchemaOrNames,
 }
 
-impl Form {
+impl ValueLayout {
     fn of(openapi_name: &str) -> Self {
         match openapi_name.strip_prefix(SCHEMA) {
             Some("OrBool") => Self::SchemaOrBool,
@@ -47,15 +47,15 @@ impl Form {
 
 /// Writes the fields of the message that holds a free-form value.
 pub(super) fn put(out: &mut Vec<u8>, openapi_name: &str, value: &Value) {
-    let form = Form::of(openapi_name);
+    let form = ValueLayout::of(openapi_name);
     match (form, value) {
-        (Form::Raw, Value::Null) => {}
+        (ValueLayout::Raw, Value::Null) => {}
         // A RawExtension gets the same HTML escapes as a JSON response.
-        (Form::Raw, value) if openapi_name == RAW_EXTENSION => {
+        (ValueLayout::Raw, value) if openapi_name == RAW_EXTENSION => {
             put_bytes(out, 1, &json::to_vec(value));
         }
-        (Form::Raw, value) => put_bytes(out, 1, value.to_string().as_bytes()),
-        (Form::SchemaOrBool, value) => {
+        (ValueLayout::Raw, value) => put_bytes(out, 1, value.to_string().as_bytes()),
+        (ValueLayout::SchemaOrBool, value) => {
             put_integer(out, 1, i64::from(value.as_bool().unwrap_or(value.is_object())));
             put_schema(out, 2, value);
         }
@@ -83,14 +83,18 @@ pub(super) fn read(
     openapi_name: &str,
     bytes: &[u8],
 ) -> Result<Tree, DecodeError> {
-    match Form::of(openapi_name) {
-        Form::Raw => raw(reader, openapi_name, bytes),
-        form => schema_or(reader, form, bytes),
+    match ValueLayout::of(openapi_name) {
+        ValueLayout::Raw => read_raw(reader, openapi_name, bytes),
+        form => read_schema_union(reader, form, bytes),
     }
 }
 
 /// Decodes the `raw` field, which holds either JSON or a protobuf object in its own envelope.
-fn raw(reader: &mut Reader<'_>, openapi_name: &str, bytes: &[u8]) -> Result<Tree, DecodeError> {
+fn read_raw(
+    reader: &mut Reader<'_>,
+    openapi_name: &str,
+    bytes: &[u8],
+) -> Result<Tree, DecodeError> {
     let name = openapi_name.rsplit('.').next().unwrap_or_default();
     match scalar::last_bytes(bytes, name, "Raw")? {
         None | Some([]) => Ok(Tree::Null),
@@ -103,14 +107,18 @@ fn raw(reader: &mut Reader<'_>, openapi_name: &str, bytes: &[u8]) -> Result<Tree
     }
 }
 
-fn schema_or(reader: &mut Reader<'_>, form: Form, bytes: &[u8]) -> Result<Tree, DecodeError> {
+fn read_schema_union(
+    reader: &mut Reader<'_>,
+    form: ValueLayout,
+    bytes: &[u8],
+) -> Result<Tree, DecodeError> {
     let mut allows = false;
     let mut schema = None::<Vec<u8>>;
     let mut items = Vec::new();
     let mut cursor = Cursor::new(bytes);
     while let Some(tag) = cursor.tag("JSONSchemaProps")? {
         match (form, tag.number) {
-            (Form::SchemaOrBool, 1) => {
+            (ValueLayout::SchemaOrBool, 1) => {
                 tag.expect(VARINT, "Allows")?;
                 allows = cursor.varint()? != 0;
             }
@@ -118,24 +126,24 @@ fn schema_or(reader: &mut Reader<'_>, form: Form, bytes: &[u8]) -> Result<Tree, 
                 tag.expect(BYTES, "Schema")?;
                 schema.get_or_insert_default().extend_from_slice(cursor.bytes()?);
             }
-            (Form::SchemaOrSchemas, 2) => {
+            (ValueLayout::SchemaOrSchemas, 2) => {
                 tag.expect(BYTES, "JSONSchemas")?;
                 items.push(read_schema(reader, cursor.bytes()?)?);
             }
-            (Form::SchemaOrNames, 2) => {
+            (ValueLayout::SchemaOrNames, 2) => {
                 tag.expect(BYTES, "Property")?;
-                items.push(reader.single(&Shape::String(&[]), cursor.bytes()?)?);
+                items.push(reader.length_delimited_value(&Shape::String(&[]), cursor.bytes()?)?);
             }
             _ => cursor.skip(tag)?,
         }
     }
 
     match (form, schema) {
-        (Form::SchemaOrSchemas | Form::SchemaOrNames, _) if !items.is_empty() => {
+        (ValueLayout::SchemaOrSchemas | ValueLayout::SchemaOrNames, _) if !items.is_empty() => {
             Ok(Tree::List(items))
         }
         (_, Some(schema)) => read_schema(reader, &schema),
-        (Form::SchemaOrBool, None) => Ok(Tree::Bool(allows)),
+        (ValueLayout::SchemaOrBool, None) => Ok(Tree::Bool(allows)),
         (_, None) => Ok(Tree::Null),
     }
 }

@@ -6,13 +6,13 @@ use api::schema::{Presence, Shape, TypeDef};
 use serde_json::{Map, Value, json};
 
 /// A seeded RNG (SplitMix64).
-pub(crate) struct Source {
+pub(crate) struct RandomSource {
     state: u64,
     /// How many more structs may get optional fields. This bounds the size of the objects.
     structs: usize,
 }
 
-impl Source {
+impl RandomSource {
     pub(crate) fn new(seed: u64) -> Self {
         Self { state: seed, structs: 150 }
     }
@@ -121,7 +121,7 @@ impl Source {
 }
 
 /// A random object of a type. Optional fields are left out below the depth `room`.
-pub(crate) fn object(source: &mut Source, type_def: &TypeDef, room: usize) -> Value {
+pub(crate) fn object(source: &mut RandomSource, type_def: &TypeDef, room: usize) -> Value {
     let mut members = Map::new();
     let room = if source.structs == 0 { 0 } else { room };
     source.structs = source.structs.saturating_sub(1);
@@ -155,7 +155,7 @@ pub(crate) fn object(source: &mut Source, type_def: &TypeDef, room: usize) -> Va
     Value::Object(members)
 }
 
-fn value(source: &mut Source, shape: &Shape, room: usize) -> Value {
+fn value(source: &mut RandomSource, shape: &Shape, room: usize) -> Value {
     match shape {
         Shape::String(_) => source.text().into(),
         Shape::Bool => (source.below(2) == 0).into(),

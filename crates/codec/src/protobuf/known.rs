@@ -126,13 +126,13 @@ pub fn write(document: &Value) -> Option<Vec<u8>> {
     let kind = kind_of(document);
     let of = |name: &str| GroupVersionKind { kind: name.to_owned(), ..kind.clone() };
     match (kind.group.as_str(), kind.kind.as_str()) {
-        ("", "Status") => as_type::<Status>(&kind, document),
+        ("", "Status") => encode_as::<Status>(&kind, document),
         // The core group's discovery documents have no `apiVersion`.
-        ("", "APIVersions") => as_type::<ApiVersions>(&kind, document),
-        ("", "APIGroupList") => as_type::<ApiGroupList>(&kind, document),
-        ("", "APIGroup") => as_type::<ApiGroup>(&kind, document),
-        ("", "APIResourceList") => as_type::<ApiResourceList>(&kind, document),
-        (DISCOVERY, "APIGroupDiscoveryList") => as_type::<ApiGroupDiscoveryList>(&kind, document),
+        ("", "APIVersions") => encode_as::<ApiVersions>(&kind, document),
+        ("", "APIGroupList") => encode_as::<ApiGroupList>(&kind, document),
+        ("", "APIGroup") => encode_as::<ApiGroup>(&kind, document),
+        ("", "APIResourceList") => encode_as::<ApiResourceList>(&kind, document),
+        (DISCOVERY, "APIGroupDiscoveryList") => encode_as::<ApiGroupDiscoveryList>(&kind, document),
         (META, "PartialObjectMetadata") => {
             Some(encode(super::partial_object_metadata(), &kind, document))
         }
@@ -153,6 +153,6 @@ pub fn write(document: &Value) -> Option<Vec<u8>> {
     }
 }
 
-fn as_type<T: Described>(kind: &GroupVersionKind, document: &Value) -> Option<Vec<u8>> {
+fn encode_as<T: Described>(kind: &GroupVersionKind, document: &Value) -> Option<Vec<u8>> {
     T::type_def().map(|type_def| encode(type_def, kind, document))
 }

@@ -100,7 +100,7 @@ impl<'t> Layout<'t> {
 
 /// Whether a field is written even when it is absent from the JSON, as Go's non-pointer values are.
 /// Pointers, lists, maps and bytes are written only when present.
-pub(super) fn is_plain(type_def: &TypeDef, field: &Field) -> bool {
+pub(super) fn is_written_when_absent(type_def: &TypeDef, field: &Field) -> bool {
     match (&field.shape, field.presence) {
         (Shape::List(_) | Shape::Map(_) | Shape::Bytes, _) => false,
         (_, Presence::Always | Presence::OmitZero) => true,

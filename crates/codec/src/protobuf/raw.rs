@@ -16,12 +16,12 @@ pub(super) fn read(type_def: &TypeDef, members: &[RawMember], message: &[u8]) ->
     let mut texts = RawTexts::default();
     for member in members {
         // Malformed messages have already been rejected.
-        let _read = collect(type_def, member.path, message, &mut Vec::new(), &mut texts);
+        let _read = collect_texts(type_def, member.path, message, &mut Vec::new(), &mut texts);
     }
     texts
 }
 
-fn collect(
+fn collect_texts(
     type_def: &TypeDef,
     names: &'static [&'static str],
     message: &[u8],
@@ -43,12 +43,12 @@ fn collect(
         let depth = path.len();
         path.push(Step::Member(name));
         match (&field.shape, rest) {
-            (Shape::Struct(inner), rest) => collect(inner, rest, bytes, path, texts)?,
+            (Shape::Struct(inner), rest) => collect_texts(inner, rest, bytes, path, texts)?,
             (Shape::List(list), [each, rest @ ..]) if *each == EACH => {
                 path.push(Step::Item(index));
                 index += 1;
                 if let Shape::Struct(inner) = &list.item {
-                    collect(inner, rest, bytes, path, texts)?;
+                    collect_texts(inner, rest, bytes, path, texts)?;
                 }
             }
             (Shape::Json(_), []) => {
@@ -69,7 +69,7 @@ fn collect(
 pub(super) fn write(type_def: &TypeDef, message: &[u8], texts: &RawTexts) -> Vec<u8> {
     let paths: Vec<_> = texts.iter().map(|text| (text.path(), text.text())).collect();
     let mut out = Vec::with_capacity(message.len());
-    match put(&mut out, type_def, message, &paths) {
+    match copy_with_texts(&mut out, type_def, message, &paths) {
         Ok(()) => out,
         // Unreachable: the message was just encoded.
         Err(_) => message.to_vec(),
@@ -79,7 +79,7 @@ pub(super) fn write(type_def: &TypeDef, message: &[u8], texts: &RawTexts) -> Vec
 /// The path from a message to a raw JSON field, and that field's text.
 type TextAt<'t> = (&'t [Step], &'t str);
 
-fn put(
+fn copy_with_texts(
     out: &mut Vec<u8>,
     type_def: &TypeDef,
     message: &[u8],
@@ -95,7 +95,7 @@ fn put(
         let found = layout.field(tag.number).filter(|_| tag.wire_type == BYTES);
         let below = found.map(|(index, field)| {
             let at = seen.get_mut(index).map(|seen| std::mem::replace(seen, *seen + 1));
-            (&field.shape, below(paths, &field.name, &field.shape, at.unwrap_or_default()))
+            (&field.shape, paths_below(paths, &field.name, &field.shape, at.unwrap_or_default()))
         });
 
         match below {
@@ -104,9 +104,13 @@ fn put(
                 let mut inner = Vec::with_capacity(bytes.len());
                 match (shape, paths.iter().find(|(path, _)| path.is_empty())) {
                     (_, Some((_, text))) => put_bytes(&mut inner, 1, text.as_bytes()),
-                    (Shape::Struct(type_def), None) => put(&mut inner, type_def, bytes, &paths)?,
+                    (Shape::Struct(type_def), None) => {
+                        copy_with_texts(&mut inner, type_def, bytes, &paths)?
+                    }
                     (Shape::List(list), None) => match &list.item {
-                        Shape::Struct(type_def) => put(&mut inner, type_def, bytes, &paths)?,
+                        Shape::Struct(type_def) => {
+                            copy_with_texts(&mut inner, type_def, bytes, &paths)?
+                        }
                         _ => inner.extend_from_slice(bytes),
                     },
                     _ => inner.extend_from_slice(bytes),
@@ -124,7 +128,12 @@ fn put(
 
 /// Selects the paths that go through the field `name`, and makes them relative to that field. If
 /// the field is a list, they are relative to its item `index`.
-fn below<'t>(paths: &[TextAt<'t>], name: &str, shape: &Shape, index: usize) -> Vec<TextAt<'t>> {
+fn paths_below<'t>(
+    paths: &[TextAt<'t>],
+    name: &str,
+    shape: &Shape,
+    index: usize,
+) -> Vec<TextAt<'t>> {
     let through = paths.iter().filter_map(|(path, text)| {
         let rest = match path {
             [Step::Member(member), rest @ ..] if *member == name => rest,

@@ -34,7 +34,7 @@ pub(super) struct Reader<'l> {
 }
 
 /// The data read so far for a field.
-enum Found<'b> {
+enum FieldData<'b> {
     Value(Tree),
     /// A message. Later occurrences merge into earlier ones, which is the same as concatenating
     /// their bytes.
@@ -44,7 +44,7 @@ enum Found<'b> {
 }
 
 /// The data read so far for each field of a type.
-type FoundFields<'b> = Vec<Option<Found<'b>>>;
+type StructData<'b> = Vec<Option<FieldData<'b>>>;
 
 impl<'l> Reader<'l> {
     pub(super) fn new(lookup: &'l Lookup<'l>) -> Self {
@@ -82,10 +82,10 @@ impl<'l> Reader<'l> {
         self.depth += 1;
         self.charge(STRUCT_COST)?;
 
-        let mut found: FoundFields<'_> = Vec::new();
+        let mut found: StructData<'_> = Vec::new();
         found.resize_with(type_def.fields.len(), || None);
         let layout = Layout::of(type_def);
-        self.slots(type_def, &layout, bytes, &mut found)?;
+        self.read_fields(type_def, &layout, bytes, &mut found)?;
 
         let mut members = Vec::with_capacity(found.iter().flatten().count());
         for (index, (field, found)) in type_def.fields.iter().zip(found).enumerate() {
@@ -94,7 +94,7 @@ impl<'l> Reader<'l> {
             if field.number == 0 && found.is_none() && layout.number_of(index).is_none() {
                 continue;
             }
-            if let Some(value) = self.canonical(field, found)? {
+            if let Some(value) = self.canonical_value(field, found)? {
                 self.charge(1)?;
                 members.push((field.name.clone(), value));
             }
@@ -105,7 +105,11 @@ impl<'l> Reader<'l> {
     }
 
     /// Decodes a non-repeated, length-delimited field.
-    pub(super) fn single(&mut self, shape: &Shape, bytes: &[u8]) -> Result<Tree, DecodeError> {
+    pub(super) fn length_delimited_value(
+        &mut self,
+        shape: &Shape,
+        bytes: &[u8],
+    ) -> Result<Tree, DecodeError> {
         Ok(match shape {
             Shape::Bytes => Tree::String(STANDARD.encode(bytes)),
             Shape::Time => scalar::time(bytes, false)?.into(),
@@ -124,12 +128,12 @@ impl<'l> Reader<'l> {
         if self.cost > COST_MAX { Err(DecodeError::TooLarge) } else { Ok(()) }
     }
 
-    fn slots<'b>(
+    fn read_fields<'b>(
         &mut self,
         type_def: &TypeDef,
         layout: &Layout<'_>,
         bytes: &'b [u8],
-        found: &mut FoundFields<'b>,
+        found: &mut StructData<'b>,
     ) -> Result<(), DecodeError> {
         let mut cursor = Cursor::new(bytes);
         while let Some(tag) = cursor.tag(&type_def.name)? {
@@ -137,14 +141,14 @@ impl<'l> Reader<'l> {
                 None => cursor.skip(tag)?,
                 Some(Slot::Message(inner)) => {
                     tag.expect(BYTES, &type_def.name)?;
-                    self.slots(type_def, inner, cursor.bytes()?, found)?;
+                    self.read_fields(type_def, inner, cursor.bytes()?, found)?;
                 }
                 Some(Slot::Field(index, field)) => {
                     let Some(found) = found.get_mut(*index) else { continue };
                     if is_wrapped_list(type_def, field) {
                         tag.expect(BYTES, GoName(field))?;
                         let items = self.list_message(&field.shape, cursor.bytes()?)?;
-                        *found = Some(Found::Value(items));
+                        *found = Some(FieldData::Value(items));
                     } else {
                         self.field(field, tag, &mut cursor, found)?;
                     }
@@ -159,20 +163,20 @@ impl<'l> Reader<'l> {
         field: &Field,
         tag: Tag,
         cursor: &mut Cursor<'b>,
-        found: &mut Option<Found<'b>>,
+        found: &mut Option<FieldData<'b>>,
     ) -> Result<(), DecodeError> {
         match &field.shape {
             Shape::List(list) => {
-                let found = found.get_or_insert_with(|| Found::Items(Vec::new()));
-                if let Found::Items(items) = found {
+                let found = found.get_or_insert_with(|| FieldData::Items(Vec::new()));
+                if let FieldData::Items(items) = found {
                     self.items(&list.item, GoName(field), tag, cursor, items)?;
                 }
             }
             Shape::Map(shape) => {
                 tag.expect(BYTES, GoName(field))?;
                 let (key, value) = self.entry(shape, GoName(field), cursor.bytes()?)?;
-                let found = found.get_or_insert_with(|| Found::Members(BTreeMap::new()));
-                if let Found::Members(members) = found {
+                let found = found.get_or_insert_with(|| FieldData::Members(BTreeMap::new()));
+                if let FieldData::Members(members) = found {
                     members.insert(key, value);
                 }
             }
@@ -180,13 +184,13 @@ impl<'l> Reader<'l> {
                 tag.expect(BYTES, GoName(field))?;
                 let bytes = cursor.bytes()?;
                 match found {
-                    Some(Found::Message(before)) => before.to_mut().extend_from_slice(bytes),
-                    _ => *found = Some(Found::Message(Cow::Borrowed(bytes))),
+                    Some(FieldData::Message(before)) => before.to_mut().extend_from_slice(bytes),
+                    _ => *found = Some(FieldData::Message(Cow::Borrowed(bytes))),
                 }
             }
             shape => {
                 let payload = cursor.payload(tag, wire_type(shape), GoName(field))?;
-                *found = Some(Found::Value(self.value(shape, payload)?));
+                *found = Some(FieldData::Value(self.value(shape, payload)?));
             }
         }
         Ok(())
@@ -204,28 +208,30 @@ impl<'l> Reader<'l> {
             (Shape::Int32, Payload::Varint(number)) => Tree::Number((number as i32).into()),
             (_, Payload::Varint(number)) => Tree::Number(number.cast_signed().into()),
             (_, Payload::Double(number)) => scalar::double(number).into(),
-            (shape, Payload::Bytes(bytes)) => self.single(shape, bytes)?,
+            (shape, Payload::Bytes(bytes)) => self.length_delimited_value(shape, bytes)?,
         })
     }
 
     /// The canonical value of a field; `None` if it is omitted.
-    fn canonical(
+    fn canonical_value(
         &mut self,
         field: &Field,
-        found: Option<Found<'_>>,
+        found: Option<FieldData<'_>>,
     ) -> Result<Option<Tree>, DecodeError> {
         let value = match found {
             None => None,
             // Validation distinguishes a pointer to Go's zero time from a nil pointer.
-            Some(Found::Value(Tree::Null))
+            Some(FieldData::Value(Tree::Null))
                 if matches!(&*field.name, "completionTime" | "deletionTimestamp") =>
             {
                 Some(Tree::String(api::internal::ZERO_TIME.to_owned()))
             }
-            Some(Found::Value(value)) => Some(value),
-            Some(Found::Items(items)) => Some(Tree::List(items)),
-            Some(Found::Members(members)) => Some(Tree::Object(members.into_iter().collect())),
-            Some(Found::Message(bytes)) => Some(self.single(&field.shape, &bytes)?),
+            Some(FieldData::Value(value)) => Some(value),
+            Some(FieldData::Items(items)) => Some(Tree::List(items)),
+            Some(FieldData::Members(members)) => Some(Tree::Object(members.into_iter().collect())),
+            Some(FieldData::Message(bytes)) => {
+                Some(self.length_delimited_value(&field.shape, &bytes)?)
+            }
         };
         let value = value.filter(|value| *value != Tree::Null);
 
@@ -234,17 +240,17 @@ impl<'l> Reader<'l> {
             Presence::OmitZero => value.filter(|value| !is_zero(&field.shape, value)),
             Presence::Nullable => Some(value.unwrap_or(Tree::Null)),
             Presence::Always => match value {
-                None if wire_type(&field.shape) == BYTES => Some(self.absent(&field.shape)?),
+                None if wire_type(&field.shape) == BYTES => Some(self.absent_value(&field.shape)?),
                 None => Some(field.shape.zero().into()),
                 value => value,
             },
         })
     }
 
-    fn absent(&mut self, shape: &Shape) -> Result<Tree, DecodeError> {
+    fn absent_value(&mut self, shape: &Shape) -> Result<Tree, DecodeError> {
         match shape {
             Shape::List(_) | Shape::Map(_) => Ok(Tree::Null),
-            shape => self.single(shape, &[]),
+            shape => self.length_delimited_value(shape, &[]),
         }
     }
 }

@@ -84,7 +84,9 @@ impl Reader<'_> {
             (Shape::List(_), Some(Payload::Bytes(bytes))) => self.list_message(shape, bytes)?,
             (Shape::List(_), _) => self.list_message(shape, &[])?,
             (shape, Some(payload)) => self.value(shape, payload)?,
-            (shape, None) if wire_type(shape) == BYTES => self.single(shape, &[])?,
+            (shape, None) if wire_type(shape) == BYTES => {
+                self.length_delimited_value(shape, &[])?
+            }
             (shape, None) => shape.zero().into(),
         };
         Ok((key.into_owned(), value))

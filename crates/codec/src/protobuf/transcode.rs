@@ -23,18 +23,18 @@ use crate::json::Name;
 pub fn message_of_text(type_def: &TypeDef, json: &[u8]) -> Option<Vec<u8>> {
     let mut out = Vec::with_capacity(2 * json.len());
     let mut json = serde_json::Deserializer::from_str(str::from_utf8(json).ok()?);
-    json.deserialize_map(Struct { out: &mut out, type_def }).ok()?;
+    json.deserialize_map(StructWriter { out: &mut out, type_def }).ok()?;
     Some(out)
 }
 
 /// Writes a JSON value as the field `number`. For `null` it writes nothing and returns `false`.
-struct Put<'a> {
+struct FieldWriter<'a> {
     out: &'a mut Vec<u8>,
     number: u32,
     shape: &'a Shape,
 }
 
-impl<'de> DeserializeSeed<'de> for Put<'_> {
+impl<'de> DeserializeSeed<'de> for FieldWriter<'_> {
     type Value = bool;
 
     fn deserialize<D: Deserializer<'de>>(self, json: D) -> Result<bool, D::Error> {
@@ -60,7 +60,7 @@ impl<'de> DeserializeSeed<'de> for Put<'_> {
     }
 }
 
-impl<'de> Visitor<'de> for Put<'_> {
+impl<'de> Visitor<'de> for FieldWriter<'_> {
     type Value = bool;
 
     fn expecting(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -82,7 +82,7 @@ impl<'de> Visitor<'de> for Put<'_> {
             return Err(unsupported());
         };
         let shape = &list.item;
-        while let Some(is_written) = items.next_element_seed(Put { out, number, shape })? {
+        while let Some(is_written) = items.next_element_seed(FieldWriter { out, number, shape })? {
             if !is_written {
                 put_value(out, number, shape, &Value::Null);
             }
@@ -94,7 +94,7 @@ impl<'de> Visitor<'de> for Put<'_> {
         let Self { out, number, shape } = self;
         match shape {
             Shape::Struct(type_def) => {
-                try_message(out, number, |out| Struct { out, type_def }.visit_map(fields))?;
+                try_message(out, number, |out| StructWriter { out, type_def }.visit_map(fields))?;
             }
             Shape::Map(shape) => put_entries(out, number, shape, fields)?,
             _ => return Err(unsupported()),
@@ -104,12 +104,12 @@ impl<'de> Visitor<'de> for Put<'_> {
 }
 
 /// Writes the fields of a struct.
-struct Struct<'a> {
+struct StructWriter<'a> {
     out: &'a mut Vec<u8>,
     type_def: &'a TypeDef,
 }
 
-impl<'de> Visitor<'de> for Struct<'_> {
+impl<'de> Visitor<'de> for StructWriter<'_> {
     type Value = ();
 
     fn expecting(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -139,7 +139,8 @@ impl<'de> Visitor<'de> for Struct<'_> {
             }
 
             let from = out.len();
-            let is_written = members.next_value_seed(Put { out, number, shape: &field.shape })?;
+            let is_written =
+                members.next_value_seed(FieldWriter { out, number, shape: &field.shape })?;
             written[index] = is_written.then_some(from..out.len());
         }
 
@@ -167,7 +168,7 @@ fn put_entries<'de, A: MapAccess<'de>>(
         }
 
         let mut put = |out: &mut Vec<u8>, number| {
-            if !entries.next_value_seed(Put { out, number, shape })? {
+            if !entries.next_value_seed(FieldWriter { out, number, shape })? {
                 put_value(out, number, shape, &Value::Null);
             }
             Ok(())

@@ -102,7 +102,7 @@ impl<'b> Cursor<'b> {
             return Ok(None);
         }
         let wire = self.varint()?;
-        let wire_type = low_bits(wire);
+        let wire_type = wire_type_of_tag(wire);
         if wire_type == END_OF_GROUP {
             return Err(WireError::EndOfGroup(message.to_string()));
         }
@@ -181,7 +181,7 @@ impl<'b> Cursor<'b> {
             if groups == 0 {
                 return Ok(());
             }
-            wire_type = low_bits(self.varint()?);
+            wire_type = wire_type_of_tag(self.varint()?);
         }
     }
 
@@ -208,7 +208,7 @@ pub(super) fn put_message(out: &mut Vec<u8>, number: u32, append: impl FnOnce(&m
     out[at] = length as u8;
 }
 
-fn low_bits(wire: u64) -> u8 {
+fn wire_type_of_tag(wire: u64) -> u8 {
     (wire & 7) as u8
 }
 

@@ -6,7 +6,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::Value;
 
-use super::layout::{Layout, Slot, is_plain, is_wrapped_list};
+use super::layout::{Layout, Slot, is_wrapped_list, is_written_when_absent};
 use super::wire::{put_bytes, put_double, put_integer, put_message};
 use super::{any, scalar};
 
@@ -41,7 +41,7 @@ pub(super) fn put_slots(
 
 /// Handles a field that the JSON lacks: writes its zero value if Go would, and otherwise nothing.
 pub(super) fn put_absent(out: &mut Vec<u8>, number: u32, type_def: &TypeDef, field: &Field) {
-    if is_plain(type_def, field) {
+    if is_written_when_absent(type_def, field) {
         put_value(out, number, &field.shape, &Value::Null);
     }
 }

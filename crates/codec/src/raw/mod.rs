@@ -81,8 +81,8 @@ impl RawTexts {
         let mut texts = Self::default();
         let paths: Vec<_> = members.iter().flat_map(|member| paths(member, object)).collect();
         for path in paths {
-            if let Some(value) = at_mut(object, &path) {
-                let text = text::of_maps(value);
+            if let Some(value) = value_at_mut(object, &path) {
+                let text = text::canonical_json(value);
                 // Set the value from the text, so that the text is kept only if it differs from the
                 // value's serialization.
                 if let Some(said) = api::json::parse(text.as_bytes()) {
@@ -118,8 +118,8 @@ impl RawTexts {
     /// Keeps only the texts under the path `names`, and takes the texts outside it from `others`.
     #[must_use]
     pub fn below(mut self, names: &[&str], others: &Self) -> Self {
-        self.0.retain(|text| leads_below(&text.path, names));
-        self.0.extend(others.0.iter().filter(|text| !leads_below(&text.path, names)).cloned());
+        self.0.retain(|text| path_starts_with(&text.path, names));
+        self.0.extend(others.0.iter().filter(|text| !path_starts_with(&text.path, names)).cloned());
         self
     }
 
@@ -129,7 +129,8 @@ impl RawTexts {
             let says = api::json::parse(text.get().as_bytes());
             // Compare serializations, because value equality ignores key order.
             says.is_some_and(|says| {
-                at(object, path).is_some_and(|value| json::to_vec(value) == json::to_vec(&says))
+                value_at(object, path)
+                    .is_some_and(|value| json::to_vec(value) == json::to_vec(&says))
             })
         });
     }
@@ -150,7 +151,7 @@ impl RawTexts {
     pub fn of_member(&self, member: &RawMember, object: &Value) -> Vec<(Vec<Step>, String)> {
         let written = |path: &[Step]| match self.0.iter().find(|text| text.path == path) {
             Some(text) => text.text().to_owned(),
-            None => at(object, path).map(plain).unwrap_or_default(),
+            None => value_at(object, path).map(serialize_value).unwrap_or_default(),
         };
         let paths = paths(member, object).into_iter();
         paths.map(|path| (path.clone(), written(&path))).collect()
@@ -205,27 +206,27 @@ impl<'t> IntoIterator for &'t RawTexts {
 pub fn sort_merged(members: &[RawMember], object: &mut Value, patch: &Value) {
     for member in members.iter().filter(|member| !member.path.contains(&EACH)) {
         let path: Vec<Step> = member.path.iter().map(|name| Step::Member(name)).collect();
-        if let (Some(patch), Some(value)) = (at(patch, &path), at_mut(object, &path)) {
-            sort_met(value, patch);
+        if let (Some(patch), Some(value)) = (value_at(patch, &path), value_at_mut(object, &path)) {
+            sort_patched_objects(value, patch);
         }
     }
 }
 
-fn sort_met(value: &mut Value, patch: &Value) {
+fn sort_patched_objects(value: &mut Value, patch: &Value) {
     let (Value::Object(members), Value::Object(met)) = (value, patch) else { return };
     members.sort_keys();
     for (name, patch) in met {
         if let Some(member) = members.get_mut(name) {
-            sort_met(member, patch);
+            sort_patched_objects(member, patch);
         }
     }
 }
 
-fn plain(value: &Value) -> String {
+fn serialize_value(value: &Value) -> String {
     String::from_utf8(json::to_vec(value)).unwrap_or_default()
 }
 
-fn leads_below(path: &[Step], names: &[&str]) -> bool {
+fn path_starts_with(path: &[Step], names: &[&str]) -> bool {
     let mut steps = path.iter();
     names.iter().all(|name| matches!(steps.next(), Some(Step::Member(step)) if step == name))
 }
@@ -262,14 +263,14 @@ fn paths(member: &RawMember, object: &Value) -> Vec<Vec<Step>> {
     found.into_iter().map(|(path, _)| path).collect()
 }
 
-fn at<'v>(object: &'v Value, path: &[Step]) -> Option<&'v Value> {
+fn value_at<'v>(object: &'v Value, path: &[Step]) -> Option<&'v Value> {
     path.iter().try_fold(object, |value, step| match step {
         Step::Member(name) => value.get(*name),
         Step::Item(index) => value.get(*index),
     })
 }
 
-fn at_mut<'v>(object: &'v mut Value, path: &[Step]) -> Option<&'v mut Value> {
+fn value_at_mut<'v>(object: &'v mut Value, path: &[Step]) -> Option<&'v mut Value> {
     path.iter().try_fold(object, |value, step| match step {
         Step::Member(name) => value.get_mut(*name),
         Step::Item(index) => value.get_mut(*index),

@@ -32,7 +32,7 @@ pub(super) fn compact(text: &str) -> String {
 }
 
 /// Serializes a value as Go serializes untyped maps: with sorted keys and normalized numbers.
-pub(super) fn of_maps(value: &Value) -> String {
+pub(super) fn canonical_json(value: &Value) -> String {
     let mut out = String::new();
     put(&mut out, value);
     out
@@ -59,16 +59,16 @@ fn put(out: &mut String, value: &Value) {
                 if index > 0 {
                     out.push(',');
                 }
-                put_plain(out, name);
+                put_serialized(out, name);
                 out.push(':');
                 put(out, value);
             }
             out.push('}');
         }
-        plain => put_plain(out, plain),
+        plain => put_serialized(out, plain),
     }
 }
 
-fn put_plain(out: &mut String, value: &(impl serde::Serialize + ?Sized)) {
+fn put_serialized(out: &mut String, value: &(impl serde::Serialize + ?Sized)) {
     out.push_str(&String::from_utf8(json::to_vec(&value)).unwrap_or_default());
 }

@@ -18,22 +18,22 @@ const LINE_SEPARATOR: char = '\u{2028}';
 /// - `\'`, an escape that only go-yaml has. The marker turns it into `\/`, which libyaml accepts.
 /// - A colon that ends a word in a flow collection, as in `[redis:, b]`.
 /// - A tag directly before a comma, on which the Rust port panics. With the marker it is an error.
-static TROUBLE: LazyLock<Option<Regex>> = LazyLock::new(|| {
+static NEEDS_MARKER: LazyLock<Option<Regex>> = LazyLock::new(|| {
     let colon = r#"([^\s"'\[\]{},][ \t]*:)[,?\[\]{}]"#;
     let tag = r"(!)(?:<[^<>\s]*>|[0-9A-Za-z_;/?:@&=+$.%~*'()-]*),";
     Regex::new(&format!(r"(\\)'|{colon}|{tag}")).ok()
 });
 
 /// The text that is passed to libyaml, and what is needed to undo the changes to it.
-pub(super) struct Prepared<'t> {
+pub(super) struct PreparedText<'t> {
     pub(super) text: Cow<'t, str>,
     marker: Option<String>,
     is_padded: bool,
 }
 
-impl<'t> Prepared<'t> {
+impl<'t> PreparedText<'t> {
     pub(super) fn new(text: &'t str) -> Self {
-        let trouble = TROUBLE.as_ref().filter(|trouble| trouble.is_match(text));
+        let trouble = NEEDS_MARKER.as_ref().filter(|trouble| trouble.is_match(text));
         let marker = trouble.map(|_| marker(text));
         let mut text = match trouble.zip(marker.as_ref()) {
             Some((trouble, marker)) => trouble.replace_all(text, |found: &Captures<'_>| {

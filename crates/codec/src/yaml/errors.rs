@@ -69,7 +69,7 @@ impl Error {
 }
 
 /// The error for invalid UTF-8.
-pub(super) fn no_text(bytes: &[u8], error: &std::str::Utf8Error) -> Error {
+pub(super) fn invalid_utf8(bytes: &[u8], error: &std::str::Utf8Error) -> Error {
     let at = error.valid_up_to();
     let first = bytes.get(at).copied().unwrap_or_default();
     let what = match (first, error.error_len()) {

@@ -6,8 +6,8 @@ use api::decode::Tree;
 
 use super::errors::{Error, Problem};
 use super::limits;
-use super::node::{Content, Id, Node};
-use super::resolve::Typed;
+use super::node::{Node, NodeContent, NodeId};
+use super::resolve::TypedScalar;
 
 /// A key that was set twice in one mapping.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -32,9 +32,9 @@ pub(super) fn expand(nodes: &[Node]) -> Result<(Tree, Vec<RepeatedKey>), Error> 
 
 /// The fields of a mapping, keyed by name and by whether the YAML key was a string, because `1` and
 /// `"1"` are different keys in YAML.
-type Fields = BTreeMap<(String, bool), Field>;
+type MappingEntries = BTreeMap<(String, bool), MappingEntry>;
 
-struct Field {
+struct MappingEntry {
     value: Tree,
     is_merged: bool,
 }
@@ -44,51 +44,51 @@ struct Expansion<'n> {
     nodes: &'n [Node],
     repeated: Vec<RepeatedKey>,
     /// The aliases that are being followed.
-    following: Vec<Id>,
+    following: Vec<NodeId>,
     visited: usize,
     aliased: usize,
     aliased_bytes: usize,
 }
 
 impl Expansion<'_> {
-    fn value(&mut self, id: Id, depth: usize) -> Result<Tree, Error> {
+    fn value(&mut self, id: NodeId, depth: usize) -> Result<Tree, Error> {
         let Node { line, content } = &self.nodes[id];
         self.count(id, depth)?;
         match content {
-            Content::Scalar(scalar) => {
-                scalar.typed().and_then(Typed::into_tree).map_err(|problem| problem.at(*line))
+            NodeContent::Scalar(scalar) => {
+                scalar.typed().and_then(TypedScalar::into_tree).map_err(|problem| problem.at(*line))
             }
-            Content::Sequence(items) => {
+            NodeContent::Sequence(items) => {
                 let items = items.iter().map(|item| self.value(*item, depth + 1));
                 items.collect::<Result<_, _>>().map(Tree::List)
             }
-            Content::Mapping(children) => {
-                let mut fields = Fields::new();
-                self.fill(&mut fields, children, depth + 1, false)?;
+            NodeContent::Mapping(children) => {
+                let mut fields = MappingEntries::new();
+                self.add_entries(&mut fields, children, depth + 1, false)?;
                 let mut object: Vec<_> =
                     fields.into_iter().map(|((name, _), field)| (name, field.value)).collect();
                 object.dedup_by(|later, earlier| later.0 == earlier.0);
                 Ok(Tree::Object(object))
             }
-            Content::Alias { name, target } => {
+            NodeContent::Alias { name, target } => {
                 self.follow(id, name, |this| this.value(*target, depth))
             }
         }
     }
 
     /// Adds a mapping's entries in order. The last value of a key wins, even if it was merged in.
-    fn fill(
+    fn add_entries(
         &mut self,
-        fields: &mut Fields,
-        children: &[Id],
+        fields: &mut MappingEntries,
+        children: &[NodeId],
         depth: usize,
         is_merged: bool,
     ) -> Result<(), Error> {
         for &[key, value] in children.as_chunks().0 {
-            if matches!(&self.nodes[key].content, Content::Scalar(key) if key.is_merge_key()) {
+            if matches!(&self.nodes[key].content, NodeContent::Scalar(key) if key.is_merge_key()) {
                 match &self.nodes[value].content {
                     // In a list of mappings to merge, earlier ones take precedence.
-                    Content::Sequence(list) => {
+                    NodeContent::Sequence(list) => {
                         list.iter().rev().try_for_each(|item| self.merge(fields, *item, depth))?;
                     }
                     _ => self.merge(fields, value, depth)?,
@@ -101,42 +101,50 @@ impl Expansion<'_> {
             let key = self.key(key, depth)?;
             let value = self.value(value, depth)?;
 
-            let Some(name) = key.name() else { return Err(unsupported(&key, &value).at(key_line)) };
-            let is_text = matches!(key, Typed::Text(_));
-            if let Some(before) = fields.insert((name, is_text), Field { value, is_merged }) {
+            let Some(name) = key.name() else {
+                return Err(unsupported_key(&key, &value).at(key_line));
+            };
+            let is_text = matches!(key, TypedScalar::Text(_));
+            if let Some(before) = fields.insert((name, is_text), MappingEntry { value, is_merged })
+            {
                 let is_merged = is_merged || before.is_merged;
-                self.repeated.push(RepeatedKey { line, key: key.shown(), is_merged });
+                self.repeated.push(RepeatedKey { line, key: key.go_syntax(), is_merged });
             }
         }
         Ok(())
     }
 
-    fn merge(&mut self, fields: &mut Fields, id: Id, depth: usize) -> Result<(), Error> {
+    fn merge(
+        &mut self,
+        fields: &mut MappingEntries,
+        id: NodeId,
+        depth: usize,
+    ) -> Result<(), Error> {
         self.count(id, depth - 1)?;
         match &self.nodes[id].content {
-            Content::Mapping(children) => self.fill(fields, children, depth, true),
-            Content::Alias { name, target } => {
+            NodeContent::Mapping(children) => self.add_entries(fields, children, depth, true),
+            NodeContent::Alias { name, target } => {
                 self.follow(id, name, |this| this.merge(fields, *target, depth))
             }
             _ => Err(Problem::Merge.at(self.nodes[id].line)),
         }
     }
 
-    fn key(&mut self, id: Id, depth: usize) -> Result<Typed, Error> {
+    fn key(&mut self, id: NodeId, depth: usize) -> Result<TypedScalar, Error> {
         let Node { line, content } = &self.nodes[id];
         self.count(id, 0)?;
         match content {
-            Content::Scalar(scalar) => scalar.typed().map_err(|problem| problem.at(*line)),
-            Content::Alias { name, target } => {
+            NodeContent::Scalar(scalar) => scalar.typed().map_err(|problem| problem.at(*line)),
+            NodeContent::Alias { name, target } => {
                 self.follow(id, name, |this| this.key(*target, depth))
             }
-            _ => Err(Problem::CollectionAsKey(shown(&self.value(id, depth)?)).at(*line)),
+            _ => Err(Problem::CollectionAsKey(go_syntax(&self.value(id, depth)?)).at(*line)),
         }
     }
 
     fn follow<T>(
         &mut self,
-        alias: Id,
+        alias: NodeId,
         name: &str,
         target: impl FnOnce(&mut Self) -> Result<T, Error>,
     ) -> Result<T, Error> {
@@ -156,17 +164,17 @@ impl Expansion<'_> {
     }
 
     /// Counts a node against the limits; `depth` is the number of collections around it.
-    fn count(&mut self, id: Id, depth: usize) -> Result<(), Error> {
+    fn count(&mut self, id: NodeId, depth: usize) -> Result<(), Error> {
         let Node { line, content } = &self.nodes[id];
         self.visited += 1;
         if !self.following.is_empty() {
             self.aliased += 1;
-            if let Content::Scalar(scalar) = content {
+            if let NodeContent::Scalar(scalar) = content {
                 self.aliased_bytes += scalar.text.len();
             }
         }
 
-        let is_collection = matches!(content, Content::Sequence(_) | Content::Mapping(_));
+        let is_collection = matches!(content, NodeContent::Sequence(_) | NodeContent::Mapping(_));
         let problem = if is_collection && depth >= limits::DEPTH_MAX {
             Problem::TooDeep
         } else if limits::is_excessive_aliasing(self.aliased, self.visited) {
@@ -180,15 +188,15 @@ impl Expansion<'_> {
     }
 }
 
-fn unsupported(key: &Typed, value: &Tree) -> Problem {
-    let go_type = if *key == Typed::Null { "%!s(<nil>)" } else { "uint64" };
-    let value = if *value == Tree::Null { "<nil>".to_owned() } else { shown(value) };
-    Problem::UnsupportedKey { go_type, key: key.shown(), value }
+fn unsupported_key(key: &TypedScalar, value: &Tree) -> Problem {
+    let go_type = if *key == TypedScalar::Null { "%!s(<nil>)" } else { "uint64" };
+    let value = if *value == Tree::Null { "<nil>".to_owned() } else { go_syntax(value) };
+    Problem::UnsupportedKey { go_type, key: key.go_syntax(), value }
 }
 
 /// Formats a value as Go's `%#v` does. Users usually see this output when an unrendered template
 /// such as `{{ name }}` is parsed as a mapping key.
-fn shown(tree: &Tree) -> String {
+fn go_syntax(tree: &Tree) -> String {
     let quote = validation::text::go_quote;
     match tree {
         Tree::Null => "interface {}(nil)".to_owned(),
@@ -198,12 +206,12 @@ fn shown(tree: &Tree) -> String {
         Tree::List(items) => {
             format!(
                 "[]interface {{}}{{{}}}",
-                items.iter().map(shown).collect::<Vec<_>>().join(", ")
+                items.iter().map(go_syntax).collect::<Vec<_>>().join(", ")
             )
         }
         Tree::Object(fields) => {
             let fields =
-                fields.iter().map(|(name, value)| format!("{}:{}", quote(name), shown(value)));
+                fields.iter().map(|(name, value)| format!("{}:{}", quote(name), go_syntax(value)));
             format!(
                 "map[interface {{}}]interface {{}}{{{}}}",
                 fields.collect::<Vec<_>>().join(", ")

@@ -34,13 +34,13 @@ fn hint(error: &Error, text: &str, first_line: usize) -> Option<String> {
     // The parser often stops only at the line after the mistake.
     let mut suspects = lines.into_iter().rev().filter(|(_, line)| has_content(line)).take(2);
     suspects.find_map(|(index, line)| {
-        let name = false_space(line)?;
+        let name = find_space_lookalike(line)?;
         Some(format!(" (line {} has {name} in place of a space)", first_line + index))
     })
 }
 
 /// Names a character that looks like a space, in the indentation or after a key.
-fn false_space(line: &str) -> Option<String> {
+fn find_space_lookalike(line: &str) -> Option<String> {
     let first = line.trim_start_matches([' ', '-']).chars().next()?;
     if first == '\t' {
         return Some("a tab".to_owned());

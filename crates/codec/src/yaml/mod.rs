@@ -99,7 +99,7 @@ fn decode(bytes: &[u8]) -> Result<Cow<'_, str>, Error> {
         return api::text::decode(bytes)
             .map_err(|_| Problem::Encoding("incomplete UTF-16 character").at(0));
     }
-    let text = std::str::from_utf8(bytes).map_err(|error| errors::no_text(bytes, &error))?;
+    let text = std::str::from_utf8(bytes).map_err(|error| errors::invalid_utf8(bytes, &error))?;
     Ok(text.strip_prefix('\u{feff}').unwrap_or(text).into())
 }
 
@@ -126,7 +126,7 @@ pub fn parse(text: &[u8]) -> Result<Tree, String> {
 mod tests {
     use serde_json::json;
 
-    use crate::protobuf::generate::Source;
+    use crate::protobuf::generate::RandomSource;
 
     use super::*;
 
@@ -187,7 +187,7 @@ mod tests {
 
     #[test]
     fn strings_round_trip() {
-        let mut source = Source::new(1);
+        let mut source = RandomSource::new(1);
         for _ in 0..1_000 {
             let text = source.text();
             for value in [

@@ -7,29 +7,29 @@ use libyaml_safer::{
     Encoding, ErrorKind, Event, EventData, MappingStyle, Parser, ScalarStyle, SequenceStyle,
 };
 
-use super::dialect::Prepared;
+use super::dialect::PreparedText;
 use super::errors::{Error, Problem, check_characters};
 use super::limits;
 
 /// The index of a node in its document.
-pub(super) type Id = usize;
+pub(super) type NodeId = usize;
 
 #[derive(Debug)]
 pub(super) struct Node {
     /// The line number, starting at 0.
     pub(super) line: usize,
-    pub(super) content: Content,
+    pub(super) content: NodeContent,
 }
 
 #[derive(Debug)]
-pub(super) enum Content {
+pub(super) enum NodeContent {
     Scalar(Scalar),
-    Sequence(Vec<Id>),
+    Sequence(Vec<NodeId>),
     /// Alternating keys and values.
-    Mapping(Vec<Id>),
+    Mapping(Vec<NodeId>),
     Alias {
         name: String,
-        target: Id,
+        target: NodeId,
     },
 }
 
@@ -50,14 +50,14 @@ pub(super) struct Nodes {
 /// Parses the first document of a text.
 pub(super) fn parse(text: &str) -> Result<Nodes, Error> {
     check_characters(text)?;
-    let prepared = Prepared::new(text);
+    let prepared = PreparedText::new(text);
 
     let mut parser = Parser::new();
     parser.set_encoding(Encoding::Utf8);
     // The parser decodes all available input to four bytes per character, so feed it in chunks.
     parser.set_input(BufReader::with_capacity(4096, prepared.text.as_bytes()));
 
-    let mut builder = Builder::default();
+    let mut builder = NodeBuilder::default();
     loop {
         let event = parser.parse().map_err(|error| syntax_error(&error, &prepared))?;
         match event.data {
@@ -75,7 +75,7 @@ pub(super) fn parse(text: &str) -> Result<Nodes, Error> {
     Ok(Nodes { all: builder.nodes, trailing_line })
 }
 
-fn syntax_error(error: &libyaml_safer::Error, prepared: &Prepared<'_>) -> Error {
+fn syntax_error(error: &libyaml_safer::Error, prepared: &PreparedText<'_>) -> Error {
     let mark = error.problem_mark().unwrap_or_default();
     let line = mark.line as usize;
     match error.kind() {
@@ -89,15 +89,15 @@ fn syntax_error(error: &libyaml_safer::Error, prepared: &Prepared<'_>) -> Error 
 }
 
 #[derive(Default)]
-struct Builder {
+struct NodeBuilder {
     nodes: Vec<Node>,
     /// The collections that have not ended, and whether each is in flow style.
-    open: Vec<(Id, bool)>,
-    anchors: BTreeMap<String, Id>,
+    open: Vec<(NodeId, bool)>,
+    anchors: BTreeMap<String, NodeId>,
 }
 
-impl Builder {
-    fn add(&mut self, event: Event, prepared: &Prepared<'_>) -> Result<(), Error> {
+impl NodeBuilder {
+    fn add(&mut self, event: Event, prepared: &PreparedText<'_>) -> Result<(), Error> {
         let line = event.start_mark.line as usize;
         let (anchor, content, is_flow) = match event.data {
             EventData::DocumentStart { version_directive: Some(version), .. }
@@ -109,17 +109,17 @@ impl Builder {
                 let text = prepared.restore(value, event.end_mark.index);
                 let scalar = Scalar { text, tag, is_plain: style == ScalarStyle::Plain };
                 self.check_question_mark(&scalar, line)?;
-                (anchor, Content::Scalar(scalar), None)
+                (anchor, NodeContent::Scalar(scalar), None)
             }
             EventData::Alias { anchor: name } => match self.anchors.get(&name) {
-                Some(&target) => (None, Content::Alias { name, target }, None),
+                Some(&target) => (None, NodeContent::Alias { name, target }, None),
                 None => return Err(Problem::UnknownAnchor(name).at(line)),
             },
             EventData::SequenceStart { anchor, style, .. } => {
-                (anchor, Content::Sequence(Vec::new()), Some(style == SequenceStyle::Flow))
+                (anchor, NodeContent::Sequence(Vec::new()), Some(style == SequenceStyle::Flow))
             }
             EventData::MappingStart { anchor, style, .. } => {
-                (anchor, Content::Mapping(Vec::new()), Some(style == MappingStyle::Flow))
+                (anchor, NodeContent::Mapping(Vec::new()), Some(style == MappingStyle::Flow))
             }
             EventData::SequenceEnd | EventData::MappingEnd => {
                 self.open.pop();
@@ -130,7 +130,7 @@ impl Builder {
 
         let id = self.nodes.len();
         if let Some(&(parent, _)) = self.open.last()
-            && let Content::Sequence(children) | Content::Mapping(children) =
+            && let NodeContent::Sequence(children) | NodeContent::Mapping(children) =
                 &mut self.nodes[parent].content
         {
             children.push(id);
@@ -148,7 +148,7 @@ impl Builder {
         match self.open.last() {
             Some(&(parent, true)) if scalar.is_plain && scalar.text.contains('?') => {
                 Err(Problem::Parser(match self.nodes[parent].content {
-                    Content::Sequence(_) => "did not find expected ',' or ']'",
+                    NodeContent::Sequence(_) => "did not find expected ',' or ']'",
                     _ => "did not find expected ',' or '}'",
                 })
                 .at(line))

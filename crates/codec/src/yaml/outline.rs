@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use super::node::{self, Content, Id, Node};
-use super::resolve::Typed;
+use super::node::{self, Node, NodeContent, NodeId};
+use super::resolve::TypedScalar;
 
 /// The lines of a value and of its children. An alias is a leaf: its content is not included.
 #[derive(Debug, Default)]
@@ -23,20 +23,20 @@ impl Outline {
         Some(Self::of_node(&nodes, 0, nodes.first()?.line))
     }
 
-    fn of_node(nodes: &[Node], id: Id, line: usize) -> Self {
+    fn of_node(nodes: &[Node], id: NodeId, line: usize) -> Self {
         let outline = |kind| Self { line, kind, ..Self::default() };
         match &nodes[id].content {
-            Content::Scalar(scalar) => {
-                outline(scalar.typed().and_then(Typed::into_tree).map_or("", |tree| tree.kind()))
-            }
-            Content::Alias { .. } => outline(""),
-            Content::Sequence(items) => {
+            NodeContent::Scalar(scalar) => outline(
+                scalar.typed().and_then(TypedScalar::into_tree).map_or("", |tree| tree.kind()),
+            ),
+            NodeContent::Alias { .. } => outline(""),
+            NodeContent::Sequence(items) => {
                 let items = items.iter().map(|item| Self::of_node(nodes, *item, nodes[*item].line));
                 Self { items: items.collect(), ..outline("array") }
             }
-            Content::Mapping(children) => {
+            NodeContent::Mapping(children) => {
                 let fields = children.as_chunks().0.iter().filter_map(|&[key, value]| {
-                    let Content::Scalar(name) = &nodes[key].content else { return None };
+                    let NodeContent::Scalar(name) = &nodes[key].content else { return None };
                     Some((name.typed().ok()?.name()?, Self::of_node(nodes, value, nodes[key].line)))
                 });
                 Self { fields: fields.collect(), ..outline("object") }

@@ -14,7 +14,7 @@ const TAG_PREFIX: &str = "tag:yaml.org,2002:";
 
 /// A scalar with its type.
 #[derive(Debug, Clone, PartialEq)]
-pub(super) enum Typed {
+pub(super) enum TypedScalar {
     Null,
     Bool(bool),
     Int(i64),
@@ -35,14 +35,14 @@ impl Scalar {
         self.text == "<<" && (is_implicit || self.standard_tag() == Some("merge"))
     }
 
-    pub(super) fn typed(&self) -> Result<Typed, Problem> {
-        let text = || Ok(Typed::Text(self.text.clone()));
+    pub(super) fn typed(&self) -> Result<TypedScalar, Problem> {
+        let text = || Ok(TypedScalar::Text(self.text.clone()));
         match self.standard_tag() {
             None if self.tag.is_none() && self.is_plain => Ok(plain(&self.text)),
             Some("binary") => {
                 let bytes =
                     canonical_base64(&self.text).ok().and_then(|it| STANDARD.decode(it).ok());
-                Ok(Typed::Text(
+                Ok(TypedScalar::Text(
                     String::from_utf8_lossy(&bytes.ok_or(Problem::Binary)?).into_owned(),
                 ))
             }
@@ -50,7 +50,9 @@ impl Scalar {
             Some(wanted @ ("null" | "bool" | "int" | "float" | "timestamp")) => {
                 match plain(&self.text) {
                     typed if typed.tag() == wanted => Ok(typed),
-                    Typed::Int(number) if wanted == "float" => Ok(Typed::Float(number as f64)),
+                    TypedScalar::Int(number) if wanted == "float" => {
+                        Ok(TypedScalar::Float(number as f64))
+                    }
                     typed => Err(Problem::WrongTag {
                         found: typed.tag(),
                         text: self.text.clone(),
@@ -65,32 +67,32 @@ impl Scalar {
 
 /// Whether a plain scalar with this text is a string.
 pub(super) fn is_text(text: &str) -> bool {
-    other_than_text(text).is_none()
+    resolve_non_string(text).is_none()
 }
 
-fn plain(text: &str) -> Typed {
-    other_than_text(text).unwrap_or_else(|| Typed::Text(text.to_owned()))
+fn plain(text: &str) -> TypedScalar {
+    resolve_non_string(text).unwrap_or_else(|| TypedScalar::Text(text.to_owned()))
 }
 
-fn other_than_text(text: &str) -> Option<Typed> {
+fn resolve_non_string(text: &str) -> Option<TypedScalar> {
     Some(match text {
-        "" | "~" | "null" | "Null" | "NULL" => Typed::Null,
+        "" | "~" | "null" | "Null" | "NULL" => TypedScalar::Null,
         "y" | "Y" | "yes" | "Yes" | "YES" | "true" | "True" | "TRUE" | "on" | "On" | "ON" => {
-            Typed::Bool(true)
+            TypedScalar::Bool(true)
         }
         "n" | "N" | "no" | "No" | "NO" | "false" | "False" | "FALSE" | "off" | "Off" | "OFF" => {
-            Typed::Bool(false)
+            TypedScalar::Bool(false)
         }
-        ".nan" | ".NaN" | ".NAN" => Typed::Float(f64::NAN),
-        ".inf" | ".Inf" | ".INF" | "+.inf" | "+.Inf" | "+.INF" => Typed::Float(f64::INFINITY),
-        "-.inf" | "-.Inf" | "-.INF" => Typed::Float(f64::NEG_INFINITY),
+        ".nan" | ".NaN" | ".NAN" => TypedScalar::Float(f64::NAN),
+        ".inf" | ".Inf" | ".INF" | "+.inf" | "+.Inf" | "+.INF" => TypedScalar::Float(f64::INFINITY),
+        "-.inf" | "-.Inf" | "-.INF" => TypedScalar::Float(f64::NEG_INFINITY),
         _ => number(text)?,
     })
 }
 
 /// Parses a number. Underscores are ignored, but in a number that starts with `.` they must be
 /// between digits.
-fn number(text: &str) -> Option<Typed> {
+fn number(text: &str) -> Option<TypedScalar> {
     let is_digit = |character: char| character.is_ascii_digit();
     let is_between_digits =
         |(at, _)| text[..at].ends_with(is_digit) && text[at + 1..].starts_with(is_digit);
@@ -105,7 +107,7 @@ fn number(text: &str) -> Option<Typed> {
 }
 
 /// Parses an integer with Go's syntax: `0x`, `0o`, `0b` or a leading zero selects the base.
-fn integer(text: &str) -> Option<Typed> {
+fn integer(text: &str) -> Option<TypedScalar> {
     let unsigned = text.strip_prefix(['+', '-']).unwrap_or(text);
     let (radix, digits) = match unsigned.as_bytes() {
         [b'0', b'x' | b'X', ..] => (16, &unsigned[2..]),
@@ -117,20 +119,23 @@ fn integer(text: &str) -> Option<Typed> {
 
     if digits.starts_with(['+', '-']) {
         // go-yaml parses the text after `0b` separately, so it accepts a sign there: `0b-1`.
-        return i64::from_str_radix(text.strip_prefix("0b")?, 2).ok().map(Typed::Int);
+        return i64::from_str_radix(text.strip_prefix("0b")?, 2).ok().map(TypedScalar::Int);
     }
 
     let size = u64::from_str_radix(digits, radix).ok()?;
     let signed = if text.starts_with('-') { -i128::from(size) } else { size.into() };
-    i64::try_from(signed).ok().map(Typed::Int).or((text == unsigned).then_some(Typed::Uint(size)))
+    i64::try_from(signed)
+        .ok()
+        .map(TypedScalar::Int)
+        .or((text == unsigned).then_some(TypedScalar::Uint(size)))
 }
 
 /// Parses a float. `None` if it overflows, so that a commit hash like `123e4567` stays a string.
-fn float(text: &str) -> Option<Typed> {
-    text.parse().ok().filter(|number: &f64| number.is_finite()).map(Typed::Float)
+fn float(text: &str) -> Option<TypedScalar> {
+    text.parse().ok().filter(|number: &f64| number.is_finite()).map(TypedScalar::Float)
 }
 
-impl Typed {
+impl TypedScalar {
     fn tag(&self) -> &'static str {
         match self {
             Self::Null => "null",
@@ -172,14 +177,14 @@ impl Typed {
             Self::Float(number) => Some(match *number as f32 {
                 number if number.is_nan() => ".nan".to_owned(),
                 number if number.is_infinite() => number.to_string().replace("inf", ".inf"),
-                number => shortest(number),
+                number => format_go_float(number),
             }),
             Self::Text(text) => Some(text.clone()),
         }
     }
 
     /// Formats the value for error messages, like Go's `%#v`.
-    pub(super) fn shown(&self) -> String {
+    pub(super) fn go_syntax(&self) -> String {
         match self {
             Self::Null => "<nil>".to_owned(),
             Self::Uint(number) => format!("{number:#x}"),
@@ -190,7 +195,7 @@ impl Typed {
 }
 
 /// Formats a float like Go's `%g`.
-fn shortest(number: f32) -> String {
+fn format_go_float(number: f32) -> String {
     let scientific = format!("{number:e}");
     let (digits, exponent) = scientific.split_once('e').unwrap_or_default();
     match exponent.parse::<i32>().unwrap_or_default() {

@@ -184,7 +184,7 @@ fn double_quoted(out: &mut String, text: &str, position: Position) {
                 continue;
             }
             printable if is_printable(printable) && !by_code => out.push(printable),
-            other => push_code(out, other),
+            other => push_hex_escape(out, other),
         }
         column += out[before..].chars().count();
     }
@@ -198,7 +198,7 @@ fn may_break_at(characters: &[char], at: usize) -> bool {
     at > 0 && at + 1 < characters.len() && characters[at - 1] != ' '
 }
 
-fn push_code(out: &mut String, character: char) {
+fn push_hex_escape(out: &mut String, character: char) {
     let code = u32::from(character);
     // Writing into a String cannot fail.
     let _written = match code {

@@ -43,12 +43,12 @@ fn inline(out: &mut String, value: &Value, indent: usize) {
 }
 
 fn mapping(out: &mut String, fields: &Map<String, Value>, indent: usize) {
-    for (at, (key, value)) in by_key(fields.iter().collect()).into_iter().enumerate() {
+    for (at, (key, value)) in sort_fields(fields.iter().collect()).into_iter().enumerate() {
         if at > 0 {
             new_line(out, indent);
         }
 
-        if needs_question(key) {
+        if needs_explicit_key(key) {
             out.push_str("? ");
             scalar::write(out, key, Position::new(indent + 2, indent + 2));
             new_line(out, indent);
@@ -77,7 +77,7 @@ fn mapping(out: &mut String, fields: &Map<String, Value>, indent: usize) {
 }
 
 /// Whether a key needs `?`, because it is too long or has a line break.
-fn needs_question(key: &str) -> bool {
+fn needs_explicit_key(key: &str) -> bool {
     key.len() > KEY_BYTES_MAX || key.contains(['\n', '\r', '\u{85}', '\u{2028}', '\u{2029}'])
 }
 
@@ -98,13 +98,13 @@ fn new_line(out: &mut String, indent: usize) {
 
 /// Sorts fields by key with a merge sort. `sort_by` could panic, because `natural_order` is not
 /// transitive: `1a` < `2` < `12` < `1a`.
-fn by_key<'a>(mut fields: Vec<(&'a String, &'a Value)>) -> Vec<(&'a String, &'a Value)> {
+fn sort_fields<'a>(mut fields: Vec<(&'a String, &'a Value)>) -> Vec<(&'a String, &'a Value)> {
     if fields.len() < 2 {
         return fields;
     }
     let mut sorted = Vec::with_capacity(fields.len());
-    let mut back = by_key(fields.split_off(fields.len() / 2)).into_iter().peekable();
-    for field in by_key(fields) {
+    let mut back = sort_fields(fields.split_off(fields.len() / 2)).into_iter().peekable();
+    for field in sort_fields(fields) {
         while let Some(earlier) = back.next_if(|(key, _)| natural_order(key, field.0).is_lt()) {
             sorted.push(earlier);
         }

@@ -6,7 +6,7 @@
 use api::internal::{Order, push_object, push_string, push_value};
 use serde_json::{Map, Value};
 
-use super::{FieldSet, Literal, PathElement, Steps};
+use super::{FieldSet, FieldSetBuilder, Literal, PathElement};
 
 /// Invalid `FieldsV1`.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -28,12 +28,12 @@ impl FieldSet {
 
     fn encoded(&self, is_member: bool) -> Map<String, Value> {
         let has_dot = is_member && !self.is_empty();
-        let mut members = Map::with_capacity(self.steps().len() + usize::from(has_dot));
+        let mut members = Map::with_capacity(self.children().len() + usize::from(has_dot));
         if has_dot {
             members.insert(".".to_owned(), Value::Object(Map::new()));
         }
 
-        for (element, member, below) in self.steps() {
+        for (element, member, below) in self.children() {
             let below = if below.is_empty() { Map::new() } else { below.encoded(member) };
             members.insert(element.encoded(), Value::Object(below));
         }
@@ -42,7 +42,7 @@ impl FieldSet {
 
     fn push_encoded(&self, out: &mut String, is_member: bool) {
         out.push_str(if is_member && !self.is_empty() { r#"{".":{},"# } else { "{" });
-        for (index, (element, member, below)) in self.steps().enumerate() {
+        for (index, (element, member, below)) in self.children().enumerate() {
             if index > 0 {
                 out.push(',');
             }
@@ -73,7 +73,7 @@ pub fn fields_v1_text(set: &FieldSet) -> String {
 
 /// The set below a node, and whether the node itself is a member.
 fn decoded(value: &Value) -> Result<(FieldSet, bool), FieldsError> {
-    let mut steps = Steps::default();
+    let mut steps = FieldSetBuilder::default();
     let members = match value {
         Value::Object(members) if !members.is_empty() => members,
         Value::Object(_) | Value::Null => return Ok((FieldSet::new(), true)),

@@ -12,4 +12,4 @@ pub use fields_v1::FieldsError;
 pub use literal::Literal;
 pub(crate) use literal::{all_equal, equal};
 pub use set::FieldSet;
-pub(crate) use set::Steps;
+pub(crate) use set::FieldSetBuilder;

@@ -6,12 +6,12 @@ use super::{Path, PathElement};
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct FieldSet {
     /// Sorted by element. Most levels have few elements, so a `BTreeMap` would waste memory.
-    nodes: Vec<(PathElement, Node)>,
+    nodes: Vec<(PathElement, TrieNode)>,
 }
 
 /// A trie node. It is a member of the set, has children, or both.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-struct Node {
+struct TrieNode {
     member: bool,
     below: FieldSet,
 }
@@ -39,7 +39,7 @@ impl FieldSet {
     pub fn insert(&mut self, path: &[PathElement]) {
         let Some((first, rest)) = path.split_first() else { return };
         let place = self.place(first).unwrap_or_else(|place| {
-            self.nodes.insert(place, (first.clone(), Node::default()));
+            self.nodes.insert(place, (first.clone(), TrieNode::default()));
             place
         });
         let (_, node) = &mut self.nodes[place];
@@ -76,7 +76,7 @@ impl FieldSet {
         self.nodes.binary_search_by(|(found, _)| found.cmp(element))
     }
 
-    fn node(&self, element: &PathElement) -> Option<&Node> {
+    fn node(&self, element: &PathElement) -> Option<&TrieNode> {
         self.place(element).ok().map(|place| &self.nodes[place].1)
     }
 
@@ -118,7 +118,7 @@ impl FieldSet {
     /// The paths that are in both sets.
     #[must_use]
     pub fn intersection(&self, other: &Self) -> Self {
-        let mut both = Steps::default();
+        let mut both = FieldSetBuilder::default();
         for (element, node) in &self.nodes {
             if let Some(theirs) = other.node(element) {
                 let below = node.below.intersection(&theirs.below);
@@ -198,16 +198,16 @@ impl FieldSet {
     }
 
     /// Iterates over the top level: each element, whether it is in the set, and its children.
-    pub(crate) fn steps(&self) -> impl ExactSizeIterator<Item = (&PathElement, bool, &Self)> {
+    pub(crate) fn children(&self) -> impl ExactSizeIterator<Item = (&PathElement, bool, &Self)> {
         self.nodes.iter().map(|(element, node)| (element, node.member, &node.below))
     }
 }
 
 /// Builds one level of a set from elements in any order.
 #[derive(Debug, Default)]
-pub(crate) struct Steps(Vec<(PathElement, Node)>);
+pub(crate) struct FieldSetBuilder(Vec<(PathElement, TrieNode)>);
 
-impl Steps {
+impl FieldSetBuilder {
     /// Adds an element if it is a member of the set or has children.
     pub(crate) fn add(
         &mut self,
@@ -216,7 +216,7 @@ impl Steps {
         below: FieldSet,
     ) {
         if member || !below.is_empty() {
-            self.0.push((element(), Node { member, below }));
+            self.0.push((element(), TrieNode { member, below }));
         }
     }
 

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::node::{Container, Node};
+use super::node::{Container, DocumentNode};
 use super::operation::Operation;
 
 /// The maximum number of bytes of JSON that all `copy` operations of a patch may copy.
@@ -16,7 +16,7 @@ const LEVELS_MAX: usize = 127;
 /// Why an operation failed, with kube-apiserver's message. API clients see the message only if the
 /// patch comes from an admission webhook or policy.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub(super) enum Failure {
+pub(super) enum OperationError {
     /// A `test` operation failed.
     #[error("testing value {0} failed: test failed")]
     TestFailed(String),
@@ -28,20 +28,21 @@ pub(super) enum Failure {
     Other(String),
 }
 
-impl Failure {
-    fn lacking(op: &str, field: &str) -> Self {
+impl OperationError {
+    fn missing_field(op: &str, field: &str) -> Self {
         Self::Other(format!("{op} operation failed to decode {field}: missing value"))
     }
 
     /// The error for a path whose parent does not exist.
-    fn nowhere(op: &str, place: &str, path: &str) -> Self {
+    fn missing_path(op: &str, place: &str, path: &str) -> Self {
         Self::Other(format!("{op} operation does not apply: {place}: {path}: missing value"))
     }
 }
 
 /// Applies all operations in order.
-pub(super) fn apply(target: Value, operations: Vec<Operation>) -> Result<Value, Failure> {
-    let mut document = Document { root: Node::Untouched(target), copied_bytes: 0, moved_values: 0 };
+pub(super) fn apply(target: Value, operations: Vec<Operation>) -> Result<Value, OperationError> {
+    let mut document =
+        Document { root: DocumentNode::Untouched(target), copied_bytes: 0, moved_values: 0 };
     for operation in operations {
         document.apply(operation)?;
     }
@@ -49,47 +50,49 @@ pub(super) fn apply(target: Value, operations: Vec<Operation>) -> Result<Value, 
 }
 
 struct Document {
-    root: Node,
+    root: DocumentNode,
     copied_bytes: usize,
     moved_values: usize,
 }
 
 impl Document {
-    fn apply(&mut self, operation: Operation) -> Result<(), Failure> {
+    fn apply(&mut self, operation: Operation) -> Result<(), OperationError> {
         let Operation { op, path, from, value } = operation;
         let op = op.unwrap_or_else(|| "unknown".to_owned());
-        let path = || path.ok_or_else(|| Failure::lacking(&op, "path"));
-        let from = || from.ok_or_else(|| Failure::lacking(&op, "from"));
+        let path = || path.ok_or_else(|| OperationError::missing_field(&op, "path"));
+        let from = || from.ok_or_else(|| OperationError::missing_field(&op, "from"));
         match op.as_str() {
-            "add" => self.put("add", &path()?, Node::Untouched(value)),
+            "add" => self.put("add", &path()?, DocumentNode::Untouched(value)),
             "remove" => self.remove(&path()?),
             "replace" => self.replace(&path()?, value),
             "test" => self.test(&path()?, &value),
             "move" => {
-                let moved = self.moved(&from()?)?;
+                let moved = self.take_for_move(&from()?)?;
                 self.put("move", &path()?, moved)
             }
             "copy" => {
-                let copied = self.copied(&from()?)?;
-                self.put("copy", &path()?, Node::Untouched(copied))
+                let copied = self.clone_for_copy(&from()?)?;
+                self.put("copy", &path()?, DocumentNode::Untouched(copied))
             }
-            _ => Err(Failure::Other(format!("Unexpected kind: {op}"))),
+            _ => Err(OperationError::Other(format!("Unexpected kind: {op}"))),
         }
     }
 
     /// Inserts `value` at `path`. `op` names the operation in errors.
-    fn put(&mut self, op: &str, path: &str, value: Node) -> Result<(), Failure> {
-        let values = fitting(path, &value)?;
+    fn put(&mut self, op: &str, path: &str, value: DocumentNode) -> Result<(), OperationError> {
+        let values = check_depth(path, &value)?;
 
         let Some((container, name)) = self.find(path) else {
             return Err(match op {
-                "add" => Failure::nowhere(op, "doc is missing path", &format!("\"{path}\"")),
-                _ => Failure::nowhere(op, "doc is missing destination path", path),
+                "add" => {
+                    OperationError::missing_path(op, "doc is missing path", &format!("\"{path}\""))
+                }
+                _ => OperationError::missing_path(op, "doc is missing destination path", path),
             });
         };
 
         let moved = container.add(name, value).map_err(|why| {
-            Failure::Other(match op {
+            OperationError::Other(match op {
                 "copy" => format!("error while adding value during copy: {why}"),
                 _ => format!("error in {op} for path: '{path}': {why}"),
             })
@@ -97,35 +100,41 @@ impl Document {
         self.count_moved(values + moved)
     }
 
-    fn remove(&mut self, path: &str) -> Result<(), Failure> {
-        let nowhere = || Failure::nowhere("remove", "doc is missing path", &format!("\"{path}\""));
+    fn remove(&mut self, path: &str) -> Result<(), OperationError> {
+        let nowhere = || {
+            OperationError::missing_path("remove", "doc is missing path", &format!("\"{path}\""))
+        };
         let (container, name) = self.find(path).ok_or_else(nowhere)?;
-        let (_removed, moved) = container
-            .remove(&name)
-            .map_err(|why| Failure::Other(format!("error in remove for path: '{path}': {why}")))?;
+        let (_removed, moved) = container.remove(&name).map_err(|why| {
+            OperationError::Other(format!("error in remove for path: '{path}': {why}"))
+        })?;
         self.count_moved(moved)
     }
 
     /// Enforces [`MOVED_VALUES_MAX`]. Every list insert or removal shifts the items after it.
-    fn count_moved(&mut self, values: usize) -> Result<(), Failure> {
+    fn count_moved(&mut self, values: usize) -> Result<(), OperationError> {
         self.moved_values += values;
-        if self.moved_values > MOVED_VALUES_MAX { Err(Failure::TooManyMoved) } else { Ok(()) }
+        if self.moved_values > MOVED_VALUES_MAX {
+            Err(OperationError::TooManyMoved)
+        } else {
+            Ok(())
+        }
     }
 
     /// Performs `replace`. Unlike in RFC 6902, a missing field is added.
-    fn replace(&mut self, path: &str, value: Value) -> Result<(), Failure> {
+    fn replace(&mut self, path: &str, value: Value) -> Result<(), OperationError> {
         if path.is_empty() {
             if !value.is_object() && !value.is_array() {
                 let why = "replace operation value must be object or array: %!w(<nil>)";
-                return Err(Failure::Other(why.to_owned()));
+                return Err(OperationError::Other(why.to_owned()));
             }
-            self.root = Node::Untouched(value);
+            self.root = DocumentNode::Untouched(value);
             return Ok(());
         }
 
-        let value = Node::Untouched(value);
-        fitting(path, &value)?;
-        let nowhere = |what: &str| Failure::nowhere("replace", what, path);
+        let value = DocumentNode::Untouched(value);
+        check_depth(path, &value)?;
+        let nowhere = |what: &str| OperationError::missing_path("replace", what, path);
         let found = self.find(path).ok_or_else(|| nowhere("doc is missing path"))?;
         match found {
             (Container::Object(members), name) => {
@@ -140,45 +149,47 @@ impl Document {
     }
 
     /// Performs `test`. A missing field equals `null`.
-    fn test(&mut self, path: &str, expected: &Value) -> Result<(), Failure> {
+    fn test(&mut self, path: &str, expected: &Value) -> Result<(), OperationError> {
         let is_same = if path.is_empty() {
-            self.root.is(expected)
+            self.root.equals(expected)
         } else {
-            let nowhere = || Failure::nowhere("test", "is missing path", path);
+            let nowhere = || OperationError::missing_path("test", "is missing path", path);
             let (container, name) = self.find(path).ok_or_else(nowhere)?;
             let found = container.get(&name);
             let found = found.map_err(|why| {
-                Failure::Other(format!("error in test for path: '{path}': {why}"))
+                OperationError::Other(format!("error in test for path: '{path}': {why}"))
             })?;
-            found.map_or(expected.is_null(), |found| found.is(expected))
+            found.map_or(expected.is_null(), |found| found.equals(expected))
         };
-        if is_same { Ok(()) } else { Err(Failure::TestFailed(path.to_owned())) }
+        if is_same { Ok(()) } else { Err(OperationError::TestFailed(path.to_owned())) }
     }
 
-    fn moved(&mut self, from: &str) -> Result<Node, Failure> {
-        let nowhere = || Failure::nowhere("move", "doc is missing from path", from);
+    fn take_for_move(&mut self, from: &str) -> Result<DocumentNode, OperationError> {
+        let nowhere = || OperationError::missing_path("move", "doc is missing from path", from);
         let (container, name) = self.find(from).ok_or_else(nowhere)?;
-        let (removed, moved) = container
-            .remove(&name)
-            .map_err(|why| Failure::Other(format!("error in move for path: '{name}': {why}")))?;
+        let (removed, moved) = container.remove(&name).map_err(|why| {
+            OperationError::Other(format!("error in move for path: '{name}': {why}"))
+        })?;
         self.count_moved(moved)?;
         Ok(removed)
     }
 
     /// Clones the value at `from`; `null` for a missing field.
-    fn copied(&mut self, from: &str) -> Result<Value, Failure> {
-        let nowhere = || Failure::nowhere("copy", "doc is missing from path", from);
+    fn clone_for_copy(&mut self, from: &str) -> Result<Value, OperationError> {
+        let nowhere = || OperationError::missing_path("copy", "doc is missing from path", from);
         let (container, name) = self.find(from).ok_or_else(nowhere)?;
 
         let value = container.get(&name);
         let value = value
-            .map_err(|why| Failure::Other(format!("error in copy for from: '{from}': {why}")))?
-            .map(Node::to_value)
+            .map_err(|why| {
+                OperationError::Other(format!("error in copy for from: '{from}': {why}"))
+            })?
+            .map(DocumentNode::to_value)
             .unwrap_or_default();
 
         self.copied_bytes += value.to_string().len();
         if self.copied_bytes > COPIED_BYTES_MAX {
-            return Err(Failure::Other(format!(
+            return Err(OperationError::Other(format!(
                 "Unable to complete the copy, the accumulated size increase of copy is {}, exceeding \
                  the limit {COPIED_BYTES_MAX}",
                 self.copied_bytes
@@ -208,7 +219,7 @@ impl Document {
 
 impl<'d> Container<'d> {
     /// Looks up a field or item. A missing field is `None`, but an invalid index is an error.
-    fn get(self, name: &str) -> Result<Option<&'d Node>, String> {
+    fn get(self, name: &str) -> Result<Option<&'d DocumentNode>, String> {
         match self {
             Self::Object(members) => Ok(members.get(name)),
             Self::List(items) => Ok(Some(&items[index(name, items.len())?])),
@@ -216,7 +227,7 @@ impl<'d> Container<'d> {
     }
 
     /// Sets a field or inserts an item. Returns the number of items shifted, including the new one.
-    fn add(self, name: String, value: Node) -> Result<usize, String> {
+    fn add(self, name: String, value: DocumentNode) -> Result<usize, String> {
         match self {
             Self::Object(members) => {
                 members.insert(name, value);
@@ -240,7 +251,7 @@ impl<'d> Container<'d> {
     }
 
     /// Returns the removed value and the number of items shifted.
-    fn remove(self, name: &str) -> Result<(Node, usize), String> {
+    fn remove(self, name: &str) -> Result<(DocumentNode, usize), String> {
         match self {
             Self::Object(members) => {
                 let missing = || format!("Unable to remove nonexistent key: {name}: missing value");
@@ -255,10 +266,10 @@ impl<'d> Container<'d> {
 }
 
 /// Checks the depth limit for `value` at `path`, and returns the number of values in it.
-fn fitting(path: &str, value: &Node) -> Result<usize, Failure> {
+fn check_depth(path: &str, value: &DocumentNode) -> Result<usize, OperationError> {
     let (levels, values) = value.extent();
     let above = path.split('/').count() - 1;
-    if above + levels > LEVELS_MAX { Err(Failure::TooDeep) } else { Ok(values) }
+    if above + levels > LEVELS_MAX { Err(OperationError::TooDeep) } else { Ok(values) }
 }
 
 fn unescaped(step: &str) -> String {
@@ -284,7 +295,10 @@ mod tests {
 
     use super::*;
 
-    fn run(target: Value, operations: &[(&str, &str, &str, Value)]) -> Result<Value, Failure> {
+    fn run(
+        target: Value,
+        operations: &[(&str, &str, &str, Value)],
+    ) -> Result<Value, OperationError> {
         let operations = operations
             .iter()
             .map(|(op, path, from, value)| Operation {
@@ -320,7 +334,7 @@ mod tests {
         );
         assert_eq!(
             run(json!({"a": [1]}), &[("remove", "/a/-2", "", json!(null))]),
-            Err(Failure::Other(
+            Err(OperationError::Other(
                 "error in remove for path: '/a/-2': Unable to access invalid index: -2: invalid \
                  index referenced"
                     .to_owned()
@@ -442,7 +456,7 @@ mod tests {
 
     #[test]
     fn values_that_are_put_into_themselves_again_and_again_do_not_overflow_the_stack() {
-        let into_itself = |op: &'static str, rounds: u32| -> Result<Value, Failure> {
+        let into_itself = |op: &'static str, rounds: u32| -> Result<Value, OperationError> {
             let paths: Vec<String> =
                 (0..rounds).map(|round| "/a".repeat(1 + (1 << round))).collect();
             let operations: Vec<_> =
@@ -450,10 +464,10 @@ mod tests {
             run(json!({"a": {}}), &operations)
         };
         assert!(into_itself("copy", 6).is_ok());
-        assert_eq!(into_itself("copy", 17), Err(Failure::TooDeep));
+        assert_eq!(into_itself("copy", 17), Err(OperationError::TooDeep));
 
         let path = |levels: usize| "/a".repeat(levels);
-        let grown = |levels: usize| -> Result<Value, Failure> {
+        let grown = |levels: usize| -> Result<Value, OperationError> {
             let paths: Vec<String> = (1..levels).map(path).collect();
             let operations: Vec<_> =
                 paths.iter().map(|path| ("add", path.as_str(), "", json!({}))).collect();
@@ -461,14 +475,14 @@ mod tests {
         };
         let deepest = grown(LEVELS_MAX).unwrap();
         assert!(serde_json::from_str::<Value>(&deepest.to_string()).is_ok());
-        assert_eq!(grown(LEVELS_MAX + 1), Err(Failure::TooDeep));
+        assert_eq!(grown(LEVELS_MAX + 1), Err(OperationError::TooDeep));
         let both = json!({"a": deepest["a"], "b": {}});
         assert_eq!(
             run(both.clone(), &[("move", "/b/c", "/a", json!(null))]),
-            Err(Failure::TooDeep)
+            Err(OperationError::TooDeep)
         );
         let replaced = ("replace", "/b", "", both);
-        assert_eq!(run(json!({"b": {}}), &[replaced]), Err(Failure::TooDeep));
+        assert_eq!(run(json!({"b": {}}), &[replaced]), Err(OperationError::TooDeep));
     }
 
     /// Applies 10,000 operations to a document that is as big as a large request body.
@@ -490,7 +504,7 @@ mod tests {
     fn removals_that_shift_a_long_list_too_often_are_refused() {
         let list = json!({"l": vec![0; 100_000]});
         let removed = vec![("remove", "/l/0", "", json!(null)); 10_000];
-        assert_eq!(run(list, &removed), Err(Failure::TooManyMoved));
+        assert_eq!(run(list, &removed), Err(OperationError::TooManyMoved));
     }
 
     #[test]

@@ -25,7 +25,7 @@ const OPERATIONS_MAX: usize = 10_000;
 /// it has more than 10,000, [`PatchError::Unprocessable`] if an operation does not apply, and
 /// [`PatchError::TestFailed`] if a `test` fails.
 pub fn json_patch(target: Value, patch: Tree) -> Result<Patched, PatchError> {
-    let operation::Read { operations, mut problems, in_document } = operation::read(patch)?;
+    let operation::ParsedPatch { operations, mut problems, in_document } = operation::read(patch)?;
     if operations.len() > OPERATIONS_MAX {
         return Err(PatchError::TooLarge(format!(
             "Request entity too large: The allowed maximum operations in a JSON patch is \
@@ -35,10 +35,10 @@ pub fn json_patch(target: Value, patch: Tree) -> Result<Patched, PatchError> {
     }
 
     let value = apply::apply(target, operations).map_err(|failure| match failure {
-        apply::Failure::TestFailed(_) => PatchError::TestFailed(failure.to_string()),
-        apply::Failure::TooManyMoved | apply::Failure::TooDeep | apply::Failure::Other(_) => {
-            PatchError::Unprocessable(failure.to_string())
-        }
+        apply::OperationError::TestFailed(_) => PatchError::TestFailed(failure.to_string()),
+        apply::OperationError::TooManyMoved
+        | apply::OperationError::TooDeep
+        | apply::OperationError::Other(_) => PatchError::Unprocessable(failure.to_string()),
     })?;
 
     problems.extend(in_document);

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 /// A value in the document. Only the containers along an operation's path are converted from
 /// `Value`, so the rest of the document costs no time. Converted objects end up with sorted fields.
-pub(super) enum Node {
+pub(super) enum DocumentNode {
     Untouched(Value),
     Object(BTreeMap<String, Self>),
     List(Vec<Self>),
@@ -14,11 +14,11 @@ pub(super) enum Node {
 
 /// A mutable view of an object or list.
 pub(super) enum Container<'d> {
-    Object(&'d mut BTreeMap<String, Node>),
-    List(&'d mut Vec<Node>),
+    Object(&'d mut BTreeMap<String, DocumentNode>),
+    List(&'d mut Vec<DocumentNode>),
 }
 
-impl Node {
+impl DocumentNode {
     /// Converts one level for editing; `None` for a scalar.
     pub(super) fn open(&mut self) -> Option<Container<'_>> {
         match self {
@@ -45,22 +45,23 @@ impl Node {
     pub(super) fn extent(&self) -> (usize, usize) {
         match self {
             Self::Untouched(value) => extent_of(value),
-            Self::Object(members) => around(members.values().map(Self::extent)),
-            Self::List(items) => around(items.iter().map(Self::extent)),
+            Self::Object(members) => container_extent(members.values().map(Self::extent)),
+            Self::List(items) => container_extent(items.iter().map(Self::extent)),
         }
     }
 
-    pub(super) fn is(&self, value: &Value) -> bool {
+    pub(super) fn equals(&self, value: &Value) -> bool {
         match (self, value) {
             (Self::Untouched(own), value) => own == value,
             (Self::Object(own), Value::Object(members)) => {
                 own.len() == members.len()
-                    && own
-                        .iter()
-                        .all(|(name, node)| members.get(name).is_some_and(|member| node.is(member)))
+                    && own.iter().all(|(name, node)| {
+                        members.get(name).is_some_and(|member| node.equals(member))
+                    })
             }
             (Self::List(own), Value::Array(items)) => {
-                own.len() == items.len() && own.iter().zip(items).all(|(node, item)| node.is(item))
+                own.len() == items.len()
+                    && own.iter().zip(items).all(|(node, item)| node.equals(item))
             }
             _ => false,
         }
@@ -91,14 +92,14 @@ impl Node {
 
 fn extent_of(value: &Value) -> (usize, usize) {
     match value {
-        Value::Object(members) => around(members.values().map(extent_of)),
-        Value::Array(items) => around(items.iter().map(extent_of)),
+        Value::Object(members) => container_extent(members.values().map(extent_of)),
+        Value::Array(items) => container_extent(items.iter().map(extent_of)),
         _ => (0, 1),
     }
 }
 
 /// The depth and value count of a container, given those of its children.
-fn around(parts: impl Iterator<Item = (usize, usize)>) -> (usize, usize) {
+fn container_extent(parts: impl Iterator<Item = (usize, usize)>) -> (usize, usize) {
     let (levels, values) =
         parts.fold((0, 0), |(levels, values), part| (levels.max(part.0), values + part.1));
     (levels + 1, values + 1)

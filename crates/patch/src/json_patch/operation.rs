@@ -20,7 +20,7 @@ pub(super) struct Operation {
 
 /// A parsed patch with its strict decoding errors.
 #[derive(Debug, Default)]
-pub(super) struct Read {
+pub(super) struct ParsedPatch {
     pub(super) operations: Vec<Operation>,
     /// Errors in the patch itself.
     pub(super) problems: Vec<String>,
@@ -29,30 +29,31 @@ pub(super) struct Read {
     pub(super) in_document: Vec<String>,
 }
 
-pub(super) fn read(patch: Tree) -> Result<Read, PatchError> {
-    let mut read = Read::default();
+pub(super) fn read(patch: Tree) -> Result<ParsedPatch, PatchError> {
+    let mut read = ParsedPatch::default();
     match patch {
         Tree::Null => {}
         Tree::List(items) => {
-            let mut taken_over: Vec<(String, Vec<String>)> = Vec::new();
+            let mut untouched_duplicates: Vec<(String, Vec<String>)> = Vec::new();
             for (index, item) in items.into_iter().enumerate() {
                 let mut value = Tree::Null;
                 let operation = operation(index, item, &mut value, &mut read.problems)?;
-                taken_over.retain(|(place, _)| !operation.looks_into(place));
+                untouched_duplicates.retain(|(place, _)| !operation.touches(place));
 
                 if matches!(operation.op.as_deref(), Some("add" | "replace")) {
                     let place = operation.path.clone().unwrap_or_default();
                     let mut twice = Vec::new();
-                    note_duplicates(&value, &as_path(&place), &mut twice);
-                    if !twice.is_empty() && taken_over.len() < PROBLEMS_MAX {
-                        taken_over.push((place, twice));
+                    note_duplicates(&value, &pointer_to_field_path(&place), &mut twice);
+                    if !twice.is_empty() && untouched_duplicates.len() < PROBLEMS_MAX {
+                        untouched_duplicates.push((place, twice));
                     }
                 }
 
                 read.operations.push(Operation { value: value.into_value(), ..operation });
             }
 
-            read.in_document = taken_over.into_iter().flat_map(|(_, twice)| twice).collect();
+            read.in_document =
+                untouched_duplicates.into_iter().flat_map(|(_, twice)| twice).collect();
         }
         other => return Err(mismatch(&other, "value", "[]handlers.jsonPatchOp")),
     }
@@ -61,14 +62,14 @@ pub(super) fn read(patch: Tree) -> Result<Read, PatchError> {
 
 impl Operation {
     /// Whether `path` or `from` starts with the pointer `place`.
-    fn looks_into(&self, place: &str) -> bool {
+    fn touches(&self, place: &str) -> bool {
         let pointers = [&self.path, &self.from].into_iter().flatten();
         pointers.into_iter().any(|pointer| pointer.starts_with(place))
     }
 }
 
 /// Converts a JSON pointer to a field path: `/a/0/b` to `a[0].b`.
-fn as_path(pointer: &str) -> String {
+fn pointer_to_field_path(pointer: &str) -> String {
     let mut path = String::new();
     for token in pointer.split('/').skip(1) {
         if token.bytes().all(|byte| byte.is_ascii_digit()) && !token.is_empty() {

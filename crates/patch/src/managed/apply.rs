@@ -10,11 +10,11 @@ use api::schema::TypeDef;
 use serde_json::Value;
 
 use super::conflict::Conflicts;
-use super::entries::{Entries, Identity, Operation, Owned};
-use super::last_applied::{KUBECTL, fields_of_last_applied, refresh};
+use super::entries::{Entries, EntryIdentity, Operation, OwnedFields};
+use super::last_applied::{KUBECTL, fields_of_last_applied, update_last_applied};
 use super::metadata::{copy_without_managed_fields, managed_fields, text, with_managed_fields};
 use super::ownership::NEVER_OWNED;
-use super::versions::{Change, converted};
+use super::versions::{ObjectChange, converted};
 use super::{BEFORE_FIRST_APPLY, Endpoint, Writer};
 use crate::fieldset::{FieldSet, equal};
 use crate::strategic::restore;
@@ -95,11 +95,11 @@ pub fn apply_and_compare(
     }
     check_types(endpoint, type_def, &live, applied)?;
 
-    let application = Application { endpoint, type_def, live: &live, applied, writer };
+    let application = ValidatedApply { endpoint, type_def, live: &live, applied, writer };
     let entries = application.with_untracked_fields(entries);
     match application.run(&entries, force) {
         Err(ApplyError::Conflict(conflicts)) if writer.manager == KUBECTL => {
-            application.migrate(&entries, conflicts)
+            application.migrate_from_client_side_apply(&entries, conflicts)
         }
         result => result,
     }
@@ -191,7 +191,7 @@ fn object_text(endpoint: &Endpoint<'_>, object: &Value) -> String {
 }
 
 /// An apply whose body has been validated. `live` has its managedFields removed.
-struct Application<'a> {
+struct ValidatedApply<'a> {
     endpoint: &'a Endpoint<'a>,
     type_def: &'a TypeDef,
     live: &'a Value,
@@ -199,7 +199,7 @@ struct Application<'a> {
     writer: Writer<'a>,
 }
 
-impl Application<'_> {
+impl ValidatedApply<'_> {
     /// If there are no entries, assigns all existing fields to `before-first-apply`.
     fn with_untracked_fields(&self, mut entries: Entries) -> Entries {
         if entries.0.is_empty() {
@@ -210,14 +210,14 @@ impl Application<'_> {
     }
 
     fn run(&self, former: &Entries, force: bool) -> Result<Merged, ApplyError> {
-        let identity = Identity::new(
+        let identity = EntryIdentity::new(
             self.writer.name(),
             Operation::Apply,
             self.endpoint.group_version,
             self.endpoint.subresource,
         );
         let mut entries = former.clone();
-        entries.follow_schema(self.endpoint, self.live);
+        entries.reconcile_with_schema(self.endpoint, self.live);
         let last = entries.0.remove(&identity);
         entries.0.insert(identity.clone(), self.owned(last.as_ref()));
 
@@ -231,36 +231,36 @@ impl Application<'_> {
         });
         let pruned = last.and_then(|last| self.pruned(&merged, &entries, &last)).unwrap_or(merged);
 
-        let mut change = Change::new(self.endpoint, self.live, &pruned);
+        let mut change = ObjectChange::new(self.endpoint, self.live, &pruned);
         entries.take_over(&mut change, Some(&identity), force).map_err(ApplyError::Conflict)?;
         // Reordering a list counts as a change here. So does changing a reset field, because the
         // caller resets these fields only later.
         let is_same = equal(self.live, &pruned);
 
-        Self::strip(&mut entries, &identity);
+        Self::strip_never_owned(&mut entries, &identity);
         if !is_same && let Some(owned) = entries.0.get_mut(&identity) {
             owned.time = Some(self.writer.now);
         }
 
-        let mut object = if is_same { self.live.clone() } else { self.completed(pruned)? };
+        let mut object = if is_same { self.live.clone() } else { self.decode_and_default(pruned)? };
         if self.writer.manager == KUBECTL {
-            refresh(&mut object, self.applied);
+            update_last_applied(&mut object, self.applied);
         }
         Ok(Merged { object: with_managed_fields(object, entries.encode()), is_same })
     }
 
     /// The manager's new entry: the fields of the body, except the endpoint's `reset_fields`.
-    fn owned(&self, last: Option<&Owned>) -> Owned {
+    fn owned(&self, last: Option<&OwnedFields>) -> OwnedFields {
         let mut fields = field_set(self.type_def, self.applied);
         fields.remove_recursively(self.endpoint.reset_fields);
-        Owned {
+        OwnedFields {
             fields,
             group_version: self.endpoint.group_version.to_owned(),
             time: last.and_then(|last| last.time),
         }
     }
 
-    fn strip(entries: &mut Entries, identity: &Identity) {
+    fn strip_never_owned(entries: &mut Entries, identity: &EntryIdentity) {
         if let Some(owned) = entries.0.get_mut(identity) {
             owned.fields.remove(&NEVER_OWNED);
             if owned.fields.is_empty() {
@@ -270,7 +270,7 @@ impl Application<'_> {
     }
 
     /// Decodes and defaults the merged object. A custom resource is returned unchanged.
-    fn completed(&self, mut object: Value) -> Result<Value, ApplyError> {
+    fn decode_and_default(&self, mut object: Value) -> Result<Value, ApplyError> {
         if !self.endpoint.versions.is_typed() {
             return Ok(object);
         }
@@ -291,7 +291,11 @@ impl Application<'_> {
     }
 
     /// Forces the apply if all conflicts are on fields from a client-side `kubectl apply`.
-    fn migrate(&self, entries: &Entries, conflicts: Conflicts) -> Result<Merged, ApplyError> {
+    fn migrate_from_client_side_apply(
+        &self,
+        entries: &Entries,
+        conflicts: Conflicts,
+    ) -> Result<Merged, ApplyError> {
         let Some(allowed) = fields_of_last_applied(self.endpoint, self.live) else {
             return Err(ApplyError::Conflict(conflicts));
         };
@@ -302,15 +306,15 @@ impl Application<'_> {
     }
 
     /// Whether pruning is needed: a field is no longer applied, or a conversion may lose one.
-    fn may_prune(&self, last: &Owned, entries: &Entries, writer: &Identity) -> bool {
-        let is_converted = |owned: &Owned| owned.group_version != self.endpoint.group_version;
+    fn may_prune(&self, last: &OwnedFields, entries: &Entries, writer: &EntryIdentity) -> bool {
+        let is_converted = |owned: &OwnedFields| owned.group_version != self.endpoint.group_version;
         entries.0.values().chain([last]).any(is_converted)
             || entries.0.get(writer).is_none_or(|now| !last.fields.is_subset(&now.fields))
     }
 
     /// Removes the fields that the manager no longer applies and no other manager owns. Returns
     /// `None` if a conversion fails.
-    fn pruned(&self, merged: &Value, entries: &Entries, last: &Owned) -> Option<Value> {
+    fn pruned(&self, merged: &Value, entries: &Entries, last: &OwnedFields) -> Option<Value> {
         let own = self.endpoint.group_version;
         let version = last.group_version.as_str();
         let type_def = self.endpoint.versions.type_def(version)?;
@@ -322,7 +326,7 @@ impl Application<'_> {
         )?;
         let removed = remove(type_def, &merged, &with_named_fields(type_def, &last.fields));
         let kept = self.with_owned(&merged, removed, version, entries);
-        let kept = with_dangling(type_def, &merged, &kept, &last.fields);
+        let kept = with_unowned_fields(type_def, &merged, &kept, &last.fields);
         Some(self.converted("", &kept, version, own)?.into_owned())
     }
 
@@ -384,7 +388,12 @@ fn with_fields(type_def: &TypeDef, merged: &Value, pruned: &Value, fields: &Fiel
 
 /// Removes from `merged` the fields that `pruned` lacks and that the manager applied last time
 /// (`last`). Fields that never had an owner thus stay.
-fn with_dangling(type_def: &TypeDef, merged: &Value, pruned: &Value, last: &FieldSet) -> Value {
+fn with_unowned_fields(
+    type_def: &TypeDef,
+    merged: &Value,
+    pruned: &Value,
+    last: &FieldSet,
+) -> Value {
     let named = |fields: &FieldSet| with_named_fields(type_def, fields);
     let gone = named(&field_set(type_def, merged)).difference(&named(&field_set(type_def, pruned)));
     remove(type_def, merged, &gone.intersection(&named(last)))

@@ -5,14 +5,14 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use super::entries::{Identity, Operation};
+use super::entries::{EntryIdentity, Operation};
 use crate::fieldset::{FieldSet, Path};
 use validation::text::go_quote as quoted;
 
 /// A field that the apply would change and another manager owns.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Conflict {
-    pub(super) identity: Identity,
+    pub(super) identity: EntryIdentity,
     pub(super) path: Path,
 }
 
@@ -40,7 +40,7 @@ impl Conflicts {
         self.0
             .iter()
             .map(|conflict| Cause {
-                message: format!("conflict with {}", Shown(&conflict.identity)),
+                message: format!("conflict with {}", ManagerDisplay(&conflict.identity)),
                 field: conflict.path.to_string(),
             })
             .collect()
@@ -57,20 +57,20 @@ impl Conflicts {
 impl fmt::Display for Conflicts {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if let [conflict] = self.0.as_slice() {
-            let manager = Shown(&conflict.identity);
+            let manager = ManagerDisplay(&conflict.identity);
             let path = &conflict.path;
             return write!(f, "Apply failed with 1 conflict: conflict with {manager}: {path}");
         }
 
         write!(f, "Apply failed with {} conflicts: ", self.0.len())?;
-        let mut by_manager: BTreeMap<&Identity, Vec<&Path>> = BTreeMap::new();
+        let mut by_manager: BTreeMap<&EntryIdentity, Vec<&Path>> = BTreeMap::new();
         for conflict in &self.0 {
             by_manager.entry(&conflict.identity).or_default().push(&conflict.path);
         }
 
         for (index, (identity, paths)) in by_manager.into_iter().enumerate() {
             let separator = if index == 0 { "" } else { "\n" };
-            write!(f, "{separator}conflicts with {}:", Shown(identity))?;
+            write!(f, "{separator}conflicts with {}:", ManagerDisplay(identity))?;
             paths.into_iter().try_for_each(|path| write!(f, "\n- {path}"))?;
         }
         Ok(())
@@ -80,11 +80,11 @@ impl fmt::Display for Conflicts {
 impl std::error::Error for Conflicts {}
 
 /// Formats a manager for conflict messages.
-struct Shown<'i>(&'i Identity);
+struct ManagerDisplay<'i>(&'i EntryIdentity);
 
-impl fmt::Display for Shown<'_> {
+impl fmt::Display for ManagerDisplay<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Identity { manager, operation, group_version, subresource } = self.0;
+        let EntryIdentity { manager, operation, group_version, subresource } = self.0;
         f.write_str(&quoted(manager))?;
         if !subresource.is_empty() {
             write!(f, " with subresource {}", quoted(subresource))?;

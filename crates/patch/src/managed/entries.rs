@@ -31,7 +31,7 @@ impl Operation {
 
 /// The unique key of an entry.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Identity {
+pub(super) struct EntryIdentity {
     pub(super) manager: String,
     pub(super) operation: Operation,
     /// Empty for applies: a manager has one entry for all versions in which it applies.
@@ -39,7 +39,7 @@ pub(super) struct Identity {
     pub(super) subresource: String,
 }
 
-impl Identity {
+impl EntryIdentity {
     pub(super) fn new(
         manager: &str,
         operation: Operation,
@@ -60,14 +60,14 @@ impl Identity {
 
 /// The fields that a manager owns.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Owned {
+pub(super) struct OwnedFields {
     pub(super) fields: FieldSet,
     /// The API version that the field paths refer to.
     pub(super) group_version: String,
     pub(super) time: Option<Timestamp>,
 }
 
-impl Owned {
+impl OwnedFields {
     fn unix_seconds(&self) -> i64 {
         self.time.map_or(0, Timestamp::unix_seconds)
     }
@@ -75,7 +75,7 @@ impl Owned {
 
 /// All managedFields entries of an object.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub(super) struct Entries(pub(super) BTreeMap<Identity, Owned>);
+pub(super) struct Entries(pub(super) BTreeMap<EntryIdentity, OwnedFields>);
 
 /// Why a managedFields entry cannot be decoded.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -109,7 +109,7 @@ impl Entries {
     }
 
     pub(super) fn encode_with(&self, encode_set: fn(&FieldSet) -> Value) -> Vec<Value> {
-        let mut entries: Vec<(&Identity, &Owned)> = self.0.iter().collect();
+        let mut entries: Vec<(&EntryIdentity, &OwnedFields)> = self.0.iter().collect();
         entries.sort_by(|(left, left_owned), (right, right_owned)| {
             (left.operation.cmp(&right.operation))
                 .then_with(|| left_owned.unix_seconds().cmp(&right_owned.unix_seconds()))
@@ -126,7 +126,7 @@ impl Entries {
     /// Merges the oldest `Update` entries until at most `max` remain. They are merged into one
     /// entry per API version, whose manager is named `bucket`.
     pub(super) fn cap_updates(&mut self, max: usize, bucket: &str) {
-        let mut updates: Vec<(i64, Identity)> = self
+        let mut updates: Vec<(i64, EntryIdentity)> = self
             .0
             .iter()
             .filter(|(identity, _)| identity.operation == Operation::Update)
@@ -138,8 +138,8 @@ impl Entries {
         }
         updates.sort();
 
-        let mut first_of_version: BTreeMap<String, Identity> = BTreeMap::new();
-        let mut folded: BTreeMap<Identity, Vec<FieldSet>> = BTreeMap::new();
+        let mut first_of_version: BTreeMap<String, EntryIdentity> = BTreeMap::new();
+        let mut folded: BTreeMap<EntryIdentity, Vec<FieldSet>> = BTreeMap::new();
         for (_, identity) in updates {
             if excess == 0 {
                 break;
@@ -150,7 +150,7 @@ impl Entries {
                 continue;
             };
 
-            let bucket = Identity::new(bucket, Operation::Update, &group_version, "");
+            let bucket = EntryIdentity::new(bucket, Operation::Update, &group_version, "");
             match first_of_version.get(&group_version) {
                 None => drop(first_of_version.insert(group_version, identity)),
                 Some(first) => {
@@ -170,9 +170,9 @@ impl Entries {
     /// the entry `bucket` does not exist yet, the entry `first` is renamed to it.
     fn fold(
         &mut self,
-        identity: &Identity,
-        bucket: &Identity,
-        first: &Identity,
+        identity: &EntryIdentity,
+        bucket: &EntryIdentity,
+        first: &EntryIdentity,
     ) -> Option<FieldSet> {
         if !self.0.contains_key(bucket)
             && let Some(owned) = self.0.remove(first)
@@ -188,7 +188,7 @@ impl Entries {
     }
 }
 
-fn decode_entry(index: usize, entry: &Value) -> Result<(Identity, Owned), EntryError> {
+fn decode_entry(index: usize, entry: &Value) -> Result<(EntryIdentity, OwnedFields), EntryError> {
     let text = |name: &str| entry.text(name);
     let operation = match text("operation") {
         "Apply" => Operation::Apply,
@@ -214,12 +214,13 @@ fn decode_entry(index: usize, entry: &Value) -> Result<(Identity, Owned), EntryE
         None => FieldSet::new(),
     };
 
-    let identity = Identity::new(text("manager"), operation, group_version, text("subresource"));
+    let identity =
+        EntryIdentity::new(text("manager"), operation, group_version, text("subresource"));
     let time = text("time").parse().ok();
-    Ok((identity, Owned { fields, group_version: group_version.to_owned(), time }))
+    Ok((identity, OwnedFields { fields, group_version: group_version.to_owned(), time }))
 }
 
-fn encode_entry(identity: &Identity, owned: &Owned, fields: Value) -> Value {
+fn encode_entry(identity: &EntryIdentity, owned: &OwnedFields, fields: Value) -> Value {
     let mut entry = Map::with_capacity(7);
     let mut insert = |name: &str, text: &str| {
         if !text.is_empty() {
@@ -249,7 +250,7 @@ pub fn decoding_error(object: &Value) -> Option<String> {
 #[must_use]
 pub fn join_updates(entries: Vec<Value>) -> Vec<Value> {
     let mut joined = Vec::with_capacity(entries.len());
-    let mut updates: BTreeMap<Identity, (usize, Vec<Owned>)> = BTreeMap::new();
+    let mut updates: BTreeMap<EntryIdentity, (usize, Vec<OwnedFields>)> = BTreeMap::new();
     for (index, entry) in entries.into_iter().enumerate() {
         if let Ok((identity, owned)) = decode_entry(index, &entry)
             && identity.operation == Operation::Update
@@ -310,7 +311,7 @@ mod tests {
     }
 
     #[test]
-    fn entries_that_mean_nothing_are_refused() {
+    fn invalid_entries_are_rejected() {
         for (member, value, text) in [
             ("operation", json!("Nope"), "operation must be `Apply` or `Update`"),
             ("apiVersion", json!(""), "apiVersion must not be empty"),
@@ -338,7 +339,7 @@ mod tests {
             managers(&entries),
             ["applier", "old", ANCIENT, "m04", "m05", "m06", "m07", "m08", "m09", "m10", "m11"]
         );
-        let bucket = &entries.0[&Identity::new(ANCIENT, Operation::Update, "v1", "")];
+        let bucket = &entries.0[&EntryIdentity::new(ANCIENT, Operation::Update, "v1", "")];
         assert_eq!(bucket.fields.len(), 4);
         assert_eq!(bucket.time, Timestamp::from_unix_seconds(3));
     }
@@ -351,7 +352,7 @@ mod tests {
         let mut entries = Entries::decode(&listed).unwrap();
         entries.cap_updates(10, ANCIENT);
         assert_eq!(entries.0.len(), 10);
-        let bucket = &entries.0[&Identity::new(ANCIENT, Operation::Update, "v1", "")];
+        let bucket = &entries.0[&EntryIdentity::new(ANCIENT, Operation::Update, "v1", "")];
         assert_eq!(bucket.fields.len(), 2);
     }
 

@@ -37,7 +37,7 @@ pub(super) fn fields_of_last_applied(endpoint: &Endpoint<'_>, live: &Value) -> O
 
 /// Updates an existing annotation to `applied`. Removes it instead if the object's annotations
 /// would exceed their size limit.
-pub(super) fn refresh(object: &mut Value, applied: &Value) {
+pub(super) fn update_last_applied(object: &mut Value, applied: &Value) {
     if annotation(object).is_none() {
         return;
     }

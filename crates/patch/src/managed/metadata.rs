@@ -2,7 +2,7 @@
 
 use serde_json::{Map, Value};
 
-use crate::typed::Scope;
+use crate::typed::TraversalScope;
 
 const MANAGED_FIELDS: &str = "managedFields";
 
@@ -24,11 +24,13 @@ pub(super) fn without_managed_fields(mut object: Value) -> Value {
 /// Copies an object without its managedFields, which are often half of its size.
 #[must_use]
 pub fn copy_without_managed_fields(object: &Value) -> Value {
-    copy(object, Scope::Object)
+    copy(object, TraversalScope::Object)
 }
 
-fn copy(value: &Value, scope: Scope) -> Value {
-    let (Value::Object(members), Scope::Object | Scope::Metadata) = (value, scope) else {
+fn copy(value: &Value, scope: TraversalScope) -> Value {
+    let (Value::Object(members), TraversalScope::Object | TraversalScope::Metadata) =
+        (value, scope)
+    else {
         return value.clone();
     };
     let mut copied = Map::with_capacity(members.len());

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::sync::LazyLock;
 
 use super::conflict::{Conflict, Conflicts};
-use super::entries::{Entries, Identity, Operation, Owned};
+use super::entries::{Entries, EntryIdentity, Operation, OwnedFields};
 use super::metadata::{managed_fields, text};
-use super::versions::{Change, converted};
+use super::versions::{ObjectChange, converted};
 use super::{ANCIENT_CHANGES, Endpoint, UPDATE_ENTRIES_MAX, Writer};
 use crate::fieldset::{FieldSet, Path};
 use crate::typed::{Comparison, are_valid, with_whole_atomics};
@@ -39,7 +39,7 @@ pub(super) static NEVER_OWNED: LazyLock<FieldSet> = LazyLock::new(|| {
 impl Entries {
     /// Adapts the entries of a custom resource to its current schema. A CRD change can make a map
     /// or list atomic, and managers that owned a part of it then own all of it.
-    pub(super) fn follow_schema(&mut self, endpoint: &Endpoint<'_>, live: &Value) {
+    pub(super) fn reconcile_with_schema(&mut self, endpoint: &Endpoint<'_>, live: &Value) {
         let versions = endpoint.versions;
         let mut tried = BTreeSet::new();
         for owned in self.0.values_mut().filter(|_| !versions.is_typed()) {
@@ -62,8 +62,8 @@ impl Entries {
     /// [`Conflicts`] if another manager's field was changed without `force`.
     pub(super) fn take_over(
         &mut self,
-        change: &mut Change<'_>,
-        writer: Option<&Identity>,
+        change: &mut ObjectChange<'_>,
+        writer: Option<&EntryIdentity>,
         force: bool,
     ) -> Result<(), Conflicts> {
         self.0.retain(|identity, owned| {
@@ -91,7 +91,11 @@ impl Entries {
         Ok(())
     }
 
-    fn conflicts(&self, change: &mut Change<'_>, writer: Option<&Identity>) -> Vec<Conflict> {
+    fn conflicts(
+        &self,
+        change: &mut ObjectChange<'_>,
+        writer: Option<&EntryIdentity>,
+    ) -> Vec<Conflict> {
         let mut conflicts = Vec::new();
         let mut room_bytes = CONFLICT_BYTES_MAX;
         for (identity, owned) in self.0.iter().filter(|(identity, _)| Some(*identity) != writer) {
@@ -121,26 +125,26 @@ impl Entries {
             return false;
         }
 
-        self.follow_schema(endpoint, old);
-        let mut change = Change::new(endpoint, old, new);
+        self.reconcile_with_schema(endpoint, old);
+        let mut change = ObjectChange::new(endpoint, old, new);
         // Updates are always forced, so this cannot fail.
         let _unused = self.take_over(&mut change, None, true);
 
         let Comparison { mut added, modified, .. } = change.into_comparison();
         added.add(modified);
-        self.give(endpoint, writer, added);
+        self.add_to_writer(endpoint, writer, added);
         self.cap_updates(UPDATE_ENTRIES_MAX, ANCIENT_CHANGES);
         true
     }
 
     /// Adds fields to the writer's entry; nothing happens if there are none.
-    fn give(&mut self, endpoint: &Endpoint<'_>, writer: Writer<'_>, mut fields: FieldSet) {
+    fn add_to_writer(&mut self, endpoint: &Endpoint<'_>, writer: Writer<'_>, mut fields: FieldSet) {
         fields.remove(&NEVER_OWNED);
         if fields.is_empty() {
             return;
         }
 
-        let identity = Identity::new(
+        let identity = EntryIdentity::new(
             writer.name(),
             Operation::Update,
             endpoint.group_version,
@@ -150,7 +154,7 @@ impl Entries {
             fields.add(before.fields);
         }
         let group_version = endpoint.group_version.to_owned();
-        self.0.insert(identity, Owned { fields, group_version, time: Some(writer.now) });
+        self.0.insert(identity, OwnedFields { fields, group_version, time: Some(writer.now) });
     }
 }
 

@@ -5,7 +5,7 @@
 
 use serde_json::Value;
 
-use super::entries::{Entries, Owned};
+use super::entries::{Entries, OwnedFields};
 use super::metadata::managed_fields;
 use crate::fieldset::{FieldSet, Path};
 
@@ -25,7 +25,10 @@ impl ScaleParent {
         let owners = entries.0.iter().filter_map(|(identity, owned)| {
             let path =
                 replicas(&owned.group_version).filter(|path| owned.fields.contains(&path.0))?;
-            Some((identity.clone(), Owned { time: owned.time, ..only(path, "autoscaling/v1") }))
+            Some((
+                identity.clone(),
+                OwnedFields { time: owned.time, ..owning_only(path, "autoscaling/v1") },
+            ))
         });
         Self { owners: Entries(owners.collect()), entries }
     }
@@ -40,7 +43,7 @@ impl ScaleParent {
     pub fn scale_entries(&self) -> Vec<Value> {
         let mut owners = self.owners.clone();
         for owned in owners.0.values_mut() {
-            owned.fields = FieldSet::from_iter([in_scale()]);
+            owned.fields = FieldSet::from_iter([scale_replicas_path()]);
         }
         owners.encode()
     }
@@ -66,9 +69,10 @@ impl ScaleParent {
             }
         }
 
-        written.retain(|_, owned| owned.fields.contains(&in_scale().0));
-        let gained =
-            written.into_keys().map(|identity| (identity, only(replicas.clone(), group_version)));
+        written.retain(|_, owned| owned.fields.contains(&scale_replicas_path().0));
+        let gained = written
+            .into_keys()
+            .map(|identity| (identity, owning_only(replicas.clone(), group_version)));
         self.entries.0.extend(gained);
 
         self.entries.0.retain(|_, owned| !owned.fields.is_empty());
@@ -76,12 +80,12 @@ impl ScaleParent {
     }
 }
 
-fn in_scale() -> Path {
+fn scale_replicas_path() -> Path {
     Path::of_fields(&["spec", "replicas"])
 }
 
-fn only(path: Path, group_version: &str) -> Owned {
-    Owned {
+fn owning_only(path: Path, group_version: &str) -> OwnedFields {
+    OwnedFields {
         fields: FieldSet::from_iter([path]),
         group_version: group_version.to_owned(),
         time: None,

@@ -83,7 +83,7 @@ pub(super) fn converted<'v>(
 }
 
 /// An old and a new object, with their diff cached per API version.
-pub(super) struct Change<'a> {
+pub(super) struct ObjectChange<'a> {
     versions: &'a dyn Versions,
     group_version: &'a str,
     old: &'a Value,
@@ -92,7 +92,7 @@ pub(super) struct Change<'a> {
     seen: BTreeMap<String, Option<Comparison>>,
 }
 
-impl<'a> Change<'a> {
+impl<'a> ObjectChange<'a> {
     /// The change from one object to another, both in the endpoint's version.
     pub(super) fn new(endpoint: &super::Endpoint<'a>, old: &'a Value, new: &'a Value) -> Self {
         Self {

@@ -16,7 +16,7 @@ pub(super) const SET_ELEMENT_ORDER: &str = "$setElementOrder";
 pub(super) const DELETE_FROM_PRIMITIVE_LIST: &str = "$deleteFromPrimitiveList";
 
 /// Applies the `$patch` directive of a map.
-pub(super) fn directed_map(
+pub(super) fn apply_map_directive(
     mut patch: Map<String, Value>,
 ) -> Result<Map<String, Value>, PatchError> {
     match patch.get(PATCH).and_then(Value::as_str) {
@@ -25,12 +25,12 @@ pub(super) fn directed_map(
             Ok(patch)
         }
         Some("delete") => Ok(Map::new()),
-        _ => Err(unknown(patch)),
+        _ => Err(unknown_directive(patch)),
     }
 }
 
 /// The error for an unsupported `$patch` value.
-pub(super) fn unknown(patch: Map<String, Value>) -> PatchError {
+pub(super) fn unknown_directive(patch: Map<String, Value>) -> PatchError {
     let directive = patch.get(PATCH).map(go_text::as_text).unwrap_or_default();
     let map = go_text::plain(&Value::Object(patch));
     PatchError::Internal(format!("unknown patch type: {directive} in map: {map}"))

@@ -6,9 +6,9 @@ use std::collections::BTreeSet;
 
 use serde_json::{Map, Value};
 
-use super::directive::{PATCH, unknown};
-use super::lookup::{ListLookup, Lookup};
-use super::places::{Identity, Places, identity};
+use super::directive::{PATCH, unknown_directive};
+use super::lookup::{ListLookup, SchemaLookup};
+use super::places::{ItemIdentity, ItemIndex, identity};
 use super::{map, order};
 use crate::{PatchError, go_text};
 
@@ -31,7 +31,7 @@ pub(super) fn merge(
     }
 
     let key = lookup.merge_key().ok_or_else(|| no_merge_key_declared(lookup.item))?;
-    let (target, patch) = carry_out_directives(target, patch, key)?;
+    let (target, patch) = apply_item_directives(target, patch, key)?;
     let merged = merge_maps(target.clone(), &patch, key, lookup.item)?;
     order::enforce(merged, &patch, &target, lookup)
 }
@@ -48,8 +48,8 @@ pub(super) fn stored_order(
     let Some(key) = lookup.merge_key().filter(|_| deletes) else { return Ok(target) };
 
     let length = target.len();
-    let (mut order, patch) = carry_out_directives(target, patch.to_vec(), key)?;
-    let mut places = Places::of(&order, Some(key));
+    let (mut order, patch) = apply_item_directives(target, patch.to_vec(), key)?;
+    let mut places = ItemIndex::of(&order, Some(key));
     for item in patch {
         if order.len() < length && places.find(&item).is_none() {
             places.add(&item, order.len());
@@ -70,14 +70,14 @@ pub(super) fn delete(
     }
     if are_maps(&[&target, &deleted])? {
         let by_key = lookup.merge_key().ok_or_else(|| no_merge_key_declared(lookup.item))?;
-        let (target, deleted) = carry_out_directives(target, deleted, by_key)?;
+        let (target, deleted) = apply_item_directives(target, deleted, by_key)?;
         return merge_maps(target, &deleted, by_key, lookup.item);
     }
-    let deleted: BTreeSet<Identity> = deleted.iter().map(|item| identity(item, None)).collect();
+    let deleted: BTreeSet<ItemIdentity> = deleted.iter().map(|item| identity(item, None)).collect();
     Ok(target.into_iter().filter(|item| !deleted.contains(&identity(item, None))).collect())
 }
 
-fn no_merge_key_declared(item: Lookup<'_>) -> PatchError {
+fn no_merge_key_declared(item: SchemaLookup<'_>) -> PatchError {
     PatchError::Internal(format!("cannot merge lists without merge key for {}", item.kind()))
 }
 
@@ -112,7 +112,7 @@ fn merge_scalars(target: &[Value], patch: &[Value]) -> Vec<Value> {
 
 /// Applies the `$patch` directives of list items. Returns the remaining target items, and the patch
 /// items that are still to be merged.
-fn carry_out_directives(
+fn apply_item_directives(
     mut target: Vec<Value>,
     patch: Vec<Value>,
     key: &str,
@@ -141,7 +141,7 @@ fn carry_out_directives(
                     "merging lists cannot yet be specified in the patch".to_owned(),
                 ));
             }
-            _ => return Err(unknown(members)),
+            _ => return Err(unknown_directive(members)),
         }
     }
 
@@ -155,9 +155,9 @@ fn merge_maps(
     mut target: Vec<Value>,
     patch: &[Value],
     key: &str,
-    item: Lookup<'_>,
+    item: SchemaLookup<'_>,
 ) -> Result<Vec<Value>, PatchError> {
-    let mut places = Places::of(&target, Some(key));
+    let mut places = ItemIndex::of(&target, Some(key));
     for patched in patch {
         let Value::Object(members) = patched else { continue };
         key_value(members, key)?;

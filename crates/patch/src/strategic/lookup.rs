@@ -7,7 +7,7 @@ use crate::PatchError;
 
 /// The type of a map that is being merged.
 #[derive(Debug, Clone, Copy)]
-pub(super) enum Lookup<'s> {
+pub(super) enum SchemaLookup<'s> {
     Struct(&'s TypeDef),
     /// Raw JSON. kube-apiserver's `RawExtension` struct declares none of its fields.
     Raw,
@@ -19,7 +19,7 @@ pub(super) enum Lookup<'s> {
 #[derive(Debug, Clone, Copy)]
 pub(super) struct ListLookup<'s> {
     /// The type of the items.
-    pub(super) item: Lookup<'s>,
+    pub(super) item: SchemaLookup<'s>,
     /// The merge strategy; `None` if a patch replaces the list.
     pub(super) merge: Option<&'s PatchMerge>,
 }
@@ -34,7 +34,7 @@ impl ListLookup<'_> {
     }
 }
 
-impl<'s> Lookup<'s> {
+impl<'s> SchemaLookup<'s> {
     /// The type of the map field `name`.
     pub(super) fn map_member(self, name: &str) -> Result<Self, PatchError> {
         self.shape(name).map(Self::of)

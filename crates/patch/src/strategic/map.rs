@@ -7,10 +7,10 @@ use std::collections::BTreeSet;
 use serde_json::{Map, Value};
 
 use super::directive::{
-    DELETE_FROM_PRIMITIVE_LIST, PATCH, SET_ELEMENT_ORDER, directed_map, discard_nulls, list_name,
-    retain_keys, without_directives,
+    DELETE_FROM_PRIMITIVE_LIST, PATCH, SET_ELEMENT_ORDER, apply_map_directive, discard_nulls,
+    list_name, retain_keys, without_directives,
 };
-use super::lookup::Lookup;
+use super::lookup::SchemaLookup;
 use super::{list, order};
 use crate::{PatchError, go_text};
 
@@ -18,10 +18,10 @@ use crate::{PatchError, go_text};
 pub(super) fn merge(
     mut target: Map<String, Value>,
     mut patch: Map<String, Value>,
-    lookup: Lookup<'_>,
+    lookup: SchemaLookup<'_>,
 ) -> Result<Map<String, Value>, PatchError> {
     if patch.contains_key(PATCH) {
-        return directed_map(patch);
+        return apply_map_directive(patch);
     }
 
     retain_keys(&mut target, &mut patch)?;
@@ -53,7 +53,7 @@ fn merge_member(
     target: &mut Map<String, Value>,
     name: &str,
     mut patch: Value,
-    lookup: Lookup<'_>,
+    lookup: SchemaLookup<'_>,
 ) -> Result<bool, PatchError> {
     let before = target.get_mut(name).map(Value::take);
     if patch.is_null() {
@@ -85,7 +85,7 @@ fn delete_from(
     target: &mut Map<String, Value>,
     name: &str,
     deleted: Value,
-    lookup: Lookup<'_>,
+    lookup: SchemaLookup<'_>,
 ) -> Result<bool, PatchError> {
     match (target.get_mut(name), deleted) {
         (Some(list), Value::Null) => {
@@ -105,7 +105,7 @@ fn delete_from(
 fn merge_ordered_lists(
     target: &mut Map<String, Value>,
     patch: &mut Map<String, Value>,
-    lookup: Lookup<'_>,
+    lookup: SchemaLookup<'_>,
 ) -> Result<(), PatchError> {
     let directives: Vec<String> =
         patch.keys().filter(|key| key.starts_with(SET_ELEMENT_ORDER)).cloned().collect();

@@ -48,7 +48,7 @@ pub fn strategic(type_def: &TypeDef, target: Value, patch: Tree) -> Result<Patch
         }
     };
 
-    let merged = map::merge(target, patch, lookup::Lookup::Struct(type_def))?;
+    let merged = map::merge(target, patch, lookup::SchemaLookup::Struct(type_def))?;
     Ok(Patched { value: Value::Object(merged), problems })
 }
 

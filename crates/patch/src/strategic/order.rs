@@ -7,7 +7,7 @@ use serde_json::Value;
 use super::directive::{PATCH, SET_ELEMENT_ORDER};
 use super::list::key_value;
 use super::lookup::ListLookup;
-use super::places::{Places, identity};
+use super::places::{ItemIndex, identity};
 use crate::{PatchError, go_text};
 
 /// Sorts `merged`. Items that are in `patch_order` follow that order, and the other items follow
@@ -23,14 +23,14 @@ pub(super) fn enforce(
         require_key(item, key)?;
     }
 
-    let in_patch = Places::of(patch_order, key);
-    let in_before = Places::of(before, key);
-    let placed = |item: Value| Placed {
+    let in_patch = ItemIndex::of(patch_order, key);
+    let in_before = ItemIndex::of(before, key);
+    let placed = |item: Value| IndexedItem {
         in_patch: in_patch.find(&item),
         in_before: in_before.find(&item),
         item,
     };
-    let (mut patched, mut others): (Vec<Placed>, Vec<Placed>) =
+    let (mut patched, mut others): (Vec<IndexedItem>, Vec<IndexedItem>) =
         merged.into_iter().map(placed).partition(|placed| placed.in_patch.is_some());
     patched.sort_by_key(|placed| placed.in_patch);
     others.sort_by_key(|placed| placed.in_before);
@@ -48,13 +48,13 @@ pub(super) fn enforce(
 }
 
 /// An item with its indices in the patch and in the original list.
-struct Placed {
+struct IndexedItem {
     in_patch: Option<usize>,
     in_before: Option<usize>,
     item: Value,
 }
 
-impl Placed {
+impl IndexedItem {
     /// Whether the original list had both items, this one first.
     fn was_before(&self, other: &Self) -> bool {
         self.in_before.zip(other.in_before).is_some_and(|(own, other)| own < other)

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 
 /// An item's merge key or scalar value, as JSON; `None` if it lacks its key.
-pub(super) type Identity = Option<String>;
+pub(super) type ItemIdentity = Option<String>;
 
 /// The identity of a list item. `key` is the merge key, or `None` for a list of scalars.
-pub(super) fn identity(item: &Value, key: Option<&str>) -> Identity {
+pub(super) fn identity(item: &Value, key: Option<&str>) -> ItemIdentity {
     match key {
         Some(key) => item.get(key).map(Value::to_string),
         None => Some(item.to_string()),
@@ -16,12 +16,12 @@ pub(super) fn identity(item: &Value, key: Option<&str>) -> Identity {
 }
 
 /// Maps each item of a list to the index of its first occurrence.
-pub(super) struct Places<'k> {
+pub(super) struct ItemIndex<'k> {
     key: Option<&'k str>,
-    places: BTreeMap<Identity, usize>,
+    places: BTreeMap<ItemIdentity, usize>,
 }
 
-impl<'k> Places<'k> {
+impl<'k> ItemIndex<'k> {
     pub(super) fn of(items: &[Value], key: Option<&'k str>) -> Self {
         let mut places = Self { key, places: BTreeMap::new() };
         for (place, item) in items.iter().enumerate() {

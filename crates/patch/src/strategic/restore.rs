@@ -35,13 +35,13 @@ pub fn restore(type_def: &TypeDef, document: &mut Value) -> Result<(), String> {
                 let text = declared_name(type_def, &field.name).unwrap_or("string");
                 return Err(format!("cannot convert int64 to {text}"));
             }
-            _ => put_back(&field.shape, member)?,
+            _ => coerce_value(&field.shape, member)?,
         }
     }
     Ok(())
 }
 
-fn put_back(shape: &Shape, value: &mut Value) -> Result<(), String> {
+fn coerce_value(shape: &Shape, value: &mut Value) -> Result<(), String> {
     if value.is_null() {
         return Ok(());
     }
@@ -58,8 +58,8 @@ fn put_back(shape: &Shape, value: &mut Value) -> Result<(), String> {
             Value::Bool(_) => Ok(()),
             _ => Err("unrecognized type: bool".to_owned()),
         },
-        Shape::Int32 => whole(value, "int32", |number| i64::from(number as i32)),
-        Shape::Int64 => whole(value, "int64", |number| number),
+        Shape::Int32 => coerce_integer(value, "int32", |number| i64::from(number as i32)),
+        Shape::Int64 => coerce_integer(value, "int64", |number| number),
         Shape::Double => match value {
             Value::Number(_) => Ok(()),
             _ => Err("unrecognized type: float64".to_owned()),
@@ -72,12 +72,14 @@ fn put_back(shape: &Shape, value: &mut Value) -> Result<(), String> {
         Shape::Json(_) => Ok(()),
         Shape::Struct(type_def) => restore(type_def, value),
         Shape::List(list) => match value {
-            Value::Array(items) => items.iter_mut().try_for_each(|item| put_back(&list.item, item)),
+            Value::Array(items) => {
+                items.iter_mut().try_for_each(|item| coerce_value(&list.item, item))
+            }
             other => Err(format!("cannot restore slice from {}", kind(other))),
         },
         Shape::Map(shape) => match value {
             Value::Object(members) => {
-                members.values_mut().try_for_each(|member| put_back(shape, member))
+                members.values_mut().try_for_each(|member| coerce_value(shape, member))
             }
             other => Err(format!("cannot restore map from {}", kind(other))),
         },
@@ -97,11 +99,11 @@ fn kind(value: &Value) -> &'static str {
     }
 }
 
-fn whole(value: &mut Value, name: &str, cut: impl Fn(i64) -> i64) -> Result<(), String> {
+fn coerce_integer(value: &mut Value, name: &str, cut: impl Fn(i64) -> i64) -> Result<(), String> {
     let Value::Number(number) = &*value else { return Err(format!("unrecognized type: {name}")) };
     let number = match (number.as_i64(), number.as_f64()) {
         (Some(number), _) => number,
-        (None, Some(float)) if float.trunc() == float => converted(float),
+        (None, Some(float)) if float.trunc() == float => float_to_i64(float),
         _ => return Err(format!("cannot convert float64 to {name}")),
     };
     *value = Value::from(cut(number));
@@ -109,7 +111,7 @@ fn whole(value: &mut Value, name: &str, cut: impl Fn(i64) -> i64) -> Result<(), 
 }
 
 /// Converts a float as Go does on x86-64: a value out of range becomes `i64::MIN`.
-fn converted(float: f64) -> i64 {
+fn float_to_i64(float: f64) -> i64 {
     const LIMIT: f64 = 9_223_372_036_854_775_808.0;
     if (-LIMIT..LIMIT).contains(&float) { float as i64 } else { i64::MIN }
 }
@@ -124,7 +126,7 @@ fn bytes(value: &mut Value) -> Result<(), String> {
                 Value::Null => Ok(0),
                 Value::Number(number) => match (number.as_i64(), number.as_f64()) {
                     (Some(number), _) => Ok(number as u8),
-                    (None, Some(float)) if float.trunc() == float => Ok(converted(float) as u8),
+                    (None, Some(float)) if float.trunc() == float => Ok(float_to_i64(float) as u8),
                     _ => Err("cannot convert float64 to uint8".to_owned()),
                 },
                 _ => Err("unrecognized type: uint8".to_owned()),
@@ -177,7 +179,7 @@ fn int_or_string(value: &mut Value) -> Result<(), String> {
 
     let float = number.as_f64().unwrap_or_default();
     if float.trunc() == float && (f64::from(i32::MIN)..=f64::from(i32::MAX)).contains(&float) {
-        *value = Value::from(converted(float));
+        *value = Value::from(float_to_i64(float));
         return Ok(());
     }
     wrong(&format!("number {}", go_text::json_number(number)))
@@ -191,8 +193,8 @@ mod tests {
 
     use super::*;
 
-    fn told(shape: &Shape, mut value: Value) -> String {
-        match put_back(shape, &mut value) {
+    fn result_text(shape: &Shape, mut value: Value) -> String {
+        match coerce_value(shape, &mut value) {
             Ok(()) => value.to_string(),
             Err(why) => why,
         }
@@ -256,7 +258,7 @@ mod tests {
             ),
             (&Shape::Time, json!(1), "json: cannot unmarshal number into Go value of type string"),
         ] {
-            assert_eq!(told(shape, value.clone()), expected, "{value}");
+            assert_eq!(result_text(shape, value.clone()), expected, "{value}");
         }
     }
 
@@ -308,10 +310,13 @@ mod tests {
     #[test]
     fn structs_are_restored_from_maps_in_the_order_of_their_fields() {
         let type_def = FlowSchema::type_def().unwrap();
-        let told = |mut document: Value| restore(type_def, &mut document).unwrap_err();
-        assert_eq!(told(json!([])), "cannot restore struct from: slice");
-        assert_eq!(told(json!({"spec": 5, "kind": 1})), "cannot convert int64 to string");
-        assert_eq!(told(json!({"spec": {"rules": {}}})), "cannot restore slice from map");
-        assert_eq!(told(json!({"spec": {"rules": ["x"]}})), "cannot restore struct from: string");
+        let result_text = |mut document: Value| restore(type_def, &mut document).unwrap_err();
+        assert_eq!(result_text(json!([])), "cannot restore struct from: slice");
+        assert_eq!(result_text(json!({"spec": 5, "kind": 1})), "cannot convert int64 to string");
+        assert_eq!(result_text(json!({"spec": {"rules": {}}})), "cannot restore slice from map");
+        assert_eq!(
+            result_text(json!({"spec": {"rules": ["x"]}})),
+            "cannot restore struct from: string"
+        );
     }
 }

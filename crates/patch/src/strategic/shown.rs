@@ -8,20 +8,24 @@ use super::directive::{
     DELETE_FROM_PRIMITIVE_LIST, PATCH, RETAIN_KEYS, SET_ELEMENT_ORDER, discard_nulls, list_name,
     without_directives,
 };
-use super::lookup::{ListLookup, Lookup};
-use super::places::Places;
+use super::lookup::{ListLookup, SchemaLookup};
+use super::places::ItemIndex;
 
 /// The patch as kube-apiserver leaves it after merging it into `target`: without the directives
 /// that were applied, and without the lists that had a `$setElementOrder`.
 #[must_use]
 pub fn remainder_after_merge(type_def: &TypeDef, target: &Value, mut patch: Value) -> Value {
     if let Value::Object(fields) = &mut patch {
-        remove_applied_directives(target, fields, Lookup::Struct(type_def));
+        remove_applied_directives(target, fields, SchemaLookup::Struct(type_def));
     }
     patch
 }
 
-fn remove_applied_directives(target: &Value, patch: &mut Map<String, Value>, lookup: Lookup<'_>) {
+fn remove_applied_directives(
+    target: &Value,
+    patch: &mut Map<String, Value>,
+    lookup: SchemaLookup<'_>,
+) {
     if let Some(directive) = patch.get(PATCH) {
         if directive == "replace" {
             patch.swap_remove(PATCH);
@@ -47,7 +51,7 @@ fn remove_applied_directives(target: &Value, patch: &mut Map<String, Value>, loo
             }
             (Value::Array(before), Value::Array(items)) => {
                 if let Ok(list) = lookup.list_member(name) {
-                    spend_list(before, items, list);
+                    remove_applied_item_directives(before, items, list);
                 }
             }
             (_, new) => {
@@ -60,9 +64,9 @@ fn remove_applied_directives(target: &Value, patch: &mut Map<String, Value>, loo
     }
 }
 
-fn spend_list(target: &[Value], patch: &mut [Value], lookup: ListLookup<'_>) {
+fn remove_applied_item_directives(target: &[Value], patch: &mut [Value], lookup: ListLookup<'_>) {
     let Some(key) = lookup.merge_key() else { return };
-    let places = Places::of(target, Some(key));
+    let places = ItemIndex::of(target, Some(key));
     for item in patch.iter_mut().filter(|item| item.get(PATCH).is_none()) {
         if let (Some(place), Value::Object(fields)) = (places.find(item), item) {
             remove_applied_directives(&target[place], fields, lookup.item);
@@ -74,19 +78,19 @@ fn spend_list(target: &[Value], patch: &mut [Value], lookup: ListLookup<'_>) {
 /// decoding reports, these paths omit map keys.
 #[must_use]
 pub fn unknown_fields(type_def: &TypeDef, object: &Value, max: usize) -> Vec<String> {
-    let mut search = Search { path: String::new(), found: Vec::new(), max };
+    let mut search = UnknownFieldSearch { path: String::new(), found: Vec::new(), max };
     search.fields(type_def, object);
     search.found.sort();
     search.found
 }
 
-struct Search {
+struct UnknownFieldSearch {
     path: String,
     found: Vec<String>,
     max: usize,
 }
 
-impl Search {
+impl UnknownFieldSearch {
     fn fields(&mut self, type_def: &TypeDef, value: &Value) {
         let length = self.path.len();
         for (name, member) in value.as_object().into_iter().flatten() {

@@ -108,7 +108,7 @@ fn an_order_alone_reorders_the_list() {
 }
 
 #[test]
-fn an_order_of_nothing_contradicts_no_list_but_needs_one_and_an_order_needs_keys() {
+fn an_empty_order_is_allowed_but_missing_keys_and_empty_lists_fail() {
     let status = json!({"$setElementOrder/conditions": [], "conditions": [{"type": "B"}]});
     assert_eq!(conditions(&json!([]), &status), Ok(json!([{"type": "B"}])));
     let status =

@@ -3,21 +3,26 @@
 use api::schema::TypeDef;
 use serde_json::Value;
 
-use super::node::{Form, Node};
+use super::node::{SchemaNode, ValueForm};
 use crate::fieldset::{Path, PathElement};
 
 /// The paths of all atomic lists, maps and structs. Does not descend into maps with arbitrary keys.
 #[must_use]
 pub fn atomics(type_def: &TypeDef, value: &Value) -> Vec<Path> {
     let mut found = Vec::new();
-    look(Node::Struct(type_def), value, &mut Vec::new(), &mut found);
+    collect_atomics(SchemaNode::Struct(type_def), value, &mut Vec::new(), &mut found);
     found
 }
 
-fn look(node: Node<'_>, value: &Value, path: &mut Vec<PathElement>, found: &mut Vec<Path>) {
+fn collect_atomics(
+    node: SchemaNode<'_>,
+    value: &Value,
+    path: &mut Vec<PathElement>,
+    found: &mut Vec<Path>,
+) {
     let node = node.resolved(value);
     match (node.form(), value) {
-        (Form::Map, Value::Object(members)) => {
+        (ValueForm::Map, Value::Object(members)) => {
             if node.is_atomic() {
                 found.push(Path(path.clone()));
             }
@@ -27,17 +32,17 @@ fn look(node: Node<'_>, value: &Value, path: &mut Vec<PathElement>, found: &mut 
                 }
                 let Some(declared) = node.member(name) else { continue };
                 path.push(PathElement::field(name));
-                look(declared, member, path, found);
+                collect_atomics(declared, member, path, found);
                 path.pop();
             }
         }
-        (Form::List, Value::Array(items)) => {
+        (ValueForm::List, Value::Array(items)) => {
             if node.is_atomic() {
                 found.push(Path(path.clone()));
             }
             for (index, item) in items.iter().enumerate() {
                 path.push(PathElement::Index(i64::try_from(index).unwrap_or(i64::MAX)));
-                look(node.item(), item, path, found);
+                collect_atomics(node.item(), item, path, found);
                 path.pop();
             }
         }
@@ -47,10 +52,10 @@ fn look(node: Node<'_>, value: &Value, path: &mut Vec<PathElement>, found: &mut 
 
 /// Replaces each atomic list and each `null` of `to` with the value in the same place of `from`.
 pub fn copy_atomics(type_def: &TypeDef, from: &Value, to: &mut Value) {
-    copy(Node::Struct(type_def), from, to);
+    copy(SchemaNode::Struct(type_def), from, to);
 }
 
-fn copy(node: Node<'_>, from: &Value, to: &mut Value) {
+fn copy(node: SchemaNode<'_>, from: &Value, to: &mut Value) {
     match to {
         _ if from.is_null() => {}
         Value::Null => to.clone_from(from),

@@ -7,8 +7,8 @@ use api::schema::TypeDef;
 use serde_json::Value;
 
 use super::item::by_element;
-use super::node::{Form, Node, Scope, items, members};
-use crate::fieldset::{FieldSet, PathElement, Steps, all_equal, equal};
+use super::node::{SchemaNode, TraversalScope, ValueForm, items, members};
+use crate::fieldset::{FieldSet, FieldSetBuilder, PathElement, all_equal, equal};
 
 /// The fields that differ between two values.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -53,12 +53,12 @@ impl Comparison {
 /// Compares two values of a type.
 #[must_use]
 pub fn compare(type_def: &TypeDef, old: &Value, new: &Value) -> Comparison {
-    value(Node::Struct(type_def), Scope::Everything, Some(old), Some(new)).below
+    value(SchemaNode::Struct(type_def), TraversalScope::Everything, Some(old), Some(new)).below
 }
 
 /// Compares two objects, ignoring managedFields.
 pub(crate) fn compare_objects(type_def: &TypeDef, old: &Value, new: &Value) -> Comparison {
-    value(Node::Struct(type_def), Scope::Object, Some(old), Some(new)).below
+    value(SchemaNode::Struct(type_def), TraversalScope::Object, Some(old), Some(new)).below
 }
 
 /// The diff of a value and of its children.
@@ -72,13 +72,13 @@ struct Difference {
 
 /// Collects the diffs of a value's fields or items.
 #[derive(Default)]
-struct Parts {
-    added: Steps,
-    modified: Steps,
-    removed: Steps,
+struct ChildDifferences {
+    added: FieldSetBuilder,
+    modified: FieldSetBuilder,
+    removed: FieldSetBuilder,
 }
 
-impl Parts {
+impl ChildDifferences {
     fn add(&mut self, element: impl Fn() -> PathElement, difference: Difference) {
         let Difference { added, modified, removed, below } = difference;
         self.added.add(&element, added, below.added);
@@ -88,12 +88,17 @@ impl Parts {
 
     fn finish(self) -> Difference {
         let [added, modified, removed] =
-            [self.added, self.modified, self.removed].map(Steps::finish);
+            [self.added, self.modified, self.removed].map(FieldSetBuilder::finish);
         Difference { below: Comparison { added, modified, removed }, ..Difference::default() }
     }
 }
 
-fn value(node: Node<'_>, scope: Scope, old: Option<&Value>, new: Option<&Value>) -> Difference {
+fn value(
+    node: SchemaNode<'_>,
+    scope: TraversalScope,
+    old: Option<&Value>,
+    new: Option<&Value>,
+) -> Difference {
     match (old, new) {
         (None, None) => Difference::default(),
         (None, Some(new)) => {
@@ -109,11 +114,11 @@ fn value(node: Node<'_>, scope: Scope, old: Option<&Value>, new: Option<&Value>)
             let before = node.resolved(before);
             let after = node.resolved(after);
 
-            let mut difference = walk(after, scope, old, new);
+            let mut difference = compare_contents(after, scope, old, new);
             if before.form() != after.form() {
                 // An untyped value changed its form. At most one form is a map, and the other is
                 // compared as a whole.
-                let other = walk(before, scope, old, new);
+                let other = compare_contents(before, scope, old, new);
                 difference.modified |= other.modified;
                 if difference.below.is_same() {
                     difference.below = other.below;
@@ -125,11 +130,11 @@ fn value(node: Node<'_>, scope: Scope, old: Option<&Value>, new: Option<&Value>)
 }
 
 /// The fields and items of a value that only one side has.
-fn all_fields(node: Node<'_>, scope: Scope, value: &Value) -> FieldSet {
+fn all_fields(node: SchemaNode<'_>, scope: TraversalScope, value: &Value) -> FieldSet {
     let node = node.resolved(value);
-    let mut steps = Steps::default();
+    let mut steps = FieldSetBuilder::default();
     match (node.form(), value) {
-        (Form::Map, Value::Object(members)) if !node.is_atomic() => {
+        (ValueForm::Map, Value::Object(members)) if !node.is_atomic() => {
             for (name, member) in members {
                 let Some(scope) = scope.enter(name) else { continue };
                 let below = match member {
@@ -141,10 +146,10 @@ fn all_fields(node: Node<'_>, scope: Scope, value: &Value) -> FieldSet {
                 steps.add(|| PathElement::field(name), true, below);
             }
         }
-        (Form::List, Value::Array(items)) if !node.is_atomic() => {
+        (ValueForm::List, Value::Array(items)) if !node.is_atomic() => {
             for (element, items) in by_element(node, items) {
                 let below = match items.as_slice() {
-                    [item] => all_fields(node.item(), Scope::Everything, item),
+                    [item] => all_fields(node.item(), TraversalScope::Everything, item),
                     _ => FieldSet::new(),
                 };
                 steps.add(|| element, true, below);
@@ -157,12 +162,17 @@ fn all_fields(node: Node<'_>, scope: Scope, value: &Value) -> FieldSet {
 }
 
 /// Compares the contents of a value that both sides have.
-fn walk(node: Node<'_>, scope: Scope, old: Option<&Value>, new: Option<&Value>) -> Difference {
+fn compare_contents(
+    node: SchemaNode<'_>,
+    scope: TraversalScope,
+    old: Option<&Value>,
+    new: Option<&Value>,
+) -> Difference {
     // Two empty values are compared as leaves, to distinguish `null` from empty.
     let nothing_inside = match node.form() {
-        Form::Scalar => true,
-        Form::List => items(old).is_empty() && items(new).is_empty(),
-        Form::Map => members(old).is_none() && members(new).is_none(),
+        ValueForm::Scalar => true,
+        ValueForm::List => items(old).is_empty() && items(new).is_empty(),
+        ValueForm::Map => members(old).is_none() && members(new).is_none(),
     };
     if node.is_atomic() || nothing_inside {
         let modified = old.zip(new).is_some_and(|(old, new)| !equal(old, new));
@@ -170,14 +180,14 @@ fn walk(node: Node<'_>, scope: Scope, old: Option<&Value>, new: Option<&Value>) 
     }
 
     match node.form() {
-        Form::List => of_items(node, items(old), items(new)),
-        Form::Map | Form::Scalar => of_members(node, scope, old, new),
+        ValueForm::List => compare_items(node, items(old), items(new)),
+        ValueForm::Map | ValueForm::Scalar => compare_members(node, scope, old, new),
     }
 }
 
-fn of_members(
-    node: Node<'_>,
-    scope: Scope,
+fn compare_members(
+    node: SchemaNode<'_>,
+    scope: TraversalScope,
     old: Option<&Value>,
     new: Option<&Value>,
 ) -> Difference {
@@ -190,16 +200,16 @@ fn of_members(
     let only_old = old.into_iter().flatten();
     let only_old = only_old.filter(|(name, _)| new.is_none_or(|new| find(new, name).is_none()));
 
-    let mut parts = Parts::default();
+    let mut parts = ChildDifferences::default();
     for (name, before, after) in in_new.chain(only_old.map(|(name, old)| (name, Some(old), None))) {
         // Unchanged fields are skipped only at the top level and in the metadata. Otherwise a deep
         // change would be compared again at every level.
         let is_same = || {
-            scope != Scope::Everything
+            scope != TraversalScope::Everything
                 && before.zip(after).is_some_and(|(old, new)| equal(old, new))
         };
         if let Some(scope) =
-            scope.enter(name).filter(|inner| *inner == Scope::Metadata || !is_same())
+            scope.enter(name).filter(|inner| *inner == TraversalScope::Metadata || !is_same())
         {
             let difference = value(node.member_or_untyped(name), scope, before, after);
             parts.add(|| PathElement::field(name), difference);
@@ -208,40 +218,42 @@ fn of_members(
     parts.finish()
 }
 
-fn of_items(node: Node<'_>, old: &[Value], new: &[Value]) -> Difference {
+fn compare_items(node: SchemaNode<'_>, old: &[Value], new: &[Value]) -> Difference {
     // Most lists are unchanged, and testing equality is far cheaper than computing item keys.
     if all_equal(old, new) {
         return Difference::default();
     }
 
     let mut old = by_element(node, old);
-    let mut parts = Parts::default();
+    let mut parts = ChildDifferences::default();
     for (element, after) in by_element(node, new) {
         let before = old.remove(&element).unwrap_or_default();
-        parts.add(|| element.clone(), of_item(node.item(), &before, &after));
+        parts.add(|| element.clone(), compare_item(node.item(), &before, &after));
     }
 
     for (element, before) in old {
-        parts.add(|| element.clone(), of_item(node.item(), &before, &[]));
+        parts.add(|| element.clone(), compare_item(node.item(), &before, &[]));
     }
     parts.finish()
 }
 
 /// Compares the old and new items that have the same key. Duplicates are compared as a unit.
-fn of_item(node: Node<'_>, old: &[&Value], new: &[&Value]) -> Difference {
+fn compare_item(node: SchemaNode<'_>, old: &[&Value], new: &[&Value]) -> Difference {
     let before = old.first().copied();
     let after = new.first().copied();
     match (old.len() > 1, new.len() > 1) {
-        (false, false) => value(node, Scope::Everything, before, after),
+        (false, false) => value(node, TraversalScope::Everything, before, after),
         (true, true) => {
             let same =
                 old.len() == new.len() && old.iter().zip(new).all(|(old, new)| equal(old, new));
             Difference { modified: !same, ..Difference::default() }
         }
         (true, false) => {
-            Difference { removed: true, ..value(node, Scope::Everything, None, after) }
+            Difference { removed: true, ..value(node, TraversalScope::Everything, None, after) }
         }
-        (false, true) => Difference { added: true, ..value(node, Scope::Everything, before, None) },
+        (false, true) => {
+            Difference { added: true, ..value(node, TraversalScope::Everything, before, None) }
+        }
     }
 }
 

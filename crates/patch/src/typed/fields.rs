@@ -6,26 +6,26 @@ use api::schema::TypeDef;
 use serde_json::{Map, Value};
 
 use super::item::by_element;
-use super::node::{Form, Node, items, members};
-use crate::fieldset::{FieldSet, PathElement, Steps};
+use super::node::{SchemaNode, ValueForm, items, members};
+use crate::fieldset::{FieldSet, FieldSetBuilder, PathElement};
 
 /// The ownable fields of an object: leaves, atomic values, items of sets and list maps, map
 /// entries, and empty or `null` fields. Enclosing structs and lists are excluded.
 #[must_use]
 pub fn field_set(type_def: &TypeDef, value: &Value) -> FieldSet {
-    collect(Node::Struct(type_def), value).1
+    collect(SchemaNode::Struct(type_def), value).1
 }
 
 /// Returns whether the value is atomic, and the ownable fields inside it.
-fn collect(node: Node<'_>, value: &Value) -> (bool, FieldSet) {
+fn collect(node: SchemaNode<'_>, value: &Value) -> (bool, FieldSet) {
     let node = node.resolved(value);
     if node.is_atomic() {
         return (true, FieldSet::new());
     }
 
-    let mut steps = Steps::default();
+    let mut steps = FieldSetBuilder::default();
     match node.form() {
-        Form::Map => {
+        ValueForm::Map => {
             for (name, member) in members(Some(value)).into_iter().flatten() {
                 let (is_whole, below) = collect(node.member_or_untyped(name), member);
                 let is_empty = member.is_null() || member.as_object().is_some_and(Map::is_empty);
@@ -33,7 +33,7 @@ fn collect(node: Node<'_>, value: &Value) -> (bool, FieldSet) {
                 steps.add(|| PathElement::field(name), is_owned, below);
             }
         }
-        Form::List => {
+        ValueForm::List => {
             for (element, items) in by_element(node, items(Some(value))) {
                 // Duplicate items are owned as a unit, without their fields.
                 let below = match items.as_slice() {
@@ -43,7 +43,7 @@ fn collect(node: Node<'_>, value: &Value) -> (bool, FieldSet) {
                 steps.add(|| element, true, below);
             }
         }
-        Form::Scalar => {}
+        ValueForm::Scalar => {}
     }
 
     (false, steps.finish())

@@ -6,7 +6,7 @@ use api::json::find;
 use api::schema::{ListType, Shape};
 use serde_json::{Map, Value};
 
-use super::node::Node;
+use super::node::SchemaNode;
 use crate::fieldset::{Literal, PathElement};
 
 /// Why an item has no path element.
@@ -33,8 +33,8 @@ pub(super) enum ItemError {
 
 /// The path element of an item of a set or list map. An item of a list map needs at least one of
 /// its key fields, or a default for one.
-pub(super) fn path_element(node: Node<'_>, item: &Value) -> Result<PathElement, ItemError> {
-    let Node::List(list) = node else { return Err(ItemError::NotAssociative) };
+pub(super) fn path_element(node: SchemaNode<'_>, item: &Value) -> Result<PathElement, ItemError> {
+    let SchemaNode::List(list) = node else { return Err(ItemError::NotAssociative) };
     match &list.list_type {
         ListType::Unset | ListType::Atomic => Err(ItemError::NotAssociative),
         ListType::Set => match item {
@@ -52,8 +52,8 @@ pub(super) fn path_element(node: Node<'_>, item: &Value) -> Result<PathElement, 
 }
 
 /// Fails exactly when [`path_element`] does, but avoids building the element in the common case.
-pub(super) fn check_element(node: Node<'_>, item: &Value) -> Result<(), ItemError> {
-    if let (Node::List(list), Value::Object(members)) = (node, item)
+pub(super) fn check_element(node: SchemaNode<'_>, item: &Value) -> Result<(), ItemError> {
+    if let (SchemaNode::List(list), Value::Object(members)) = (node, item)
         && let ListType::Map(keys) = &list.list_type
         && keys.iter().any(|key| find(members, key).is_some())
     {
@@ -64,7 +64,7 @@ pub(super) fn check_element(node: Node<'_>, item: &Value) -> Result<(), ItemErro
 
 /// Groups items by path element, skipping those without one.
 pub(super) fn by_element<'v>(
-    node: Node<'_>,
+    node: SchemaNode<'_>,
     items: &'v [Value],
 ) -> BTreeMap<PathElement, Vec<&'v Value>> {
     let mut by_element: BTreeMap<PathElement, Vec<&Value>> = BTreeMap::new();

@@ -9,21 +9,21 @@ use api::schema::TypeDef;
 use serde_json::{Map, Value};
 
 use super::item::path_element;
-use super::node::{Form, Node, items, members};
+use super::node::{SchemaNode, ValueForm, items, members};
 use crate::fieldset::PathElement;
 
 /// Merges an applied object into a live one. Structs, maps, sets and list maps are merged
 /// recursively, and other values are replaced. Fields keep the live object's order.
 #[must_use]
 pub fn merge(type_def: &TypeDef, live: &Value, applied: &Value) -> Value {
-    merged(Node::Struct(type_def), Some(live), Some(applied)).unwrap_or(Value::Null)
+    merged(SchemaNode::Struct(type_def), Some(live), Some(applied)).unwrap_or(Value::Null)
 }
 
 /// Merges two values, either of which may be absent; `None` if the result must be omitted.
-fn merged(node: Node<'_>, live: Option<&Value>, applied: Option<&Value>) -> Option<Value> {
+fn merged(node: SchemaNode<'_>, live: Option<&Value>, applied: Option<&Value>) -> Option<Value> {
     let node = node.resolved(applied.or(live)?);
     match node.form() {
-        Form::List if !node.is_atomic() => {
+        ValueForm::List if !node.is_atomic() => {
             let live_items = items(live);
             let applied_items = items(applied);
             if !(live_items.is_empty() && applied_items.is_empty()) {
@@ -31,7 +31,7 @@ fn merged(node: Node<'_>, live: Option<&Value>, applied: Option<&Value>) -> Opti
                 return (!merged.is_empty()).then_some(Value::Array(merged));
             }
         }
-        Form::Map if !node.is_atomic() => {
+        ValueForm::Map if !node.is_atomic() => {
             let live_members = members(live);
             let applied_members = members(applied);
             if live_members.or(applied_members).is_some() {
@@ -45,7 +45,7 @@ fn merged(node: Node<'_>, live: Option<&Value>, applied: Option<&Value>) -> Opti
 }
 
 fn merged_members(
-    node: Node<'_>,
+    node: SchemaNode<'_>,
     live: Option<&Map<String, Value>>,
     applied: Option<&Map<String, Value>>,
 ) -> Map<String, Value> {
@@ -64,7 +64,7 @@ fn merged_members(
     members
 }
 
-fn merged_items(node: Node<'_>, live: &[Value], applied: &[Value]) -> Vec<Value> {
+fn merged_items(node: SchemaNode<'_>, live: &[Value], applied: &[Value]) -> Vec<Value> {
     let elements = |items: &[Value]| -> Vec<PathElement> {
         items.iter().filter_map(|item| path_element(node, item).ok()).collect()
     };
@@ -85,7 +85,7 @@ fn merged_items(node: Node<'_>, live: &[Value], applied: &[Value]) -> Vec<Value>
             .collect();
     }
 
-    let mut merger = Merger {
+    let mut merger = ListMerger {
         node: node.item(),
         live_values: live_values(&live_elements, live),
         applied_values: applied_elements.iter().cloned().zip(applied).collect(),
@@ -110,8 +110,8 @@ fn live_values<'v>(
 
 /// Interleaves two lists. Applied items keep the applied order. Items that only the live list has
 /// keep their relative position as far as the applied order allows.
-struct Merger<'s, 'v> {
-    node: Node<'s>,
+struct ListMerger<'s, 'v> {
+    node: SchemaNode<'s>,
     live_values: BTreeMap<PathElement, Option<&'v Value>>,
     applied_values: BTreeMap<PathElement, &'v Value>,
     merged: Vec<Value>,
@@ -119,7 +119,7 @@ struct Merger<'s, 'v> {
     done: BTreeSet<PathElement>,
 }
 
-impl<'v> Merger<'_, 'v> {
+impl<'v> ListMerger<'_, 'v> {
     fn run(
         &mut self,
         mut live: VecDeque<(PathElement, &'v Value)>,

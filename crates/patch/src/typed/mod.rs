@@ -22,7 +22,7 @@ pub use compare::{Comparison, compare};
 pub use fields::field_set;
 pub use merge::merge;
 pub use named::{with_named_fields, with_whole_atomics};
-pub(crate) use node::Scope;
+pub(crate) use node::TraversalScope;
 #[expect(deprecated, reason = "released paths")]
 pub use prune::extract;
 pub use prune::remove;

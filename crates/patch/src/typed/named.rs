@@ -2,22 +2,22 @@
 
 use api::schema::TypeDef;
 
-use super::node::Node;
-use crate::fieldset::{FieldSet, PathElement, Steps};
+use super::node::SchemaNode;
+use crate::fieldset::{FieldSet, FieldSetBuilder, PathElement};
 
 /// Adds every ancestor that is a declared struct field. `.spec.limited.type` adds `.spec` and
 /// `.spec.limited`, but `.metadata.labels.a.b` does not add the map key `a`.
 #[must_use]
 pub fn with_named_fields(type_def: &TypeDef, fields: &FieldSet) -> FieldSet {
-    named(Node::Struct(type_def), fields)
+    named(SchemaNode::Struct(type_def), fields)
 }
 
-fn named(node: Node<'_>, fields: &FieldSet) -> FieldSet {
-    let mut out = Steps::default();
-    for (element, member, below) in fields.steps() {
+fn named(node: SchemaNode<'_>, fields: &FieldSet) -> FieldSet {
+    let mut out = FieldSetBuilder::default();
+    for (element, member, below) in fields.children() {
         let is_named =
             matches!(element, PathElement::Field(name) if node.named_field(name).is_some());
-        out.add(|| element.clone(), member || is_named, named(step(node, element), below));
+        out.add(|| element.clone(), member || is_named, named(child_schema(node, element), below));
     }
     out.finish()
 }
@@ -25,25 +25,25 @@ fn named(node: Node<'_>, fields: &FieldSet) -> FieldSet {
 /// Replaces the paths inside each atomic value with the path of that value.
 #[must_use]
 pub fn with_whole_atomics(type_def: &TypeDef, fields: &FieldSet) -> FieldSet {
-    whole(Node::Struct(type_def), fields)
+    collapse_atomics(SchemaNode::Struct(type_def), fields)
 }
 
-fn whole(node: Node<'_>, fields: &FieldSet) -> FieldSet {
-    let mut out = Steps::default();
-    for (element, member, below) in fields.steps() {
-        match step(node, element) {
+fn collapse_atomics(node: SchemaNode<'_>, fields: &FieldSet) -> FieldSet {
+    let mut out = FieldSetBuilder::default();
+    for (element, member, below) in fields.children() {
+        match child_schema(node, element) {
             inner if inner.is_atomic() => out.add(|| element.clone(), true, FieldSet::new()),
-            inner => out.add(|| element.clone(), member, whole(inner, below)),
+            inner => out.add(|| element.clone(), member, collapse_atomics(inner, below)),
         }
     }
     out.finish()
 }
 
-fn step<'s>(node: Node<'s>, element: &PathElement) -> Node<'s> {
+fn child_schema<'s>(node: SchemaNode<'s>, element: &PathElement) -> SchemaNode<'s> {
     match element {
         PathElement::Field(name) => node.member_or_untyped(name),
         PathElement::Key(_) => node.item(),
-        PathElement::Value(_) | PathElement::Index(_) => Node::Untyped,
+        PathElement::Value(_) | PathElement::Index(_) => SchemaNode::Untyped,
     }
 }
 

@@ -8,7 +8,7 @@ const RAW_EXTENSION: &str = "io.k8s.apimachinery.pkg.runtime.RawExtension";
 
 /// The schema of a value.
 #[derive(Debug, Clone, Copy)]
-pub(super) enum Node<'s> {
+pub(super) enum SchemaNode<'s> {
     Struct(&'s TypeDef),
     Map(&'s Shape),
     /// A map that is owned as a whole.
@@ -34,13 +34,13 @@ pub(super) enum Scalar {
 
 /// Whether a value is traversed as a scalar, a list or a map.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Form {
+pub(super) enum ValueForm {
     Scalar,
     List,
     Map,
 }
 
-impl<'s> Node<'s> {
+impl<'s> SchemaNode<'s> {
     pub(super) fn of(shape: &'s Shape) -> Self {
         match shape {
             Shape::String(_) | Shape::Bytes => Self::Scalar(Scalar::Text),
@@ -74,16 +74,16 @@ impl<'s> Node<'s> {
         }
     }
 
-    pub(super) fn form(self) -> Form {
+    pub(super) fn form(self) -> ValueForm {
         match self {
             Self::Struct(_)
             | Self::Map(_)
             | Self::AtomicMap(_)
             | Self::Untyped
             | Self::UntypedMap
-            | Self::Opaque => Form::Map,
-            Self::List(_) | Self::UntypedList => Form::List,
-            Self::Scalar(_) => Form::Scalar,
+            | Self::Opaque => ValueForm::Map,
+            Self::List(_) | Self::UntypedList => ValueForm::List,
+            Self::Scalar(_) => ValueForm::Scalar,
         }
     }
 
@@ -144,7 +144,7 @@ pub(super) fn members(value: Option<&Value>) -> Option<&Map<String, Value>> {
 
 /// Tracks where a traversal is, so that it can skip `metadata.managedFields`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Scope {
+pub(crate) enum TraversalScope {
     Everything,
     /// The root of an object, whose `metadata.managedFields` is skipped.
     Object,
@@ -152,7 +152,7 @@ pub(crate) enum Scope {
     Metadata,
 }
 
-impl Scope {
+impl TraversalScope {
     /// The scope inside the field `name`; `None` if that is skipped.
     pub(crate) fn enter(self, name: &str) -> Option<Self> {
         match self {

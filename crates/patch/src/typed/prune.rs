@@ -6,13 +6,13 @@ use api::schema::TypeDef;
 use serde_json::{Map, Value};
 
 use super::item::path_element;
-use super::node::{Form, Node};
+use super::node::{SchemaNode, ValueForm};
 use crate::fieldset::{FieldSet, PathElement};
 
 /// Removes `fields` and their descendants. Maps and lists that end up empty become `null`.
 #[must_use]
 pub fn remove(type_def: &TypeDef, value: &Value, fields: &FieldSet) -> Value {
-    walked(Node::Struct(type_def), value, fields, Kept::Others)
+    prune_value(SchemaNode::Struct(type_def), value, fields, Keep::Others)
 }
 
 /// Keeps only `fields` and the key fields of enclosing list items. A field without children in the
@@ -20,76 +20,76 @@ pub fn remove(type_def: &TypeDef, value: &Value, fields: &FieldSet) -> Value {
 #[must_use]
 #[deprecated(since = "0.1.5", note = "use `patch::typed::remove` with the other fields")]
 pub fn extract(type_def: &TypeDef, value: &Value, fields: &FieldSet) -> Value {
-    walked(Node::Struct(type_def), value, fields, Kept::Fields)
+    prune_value(SchemaNode::Struct(type_def), value, fields, Keep::Fields)
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Kept {
+enum Keep {
     Fields,
     Others,
 }
 
-fn walked(node: Node<'_>, value: &Value, fields: &FieldSet, kept: Kept) -> Value {
+fn prune_value(node: SchemaNode<'_>, value: &Value, fields: &FieldSet, kept: Keep) -> Value {
     let node = node.resolved(value);
     match (node.form(), value) {
-        (Form::Scalar, _) => value.clone(),
+        (ValueForm::Scalar, _) => value.clone(),
         _ if node.is_atomic() => match kept {
-            Kept::Fields => value.clone(),
-            Kept::Others => Value::Null,
+            Keep::Fields => value.clone(),
+            Keep::Others => Value::Null,
         },
-        (Form::Map, Value::Object(members)) => {
-            let left = walked_members(node, members, fields, kept);
+        (ValueForm::Map, Value::Object(members)) => {
+            let left = prune_members(node, members, fields, kept);
             if left.is_empty() { Value::Null } else { Value::Object(left) }
         }
-        (Form::List, Value::Array(items)) => {
-            let left = walked_items(node, items, fields, kept);
+        (ValueForm::List, Value::Array(items)) => {
+            let left = prune_items(node, items, fields, kept);
             if left.is_empty() { Value::Null } else { Value::Array(left) }
         }
         _ => Value::Null,
     }
 }
 
-fn walked_members(
-    node: Node<'_>,
+fn prune_members(
+    node: SchemaNode<'_>,
     members: &Map<String, Value>,
     fields: &FieldSet,
-    kept: Kept,
+    kept: Keep,
 ) -> Map<String, Value> {
     members
         .iter()
         .filter_map(|(name, member)| {
             let element = PathElement::field(name);
-            let left = part(node.member_or_untyped(name), member, &element, fields, kept)?;
+            let left = prune_child(node.member_or_untyped(name), member, &element, fields, kept)?;
             Some((name.clone(), left))
         })
         .collect()
 }
 
-fn walked_items(node: Node<'_>, items: &[Value], fields: &FieldSet, kept: Kept) -> Vec<Value> {
+fn prune_items(node: SchemaNode<'_>, items: &[Value], fields: &FieldSet, kept: Keep) -> Vec<Value> {
     items
         .iter()
         .filter_map(|item| match path_element(node, item) {
             Ok(element) => {
-                let left = part(node.item(), item, &element, fields, kept)?;
-                Some(if kept == Kept::Fields { with_key(&element, left) } else { left })
+                let left = prune_child(node.item(), item, &element, fields, kept)?;
+                Some(if kept == Keep::Fields { with_key(&element, left) } else { left })
             }
-            Err(_) => (kept == Kept::Others).then(|| item.clone()),
+            Err(_) => (kept == Keep::Others).then(|| item.clone()),
         })
         .collect()
 }
 
 /// Prunes one field or item; `None` if it is removed entirely.
-fn part(
-    node: Node<'_>,
+fn prune_child(
+    node: SchemaNode<'_>,
     value: &Value,
     element: &PathElement,
     fields: &FieldSet,
-    kept: Kept,
+    kept: Keep,
 ) -> Option<Value> {
     match (kept, fields.has(element), fields.below(element)) {
-        (Kept::Others, true, _) | (Kept::Fields, false, None) => None,
-        (Kept::Others, false, None) | (Kept::Fields, true, None) => Some(value.clone()),
-        (_, _, Some(below)) => Some(walked(node, value, below, kept)),
+        (Keep::Others, true, _) | (Keep::Fields, false, None) => None,
+        (Keep::Others, false, None) | (Keep::Fields, true, None) => Some(value.clone()),
+        (_, _, Some(below)) => Some(prune_value(node, value, below, kept)),
     }
 }
 

@@ -10,10 +10,10 @@
 use api::schema::{Shape, TypeDef};
 use serde_json::Value;
 
-use super::node::Node;
+use super::node::SchemaNode;
 
 /// A quantity in an atomic list.
-struct Found {
+struct QuantityLocation {
     pointer: String,
     /// Whether it is the value of a map, or a field of such a value.
     is_in_map: bool,
@@ -29,11 +29,11 @@ pub fn with_sent_quantities(
     sent: impl FnOnce() -> Option<Value>,
 ) -> Option<Value> {
     let mut found = Vec::new();
-    in_struct(type_def, object, false, &mut found);
+    collect_in_struct(type_def, object, false, &mut found);
     let sent = (!found.is_empty()).then(sent)?;
 
     let mut respelt = None;
-    for Found { pointer, is_in_map } in found {
+    for QuantityLocation { pointer, is_in_map } in found {
         let Some(decoded) = object.pointer(&pointer).and_then(Value::as_str) else { continue };
         let mut given = match sent.as_ref().map(|sent| sent.pointer(&pointer)) {
             Some(Some(Value::String(text))) => text.trim().to_owned(),
@@ -61,48 +61,53 @@ fn is_binary_multiple_of_eight(text: &str) -> bool {
         && count.is_ok_and(|count| count.is_multiple_of(8))
 }
 
-fn in_struct(type_def: &TypeDef, value: &Value, is_atomic: bool, found: &mut Vec<Found>) {
+fn collect_in_struct(
+    type_def: &TypeDef,
+    value: &Value,
+    is_atomic: bool,
+    found: &mut Vec<QuantityLocation>,
+) {
     for (name, value) in value.as_object().into_iter().flatten() {
         if let Some(field) = type_def.field(name) {
-            below(name, &field.shape, value, is_atomic, found);
+            collect_quantities(name, &field.shape, value, is_atomic, found);
         }
     }
 }
 
 /// Adds the quantities in atomic lists within `value` to `found`. Their JSON pointers start with
 /// `key`.
-fn below(
+fn collect_quantities(
     key: &dyn ToString,
     shape: &Shape,
     value: &Value,
     is_atomic: bool,
-    found: &mut Vec<Found>,
+    found: &mut Vec<QuantityLocation>,
 ) {
     let start = found.len();
 
     match (shape, value) {
         (Shape::Quantity, _) if is_atomic => {
-            found.push(Found { pointer: String::new(), is_in_map: false });
+            found.push(QuantityLocation { pointer: String::new(), is_in_map: false });
         }
-        (Shape::Struct(type_def), _) => in_struct(type_def, value, is_atomic, found),
+        (Shape::Struct(type_def), _) => collect_in_struct(type_def, value, is_atomic, found),
         (Shape::Map(shape), Value::Object(entries)) => {
             for (key, entry) in entries {
-                below(key, shape, entry, is_atomic, found);
+                collect_quantities(key, shape, entry, is_atomic, found);
             }
             for each in &mut found[start..] {
                 each.is_in_map |= each.pointer.matches('/').count() <= 2;
             }
         }
         (Shape::List(list), Value::Array(items)) => {
-            let is_atomic = is_atomic || Node::List(list).is_atomic();
+            let is_atomic = is_atomic || SchemaNode::List(list).is_atomic();
             for (index, item) in items.iter().enumerate() {
-                below(&index, &list.item, item, is_atomic, found);
+                collect_quantities(&index, &list.item, item, is_atomic, found);
             }
         }
         _ => {}
     }
 
-    for Found { pointer, .. } in &mut found[start..] {
+    for QuantityLocation { pointer, .. } in &mut found[start..] {
         *pointer = format!("/{}{pointer}", key.to_string().replace('~', "~0").replace('/', "~1"));
     }
 }

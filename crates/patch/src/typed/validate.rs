@@ -10,7 +10,7 @@ use api::schema::TypeDef;
 use serde_json::Value;
 
 use super::item::{check_element, path_element};
-use super::node::{Form, Node, Scalar, Scope};
+use super::node::{Scalar, SchemaNode, TraversalScope, ValueForm};
 use crate::duplicates::PROBLEMS_MAX;
 use crate::fieldset::{Path, PathElement};
 use crate::go_text;
@@ -27,15 +27,15 @@ pub enum Duplicates {
 /// Schema violations. Displays as `.spec.zoo: field not declared in schema`, or as several such
 /// lines below `errors:`.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Invalid(Vec<Problem>);
+pub struct Invalid(Vec<SchemaViolation>);
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct Problem {
+struct SchemaViolation {
     path: Path,
     message: String,
 }
 
-impl fmt::Display for Problem {
+impl fmt::Display for SchemaViolation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.path.0.is_empty() {
             f.write_str(&self.message)
@@ -64,23 +64,23 @@ impl std::error::Error for Invalid {}
 /// [`Invalid`] with the violations in document order.
 pub fn validate(type_def: &TypeDef, value: &Value, duplicates: Duplicates) -> Result<(), Invalid> {
     let mut validator = Validator { duplicates, problems: Vec::new() };
-    validator.value(Node::Struct(type_def), Scope::Everything, value);
+    validator.value(SchemaNode::Struct(type_def), TraversalScope::Everything, value);
     if validator.problems.is_empty() { Ok(()) } else { Err(Invalid(validator.problems)) }
 }
 
 /// Whether both objects of an update are valid, with duplicates allowed and managedFields skipped.
 /// A top-level field that is the same in both objects is checked only once.
 pub(crate) fn are_valid(type_def: &TypeDef, old: &Value, new: &Value) -> bool {
-    let root = Node::Struct(type_def);
+    let root = SchemaNode::Struct(type_def);
     let mut validator = Validator { duplicates: Duplicates::Allowed, problems: Vec::new() };
-    validator.value(root, Scope::Object, old);
+    validator.value(root, TraversalScope::Object, old);
 
     if let Value::Object(members) = new {
         let changed =
             members.iter().filter(|(name, new)| new.is_null() || !is_copy(old.member(name), new));
-        validator.members(root, Scope::Object, changed);
+        validator.members(root, TraversalScope::Object, changed);
     } else {
-        validator.value(root, Scope::Object, new);
+        validator.value(root, TraversalScope::Object, new);
     }
 
     validator.problems.is_empty()
@@ -90,7 +90,7 @@ pub(crate) fn are_valid(type_def: &TypeDef, old: &Value, new: &Value) -> bool {
 /// unwinds.
 struct Validator {
     duplicates: Duplicates,
-    problems: Vec<Problem>,
+    problems: Vec<SchemaViolation>,
 }
 
 impl Validator {
@@ -103,24 +103,28 @@ impl Validator {
         }
     }
 
-    fn value(&mut self, node: Node<'_>, scope: Scope, value: &Value) {
-        if value.is_null() || matches!(node, Node::Opaque | Node::Untyped) {
+    fn value(&mut self, node: SchemaNode<'_>, scope: TraversalScope, value: &Value) {
+        if value.is_null() || matches!(node, SchemaNode::Opaque | SchemaNode::Untyped) {
             return;
         }
         match (node.form(), node, value) {
-            (Form::Map, _, Value::Object(members)) => self.members(node, scope, members),
-            (Form::Map, ..) => self.note(format!("expected map, got {}", pointer(value))),
-            (Form::List, _, Value::Array(items)) => self.items(node, items),
-            (Form::List, ..) => self.note(format!("expected list, got {}", pointer(value))),
-            (Form::Scalar, Node::Scalar(scalar), _) => self.scalar(scalar, value),
-            (Form::Scalar, ..) => {}
+            (ValueForm::Map, _, Value::Object(members)) => self.members(node, scope, members),
+            (ValueForm::Map, ..) => {
+                self.note(format!("expected map, got {}", go_pointer_text(value)))
+            }
+            (ValueForm::List, _, Value::Array(items)) => self.items(node, items),
+            (ValueForm::List, ..) => {
+                self.note(format!("expected list, got {}", go_pointer_text(value)))
+            }
+            (ValueForm::Scalar, SchemaNode::Scalar(scalar), _) => self.scalar(scalar, value),
+            (ValueForm::Scalar, ..) => {}
         }
     }
 
     fn members<'v>(
         &mut self,
-        node: Node<'_>,
-        scope: Scope,
+        node: SchemaNode<'_>,
+        scope: TraversalScope,
         members: impl IntoIterator<Item = (&'v String, &'v Value)>,
     ) {
         for (name, member) in members {
@@ -140,7 +144,7 @@ impl Validator {
         }
     }
 
-    fn items(&mut self, node: Node<'_>, items: &[Value]) {
+    fn items(&mut self, node: SchemaNode<'_>, items: &[Value]) {
         let mut seen = BTreeSet::new();
         for (index, item) in items.iter().enumerate() {
             let element = || {
@@ -156,7 +160,7 @@ impl Validator {
                     self.note(format!("duplicate entries for key {}", element()));
                 }
             }
-            self.below(element, |this| this.value(node.item(), Scope::Everything, item));
+            self.below(element, |this| this.value(node.item(), TraversalScope::Everything, item));
         }
     }
 
@@ -174,20 +178,24 @@ impl Validator {
                 "expected numeric (int or float), got {}",
                 go_text::type_name(value)
             )),
-            (Scalar::Boolean, _) => self.note(format!("expected boolean, got {}", pointer(value))),
-            (Scalar::Any, _) => self.note(format!("expected any scalar, got {}", pointer(value))),
+            (Scalar::Boolean, _) => {
+                self.note(format!("expected boolean, got {}", go_pointer_text(value)))
+            }
+            (Scalar::Any, _) => {
+                self.note(format!("expected any scalar, got {}", go_pointer_text(value)))
+            }
         }
     }
 
     fn note(&mut self, message: String) {
         if self.problems.len() < PROBLEMS_MAX {
-            self.problems.push(Problem { path: Path::default(), message });
+            self.problems.push(SchemaViolation { path: Path::default(), message });
         }
     }
 }
 
 /// Formats a value as Go prints a pointer to its wrapper struct: `&{value}`.
-fn pointer(value: &Value) -> String {
+fn go_pointer_text(value: &Value) -> String {
     format!("&{{{}}}", go_text::plain(value))
 }
 

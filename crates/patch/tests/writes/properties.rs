@@ -125,7 +125,7 @@ fn document() -> impl Strategy<Value = Value> {
 }
 
 #[derive(Debug, Clone)]
-enum How {
+enum WriteMethod {
     Replace,
     Merge,
     Strategic,
@@ -133,25 +133,25 @@ enum How {
 }
 
 #[derive(Debug, Clone)]
-struct Step {
+struct WriteStep {
     manager: &'static str,
     subresource: &'static str,
-    how: How,
+    how: WriteMethod,
     body: Value,
 }
 
-fn step() -> impl Strategy<Value = Step> {
+fn step() -> impl Strategy<Value = WriteStep> {
     let how = prop_oneof![
-        1 => Just(How::Replace),
-        1 => Just(How::Merge),
-        1 => Just(How::Strategic),
-        3 => any::<bool>().prop_map(|force| How::Apply { force }),
+        1 => Just(WriteMethod::Replace),
+        1 => Just(WriteMethod::Merge),
+        1 => Just(WriteMethod::Strategic),
+        3 => any::<bool>().prop_map(|force| WriteMethod::Apply { force }),
     ];
     (select(vec!["one", "two", "three"]), select(vec!["", "", "status"]), how, body())
-        .prop_map(|(manager, subresource, how, body)| Step { manager, subresource, how, body })
+        .prop_map(|(manager, subresource, how, body)| WriteStep { manager, subresource, how, body })
 }
 
-impl Step {
+impl WriteStep {
     fn target(&self) -> Target<'_> {
         let Self { manager, subresource, .. } = self;
         Target { kind: KIND, name: NAME, subresource, manager }
@@ -160,16 +160,16 @@ impl Step {
     fn write(&self, is_new: bool) -> Write {
         let body = self.body.clone();
         match self.how {
-            How::Apply { force } => Write::Apply { body, force },
+            WriteMethod::Apply { force } => Write::Apply { body, force },
             _ if is_new => Write::Create(body),
-            How::Replace => Write::Update(body),
-            How::Merge => Write::Merge(Tree::from(body)),
-            How::Strategic => Write::Strategic(Tree::from(body)),
+            WriteMethod::Replace => Write::Update(body),
+            WriteMethod::Merge => Write::Merge(Tree::from(body)),
+            WriteMethod::Strategic => Write::Strategic(Tree::from(body)),
         }
     }
 
     fn is_apply(&self) -> bool {
-        matches!(self.how, How::Apply { .. })
+        matches!(self.how, WriteMethod::Apply { .. })
     }
 }
 
@@ -217,7 +217,7 @@ fn check_entries(object: &Value) {
 }
 
 /// Asserts that the applier owns the applied fields, and that each new field is owned or defaulted.
-fn check_apply(step: &Step, before: Option<&Value>, after: &Value) {
+fn check_apply(step: &WriteStep, before: Option<&Value>, after: &Value) {
     let reset = if step.subresource.is_empty() {
         patch::managed::reset_on_main()
     } else {

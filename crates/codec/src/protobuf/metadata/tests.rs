@@ -3,7 +3,7 @@ use api::schema::Described as _;
 use serde_json::{Value, json};
 
 use super::MetadataMessage;
-use crate::protobuf::generate::{Source, object};
+use crate::protobuf::generate::{RandomSource, object};
 use crate::protobuf::{message, partial_object_metadata};
 
 /// Encodes the metadata in the field orders of built-in and of custom resources, and compares each
@@ -29,7 +29,8 @@ fn check(metadata: Value) -> bool {
 #[test]
 fn every_field_of_object_meta_is_encoded_as_by_the_general_encoder() {
     for seed in 0..500 {
-        let mut metadata = object(&mut Source::new(seed), ObjectMeta::type_def().unwrap(), 10);
+        let mut metadata =
+            object(&mut RandomSource::new(seed), ObjectMeta::type_def().unwrap(), 10);
         check(metadata.clone());
 
         let entries = metadata.get_mut("managedFields").and_then(Value::as_array_mut);
@@ -46,7 +47,7 @@ fn every_field_of_object_meta_is_encoded_as_by_the_general_encoder() {
 }
 
 /// A string made of JSON punctuation and field names, to mislead the search for a field's end.
-fn misleading_text(source: &mut Source) -> String {
+fn misleading_text(source: &mut RandomSource) -> String {
     const PARTS: [&str; 16] = [
         "manager", "fieldsV1", "name", "f:a", "f:b", "}", "}}", "{", ",", "}},{", "}}]}", "}}],",
         "[", "\"", "\\", "<",
@@ -54,7 +55,7 @@ fn misleading_text(source: &mut Source) -> String {
     (0..=source.below(2)).map(|_| PARTS[source.below(PARTS.len())]).collect()
 }
 
-fn misleading_value(source: &mut Source, depth: usize) -> Value {
+fn misleading_value(source: &mut RandomSource, depth: usize) -> Value {
     let items = 0..source.below(depth + 1);
     match source.below(8) {
         0 => misleading_text(source).into(),
@@ -67,7 +68,7 @@ fn misleading_value(source: &mut Source, depth: usize) -> Value {
 
 #[test]
 fn misleading_managed_fields_are_encoded_correctly_or_declined() {
-    let mut source = Source::new(1);
+    let mut source = RandomSource::new(1);
     let mut encoded = 0;
     for _ in 0..10_000 {
         let entries = (0..=source.below(2)).map(|_| {

@@ -2,7 +2,7 @@
 
 use api::schema::TypeDef;
 
-use super::super::generate::{Source, object};
+use super::super::generate::{RandomSource, object};
 use super::*;
 
 #[track_caller]
@@ -126,7 +126,7 @@ fn out_of_range_times_are_rejected() {
 }
 
 /// Returns whether the bytes decode. If they do, asserts that the object survives a round trip.
-fn is_stable(type_def: &Arc<TypeDef>, bytes: &[u8]) -> bool {
+fn check_round_trip(type_def: &Arc<TypeDef>, bytes: &[u8]) -> bool {
     let Ok((kind, object)) = decode_as(type_def, bytes) else { return false };
     let (_, again) = decode_as(type_def, &encode(type_def, &kind, &object)).unwrap();
     assert_eq!(again.to_string(), object.to_string());
@@ -136,12 +136,12 @@ fn is_stable(type_def: &Arc<TypeDef>, bytes: &[u8]) -> bool {
 #[test]
 fn random_bytes_are_decoded_or_rejected() {
     let (type_def, kind) = flow_schema();
-    let mut source = Source::new(1);
+    let mut source = RandomSource::new(1);
     for _ in 0..5_000 {
         let message: Vec<u8> =
             (0..source.below(60)).map(|_| source.next().to_le_bytes()[0]).collect();
-        is_stable(type_def, &message);
-        is_stable(type_def, &envelope::seal(&kind.group_version(), &kind.kind, &message));
+        check_round_trip(type_def, &message);
+        check_round_trip(type_def, &envelope::seal(&kind.group_version(), &kind.kind, &message));
     }
 }
 
@@ -158,7 +158,7 @@ fn corrupted_objects_are_decoded_or_rejected() {
     ] {
         let type_def = recorded(name);
         for seed in 0..300 {
-            let mut source = Source::new(seed);
+            let mut source = RandomSource::new(seed);
             let value = object(&mut source, type_def, 8);
             let mut message = encode(type_def, &kind, &value);
 
@@ -170,7 +170,7 @@ fn corrupted_objects_are_decoded_or_rejected() {
                     _ => message.truncate(at.max(1)),
                 }
             }
-            read += usize::from(is_stable(type_def, &message));
+            read += usize::from(check_round_trip(type_def, &message));
         }
     }
 

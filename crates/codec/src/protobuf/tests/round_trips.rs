@@ -1,7 +1,7 @@
 use api::flowcontrol::bootstrap;
 use serde_json::json;
 
-use super::super::generate::{Source, object};
+use super::super::generate::{RandomSource, object};
 use super::*;
 
 /// The types of every kind of kube-apiserver.
@@ -17,7 +17,7 @@ fn every_kind_round_trips() {
     assert!(kinds.len() > 50, "{}", kinds.len());
     for (index, type_def) in kinds.iter().enumerate() {
         for seed in 0..20_u64 {
-            let mut source = Source::new(seed << 32 | index as u64);
+            let mut source = RandomSource::new(seed << 32 | index as u64);
             let value = object(&mut source, type_def, 10);
             let read = read_raw(type_def, &raw(type_def, &value));
             assert_eq!(read.unwrap().to_string(), value.to_string(), "{} {seed}", type_def.name);

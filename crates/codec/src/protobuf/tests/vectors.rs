@@ -8,7 +8,7 @@ use super::*;
 
 /// Checks encoding and decoding between a canonical value and its message bytes.
 #[track_caller]
-fn same(type_def: &TypeDef, value: &Value, text: &str) {
+fn assert_encoding(type_def: &TypeDef, value: &Value, text: &str) {
     assert_eq!(raw(type_def, value), bytes(text), "written");
     assert_eq!(read_raw(type_def, &bytes(text)).unwrap().to_string(), value.to_string(), "read");
 }
@@ -38,7 +38,7 @@ fn envelope_holds_version_kind_message_and_two_empty_strings() {
 
 #[test]
 fn non_pointer_metadata_is_written_when_zero() {
-    same(
+    assert_encoding(
         ObjectMeta::type_def().unwrap(),
         &json!({
             "name": "n", "generation": 2, "creationTimestamp": "2026-11-30T05:27:51Z",
@@ -60,8 +60,8 @@ fn non_pointer_metadata_is_written_when_zero() {
 #[test]
 fn absent_pointers_are_not_written_and_present_zeroes_are() {
     let options = DeleteOptions::type_def().unwrap();
-    same(options, &json!({}), "");
-    same(
+    assert_encoding(options, &json!({}), "");
+    assert_encoding(
         options,
         &json!({
             "gracePeriodSeconds": -1, "preconditions": {"uid": ""}, "orphanDependents": false,
@@ -74,8 +74,12 @@ fn absent_pointers_are_not_written_and_present_zeroes_are() {
 #[test]
 fn int_or_string_has_all_three_fields() {
     let port = recorded("io.k8s.api.core.v1.HTTPGetAction");
-    same(port, &json!({"port": 80}), "0a 00 12 06 08 00 10 50 1a 00 1a 00 22 00");
-    same(port, &json!({"port": "web"}), "0a 00 12 09 08 01 10 00 1a 03 'web' 1a 00 22 00");
+    assert_encoding(port, &json!({"port": 80}), "0a 00 12 06 08 00 10 50 1a 00 1a 00 22 00");
+    assert_encoding(
+        port,
+        &json!({"port": "web"}),
+        "0a 00 12 09 08 01 10 00 1a 03 'web' 1a 00 22 00",
+    );
     assert_eq!(read_raw(port, &[]).unwrap(), json!({"port": 0}));
 }
 
@@ -83,34 +87,38 @@ fn int_or_string_has_all_three_fields() {
 fn quantities_are_strings_in_a_message() {
     let resources = recorded("io.k8s.api.core.v1.ResourceRequirements");
     let value = json!({"limits": {"cpu": "100m"}});
-    same(resources, &value, "0a 0d 0a 03 'cpu' 12 06 0a 04 '100m'");
+    assert_encoding(resources, &value, "0a 0d 0a 03 'cpu' 12 06 0a 04 '100m'");
 }
 
 #[test]
 fn structs_embedded_in_json_are_messages_of_their_own() {
     let volume = recorded("io.k8s.api.core.v1.Volume");
-    same(volume, &json!({"name": "v"}), "0a 01 'v' 12 00");
+    assert_encoding(volume, &json!({"name": "v"}), "0a 01 'v' 12 00");
     let empty_dir = json!({"name": "v", "emptyDir": {}});
-    same(volume, &empty_dir, "0a 01 'v' 12 04 12 02 0a 00");
+    assert_encoding(volume, &empty_dir, "0a 01 'v' 12 04 12 02 0a 00");
 }
 
 #[test]
 fn lists_in_maps_and_the_verbs_of_resources_are_messages_of_their_own() {
     let user = recorded("io.k8s.api.authentication.v1.UserInfo");
     let value = json!({"extra": {"k": ["a", "b"]}});
-    same(user, &value, "0a 00 12 00 22 0b 0a 01 'k' 12 06 0a 01 'a' 0a 01 'b'");
+    assert_encoding(user, &value, "0a 00 12 00 22 0b 0a 01 'k' 12 06 0a 01 'a' 0a 01 'b'");
     let resource = ApiResource::type_def().unwrap();
     let value = json!({
         "name": "x", "singularName": "", "namespaced": true, "kind": "X", "verbs": ["get"]
     });
-    same(resource, &value, "0a 01 'x' 10 01 1a 01 'X' 22 05 0a 03 'get' 32 00 42 00 4a 00 52 00");
+    assert_encoding(
+        resource,
+        &value,
+        "0a 01 'x' 10 01 1a 01 'X' 22 05 0a 03 'get' 32 00 42 00 4a 00 52 00",
+    );
 }
 
 #[test]
 fn zero_non_pointer_times_are_empty_messages() {
     let event = recorded("io.k8s.api.core.v1.EventSeries");
-    same(event, &json!({"lastObservedTime": null}), "08 00 12 00");
-    same(
+    assert_encoding(event, &json!({"lastObservedTime": null}), "08 00 12 00");
+    assert_encoding(
         event,
         &json!({"lastObservedTime": "1969-12-31T23:59:59.250000Z"}),
         "08 00 12 10 08 ff ff ff ff ff ff ff ff ff 01 10 80 e5 9a 77",

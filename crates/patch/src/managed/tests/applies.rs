@@ -32,7 +32,7 @@ fn fields_no_longer_applied_are_removed_unless_shared() {
 }
 
 #[test]
-fn other_values_than_those_of_other_managers_conflict_unless_forced() {
+fn changing_another_managers_field_conflicts_unless_forced() {
     let live = applied_labels(None, &json!({"a": "1", "b": "2"}), ("one", 1), false).unwrap();
     assert_eq!(
         conflict_text(applied_labels(Some(&live), &json!({"a": "9"}), ("two", 2), false)),
@@ -80,13 +80,13 @@ fn conflicts_are_listed_manager_by_manager() {
 }
 
 #[test]
-fn an_apply_that_changes_nothing_changes_nothing() {
+fn a_repeated_apply_keeps_the_object_and_its_times() {
     let live = applied_labels(None, &json!({"a": "1"}), ("one", 1), false).unwrap();
     assert_eq!(applied_labels(Some(&live), &json!({"a": "1"}), ("one", 2), false), Ok(live));
 }
 
 #[test]
-fn fields_of_before_the_first_apply_have_a_manager() {
+fn untracked_fields_are_given_to_before_first_apply() {
     let live = labelled(&json!({"a": "1", "b": "2"}));
     let object = applied_labels(Some(&live), &json!({"a": "1"}), ("one", 5), false).unwrap();
     assert_eq!(
@@ -99,7 +99,7 @@ fn fields_of_before_the_first_apply_have_a_manager() {
 }
 
 #[test]
-fn applies_of_bodies_that_are_no_such_object_are_refused() {
+fn bodies_of_the_wrong_kind_or_shape_are_rejected() {
     let refusal = |body: Value| {
         with_endpoint("", |endpoint| apply(endpoint, None, &body, writer("m", 1), false))
             .unwrap_err()
@@ -156,7 +156,7 @@ fn apply_fails_on_an_object_with_unidentifiable_items() {
 }
 
 #[test]
-fn a_wrong_value_that_the_schema_cannot_tell_is_refused_when_it_is_decoded() {
+fn a_fraction_in_an_integer_field_is_rejected_by_decoding() {
     let body = json!({
         "apiVersion": GROUP_VERSION, "kind": "FlowSchema", "metadata": {"name": "a"},
         "spec": {"matchingPrecedence": 1.5},

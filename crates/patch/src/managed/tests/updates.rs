@@ -45,7 +45,7 @@ fn a_write_that_changes_nothing_leaves_entries_and_times_as_they_are() {
 }
 
 #[test]
-fn items_without_their_key_cost_an_object_its_entries() {
+fn a_create_with_keyless_items_gets_no_entries() {
     let mut new = zero_with_labels(json!({"a": "1"}));
     new["status"]["conditions"] = json!([{"status": "True"}]);
     assert_eq!(entries(&updated(None, new, "m", 2)), [""; 0]);
@@ -80,7 +80,7 @@ fn sent_entries_are_the_base() {
 }
 
 #[test]
-fn one_empty_entry_or_none_resets_all_and_entries_that_mean_nothing_do_not_count() {
+fn an_empty_list_or_entry_clears_entries_and_invalid_entries_are_ignored() {
     let live = stored(&updated(None, zero_with_labels(json!({"a": "1"})), "one", 1));
     let mut new = live.clone();
     for sent in [json!([{}]), json!([])] {
