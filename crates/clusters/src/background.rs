@@ -40,11 +40,13 @@ impl Background {
         let word = |index: usize| arguments.get(index).and_then(|it| it.to_str()).unwrap_or("");
         let cluster = Cluster::named(word(1))?;
         let id = word(2).to_owned();
+
         let path = cluster.server_lock(&id);
         let lock = os::start_session().and_then(|()| os::hold_lock(&path));
         let lock = lock.map_err(Error::file(&path))?;
         let record = cluster.record()?.filter(|record| record.id == id && path.exists());
         let record = record.ok_or_else(|| Error::Unknown(cluster.name.clone()))?;
+
         let watched = cluster.clone();
         let watching = thread::Builder::new().spawn(move || {
             let _held = lock;
@@ -52,6 +54,7 @@ impl Background {
             end_when_removed(&watched, &id);
         });
         watching.map_err(Error::file(&path))?;
+
         Ok(Self { cluster, record, flags: arguments.iter().skip(3).cloned().collect() })
     }
 
@@ -61,6 +64,7 @@ impl Background {
         let Some(topology) = &self.record.topology else {
             return flags::parse_cluster(&self.flags, &added);
         };
+
         // Last, because the first rule that matches wins.
         added.push("\n--simulate-state=shell-commands");
         let mut settings = flags::parse_cluster(&self.flags, &added)?;

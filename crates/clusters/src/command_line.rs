@@ -44,6 +44,7 @@ pub fn parser() -> Command {
             let create = create.args(flags::arguments(default)).arg(server_help());
             create.after_help(flags::summary(default)).after_long_help("")
         });
+
     let others = [
         Command::new("list").about("List the clusters, and whether they are running"),
         Command::new("kubeconfig").about("Print a cluster's kubeconfig").arg(&name),
@@ -52,6 +53,7 @@ pub fn parser() -> Command {
             .arg(name)
             .arg(file.help("Also remove the cluster from this kubeconfig")),
     ];
+
     with_help(Command::new(NAME).about("Keep simulated clusters running in the background"))
         .subcommand(create)
         .subcommands(others.map(with_help))

@@ -63,6 +63,7 @@ fn list() -> Result<String, Error> {
         let process = process.map_or("-".to_owned(), |id| id.to_string());
         rows.push([cluster.name, status.to_owned(), record.context, server, process]);
     }
+
     let width = |column: usize| rows.iter().map(|row| row[column].len() + 3).max().unwrap_or(0);
     let lines = rows.iter().map(|row| {
         let cells = row.iter().enumerate().map(|(at, cell)| format!("{cell:0$}", width(at)));

@@ -78,10 +78,12 @@ fn start(
     // Before the server writes to a store that outlives it.
     check_kubeconfig_path(cluster, files)?;
     kubeconfig::check_add(files, &record.context)?;
+
     cluster.set_record(record)?;
     for (path, content) in &launch.copies {
         output_file::write(path, content.as_bytes(), 0o600).map_err(Error::file(path))?;
     }
+
     let mut server = spawn(cluster, record, &launch.flags)?;
     let mut entries = None;
     let mut ended = None;
@@ -90,6 +92,7 @@ fn start(
         ended = server.try_wait().map_err(Error::file(&cluster.directory))?;
         Ok::<_, Error>(entries.is_some() || ended.is_some())
     })?;
+
     let log = fs::read(cluster.log()).unwrap_or_default();
     let log = String::from_utf8_lossy(&log);
     let log: String = log.split_inclusive('\n').filter(|line| is_for_the_caller(line)).collect();
@@ -99,6 +102,7 @@ fn start(
         _ => return Err(Error::Start(log.trim_start_matches("Error: ").trim_end().to_owned())),
     };
     note(&log);
+
     add_entries(cluster, record, &entries, files)?;
     record.is_complete = true;
     cluster.set_record(record)?;
@@ -120,6 +124,7 @@ fn spawn(cluster: &Cluster, record: &Record, flags: &[String]) -> Result<Child, 
         File::options().create(true).append(true).mode(0o600).open(path).map_err(Error::file(path))
     };
     open(&cluster.server_lock(&record.id))?;
+
     let added = std::env::var(variable::NAME).ok().and_then(|text| shlex::split(&text));
     let words = flags.iter().chain(added.iter().flatten()).flat_map(|flag| flag.splitn(2, '='));
     let words: Vec<_> = words.collect();
@@ -131,6 +136,7 @@ fn spawn(cluster: &Cluster, record: &Record, flags: &[String]) -> Result<Child, 
     let reads_input = named.contains(&0)
         || words.contains(&"/dev/stdin")
         || words.windows(2).any(|pair| pair == ["--load", "-"]);
+
     let program = std::env::current_exe().map_err(Error::file(Path::new("this program")))?;
     Command::new(&program)
         .arg0(SERVER_NAME)

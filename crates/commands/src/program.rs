@@ -30,11 +30,13 @@ pub fn main(server: &dyn Server) -> ExitCode {
         let error = launcher::restart_as(name, rest);
         return fail(&format!("Error: cannot start as {}: {error}\n", name.display()));
     }
+
     name_process(&arguments);
     expected_panics::hide();
     if let Some(code) = under_another_name(&arguments, parent, server) {
         return code;
     }
+
     let failure = match arguments.get(1) {
         Some(command) if command == apf::NAME => apf::UNREADABLE.into(),
         Some(command) if command == command_line::stale_check::NAME => stale_check::FAILED.into(),
@@ -51,6 +53,7 @@ pub fn main(server: &dyn Server) -> ExitCode {
             console.show(text);
         }
     };
+
     let serve = |settings: &Settings| {
         let started = format!(
             "{VERSION} serves Kubernetes {} with {}={}",
@@ -64,6 +67,7 @@ pub fn main(server: &dyn Server) -> ExitCode {
         });
         ended(served.inspect_err(|error| report(&format!("Error: {error}"))))
     };
+
     let invocation = command_line::invocation(arguments, added.as_deref());
     if let Err(Exit::Failure(text)) = &invocation {
         report(text);
@@ -225,6 +229,7 @@ pub fn until_stopped(
         }
         run(shutdown).await
     });
+
     // Any remaining tasks have already had their grace period.
     runtime.shutdown_timeout(Duration::from_millis(200));
     served

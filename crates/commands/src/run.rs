@@ -52,6 +52,7 @@ pub(super) fn run(
 ) -> Result<ExitStatus, RunError> {
     // Signals are caught only after the start, so that Ctrl-C can end a slow one.
     let mut server = server.start_temporary(*settings)?;
+
     let caught = os::not_ignored(FORWARDED).chain([SIGCHLD]);
     let mut signals = SignalsInfo::<WithOrigin>::new(caught).map_err(RunError::Wait)?;
     let directory = private_directory("apiserver-run-").map_err(RunError::Directory)?;

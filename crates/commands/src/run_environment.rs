@@ -114,12 +114,14 @@ impl Environment {
         } else {
             value.clone()
         };
+
         let text = START_UP_FILE
             .replace("@ID@", &format!("_apiserver_{}", uuid::Uuid::new_v4().simple()))
             .replace("@NAME@", name)
             .replace("@PATTERNS@", &patterns().collect::<Vec<_>>().join("|"))
             .replace("@VALUE@", &shell::quoted(Path::new(&users)));
         fs::write(&file, &text)?;
+
         if name == "BASH_ENV" {
             self.bash_env = Some((file, text, users));
         }

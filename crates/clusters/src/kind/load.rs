@@ -38,6 +38,7 @@ pub(super) fn run(
     for path in images.iter().filter(|_| is_archive) {
         fs::metadata(path).map_err(|error| LoadError::Stat(path.clone(), error))?;
     }
+
     if known.is_empty() {
         return Err(LoadError::NoNodes(cluster.to_owned()));
     }
@@ -46,6 +47,7 @@ pub(super) fn run(
         let node = if is_archive { node.clone() } else { format!("{node:?}") };
         return Err(LoadError::UnknownNode(node));
     }
+
     for image in images {
         if is_archive {
             let file = File::open(image).map_err(|error| LoadError::Open(image.clone(), error))?;

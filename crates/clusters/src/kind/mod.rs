@@ -49,8 +49,10 @@ pub fn run(arguments: &[OsString]) -> Exit {
         Err(help) if help.kind() == ErrorKind::DisplayHelp => return Exit::from_parser(&help),
         Err(error) => return Exit::Failure(error.to_string().replacen("error:", "ERROR:", 1)),
     };
+
     let note: Note<'_> = if quiet { &|_| () } else { &notes::print };
     let silent = |()| String::new();
+
     let (action, output) = match command {
         _ if version => ("", Ok(format!("kind version {VERSION}\n"))),
         None => ("", Ok(Kind::command().render_help().to_string())),
@@ -71,6 +73,7 @@ pub fn run(arguments: &[OsString]) -> Exit {
         }
         Some(Verb::Load(command)) => ("", load(&command, note).map(silent)),
     };
+
     output.map_or_else(|error| Exit::Failure(format!("ERROR: {action}{error}\n")), Exit::Success)
 }
 
@@ -157,6 +160,7 @@ fn delete(command: Delete, note: Note<'_>) -> Result<(), Error> {
                 true => Cluster::all()?.into_iter().map(|cluster| cluster.name).collect(),
                 false => names,
             };
+
             let mut deleted = Vec::new();
             let mut result = Ok(());
             for name in names {
@@ -165,6 +169,7 @@ fn delete(command: Delete, note: Note<'_>) -> Result<(), Error> {
                     Err(error) => result = result.and(Err(error)),
                 }
             }
+
             note(&format!("Deleted clusters: {}", quoted(&deleted)));
             result
         }

@@ -47,6 +47,7 @@ fn node(node: &Node, is_alone: bool, release: Release) -> Value {
         "kubernetes.io/os": "linux", "beta.kubernetes.io/os": "linux",
         "kubernetes.io/arch": "amd64", "beta.kubernetes.io/arch": "amd64",
     });
+
     let spec = json!({
         "providerID": provider_id, "taints": taints,
         "podCIDR": pod_ranges.first(), "podCIDRs": pod_ranges,
@@ -60,6 +61,7 @@ fn node(node: &Node, is_alone: bool, release: Release) -> Value {
     for (key, value) in own {
         labels[key] = value.as_str().into();
     }
+
     let mut status = json!({ "nodeInfo": {
         "operatingSystem": "linux", "architecture": "amd64",
         "kubeletVersion": release.git_version(), "containerRuntimeVersion": "simulated://0",
@@ -67,6 +69,7 @@ fn node(node: &Node, is_alone: bool, release: Release) -> Value {
     if let Some(pods) = node.max_pods {
         status.set("capacity", json!({ "pods": pods.to_string() }));
     }
+
     json!({
         "apiVersion": "v1", "kind": "Node",
         "metadata": { "name": name, "labels": labels, "annotations": {
@@ -87,11 +90,13 @@ pub(crate) async fn install(
 ) -> Result<(), Error> {
     let served = catalog.now();
     let version = catalog.features().release().git_version();
+
     let mut pods = Vec::new();
     for node in topology.nodes.iter().filter(|node| node.role == Role::ControlPlane) {
         let node = served.object("", "nodes", "", node.object_name()).unwrap_or_default();
         pods.extend(COMPONENTS.map(|component| mirror_pod(component, &node["metadata"], &version)));
     }
+
     let address = dns_address(&served).map(|address| address.to_string()).unwrap_or_default();
     let dns = include_str!("coredns.yaml").replace("$ADDRESS", &address);
     let texts = [
@@ -101,6 +106,7 @@ pub(crate) async fn install(
     ];
     let sources: Vec<_> = texts.into_iter().flatten().map(ManifestSource::Text).collect();
     load(&sources).await.map_err(Error::System)?;
+
     // Admission, such as a default of PodSecurity, may forbid the system's pods. kind starts anyway.
     let are_admitted = match load(&[list(&pods)]).await {
         Ok(()) => true,
@@ -110,10 +116,12 @@ pub(crate) async fn install(
         }
         Err(cause) => return Err(Error::System(cause)),
     };
+
     // As in kind, the nodes then keep their `not-ready` taint.
     if topology.disables("nodelifecycle") {
         return Ok(());
     }
+
     let have_room = topology.nodes.iter().filter_map(|it| it.max_pods).all(|it| it >= SYSTEM_PODS);
     let is_ready = || {
         topology.nodes.iter().all(|node| takes_pods(&served, node))
@@ -141,6 +149,7 @@ fn mirror_pod(component: &str, node: &Value, version: &str) -> Value {
     let uid = node.text("uid");
     let tag = if component == "etcd" { "3.6.4-0" } else { version };
     let hash = uid.replace('-', "");
+
     json!({
         "apiVersion": "v1", "kind": "Pod",
         "metadata": {

@@ -80,12 +80,14 @@ pub(super) fn remove(
     for list in lists {
         keep_off_namesake(path, entries, list, note)?;
     }
+
     // Also without a file, because the lock clears what a killed command has left.
     let locked = match Locked::new(path) {
         Err(_) if path.try_exists().is_ok() && !path.is_file() => return Ok(()),
         locked => locked?,
     };
     let mut source = Source::read(path)?;
+
     let name = &entries.name;
     if entries.owners(&source).contains(&Owner::Other) {
         note(&format!("Entries {name:?} in {} were changed, and stay.", path.display()));
@@ -93,6 +95,7 @@ pub(super) fn remove(
     if !entries.take_from(&mut source) {
         return Ok(());
     }
+
     if source.document.current() == name {
         let mut cleared = source.clone();
         cleared.document.set(CURRENT, "");
@@ -111,6 +114,7 @@ pub(super) fn remove(
             ));
         }
     }
+
     locked.replace(&source.into_text()?)
 }
 
@@ -125,11 +129,13 @@ fn keep_off_namesake(
     let (before, Ok(mut source)) = (View::of_readable(list), Source::read(path)) else {
         return Ok(());
     };
+
     entries.take_from(&mut source);
     let from = before.destination(entries);
     let to = before.with(&source).destination(entries);
     let is_switch = to != Destination::Nowhere && !from.may_become(&to);
     let Some((deciding, current)) = before.current().filter(|_| is_switch) else { return Ok(()) };
+
     let locked = Locked::new(deciding)?;
     let mut source = Source::read(deciding)?;
     if source.document.current() != current {
@@ -137,6 +143,7 @@ fn keep_off_namesake(
     }
     source.document.set(CURRENT, &format!("{current} (deleted)"));
     locked.replace(&source.into_text()?)?;
+
     note(&format!(
         "The context {current:?} now leads to another cluster, and is no longer current."
     ));

@@ -26,6 +26,7 @@ impl Files {
                 listed.push(path);
             }
         }
+
         // Neither program asks the user database: without HOME, the path is relative.
         let default = Path::new(&std::env::var_os("HOME").unwrap_or_default()).join(".kube/config");
         let of_kubectl = if variable.is_empty() { vec![default.clone()] } else { listed.clone() };
@@ -34,6 +35,7 @@ impl Files {
             None if listed.is_empty() => vec![default],
             None => listed,
         };
+
         let absolute = |path: &PathBuf| std::path::absolute(path).map_err(FileError::at(path));
         let named = named.iter().map(absolute).collect::<Result<Vec<_>, _>>()?;
         let existing = named.iter().find(|path| path.exists() && !path.is_dir());

@@ -111,10 +111,12 @@ pub(crate) fn invocation_with(
             .map(Command::StandIn)
             .map(Invocation::Command);
     }
+
     let mut arguments = flags::canonical(arguments);
     if persona == Persona::KubeApiserver {
         flags::release::add_flag(&mut arguments)?;
     }
+
     let usage = match arguments.get(1).and_then(|argument| argument.to_str()) {
         Some(parser::RUN) => RUN_USAGE,
         Some(stale_check::NAME) => stale_check::USAGE,
@@ -130,6 +132,7 @@ pub(crate) fn invocation_with(
         }
         exit
     })?;
+
     if let Some(subcommand) = Subcommand::from_matches(&matches)? {
         return Ok(Invocation::Command(Command::Run(subcommand)));
     }

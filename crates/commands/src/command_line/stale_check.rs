@@ -38,6 +38,7 @@ pub(crate) fn parser() -> Command {
     let directory =
         |name| Arg::new(name).long(name).value_name("DIR").value_parser(value_parser!(PathBuf));
     let lag = Arg::new("watch-lag").long("watch-lag").value_name("ITEMS").action(ArgAction::Append);
+
     let parser = Command::new(NAME)
         .about("Run a test suite twice to find stale reads")
         .long_about(
@@ -69,11 +70,13 @@ pub(crate) fn read(matches: &ArgMatches, added: Option<&OsStr>) -> Result<Argume
     if let Some(directory) = matches.get_one::<PathBuf>("from") {
         return Ok(Arguments::From(directory.clone()));
     }
+
     let (program, arguments) = read_trailing_command(matches, USAGE)?;
     let lag = matches.get_many::<String>("watch-lag").map_or(DEFAULT_LAG.to_owned(), |items| {
         items.map(String::as_str).collect::<Vec<_>>().join(",")
     });
     flags::parse_temporary(vec![format!("--watch-lag={lag}").into()]).map_err(Exit::failure)?;
+
     let added = added.unwrap_or_default();
     let settings = flags::parse_added(added).map_err(Exit::failure)?;
     if !settings.watch_lag.0.is_empty() || settings.write_record.is_some() {
@@ -81,6 +84,7 @@ pub(crate) fn read(matches: &ArgMatches, added: Option<&OsStr>) -> Result<Argume
             "must not have --watch-lag or --record-writes, which stale-check sets for each run";
         return Err(Exit::failure([format!("{} {why}", variable::NAME)]));
     }
+
     Ok(Arguments::Run(Suite {
         program,
         arguments,

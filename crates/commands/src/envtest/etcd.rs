@@ -71,6 +71,7 @@ impl Etcd {
         let mut data_dir = PathBuf::new();
         let mut max_request_bytes = String::new();
         let mut arguments = arguments.into_iter().map(|argument| argument.to_string_lossy().into());
+
         while let Some(argument) = arguments.next() {
             let argument: String = argument;
             let flag = argument.trim_start_matches('-');
@@ -93,6 +94,7 @@ impl Etcd {
                 _ => {}
             }
         }
+
         let listen = urls.split(',').map(authority).collect::<Result<Vec<_>, _>>()?;
         Ok(Self { listen, data_dir, max_request_bytes })
     }

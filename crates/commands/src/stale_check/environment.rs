@@ -76,6 +76,7 @@ fn replace_setup_envtest(
         .and_then(|()| fs::set_permissions(&setup, fs::Permissions::from_mode(0o755)))
         .map_err(Error::at(&setup))?;
     prepend(environment, "PATH", programs.as_os_str(), ":");
+
     // make cannot name other paths. The Makefile's own setup-envtest then runs, but is not heeded.
     if let Some(plain) = setup.to_str().filter(|path| *path == shell::quoted(&setup)) {
         let file = directory.join("envtest.mk");

@@ -55,9 +55,11 @@ impl Failures {
         let field = |name: &str| event.as_ref().and_then(|event| event[name].as_str());
         let line = COLOUR.replace_all(field("Output").unwrap_or(line), "");
         let line = line.trim();
+
         let progress =
             self.progress.entry(field("Package").unwrap_or_default().into()).or_default();
         let name = |pattern: &Regex| Some(pattern.captures(line)?.get(1)?.as_str().to_owned());
+
         if let Some(package) = name(&PACKAGE) {
             // It did not build, crashed or timed out.
             if !std::mem::take(progress).has_failed_test && line.starts_with("FAIL") {

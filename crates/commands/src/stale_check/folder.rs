@@ -78,11 +78,13 @@ impl Folder {
             line: 1,
             source,
         })?;
+
         let output = self.0.join(OUTPUT);
         let mut failures = Failures::default();
         for line in BufReader::new(File::open(&output).map_err(Error::at(&output))?).split(b'\n') {
             failures.read(&String::from_utf8_lossy(&line.map_err(Error::at(&output))?));
         }
+
         let mut servers = Vec::new();
         for record in self.records().map_err(Error::at(&self.0))? {
             let facts = read_record(&record)?;
@@ -90,6 +92,7 @@ impl Folder {
                 servers.push(facts);
             }
         }
+
         let cached_packages = failures.cached_packages();
         Ok(Run { ending, failed_tests: failures.tests(), cached_packages, servers })
     }

@@ -46,6 +46,7 @@ pub(super) fn compare(baseline: &Run, lagging: &Run) -> Report {
         Fact::Write(_) | Fact::Truncated => None,
     });
     let held = Vec::from_iter(held.collect::<BTreeSet<_>>());
+
     let mut lines = vec![match (&held[..], &lagging.servers[..]) {
         (_, []) => format!("{NO_SERVER} in the run with lag"),
         ([], _) => format!(
@@ -61,9 +62,11 @@ pub(super) fn compare(baseline: &Run, lagging: &Run) -> Report {
             format!("on {servers}, --watch-lag={lag} held events of {}", held.join(", "))
         }
     }];
+
     let gaps = gaps(baseline, lagging);
     lines.extend(gaps.iter().map(|gap| format!("not all was checked: {gap}")));
     lines.extend(failures_without_lag(baseline));
+
     let code = lagging.ending.exit_code;
     let fails_without_lag = baseline.ending.exit_code != 0;
     let differing = Vec::from_iter(lagging.failed_tests.difference(&baseline.failed_tests));
@@ -73,11 +76,13 @@ pub(super) fn compare(baseline: &Run, lagging: &Run) -> Report {
     } else if code != 0 && !fails_without_lag {
         lines.push(format!("the command fails only with lag (exit code {code}); see its output"));
     }
+
     let suspects = patterns::suspects(&baseline.servers, &lagging.servers);
     for suspect in &suspects {
         lines.push(format!("suspect  {}", suspect.claim));
         lines.push(format!("         {}", suspect.example));
     }
+
     let verdict = if !suspects.is_empty() {
         Verdict::Suspect
     } else if fails_without_lag {
@@ -89,6 +94,7 @@ pub(super) fn compare(baseline: &Run, lagging: &Run) -> Report {
     } else {
         Verdict::Clean
     };
+
     if suspects.is_empty() && !held.is_empty() {
         lines.push("no write suggests a stale read".into());
     }

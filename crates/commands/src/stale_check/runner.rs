@@ -95,16 +95,19 @@ impl<'a> Runner<'a> {
             .spawn();
         let mut child =
             spawned.map_err(|source| RunError::Spawn { program: program.clone(), source })?;
+
         let guard = guard(&child, self.temporary.path());
         let (copying, copied) = mpsc::sync_channel(1);
         thread::spawn(move || copying.send(copy(reader, output)));
         let status = self.wait(&mut child);
+
         // What the suite leaves running would disturb the next run.
         os::signal_group(&child, SIGTERM);
         if !wait_until(|| !os::has_group(&child)) {
             os::signal_group(&child, SIGKILL);
         }
         drop(guard.and_then(|mut guard| guard.kill().and_then(|()| guard.wait())));
+
         // A daemon may keep the pipe open.
         copied.recv_timeout(GRACE).unwrap_or(Ok(())).map_err(Error::at(folder))?;
         status

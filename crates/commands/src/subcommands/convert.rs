@@ -102,6 +102,7 @@ pub(super) fn run(arguments: &Arguments, stdin: &mut dyn Read) -> Result<Finding
             Err(error) => conversion.errors.push(format!("{}: {error}", input.name)),
         }
     }
+
     let errors = match conversion {
         Conversion { errors, .. } if !errors.is_empty() => errors,
         Conversion { has_converted: true, .. } => {
@@ -130,6 +131,7 @@ impl Conversion<'_> {
             .map_err(|it| self.errors.push(format!("{file}:{}: {}", it.line, it.message)));
         let objects = objects::of(tree.ok()?);
         let is_list = objects.first().is_none_or(|first| !first.items.is_empty());
+
         let mut items = Vec::new();
         for object in objects {
             let item =
@@ -147,6 +149,7 @@ impl Conversion<'_> {
             }
             self.has_converted = true;
         }
+
         if is_list {
             Some(json!({ "apiVersion": "v1", "kind": "List", "items": items }))
         } else {
@@ -174,12 +177,14 @@ impl Conversion<'_> {
         })?;
         let to = self.resources.versions_of(from).find(|it| it.api_version() == self.version);
         let to = to.ok_or_else(|| self.no_version(&object))?;
+
         let Decoded { value: mut object, problems } =
             decode(from.type_def(), object.tree).map_err(|mismatch| mismatch.to_string())?;
         if !problems.is_empty() {
             let problems = problems.into_iter().map(|problem| with_successor(from, problem));
             return Err(Vec::from_iter(problems).join(", "));
         }
+
         set_type_meta(&mut object, &from.kind);
         from.apply_defaults(&mut object);
         let mut object = to.to_served(from.to_stored(object));

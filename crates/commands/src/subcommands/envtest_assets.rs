@@ -142,6 +142,7 @@ pub(super) fn install_as(
     let own = own_path()?;
     // A script would start itself for ever once it is copied onto a program of its own name.
     let copy = copy || NAMES.iter().any(|name| own.ends_with(name));
+
     let assets: Vec<_> = names.iter().map(|name| folder.join(name)).collect();
     for asset in &assets {
         let what = if is_users_link(asset, old_links) && !asset.exists() {
@@ -154,6 +155,7 @@ pub(super) fn install_as(
         let why = format!("is {what} and is not replaced: remove it, or name another folder");
         return Err(Exit::failure([format!("{} {why}", asset.display())]));
     }
+
     for asset in assets.iter().filter(|asset| **asset != own) {
         let written = if is_users_link(asset, old_links) {
             note_kept_link(asset);

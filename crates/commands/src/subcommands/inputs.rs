@@ -98,6 +98,7 @@ impl Inputs {
             {
                 continue;
             }
+
             let input = |file: &Path, bytes| Input {
                 name: file.display().to_string(),
                 is_named: file == path,

@@ -31,6 +31,7 @@ pub(crate) fn parser() -> Command {
             .default_missing_value("true")
             .value_parser(value_parser!(bool))
     };
+
     let of_downloads = [
         switch("installed-only").short('i'),
         switch("force"),
@@ -38,6 +39,7 @@ pub(crate) fn parser() -> Command {
         switch("use-deprecated-gcs"),
     ];
     let others = [option("index"), option("os"), option("arch"), option("v").short('v')];
+
     super::with_help(Command::new(NAME))
         .about("Print where envtest finds this server. Nothing is downloaded, so the flags about downloads are ignored")
         .args_override_self(true)
@@ -59,6 +61,7 @@ pub(crate) fn run(arguments: &[OsString]) -> Result<Findings, Exit> {
         let text = format!("{NAME} version: v{}\n", env!("CARGO_PKG_VERSION"));
         return Ok(Findings { text, ok: true });
     }
+
     let releases = match Release::selected_by(text("version")) {
         Err(FlagError::UnsupportedVersion(asked)) if matches.contains_id("into") => {
             let nearest = nearest(&asked);
@@ -70,16 +73,19 @@ pub(crate) fn run(arguments: &[OsString]) -> Result<Findings, Exit> {
         }
         selected => selected.map_err(|error| Exit::failure([error.to_string()]))?,
     };
+
     if text("command") == "list" {
         let lines = releases.iter().rev().map(|it| format!("(installed)  {}\n", it.git_version()));
         return Ok(Findings { text: lines.collect(), ok: true });
     }
+
     // The default precedes the newest, so that adding a release changes no selector's result.
     let preferred =
         [release::beside(arguments.first())?, Some(Release::default()), releases.last().copied()];
     let release =
         preferred.into_iter().flatten().find(|it| releases.contains(it)).unwrap_or_default();
     let folder = assets(&matches, release)?;
+
     let text = match text("print") {
         "path" => folder.display().to_string(),
         "env" => format!("export {ASSETS}={}\n", shell::quoted(&folder)),

@@ -20,6 +20,7 @@ pub(crate) fn explain(mut parser: Command, arguments: &[OsString], error: &clap:
     if word.is_none() && meant.is_none() {
         return Exit::from_parser(error);
     }
+
     parser.build();
     let mut command = &parser;
     let mut typed = parser.get_name().to_owned();
@@ -31,12 +32,14 @@ pub(crate) fn explain(mut parser: Command, arguments: &[OsString], error: &clap:
             break;
         }
     }
+
     let Some(word) = word else {
         if command.get_arguments().any(|flag| flag.get_long() == meant) {
             return Exit::failure([describe_error(error)]);
         }
         return Exit::from_parser(error);
     };
+
     // As in `--anonymous-auth false`, which kube-apiserver rejects in the same words.
     let is_flag_value = api::strconv::parse_bool(word).is_ok();
     let (message, hint) = if command.has_subcommands() && !is_flag_value {

@@ -96,6 +96,7 @@ fn list_items_are_validated_individually() {
             {"kind": "FlowSchema"}, {"apiVersion": "v1"}, "text",
         ],
     });
+
     let findings = run(&["validate", "-f", "-"], &list.to_string()).unwrap();
     for line in [
         "-:1: item 0: FlowSchema: metadata.name: Required value: name or generateName is required",

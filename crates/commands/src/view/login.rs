@@ -50,6 +50,7 @@ impl Login {
             async |limit| timeout(limit, request).await.unwrap_or(Err(FetchError::Timeout(limit)));
         let failed =
             |why: &String, retries| State::Failed { why: why.clone(), retries, at: Instant::now() };
+
         let mut state = self.state.lock().await;
         let retries = match &*state {
             State::Accepted => {
@@ -69,6 +70,7 @@ impl Login {
                 retries + 1
             }
         };
+
         let response = within(LOGIN_TIMEOUT).await;
         *state = match &response {
             Err(FetchError::Login(why)) => failed(why, retries),

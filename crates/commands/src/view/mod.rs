@@ -49,12 +49,14 @@ pub(crate) async fn serve(
     let listener =
         TcpListener::bind((Ipv4Addr::LOCALHOST, arguments.port)).await.map_err(cannot_listen)?;
     let address = listener.local_addr().map_err(cannot_listen)?;
+
     // Whoever reaches the proxy's socket in this directory reads with the user's credentials.
     let directory = private_directory("apf-view-").map_err(Error::Directory)?;
     let demo = match arguments.demo {
         true => Some(Demo::start(server, directory.path())?),
         false => None,
     };
+
     let kubeconfig = demo.as_ref().map(|demo| &demo.kubeconfig).or(arguments.kubeconfig.as_ref());
     let kubectl = Kubectl { kubeconfig: kubeconfig.cloned(), context: arguments.context.clone() };
     let context = kubectl.resolve()?;
@@ -62,6 +64,7 @@ pub(crate) async fn serve(
     let paths = poll::PATHS.into_iter().chain(demo.is_some().then_some(demo::PATH));
     let mut proxy = Proxy::start(&kubectl, directory.path(), paths).await?;
     let upstream = proxy.upstream();
+
     let monitor = Arc::new(Mutex::new(Monitor::default()));
     let token = web::token().ok_or(Error::Token)?;
     announce(&format!("http://{address}/#token={token}"));
@@ -71,6 +74,7 @@ pub(crate) async fn serve(
         cluster,
         token,
     });
+
     tokio::select! {
         served = axum::serve(listener, page) => served.map_err(cannot_listen),
         never = poll::run(&upstream, &monitor) => match never {},

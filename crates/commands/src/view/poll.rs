@@ -33,6 +33,7 @@ type Failure = Box<dyn std::error::Error>;
 pub(super) async fn run(upstream: &Upstream, monitor: &Mutex<Monitor>) -> Infallible {
     // First, because 429s are counted from it on.
     let mut took = scrape(upstream, monitor).await;
+
     let metrics = async {
         loop {
             let last = Instant::now();
@@ -43,6 +44,7 @@ pub(super) async fn run(upstream: &Upstream, monitor: &Mutex<Monitor>) -> Infall
             took = scrape(upstream, monitor).await;
         }
     };
+
     let dumps = async {
         let mut ticks = ticks(FAST);
         loop {
@@ -55,6 +57,7 @@ pub(super) async fn run(upstream: &Upstream, monitor: &Mutex<Monitor>) -> Infall
             }
         }
     };
+
     let objects = async {
         let mut ticks = ticks(SLOW);
         let mut linted = None;
@@ -67,6 +70,7 @@ pub(super) async fn run(upstream: &Upstream, monitor: &Mutex<Monitor>) -> Infall
             }
         }
     };
+
     tokio::select! {
         never = dumps => never,
         never = metrics => never,

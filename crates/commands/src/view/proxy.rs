@@ -31,6 +31,7 @@ impl Proxy {
         let socket = directory.join("proxy");
         let paths = paths.filter_map(|path| path.split('?').next());
         let paths: Vec<_> = paths.map(|path| format!("^{}$", regex::escape(path))).collect();
+
         let mut command = kubectl.command();
         command.args([
             "proxy",
@@ -40,12 +41,14 @@ impl Proxy {
         ]);
         command.arg(paths.join(",")).arg("--unix-socket").arg(&socket);
         let mut child = command.stdout(Stdio::null()).stderr(Stdio::piped()).spawn()?;
+
         let complaint = Arc::<Mutex<String>>::default();
         if let Some(errors) = child.stderr.take() {
             let complaint = Arc::clone(&complaint);
             std::thread::spawn(move || relay(errors, &complaint));
         }
         let mut proxy = Self { child, socket: socket.clone(), complaint };
+
         let listens = async {
             while tokio::net::UnixStream::connect(&socket).await.is_err() {
                 tokio::time::sleep(CHECK_INTERVAL).await;

@@ -60,6 +60,7 @@ impl Upstream {
             .await
             .map_err(|why| FetchError::Unreachable(why.to_string()))?;
         let text = String::from_utf8_lossy(&body);
+
         match code {
             StatusCode::OK => Ok(text.into_owned()),
             StatusCode::UNAUTHORIZED => Err(FetchError::Login(

@@ -124,6 +124,7 @@ mod tests {
             cluster: String::new(),
             token: "right".to_owned(),
         });
+
         for (method, path, host, token, expected) in [
             ("GET", "/content", "127.0.0.1:1", "right", 200),
             ("GET", "/content", "localhost", "right", 200),

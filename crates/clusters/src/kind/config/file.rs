@@ -153,6 +153,7 @@ impl Config {
                 warnings.without_effect(setting);
             }
         }
+
         if networking.ip_family != "ipv4" {
             warnings.add("a node's address and a pod's first address are IPv4 here".to_owned());
         }
@@ -161,6 +162,7 @@ impl Config {
             warnings
                 .add(format!("apiServerAddress {address} lets other machines reach the server"));
         }
+
         if self.has_more_documents {
             warnings.add("as in kind, only the first document of the config is read".to_owned());
         }
@@ -189,6 +191,7 @@ pub(super) fn text(value: &Value) -> String {
 fn scalars_to_text(config: &mut Value, source: &str) -> Result<(), ConfigError> {
     let words = source.split(|letter: char| letter.is_whitespace() || "{},:\"'".contains(letter));
     let words: Vec<_> = words.filter(|word| !word.is_empty()).collect();
+
     let to_text = |key: &str, value: &mut Value| {
         let read = if value.is_null() { String::new() } else { text(value) };
         let written = || words.windows(2).filter(|pair| pair[0] == key).map(|pair| pair[1]);
@@ -206,6 +209,7 @@ fn scalars_to_text(config: &mut Value, source: &str) -> Result<(), ConfigError> 
         *value = read.into();
         Ok(())
     };
+
     if let Some(name) = config.get_mut("name") {
         to_text("name", name)?;
     }

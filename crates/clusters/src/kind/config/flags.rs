@@ -68,6 +68,7 @@ pub(super) fn of_server(
     for (name, value) in extra {
         // Flags of our own, such as `--data-dir`, would let a project's file write anywhere.
         let known = flags::upstream::name(name);
+
         given.push((known.ok_or_else(|| ConfigError::UnknownFlag(name.clone()))?, value.clone()));
     }
 

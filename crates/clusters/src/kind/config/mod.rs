@@ -103,10 +103,12 @@ pub(super) fn plan(
             .nodes
             .iter()
             .any(|node| node.role == Role::ControlPlane && !node.image.is_empty());
+
     let release = match release {
         None if !has_image => release_for_gates(&config, &place.name, &mut of_release),
         chosen => chosen.unwrap_or_default(),
     };
+
     let generator = Generator { config: &config, cluster: &place.name, release };
     let mut configured = configure(&generator, warnings)?;
 
@@ -121,12 +123,14 @@ pub(super) fn plan(
     if patched.is_none() {
         warnings.0.extend(of_release.0);
     }
+
     let keys = or(cluster.text("certificatesDir")?, KEYS_DIRECTORY);
     let volumes = cluster.take("apiServer.extraVolumes", "a list of volumes")?;
     let of_node = |node: &NodeConfig, volumes| {
         Mounts::new(node.extra_mounts.clone(), volumes, Path::new(&keys))
     };
     let mut mounts = of_node(&config.nodes[first], volumes);
+
     access::check(&cluster, &init)?;
     access::check_pod_patches(&init, &mut mounts)?;
     let joining = configured[first + 1..].iter().filter(|it| it.config.role == Role::ControlPlane);
@@ -149,6 +153,7 @@ pub(super) fn plan(
         server_names: Vec::new(),
         disabled_controllers: choice.disabled(),
     };
+
     let services = or(cluster.text("networking.serviceSubnet")?, "10.96.0.0/12");
     let service_ranges = network::ranges("service subnet", &services)?;
     let pod_subnet = cluster.text("networking.podSubnet")?;
@@ -167,6 +172,7 @@ pub(super) fn plan(
         format!("--secure-port={port}"),
     ];
     flags.extend(choice.server_flag(warnings));
+
     let issuer = format!("https://kubernetes.default.svc.{}", topology.dns_domain);
     let version = patched.unwrap_or(release).to_string();
     // What kubeadm sets differently from this server's defaults.
@@ -178,6 +184,7 @@ pub(super) fn plan(
         ("service-cluster-ip-range", &services),
         ("emulated-version", &version),
     ];
+
     let extra = cluster.flags("apiServer.extraArgs", |_| true)?;
     flags.extend(flags::of_server(&usual, &extra, Path::new(&keys), place, &mut mounts, warnings)?);
 
@@ -185,6 +192,7 @@ pub(super) fn plan(
     if mounts.used() < config.nodes.iter().map(|node| node.extra_mounts.len()).sum() {
         warnings.without_effect("an item of extraMounts that the API server does not use");
     }
+
     let launch = Launch { topology: Some(topology), flags, copies: mounts.copies };
     Ok(Plan { launch, reached: mounts.reached })
 }
@@ -247,6 +255,7 @@ fn configure<'a>(
     let Generator { config, cluster, .. } = *generator;
     let common =
         Patches::parse(&config.kubeadm_config_patches, &config.kubeadm_json_patches, warnings)?;
+
     let mut planes = 0;
     let mut workers = 0;
     let mut configured = Vec::new();
@@ -258,16 +267,19 @@ fn configure<'a>(
         *count += 1;
         let number = if *count > 1 { count.to_string() } else { String::new() };
         let name = format!("{cluster}-{role}{number}");
+
         let generated = generator.documents(&name, node);
         let mut patched = generated.clone();
         common.apply(&mut patched, warnings)?;
         let own =
             Patches::parse(&node.kubeadm_config_patches, &node.kubeadm_json_patches, warnings)?;
         own.apply(&mut patched, warnings)?;
+
         let is_first = node.role == Role::ControlPlane && planes == 1;
         for kind in own.kinds().filter(|kind| (*kind == JOIN) == is_first) {
             warnings.add(format!("as in kind, {name} does not read its patch of {kind}"));
         }
+
         let documents = generated.into_iter().zip(patched).map(|(generated, patched)| {
             (generated.text("kind").to_owned(), Document { generated, patched })
         });
@@ -284,12 +296,14 @@ fn read_nodes(
     warnings: &mut Warnings,
 ) -> Result<Vec<Node>, ConfigError> {
     let taints: Vec<Taint> = kubelet.take("registerWithTaints", nodes::TAINTS)?;
+
     let max_pods = kubelet.take::<u32>("maxPods", "a number of pods");
     if max_pods.is_err() {
         warnings.add("maxPods is not a number of pods, so it has no effect".to_owned());
     }
     // To the kubelet, 0 means the default.
     let max_pods = max_pods.ok().filter(|it| *it > 0);
+
     let mut nodes = Vec::new();
     for (at, mut node) in configured.into_iter().enumerate() {
         let mut join = node.take(JOIN);
@@ -306,6 +320,7 @@ fn read_nodes(
             join.warn(warnings);
         }
     }
+
     if let [alone] = &mut nodes[..] {
         alone.taints.retain(|taint| taint.key != CONTROL_PLANE);
     }
@@ -335,6 +350,7 @@ fn server_names(
     if !is_name(domain) {
         return Err(ConfigError::Invalid("dnsDomain", format!("{domain:?}")));
     }
+
     let is_valid = |name: &str| {
         name.parse::<IpAddr>().is_ok() || is_name(name.strip_prefix("*.").unwrap_or(name))
     };
@@ -343,6 +359,7 @@ fn server_names(
         let why = format!("{name:?} is no IP address, DNS name or wildcard");
         return Err(ConfigError::Invalid("certSANs", why));
     }
+
     let endpoint = cluster.text("controlPlaneEndpoint")?;
     let without_port = endpoint.rsplit_once(':').map_or(&*endpoint, |(host, _)| host);
     let host = if is_valid(&endpoint) { &endpoint } else { without_port.trim_matches(['[', ']']) };

@@ -122,6 +122,7 @@ impl Mounts {
         let Mount { host_path, read_only, .. } = &self.mounts[at];
         // As in kind, a relative path starts in the working directory.
         let root = std::path::absolute(Path::new(".").join(host_path)).map_err(io(host_path))?;
+
         let mut path = root.clone();
         for part in &rest {
             path.push(part);
@@ -132,6 +133,7 @@ impl Mounts {
                 return Err(FileError::Link(path));
             }
         }
+
         self.used.insert(at);
         Ok(HostPath { is_mount_point: path == root, is_read_only: *read_only, path })
     }
@@ -149,15 +151,18 @@ impl Mounts {
         if format == Format::Plain {
             return text(mounted);
         }
+
         let source = api::text::read(&mounted).map_err(io(&mounted))?;
         let parsed = codec::yaml::parse(source.as_bytes());
         let written = parsed.map_err(|why| FileError::Syntax(mounted.clone(), why))?.into_value();
         let mut content = written.clone();
         self.replace_paths(&mut content, format, &clean(&path.join("..")), cluster)?;
+
         // What cannot be read twice, such as a pipe, is copied too.
         if content == written && mounted.is_file() {
             return text(mounted);
         }
+
         let name = mounted.file_name().unwrap_or_default().to_string_lossy();
         let copy = cluster.copy(self.copies.len(), &name);
         self.copies.push((copy.clone(), content.to_string()));
@@ -219,6 +224,7 @@ impl Mounts {
                 names.extend(path.file_name().map(ToOwned::to_owned));
             }
         }
+
         match self.on_node(&directory) {
             Err(FileError::NoMount(_)) if !names.is_empty() => {}
             Err(error) => return Err(error),
@@ -228,6 +234,7 @@ impl Mounts {
                 Err(error) => return Err(FileError::Io(path, error)),
             },
         }
+
         Ok(names.iter().map(|name| name.to_string_lossy().into_owned()).collect())
     }
 }

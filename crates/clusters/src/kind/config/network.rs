@@ -33,6 +33,7 @@ impl Networking {
             "dual" => ("10.244.0.0/16,fd00:10:244::/56", "10.96.0.0/16,fd00:10:96::/112"),
             other => return Err(ConfigError::Invalid("ipFamily", other.to_owned())),
         };
+
         // Many containers in which CI runs have no IPv6, and the ranges need none.
         let listens_on_ipv6 =
             self.ip_family == "ipv6" && TcpListener::bind((Ipv6Addr::LOCALHOST, 0)).is_ok();
@@ -47,6 +48,7 @@ impl Networking {
                 default.clone_into(field);
             }
         }
+
         if !matches!(&*self.kube_proxy_mode, "iptables" | "ipvs" | "nftables" | "none") {
             return Err(ConfigError::Invalid("kubeProxyMode", self.kube_proxy_mode.clone()));
         }

@@ -96,6 +96,7 @@ pub(super) fn assign_ranges(
     if flag("allocate-node-cidrs").map(api::strconv::parse_bool) == Some(Ok(false)) {
         return Ok(());
     }
+
     let mut free = Vec::new();
     for pods in network::ranges("pod subnet", flag("cluster-cidr").unwrap_or(subnet))? {
         let (family, usual) = if pods.addr().is_ipv4() { ("ipv4", "24") } else { ("ipv6", "64") };
@@ -104,6 +105,7 @@ pub(super) fn assign_ranges(
         let invalid = |_| ConfigError::Invalid("node-cidr-mask-size", size.to_owned());
         free.push(network::node_ranges(pods, size.parse().map_err(invalid)?, services)?);
     }
+
     for role in [Role::ControlPlane, Role::Worker] {
         for node in nodes.iter_mut().filter(|node| node.role == role) {
             let ranges = free.iter_mut().map(|free| free.next().map(|range| range.to_string()));

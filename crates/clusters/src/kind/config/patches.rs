@@ -35,6 +35,7 @@ impl Patches {
                 patches.push(Patch { kind, api_version, is_merge: true, content });
             }
         }
+
         for JsonPatch { group, version, kind, patch } in steps {
             patches.push(Patch {
                 kind: kind.clone(),
@@ -50,6 +51,7 @@ impl Patches {
                     .unwrap_or_else(|| json!([])),
             });
         }
+
         Ok(Self(patches))
     }
 

@@ -525,6 +525,7 @@ fn help_and_version_are_no_failures() {
             at += text[at..].find(section).unwrap_or_else(|| panic!("{section} in\n{text}"));
         }
     }
+
     let Err(Exit::Success(text)) = read(&["--version"]) else { panic!() };
     let line = |commit| crate::command_line::version_line(commit, "v1.37.2");
     assert_eq!(text, line(option_env!("APISERVER_COMMIT")));
@@ -540,6 +541,7 @@ fn help_and_version_are_no_failures() {
 fn the_short_help_fits_a_screen_and_the_long_one_has_every_flag() {
     let mut program = parser::program();
     program.build();
+
     let commands = reference::commands_below(&program).into_iter();
     for (name, command) in commands.map(|it| (reference::name(it), it)).chain([("", &program)]) {
         let [short, long] = ["-h", "--help"].map(|flag| {
@@ -548,8 +550,10 @@ fn the_short_help_fits_a_screen_and_the_long_one_has_every_flag() {
             let Exit::Success(text) = Exit::from_parser(&help) else { panic!("{help}") };
             text
         });
+
         assert!(short.lines().count() <= 25, "{short}");
         assert!(short.lines().all(|line| line.chars().count() <= 80), "{short}");
+
         let flags =
             command.get_arguments().filter_map(|arg| Some(format!("--{}", arg.get_long()?)));
         for flag in flags {
@@ -562,6 +566,7 @@ fn the_short_help_fits_a_screen_and_the_long_one_has_every_flag() {
         }
         assert!(command.get_subcommands().all(|it| short.contains(it.get_name())), "{short}");
     }
+
     assert!(success(&["-h"]).contains("[6443]") && success(&["run", "-h"]).contains("[memory]"));
 }
 

@@ -94,6 +94,7 @@ fn other_flags() -> [String; 8] {
     let usual = parse_temporary(Vec::new()).unwrap();
     let etcd = "--storage-backend=etcd";
     let on_etcd = parse_temporary(vec![etcd.into(), "--etcd-servers=a".into()]).unwrap();
+
     let mut refused = Vec::new();
     let mut ignored = Vec::new();
     for (name, kind) in flag::accepted() {
@@ -106,6 +107,7 @@ fn other_flags() -> [String; 8] {
     }
     refused.sort();
     ignored.sort();
+
     let former = FORMER_NAMES.map(|(former, now)| [former, now].map(|name| format!("`--{name}`")));
     [
         "## Deprecated names".to_owned(),
@@ -145,6 +147,7 @@ type Described = BTreeMap<[String; 2], String>;
 fn command_section(command: &Command, described: &mut Described) -> Vec<String> {
     let usage = command.clone().render_usage().to_string();
     let mut blocks = vec![format!("## {}", name(command)), usage.replace("Usage: ", "    ")];
+
     // The index has the short description, and the guides have examples.
     let about = command.get_long_about().map(prose).unwrap_or_default();
     let about = about.split("\n\nExample:").next().map(str::to_owned);
@@ -152,6 +155,7 @@ fn command_section(command: &Command, described: &mut Described) -> Vec<String> 
     let after = command.get_after_long_help().or(command.get_after_help());
     let texts = about.into_iter().chain(after.map(prose)).filter(|text| !text.is_empty());
     blocks.extend(texts.map(|text| format!("{}.", text.trim_end_matches('.'))));
+
     let shown = command.get_arguments().filter(|arg| !arg.is_hide_set() && arg.get_id() != "help");
     // Only the server's flags have topics.
     let (of_server, own): (Vec<_>, Vec<_>) =
@@ -166,6 +170,7 @@ fn command_section(command: &Command, described: &mut Described) -> Vec<String> 
             rows.push(row);
         }
     }
+
     rows.extend(
         shared.iter().map(|(earlier, flags)| [flags.join(", "), format!("As in {earlier}")]),
     );

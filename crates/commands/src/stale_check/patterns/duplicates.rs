@@ -65,6 +65,7 @@ pub(super) fn find(baseline: &[History<'_>], lagging: &[History<'_>]) -> Vec<Sus
     let usual: BTreeSet<_> = writes.map(|write| resource_and_name(write)).collect();
     let baseline = families(baseline, &usual);
     let lagging = families(lagging, &usual);
+
     let suspects = lagging.iter().filter_map(|(key @ (kind, resource), families)| {
         let without_lag = baseline.get(key)?;
         let is_owned = *kind != NO_OWNER;
@@ -74,6 +75,7 @@ pub(super) fn find(baseline: &[History<'_>], lagging: &[History<'_>]) -> Vec<Sus
             .filter(|(family, _)| is_owned || is_created_more(family.owner, families, without_lag))
             .filter_map(|(family, usual)| Some((family, usual, family.blind_create?)))
             .collect();
+
         let (family, usual, (create, unseen)) =
             grown.iter().max_by_key(|(family, usual, _)| family.peak - usual)?;
         let creator = if is_owned { *kind } else { "a client" };
@@ -122,6 +124,7 @@ fn families<'a>(run: &[History<'a>], usual: &BTreeSet<(&'a str, &'a str)>) -> Fa
             let resource = write.object.resource.as_str();
             let family = families.entry((parent, resource)).or_default();
             let living = children.of(parent, resource).len();
+
             if write.outcome == Outcome::Created {
                 family.created += 1;
                 while family.unseen.front().is_some_and(|until| *until <= write.at) {
@@ -135,10 +138,12 @@ fn families<'a>(run: &[History<'a>], usual: &BTreeSet<(&'a str, &'a str)>) -> Fa
             }
             (family.owner, family.peak) = (parent.name, family.peak.max(living));
         }
+
         for ((parent, resource), family) in families {
             all.entry((parent.kind, resource)).or_default().push(family);
         }
     }
+
     for families in all.values_mut() {
         families.sort_by_key(|family| (Reverse(family.peak), family.owner));
     }
@@ -154,6 +159,7 @@ fn with_usual_peaks<'f, 'a>(
     let mut by_name = BTreeMap::<&str, (Vec<_>, Vec<_>)>::new();
     lagging.iter().for_each(|it| by_name.entry(it.owner).or_default().0.push(it));
     baseline.iter().for_each(|it| by_name.entry(it.owner).or_default().1.push(it.peak));
+
     let mut classes = Vec::new();
     let mut unmatched = (Vec::<&Family<'_>>::new(), Vec::<usize>::new());
     for (families, peaks) in by_name.into_values() {
@@ -164,9 +170,11 @@ fn with_usual_peaks<'f, 'a>(
             classes.push((families, peaks));
         }
     }
+
     unmatched.0.sort_by_key(|family| Reverse(family.peak));
     unmatched.1.sort_by_key(|peak| Reverse(*peak));
     classes.push(unmatched);
+
     let pairs = classes.into_iter().flat_map(|(families, peaks)| {
         // Further owners may be of any size, so they shift the ranks.
         let further = families.len().saturating_sub(peaks.len());

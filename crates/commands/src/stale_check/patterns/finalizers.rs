@@ -24,6 +24,7 @@ pub(super) fn find(baseline: &[History<'_>], lagging: &[History<'_>]) -> Vec<Sus
     let writes = baseline.iter().flat_map(|history| &history.writes);
     let deletes = writes.filter(|write| write.outcome == Outcome::Deleted);
     let deleted: BTreeSet<_> = deletes.map(|write| write.object.resource.as_str()).collect();
+
     let baseline = removals(baseline);
     let lagging = removals(lagging);
     let none = Removals::default();
@@ -34,6 +35,7 @@ pub(super) fn find(baseline: &[History<'_>], lagging: &[History<'_>]) -> Vec<Sus
         if always_leaves || removals.left.len() <= usual.left.len() {
             return None;
         }
+
         let usually_left: BTreeSet<_> = usual.left.iter().copied().collect();
         let blind: Vec<_> = (removals.blind.iter())
             .filter(|(removal, _)| !usually_left.contains(removal.object.name.as_str()))
@@ -63,6 +65,7 @@ fn removals<'a>(run: &[History<'a>]) -> BTreeMap<(&'a str, &'a str, &'a str), Re
         for &write in &history.writes {
             let owner = write.object.owner.as_ref().map(|owner| owner.uid.as_str());
             children.apply(write, owner.or(namesakes.owner_after(write)));
+
             let Some(own) = children.living.get(write.object.uid.as_str()) else { continue };
             for finalizer in finalizers_done(write) {
                 for (resource, living) in own {

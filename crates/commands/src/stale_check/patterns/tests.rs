@@ -10,6 +10,7 @@ fn record(lag: Millis, steps: &str) -> Vec<Fact> {
     for step in steps.split(", ") {
         let [at, action, name] = step.split(' ').collect::<Vec<_>>()[..] else { panic!("{step}") };
         let at: Millis = at.parse().unwrap();
+
         let mut object =
             json!({ "resource": "pools", "namespace": "n", "name": name, "uid": name });
         if let Some((owner, _)) = name.split_once('.') {
@@ -23,12 +24,14 @@ fn record(lag: Millis, steps: &str) -> Vec<Fact> {
         if let Some(name) = name.strip_prefix('/') {
             object = json!({ "resource": "namespaces", "name": name, "uid": format!("/{name}") });
         }
+
         let mut write = json!({ "fact": "write", "at": at, "outcome": action, "object": object });
         if action == "finalized" {
             (write["outcome"], write["terminating"]) = (json!("changed"), json!(true));
             write["removedFinalizers"] = json!(["a/b"]);
         }
         facts.push(write);
+
         if lag > 0 && name.contains(['.', '/', '+']) && ["created", "changed"].contains(&action) {
             let event = if action == "created" { "ADDED" } else { "MODIFIED" };
             facts.push(
@@ -36,6 +39,7 @@ fn record(lag: Millis, steps: &str) -> Vec<Fact> {
             );
         }
     }
+
     facts.into_iter().map(|fact| serde_json::from_value(fact).unwrap()).collect()
 }
 

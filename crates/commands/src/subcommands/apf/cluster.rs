@@ -137,6 +137,7 @@ impl Flags {
         if paths.filter(|path| **path == Path::new(STDIN)).count() > 1 {
             return Err(Error::Usage("only one file can be standard input"));
         }
+
         let saved = self.metrics.as_ref().map(|path| read_scrape(path, stdin)).transpose()?;
         let release = self.emulated_version;
         let (remote, scraped, origin) = match self.is_remote().then(|| self.fetch()).transpose()? {
@@ -145,12 +146,14 @@ impl Flags {
             None => (None, None, Base::Files(self.base.clone())),
         };
         let Scrape { metrics, is_apf_off } = saved.or(scraped).unwrap_or_default();
+
         let metrics = metrics.in_release(release);
         let default = Server::default();
         let server = Server {
             seats: self.seats.or(metrics.seats()).unwrap_or(default.seats).min(SEATS_MAX),
             request_timeout: self.request_timeout.unwrap_or(default.request_timeout),
         };
+
         let mut load = |paths: &[PathBuf], stored, allows_vendor_subjects| {
             let inputs = Inputs { paths: paths.to_vec(), recursive: self.recursive };
             (!paths.is_empty())
@@ -165,12 +168,14 @@ impl Flags {
                 "--base needs both kinds: kubectl get flowschemas,prioritylevelconfigurations -o yaml",
             ));
         }
+
         let mut unknown_subjects: BTreeSet<_> = vendor::warnings(&base).collect();
         let stored = StoredObjects::of(&base, release);
         // Only a cluster that has such subjects is known to accept them.
         let manifests = load(&self.filename, stored, !unknown_subjects.is_empty())?;
         unknown_subjects.extend(manifests.iter().flat_map(vendor::warnings));
         let new = manifests.map(|it| Configuration::new(base.with(&it), server));
+
         let source =
             Source { base: origin, has_manifests: new.is_some(), is_apf_off, unknown_subjects };
         Ok(Cluster { base: Configuration::new(base, server), new, metrics, server, source })
@@ -182,18 +187,22 @@ impl Flags {
             Kubectl { kubeconfig: self.kubeconfig.clone(), context: self.context.clone() };
         let flag = if self.context.is_some() { "--context" } else { "--kubeconfig" };
         let context = kubectl.resolve().map_err(|why| Error::in_file(&flag, None, &why))?;
+
         let get = |path| kubectl.get(&context, path).map_err(|why| why.to_string());
         let failed = |why: String| {
             let Context { name, server, .. } = &context;
             Error::in_file(&format!("context {name} at {server}"), None, &why)
         };
+
         let schemas = get(remote::SCHEMAS).map_err(failed)?;
         let levels = get(remote::LEVELS).map_err(failed)?;
         let objects = remote::objects(&schemas, &levels).map_err(|why| failed(why.to_string()))?;
         let base = Base::Context { name: context.name.clone(), server: context.server.to_string() };
+
         if self.metrics.is_some() {
             return Ok(Fetched { objects, base, scrape: None });
         }
+
         let scrape = get(remote::METRICS).ok().and_then(|text| Scrape::parse(&text).ok());
         // The default of 600 would pass for the cluster's own number.
         if self.seats.is_none() && scrape.as_ref().and_then(|it| it.metrics.seats()).is_none() {

@@ -38,6 +38,7 @@ pub(super) fn run(arguments: &Arguments, stdin: &mut dyn Read) -> Result<Finding
             "nothing to lint; name manifests with -f, a dump with --base, or a cluster with --context",
         ));
     }
+
     let Cluster { base, new, server, mut source, .. } = cluster.read([], stdin)?;
     let policy = Policy { allowed: allow, denied: deny };
     let release = cluster.emulated_version;
@@ -50,6 +51,7 @@ pub(super) fn run(arguments: &Arguments, stdin: &mut dyn Read) -> Result<Finding
             &policy,
         )?,
     };
+
     // They are among the findings.
     source.unknown_subjects.clear();
     source.print(output == Output::Text);

@@ -51,6 +51,7 @@ pub(super) fn load(
         faults: Vec::new(),
         allows_vendor_subjects,
     };
+
     let files = inputs.read(stdin);
     for file in &files {
         match &file.bytes {
@@ -64,6 +65,7 @@ pub(super) fn load(
             Err(error) => loader.fault(&file.name, None, error.to_string()),
         }
     }
+
     if let Some(path) = inputs.paths.first()
         && loader.objects.is_empty()
         && loader.faults.is_empty()
@@ -89,9 +91,11 @@ impl Loader {
         if objects.is_empty() {
             return;
         }
+
         for Remark { line, message } in document.repeated_keys {
             self.fault(file, Some(line), message);
         }
+
         let outline = Arc::new(outline().unwrap_or_default());
         for object in objects {
             let api_version = object.api_version().to_owned();

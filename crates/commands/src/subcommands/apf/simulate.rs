@@ -117,6 +117,7 @@ fn workload(path: &Path, stdin: &mut dyn Read) -> Result<Workload, Error> {
             return Err(Error::in_file(&name, line, &"a workload is exactly one document"));
         }
     };
+
     let remark = |Remark { line, message }: &Remark| Error::in_file(&name, Some(*line), message);
     if let Some(repeated) = document.repeated_keys.first() {
         return Err(remark(repeated));

@@ -54,12 +54,14 @@ pub(super) fn run(arguments: &Arguments, stdin: &mut dyn Read) -> Result<Finding
         ([], [user]) => (Goal::Protect, user),
         _ => return Err(Error::Usage("name one user, with either --jail or --protect")),
     };
+
     let cluster @ Cluster { base, new, metrics, .. } = &cluster.read(logs.files(), stdin)?;
     let trace = (!logs.is_empty()?).then(|| logs.read(cluster, stdin)).transpose()?;
     let simulation =
         Simulation { base, new: new.as_ref(), metrics, scales: &[], expectations: &[], seed: 0 };
     let size = GivenSize { shares: *shares, queue_length: *queue_length };
     let suggestion = suggest_with_size(goal, user, size, &simulation, trace.as_ref())?;
+
     let text = match output {
         Format::Yaml => manifests(&suggestion, *all),
         Format::Json => Output::Json.render(&suggestion, *all),

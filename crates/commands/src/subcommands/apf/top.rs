@@ -39,9 +39,11 @@ pub(super) fn run(arguments: &Arguments, stdin: &mut dyn Read) -> Result<Finding
     if logs.is_empty()? {
         return Err(Error::Usage("give a log with --audit"));
     }
+
     let cluster = cluster.read(logs.files(), stdin)?;
     let mut query = Query::new(By::User);
     (query.by, query.order, query.after, query.before) = (by, sort_by, after, before);
+
     let configuration = cluster.new.as_ref().unwrap_or(&cluster.base);
     let trace = logs.read_under(configuration, &cluster, stdin)?;
     let top = top::log(&trace, configuration, &cluster.metrics, &query)?;

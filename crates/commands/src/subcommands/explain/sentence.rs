@@ -101,6 +101,7 @@ fn requirement(tag: &Tag, tagged: TaggedField<'_>) -> String {
         _ => format!("{value} {noun}s"),
     };
     let members = |name| tagged.siblings_with(name, tag);
+
     match tag.name.as_str() {
         "dependentForbidden" => format!("if it is set, {first} must not be set"),
         "dependentRequired" => format!("if it is set, {first} must be set too"),

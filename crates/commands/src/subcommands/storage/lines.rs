@@ -99,6 +99,7 @@ fn read_utf_8(from: &mut dyn BufRead) -> Result<Contents, String> {
             "it holds {format:?} in version {version}, not {FORMAT:?} in {VERSION}"
         ));
     }
+
     let mut entries = Vec::new();
     while let Some(line) = next(from, &mut number)? {
         entries.push(entry(&line).map_err(|why| format!("line {number}: {why}"))?);
@@ -110,6 +111,7 @@ fn read_utf_8(from: &mut dyn BufRead) -> Result<Contents, String> {
             header.keys
         ));
     }
+
     let mut contents = Contents { revision: Revision(header.revision), entries };
     // An earlier release exports compressed values as they are in etcd.
     storage::internal::decompress_all(&mut contents);

@@ -64,6 +64,7 @@ impl Task {
                 ("Drop overwritten and deleted values, and free their disk space", None)
             }
         };
+
         let folder = Arg::new("data-dir").long("data-dir").value_name("DIR").default_value("data");
         let folder = folder.help("The server's --data-dir");
         let command = with_help(Command::new(self.name()).about(about).arg(folder));
@@ -120,6 +121,7 @@ pub(super) fn run(arguments: &Arguments, stdin: &mut dyn Read) -> Result<Finding
                 Some(flags) => etcd::export(flags).map_err(|why| failed(&why))?,
                 None => tools::read(directory).map_err(|why| failed(&why))?,
             };
+
             let written = export(&contents, &arguments.file, directory);
             written.map_err(|why| failed(&format!("{}: {why}", arguments.file)))?;
             Ok(Findings { text: String::new(), ok: true })
@@ -132,6 +134,7 @@ pub(super) fn run(arguments: &Arguments, stdin: &mut dyn Read) -> Result<Finding
                     .and_then(|file| lines::read(&mut BufReader::new(file) as &mut dyn BufRead)),
             };
             let contents = contents.map_err(|why| failed(&format!("{}: {why}", arguments.file)))?;
+
             let revision = match &arguments.etcd {
                 Some(flags) => etcd::import(flags, &contents).map_err(|why| failed(&why))?,
                 None => tools::import(directory, &contents)

@@ -102,6 +102,7 @@ pub(super) fn parser() -> Command {
         .arg(option("runtime-config").value_name("mapStringString").value_delimiter(',').help(
             "The cluster's enabled API versions, as group/version=true|false",
         ));
+
     let common = ["recursive", "crds", "ignore-missing-schemas", "output", "emulated-version"];
     super::with_common_flags(parser, &common)
 }
@@ -111,6 +112,7 @@ impl Arguments {
         let given = |name| matches.get_many::<String>(name).into_iter().flatten();
         let inputs = Inputs::from_matches(matches)?;
         let output = output(matches, &OUTPUTS)?;
+
         let texts = |name| given(name).map(String::as_str);
         let named = Release::list(texts("emulated-version"));
         let named =
@@ -124,6 +126,7 @@ impl Arguments {
             })
         };
         let releases = if named.is_empty() { &[Release::default()] } else { &named[..] };
+
         Ok(Self {
             crds: Inputs { paths: inputs::paths(matches, "crds"), recursive: inputs.recursive },
             inputs,
@@ -155,9 +158,11 @@ pub(super) fn run(arguments: &Arguments, stdin: &mut dyn Read) -> Findings {
         selection: selection.clone(),
         is_strict: arguments.is_strict,
     };
+
     let mut report =
         validator.run(&crds.read(stdin), &inputs.read_except(&selection.excludes(), stdin));
     report.objects.extend(releases::gates_without_effect(releases));
+
     let text = match output {
         Output::Text => report.text(),
         Output::Json => report.json(),

@@ -30,11 +30,13 @@ pub(in crate::subcommands) fn validate(
         }
         Err(why) => return (None, vec![Problem::whole(why)]),
     };
+
     resource.apply_defaults(&mut object);
     prepare(resource, &mut object);
     let dropped = resource.strategy.dropped_fields(&object).into_iter();
     let dropped = dropped.map(|(field, gate)| releases::dropped(field, gate, features.release()));
     resource.strategy.prepare_create(&mut object);
+
     let gates = Gates { declarative_beta: features.enforces_beta_tags() };
     let errors = resource.strategy.validate_create(&object, Context { gates, observer: &Silent });
     let invalid = errors.causes().into_iter().map(|cause| Problem {
@@ -64,16 +66,19 @@ fn prepare(resource: &Resource, object: &mut Value) {
     }
     metadata::set(object, "generation", json!(1));
     metadata::drop_repeated_owners(object, "");
+
     if !resource.described.namespaced {
         metadata::set(object, "namespace", Value::Null);
     } else if metadata::text(object, "namespace").is_empty() {
         metadata::set(object, "namespace", json!("default"));
     }
+
     let prefix = metadata::text(object, "generateName");
     if metadata::text(object, "name").is_empty() && !prefix.is_empty() {
         let name = generated_start(prefix) + SUFFIX;
         metadata::set(object, "name", json!(name));
     }
+
     if resource.has_status
         && !resource.strategy.traits().keeps_status_on_create
         && let Value::Object(fields) = object
@@ -82,6 +87,7 @@ fn prepare(resource: &Resource, object: &mut Value) {
         fields
             .extend(resource.zero().get("status").map(|zero| ("status".to_owned(), zero.clone())));
     }
+
     // As the ServiceAccount plugin does, without which a projected token would be invalid.
     if resource.is_typed() && resource.kind.kind == "Pod" {
         object.ensure("spec").set_default("serviceAccountName", "default");

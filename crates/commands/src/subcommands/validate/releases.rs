@@ -32,17 +32,20 @@ pub(super) fn not_served(object: &Object, served: &Resources) -> Option<Problem>
     static LATEST: LazyLock<Resources> = LazyLock::new(|| {
         Resources::for_features(Features::of(Release::LATEST), &registry::RuntimeConfig::default())
     });
+
     let version = object.api_version().rsplit('/').next()?;
     // The kinds of `extensions` moved to other groups.
     let is_its_group = |group: &str| [group, "extensions"].contains(&object.group());
     let mut known = served.iter().chain(LATEST.iter());
     let current = known.find(|it| it.kind.kind == object.kind() && is_its_group(&it.kind.group))?;
+
     let availability = |features: &Features| {
         features.availability(object.group(), version, &current.described.plural)
     };
     let serves =
         |release: &Release| availability(&Features::of(*release)) == Availability::ByDefault;
     let first = served.features().release().later().find(serves);
+
     // Only this server can still serve the beta versions of flow control.
     let is_removed = object.group() == "flowcontrol.apiserver.k8s.io" && version != "v1";
     let why = match (availability(served.features()), first) {
@@ -104,6 +107,7 @@ pub(super) fn merge(found: Vec<(Release, Vec<Problem>)>, are_named: bool) -> Vec
             merged[index].versions.push(release.to_string());
         }
     }
+
     for problem in &mut merged {
         let releases = problem.versions.join(", ");
         match problem.reason.as_str() {

@@ -262,6 +262,7 @@ fn test_case(xml: &mut Xml, entry: &Entry) -> io::Result<()> {
         .create_element("testcase")
         .with_attribute(("name", &*printable(&name)))
         .with_attribute(("classname", &*printable(&entry.file)));
+
     let lines: Vec<_> = entry.findings().map(|found| entry.text(found)).collect();
     let lines = lines.join("\n");
     let written = match entry.errors.first() {

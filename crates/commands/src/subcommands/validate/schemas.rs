@@ -61,6 +61,7 @@ impl Schemas {
         {
             return Ok(resource);
         }
+
         let no_match =
             format!("no matches for kind {} in version {}", go_quote(kind), go_quote(api_version));
         match self.custom.get(&(group.to_owned(), kind.to_owned())) {

@@ -131,8 +131,10 @@ items:
       - name: web
         containerPort: 80
 ";
+
     let data = "{\"apiVersion\": \"v1\", \"kind\": \"ConfigMap\",\n\"metadata\": {\"name\": \"a\"},\n\
                 \t\"data\": {\"a\": \"\",\n\"b.c\": 1}}";
+
     for (text, line) in [
         (pod.replace("80", "99999"), 16),
         (pod.replace("80", "eighty"), 16),
@@ -167,6 +169,7 @@ fn ci_systems_get_annotations_and_test_cases() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("a.yaml").display().to_string();
     fs::write(&file, format!("{CONFIG_MAP}---\n{CONFIG_MAP}x: 1\n---\n{}", thing("1"))).unwrap();
+
     let written = |format| {
         validate(&[&file, "--ignore-missing-schemas", "-o", format], "").text.replace(&file, "F")
     };
@@ -252,9 +255,11 @@ fn files_of_other_tools_are_counted_and_broken_manifests_are_errors() {
         ("node.yaml", "machine: {}\n---\napiVersion: v1alpha1\nkind: LinkConfig"),
         ("settings.json", "{ // a comment\n\"a\": [}"),
     ];
+
     let counted = "2 objects, 0 errors, 1 skipped; skipped 6 files without manifests\n";
     assert_eq!(repository(&files, &[]), counted);
     assert!(repository(&files, &["--strict"]).ends_with("9 objects, 8 errors\n"));
+
     for broken in [
         CONFIG_MAP.replace("kind", "Kind"),
         CONFIG_MAP.replace("metadata", "meta"),
@@ -344,6 +349,7 @@ spec:
       limits:
         memory: ${MEMORY}Gi
 ";
+
     assert_eq!(validate(&["-"], pod).text, "1 object, 0 errors, 1 checked in part\n");
     assert!(!validate(&["-", "--strict"], pod).ok);
     assert_eq!(places(&pod.replace("name: web", "name: Web")), ["12 spec.containers[0].name"]);

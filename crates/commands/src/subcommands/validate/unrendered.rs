@@ -81,6 +81,7 @@ pub(super) fn validate(
     {
         fields.retain(|(name, _)| name != "sops");
     }
+
     let why = if is_patch {
         drop_directives(&mut tree);
         Unrendered::Patch
@@ -91,6 +92,7 @@ pub(super) fn validate(
     } else {
         return (check(tree), None);
     };
+
     let mut unknown = Unknown::default();
     let [(stored, mut errors), (_, others)] =
         STAND_INS.map(|it| check(it.fill(resource, tree.clone(), is_encrypted, &mut unknown)));

@@ -44,6 +44,7 @@ impl Validator {
         let none = none.map(|first| Entry::of_file(&first.name, "no CRD in the files of --crds"));
         let mut objects: Vec<_> =
             given.into_iter().filter(|it| !it.errors.is_empty()).chain(none).collect();
+
         let layout = if self.is_strict { Layout::default() } else { Layout::around(inputs) };
         let roles: Vec<_> = inputs.iter().map(|input| (input, layout.role(input))).collect();
         // A CRD may come after its objects. Its errors are reported in the second pass.
@@ -52,6 +53,7 @@ impl Validator {
                 self.file(input, Pass::Crds);
             }
         }
+
         let before = objects.len();
         let mut skipped_files = Vec::new();
         for (input, role) in roles {
@@ -64,6 +66,7 @@ impl Validator {
                 Some(entries) => objects.extend(entries),
             }
         }
+
         if objects.len() == before {
             let cause = inputs.first().map_or("--exclude", |first| &first.name);
             objects.push(Entry::of_file(cause, NO_OBJECTS));
@@ -112,6 +115,7 @@ impl Validator {
             |Remark { line, message }| Problem { line: Some(line), ..Problem::whole(message) };
         let start = Entry { file: file.to_owned(), line: Some(document.line), ..Entry::default() };
         let outline = std::cell::LazyCell::new(document.outline());
+
         let tree = match document.content {
             Ok(tree) => tree,
             Err(unreadable) => {
@@ -119,6 +123,7 @@ impl Validator {
                 return vec![Entry { errors: vec![remark(unreadable)], is_foreign, ..start }];
             }
         };
+
         let objects = objects::of(tree);
         let mut entries = Vec::new();
         let is_left_out = objects.iter().all(|object| self.selection.skips(object));
@@ -135,6 +140,7 @@ impl Validator {
             }
             entries.push(entry);
         }
+
         if let Some(first) = entries.first_mut().filter(|_| !is_left_out) {
             first.errors.splice(0..0, document.repeated_keys.into_iter().map(remark));
         }
@@ -145,6 +151,7 @@ impl Validator {
         if let Pass::InNamespace(namespace) = pass {
             unrendered::set_namespace(&mut object, namespace);
         }
+
         let name = object.tree.member("metadata").and_then(|metadata| metadata.text_member("name"));
         let mut entry = Entry {
             item: object.items.last().copied(),
@@ -153,11 +160,13 @@ impl Validator {
             name: name.unwrap_or_default().to_owned(),
             ..start
         };
+
         // A skipped CRD still describes its objects.
         let is_for_a_tool = !self.is_strict && foreign::is_for_a_tool(&object);
         if pass != Pass::Crds && (is_for_a_tool || self.selection.skips(&object)) {
             return Entry { skipped: true, ..entry };
         }
+
         let defined = schemas::defined_kind(&object).filter(|_| pass == Pass::Crds);
         let mut found = Vec::new();
         for (index, object) in std::iter::repeat_n(object, self.releases.len()).enumerate() {
@@ -173,6 +182,7 @@ impl Validator {
             }
             found.push((schemas.built_in.features().release(), problems));
         }
+
         let is_allowed =
             |it: &Problem| self.allows_dropped_fields && it.reason == releases::DROPPED;
         (entry.warnings, entry.errors) =
@@ -193,6 +203,7 @@ impl Validator {
             None => schemas.find(&object),
         };
         entry.is_foreign = found.is_err() && !foreign::is_manifest(&object.tree);
+
         let is_patch = pass == Pass::Patches;
         let problem = match found {
             Ok(resource) => {
@@ -215,6 +226,7 @@ impl Validator {
                 })
             }
         };
+
         entry.skipped = problem.is_none();
         (None, problem.into_iter().collect())
     }

@@ -29,6 +29,7 @@ fn descend(path: &mut String, shape: Option<&Shape>, tree: &mut Tree, visitor: &
         descend(path, shape, child, visitor);
         path.truncate(length);
     };
+
     match tree {
         Tree::List(items) => {
             let shape = if let Some(Shape::List(list)) = shape { Some(&list.item) } else { None };

@@ -55,6 +55,7 @@ impl Addition {
     ) -> Result<Self, Error> {
         let mut addition = Self::default();
         addition.mount(&mut server, binary, PROGRAM, PROGRAMS)?;
+
         for (name, value) in flags {
             let value = addition.value(&mut server, name, value)?;
             if kubeadm::last(&server.flags, name) != Some(&value) {
@@ -62,6 +63,7 @@ impl Addition {
             }
             addition.flags.push((name.clone(), value));
         }
+
         if [flags, &server.flags].iter().all(|flags| kubeadm::last(flags, RELEASE).is_none()) {
             addition.release = match server.release {
                 None => release_of(image).map_err(|_| Error::Release(image.to_owned()))?,
@@ -148,12 +150,14 @@ impl Addition {
             other["name"] == volume["name"]
                 || Path::new(other.text("mountPath")) == Path::new(volume.text("mountPath"))
         };
+
         let (path, value) = match server.volumes.iter().find(collides) {
             Some(earlier) if *earlier == volume => return Ok(()),
             Some(other) => return Err(Error::Volume(other.text("name").to_owned())),
             None if server.volumes.is_empty() => ("/apiServer/extraVolumes", json!([volume])),
             None => ("/apiServer/extraVolumes/-", volume.clone()),
         };
+
         self.volumes.push(json!({ "op": "add", "path": path, "value": value }));
         server.volumes.push(volume);
         Ok(())

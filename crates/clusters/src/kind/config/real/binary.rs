@@ -58,6 +58,7 @@ fn check(file: File, metadata: &fs::Metadata) -> Result<(), BinaryError> {
     if header.e_machine(endian) != MACHINE {
         return Err(BinaryError::Architecture);
     }
+
     for segment in header.program_headers(endian, &data).map_err(|_| BinaryError::Truncated)? {
         let (offset, size) = segment.file_range(endian);
         if segment.p_type(endian) == elf::PT_INTERP {
@@ -67,5 +68,6 @@ fn check(file: File, metadata: &fs::Metadata) -> Result<(), BinaryError> {
             return Err(BinaryError::Truncated);
         }
     }
+
     if metadata.permissions().mode() & 0o111 == 0 { Err(BinaryError::Mode) } else { Ok(()) }
 }

@@ -82,6 +82,7 @@ impl<'a> LocalFiles<'a> {
             unseen: Vec::new(),
             stand_ins: Default::default(),
         };
+
         let generated = rcgen::generate_simple_self_signed(["stand-in".to_owned()])?;
         this.stand_ins = [
             this.write(&generated.cert.pem())?,
@@ -193,6 +194,7 @@ impl<'a> LocalFiles<'a> {
             self.note_if_unseen(flag, path);
             return self.stand_in(name, format);
         };
+
         if name == "load" && mounted.is_dir() {
             let listed = files::list(&mounted, false, &|_| false).unwrap_or_default();
             for file in listed.iter().filter_map(|file| file.file_name()) {
@@ -201,6 +203,7 @@ impl<'a> LocalFiles<'a> {
                 }
             }
         }
+
         let users = mounted.to_str().ok_or_else(|| Error::Path(mounted.clone()))?.to_owned();
         self.mounted.push((flag.to_owned(), users.clone()));
         if mounted.is_file() && !self.is_on_every_node(path) {
@@ -209,17 +212,20 @@ impl<'a> LocalFiles<'a> {
         if format == Format::Plain {
             return Ok(Some(users));
         }
+
         // The start says what is wrong with a file that cannot be read or parsed.
         let text = api::text::read(&mounted).ok();
         let Some(tree) = text.and_then(|text| codec::yaml::parse(text.as_bytes()).ok()) else {
             return Ok(Some(users));
         };
+
         let original = tree.into_value();
         let mut content = original.clone();
         self.replace_paths(flag, &mut content, format, path.parent().unwrap_or(path))?;
         if content == original {
             return Ok(Some(users));
         }
+
         let copy = self.write(&content.to_string())?;
         self.copies.push((copy.clone(), users));
         Ok(Some(copy))
@@ -326,6 +332,7 @@ impl<'a> LocalFiles<'a> {
         if format != Format::Kubeconfig {
             return Ok(None);
         }
+
         let kubeconfig = json!({
             "apiVersion": "v1",
             "kind": "Config",

@@ -85,6 +85,7 @@ fn add_server(
             Err(error) => unreadable.push((*format, error)),
         }
     }
+
     let node = &mut file["nodes"][first];
     match &additions[..] {
         [] => return Err(unreadable.remove(0).1.into()),
@@ -94,12 +95,14 @@ fn add_server(
         _ => additions.iter().for_each(|(format, addition)| addition.patch(node, Some(format))),
     }
     unreadable.iter().for_each(|(format, _)| addition::refuse(node, format));
+
     let mounts: BTreeMap<_, _> = additions.iter().flat_map(|(_, it)| &it.mounts).collect();
     for &at in &planes {
         for (on_node, here) in &mounts {
             mount(&mut file["nodes"][at], here, on_node)?;
         }
     }
+
     let mut warnings = Warnings::new();
     for (format, addition) in &additions {
         addition.check_kept(&Server::read(file, first, format)?)?;
@@ -119,17 +122,20 @@ fn check_planes(
     let have_same =
         |field: &str, one: usize, other: usize| nodes[one][field] == nodes[other][field];
     let server_on = |node| Server::read_on(node, file, planes[0], format);
+
     let mut warnings = Warnings::new();
     for (position, &node) in planes.iter().enumerate() {
         if planes[..position].iter().any(|&earlier| have_same("extraMounts", earlier, node)) {
             continue;
         }
+
         let checked = server_on(node)?.check(check)?;
         // kind copies the first node's keys to the others.
         if position == 0 {
             warnings.extend(checked.warning.map(str::to_owned));
         }
         warnings.extend(checked.unseen);
+
         // Another image may have the files itself.
         for &other in planes.iter().filter(|&&other| have_same("image", other, node)) {
             let mut mounts = server_on(other)?.mounts;

@@ -79,9 +79,11 @@ impl Server {
         let release = if format == V1BETA4 { Release::all().last() } else { Release::all().next() };
         let generator =
             Generator { config: &config, cluster: "kind", release: release.unwrap_or_default() };
+
         // They say what a simulated cluster lacks.
         let mut warnings = Warnings::default();
         let mut nodes = configure(&generator, &mut warnings)?;
+
         let mut cluster: Document = nodes[first].take(CLUSTER);
         let own = nodes[node].take(if node == first { INIT } else { JOIN });
         let has_pod_patches = !own.patched["patches"]["directory"].is_null();
@@ -89,11 +91,13 @@ impl Server {
         let keys = PathBuf::from(or(cluster.text("certificatesDir")?, KEYS_DIRECTORY));
         let services = or(cluster.text("networking.serviceSubnet")?, "10.96.0.0/12");
         let has_external_etcd = !cluster.patched["etcd"]["external"].is_null();
+
         let mounts = Mounts::new(
             config.nodes[node].extra_mounts.clone(),
             cluster.take(VOLUMES, "a list of volumes")?,
             &keys,
         );
+
         let mut flags = cluster.peek_flags("apiServer.extraArgs")?;
         for (name, _) in &mut flags {
             if name.contains('=') {
@@ -102,6 +106,7 @@ impl Server {
             *name =
                 flags::upstream::name(name).map_or_else(|| name.replace('_', "-"), str::to_owned);
         }
+
         let volumes = volumes.unwrap_or_default();
         let release = release_of_patches(&config, first, format);
         Ok(Self {
@@ -163,6 +168,7 @@ impl Server {
             }
             _ => Error::Flags(vec![error]),
         })?;
+
         let mut files = LocalFiles::new(&mut self.mounts, &self.keys)?;
         let local = files.translate(&flags)?;
         // kubeadm also mounts the directories of an external etcd's certificates.
@@ -194,6 +200,7 @@ impl Server {
         let applies_manifests = is_store_new && is_mounted("load") && is_mounted(ADMISSION);
         check_files(parse(&local)?, applies_manifests)
             .map_err(|error| Error::File(files.in_users_terms(error)))?;
+
         let may_mismatch = token_keys::may_mismatch(&flags, &files.mounted, &self.keys);
         let warning = may_mismatch.then_some(token_keys::WARNING);
         Ok(Checked { needed: files.needed, warning, unseen })

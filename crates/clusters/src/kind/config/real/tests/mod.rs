@@ -145,6 +145,7 @@ nodes:
 ",
         folder.path("static")
     );
+
     let flags = "--watch-lag=1s -v=1 --watch_lag pods=2s -v 2 --enable-rehearsal";
     assert_eq!(folder.printed(body, flags), expected);
 }
@@ -241,6 +242,7 @@ nodes:
     patch: '[{op: add, path: /apiServer/extraArgs/-, value: {name: v, value: \"3\"}}]'";
     let flags =
         "--feature-gates=WatchList=false --enable-admission-plugins=PodSecurity --event-ttl=2m";
+
     let printed = Folder::new().printed(body, flags);
     let common =
         "PodSecurity event-ttl=2m feature-gates=SizeBasedListCostEstimate=true,WatchList=false";
@@ -335,13 +337,16 @@ fn a_file_of_this_machine_is_mounted_only_if_the_server_reads_just_that() {
     let folder = Folder::new();
     folder.write("tokens", "", 0o600);
     let body = with_server("extraVolumes: [{name: a, hostPath: /a, mountPath: /logs}]");
+
     let printed = folder.printed(&body, "--token-auth-file=@tokens --log-creates=/logs/creates");
     let (flags, paths) = pod(&printed, V1BETA3);
     assert_eq!(flags, "log-creates=/logs/creates token-auth-file=/opt/apiserver/token-auth-file");
     assert_eq!(paths, ["/logs", PROGRAM, "/opt/apiserver/token-auth-file", VERSION]);
+
     let mut mounts = Server::read(&value(&printed), 0, V1BETA3).unwrap().mounts;
     let on_host = mounts.in_container(Path::new(&paths[2])).unwrap();
     assert_eq!((on_host.path, on_host.is_read_only), (folder.path("tokens").into(), true));
+
     folder.write("jwks", include_str!("../../../../../../../e2e/data/issuer-keys.json"), 0o600);
     fs::create_dir(folder.path("manifests")).unwrap();
     folder.write("manifests/a.yaml", CONFIG_MAP, 0o600);
@@ -350,6 +355,7 @@ fn a_file_of_this_machine_is_mounted_only_if_the_server_reads_just_that() {
     let (flags, _) = pod(&folder.printed("", keys), V1BETA3);
     assert!(flags.contains("oidc-jwks-file=https://a.test=/opt/apiserver/oidc-jwks-file"));
     assert!(flags.contains("load=/opt/apiserver/load"));
+
     for (flag, why) in [
         ("--token-auth-file=@none", "no such file"),
         ("--token-auth-file=@", "it is a directory"),

@@ -184,6 +184,7 @@ fn no_webhook_is_called_and_no_log_is_written() {
     let folder = Folder::new();
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let url = format!("https://{}/", listener.local_addr().unwrap());
+
     let flags = "load: /in/a.yaml, audit-policy-file: /in/policy, audit-log-path: /in/log, \
         audit-webhook-config-file: /in/k, authentication-token-webhook-config-file: /in/k, \
         authorization-mode: Webhook, authorization-webhook-config-file: /in/k";
@@ -192,6 +193,7 @@ fn no_webhook_is_called_and_no_log_is_written() {
     folder.write("files/k", kubeconfig(&url, "/etc/kubernetes/pki/ca.crt"), 0o600);
     let policy = "{apiVersion: audit.k8s.io/v1, kind: Policy, rules: [{level: Metadata}]}";
     folder.write("files/policy", policy, 0o600);
+
     let schema = "schema: {openAPIV3Schema: {type: object, properties: {size: {type: integer}}}}";
     let manifests = format!(
         "apiVersion: apiextensions.k8s.io/v1
@@ -210,10 +212,12 @@ spec:
 ---
 {{apiVersion: example.com/v2, kind: Widget, metadata: {{name: a}}, size: 1}}"
     );
+
     folder.write("files/a.yaml", &manifests, 0o600);
     assert_accepted(&folder, &body, "");
     folder.write("files/a.yaml", manifests.replace("size: 1", "size: big"), 0o600);
     assert_rejected(&folder, &body, "", "files/a.yaml", "size");
+
     listener.set_nonblocking(true).unwrap();
     assert_eq!(listener.accept().unwrap_err().kind(), ErrorKind::WouldBlock);
     assert!(!Path::new(&folder.path("files/log")).exists());
