@@ -1,5 +1,5 @@
-//! The server's process. It ends unless `create` completes, and when its state is removed, so that
-//! no server runs which the commands cannot find.
+//! The background server process of a cluster. It exits if `create` does not complete, or if the
+//! cluster's state is removed, so that no server runs which the commands cannot find.
 
 use std::ffi::OsString;
 use std::fs::{self, File};
@@ -35,7 +35,7 @@ pub struct Background {
 }
 
 impl Background {
-    /// Leaves the caller's session, and takes the server's lock until the process ends.
+    /// Leaves the caller's session, and holds the server's lock file until the process exits.
     pub fn detach(arguments: &[OsString]) -> Result<Self, Error> {
         let word = |index: usize| arguments.get(index).and_then(|it| it.to_str()).unwrap_or("");
         let cluster = Cluster::named(word(1))?;
@@ -75,12 +75,13 @@ impl Background {
         Ok(settings)
     }
 
-    /// Whether the cluster was created under the name `kind`.
+    /// Whether the cluster was created by this program running as `kind`.
     pub fn is_of_kind(&self) -> bool {
         self.record.topology.is_some()
     }
 
-    /// Fills the kube-system of a kind cluster through `load`, and waits until all is ready.
+    /// Creates the kube-system objects of a kind cluster through `load`, and waits until its nodes
+    /// and system pods are ready. Does nothing for other clusters.
     pub async fn install(
         &self,
         catalog: &Catalog,
@@ -90,13 +91,14 @@ impl Background {
         kind::objects::install(topology, catalog, load).await
     }
 
-    /// Tells `create` that the cluster is ready.
+    /// Writes the cluster's credentials, which tells the waiting `create` that the server is ready.
     pub fn announce(&self, kubeconfig: &Value, unique: Unique) -> Result<(), Error> {
         self.cluster.set_entries(&Entries::new(&self.record.context, kubeconfig, unique))
     }
 }
 
-/// `create` holds the cluster's lock until it has ended, in whichever way.
+/// Waits until `create` exits, which releases the cluster's lock. If `create` did not complete,
+/// removes the cluster and kills this process.
 fn end_unless_created(cluster: &Cluster, id: &str) {
     let _lock = cluster.lock();
     match cluster.record().ok().flatten().filter(|record| record.id == id) {
@@ -107,7 +109,7 @@ fn end_unless_created(cluster: &Cluster, id: &str) {
         }
         None => {}
     }
-    // The start may be blocked on a file, and would not notice another signal.
+    // SIGKILL, because startup may be blocked on a file and would not notice another signal.
     drop(raise(SIGKILL));
 }
 
@@ -117,14 +119,14 @@ fn end_when_removed(cluster: &Cluster, id: &str) {
         drop(rotate_log(cluster));
         thread::sleep(CHECK_INTERVAL);
     }
-    // `delete` has sent its own signal, and a second one would cut the shutdown short.
+    // Wait first: `delete` has sent its own SIGTERM, and a second one would cut the shutdown short.
     for signal in [SIGTERM, SIGKILL] {
         thread::sleep(SHUTDOWN_WAIT);
         drop(raise(signal));
     }
 }
 
-/// Copies and truncates, because the file is open as standard error.
+/// Copies and truncates the log instead of renaming it, because it is open as standard error.
 fn rotate_log(cluster: &Cluster) -> io::Result<()> {
     let [log, older] = LOGS.map(|name| cluster.directory.join(name));
     if fs::metadata(&log)?.len() > LOG_BYTES_MAX {

@@ -28,7 +28,7 @@ pub enum ClusterCommand {
     },
 }
 
-/// Its clap definition.
+/// The clap definition of `apiserver cluster`.
 pub fn parser() -> Command {
     let name = Arg::new("name").value_name("NAME").help("The name of the cluster");
     let file = Arg::new("kubeconfig").long("kubeconfig").value_name("PATH");

@@ -20,7 +20,7 @@ impl FileError {
     }
 }
 
-/// `None` if the file does not exist.
+/// Turns a "not found" error into `None`, and adds `path` to any other error.
 pub(super) fn if_found<T>(result: io::Result<T>, path: &Path) -> Result<Option<T>, FileError> {
     match result {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
@@ -33,14 +33,14 @@ pub(super) fn create_private(directory: &Path) -> Result<(), FileError> {
     created.map_err(FileError::at(directory))
 }
 
-/// A path, and each one that its symbolic links lead to.
+/// The path itself, followed by each path in its chain of symbolic links.
 pub(super) fn names(path: &Path) -> Vec<PathBuf> {
     let follow = |link: &PathBuf| Some(link.with_file_name(fs::read_link(link).ok()?));
     std::iter::successors(Some(path.to_owned()), follow).take(LINKS_MAX).collect()
 }
 
-/// Whether two absolute paths lead to one file. Neither it nor its directory need exist.
-/// Two hard links are two files, because a rename replaces only one.
+/// Whether two absolute paths lead to the same file. Neither the file nor its directory need exist.
+/// Two hard links count as different files, because a rename replaces only one of them.
 pub(super) fn is_same(one: &Path, other: &Path) -> bool {
     let place = |path: &Path| {
         let path = path.canonicalize().ok().or_else(|| names(path).pop())?;

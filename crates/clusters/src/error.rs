@@ -41,10 +41,10 @@ pub enum Error {
     EntriesStay(kubeconfig::Error),
 }
 
-/// Why the server has not applied manifests.
+/// Why the server did not apply manifests.
 #[derive(Debug, thiserror::Error)]
 pub enum LoadError {
-    /// It has responded with 403 and this message.
+    /// The server responded with 403 and this message.
     #[error("{0}")]
     Forbidden(String),
     /// Any other cause.

@@ -1,11 +1,12 @@
-//! Named clusters that keep running between commands: `apiserver cluster`, and the name `kind`.
+//! Named clusters that keep running between commands, for `apiserver cluster` and for this program
+//! when it runs as `kind`.
 //!
 //! `state` is a cluster's directory with its locks. `lifecycle` creates and deletes clusters,
 //! `background` is the server's side of that, and `kubeconfig` changes the user's file.
 //!
-//! A command locks the cluster's directory. The server locks a file in it, and the kernel says who
-//! holds that lock. The server waits for the directory too: if `create` has ended without
-//! completing its record, the server undoes it.
+//! A command locks the cluster's directory. The server locks a file in that directory, and the
+//! kernel reports which process holds that lock. The server also waits for the directory's lock: if
+//! `create` has exited without completing its record, the server removes the cluster.
 
 mod audit_line;
 pub mod background;

@@ -1,5 +1,5 @@
-//! Creates and deletes clusters. Each step is recorded before it is taken, so that whoever comes
-//! after a killed command can undo it.
+//! Creates and deletes clusters. Each step is recorded before it is taken, so that it can be undone
+//! if the command is killed.
 
 use std::fs::{self, File};
 use std::os::fd::RawFd;
@@ -22,7 +22,7 @@ use super::state::{Cluster, Record, Status};
 use super::topology::Topology;
 use super::wait::holds_within;
 
-/// The program name by which the server is started, with the cluster's name, its ID and the flags.
+/// The `argv[0]` of the background server. The cluster's name, its ID and the flags follow.
 pub const SERVER_NAME: &str = "apiserver-cluster";
 
 /// How long a server may take to end after each signal.
@@ -31,14 +31,14 @@ const STOP_WAIT: Duration = Duration::from_secs(5);
 /// What a cluster's server is started with.
 #[derive(Default)]
 pub(super) struct Launch {
-    /// Set if it is created as `kind`.
+    /// Set only for clusters of `kind create`.
     pub(super) topology: Option<Topology>,
     pub(super) flags: Vec<String>,
     /// Files that the flags name, each with its content. [`Cluster::copy`] gives their paths.
     pub(super) copies: Vec<(PathBuf, String)>,
 }
 
-/// Starts a cluster, and makes it the current context. A stopped one of its name is replaced.
+/// Starts a cluster and makes it the current context. Replaces a stopped cluster of the same name.
 pub(super) fn create(
     cluster: &Cluster,
     mut launch: Launch,
@@ -62,7 +62,7 @@ pub(super) fn create(
     };
     let created = start(cluster, &mut record, &launch, files, note);
     if created.is_err() {
-        // The first error is the one to report. What stays is listed as stopped.
+        // Report the original error. If the cleanup fails, the cluster is listed as stopped.
         drop(stop(cluster).and_then(|()| remove(cluster, &record, &Files::default(), note)));
     }
     created
@@ -75,7 +75,7 @@ fn start(
     files: &Files,
     note: Note<'_>,
 ) -> Result<(), Error> {
-    // Before the server writes to a store that outlives it.
+    // Check the kubeconfig first, because the server may write to a store that outlives it.
     check_kubeconfig_path(cluster, files)?;
     kubeconfig::check_add(files, &record.context)?;
 
@@ -107,7 +107,7 @@ fn start(
     record.is_complete = true;
     cluster.set_record(record)?;
     note(&format!("Set kubectl context to {:?}", record.context));
-    // Also with `--quiet`: a passing suite must not be taken for one on a real cluster.
+    // Printed even with `--quiet`, so that nobody thinks that their tests passed on a real cluster.
     notes::print("This cluster is a simulation by apiserver. It runs no containers.");
     Ok(())
 }
@@ -117,8 +117,8 @@ fn is_for_the_caller(line: &str) -> bool {
     !audit_line::is_event(line) && !line.contains("apiserver::started")
 }
 
-/// The server gets none of the caller's descriptors but those that a flag names, as with
-/// `--load <(helm template .)`. A caller would wait for every other pipe to be closed.
+/// Starts the server process. It inherits only the file descriptors that a flag names, as in
+/// `--load <(helm template .)`, because a caller would wait for any other inherited pipe to close.
 fn spawn(cluster: &Cluster, record: &Record, flags: &[String]) -> Result<Child, Error> {
     let open = |path: &Path| {
         File::options().create(true).append(true).mode(0o600).open(path).map_err(Error::file(path))
@@ -168,7 +168,8 @@ pub(super) fn add_entries(
     added
 }
 
-/// The lock of the kubeconfig's directory must not be the cluster's, which the caller holds.
+/// Rejects a kubeconfig in the cluster's directory. Changing a kubeconfig locks its directory, and
+/// the caller already holds that lock.
 fn check_kubeconfig_path(cluster: &Cluster, files: &Files) -> Result<(), Error> {
     match files.is_target_in(&cluster.directory) {
         true => Err(Error::InState(files.target.clone())),
@@ -176,14 +177,15 @@ fn check_kubeconfig_path(cluster: &Cluster, files: &Files) -> Result<(), Error> 
     }
 }
 
-/// Deletes a cluster if it exists and is one that the caller means, and returns its record.
+/// Deletes the cluster if it exists and `is_meant` accepts its record. Returns the record.
 pub(super) fn delete(
     cluster: &Cluster,
     is_meant: fn(&Record) -> bool,
     files: &Files,
     note: Note<'_>,
 ) -> Result<Option<Record>, Error> {
-    // A `create` holds the lock until its server is ready or has ended, which may be never.
+    // `create` holds the cluster's lock until its server is ready or has exited, which may never
+    // happen. So stop a starting server before waiting for that lock.
     if let Some(record) = cluster.record()?
         && let Status::Starting(_) = cluster.status(&record)?
     {
@@ -218,7 +220,7 @@ fn stop(cluster: &Cluster) -> Result<(), Error> {
 
 fn stop_holder(cluster: &Cluster, path: &Path) -> Result<(), Error> {
     let Some(lock) = if_found(File::open(path), path)? else { return Ok(()) };
-    // This ends a server that has yet to take its lock, or that no signal reaches.
+    // Removing the file also stops a server that has not locked it yet, or that no signal reaches.
     if_found(fs::remove_file(path), path)?;
     let holder = || os::lock_holder(&lock).map_err(Error::file(path));
     for signal in [SIGTERM, SIGKILL] {
@@ -240,12 +242,13 @@ pub(super) fn remove(
     note: Note<'_>,
 ) -> Result<(), Error> {
     forget(cluster, record, files, note)?;
-    // It stays if the user has files in it.
+    // The directory stays if the user has files in it.
     drop(fs::remove_dir(&cluster.directory));
     Ok(())
 }
 
-/// If a kubeconfig cannot be changed, the others still are. The record stays for another attempt.
+/// Removes the cluster's entries from every kubeconfig, and then the cluster's files. If one
+/// kubeconfig cannot be changed, the rest still are, and the record stays for another attempt.
 fn forget(cluster: &Cluster, record: &Record, files: &Files, note: Note<'_>) -> Result<(), Error> {
     if let Some(entries) = cluster.entries()? {
         let copies = files.named.iter().filter(|path| kubeconfig::has(path, &entries));

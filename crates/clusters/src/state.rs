@@ -17,7 +17,7 @@ use super::kubeconfig::Entries;
 use super::topology::Topology;
 
 const NAME_BYTES_MAX: usize = 63;
-/// The server's output, and the part before the last rotation.
+/// The server's current log file, and the previous one after a rotation.
 pub(super) const LOGS: [&str; 2] = ["apiserver.log", "apiserver.log.1"];
 const RECORD: &str = "cluster.json";
 const ENTRIES: &str = "credentials.json";
@@ -26,15 +26,15 @@ const COPY_PREFIX: &str = ".mounted-";
 /// What the commands know about a cluster.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct Record {
-    /// Tells this cluster from earlier ones of its name.
+    /// Distinguishes this cluster from earlier ones of the same name.
     pub(super) id: String,
     pub(super) context: String,
-    /// Set if it was created as `kind`.
+    /// Set only for clusters of `kind create`.
     pub(super) topology: Option<Topology>,
-    /// The kubeconfigs that may have its entries, each with the files that kubectl read with it,
-    /// in kubectl's order.
+    /// The kubeconfigs that may have the cluster's entries. Each maps to the files that kubectl
+    /// merged with it, in kubectl's order.
     pub(super) written: BTreeMap<PathBuf, Vec<PathBuf>>,
-    /// Whether `create` came to its end.
+    /// Whether `create` finished.
     pub(super) is_complete: bool,
 }
 
@@ -42,15 +42,15 @@ impl Record {
     /// Adds a kubeconfig, with the files that kubectl reads with it now.
     pub(super) fn add_written(&mut self, path: &Path, merged: Vec<PathBuf>) {
         let list = self.written.entry(path.to_owned()).or_default();
-        // The file alone says nothing about the order.
+        // A list of one file says nothing about the merge order.
         if merged.len() > 1 {
             list.retain(|earlier| !merged.contains(earlier));
             list.splice(..0, merged);
         }
     }
 
-    /// The lists in which kubectl may read a kubeconfig. Each comes again with that file first,
-    /// where a change uncovers the most, because release 9e75e8b7 recorded no order.
+    /// The lists of merged kubeconfigs that include `path`. Release 0.1.3 recorded no order, so
+    /// each list is also returned with `path` first, where removing entries uncovers the most.
     pub(super) fn lists_with(&self, path: &Path) -> Vec<Vec<PathBuf>> {
         let lists = self.written.values().filter(|list| list.iter().any(|it| is_same(it, path)));
         lists.flat_map(|list| [list.clone(), [&[path.to_owned()], &list[..]].concat()]).collect()
@@ -64,7 +64,7 @@ pub(super) enum Status {
     Running(Option<i32>),
 }
 
-/// The place of a cluster, which need not exist.
+/// A cluster's name and state directory. The cluster need not exist.
 #[derive(Debug, Clone)]
 pub(super) struct Cluster {
     pub(super) name: String,
@@ -92,12 +92,12 @@ impl Cluster {
         Ok(names.iter().filter_map(|name| Self::named(name.to_str()?).ok()).collect())
     }
 
-    /// Waits for other commands on this cluster. `None` if it has no directory.
+    /// Locks the cluster's directory, waiting for other commands. `None` if there is no directory.
     pub(super) fn lock(&self) -> Result<Option<File>, Error> {
         let path = &self.directory;
         while let Some(directory) = if_found(File::open(path), path)? {
             directory.lock().map_err(Error::file(path))?;
-            // The command before may have removed it.
+            // The previous holder of the lock may have removed the directory.
             let locked = directory.metadata().map_err(Error::file(path))?;
             if fs::metadata(path).is_ok_and(|present| present.ino() == locked.ino()) {
                 return Ok(Some(directory));
@@ -116,12 +116,12 @@ impl Cluster {
         }
     }
 
-    /// The file that the server locks. The server ends when it is removed.
+    /// The file that the server locks. The server exits when this file is removed.
     pub(super) fn server_lock(&self, id: &str) -> PathBuf {
         self.directory.join(format!("{id}.lock"))
     }
 
-    /// The servers' locks, whichever ID they have: the record may be lost.
+    /// The server lock files of every ID, because the record that has the current ID may be lost.
     pub(super) fn server_locks(&self) -> Result<Vec<PathBuf>, Error> {
         self.files(|name| {
             name.strip_suffix(".lock").is_some_and(|id| uuid::Uuid::try_parse(id).is_ok())
@@ -135,7 +135,7 @@ impl Cluster {
         Ok(meant.map(|file| file.path()).collect())
     }
 
-    /// The place for a changed copy of a mounted file.
+    /// The path for a rewritten copy of a mounted file.
     pub(super) fn copy(&self, number: usize, name: &str) -> PathBuf {
         self.directory.join(format!("{COPY_PREFIX}{number}-{name}"))
     }
@@ -171,7 +171,7 @@ impl Cluster {
         self.write(RECORD, record)
     }
 
-    /// The server writes them when it is ready.
+    /// The cluster's kubeconfig entries, which the server writes when it is ready.
     pub(super) fn entries(&self) -> Result<Option<Entries>, Error> {
         self.read(ENTRIES)
     }
@@ -188,9 +188,9 @@ impl Cluster {
         })
     }
 
-    /// Removes our own files by name, because a flag such as `--data-dir` may point here.
+    /// Removes only our own files, because a flag such as `--data-dir` may point to this directory.
     pub(super) fn clear(&self) -> Result<(), Error> {
-        // A process that is killed in `write` leaves its draft.
+        // A process that is killed in `write` leaves its temporary file behind.
         let drafts =
             self.files(|name| name.starts_with(".tmp") && name.len() == ".tmpXXXXXX".len())?;
         let copies = self.files(|name| name.starts_with(COPY_PREFIX))?;
@@ -215,7 +215,7 @@ impl Cluster {
     }
 }
 
-/// Without HOME it is the account's, so that such a command finds the same clusters, as with kind.
+/// Without HOME, uses the account's home directory, so that the same clusters are found.
 fn home() -> Result<PathBuf, Error> {
     std::env::home_dir().filter(|home| home.is_absolute()).ok_or(Error::NoHome)
 }

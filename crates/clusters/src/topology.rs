@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-/// What the objects of a cluster are made from. Release 9e75e8b7 recorded only the fields that have
-/// no default.
+/// The input from which a kind cluster's objects are made. Release 0.1.3 recorded only the fields
+/// that have no serde default.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Topology {
     pub(super) nodes: Vec<Node>,
@@ -56,7 +56,7 @@ pub(super) struct Taint {
 }
 
 impl Node {
-    /// The name of its Node.
+    /// The name of the Node object.
     pub(super) fn object_name(&self) -> &str {
         self.registered_as.as_deref().unwrap_or(&self.name)
     }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// Whether a condition comes to hold within a time.
+/// Polls `holds` until it returns true. Returns false if `time` passes first.
 pub(super) fn holds_within<E>(
     time: Duration,
     mut holds: impl FnMut() -> Result<bool, E>,

@@ -1,13 +1,13 @@
-//! Hides the messages of two kinds of panic that report no fault of the program.
+//! Hides the messages of two kinds of panic that are not bugs in this program.
 //!
-//! A runtime that shuts down does not wait for tasks that have left their thread for long work. If such
-//! a task then polls a timer, tokio ends it with a panic. The task was about to be dropped anyway.
+//! A runtime that shuts down does not wait for tasks that have left their worker thread for long
+//! work. If such a task then polls a timer, tokio panics. The task was about to be dropped anyway.
 //!
 //! sled panics on some damaged files, and the store turns that into an error.
 
 use std::any::Any;
 
-/// Stops those panics from being printed. All others are printed as before.
+/// Installs a panic hook that skips the expected panics, and passes all others to the earlier hook.
 pub(super) fn hide() {
     let print = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| {

@@ -12,11 +12,11 @@ use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// Every version recognises its own files by this phrase, which is also in the help text.
+/// Every version recognizes its own files by this phrase, which is also in the help text.
 pub(super) const SIGNATURE: &str = "A small Kubernetes API server";
-/// As the first argument, it says that the second is the program's name. POSIX sh cannot set that.
+/// If this is the first argument, the second is the program's name. POSIX sh cannot set `argv[0]`.
 const STARTED_AS: &str = "--started-as";
-/// More than a script with the longest path has.
+/// The read limit for a script. Even one with the longest possible path is smaller.
 const BYTES_MAX: u64 = 64 << 10;
 
 /// A script that starts `own`, which is this program, under the script's name.
@@ -41,7 +41,7 @@ pub(super) fn target(file: &Path) -> Option<PathBuf> {
     Some(OsString::from_vec(words.into_iter().next()?).into())
 }
 
-/// The command line that a script was called with, if a script has passed these arguments.
+/// The script's own command line, if this process was started by one of these scripts.
 pub(super) fn original(arguments: &[OsString]) -> Option<&[OsString]> {
     match arguments {
         [_, flag, _, ..] if flag == STARTED_AS => Some(&arguments[2..]),
@@ -49,7 +49,7 @@ pub(super) fn original(arguments: &[OsString]) -> Option<&[OsString]> {
     }
 }
 
-/// Replaces this process with one that has this command line, so that tools which look for
+/// Re-executes this program with `name` as `argv[0]`, so that tools which look for
 /// `DIRECTORY/kube-apiserver` among the processes find it. Returns only if that fails.
 pub(super) fn restart_as(name: &OsString, arguments: &[OsString]) -> io::Error {
     match std::env::current_exe() {

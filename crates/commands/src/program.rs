@@ -44,7 +44,7 @@ pub fn main(server: &dyn Server) -> ExitCode {
     };
     let added = std::env::var_os(variable::NAME).filter(|value| !value.is_empty());
     let is_envtest = arguments.first().is_some_and(|it| Persona::of(it) == Persona::KubeApiserver);
-    // envtest hides the server's output. Whoever has set the variable must learn what came of it.
+    // envtest hides the server's output, but whoever set `APISERVER_FLAGS` must see the result.
     let report = |text: &str| {
         if is_envtest
             && added.is_some()
@@ -105,7 +105,8 @@ pub fn main(server: &dyn Server) -> ExitCode {
     }
 }
 
-/// Lets `pgrep etcd` find a stand-in that a script has started, which has the name of our file.
+/// Sets the process name from `argv[0]`, so that `pgrep etcd` finds a stub that a launcher script
+/// has started. Otherwise the process would be named after our executable.
 fn name_process(arguments: &[OsString]) {
     if let Some(program) = arguments.first()
         && Persona::of(program) != Persona::Own
@@ -115,7 +116,8 @@ fn name_process(arguments: &[OsString]) {
     }
 }
 
-/// Runs the program if its name is one with a command line of its own.
+/// Handles the program names that have their own command line: `setup-envtest`, `kind` and
+/// `apiserver-cluster`. Returns `None` for any other name.
 fn under_another_name(
     arguments: &[OsString],
     parent: Parent,
@@ -179,7 +181,8 @@ fn announce(Settings { config, .. }: &Settings, url: &str) {
         false => String::new(),
     };
     let line = format!("Ready at {url}{next}");
-    // A reader that has stalled must neither lose this line nor keep the server from serving.
+    // Write on another thread, so that a blocked standard output neither loses this line nor keeps
+    // the server from serving.
     let (writing, written) = std::sync::mpsc::sync_channel::<()>(0);
     std::thread::spawn(move || drop((writeln!(std::io::stdout(), "{line}"), writing)));
     let _ended = written.recv_timeout(Duration::from_secs(1));
@@ -219,7 +222,8 @@ pub fn until_stopped(
             tokio::spawn(async move {
                 parent.ended().await;
                 stop.cancel();
-                // A launcher such as kwokctl exits on purpose, and its user finds only this log.
+                // A launcher such as kwokctl exits on purpose, and this log is its user's only
+                // clue.
                 tracing::warn!(
                     "stopping, because the parent process has exited; to outlive it, as under \
                      kwokctl, the server needs --kubelet-client-certificate, \

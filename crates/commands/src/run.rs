@@ -1,4 +1,4 @@
-//! `apiserver run`: a temporary server around one command.
+//! `apiserver run`: runs one command against a temporary server.
 
 use std::ffi::OsString;
 use std::io;
@@ -50,7 +50,7 @@ pub(super) fn run(
     Run { settings, program, arguments, context }: Run,
     server: &dyn Server,
 ) -> Result<ExitStatus, RunError> {
-    // Signals are caught only after the start, so that Ctrl-C can end a slow one.
+    // Signals are caught only after the server has started, so that Ctrl-C can end a slow start.
     let mut server = server.start_temporary(*settings)?;
 
     let caught = os::not_ignored(FORWARDED).chain([SIGCHLD]);
@@ -69,7 +69,7 @@ pub(super) fn run(
     let child =
         Command::new(&program).args(arguments).env_clear().envs(&environment.variables).spawn();
     let child = child.map_err(|source| RunError::Spawn { program, source })?;
-    // Raised after the spawn, so that the command inherits the original limit.
+    // The open file limit is raised after the spawn, so that the command inherits the original one.
     os::raise_limit();
     let status = wait(child, &mut signals).map_err(RunError::Wait)?;
     if let Err(error) = environment.hand_back() {
@@ -85,8 +85,9 @@ fn wait(mut child: Child, signals: &mut SignalsInfo<WithOrigin>) -> io::Result<E
             return Ok(status);
         }
         for origin in signals.wait() {
-            // The terminal sends Ctrl-C to the whole process group. A second copy would tell many
-            // programs to skip their cleanup. But some, such as `timeout`, leave the group.
+            // The terminal sends Ctrl-C to the whole process group, and a second signal makes many
+            // programs skip their cleanup. So it is forwarded only if the command has left the
+            // group, as `timeout` does.
             let has_own_copy = matches!(origin.signal, SIGINT | SIGQUIT)
                 && os::is_from_keyboard(origin.process.map(|sender| sender.pid))
                 && !os::has_group(&child);
@@ -100,8 +101,8 @@ fn wait(mut child: Child, signals: &mut SignalsInfo<WithOrigin>) -> io::Result<E
     }
 }
 
-/// Ends the program with a command's exit code, or dies of SIGINT if the command did. A shell script
-/// stops at Ctrl-C only if its child dies of that signal, and goes on after an exit with 130.
+/// Returns the command's exit code, or dies of SIGINT if the command did. A shell script stops at
+/// Ctrl-C only if its child dies of that signal, and continues after an exit with code 130.
 pub(super) fn end_as(status: ExitStatus) -> ExitCode {
     // The first process of a container cannot kill itself.
     if status.signal() == Some(SIGINT) && std::process::id() != 1 {

@@ -1,9 +1,9 @@
-//! The environment of the command of `apiserver run` and `stale-check`. No variable in it leads a
-//! client to another cluster, or makes a shell or make set one that does. A proxy is not asked for
-//! the server.
+//! The environment for the command that `apiserver run` or `stale-check` runs. No variable in it
+//! points a client at another cluster, or makes a shell or make set such a variable. Requests to
+//! the server bypass any HTTP proxy.
 //!
-//! The pytest plugin does the same in `_environment.py` and `_proxies.py`, and has the files that
-//! both use.
+//! The pytest plugin does the same in `_environment.py` and `_proxies.py`. Its package has the
+//! data files that both implementations use.
 
 use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
@@ -20,28 +20,28 @@ const START_UP_FILE: &str =
     include_str!("../../../packaging/python/pytest_apiserver/keep_cluster.sh");
 const MAKEFILE: &str = include_str!("../../../packaging/python/pytest_apiserver/keep_cluster.mk");
 
-/// Each names a file that shells read at their start; the last names its directory.
+/// `BASH_ENV` and `ENV` name a shell's startup file, and `ZDOTDIR` the directory of zsh's.
 const START_UP_VARIABLES: [&str; 3] = ["BASH_ENV", "ENV", "ZDOTDIR"];
-/// Through these, the command line of one make overrides the environment of the next.
+/// Variables through which the command line of a make overrides the environment of a sub-make.
 const MAKE_VARIABLES: [&str; 4] = ["MAKEFLAGS", "GNUMAKEFLAGS", "MFLAGS", "MAKEOVERRIDES"];
-/// Each names a proxy, in upper or lower case.
+/// Variables that name a proxy. Their lower-case forms count too.
 const PROXY_VARIABLES: [&str; 3] = ["HTTPS_PROXY", "HTTP_PROXY", "ALL_PROXY"];
 
 pub(super) struct Environment {
     pub(super) variables: BTreeMap<OsString, OsString>,
-    /// Our file for `BASH_ENV`, the text that it began with, and the user's file.
+    /// Our file for `BASH_ENV`, its initial text, and the path of the user's file.
     bash_env: Option<(PathBuf, String, OsString)>,
 }
 
 impl Environment {
-    /// Derives it from this process's environment. The files that it names go into `directory`.
+    /// Derives the environment from this process's. Generated files are written to `directory`.
     pub(super) fn new(url: &str, kubeconfig: &Path, directory: &Path) -> io::Result<Self> {
         let kept = std::env::vars_os().filter(|(name, value)| {
             !chooses_cluster(name.as_bytes()) && !is_redirecting_function(name, value)
         });
         let mut this = Self { variables: kept.collect(), bash_env: None };
         this.set("KUBECONFIG", kubeconfig);
-        // Terraform's providers read only this one.
+        // Terraform's providers read this variable instead of `KUBECONFIG`.
         this.set("KUBE_CONFIG_PATH", kubeconfig);
         // kubectl would leave a discovery cache in ~/.kube for every port.
         this.variables.entry("KUBECACHEDIR".into()).or_insert(directory.join("cache").into());
@@ -77,20 +77,21 @@ impl Environment {
         self.variables.insert(name.into(), value.into());
     }
 
-    /// Go's clients never ask a proxy for a loopback address, but curl and Python do.
+    /// Adds the server to `NO_PROXY`. Go never uses a proxy for loopback, but curl and Python do.
     fn bypass_proxy(&mut self, url: &str) {
-        // Under macOS, `no_proxy` alone would make Python ignore the system's proxy.
+        // Do nothing without a proxy variable: on macOS, setting only `no_proxy` would make Python
+        // ignore the system's proxy.
         let is_set = |name: &&str| self.get(name).or(self.get(&name.to_lowercase())).is_some();
         if !PROXY_VARIABLES.iter().any(is_set) {
             return;
         }
 
-        // curl takes no port, and httpx fails on brackets.
+        // Only the bare host, because curl does not accept a port, and httpx fails on brackets.
         let address = url.trim_start_matches("https://");
         let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
         let hosts = ["localhost", "127.0.0.1", host.trim_matches(['[', ']'])];
 
-        // Clients prefer different spellings, and read the other one only in its absence.
+        // Some clients prefer the upper-case name and some the lower-case one, so set both.
         let lists = [("NO_PROXY", "no_proxy"), ("no_proxy", "NO_PROXY")].map(|(name, other)| {
             (name, with_hosts(self.get(name).or(self.get(other)).unwrap_or_default(), &hosts))
         });
@@ -129,8 +130,8 @@ impl Environment {
         Ok(())
     }
 
-    /// An override gets the value that its variable has here. If it were dropped, a default in the
-    /// Makefile would take its place.
+    /// Rewrites each override of a cluster or startup file variable in `MAKEFLAGS` to the value in
+    /// this environment. If the override were dropped, a default in the Makefile would apply.
     fn corrected_make_flags(&self, flags: &OsStr, directory: &Path) -> OsString {
         let mut is_escaped = false;
         let words = flags.as_bytes().split(|byte| {
@@ -166,7 +167,7 @@ impl Environment {
     }
 }
 
-/// A value of `NO_PROXY` that also has these hosts.
+/// Adds `hosts` to a value of `NO_PROXY`.
 fn with_hosts(list: &OsStr, hosts: &[&str]) -> OsString {
     let mut list = list.to_owned();
     for host in hosts {
@@ -196,8 +197,8 @@ fn names_cluster(text: &str) -> bool {
     identifiers(text).any(|name| chooses_cluster(name.as_bytes()))
 }
 
-/// Whether a value of `ENV` needs our file. Many other programs have a variable of that name.
-/// POSIX wants an absolute path in it, so `ENV=dev.env` is theirs.
+/// Whether a value of `ENV` names a shell startup file that may choose a cluster. Many other
+/// programs use `ENV` too. POSIX requires an absolute path, so `ENV=dev.env` is not for a shell.
 fn is_for_shells(value: &OsStr) -> bool {
     let sets_cluster = |text: Vec<u8>| names_cluster(&String::from_utf8_lossy(&text));
     match value.as_bytes() {
@@ -211,7 +212,7 @@ fn identifiers(text: &str) -> impl Iterator<Item = &str> {
     text.split(|it: char| !it.is_ascii_alphanumeric() && it != '_').filter(|it| !it.is_empty())
 }
 
-/// A word of `MAKEFLAGS`, which make expands once before the value is expanded.
+/// Formats `name=value` for `MAKEFLAGS`. make expands the value twice, so `$` becomes `$$$$`.
 fn make_override(name: &str, value: &OsStr) -> Vec<u8> {
     let escaped = value.as_bytes().iter().flat_map(|&byte| match byte {
         b'$' => vec![byte; 4],
@@ -221,13 +222,13 @@ fn make_override(name: &str, value: &OsStr) -> Vec<u8> {
     name.bytes().chain(*b"=").chain(escaped).collect()
 }
 
-/// Whether a variable is an exported function of bash that hides a program and chooses its cluster.
+/// Whether a variable is an exported bash function that shadows a program and chooses its cluster.
 fn is_redirecting_function(name: &OsStr, value: &OsStr) -> bool {
     let name = name.to_string_lossy();
     let Some((_, name)) = name.split_once("BASH_FUNC") else { return false };
     let program = name.trim_matches(['_', '<', '>', '%', '(', ')']);
     let body = value.to_string_lossy().replace(['"', '{'], "").replace('=', " ");
-    // To read the variable is harmless.
+    // A function that only reads such a variable is harmless.
     let body = body.replace("--kubeconfig $KUBECONFIG", "").replace('$', "_");
     (body.contains("--kubeconfig") || names_cluster(&body))
         && shell::on_path(Path::new(program)).is_some()

@@ -14,7 +14,7 @@ pub type ServerError = Box<dyn std::error::Error + Send + Sync>;
 
 /// The ways to run or check a server.
 pub trait Server {
-    /// Serves until the process is stopped. `on_ready` is told the URL.
+    /// Serves until the process is stopped. Calls `on_ready` with the URL once the server is ready.
     fn serve(
         &self,
         settings: &Settings,
@@ -32,7 +32,7 @@ pub trait Server {
     /// Sends the log of temporary servers to standard error.
     fn start_logging(&self, config: &Config);
 
-    /// How `kind-config` checks the files of a start.
+    /// The function with which `kind-config` checks the files that the server reads at startup.
     fn file_check(&self) -> CheckFiles;
 
     /// Waits until the server in the same container is ready.
@@ -44,7 +44,7 @@ pub trait TemporaryServer {
     /// `https://HOST:PORT`, as in the kubeconfig.
     fn url(&self) -> &str;
 
-    /// Makes this the current context. The error has the names of all contexts.
+    /// Makes `name` the current context. If it does not exist, the error lists all contexts.
     fn use_context(&mut self, name: &str) -> Result<(), Vec<&'static str>>;
 
     /// Writes a kubeconfig with all contexts.

@@ -21,7 +21,7 @@ pub(super) enum LoadError {
     Read(String, io::Error),
 }
 
-/// As Go words a system call's error.
+/// Formats an OS error as Go does: in lower case, without the error number.
 fn reason(error: &io::Error) -> String {
     error.to_string().split(" (os error").next().unwrap_or_default().to_lowercase()
 }
@@ -58,8 +58,8 @@ pub(super) fn run(
     Ok(())
 }
 
-/// Reads a pipe to its end, or the program that writes it would fail. Of a file, one byte shows
-/// that it can be read.
+/// Reads a pipe or socket to its end, so that the program that writes it does not fail. From any
+/// other file it reads one byte, which shows that the file is readable.
 fn read(archive: &File) -> io::Result<()> {
     let kind = archive.metadata()?.file_type();
     let limit = if kind.is_fifo() || kind.is_socket() { u64::MAX } else { 1 };

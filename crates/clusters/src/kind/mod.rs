@@ -1,4 +1,5 @@
-//! The program under the name `kind`. It sees only the clusters that were created under that name.
+//! The commands of this program when it runs as `kind`. They see only the clusters that were
+//! created by `kind create`, not by `apiserver cluster create`.
 
 mod config;
 mod load;
@@ -36,7 +37,7 @@ enum Error {
     Load(#[from] LoadError),
 }
 
-/// Makefiles and pytest-kind put the version into the name, as in `kind-v0.30.0`.
+/// Whether the program's name is `kind`. Makefiles and pytest-kind add a version: `kind-v0.30.0`.
 pub fn is_name(program: &OsStr) -> bool {
     let name = Path::new(program).file_name().and_then(OsStr::to_str).unwrap_or_default();
     name == "kind" || name.starts_with("kind-v")
@@ -77,7 +78,7 @@ pub fn run(arguments: &[OsString]) -> Exit {
     output.map_or_else(|error| Exit::Failure(format!("ERROR: {action}{error}\n")), Exit::Success)
 }
 
-/// This program stands where kind names its Go release.
+/// The output of `kind version`, with this program's version in place of the Go version.
 fn long_version() -> String {
     let system = std::env::consts::OS.replace("macos", "darwin");
     let machine = std::env::consts::ARCH.replace("x86_64", "amd64").replace("aarch64", "arm64");
@@ -85,7 +86,7 @@ fn long_version() -> String {
 }
 
 impl Name {
-    /// As in kind, even an empty `--name` overrides the variable.
+    /// The cluster's name. As in kind, even an empty `--name` overrides `KIND_CLUSTER_NAME`.
     fn text(&self, configured: Option<String>) -> String {
         let given = self.name.clone().or_else(|| std::env::var("KIND_CLUSTER_NAME").ok());
         let name = given.into_iter().chain(configured).find(|name| !name.is_empty());
@@ -97,7 +98,7 @@ impl Name {
     }
 }
 
-/// `None` for a name that no cluster can have. kind checks names only when it creates one.
+/// `None` if the name is invalid, which is no error: kind validates names only on `create`.
 fn if_valid(name: &str) -> Result<Option<Cluster>, ClusterError> {
     match Cluster::named(name) {
         Err(ClusterError::Name { .. }) => Ok(None),
@@ -122,7 +123,7 @@ fn running_nodes(cluster: &Cluster) -> Vec<String> {
     running(cluster).map_or(Vec::new(), |(record, _)| node_names(&record))
 }
 
-/// As Go prints a list of strings with `%q`.
+/// Formats a list of strings as Go's `%q` does.
 fn quoted(names: &[String]) -> String {
     format!("{names:?}").replace(", ", " ")
 }
@@ -139,9 +140,13 @@ fn create(command: Create, note: Note<'_>) -> Result<(), Error> {
     let cluster = target.name.cluster(config.name.clone())?;
     let mut warnings = config::Warnings::default();
     let plan = config::plan(config, &cluster, image.as_deref(), &mut warnings);
-    warnings.0.iter().for_each(|warning| note(&format!("WARNING: {warning}")));
+    for warning in &warnings.0 {
+        note(&format!("WARNING: {warning}"));
+    }
     let config::Plan { launch, reached } = plan?;
-    reached.iter().for_each(|line| note(line));
+    for line in &reached {
+        note(line);
+    }
     let files = Files::find(target.kubeconfig.as_deref())?;
     note(&format!("Creating cluster {:?} ...", cluster.name));
     Ok(lifecycle::create(&cluster, launch, &files, note)?)
@@ -193,7 +198,7 @@ fn delete_one(name: &str, files: &Files, note: Note<'_>) -> Result<bool, Error> 
 fn get(command: Get, note: Note<'_>) -> Result<String, Error> {
     let (names, if_none): (Vec<String>, _) = match command {
         Get::Kubeconfig { name, .. } => return Ok(running(&name.cluster(None)?)?.1.to_yaml()),
-        // Callers create a cluster unless it is listed, so a stopped one is not.
+        // Scripts create a cluster unless it is listed, so stopped clusters are left out.
         Get::Clusters => {
             let clusters = Cluster::all()?.into_iter().filter(|it| running(it).is_ok());
             (clusters.map(|it| it.name).collect(), "No kind clusters found.".to_owned())
@@ -224,7 +229,7 @@ fn export_kubeconfig(target: &Target, note: Note<'_>) -> Result<(), Error> {
     Ok(())
 }
 
-/// Also of a stopped cluster, whose log says why it stopped.
+/// Works for a stopped cluster too, because its log says why it stopped.
 fn export_logs(name: &Name, directory: Option<PathBuf>, note: Note<'_>) -> Result<String, Error> {
     let cluster = name.cluster(None)?;
     cluster.record()?.filter(is_kind).ok_or_else(|| ClusterError::Unknown(cluster.name.clone()))?;

@@ -18,12 +18,12 @@ pub const ADMINISTRATORS: &str = "kubeadm:cluster-admins";
 const SYSTEM: &str = "kube-system";
 const COMPONENTS: [&str; 4] =
     ["etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler"];
-/// The most that one node gets: the components, kindnet, kube-proxy and two of CoreDNS.
+/// The most system pods on one node: four components, kindnet, kube-proxy and two CoreDNS pods.
 const SYSTEM_PODS: u32 = 8;
 const READY_WAIT: Duration = Duration::from_secs(60);
 
-/// What the start loads: the nodes, before the simulation would create plain ones, and the
-/// administrator's permissions, which must hold from the first request on.
+/// The objects that are loaded at startup: the Nodes, before the simulation would create default
+/// ones, and the administrator's ClusterRoleBinding, which the first request already needs.
 pub(crate) fn initial(topology: &Topology, release: Release) -> ManifestSource {
     let is_alone = topology.nodes.len() == 1;
     let nodes = topology.nodes.iter().map(|it| node(it, is_alone, release));
@@ -38,8 +38,8 @@ pub(crate) fn initial(topology: &Topology, release: Release) -> ManifestSource {
 }
 
 fn node(node: &Node, is_alone: bool, release: Release) -> Value {
-    let (name, Node { role, labels: own, provider_id, taints, pod_ranges, .. }) =
-        (node.object_name(), node);
+    let name = node.object_name();
+    let Node { role, labels: own, provider_id, taints, pod_ranges, .. } = node;
     // A label's value has at most 63 characters.
     let hostname = name.get(..63).unwrap_or(name).trim_end_matches(['-', '.']);
     let mut labels = json!({
@@ -81,8 +81,8 @@ fn node(node: &Node, is_alone: bool, release: Release) -> Value {
     })
 }
 
-/// Fills kube-system, and waits until all is ready. It follows the start, because a mirror pod
-/// names the uid of its Node.
+/// Creates the objects of kube-system, and waits until the nodes and system pods are ready. This
+/// runs after startup, because a mirror pod refers to the UID of its Node.
 pub(crate) async fn install(
     topology: &Topology,
     catalog: &Catalog,
@@ -117,7 +117,7 @@ pub(crate) async fn install(
         Err(cause) => return Err(Error::System(cause)),
     };
 
-    // As in kind, the nodes then keep their `not-ready` taint.
+    // Without this controller the nodes keep their `not-ready` taint, as in kind, so do not wait.
     if topology.disables("nodelifecycle") {
         return Ok(());
     }
@@ -135,7 +135,7 @@ pub(crate) async fn install(
     tokio::time::timeout(READY_WAIT, settled).await.map_err(|_| Error::NotReady)
 }
 
-/// The tenth address of the Service range, whose first is that of the Service `kubernetes`.
+/// The tenth address of the Service range. The Service `kubernetes` has the first.
 fn dns_address(served: &Served) -> Option<IpAddr> {
     let first = served.object("", "services", "default", "kubernetes")?;
     Some(match first["spec"].text("clusterIP").parse().ok()? {
@@ -202,7 +202,7 @@ fn takes_pods(served: &Served, node: &Node) -> bool {
     !taints.any(|it| it["key"] == "node.kubernetes.io/not-ready" && it["effect"] == "NoSchedule")
 }
 
-/// Whether CoreDNS tolerates the node's taints. As in kind, it stays pending if no node takes it.
+/// Whether CoreDNS tolerates the node's taints. As in kind, it stays Pending if no node fits.
 fn takes_dns(node: &Node) -> bool {
     node.taints.iter().all(|Taint { key, value, effect }| {
         let is_usual =

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::{ArgAction, Args, Parser, Subcommand};
 
-/// The release of kind whose command line this is.
+/// The version of kind whose command line is imitated.
 pub(super) const VERSION: &str = "0.32.0";
 
 /// Stand in for kind, with simulated clusters that run no containers

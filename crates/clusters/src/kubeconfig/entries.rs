@@ -1,10 +1,11 @@
-//! A cluster's entries, and how they are recognised in a kubeconfig. The name proves nothing,
-//! because kind overwrites entries of the same name. The user may have edited any field.
+//! A cluster's kubeconfig entries, and how to recognize them in the user's file. The name proves
+//! nothing, because kind overwrites entries of the same name. The user may have edited any field.
 //!
-//! A user is ours by its client certificate, and a context by the cluster that it names. A cluster
-//! is ours by its CA, whatever the address. Without a CA, the user and the port decide. A CA that
-//! other servers may share also needs our user, and the port if the user's certificate may be
-//! shared too.
+//! - A user entry is ours if it has our client certificate.
+//! - A context is ours if it names our cluster entry.
+//! - A cluster entry is ours if it has our CA, whatever its address. If it has no CA, the user and
+//!   the port must match. If other servers may share the CA, the user must match too, and so must
+//!   the port if they may also share the client certificate.
 
 use api::json::Fields as _;
 use base64::Engine as _;
@@ -18,10 +19,10 @@ use super::text::{self, CLUSTERS, CONTEXTS, CURRENT, LISTS, USERS};
 
 const AUTHORITY: &str = "certificate-authority";
 const CERTIFICATE: &str = "client-certificate";
-/// kubectl rejects these fields beside ours.
+/// Fields that conflict with our inline certificates, so that kubectl would reject the entry.
 const CONFLICTING: [&str; 4] = [AUTHORITY, "insecure-skip-tls-verify", CERTIFICATE, "client-key"];
 
-/// A cluster, a user and a context of one name.
+/// The cluster, user and context entries of one cluster, which all have the same name.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Entries {
     pub(super) name: String,
@@ -31,16 +32,16 @@ pub(crate) struct Entries {
     unique: Unique,
 }
 
-/// Which certificates no other server can have. Those in files or in etcd may be shared.
+/// Which certificates are unique to this server. Certificates from files or etcd may be shared.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub struct Unique {
-    /// The CA's.
+    /// Whether the CA certificate is unique.
     pub authority: bool,
-    /// The administrator's.
+    /// Whether the administrator's client certificate is unique.
     pub user: bool,
 }
 
-/// Whose the entry of our name in one list is.
+/// Who owns the entry that has our name in one list of a kubeconfig. `Nobody` if there is none.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Owner {
     Nobody,
@@ -59,7 +60,7 @@ impl Entries {
         }
     }
 
-    /// Stands for a cluster that has yet to start. No entry in any file is its own.
+    /// A placeholder for a cluster that has not started yet. It matches no entry in any file.
     pub(super) fn planned(name: &str) -> Self {
         let cluster = json!({ "server": "" });
         let user = json!({ "token": uuid::Uuid::new_v4().to_string() });
@@ -120,7 +121,7 @@ impl Entries {
         if trusted.is_empty() {
             return credentials == Owner::We && has_port;
         }
-        // Each kind cluster has an administrator of its own, also those of release 9e75e8b7.
+        // Every kind cluster has a unique administrator, even if release 0.1.3 did not record that.
         let is_user_unique = self.unique.user || self.name.starts_with("kind-");
         let is_only_ours = match credentials {
             _ if self.unique.authority => true,

@@ -1,4 +1,4 @@
-//! Why a kubeconfig is not changed.
+//! Errors of reading and changing a kubeconfig.
 
 use std::path::PathBuf;
 

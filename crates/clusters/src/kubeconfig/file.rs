@@ -1,8 +1,9 @@
-//! Locks a kubeconfig as kubectl does, and replaces it in one step.
+//! Locks a kubeconfig as kubectl does, and replaces it atomically.
 //!
-//! kubectl's lock is the existence of `FILE.lock`, which outlives a killed holder. Ours is a symbolic
-//! link with a known text, made while the kernel locks the directory for us. So whoever has the
-//! directory and finds such a link knows that it is stale. No other lock file is ever removed.
+//! kubectl locks a file by creating `FILE.lock`, which stays behind if kubectl is killed. Our lock
+//! file is a symbolic link with a known target, and is created only while we hold a kernel lock on
+//! the directory. So a command that has locked the directory and finds such a link knows that it is
+//! stale. No other program's lock file is ever removed.
 //!
 //! The new file keeps the mode, the owner and, on Linux, the ACL. Its group may change only if the
 //! mode gives the group the same rights as others. A read-only file is an error.
@@ -20,13 +21,13 @@ use super::signals::DeferredSignals;
 use crate::disk::{FileError, create_private, if_found, names};
 use crate::wait::holds_within;
 
-/// For a queue of our own commands.
+/// How long to wait for the directory's lock, for which many of our commands may be queued.
 const DIRECTORY_WAIT: Duration = Duration::from_secs(60);
-/// For kubectl, which needs milliseconds.
+/// How long to wait for kubectl's lock file, which kubectl holds for milliseconds.
 const LOCK_FILE_WAIT: Duration = Duration::from_secs(3);
 
 pub(super) struct Locked {
-    /// The file behind all links. It need not exist.
+    /// The kubeconfig, with symbolic links resolved. It need not exist.
     target: PathBuf,
     lock_files: Vec<PathBuf>,
     _directory: File,
@@ -47,7 +48,7 @@ impl Locked {
             _directory: directory,
             _signals: DeferredSignals::new(),
         };
-        // kubectl locks the name that it is given, which may be any of these.
+        // kubectl locks the path that it is given, which may be any link in the chain.
         for lock in names.iter().map(|name| name.with_added_extension("lock")) {
             if !holds_within(LOCK_FILE_WAIT, || try_lock(&lock)).map_err(FileError::at(&lock))? {
                 return Err(Error::Locked(lock));
@@ -64,7 +65,8 @@ impl Locked {
         })
     }
 
-    /// Writes the new file beside the old one, for the time of a call.
+    /// Writes the new content to a temporary file beside the target, calls `then`, and removes the
+    /// temporary file.
     fn with_draft(
         &self,
         text: &str,
@@ -82,7 +84,8 @@ impl Locked {
         Ok(used.map_err(FileError::at(&self.target))?)
     }
 
-    /// Always the same name, so that the next command removes what a killed one has left.
+    /// The temporary file's name is fixed, so that the next command removes a killed one's
+    /// leftover.
     fn draft(&self) -> PathBuf {
         self.target.with_added_extension("apiserver-draft")
     }
@@ -90,18 +93,21 @@ impl Locked {
 
 impl Drop for Locked {
     fn drop(&mut self) {
-        self.lock_files.iter().for_each(|lock| drop(fs::remove_file(lock)));
+        for lock in &self.lock_files {
+            drop(fs::remove_file(lock));
+        }
     }
 }
 
-/// Fails if [`Locked::replace`] would, and leaves nothing.
+/// Fails if [`Locked::replace`] would fail. Leaves no files behind.
 pub(super) fn check_replace(path: &Path, text: &str) -> Result<(), Error> {
     let names = names(path);
     let exists = |path: &&Path| path.symlink_metadata().is_ok();
     if names.iter().all(|name| name.parent().as_ref().is_some_and(exists)) {
         return Locked::new(path)?.with_draft(text, |_, _| Ok(()));
     }
-    // The file's directory has yet to be created, and each link to it gets a lock.
+    // The file's directory does not exist yet. Check that it can be created, and that a lock file
+    // can be created beside each symbolic link to the file.
     for above in names.iter().filter_map(|name| name.ancestors().skip(1).find(exists)) {
         tempfile::tempdir_in(above).map_err(FileError::at(path))?;
     }
@@ -122,7 +128,7 @@ fn lock_directory(path: &Path) -> Result<File, Error> {
 fn try_lock(lock: &Path) -> io::Result<bool> {
     // On a network file system, the directory's lock may hold only for this machine.
     let mark = PathBuf::from(format!("held-by-apiserver@{}", os::hostname().unwrap_or_default()));
-    // Some file systems have no links.
+    // Fall back to a regular file, because some file systems have no symbolic links.
     match symlink(&mark, lock).or_else(|_| File::create_new(lock).map(drop)) {
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
             Ok(fs::read_link(lock).is_ok_and(|text| text == mark))

@@ -1,5 +1,5 @@
-//! Adds a cluster to the user's kubeconfig and removes it. Each change is judged by where kubectl
-//! goes afterwards (`view`). `entries` says which entries are ours, `text` changes only their
+//! Adds a cluster to the user's kubeconfig and removes it. `view` computes which cluster kubectl
+//! would use after a change. `entries` says which entries are ours, `text` changes only their
 //! lines, and `file` locks and replaces the file.
 
 mod entries;
@@ -24,12 +24,13 @@ use self::text::CURRENT;
 use self::view::{Destination, View};
 use super::notes::{self, Note};
 
-/// Fails if a file that kubectl reads with the target has the name, or cannot be read.
+/// Fails if the target, or a file that kubectl merges with it, has an entry with this name or
+/// cannot be read.
 pub(super) fn check_name(files: &Files, name: &str) -> Result<(), Error> {
     View::read(&files.merged_with(&files.target))?.check_name(&Entries::planned(name))
 }
 
-/// Fails if [`add`] would for a new cluster of this name, and changes nothing.
+/// Fails if [`add`] would fail for a new cluster of this name. Changes nothing.
 pub(super) fn check_add(files: &Files, name: &str) -> Result<(), Error> {
     let (_, changed) = plan_add(files, &Entries::planned(name))?;
     file::check_replace(&files.target, &changed.into_text()?)
@@ -40,7 +41,7 @@ pub(super) fn add(files: &Files, entries: &Entries) -> Result<(), Error> {
     let locked = Locked::new(&files.target)?;
     let (after, changed) = plan_add(files, entries)?;
     locked.replace(&changed.into_text()?)?;
-    // Also with `--quiet`: the next command would not go to this cluster.
+    // Printed even with `--quiet`, because the next kubectl command would not reach this cluster.
     if files.is_target_unread {
         notes::print("WARNING: kubectl reads no kubeconfig, because KUBECONFIG names no file");
     } else if after.destination(entries) != Destination::Ours
@@ -67,7 +68,8 @@ pub(super) fn has(path: &Path, entries: &Entries) -> bool {
     Source::read(path).is_ok_and(|source| entries.owners(&source).contains(&Owner::We))
 }
 
-/// Removes the entries that are still ours. `lists` are those in which kubectl may read the file.
+/// Removes the entries that are still ours. Each item of `lists` is a list of kubeconfigs that
+/// kubectl may merge, and includes `path`.
 pub(super) fn remove(
     path: &Path,
     entries: &Entries,
@@ -81,7 +83,7 @@ pub(super) fn remove(
         keep_off_namesake(path, entries, list, note)?;
     }
 
-    // Also without a file, because the lock clears what a killed command has left.
+    // Lock even if the file is missing, because locking removes a killed command's leftovers.
     let locked = match Locked::new(path) {
         Err(_) if path.try_exists().is_ok() && !path.is_file() => return Ok(()),
         locked => locked?,
@@ -99,7 +101,7 @@ pub(super) fn remove(
     if source.document.current() == name {
         let mut cleared = source.clone();
         cleared.document.set(CURRENT, "");
-        // With an empty one here, kubectl goes on to the current context of the next file.
+        // If `current-context` is empty in this file, kubectl uses that of the next file.
         let is_harmless = |before: View| {
             let after = before.with(&cleared);
             after.has_no_current_but(name)
@@ -118,8 +120,8 @@ pub(super) fn remove(
     locked.replace(&source.into_text()?)
 }
 
-/// Our entries in `path` may hide another cluster's in a later file. If the current context would
-/// lead there once they are gone, it gets a name that leads nowhere.
+/// Our entries in `path` may hide another cluster's entries of the same name in a later file. If
+/// removing ours would send kubectl to that cluster, sets `current-context` to an undefined name.
 fn keep_off_namesake(
     path: &Path,
     entries: &Entries,

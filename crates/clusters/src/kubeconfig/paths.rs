@@ -6,13 +6,14 @@ use crate::disk::{FileError, is_same, names};
 
 #[derive(Default)]
 pub(crate) struct Files {
-    /// That of `--kubeconfig`, or else those of the environment.
+    /// The file of `--kubeconfig`, or else the files of `KUBECONFIG`, or else the default file.
     pub(crate) named: Vec<PathBuf>,
-    /// The one for new entries: the first of them that exists, or else the last.
+    /// The file that gets new entries: the first of `named` that exists, or else the last.
     pub(crate) target: PathBuf,
-    /// What kubectl reads without a flag, in its order.
+    /// The files that kubectl reads without `--kubeconfig`, in order.
     of_kubectl: Vec<PathBuf>,
-    /// The target is the default one, but `KUBECONFIG` has only separators, so kubectl reads none.
+    /// Whether `KUBECONFIG` has only separators. The target is then the default file, but kubectl
+    /// reads no file at all.
     pub(super) is_target_unread: bool,
 }
 
@@ -27,7 +28,7 @@ impl Files {
             }
         }
 
-        // Neither program asks the user database: without HOME, the path is relative.
+        // kind and kubectl do not consult the user database: without HOME, the path is relative.
         let default = Path::new(&std::env::var_os("HOME").unwrap_or_default()).join(".kube/config");
         let of_kubectl = if variable.is_empty() { vec![default.clone()] } else { listed.clone() };
         let named = match flag {
@@ -47,7 +48,7 @@ impl Files {
         })
     }
 
-    /// The files that kubectl merges when it reads this one, which is among them.
+    /// The files that kubectl merges when it reads `path`, including `path` itself.
     pub(crate) fn merged_with(&self, path: &Path) -> Vec<PathBuf> {
         match self.of_kubectl.iter().any(|other| is_same(other, path)) {
             true => self.of_kubectl.clone(),
@@ -55,7 +56,7 @@ impl Files {
         }
     }
 
-    /// Whether the target, behind all links, lies directly in a directory.
+    /// Whether the target, with symbolic links resolved, is directly in `directory`.
     pub(crate) fn is_target_in(&self, directory: &Path) -> bool {
         let names = names(&self.target);
         names.last().and_then(|name| name.parent()).is_some_and(|it| is_same(it, directory))

@@ -18,14 +18,15 @@ static HANDLERS: LazyLock<Handlers> = LazyLock::new(|| {
     let handlers = Handlers { end_at_once: Arc::default(), received: Arc::default() };
     for signal in os::not_ignored([SIGHUP, SIGINT, SIGQUIT, SIGTERM]) {
         let number = signal.unsigned_abs() as usize;
-        // Without a handler the signal may leave a stale lock, which the next command removes.
+        // Errors are ignored: at worst a signal leaves a stale lock, which our next command
+        // removes.
         drop(flag::register_usize(signal, Arc::clone(&handlers.received), number));
         drop(flag::register_conditional_default(signal, Arc::clone(&handlers.end_at_once)));
     }
     handlers
 });
 
-/// These signals end the process only when this is dropped.
+/// While this guard exists, SIGHUP, SIGINT, SIGQUIT and SIGTERM are deferred until it is dropped.
 pub(super) struct DeferredSignals(());
 
 impl DeferredSignals {

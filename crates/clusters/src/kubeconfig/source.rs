@@ -13,7 +13,7 @@ pub(super) struct Source {
 }
 
 impl Source {
-    /// All but a regular file reads as empty. Opening a pipe would block.
+    /// Anything but a regular file reads as empty, because opening a pipe would block.
     pub(super) fn read(path: &Path) -> Result<Self, Error> {
         let file = if_found(path.metadata(), path)?.filter(|found| found.is_file());
         let bytes = file.map(|_| api::text::read_bytes(path)).transpose();

@@ -1,7 +1,8 @@
 //! Changes a kubeconfig and keeps its comments, order and spelling.
 //!
-//! Each change is made twice: to the parsed value, and to the lines. The lines are used only if they
-//! parse to that value. Otherwise, as with JSON, the value is written anew below the comment lines.
+//! Each change is made twice: to the parsed value, and to the lines. The lines are used only if
+//! they parse to that value. Otherwise, as with JSON, the value is serialized again, below the
+//! file's comment lines.
 //!
 //! Line endings and a UTF-8 byte order mark stay. UTF-16 becomes UTF-8.
 
@@ -37,7 +38,7 @@ pub enum TextError {
 #[derive(Clone)]
 pub(super) struct Document {
     value: Value,
-    /// Each with its own line end.
+    /// The lines of the file, each with its line ending.
     lines: Vec<String>,
     prefix: &'static str,
     suffix: String,
@@ -149,7 +150,7 @@ impl Document {
         self.lines.splice(at..at, text.lines().map(|line| " ".repeat(indent) + line + line_end));
     }
 
-    /// Like [`Self::items`], but first writes a list of another style as a block.
+    /// Like [`Self::items`], but first rewrites the list in block style if it is in another style.
     fn block_items(&mut self, list: &str) -> Vec<Range<usize>> {
         if self.items(list).is_empty() && !self.value.items(list).is_empty() {
             let at = self.set_line(list, "") + 1;
@@ -184,7 +185,7 @@ fn is_remark(line: &str) -> bool {
     line.trim_start().chars().next().is_none_or(|first| first == '#')
 }
 
-/// A line's comment, the space before that, and its end.
+/// The part of a line after its value: whitespace, any comment, and the line ending.
 fn after_value(line: &str) -> &str {
     let mut befores = line.match_indices('#').map(|(at, _)| &line[..at]);
     let before = befores.find(|before| {
@@ -217,7 +218,7 @@ fn split_suffix(text: &str) -> (&str, &str) {
 fn value_of(text: &str) -> Result<Value, TextError> {
     let (tree, repeated) = codec::yaml::read_manifest(text).map_err(|error| {
         let why = codec::internal::describe_yaml_error(&error, text, 1);
-        // That advice is for manifests.
+        // The advice to add `---` applies only to manifests.
         TextError::Syntax(error.line + 1, why.trim_end_matches(": put --- before it").to_owned())
     })?;
     if let Some(first) = repeated.iter().find(|key| !key.is_merged) {

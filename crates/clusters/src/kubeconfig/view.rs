@@ -1,5 +1,5 @@
-//! What kubectl makes of several kubeconfigs. The first file that has a current context decides
-//! it, and the first that has a name in a list defines that entry.
+//! Merges several kubeconfigs as kubectl does. The first file that sets `current-context` decides
+//! it, and the first file that has an entry with a given name defines that entry.
 
 use std::path::{Path, PathBuf};
 
@@ -19,13 +19,13 @@ pub(super) struct View(Vec<Source>);
 pub(super) enum Destination {
     Nowhere,
     Ours,
-    /// The entries of the context and of its cluster.
+    /// Another cluster, identified by its context entry and its cluster entry.
     Other(Value, Value),
 }
 
 impl Destination {
-    /// Whether a removal that leads from here to `after` keeps the user off other clusters, or on
-    /// the one that they have chosen.
+    /// Whether a removal may change the destination from `self` to `after`. It must not switch
+    /// kubectl to another cluster, or away from one.
     pub(super) fn may_become(&self, after: &Self) -> bool {
         let is_other = |it: &Self| matches!(it, Self::Other(..));
         self == after || !(is_other(self) || is_other(after))
@@ -37,7 +37,7 @@ impl View {
         paths.iter().map(|path| Source::read(path)).collect::<Result<_, _>>().map(Self)
     }
 
-    /// What kubectl will see once the files that cannot be read are mended or gone.
+    /// What kubectl will see once the unreadable files are removed.
     pub(super) fn of_readable(paths: &[PathBuf]) -> Self {
         Self(paths.iter().filter_map(|path| Source::read(path).ok()).collect())
     }

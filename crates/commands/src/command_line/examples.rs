@@ -19,7 +19,7 @@ const EXAMPLES: [(&str, &str); 13] = [
     ("storage export", "--data-dir data -f objects.jsonl"),
 ];
 
-/// Adds the examples of a command and of those below it. `parents` is what is typed before its name.
+/// Adds the examples to a command and its subcommands. `parents` is the words before its name.
 pub(super) fn with_examples(mut command: Command, parents: &str) -> Command {
     let name = format!("{parents}{}", command.get_name());
     if let Some((_, arguments)) = EXAMPLES.iter().find(|(of, _)| *of == name)

@@ -28,11 +28,11 @@ use crate::subcommands::{Subcommand, kind_assets, stray};
 /// What the program was asked to do.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Command {
-    /// To serve.
+    /// Run the server.
     Serve(Box<Config>),
-    /// Something else.
+    /// Run a subcommand.
     Run(Subcommand),
-    /// To stand in for etcd.
+    /// Run the etcd stub for envtest.
     StandIn(Etcd),
 }
 
@@ -42,12 +42,12 @@ pub(crate) struct Run {
     pub(crate) settings: Box<Settings>,
     pub(crate) program: OsString,
     pub(crate) arguments: Vec<OsString>,
-    /// The current context of its kubeconfig.
+    /// The current context in the kubeconfig that the command gets.
     pub(crate) context: Option<String>,
 }
 
-/// A whole command line. Newer commands are no variants of [`Command`], which released programs
-/// match in full.
+/// A parsed command line. Newer commands cannot be variants of [`Command`], because users of the
+/// released API match that enum exhaustively.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) enum Invocation {
     Serve(Box<Settings>),
@@ -58,7 +58,7 @@ pub(crate) enum Invocation {
     Cluster(ClusterCommand),
     KindAssets(PathBuf),
     KindConfig(kind_config::Request),
-    /// With the time for which to wait.
+    /// `--health-check`, with its timeout.
     HealthCheck(Duration),
 }
 
@@ -66,8 +66,8 @@ pub(crate) enum Invocation {
 ///
 /// # Errors
 ///
-/// [`Exit`] where there is nothing to do but to say something, and for what only
-/// `apiserver::cli::main` carries out: `run`, `stale-check`, `apf`, `cluster`, `kind-assets`,
+/// Returns [`Exit`] for help, the version and usage errors, and for the commands that only
+/// `apiserver::cli::main` runs: `run`, `stale-check`, `apf`, `cluster`, `kind-assets`,
 /// `kind-config` and `--health-check`.
 pub fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<Command, Exit> {
     let arguments: Vec<_> = arguments.into_iter().collect();
@@ -98,8 +98,8 @@ pub(crate) fn invocation(
     invocation_with(arguments, added, Some(stub_client::is_stub))
 }
 
-/// `is_stub` says whether an item of `--etcd-servers` is the stand-in for etcd. Without it there is
-/// no cluster mode, and `APISERVER_DEFAULT_FLAGS` is not read.
+/// `is_stub` says whether an item of `--etcd-servers` is the etcd stub. If it is `None`, cluster
+/// mode is never chosen, and `APISERVER_DEFAULT_FLAGS` is not read.
 pub(crate) fn invocation_with(
     arguments: Vec<OsString>,
     added: Option<&OsStr>,
@@ -160,7 +160,7 @@ pub(crate) fn invocation_with(
                 Exit::failure(["name a shell: bash, elvish, fish, powershell or zsh".to_owned()])
             }
         }),
-        // kube-apiserver has no such command, so it is this program's under every name.
+        // kube-apiserver has no `version` subcommand, so this always prints our own version.
         Some((parser::VERSION, _)) => Err(version(Persona::Own, &matches)),
         _ if matches.get_flag(parser::VERSION) => Err(version(persona, &matches)),
         _ if matches.contains_id(parser::HEALTH_CHECK) => {
@@ -185,8 +185,8 @@ pub(crate) fn invocation_with(
 pub(crate) const RUN_USAGE: &str =
     "The command goes after \"--\": apiserver run [flags] -- COMMAND\n";
 
-/// The commit, if the build was told it. A build script that asked git would recompile this crate and
-/// the server after every commit.
+/// The git commit, if `APISERVER_COMMIT` was set at build time. A build script that asked git would
+/// recompile this crate and the server after every commit.
 const COMMIT: Option<&str> = option_env!("APISERVER_COMMIT");
 
 /// Scripts read the version as the second word.
@@ -209,7 +209,7 @@ fn version(persona: Persona, matches: &ArgMatches) -> Exit {
     Exit::Success(format!("Kubernetes {served}\n{}", own(&served)))
 }
 
-/// Flags before a command that starts a server would be lost.
+/// Rejects server flags before a subcommand that starts a server, because they would be ignored.
 fn check_no_flags(before: &ArgMatches, command: &str) -> Result<(), Exit> {
     let is_given =
         |id: &&clap::Id| before.value_source(id.as_str()) == Some(ValueSource::CommandLine);

@@ -70,7 +70,7 @@ fn run() -> Command {
              or on disk with --data-dir.",
         )
         .override_usage("apiserver run [--load PATH]... [flags] -- COMMAND [ARGUMENT]...")
-        // Deferred, or every start would build all flags twice.
+        // Deferred, because otherwise every start of the program would build all flags twice.
         .defer(|run| {
             let command = trailing_command().help("The command and its arguments");
             let context = Arg::new("context")

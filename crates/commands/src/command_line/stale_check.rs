@@ -19,7 +19,7 @@ const DEFAULT_LAG: &str = "owned=300ms,builtin=300ms";
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Arguments {
     Run(Suite),
-    /// Reports on the runs that were kept in a directory.
+    /// `--from`: reports on the runs that `--keep` saved in this directory.
     From(PathBuf),
 }
 

@@ -1,5 +1,6 @@
-//! A stand-in for etcd. It accepts etcd's flags and reports healthy. It stores nothing itself, but
-//! gives the server a place in its data directory, so that objects last as long as they would in etcd.
+//! The etcd stub. It accepts etcd's flags and reports healthy. It stores nothing itself, but gives
+//! the server a subdirectory of its `--data-dir`, so that objects last as long as they would in
+//! etcd.
 
 use std::ffi::OsString;
 use std::fs::DirBuilder;
@@ -49,10 +50,10 @@ If a test needs the etcd API, set TEST_ASSET_ETCD to the path of a real etcd.
     Has no effect: writes never wait for the disk.
 ";
 
-/// The settings of the stand-in.
+/// The settings of the etcd stub.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Etcd {
-    /// `host:port`, at least one.
+    /// The `host:port` addresses to listen on. There is at least one.
     listen: Vec<String>,
     /// Empty if the flag was not given.
     data_dir: PathBuf,
@@ -110,7 +111,7 @@ fn authority(url: &str) -> Result<String, Exit> {
     })
 }
 
-/// The stand-in, listening.
+/// An etcd stub whose listeners are bound.
 pub struct Bound {
     listeners: Vec<TcpListener>,
     flags: Etcd,
@@ -146,7 +147,7 @@ impl Bound {
         let Etcd { data_dir, max_request_bytes, .. } = self.flags;
         let router = Router::new()
             .route("/health", get(|| async { ([(CONTENT_TYPE, "application/json")], HEALTHY) }))
-            // Servers of all releases recognise the stand-in by this empty response.
+            // Servers of every release recognize the stub by this 404 with an empty body.
             .route("/version", get(|| async { StatusCode::NOT_FOUND }))
             .route(STORES_ROUTE, post(move || std::future::ready(create_stores(&data_dir))))
             .route(LIMIT_ROUTE, get(move || std::future::ready(max_request_bytes.clone())))

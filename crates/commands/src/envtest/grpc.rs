@@ -1,4 +1,4 @@
-//! Fails every gRPC call of a connection with one message.
+//! Answers every gRPC call on a connection with the same error.
 //!
 //! This writes HTTP/2 frames itself, because some calls of etcd's client have a whole URL as their
 //! `:authority`. h2 resets such a stream, and the user sees only `PROTOCOL_ERROR`.
@@ -26,13 +26,13 @@ const ACK: u8 = 1;
 const END_STREAM: u8 = 1;
 const END_HEADERS: u8 = 4;
 
-/// Whether the client speaks HTTP/2. etcd too takes every such connection without TLS for gRPC.
+/// Whether the client speaks HTTP/2. Like etcd, this treats all HTTP/2 without TLS as gRPC.
 pub(super) async fn is_grpc(stream: &TcpStream) -> bool {
     let mut method = [0; 4];
     stream.peek(&mut method).await.is_ok() && PREFACE.starts_with(&method)
 }
 
-/// Answers calls until the connection ends, which is an error.
+/// Fails each call with `message`. Returns an error when the connection ends.
 pub(super) async fn refuse_calls(mut stream: TcpStream, message: &str) -> io::Result<()> {
     let response = header_block(&[
         (":status", "200"),
@@ -70,7 +70,8 @@ fn frame(kind: u8, flags: u8, stream_id: u32, payload: &[u8]) -> Vec<u8> {
     [&[high, middle, low, kind, flags][..], &stream_id.to_be_bytes()[..], payload].concat()
 }
 
-/// Headers as HPACK's literals, which need no table. A text has at most 254 bytes.
+/// Encodes headers as HPACK literals, which need no table. Names and values must be at most 254
+/// bytes long.
 fn header_block(headers: &[(&str, &str)]) -> Vec<u8> {
     let text = |text: &str| match text.len() as u8 {
         short @ ..127 => [&[short][..], text.as_bytes()].concat(),

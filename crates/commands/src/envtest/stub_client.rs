@@ -1,4 +1,4 @@
-//! What a server asks the stand-in for etcd.
+//! The requests that the server sends to the etcd stub.
 
 use std::ffi::OsString;
 use std::io::{self, ErrorKind, Read as _, Write as _};
@@ -11,36 +11,38 @@ use http::StatusCode;
 
 use super::etcd::{HEALTHY, LIMIT_ROUTE, STORES, STORES_ROUTE};
 
-/// A script may start both programs at once, so the stand-in gets about 3 seconds to listen.
+/// A script may start both programs at once, so the stub gets about 3 seconds to start listening.
 const CONNECT_TRIES: u32 = 30;
 const CONNECT_PAUSE: Duration = Duration::from_millis(100);
 const TIMEOUT: Duration = Duration::from_secs(5);
 const RESPONSE_BYTES_MAX: u64 = 8 << 10;
 const END_OF_HEAD: &[u8] = b"\r\n\r\n";
 
-/// Why a server cannot use the data directory of the stand-in.
+/// Why a server cannot use the data directory of the etcd stub.
 #[derive(Debug, thiserror::Error)]
 pub enum StubDirectoryError {
-    /// The stand-in could not create the directory, and says why.
+    /// The stub could not create the directory, for this reason.
     #[error("{0}")]
     NotCreated(String),
-    /// The stand-in may run in another container.
+    /// The server cannot access the directory. The stub may run in another container.
     #[error("{}: {}", .0.display(), .1)]
     NotVisible(PathBuf, io::Error),
-    /// Any local user can listen on a port, and must not choose which files the server uses.
+    /// The directory has another owner or name than expected. Any local user can listen on a port,
+    /// and must not be able to choose which files the server uses.
     #[error("{} was not created by an etcd stub of this user", .0.display())]
     Foreign(PathBuf),
 }
 
-/// Whether a stand-in answers at an item of `--etcd-servers`.
+/// Whether an etcd stub answers at an item of `--etcd-servers`.
 pub(crate) fn is_stub(server: &str) -> bool {
-    // No release of the stand-in has `/version`. etcd has, and the 404 of its proxy has a body.
+    // The stub answers `/version` with an empty 404. etcd serves it, and its proxy's 404 has a
+    // body.
     request(server, "GET", "/version") == Some((StatusCode::NOT_FOUND, Vec::new()))
         && request(server, "GET", "/health").is_some_and(|(_, body)| body == HEALTHY.as_bytes())
 }
 
-/// The directory for stores that the stand-in at an item of `--etcd-servers` provides. `None` if
-/// no stand-in answers there, or if the stand-in has no `--data-dir`.
+/// The directory for stores that the etcd stub at an item of `--etcd-servers` provides. `None` if
+/// no stub answers there, or if the stub has no `--data-dir`.
 pub fn stub_directory(server: &str) -> Result<Option<PathBuf>, StubDirectoryError> {
     let directory = match request(server, "POST", STORES_ROUTE) {
         Some((StatusCode::OK, path)) => PathBuf::from(OsString::from_vec(path)),
@@ -49,7 +51,7 @@ pub fn stub_directory(server: &str) -> Result<Option<PathBuf>, StubDirectoryErro
         }
         _ => return Ok(None),
     };
-    // A link could give any directory the expected name, or be changed after this check.
+    // Resolve symbolic links: one could give any directory the expected name, or be changed later.
     let resolved = directory.canonicalize().and_then(|path| Ok((path.symlink_metadata()?, path)));
     match resolved {
         Ok((found, path)) if system::os::is_own(&found) && path.ends_with(STORES) => Ok(Some(path)),
@@ -58,8 +60,8 @@ pub fn stub_directory(server: &str) -> Result<Option<PathBuf>, StubDirectoryErro
     }
 }
 
-/// The `--max-request-bytes` of the stand-in at an item of `--etcd-servers`. `None` if no stand-in
-/// answers there, or if the value is not decimal. A closed port is not worth delaying the start.
+/// The `--max-request-bytes` of the etcd stub at an item of `--etcd-servers`. `None` if no stub
+/// answers there, or if the value is not decimal. Connects only once, so as not to delay startup.
 pub fn stub_request_limit(server: &str) -> Option<usize> {
     let (StatusCode::OK, limit) = request_with_tries(server, "GET", LIMIT_ROUTE, 1)? else {
         return None;
@@ -74,7 +76,8 @@ fn request(server: &str, method: &str, path: &str) -> Option<(StatusCode, Vec<u8
     request_with_tries(server, method, path, CONNECT_TRIES)
 }
 
-/// The status and the body of a response. The stand-in has no TLS and no Unix socket.
+/// Returns the response's status and body. Only `http` is tried, because the stub has no TLS and no
+/// Unix socket.
 fn request_with_tries(
     server: &str,
     method: &str,

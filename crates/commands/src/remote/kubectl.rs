@@ -1,4 +1,5 @@
-//! kubectl as a child process. It knows every kind of credential, and this program sees none.
+//! Runs kubectl as a child process. kubectl supports every kind of credential, so this program
+//! never handles any.
 
 use std::io::{self, IsTerminal as _};
 use std::path::PathBuf;
@@ -10,7 +11,7 @@ pub(crate) enum KubectlError {
     Missing(#[from] io::Error),
     #[error("kubectl failed: {0}")]
     Failed(String),
-    /// kubectl has said why on standard error.
+    /// A request failed, and kubectl has printed the reason to standard error.
     #[error("cannot read {0}")]
     Unread(&'static str),
 }
@@ -41,8 +42,8 @@ impl Kubectl {
         command
     }
 
-    /// The chosen context. Without a kubeconfig this fails, where other commands would try
-    /// `localhost:8080`.
+    /// Looks up the chosen context. Without a kubeconfig this fails, whereas other kubectl commands
+    /// would try `localhost:8080`.
     pub(crate) fn resolve(&self) -> Result<Context, KubectlError> {
         let shown = concat!(
             r#"--output=jsonpath={.clusters[0].cluster.server}{"\n"}"#,
@@ -72,26 +73,27 @@ impl Kubectl {
     ) -> Result<String, KubectlError> {
         let mut command = self.command();
         command.args(["get", "--request-timeout=2m"]).args(self.flags_for(context, path));
-        // A login may ask at the terminal, but a pipe holds the command's own input.
+        // A credential plugin may prompt on a terminal. Piped input is our own, so kubectl gets
+        // none.
         command.stdin(if io::stdin().is_terminal() { Stdio::inherit() } else { Stdio::null() });
         let output = command.stderr(Stdio::inherit()).output()?;
         let body = || String::from_utf8_lossy(&output.stdout).into_owned();
         output.status.success().then(body).ok_or(KubectlError::Unread(path))
     }
 
-    /// The flags that make `get` request `path` below the server's own path, which `--raw` drops in
-    /// kubectl 1.32 and keeps in 1.34.
+    /// The flags that make `get` request `path` below the path of the server's URL. `--raw` drops
+    /// that prefix in kubectl 1.32, and keeps it in 1.34.
     fn flags_for(&self, context: &Context, path: &str) -> Vec<String> {
         let (origin, prefix) = context.origin_and_path();
         let whole = format!("--raw={prefix}{path}");
         if prefix.is_empty() {
             return vec![whole];
         }
-        // A plugin may choose the credentials by the whole URL, so then that is not overridden.
+        // A credential plugin that is told the URL may depend on it, so do not override it then.
         match context.provides_cluster_info.then(|| self.keeps_server_path()).flatten() {
             Some(true) => vec![format!("--raw={path}")],
             Some(false) => vec![whole],
-            // Every release agrees on a server without a path. `--server` resets the TLS name.
+            // All kubectl versions agree if the URL has no path. `--server` resets the TLS name.
             None => {
                 let name = format!("--tls-server-name={}", context.tls_server_name);
                 vec![format!("--server={origin}"), name, whole]
@@ -99,7 +101,8 @@ impl Kubectl {
         }
     }
 
-    /// Reads the URL that kubectl logs for a request. With this scheme it neither connects nor logs in.
+    /// Whether this kubectl's `--raw` keeps the path of the server's URL, judging by the URL that
+    /// it logs. With the scheme `none`, kubectl neither connects nor logs in.
     fn keeps_server_path(&self) -> Option<bool> {
         let flags = ["get", "--server=none://host/kept", "--raw=/path", "-v=6"];
         let log = self.command().args(flags).output().ok()?.stderr;
@@ -108,7 +111,7 @@ impl Kubectl {
 }
 
 impl Context {
-    /// The two parts of the server's URL. A gateway to many clusters has a path for each.
+    /// Splits the server's URL before its path. A gateway to many clusters has a path for each.
     fn origin_and_path(&self) -> (&str, &str) {
         let url = self.server.trim_end_matches('/');
         let host = url.find("://").map_or(0, |scheme| scheme + "://".len());

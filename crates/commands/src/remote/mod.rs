@@ -16,12 +16,16 @@ pub(crate) const LEVELS: &str = "/apis/flowcontrol.apiserver.k8s.io/v1/priorityl
 #[error("the response for {0} is no list of Kubernetes: {1}")]
 pub(crate) struct NoList(&'static str, serde_json::Error);
 
-/// Reads the responses for [`SCHEMAS`] and [`LEVELS`]. The cluster has validated the objects, and
-/// a newer one may have more fields.
+/// Parses the responses for [`SCHEMAS`] and [`LEVELS`]. The objects are not validated, because the
+/// cluster has done that, and a newer cluster may have more fields.
 pub(crate) fn objects(schemas: &str, levels: &str) -> Result<Objects, NoList> {
     let mut objects = Objects::default();
-    items(SCHEMAS, schemas)?.into_iter().for_each(|schema| objects.add_schema(schema, None));
-    items(LEVELS, levels)?.into_iter().for_each(|level| objects.add_level(level, None));
+    for schema in items(SCHEMAS, schemas)? {
+        objects.add_schema(schema, None);
+    }
+    for level in items(LEVELS, levels)? {
+        objects.add_level(level, None);
+    }
     Ok(objects)
 }
 

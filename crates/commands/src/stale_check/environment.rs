@@ -1,4 +1,4 @@
-//! Leads a suite to this server, however it looks for one.
+//! Sets up the environment so that a test suite uses this server, however it looks for one.
 //!
 //! The user's own `APISERVER_FLAGS` are kept, but must not include `--watch-lag`.
 
@@ -18,19 +18,19 @@ use crate::subcommands::{envtest_assets, setup_envtest};
 
 const MAKEFILE: &str = include_str!("use_this_server.mk");
 
-/// Gives each server of the suite these flags. All files go into `directory`.
+/// Makes each server that the suite starts use `flags`. Generated files go into `directory`.
 pub(super) fn prepare(
     environment: &mut Environment,
     flags: &str,
     directory: &Path,
 ) -> Result<(), Error> {
     environment.set(variable::NAME, flags);
-    // An interrupted envtest leaves its files.
+    // An interrupted envtest leaves temporary files, so put them where they are cleaned up.
     environment.set("TMPDIR", new_folder(directory, "t")?);
     // The pytest plugin would prefer the program of its own wheel, which may be older.
     environment.set("APISERVER_BINARY", std::env::current_exe().map_err(Error::at(directory))?);
-    // Go's test cache is keyed on GODEBUG. `-count=1` in GOFLAGS would be lost if a Makefile sets
-    // that variable, and an error if it passes it to `go build`.
+    // A unique GODEBUG defeats Go's test cache. `-count=1` in GOFLAGS would be lost if a Makefile
+    // sets that variable, and would be an error if the Makefile passes it to `go build`.
     let unique = format!("stalecheck={}", uuid::Uuid::new_v4().simple());
     prepend(environment, "GODEBUG", unique.as_ref(), ",");
 
@@ -43,7 +43,7 @@ pub(super) fn prepare(
     replace_setup_envtest(environment, &assets, directory)
 }
 
-/// Keeps the kubectl and the release of the user's own assets.
+/// Installs envtest assets, with the kubectl and the Kubernetes release of the user's own assets.
 fn install_assets(environment: &Environment, assets: &Path) -> Result<(), Error> {
     let failed = |exit| {
         let (Exit::Failure(text) | Exit::Success(text)) = exit;
@@ -61,8 +61,8 @@ fn install_assets(environment: &Environment, assets: &Path) -> Result<(), Error>
     envtest_assets::install(assets, false, release).map(drop).map_err(failed)
 }
 
-/// Ours downloads nothing and writes nothing into the project. It passes on the release that the
-/// Makefile asks for.
+/// Makes the suite use our setup-envtest, which downloads nothing and writes nothing into the
+/// project. It passes on the Kubernetes release that the Makefile asks for.
 fn replace_setup_envtest(
     environment: &mut Environment,
     assets: &Path,
@@ -77,7 +77,8 @@ fn replace_setup_envtest(
         .map_err(Error::at(&setup))?;
     prepend(environment, "PATH", programs.as_os_str(), ":");
 
-    // make cannot name other paths. The Makefile's own setup-envtest then runs, but is not heeded.
+    // make cannot handle a path that needs quoting. The Makefile's own setup-envtest then runs, but
+    // the `TEST_ASSET_` variables override its result.
     if let Some(plain) = setup.to_str().filter(|path| *path == shell::quoted(&setup)) {
         let file = directory.join("envtest.mk");
         fs::write(&file, MAKEFILE.replace("@SETUP@", plain)).map_err(Error::at(&file))?;

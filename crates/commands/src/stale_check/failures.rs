@@ -27,22 +27,22 @@ fn pattern(text: &str) -> Regex {
     Regex::new(text).expect("a valid pattern")
 }
 
-/// Reads the output line by line.
+/// Collects the failed tests from a suite's output, line by line.
 #[derive(Default)]
 pub(super) struct Failures {
     tests: BTreeSet<String>,
-    /// Whether Go took a package's result from its cache each time.
+    /// For each Go package, whether all of its results came from Go's test cache.
     is_cached: BTreeMap<String, bool>,
-    /// By the package that `go test -json` names, since it mixes their lines.
+    /// The state of each package, because `go test -json` interleaves the lines of packages.
     progress: BTreeMap<String, Progress>,
 }
 
 /// What one Go package has printed so far.
 #[derive(Default)]
 struct Progress {
-    /// Ginkgo has the same labels before error messages, but names specs only in its summary.
+    /// Whether Ginkgo's summary is being read. Outside it, `[FAIL]` labels an error, not a spec.
     is_in_summary: bool,
-    /// The next Go test that fails is the one that has run the failed specs.
+    /// Whether the next failed Go test only wraps the failed Ginkgo specs, and so is not listed.
     follows_specs: bool,
     has_failed_test: bool,
 }
@@ -61,7 +61,7 @@ impl Failures {
         let name = |pattern: &Regex| Some(pattern.captures(line)?.get(1)?.as_str().to_owned());
 
         if let Some(package) = name(&PACKAGE) {
-            // It did not build, crashed or timed out.
+            // A package that fails without a failed test did not build, crashed or timed out.
             if !std::mem::take(progress).has_failed_test && line.starts_with("FAIL") {
                 self.tests.insert(format!("{package} (the package)"));
             }
@@ -69,25 +69,28 @@ impl Failures {
         } else if line.starts_with("Ginkgo ran ") {
             *progress = Progress::default();
         } else if line.starts_with("Summarizing ") && line.contains(" Failure") {
-            (progress.is_in_summary, progress.follows_specs) = (true, true);
+            progress.is_in_summary = true;
+            progress.follows_specs = true;
         } else if progress.is_in_summary && line.starts_with("Ran ") {
             progress.is_in_summary = false;
         } else if let Some(spec) = name(&SPEC).filter(|_| progress.is_in_summary) {
             self.tests.insert(spec);
         } else if let Some(test) = name(&GO) {
             progress.has_failed_test = true;
-            self.tests.extend(Some(test).filter(|_| !std::mem::take(&mut progress.follows_specs)));
+            if !std::mem::take(&mut progress.follows_specs) {
+                self.tests.insert(test);
+            }
         } else {
             self.tests.extend(OTHERS.iter().find_map(name));
         }
     }
 
-    /// The number of Go packages whose tests did not run.
+    /// The number of Go packages whose tests did not run, because their results were cached.
     pub(super) fn cached_packages(&self) -> usize {
         self.is_cached.values().filter(|is_cached| **is_cached).count()
     }
 
-    /// Leaves out a Go test if one of its subtests is named.
+    /// The failed tests. A Go test is left out if one of its subtests is listed.
     pub(super) fn tests(self) -> BTreeSet<String> {
         let is_parent = |test: &str| {
             let prefix = format!("{test}/");
@@ -138,7 +141,9 @@ mod tests {
             ("ERROR Reconciler error\nFAILED to connect\nFAIL\nok  \tpool\t1s", ""),
         ] {
             let mut failures = Failures::default();
-            output.split('\n').for_each(|line| failures.read(line));
+            for line in output.split('\n') {
+                failures.read(line);
+            }
             assert_eq!(Vec::from_iter(failures.tests()).join("|"), expected, "{output}");
         }
     }

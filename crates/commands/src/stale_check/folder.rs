@@ -19,7 +19,7 @@ pub(super) struct Run {
     pub(super) ending: Ending,
     pub(super) failed_tests: BTreeSet<String>,
     pub(super) cached_packages: usize,
-    /// The facts of each server to which a client has written.
+    /// The recorded writes and delayed events of each server that has received a write.
     pub(super) servers: Vec<Vec<Fact>>,
 }
 
@@ -33,9 +33,9 @@ pub(super) struct Ending {
 pub(super) struct Folder(PathBuf);
 
 impl Folder {
-    /// Those of the runs without and with lag.
+    /// The folders of the run without lag and of the run with lag.
     pub(super) fn pair(directory: &Path) -> Result<[Self; 2], Error> {
-        // Each Go package runs in its own directory.
+        // The path must be absolute, because each Go package is tested in its own directory.
         let directory = std::path::absolute(directory).map_err(Error::at(directory))?;
         Ok(["without-lag", "with-lag"].map(|name| Self(directory.join(name))))
     }
@@ -48,7 +48,7 @@ impl Folder {
         if self.0.exists() { Err(Error::Occupied(self.0.clone())) } else { Ok(()) }
     }
 
-    /// Returns the file for the suite's output.
+    /// Creates the folder, and returns the file for the suite's output.
     pub(super) fn create(&self) -> Result<File, Error> {
         self.check_unused()?;
         fs::create_dir_all(&self.0)

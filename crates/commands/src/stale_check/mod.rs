@@ -1,6 +1,6 @@
-//! `apiserver stale-check`: runs a suite without and with watch lag, and names what differs.
+//! `apiserver stale-check`: runs a test suite without and with watch lag, and reports what differs.
 //!
-//! `runner` leaves each run in a `folder`. The `report` is a pure function of the two folders' contents.
+//! `runner` saves each run in a `folder`. The `report` is a pure function of the two folders.
 //!
 //! As under `run`, a command that cannot be run gives the exit code 126 or 127, and a signal 128
 //! plus its number. After Ctrl-C, the process dies of SIGINT.
@@ -24,7 +24,7 @@ use super::command_line::stale_check::{Arguments, Suite};
 use super::run::{RunError, end_as};
 use super::server::Server;
 
-/// The exit code for an error, since 1 means a suspect.
+/// The exit code for an error, because 1 means that a stale read is suspected.
 pub(super) const FAILED: u8 = 2;
 
 #[derive(Debug, thiserror::Error)]
@@ -52,7 +52,7 @@ impl Error {
         move |source| Self::File { path: path.to_owned(), source }
     }
 
-    /// Ends the program. Call it last, because it may not return.
+    /// Returns the exit code. Call this last, because after Ctrl-C it kills the process.
     pub(super) fn end(&self) -> ExitCode {
         match self {
             Self::Run(error @ RunError::Spawn { .. }) => error.exit_code(),

@@ -1,4 +1,4 @@
-//! What two runs tell, as lines and an exit code.
+//! Compares the two runs, and produces the report's lines and an exit code.
 
 use std::collections::BTreeSet;
 
@@ -14,7 +14,7 @@ const NO_SERVER_ADVICE: &str = "The command must start envtest, the pytest fixtu
     TestServer, or use KUBECONFIG. It must not replace APISERVER_FLAGS, and envtest must not have \
     DownloadBinaryAssets or a path of its own.";
 
-/// The exit code. Of several that apply, the first counts.
+/// The exit code. If several apply, the variant that is declared first wins.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Verdict {
     Suspect = 1,
@@ -29,7 +29,7 @@ pub(super) struct Report {
     pub(super) verdict: Verdict,
 }
 
-/// The report on a run without lag that makes the second one pointless.
+/// Returns a report if no server received a write without lag, which makes a second run pointless.
 pub(super) fn unusable(baseline: &Run) -> Option<Report> {
     baseline.servers.is_empty().then(|| {
         let mut lines = failures_without_lag(baseline);
@@ -106,7 +106,7 @@ fn gaps(baseline: &Run, lagging: &Run) -> Vec<String> {
     let mut gaps = Vec::new();
     let usual = baseline.servers.len();
     let servers = lagging.servers.len();
-    // A failure may well end the suite early.
+    // Only for a passing run, because a failure may end the suite early.
     if (1..usual).contains(&servers) && lagging.ending.exit_code == 0 {
         gaps.push(format!("{usual} servers received writes without lag, but {servers} with it"));
     }

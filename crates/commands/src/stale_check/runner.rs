@@ -39,13 +39,13 @@ impl<'a> Runner<'a> {
     pub(super) fn new(suite: &'a Suite, server: &'a dyn Server) -> Result<Self, Error> {
         let caught = os::not_ignored([SIGHUP, SIGINT, SIGQUIT, SIGTERM]).chain([SIGCHLD]);
         let signals = Signals::new(caught).map_err(RunError::Wait)?;
-        // The name is short, because the suite may put sockets below it.
+        // The name is short, because the suite may create Unix sockets below it.
         let temporary = output_file::private_directory("stale");
         let temporary = temporary.map_err(Error::at(&std::env::temp_dir()))?;
         Ok(Self { suite, server, signals, temporary, interruption: None })
     }
 
-    /// Runs the suite, and fills the folder.
+    /// Runs the suite, and saves its output and records in `folder`.
     pub(super) fn run(&mut self, folder: &Folder, lag: Option<&str>) -> Result<(), Error> {
         let output = folder.create()?;
         let mut added =
@@ -70,7 +70,7 @@ impl<'a> Runner<'a> {
         drop(writeln!(io::stderr(), "stale-check: run {title}"));
         let status = self.execute(&environment, output, folder.path())?;
         drop(server);
-        // The servers of envtest are in process groups of their own, and follow their parents.
+        // envtest's servers have their own process groups, and exit only after their parent has.
         wait_until(|| !folder.is_being_written());
         self.check_interruption()?;
         folder.finish(&Ending { exit_code: exit_code(status), lag: lag.map(str::to_owned) })
@@ -101,14 +101,14 @@ impl<'a> Runner<'a> {
         thread::spawn(move || copying.send(copy(reader, output)));
         let status = self.wait(&mut child);
 
-        // What the suite leaves running would disturb the next run.
+        // Processes that the suite leaves running would disturb the next run.
         os::signal_group(&child, SIGTERM);
         if !wait_until(|| !os::has_group(&child)) {
             os::signal_group(&child, SIGKILL);
         }
         drop(guard.and_then(|mut guard| guard.kill().and_then(|()| guard.wait())));
 
-        // A daemon may keep the pipe open.
+        // The wait is limited, because a daemon that the suite started may keep the pipe open.
         copied.recv_timeout(GRACE).unwrap_or(Ok(())).map_err(Error::at(folder))?;
         status
     }
@@ -137,8 +137,8 @@ impl<'a> Runner<'a> {
     }
 }
 
-/// Starts a shell that cleans up if this process is killed, which closes the shell's input. A kill
-/// of our process group reaches neither it nor the suite.
+/// Starts a shell that kills the suite and removes `temporary` if this process dies, which closes
+/// the shell's input. Killing our process group reaches neither that shell nor the suite.
 fn guard(suite: &Child, temporary: &Path) -> io::Result<Child> {
     Command::new("/bin/sh")
         .args(["-c", r#"read -r _; kill -KILL "-$0"; sleep 1; rm -rf "$1""#])
@@ -151,7 +151,7 @@ fn guard(suite: &Child, temporary: &Path) -> io::Result<Child> {
         .spawn()
 }
 
-/// Whether it came true within [`GRACE`].
+/// Polls `is_done`, and returns whether it became true within [`GRACE`].
 fn wait_until(is_done: impl Fn() -> bool) -> bool {
     (0..GRACE.as_millis() / POLL.as_millis()).any(|_| {
         is_done() || {
@@ -168,7 +168,7 @@ fn copy(mut from: PipeReader, mut file: File) -> io::Result<()> {
     loop {
         match from.read(&mut buffer) {
             Ok(0) => {
-                // On a terminal the report follows.
+                // End the last line, because on a terminal the report follows directly.
                 drop(io::stderr().write_all(if ends_line { b"" } else { b"\n" }));
                 return Ok(());
             }

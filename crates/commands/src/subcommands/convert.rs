@@ -1,4 +1,4 @@
-//! `apiserver convert`: the same objects in another version of their kind.
+//! `apiserver convert`: rewrites objects in another API version of their kind.
 
 use std::io::Read;
 

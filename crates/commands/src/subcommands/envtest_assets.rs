@@ -84,7 +84,7 @@ pub(crate) fn install(
     release::write(&file, release).map_err(failed(&file))?;
     let kubectl = folder.join(KUBECTL);
     install_kubectl(&kubectl, &old_links).map_err(failed(&kubectl))?;
-    // A real setup-envtest that make has installed here stays.
+    // Keep a real setup-envtest that a Makefile has installed here.
     let setup = folder.join(setup_envtest::NAME);
     let is_users = is_users_link(&setup, &old_links);
     if !is_users && !is_another_program(&setup, &own_path()?).map_err(failed(&setup))? {
@@ -93,9 +93,10 @@ pub(crate) fn install(
     Ok(folder)
 }
 
-/// Gives the folder a copy of the user's kubectl, unless it has a kubectl that is not from an earlier
-/// version. Only a copy is safe in both directions: a program that is copied onto a link overwrites
-/// the user's kubectl, and a script that is copied onto the user's kubectl starts itself for ever.
+/// Copies the user's kubectl into the folder, unless the folder has one that is not a link or
+/// script of an earlier version. Only a copy is safe: copying a program onto a link would overwrite
+/// the user's kubectl, and a script that is copied onto the user's kubectl would run itself
+/// forever.
 fn install_kubectl(asset: &Path, old_links: &[&str]) -> io::Result<()> {
     if is_users_link(asset, old_links) {
         note_kept_link(asset);
@@ -113,7 +114,8 @@ fn install_kubectl(asset: &Path, old_links: &[&str]) -> io::Result<()> {
     }
 }
 
-/// The readable program that `file` is or, as a script of version 0.1.5, starts.
+/// `file` if it is a readable program, or the program that it starts if it is a script that version
+/// 0.1.5 wrote.
 pub(crate) fn real_kubectl(file: &Path) -> Option<PathBuf> {
     let program = launcher::target(file).unwrap_or_else(|| file.to_owned());
     let is_real = program.is_file() && launcher::target(&program).is_none();
@@ -140,7 +142,8 @@ pub(super) fn install_as(
     fs::create_dir_all(folder).map_err(failed(folder))?;
     let folder = fs::canonicalize(folder).map_err(failed(folder))?;
     let own = own_path()?;
-    // A script would start itself for ever once it is copied onto a program of its own name.
+    // If this program already has one of the names, a script copied onto it would run itself
+    // forever.
     let copy = copy || NAMES.iter().any(|name| own.ends_with(name));
 
     let assets: Vec<_> = names.iter().map(|name| folder.join(name)).collect();

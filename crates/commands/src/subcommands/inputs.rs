@@ -19,7 +19,7 @@ pub(super) struct Inputs {
 pub(super) struct Input {
     /// The path as given; `-` is standard input.
     pub(super) name: String,
-    /// It was given itself, and not found in a directory.
+    /// Whether the file was named on the command line, instead of being found in a directory.
     pub(super) is_named: bool,
     pub(super) bytes: Result<Vec<u8>, InputError>,
 }
@@ -89,7 +89,8 @@ impl Inputs {
     ) -> Vec<Input> {
         let mut inputs = Vec::new();
         for path in &self.paths {
-            // Where a repository lies on the machine must not exclude all of it.
+            // Only the last component of an absolute path is matched, so that the directories
+            // above a repository cannot exclude all of it.
             let depth = if path.is_relative() { usize::MAX } else { 1 };
             if path
                 .ancestors()
@@ -122,8 +123,13 @@ impl Inputs {
         is_excluded: &dyn Fn(&Path) -> bool,
     ) -> Result<Vec<PathBuf>, InputError> {
         let has_excluded = Cell::new(false);
-        let is_excluded =
-            |entry: &Path| is_excluded(entry).then(|| has_excluded.set(true)).is_some();
+        let is_excluded = |entry: &Path| {
+            let excluded = is_excluded(entry);
+            if excluded {
+                has_excluded.set(true);
+            }
+            excluded
+        };
         match files::list(path, self.recursive, &is_excluded)? {
             files if !files.is_empty() || has_excluded.get() => Ok(files),
             _ if self.recursive => Err(InputError::EmptyTree),

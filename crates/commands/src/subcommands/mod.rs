@@ -68,7 +68,7 @@ fn known_resources(features: Features, config: &RuntimeConfig) -> Resources {
     Resources::for_features(features, config).with([Arc::new(rehearsal::resource())].iter())
 }
 
-/// Leaves all flags but the `common` ones to `--help`, so that `-h` fits a screen.
+/// Hides all flags except the `common` ones from `-h`, so that it fits a screen.
 fn with_common_flags(parser: Command, common: &[&str]) -> Command {
     parser.mut_args(|arg| {
         let is_rare = arg.get_long().is_some_and(|name| !common.contains(&name));

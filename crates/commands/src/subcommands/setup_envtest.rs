@@ -1,4 +1,5 @@
-//! The program under the name `setup-envtest`: Makefiles ask it for the path of envtest's assets.
+//! This program when it runs as `setup-envtest`, which Makefiles ask for the path of envtest's
+//! assets.
 //!
 //! It has the commands `use` and `list`, version selectors, `-p`, `--bin-dir` and `--use-env`.
 
@@ -48,7 +49,7 @@ pub(crate) fn parser() -> Command {
         .arg(option("print").short('p').value_parser(["overview", "path", "env"]).help("What to print"))
         .arg(option("bin-dir").value_parser(value_parser!(PathBuf)).help("Where to put the assets [~/.cache]"))
         .arg(switch("use-env").help("Print KUBEBUILDER_ASSETS instead, if it is set"))
-        // For `stale-check`, whose servers all start from one directory.
+        // For `stale-check`, which installs every release's assets into one fixed directory.
         .arg(option("into").value_parser(value_parser!(PathBuf)).hide(true))
         .args(of_downloads.into_iter().chain(others).map(|flag| flag.hide(true)))
 }
@@ -79,7 +80,7 @@ pub(crate) fn run(arguments: &[OsString]) -> Result<Findings, Exit> {
         return Ok(Findings { text: lines.collect(), ok: true });
     }
 
-    // The default precedes the newest, so that adding a release changes no selector's result.
+    // Prefer the default to the newest release, so that supporting a new one changes no result.
     let preferred =
         [release::beside(arguments.first())?, Some(Release::default()), releases.last().copied()];
     let release =
@@ -119,7 +120,7 @@ fn assets(matches: &ArgMatches, release: Release) -> Result<PathBuf, Exit> {
     let parent = matches.get_one::<PathBuf>("bin-dir").cloned().or_else(cache);
     let parent =
         parent.ok_or_else(|| Exit::failure(["HOME is not set: pass --bin-dir".to_owned()]))?;
-    // Not below `k8s`, where the real setup-envtest would take them for its own.
+    // Not below `k8s`, where the real setup-envtest would mistake these assets for its own.
     envtest_assets::install(
         &parent.join(format!("apiserver-assets-{release}")),
         false,

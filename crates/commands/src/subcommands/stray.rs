@@ -1,5 +1,5 @@
-//! Errors for a word that no command takes. They name the command that was typed, and say what was
-//! probably meant.
+//! Error messages for an unexpected command-line argument. They name the command that was typed,
+//! and suggest what was probably meant.
 
 use std::ffi::OsString;
 use std::path::Path;
@@ -13,7 +13,7 @@ use validation::text::go_quote;
 /// What other programs call the command that starts a server.
 const SERVING: [&str; 5] = ["serve", "server", "start", "up", "daemon"];
 
-/// Like [`Exit::from_parser`]. `error` is what `parser` returned for `arguments`.
+/// Like [`Exit::from_parser`], but with hints. `error` is what `parser` returned for `arguments`.
 pub(crate) fn explain(mut parser: Command, arguments: &[OsString], error: &clap::Error) -> Exit {
     let word = stray_word(error);
     let meant = equivalent_flag(error);
@@ -78,7 +78,7 @@ fn did_you_mean(text: &str) -> String {
     format!("Did you mean {}?", go_quote(text))
 }
 
-/// For `--health-check 60s`: a value that may be left out must follow an `=`.
+/// Suggests `--health-check=60s` for `--health-check 60s`, because an optional value needs an `=`.
 fn duration_hint(command: &Command, arguments: &[OsString], word: &str) -> Option<String> {
     api::internal::parse_duration(word).ok()?;
     let before = arguments.windows(2).find(|pair| pair[1] == word)?[0].to_str()?;
@@ -100,7 +100,7 @@ fn command_hint(parent: &Command, typed: &str, word: &str, error: &clap::Error) 
     if let Some(group) = groups.find(|group| group.find_subcommand(word).is_some()) {
         return Some(did_you_mean(&format!("{} {word}", group.get_name())));
     }
-    // Of several suggestions the last is the closest.
+    // clap lists the closest suggestion last.
     if let Some(ContextValue::Strings(similar)) = error.get(ContextKind::SuggestedSubcommand)
         && let Some(closest) = similar.last()
     {

@@ -1,4 +1,4 @@
-//! `--demo`: a small server, and clients that ask too much of it.
+//! `--demo`: a small server, and clients that overload it.
 
 use std::f64::consts::TAU;
 use std::path::{Path, PathBuf};
@@ -12,10 +12,10 @@ use tokio::time::{Instant, sleep};
 use super::upstream::Upstream;
 use crate::server::{Server, ServerError, TemporaryServer};
 
-/// What the clients list. A Fault makes it slow.
+/// The path that the clients list. A Fault makes these requests slow.
 pub(super) const PATH: &str = "/api/v1/pods";
 
-/// A client whose busy workers rise and fall between two numbers.
+/// A client whose number of busy workers oscillates between the two values of `workers`.
 struct Client {
     user: &'static str,
     workers: (u32, u32),
@@ -56,7 +56,7 @@ impl Demo {
     }
 }
 
-/// Never ends.
+/// Sends the clients' requests. Never returns.
 pub(super) async fn traffic(upstream: &Upstream) {
     let workers =
         CLIENTS.iter().flat_map(|client| (0..client.workers.1).map(move |number| (client, number)));
@@ -65,8 +65,9 @@ pub(super) async fn traffic(upstream: &Upstream) {
 
 impl Client {
     async fn work(&self, number: u32, upstream: &Upstream) {
-        let (start, (least, most)) = (Instant::now(), self.workers);
-        // Spread out, so that the workers do not move in step.
+        let start = Instant::now();
+        let (least, most) = self.workers;
+        // Stagger the workers, so that they do not send their requests at the same moment.
         sleep(PAUSE * number / most).await;
         loop {
             let wave =

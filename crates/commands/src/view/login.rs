@@ -1,5 +1,5 @@
-//! Keeps a failed login from being repeated. With each request kubectl runs the credential plugin
-//! again, which may open a browser or count towards locking the account.
+//! Limits the retries of a failed login. kubectl reruns the credential plugin for each request,
+//! which may open a browser or count towards locking the account.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -11,9 +11,9 @@ use super::upstream::FetchError;
 
 /// The pauses before the retries. kubectl renews an expired token only after a 401.
 const PAUSES: [Duration; 2] = [Duration::from_secs(2), Duration::from_secs(30)];
-/// Longer than a request waits in a queue by default.
+/// The timeout of a request. It is longer than the default wait in an APF queue.
 const TIMEOUT: Duration = Duration::from_secs(20);
-/// A person may have to log in first.
+/// The timeout until a login has succeeded, which may need a person to act.
 const LOGIN_TIMEOUT: Duration = Duration::from_mins(5);
 
 #[derive(Default)]
@@ -41,7 +41,8 @@ impl Login {
         self.is_asked_for.store(has_failed, Ordering::Relaxed);
     }
 
-    /// Sends a request unless the login has failed. Until one is accepted, they go one at a time.
+    /// Sends a request, unless the login has failed and no retry is due. Until the cluster has
+    /// accepted the credentials, requests are sent one at a time.
     pub(super) async fn guard<T>(
         &self,
         request: impl Future<Output = Result<T, FetchError>>,

@@ -1,7 +1,8 @@
 //! `apiserver apf view`: reads a cluster through `kubectl proxy`, and serves a page about it.
 //!
-//! The program renders the page, with the charts of `simulate`. The page's script only fetches that
-//! HTML and patches it in. 429s are counted from `/metrics`, because only that names its process.
+//! This process renders the page, with the charts of `simulate`. The page's script only fetches the
+//! HTML and patches it in. 429s are counted from `/metrics`, because only that response identifies
+//! the server process that it comes from.
 
 mod demo;
 mod login;
@@ -39,7 +40,7 @@ pub(crate) enum Error {
     Server(#[from] ServerError),
 }
 
-/// Serves the page until the future is dropped, or kubectl ends. `announce` is told its URL.
+/// Serves the page until the future is dropped or kubectl exits. Calls `announce` with its URL.
 pub(crate) async fn serve(
     arguments: &Arguments,
     server: &dyn Server,
@@ -50,7 +51,8 @@ pub(crate) async fn serve(
         TcpListener::bind((Ipv4Addr::LOCALHOST, arguments.port)).await.map_err(cannot_listen)?;
     let address = listener.local_addr().map_err(cannot_listen)?;
 
-    // Whoever reaches the proxy's socket in this directory reads with the user's credentials.
+    // The directory is private, because anyone who can reach the proxy's socket in it can read the
+    // cluster with the user's credentials.
     let directory = private_directory("apf-view-").map_err(Error::Directory)?;
     let demo = match arguments.demo {
         true => Some(Demo::start(server, directory.path())?),

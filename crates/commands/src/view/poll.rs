@@ -1,4 +1,4 @@
-//! Reads the cluster again and again, and hands each response to the monitor.
+//! Polls the cluster, and passes each response to the monitor.
 
 use std::convert::Infallible;
 use std::time::Duration;
@@ -18,20 +18,21 @@ const DUMP_REQUESTS: &str =
     "/debug/api_priority_and_fairness/dump_requests?includeRequestDetails=1";
 const FAULTS: &str = "/apis/rehearsal.apiserver.test/v1alpha1/faults";
 
-/// All that is read.
+/// Every path that is polled.
 pub(super) const PATHS: [&str; 7] =
     [DUMP_LEVELS, DUMP_QUEUES, DUMP_REQUESTS, METRICS, SCHEMAS, LEVELS, FAULTS];
 
 const FAST: Duration = Duration::from_secs(1);
-/// Limits change this often, and a scrape has megabytes.
+/// APF adjusts its seat limits this often. Scrapes are rare, because each one has megabytes.
 const SLOW: Duration = Duration::from_secs(10);
-/// An early scrape waits so many times as long as the last one took, to spare a busy server.
+/// Before an early scrape, wait this many times as long as the last one took, to spare a busy
+/// server.
 const PAUSE_PER_SCRAPE: u32 = 20;
 
 type Failure = Box<dyn std::error::Error>;
 
 pub(super) async fn run(upstream: &Upstream, monitor: &Mutex<Monitor>) -> Infallible {
-    // First, because 429s are counted from it on.
+    // Scrape first, because this is the baseline from which 429s are counted.
     let mut took = scrape(upstream, monitor).await;
 
     let metrics = async {
@@ -49,7 +50,8 @@ pub(super) async fn run(upstream: &Upstream, monitor: &Mutex<Monitor>) -> Infall
         let mut ticks = ticks(FAST);
         loop {
             ticks.tick().await;
-            // Taken first, so that a response which is slow at times does not skip seconds.
+            // Read the time before the request, so that an occasional slow response skips no
+            // second.
             let second = now();
             match sample(upstream).await {
                 Ok(sample) => monitor.lock().sample(second, sample),
@@ -86,7 +88,7 @@ fn ticks(period: Duration) -> tokio::time::Interval {
 }
 
 async fn sample(upstream: &Upstream) -> Result<Sample, Failure> {
-    // One after the other, so that the page takes one seat for them.
+    // The dumps are requested one at a time, so that they occupy only one seat.
     let levels = upstream.get(DUMP_LEVELS, &[]).await?;
     let queues = upstream.get(DUMP_QUEUES, &[]).await?;
     Ok(Sample::read(&levels, &queues, &upstream.get(DUMP_REQUESTS, &[]).await?)?)
@@ -107,7 +109,7 @@ async fn scrape(upstream: &Upstream, monitor: &Mutex<Monitor>) -> Duration {
 /// The seats and the resourceVersions of all objects.
 type Fingerprint = (Option<u64>, Vec<String>);
 
-/// `None` if nothing has changed since `last`.
+/// Fetches and lints the flow control objects. Returns `None` if nothing has changed since `last`.
 async fn lint(
     upstream: &Upstream,
     seats: Option<u64>,
@@ -127,7 +129,7 @@ async fn lint(
     Ok(Some(linted))
 }
 
-/// Most clusters have no Faults, and are asked only once.
+/// Polls the Faults. Most clusters do not serve them, so polling stops after a 404 or 403.
 async fn follow_faults(upstream: &Upstream, monitor: &Mutex<Monitor>) -> Infallible {
     let mut ticks = ticks(FAST);
     loop {

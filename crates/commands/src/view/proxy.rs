@@ -13,11 +13,11 @@ use crate::remote::{Kubectl, KubectlError};
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(50);
 
-/// `kubectl proxy` on a Unix socket, until this is dropped.
+/// A `kubectl proxy` on a Unix socket. Dropping this kills it.
 pub(super) struct Proxy {
     child: Child,
     socket: PathBuf,
-    /// Its last line on standard error.
+    /// The last line that kubectl wrote to standard error.
     complaint: Arc<Mutex<String>>,
 }
 
@@ -68,7 +68,7 @@ impl Proxy {
         while matches!(self.child.try_wait(), Ok(None)) {
             tokio::time::sleep(CHECK_INTERVAL).await;
         }
-        // For its last words, and for a Ctrl-C that ended it to reach this process too.
+        // Wait for kubectl's last output, and for a Ctrl-C that ended it to reach this process too.
         tokio::time::sleep(CHECK_INTERVAL).await;
         let complaint = self.complaint.lock().clone();
         KubectlError::Failed(if complaint.is_empty() {
@@ -85,7 +85,7 @@ impl Drop for Proxy {
     }
 }
 
-/// Passes on what kubectl says, such as a login prompt, but not the same failure each second.
+/// Forwards kubectl's messages, such as a login prompt, and skips immediate repeats.
 fn relay(errors: impl Read, complaint: &Mutex<String>) {
     for line in BufReader::new(errors).lines().map_while(Result::ok) {
         let message = without_log_header(&line);

@@ -19,7 +19,7 @@ const LOGIN_FAILURES: [&str; 4] =
 const BODY_BYTES_MAX: usize = 64 << 20;
 const MESSAGE_CHARACTERS_MAX: usize = 400;
 
-/// Why there is no body. The page shows the text.
+/// Why a request failed. The page shows the message.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum FetchError {
     #[error("The connection to the cluster is lost: {0}")]
@@ -68,7 +68,7 @@ impl Upstream {
             )),
             StatusCode::FORBIDDEN => Err(FetchError::Forbidden(message(&text))),
             StatusCode::NOT_FOUND => Err(FetchError::NotServed(path)),
-            // The cluster's own errors are a Status; this one is the proxy's.
+            // The cluster sends its errors as a JSON Status, so this one comes from kubectl proxy.
             StatusCode::INTERNAL_SERVER_ERROR if !text.starts_with('{') => {
                 match LOGIN_FAILURES.iter().any(|words| text.contains(words)) {
                     true => Err(FetchError::Login(message(&text))),
@@ -97,7 +97,7 @@ impl Upstream {
     }
 }
 
-/// That of a Status, or else the text.
+/// The message of a Status, or else the body itself, shortened for the page.
 fn message(body: &str) -> String {
     let status = api::json::parse(body.as_bytes()).unwrap_or_default();
     status["message"].as_str().unwrap_or(body).trim().chars().take(MESSAGE_CHARACTERS_MAX).collect()

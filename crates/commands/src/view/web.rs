@@ -1,4 +1,4 @@
-//! The page's server, and who may read it.
+//! The page's HTTP server and its access checks.
 
 use std::sync::Arc;
 
@@ -16,7 +16,7 @@ use parking_lot::Mutex;
 use super::login::Login;
 use super::now;
 
-/// A port is not compared, so that the page works through an SSH tunnel.
+/// The accepted `Host` names. The port is ignored, so that the page works through an SSH tunnel.
 const HOSTS: [&str; 3] = ["127.0.0.1", "localhost", "[::1]"];
 
 const HEADERS: [(HeaderName, &str); 4] = [
@@ -43,7 +43,7 @@ pub(super) fn token() -> Option<String> {
     Some(format!("{:032x}", u128::from_le_bytes(bytes)))
 }
 
-/// The three assets tell nothing of the cluster, and need no token.
+/// The page's routes. The three static assets reveal nothing about the cluster, and need no token.
 pub(super) fn router(page: Page) -> Router {
     let page = Arc::new(page);
     let asset = |media_type, text| get(async move || ([(header::CONTENT_TYPE, media_type)], text));
@@ -59,7 +59,7 @@ pub(super) fn router(page: Page) -> Router {
         .with_state(page)
 }
 
-/// Another site could point its own name at 127.0.0.1, and would then be of the same origin.
+/// Prevents DNS rebinding: another site could point its name at 127.0.0.1 to become same-origin.
 async fn require_loopback_host(request: Request, next: Next) -> Response {
     let host = request
         .headers()

@@ -1,4 +1,4 @@
-//! Refuses the settings of kubeadm that have a say in who gets in, and are not carried out.
+//! Rejects kubeadm settings that affect who can access the cluster, but are not simulated.
 
 use std::path::Path;
 
@@ -13,7 +13,7 @@ pub(super) fn check(cluster: &Document, init: &Document) -> Result<(), ConfigErr
     if init.is_changed("bootstrapTokens") {
         return refused("bootstrapTokens");
     }
-    // These choose the CAs and the route by which issuers and webhooks are reached.
+    // These variables choose the CAs and the proxy for calls to OIDC issuers and webhooks.
     for name in cluster.patched["apiServer"].items("extraEnvs").iter().map(|it| it.text("name")) {
         if name.starts_with("SSL_CERT_") || name.eq_ignore_ascii_case("https_proxy") {
             return refused(&format!("{name} in apiServer.extraEnvs"));
@@ -22,7 +22,8 @@ pub(super) fn check(cluster: &Document, init: &Document) -> Result<(), ConfigErr
     Ok(())
 }
 
-/// `document` is the `InitConfiguration` or `JoinConfiguration` of a control plane node.
+/// Rejects a `patches.directory` that has a patch for kube-apiserver's pod. `document` is the
+/// `InitConfiguration` or `JoinConfiguration` of a control plane node.
 pub(super) fn check_pod_patches(
     document: &Document,
     mounts: &mut Mounts,

@@ -7,7 +7,8 @@ use super::kubeadm::{self, Document, Flags};
 use super::{ConfigError, Warnings};
 
 const COLLECTS_GARBAGE: &str = "enable-garbage-collector";
-/// It gives out the nodes' pod ranges, which here is done before the server starts.
+/// The names of the controller that assigns pod CIDRs to nodes. In a simulated cluster they are
+/// assigned before the server starts.
 const NODE_IPAM: [&str; 2] = ["nodeipam", "node-ipam-controller"];
 const ROLE_AGGREGATION: [&str; 2] =
     ["clusterrole-aggregation", "clusterrole-aggregation-controller"];
@@ -35,14 +36,15 @@ impl<'a> ControllerList<'a> {
         items.retain(|item| !item.is_empty());
         let collects = kubeadm::last(flags, COLLECTS_GARBAGE).unwrap_or("true");
         let invalid = |why| ConfigError::Invalid(COLLECTS_GARBAGE, why);
-        // The server's flag of this name would also change what a delete does.
+        // Not passed on as the server's `--enable-garbage-collector`, which also changes deletes.
         if !api::strconv::parse_bool(collects).map_err(invalid)? {
             items.insert(0, "-garbage-collector");
         }
         Ok(Self(items))
     }
 
-    /// Here aggregated roles grant access even without their controller.
+    /// Fails if ClusterRole aggregation is turned off, because in this server aggregated roles
+    /// grant access even without their controller.
     pub(super) fn require_role_aggregation(&self) -> Result<(), ConfigError> {
         if self.runs(|name| ROLE_AGGREGATION.contains(&name)) {
             return Ok(());
@@ -64,7 +66,7 @@ impl<'a> ControllerList<'a> {
             .collect()
     }
 
-    /// `None` if all controllers run.
+    /// The server's `--controllers` flag, or `None` if all controllers run.
     pub(super) fn server_flag(&self, warnings: &mut Warnings) -> Option<String> {
         let mut items = Vec::new();
         for &item in &self.0 {
@@ -76,14 +78,15 @@ impl<'a> ControllerList<'a> {
             }
         }
         if !self.0.contains(&"*") {
-            // A simulation runs these unless they are excluded. An earlier item still wins.
+            // A simulation runs these controllers unless they are excluded by name. An earlier item
+            // that enables one still wins.
             items.push("-garbage-collector".to_owned());
             items.extend(self.disabled().iter().map(|name| format!("-{name}")));
         }
         (items != ["*"]).then(|| format!("--controllers={}", items.join(",")))
     }
 
-    /// The first item that names the controller decides, and else `*`.
+    /// The first item that names the controller decides. If none does, it runs if `*` is listed.
     fn runs(&self, is_named: impl Fn(&str) -> bool) -> bool {
         let first = self.0.iter().find(|item| is_named(item.trim_start_matches('-')));
         first.map_or_else(|| self.0.contains(&"*"), |item| !item.starts_with('-'))

@@ -1,4 +1,4 @@
-//! Why a configuration file gives no cluster.
+//! Errors in kind's configuration file.
 
 use std::io;
 use std::path::PathBuf;

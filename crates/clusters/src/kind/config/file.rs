@@ -47,7 +47,8 @@ pub(super) struct NodeConfig {
     pub(super) kubeadm_json_patches: Vec<JsonPatch>,
 }
 
-/// It has no effect here. Its fields are checked, because a misindented node would vanish in it.
+/// A port mapping has no effect in a simulated cluster. Its fields are still checked, because a
+/// misindented node would otherwise be read as a mapping and silently dropped.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 struct PortMapping {
@@ -89,7 +90,7 @@ impl Config {
         Ok(Self { has_more_documents, ..Self::of(value)? })
     }
 
-    /// Also says whether more documents follow.
+    /// Returns the first YAML document, and whether more documents follow.
     pub(super) fn first_document(bytes: &[u8]) -> Result<(Value, bool), ConfigError> {
         let failed = |it: Remark| ConfigError::Decode(format!("line {}: {}", it.line, it.message));
         let text = Text::new(bytes);
@@ -169,7 +170,7 @@ impl Config {
     }
 }
 
-/// The release that an image's tag names, or an error if that is not served.
+/// The Kubernetes release that an image's tag names. Fails for an unsupported 1.x version.
 pub(super) fn release_of(image: &str) -> Result<Option<Release>, FlagError> {
     let without_digest = image.split('@').next().unwrap_or_default();
     match Release::containing(without_digest.rsplit(':').next().unwrap_or_default()) {
@@ -186,8 +187,9 @@ pub(super) fn text(value: &Value) -> String {
     value.as_str().map_or_else(|| value.to_string(), str::to_owned)
 }
 
-/// kind takes the name and the labels as they are written. The parsed value has lost that for
-/// some, such as `1.10` and `yes`, so each must be found in the source.
+/// Turns the cluster's name and the node labels into strings. kind takes them as they are written,
+/// but parsing changes some scalars, such as `1.10` and `yes`. So a value that is not a string is
+/// an error unless its parsed spelling is found in `source`.
 fn scalars_to_text(config: &mut Value, source: &str) -> Result<(), ConfigError> {
     let words = source.split(|letter: char| letter.is_whitespace() || "{},:\"'".contains(letter));
     let words: Vec<_> = words.filter(|word| !word.is_empty()).collect();
@@ -218,7 +220,7 @@ fn scalars_to_text(config: &mut Value, source: &str) -> Result<(), ConfigError> 
     labels.flatten().try_for_each(|(key, value)| to_text(key, value))
 }
 
-/// A key without a value is as good as none.
+/// Removes keys whose value is null, so that they get their defaults.
 fn remove_nulls(value: &mut Value) {
     match value {
         Value::Object(fields) => {

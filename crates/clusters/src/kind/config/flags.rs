@@ -10,8 +10,9 @@ use super::mounts::{Format, Mounts};
 use super::{ConfigError, Warnings};
 use crate::state::Cluster;
 
-/// These say where kube-apiserver listens and stores inside its node, and how it reaches kubelets.
-/// Here they would open a port of this machine, reach its etcd and its files, or turn on dialling.
+/// Flags that say where kube-apiserver listens and stores inside its node, and how it reaches
+/// kubelets. They are ignored, because here they would open a port of this machine, use its etcd
+/// and its files, or make the server connect to kubelets.
 const OF_THE_NODE: [&str; 13] = [
     "bind-address",
     "secure-port",
@@ -28,7 +29,8 @@ const OF_THE_NODE: [&str; 13] = [
     "kubelet-certificate-authority",
 ];
 
-/// The files that kubeadm generates unless they are mounted. This server has keys of its own then.
+/// Each flag for a key or certificate, with the file that kubeadm generates for it. If that file is
+/// not mounted, this server uses its own keys.
 pub(super) const KEYS: [(&str, &str); 8] = [
     ("client-ca-file", "ca.crt"),
     ("tls-cert-file", "apiserver.crt"),
@@ -40,7 +42,7 @@ pub(super) const KEYS: [(&str, &str); 8] = [
     (FRONT_PROXY_CA, "front-proxy-ca.crt"),
 ];
 
-/// The CAs of a node's system. Without `--oidc-ca-file`, the server takes those of this machine.
+/// The system CA bundle of a node. Without `--oidc-ca-file`, the server uses this machine's CAs.
 const SYSTEM_CAS: &str = "/etc/ssl/certs/ca-certificates.crt";
 
 const FRONT_PROXY_CA: &str = "requestheader-client-ca-file";
@@ -68,7 +70,6 @@ pub(super) fn of_server(
     for (name, value) in extra {
         // Flags of our own, such as `--data-dir`, would let a project's file write anywhere.
         let known = flags::upstream::name(name);
-
         given.push((known.ok_or_else(|| ConfigError::UnknownFlag(name.clone()))?, value.clone()));
     }
 
@@ -103,7 +104,7 @@ pub(super) fn of_server(
             (_, None) => flags.push((name, value)),
         }
     }
-    // The last of a name counts, and `audit_log` may have fixed this one.
+    // The last flag of a name wins, so move the `audit-log-maxsize=0` of `audit_log` to the end.
     flags.sort_by_key(|(name, value)| *name == "audit-log-maxsize" && value == "0");
 
     let has = |name| flags.iter().any(|flag| flag.0 == name);
@@ -118,8 +119,8 @@ pub(super) fn of_server(
     Ok(all.map(|(name, value)| format!("--{name}={value}")).collect())
 }
 
-/// `None` for a flag that names no file. It goes by the name's end, so that a flag which the server
-/// learns later is covered too.
+/// The format of the file that a flag names, or `None` if it names no file. Most flags are
+/// recognized by their suffix, so that flags which are added to the server later are covered too.
 pub(super) fn format(name: &str) -> Option<Format> {
     match name {
         "runtime-config" => None,
@@ -134,13 +135,13 @@ pub(super) fn format(name: &str) -> Option<Format> {
     }
 }
 
-/// The flags for which the server has a key of its own in the place of this file of kubeadm.
+/// The flags for which `path` is kubeadm's generated file, which the server's own key can replace.
 fn key_flags(path: &str, keys: &Path) -> impl Iterator<Item = &'static str> {
     let all = KEYS.into_iter().chain([("service-account-key-file", "sa.key")]);
     all.filter(move |(_, file)| Path::new(path) == keys.join(file)).map(|(flag, _)| flag)
 }
 
-/// Whether the mounts leave the file to the node's image or to kubeadm.
+/// Whether no mount provides the file, so that only the node's image or kubeadm could.
 fn is_missing(path: &str, mounts: &mut Mounts) -> bool {
     match mounts.in_container(Path::new(path)) {
         Ok(on_host) => !on_host.is_mount_point && on_host.path.try_exists().is_ok_and(|is| !is),
@@ -156,7 +157,7 @@ fn audit_log(
     match mounts.in_container(path) {
         Ok(on_host) if on_host.is_read_only => Err(FileError::ReadOnly(path.to_owned())),
         Ok(on_host) => {
-            // A rotation would create and delete files beside it.
+            // If only the log file is mounted, rotation must not create or delete files beside it.
             let unrotated = on_host.is_mount_point.then(|| ("audit-log-maxsize", "0".to_owned()));
             Ok(unrotated
                 .into_iter()

@@ -1,5 +1,6 @@
-//! The kubeadm configuration that kind gives a node before the patches. It also has the fields that
-//! mean nothing here, and its lists have kind's order, because a JSON patch may point at any of them.
+//! The kubeadm configuration that kind generates for a node, before patches. It includes the fields
+//! that have no effect here, and its lists are in kind's order, because a JSON patch may refer to
+//! any field or index.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +13,7 @@ use super::kubeadm::{CLUSTER, INIT, JOIN, KUBELET, PROXY, V1BETA3, V1BETA4};
 use crate::topology::Role;
 
 const PORT: u16 = 6443;
-/// No Secret is made of it here, so it lets nobody in.
+/// kind's bootstrap token. No Secret is created for it, so it cannot be used to authenticate.
 const TOKEN: &str = "abcdef.0123456789abcdef";
 
 pub(super) struct Generator<'a> {
@@ -171,7 +172,7 @@ fn document(api_version: &str, kind: &str, mut fields: Value) -> Value {
     fields
 }
 
-/// A node gets its address only from the simulation.
+/// The address is empty, because the simulation assigns node addresses later.
 fn local_endpoint() -> Value {
     json!({ "advertiseAddress": "", "bindPort": PORT })
 }

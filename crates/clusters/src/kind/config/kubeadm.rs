@@ -1,5 +1,5 @@
-//! A patched document of a node's kubeadm configuration. Reading a field takes it out, so whatever
-//! a patch has changed in the rest is known to have no effect.
+//! A patched document of a node's kubeadm configuration. Reading a field removes it, so any patched
+//! field that remains at the end is known to have no effect.
 
 use api::json::Fields as _;
 use serde::de::DeserializeOwned;
@@ -16,7 +16,7 @@ pub(super) const JOIN: &str = "JoinConfiguration";
 pub(super) const KUBELET: &str = "KubeletConfiguration";
 pub(super) const PROXY: &str = "KubeProxyConfiguration";
 
-/// Fields are named by their path, with dots.
+/// A document before and after the patches. The methods take dotted paths, such as `dns.disabled`.
 #[derive(Default)]
 pub(super) struct Document {
     pub(super) generated: Value,
@@ -27,7 +27,7 @@ pub(super) struct Document {
 pub(super) type Flags = Vec<(String, String)>;
 
 impl Document {
-    /// The default of its type if the field is absent or null.
+    /// Removes a field and returns its value, or `T::default()` if it is absent or null.
     pub(super) fn take<T: DeserializeOwned + Default>(
         &mut self,
         path: &str,
@@ -51,7 +51,7 @@ impl Document {
         self.take(path, "true or false")
     }
 
-    /// Takes the flags that are wanted, and leaves the others.
+    /// Removes and returns the wanted flags. Other patched flags stay, for `warn` to report.
     pub(super) fn flags(
         &mut self,
         path: &str,
@@ -69,7 +69,7 @@ impl Document {
         Ok(wanted)
     }
 
-    /// The flags, which stay in the document.
+    /// Returns the flags without removing them from the document.
     pub(super) fn peek_flags(&self, path: &str) -> Result<Flags, ConfigError> {
         self.pairs(path, self.patched.pointer(&pointer(path)).cloned().unwrap_or_default())
     }
@@ -120,7 +120,7 @@ impl Document {
     }
 }
 
-/// The value of the last flag of a name.
+/// The value of the last flag with this name.
 pub(super) fn last<'f>(flags: &'f Flags, name: &str) -> Option<&'f str> {
     flags.iter().rfind(|flag| flag.0 == name).map(|flag| flag.1.as_str())
 }

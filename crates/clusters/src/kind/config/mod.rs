@@ -1,11 +1,11 @@
-//! kind's configuration file, as nodes and flags of the server.
+//! Translates kind's configuration file into nodes and server flags.
 //!
 //! As in kind, each node gets a kubeadm configuration (`generated`), to which the cluster's and
-//! then the node's `patches` apply. [`plan`] reads the result where kubeadm would. `real` writes
-//! such a file for the real kind.
+//! then the node's `patches` apply. [`plan`] reads the result as kubeadm would. `real` writes
+//! a configuration file for the real kind.
 //!
-//! Reading takes a field out, so each change that is left gets a warning. Only `mounts` turns a
-//! node's path into one of this machine.
+//! Reading a field removes it, so each patched field that remains gets a warning that it has no
+//! effect. Only `mounts` turns a path in a node into a path on this machine.
 
 mod access;
 mod controller_manager;
@@ -91,11 +91,11 @@ pub(super) fn plan(
     config.networking.complete()?;
     config.warn(warnings);
     let overriding = variable::values("emulated-version");
-    // These say which version is served, which a patch may still change.
+    // Warnings about the served version. They are dropped if a patch chooses the version.
     let mut of_release = Warnings::default();
     let release = match &overriding {
         None => config.release(image, &mut of_release)?,
-        // The server reports a wrong value.
+        // An invalid value is reported when the server starts.
         Some(values) => Release::from_flag(values.iter().map(String::as_str)).unwrap_or_default(),
     };
     let has_image = image.is_some_and(|image| !image.is_empty())
@@ -188,7 +188,9 @@ pub(super) fn plan(
     let extra = cluster.flags("apiServer.extraArgs", |_| true)?;
     flags.extend(flags::of_server(&usual, &extra, Path::new(&keys), place, &mut mounts, warnings)?);
 
-    [cluster, init, kubelet, proxy].iter().for_each(|document| document.warn(warnings));
+    for document in [&cluster, &init, &kubelet, &proxy] {
+        document.warn(warnings);
+    }
     if mounts.used() < config.nodes.iter().map(|node| node.extra_mounts.len()).sum() {
         warnings.without_effect("an item of extraMounts that the API server does not use");
     }
@@ -198,8 +200,8 @@ pub(super) fn plan(
 }
 
 /// The release that a patch of `kubernetesVersion` names. kubeadm uses it as the tag of the control
-/// plane's images, while the format of the configuration stays that of the node's image.
-/// If it names none that is supported, a warning says that `fallback` is served.
+/// plane's images, while the node's image still decides the configuration format.
+/// If the patch names no supported release, warns that `fallback` is served.
 fn patched_release(
     cluster: &mut Document,
     fallback: Release,
@@ -220,15 +222,15 @@ fn patched_release(
     release
 }
 
-/// The default release, or else the newest that accepts the file's feature gates. A file without an
-/// image was written for the default image of some version of kind.
+/// The default release if it accepts the file's feature gates, or else the newest one that does.
+/// A file without an image may have been written for the default image of any version of kind.
 fn release_for_gates(config: &Config, cluster: &str, warnings: &mut Warnings) -> Release {
     let check = |release| {
         let gates = gates_of_server(&Generator { config, cluster, release })?;
         Some(Features::from_flag(release, gates.iter().map(String::as_str)))
     };
     let default = Release::default();
-    // The start reports any other fault of the file.
+    // Other errors in the file are reported later, when the cluster is created.
     let Some(Err(why)) = check(default) else { return default };
     let Some(release) = Release::all().rev().find(|it| matches!(check(*it), Some(Ok(_)))) else {
         return default;

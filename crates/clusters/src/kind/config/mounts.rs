@@ -1,6 +1,6 @@
-//! Finds the API server's files on this machine. kube-apiserver names a path in its container,
-//! `extraVolumes` lead from there to the node, and `extraMounts` from the node to this machine.
-//! A path that they do not lead here is never opened.
+//! Finds the API server's files on this machine. A flag of kube-apiserver names a path in its
+//! container. `extraVolumes` map that path to the node, and `extraMounts` map it from the node to
+//! this machine. A path that is not mapped this way is never opened.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -15,7 +15,7 @@ use super::file::Mount;
 use crate::audit_line;
 use crate::state::Cluster;
 
-/// The directories of CAs that kubeadm puts into the container, besides that of its own keys.
+/// The CA directories that kubeadm mounts into the container, besides its `certificatesDir`.
 pub(super) const TRUST_STORES: [&str; 6] = [
     "/etc/ssl/certs",
     "/etc/ca-certificates",
@@ -25,10 +25,10 @@ pub(super) const TRUST_STORES: [&str; 6] = [
     "/usr/local/share/ca-certificates",
 ];
 
-/// So much of a file is read to tell whether it is an audit log.
+/// How much of a file is read to tell whether it is an audit log.
 const LOG_HEAD_BYTES: u64 = 4096;
 
-/// An item of `extraVolumes`. Its host is the node.
+/// An item of `extraVolumes`. Its `host_path` is a path on the node.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(super) struct Volume {
@@ -37,7 +37,7 @@ pub(super) struct Volume {
     read_only: bool,
 }
 
-/// A kind of file, by the other files that it can name.
+/// The format of a file, which decides which of its fields name other files.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Format {
     Plain,
@@ -62,22 +62,23 @@ impl Format {
     }
 }
 
-/// A place on this machine.
+/// A mounted path on this machine.
 pub(super) struct HostPath {
     pub(super) path: PathBuf,
     pub(super) is_read_only: bool,
-    /// Whether it is mounted by itself, so that its directory is out of reach.
+    /// Whether the path itself is mounted, so that the server cannot reach its parent directory.
     pub(super) is_mount_point: bool,
 }
 
 pub(super) struct Mounts {
     mounts: Vec<Mount>,
     volumes: Vec<Volume>,
-    /// The indexes of the mounts that a path has led through.
+    /// The indexes of the mounts through which a path was resolved.
     used: BTreeSet<usize>,
-    /// The copies that [`Self::readable`] has named, each with its content. They are yet to be written.
+    /// The path and content of each copy that [`Self::readable`] has planned. The caller writes
+    /// them.
     pub(super) copies: Vec<(PathBuf, String)>,
-    /// A line for each file that the server is given.
+    /// A message for the user about each file that the server reads or writes.
     pub(super) reached: BTreeSet<String>,
 }
 
@@ -126,7 +127,7 @@ impl Mounts {
         let mut path = root.clone();
         for part in &rest {
             path.push(part);
-            // In a node, a link could not reach the rest of this machine.
+            // Inside a real node, a symbolic link cannot reach files outside the mount.
             let is_inside =
                 |target: PathBuf| root.canonicalize().is_ok_and(|it| target.starts_with(it));
             if path.is_symlink() && !path.canonicalize().is_ok_and(is_inside) {
@@ -138,8 +139,8 @@ impl Mounts {
         Ok(HostPath { is_mount_point: path == root, is_read_only: *read_only, path })
     }
 
-    /// The file that the server reads for a path in the container. If the mounted file names
-    /// others, this is a copy with their paths on this machine.
+    /// The file that the server reads for a path in the container. If the mounted file names other
+    /// files, returns a copy in which their paths are translated to this machine.
     pub(super) fn readable(
         &mut self,
         path: &Path,
@@ -158,7 +159,7 @@ impl Mounts {
         let mut content = written.clone();
         self.replace_paths(&mut content, format, &clean(&path.join("..")), cluster)?;
 
-        // What cannot be read twice, such as a pipe, is copied too.
+        // A file that cannot be read twice, such as a pipe, is copied even if it is unchanged.
         if content == written && mounted.is_file() {
             return text(mounted);
         }
@@ -169,8 +170,8 @@ impl Mounts {
         text(copy)
     }
 
-    /// Checks a place for the audit log. Events that are added to any other file would ruin it, and
-    /// a rotation would delete it.
+    /// Checks that the audit log's path is absent, empty or already an audit log. Appending events
+    /// would ruin any other file, and rotation would delete it.
     pub(super) fn log(&mut self, path: PathBuf) -> Result<String, FileError> {
         if path.is_symlink() && !path.exists() {
             return Err(FileError::Link(path));
@@ -213,7 +214,8 @@ impl Mounts {
         }
     }
 
-    /// The names of the files in a directory of the node. Docker would create a missing one.
+    /// The names of the files in a directory of the node. A mounted directory that is missing
+    /// counts as empty, because Docker would create it.
     pub(super) fn list(&mut self, directory: &Path) -> Result<Vec<String>, FileError> {
         let directory = clean(directory);
         let mut names = Vec::new();
@@ -239,7 +241,7 @@ impl Mounts {
     }
 }
 
-/// A path without links, as far as it exists.
+/// Resolves the symbolic links in the part of the path that exists.
 fn resolved(path: &Path) -> PathBuf {
     let resolve = |start: &Path| {
         let mut resolved = start.canonicalize().ok()?;
@@ -249,7 +251,7 @@ fn resolved(path: &Path) -> PathBuf {
     path.ancestors().find_map(resolve).unwrap_or_else(|| path.to_owned())
 }
 
-/// The index of the mount point that holds a path, and the path from there on.
+/// The index of the innermost mount point that contains `path`, and `path` relative to that point.
 fn innermost<'p>(
     points: impl Iterator<Item = &'p PathBuf>,
     path: &Path,
@@ -261,7 +263,7 @@ fn innermost<'p>(
     found.map(|(at, rest)| (at, rest.to_owned()))
 }
 
-/// An absolute path without `..`. The container's working directory is its root.
+/// Makes a path absolute and resolves `..` lexically. The container's working directory is `/`.
 fn clean(path: &Path) -> PathBuf {
     let mut clean = PathBuf::from("/");
     for part in path.components() {

@@ -34,7 +34,8 @@ impl Networking {
             other => return Err(ConfigError::Invalid("ipFamily", other.to_owned())),
         };
 
-        // Many containers in which CI runs have no IPv6, and the ranges need none.
+        // CI containers often have no IPv6. An IPv6 cluster then listens on 127.0.0.1, which does
+        // not affect its pod and Service ranges.
         let listens_on_ipv6 =
             self.ip_family == "ipv6" && TcpListener::bind((Ipv6Addr::LOCALHOST, 0)).is_ok();
         for (field, default) in [

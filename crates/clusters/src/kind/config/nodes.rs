@@ -1,4 +1,4 @@
-//! What kubeadm and the kubelet make of a node's configuration.
+//! Derives a node's name, labels, taints and pod CIDRs, as kubeadm and the kubelet would.
 
 use ipnet::IpNet;
 
@@ -11,7 +11,7 @@ const KUBELET_FLAGS: [&str; 5] =
     ["node-labels", "register-with-taints", "provider-id", "hostname-override", "max-pods"];
 
 /// Reads a node's `InitConfiguration` or `JoinConfiguration`. `common_taints` and `common_max_pods`
-/// are those of the cluster's `KubeletConfiguration`.
+/// come from the cluster's `KubeletConfiguration`.
 pub(super) fn read(
     name: String,
     role: Role,
@@ -28,7 +28,8 @@ pub(super) fn read(
     };
     let labels = items("node-labels").map(label).collect::<Result<_, _>>()?;
 
-    // kubeadm taints a control plane node itself, and leaves a worker to the kubelet's flag.
+    // kubeadm taints a control plane node itself. A worker's taints go to the kubelet's
+    // `--register-with-taints`, so an explicit value of that flag replaces them.
     let listed: Option<Vec<Taint>> = document.take("nodeRegistration.taints", TAINTS)?;
     let (mut taints, of_worker) = match role {
         Role::Worker => (Vec::new(), listed.unwrap_or_default()),
@@ -84,8 +85,8 @@ fn taint(text: &str) -> Result<Taint, ConfigError> {
     Ok(Taint { key: key.to_owned(), value, effect: effect.to_owned() })
 }
 
-/// Gives out the pod ranges in the order in which the nodes join. A node for which none is left
-/// gets none. `flags` are those of the controller manager.
+/// Assigns pod CIDRs in the order in which the nodes join. Once the subnet is used up, the
+/// remaining nodes get none. `flags` are the controller manager's.
 pub(super) fn assign_ranges(
     nodes: &mut [Node],
     flags: &Flags,

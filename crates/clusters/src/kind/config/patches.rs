@@ -97,8 +97,8 @@ impl Patch {
         patched.map(|it| it.value).map_err(|error| ConfigError::Patch(self.kind.clone(), error))
     }
 
-    /// Moves the lists that kind merges from the patch into the document. A merge patch would
-    /// replace them.
+    /// Merges `certSANs` and lists of flags into the document as kind does, and removes them from
+    /// the patch. A plain merge patch would replace these lists.
     fn merge_lists(
         &self,
         document: &mut Value,
@@ -146,7 +146,7 @@ fn merge_names(names: &mut Value, added: &Value) {
     *names = merged.into();
 }
 
-/// A flag replaces the first of its name, and one without a value removes that.
+/// An added flag replaces the first flag of the same name, or removes it if its value is null.
 fn merge_flags(flags: &mut Value, added: Value) {
     let mut merged = as_list(flags.take());
     for flag in as_list(added).into_iter().filter(|flag| flag["name"].is_string()) {

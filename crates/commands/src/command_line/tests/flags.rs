@@ -138,7 +138,7 @@ fn every_flag_of_kube_apiserver_is_taken_in_each_of_its_forms() {
         let flag = format!("--{name}");
         let with_underscores = format!("--{}", name.replace('-', "_"));
         let assigned = [&flag, &with_underscores].map(|flag| format!("{flag}={default}"));
-        // The flag behind a boolean must not become its value.
+        // A flag that follows a boolean flag must not be taken as its value.
         let apart = vec![&*flag, if kind == "bool" { "--v=0" } else { default }];
         for arguments in [vec![&*assigned[0]], vec![&*assigned[1]], apart] {
             let Err(Exit::Failure(text)) = read(&arguments) else { continue };
@@ -275,7 +275,7 @@ fn no_flag_stands_in_both_tables() {
     names.sort_unstable();
     names.dedup();
     assert_eq!(names.len(), flag::accepted().count());
-    // The parser panics over flags that it has twice.
+    // clap panics if a flag is defined twice.
     parser::program().debug_assert();
 }
 

@@ -132,7 +132,7 @@ pub(super) fn commands_below(parent: &Command) -> Vec<&Command> {
     commands.flat_map(|command| [vec![command], commands_below(command)].concat()).collect()
 }
 
-/// A command of a built parser as it is typed, such as `apf top`.
+/// The command as the user types it, such as `apf top`. The parser must have been built.
 pub(super) fn name(command: &Command) -> &str {
     command.get_bin_name().unwrap_or(command.get_name()).trim_start_matches("apiserver ")
 }
@@ -141,7 +141,7 @@ fn link(command: &Command) -> String {
     format!("[`{}`](#{})", name(command), name(command).replace(' ', "-"))
 }
 
-/// The rows of flags that the page has so far, each with a link to its command.
+/// The flag rows that are already on the page, each with a link to the command that has it.
 type Described = BTreeMap<[String; 2], String>;
 
 fn command_section(command: &Command, described: &mut Described) -> Vec<String> {
@@ -157,10 +157,11 @@ fn command_section(command: &Command, described: &mut Described) -> Vec<String> 
     blocks.extend(texts.map(|text| format!("{}.", text.trim_end_matches('.'))));
 
     let shown = command.get_arguments().filter(|arg| !arg.is_hide_set() && arg.get_id() != "help");
-    // Only the server's flags have topics.
+    // Only the server's flags have a help heading.
     let (of_server, own): (Vec<_>, Vec<_>) =
         shown.partition(|arg| arg.get_help_heading().is_some());
-    let (mut rows, mut shared) = (Vec::new(), BTreeMap::<String, Vec<String>>::new());
+    let mut rows = Vec::new();
+    let mut shared = BTreeMap::<String, Vec<String>>::new();
     for arg in own {
         let row = argument_row(arg);
         if let (Some(earlier), Some(flag)) = (described.get(&row), arg.get_long()) {
@@ -199,7 +200,7 @@ fn argument_row(arg: &Arg) -> [String; 2] {
     [format!("`{short}{arg}`"), meaning.join(" ")]
 }
 
-/// Help text as Markdown, in which `<data-dir>` would be a tag.
+/// Escapes help text for Markdown, in which `<data-dir>` would be an HTML tag.
 fn prose(text: &impl ToString) -> String {
     text.to_string().replace('<', "\\<").replace('*', "\\*")
 }

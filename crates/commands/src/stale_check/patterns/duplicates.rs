@@ -1,10 +1,12 @@
-//! A controller that counts cached children creates those again that it cannot see yet.
+//! Finds duplicate children. A controller that counts its children in a stale cache creates again
+//! the ones that it cannot see yet.
 //!
-//! A correct burst also creates while its first children are held, and a correct controller may
-//! replace children more often with lag. Neither has more children at once than without lag.
-//! One that only deletes later does, but it creates no other children than without lag.
+//! A correct controller may also create children while watch events of earlier ones are delayed,
+//! and may replace children more often with lag. In neither case does it have more children at
+//! once than without lag. A controller that only deletes later does have more at once, but it
+//! creates no children with new names.
 //!
-//! A child in another namespace can have no owner reference. Such objects are grouped by their
+//! A child in another namespace cannot have an owner reference. Such objects are grouped by their
 //! `generateName`.
 
 use std::cmp::Reverse;
@@ -14,10 +16,10 @@ use records::writes::{Millis, Names, Outcome, Write};
 
 use super::{Children, History, Suspect, and_others, path};
 
-/// The kind of the families that have only a `generateName` in common.
+/// The `Parent::kind` of objects that have only a `generateName` in common.
 const NO_OWNER: &str = "";
 
-/// What the objects of a family share.
+/// What the objects of a `Family` have in common: an owner, or a `generateName`.
 #[derive(Default, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Parent<'a> {
     kind: &'a str,
@@ -32,7 +34,7 @@ impl<'a> Parent<'a> {
         if let Some(owner) = &object.owner {
             return Some(Self { kind: &owner.kind, name: &owner.name, scope: &owner.uid });
         }
-        // A correct controller may report more with lag.
+        // Events are not grouped, because a correct controller may emit more of them with lag.
         let is_event = matches!(object.resource.as_str(), "events" | "events.events.k8s.io");
         let is_grouped = !object.generate_name.is_empty() && !is_event;
         is_grouped.then_some(Self {
@@ -47,17 +49,18 @@ impl<'a> Parent<'a> {
 #[derive(Default)]
 struct Family<'a> {
     owner: &'a str,
-    /// The most that it had at once.
+    /// The most children that existed at once.
     peak: usize,
-    /// How many were created in all.
+    /// How many children were created in total.
     created: usize,
-    /// Until when the latest creations are held.
+    /// For each recently created child, the time until which its ADDED event is delayed.
     unseen: VecDeque<Millis>,
-    /// The last create with a new name that raised the peak while others were held, and their number.
+    /// The last create with a new name that raised `peak` while ADDED events of other children
+    /// were delayed, and the number of those children.
     blind_create: Option<(&'a Write, usize)>,
 }
 
-/// By the owner's kind and the children's resource, the largest first.
+/// Families by the owner's kind and the children's resource, each list with the highest peak first.
 type Families<'a> = BTreeMap<(&'a str, &'a str), Vec<Family<'a>>>;
 
 pub(super) fn find(baseline: &[History<'_>], lagging: &[History<'_>]) -> Vec<Suspect> {
@@ -96,10 +99,10 @@ pub(super) fn find(baseline: &[History<'_>], lagging: &[History<'_>]) -> Vec<Sus
     suspects.collect()
 }
 
-/// Whether a run has created more objects of a `generateName` with lag than without. Tests generate
-/// names too, and how many of their objects live at once on one server depends on timing.
+/// Whether more objects with a `generateName` were created with lag than without. The peak alone
+/// proves nothing: tests generate names too, and how many of them exist at once depends on timing.
 fn is_created_more(name: &str, lagging: &[Family<'_>], baseline: &[Family<'_>]) -> bool {
-    // A prefix that only one run has is random in part, so all prefixes count together.
+    // A prefix that occurs in only one run is partly random, so then all prefixes are summed.
     let is_in_both = baseline.iter().any(|family| family.owner == name);
     let created = |families: &[Family<'_>]| -> usize {
         let comparable = families.iter().filter(|family| !is_in_both || family.owner == name);
@@ -112,11 +115,13 @@ fn resource_and_name(write: &Write) -> (&str, &str) {
     (&write.object.resource, &write.object.name)
 }
 
-/// `usual` has the objects of the run without lag.
+/// Groups a run's objects into families. `usual` has the resource and name of each object of the
+/// run without lag.
 fn families<'a>(run: &[History<'a>], usual: &BTreeSet<(&'a str, &'a str)>) -> Families<'a> {
     let mut all = Families::new();
     for history in run {
-        let (mut children, mut families) = (Children::default(), BTreeMap::<_, Family<'_>>::new());
+        let mut children = Children::default();
+        let mut families = BTreeMap::<_, Family<'_>>::new();
         for &write in &history.writes {
             let parent = Parent::of(&write.object);
             children.apply(write, parent);
@@ -136,7 +141,8 @@ fn families<'a>(run: &[History<'a>], usual: &BTreeSet<(&'a str, &'a str)>) -> Fa
                 }
                 family.unseen.extend(history.unseen_until(&write.object));
             }
-            (family.owner, family.peak) = (parent.name, family.peak.max(living));
+            family.owner = parent.name;
+            family.peak = family.peak.max(living);
         }
 
         for ((parent, resource), family) in families {
@@ -150,15 +156,20 @@ fn families<'a>(run: &[History<'a>], usual: &BTreeSet<(&'a str, &'a str)>) -> Fa
     all
 }
 
-/// Pairs each family with the peak of a comparable one without lag. Owners with the same name are
-/// comparable, and so are all whose names are in one run only. Among those, ranks are compared.
+/// Pairs each family with the peak of a comparable family in the run without lag. Owners with the
+/// same name form one class, and all owners whose names occur in only one run form another. Within
+/// a class, families are paired in the order of their peaks.
 fn with_usual_peaks<'f, 'a>(
     lagging: &'f [Family<'a>],
     baseline: &[Family<'_>],
 ) -> Vec<(&'f Family<'a>, usize)> {
     let mut by_name = BTreeMap::<&str, (Vec<_>, Vec<_>)>::new();
-    lagging.iter().for_each(|it| by_name.entry(it.owner).or_default().0.push(it));
-    baseline.iter().for_each(|it| by_name.entry(it.owner).or_default().1.push(it.peak));
+    for family in lagging {
+        by_name.entry(family.owner).or_default().0.push(family);
+    }
+    for family in baseline {
+        by_name.entry(family.owner).or_default().1.push(family.peak);
+    }
 
     let mut classes = Vec::new();
     let mut unmatched = (Vec::<&Family<'_>>::new(), Vec::<usize>::new());
@@ -176,7 +187,7 @@ fn with_usual_peaks<'f, 'a>(
     classes.push(unmatched);
 
     let pairs = classes.into_iter().flat_map(|(families, peaks)| {
-        // Further owners may be of any size, so they shift the ranks.
+        // Extra owners in the run with lag may have any size, so they shift the ranks.
         let further = families.len().saturating_sub(peaks.len());
         let ranked = families.into_iter().enumerate();
         ranked.filter_map(move |(rank, it)| Some((it, *peaks.get(rank.saturating_sub(further))?)))

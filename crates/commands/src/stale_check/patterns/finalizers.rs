@@ -1,4 +1,4 @@
-//! A finalizer that finds no children in the cache is removed too early.
+//! Finds finalizers that are removed too early, because a stale cache shows no children.
 //!
 //! A correct controller may leave its children to the garbage collector, or keep some on request,
 //! but then it does so without lag too.
@@ -12,11 +12,11 @@ use super::{Children, History, Suspect, and_others, path};
 /// What became of the children of one resource when a finalizer was removed from their owners.
 #[derive(Default)]
 struct Removals<'a> {
-    /// Whether all were ever deleted or released by then.
+    /// Whether, at any removal, all children had already been deleted or released.
     has_cleared: bool,
-    /// The name of the owner, each time that some were left.
+    /// The owner's name, for each removal that left children behind.
     left: Vec<&'a str>,
-    /// The removals that left a child whose creation was held.
+    /// Each removal that left a child whose ADDED event was still delayed, with that child.
     blind: Vec<(&'a Write, &'a Names)>,
 }
 
@@ -29,7 +29,8 @@ pub(super) fn find(baseline: &[History<'_>], lagging: &[History<'_>]) -> Vec<Sus
     let lagging = removals(lagging);
     let none = Removals::default();
     let suspects = lagging.iter().filter_map(|(key @ (finalizer, owners, children), removals)| {
-        // A finalizer that waits for its children may never have been removed.
+        // Without lag, the owner may have been deleted while its finalizer was never removed,
+        // because it still waited for children. That counts as leaving none behind.
         let usual = baseline.get(key).or(deleted.contains(owners).then_some(&none))?;
         let always_leaves = !usual.has_cleared && !usual.left.is_empty();
         if always_leaves || removals.left.len() <= usual.left.len() {
@@ -56,7 +57,7 @@ pub(super) fn find(baseline: &[History<'_>], lagging: &[History<'_>]) -> Vec<Sus
     suspects.collect()
 }
 
-/// By the finalizer, the owners' resource and the children's.
+/// Groups a run's removals by finalizer, the owner's resource and the children's resource.
 fn removals<'a>(run: &[History<'a>]) -> BTreeMap<(&'a str, &'a str, &'a str), Removals<'a>> {
     let mut all = BTreeMap::<_, Removals<'_>>::new();
     for history in run {
@@ -90,13 +91,14 @@ fn finalizers_done(write: &Write) -> &[String] {
     if write.terminating { &write.removed_finalizers } else { &[] }
 }
 
-/// A child outside its owner's namespace can have no owner reference, which is why the owner has
-/// a finalizer. Such a child is known by its name: the owner's, alone or as its start or end.
+/// Finds owners by name. A child outside its owner's namespace cannot have an owner reference,
+/// which is why the owner has a finalizer. Such a child is recognized by a name that equals the
+/// owner's, or starts or ends with it.
 #[derive(Default)]
 struct Namesakes<'a> {
     /// The uids of the objects that lose a finalizer at some time.
     finalized: BTreeSet<&'a str>,
-    /// The latest of those with each name.
+    /// For each name, the most recently created object of `finalized`.
     by_name: BTreeMap<&'a str, &'a Names>,
     /// The uid of each child's owner.
     owners: BTreeMap<&'a str, &'a str>,
@@ -109,7 +111,7 @@ impl<'a> Namesakes<'a> {
         Self { finalized, ..Self::default() }
     }
 
-    /// Takes each write in order, and returns the uid of its object's owner.
+    /// Returns the uid of the written object's owner. Must be called for every write, in order.
     fn owner_after(&mut self, write: &'a Write) -> Option<&'a str> {
         let object = &write.object;
         if write.outcome == Outcome::Created {
@@ -119,7 +121,7 @@ impl<'a> Namesakes<'a> {
                 .filter_map(|part| self.by_name.get(part).copied())
                 .filter(|it| it.resource != object.resource && it.namespace != object.namespace)
                 .max_by_key(|it| it.name.len());
-            // An object that has had a reference is released when it loses that.
+            // Skip an object that has an owner reference: it is released when it loses that.
             if let (Some(owner), None) = (owner, &object.owner) {
                 self.owners.insert(&object.uid, &owner.uid);
             }

@@ -1,7 +1,7 @@
-//! Writes that suggest a stale read, as a pure function of the facts of two runs.
+//! Finds writes that suggest a stale read, as a pure function of the records of two runs.
 //!
-//! A write that is made while an event is held proves nothing: a correct controller makes many. So
-//! each pattern also asks for a result that the run without lag does not have.
+//! A write during a delayed watch event proves nothing, because a correct controller makes many.
+//! So each pattern also requires an outcome that the run without lag does not have.
 
 mod duplicates;
 mod finalizers;
@@ -19,7 +19,7 @@ pub(super) struct Suspect {
     pub(super) example: String,
 }
 
-/// Each run has the facts of several servers.
+/// `baseline` and `lagging` each have one list of facts per server.
 pub(super) fn suspects(baseline: &[Vec<Fact>], lagging: &[Vec<Fact>]) -> Vec<Suspect> {
     let [baseline, lagging] =
         [baseline, lagging].map(|run| Vec::from_iter(run.iter().map(|facts| History::of(facts))));
@@ -30,9 +30,9 @@ pub(super) fn suspects(baseline: &[Vec<Fact>], lagging: &[Vec<Fact>]) -> Vec<Sus
 
 /// The facts of one server.
 struct History<'a> {
-    /// In the order of their results.
+    /// The writes, in the order in which they completed.
     writes: Vec<&'a Write>,
-    /// Until when each creation was held, by the object's uid.
+    /// The time until which each object's ADDED event was delayed, by uid.
     held: BTreeMap<&'a str, Millis>,
 }
 
@@ -51,7 +51,7 @@ impl<'a> History<'a> {
         history
     }
 
-    /// Until when the creation of an object was held, if it was.
+    /// The time until which the object's ADDED event was delayed, if it was.
     fn unseen_until(&self, object: &Names) -> Option<Millis> {
         self.held.get(object.uid.as_str()).copied()
     }
@@ -61,9 +61,9 @@ impl<'a> History<'a> {
 /// owner.
 #[derive(Default)]
 struct Children<'a, K = &'a str> {
-    /// By their owner, their resource and their own uid.
+    /// The children by owner, resource and uid.
     living: BTreeMap<K, BTreeMap<&'a str, BTreeMap<&'a str, &'a Names>>>,
-    /// Each child's owner.
+    /// Each child's owner, by the child's uid.
     owners: BTreeMap<&'a str, K>,
 }
 
@@ -90,7 +90,7 @@ fn path(namespace: &str, name: &str) -> String {
     if namespace.is_empty() { name.to_owned() } else { format!("{namespace}/{name}") }
 }
 
-/// The end of an example that stands for several cases.
+/// The suffix for an example that says how many similar cases there are.
 fn and_others(cases: usize) -> String {
     if cases > 1 { format!("; {} more like it", cases - 1) } else { String::new() }
 }

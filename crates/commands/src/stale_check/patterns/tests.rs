@@ -2,9 +2,9 @@ use serde_json::json;
 
 use super::*;
 
-/// Each step is `TIME ACTION NAME`. `OWNER.NAME` is a pod of a pool. `/NAME` is a namespace,
-/// and `PREFIX+NAME` a Job with a `generateName`, both without an owner. The changes of all three are
-/// held for `lag`.
+/// Builds a server's record. Each step is `TIME ACTION NAME`. `OWNER.NAME` is a pod of a pool.
+/// `/NAME` is a namespace, and `PREFIX+NAME` a Job with a `generateName`, both without an owner.
+/// The watch events of these three kinds are delayed by `lag`.
 fn record(lag: Millis, steps: &str) -> Vec<Fact> {
     let mut facts = Vec::new();
     for step in steps.split(", ") {
@@ -27,7 +27,8 @@ fn record(lag: Millis, steps: &str) -> Vec<Fact> {
 
         let mut write = json!({ "fact": "write", "at": at, "outcome": action, "object": object });
         if action == "finalized" {
-            (write["outcome"], write["terminating"]) = (json!("changed"), json!(true));
+            write["outcome"] = json!("changed");
+            write["terminating"] = json!(true);
             write["removedFinalizers"] = json!(["a/b"]);
         }
         facts.push(write);

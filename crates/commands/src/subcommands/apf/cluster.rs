@@ -16,7 +16,7 @@ use super::{flag_words, objects, vendor};
 use crate::remote::{self, Context, Kubectl};
 use crate::subcommands::inputs::Inputs;
 
-/// Far more than any server has; sums of seats stay exact below it.
+/// Far more seats than any server has. Sums of seats stay exact below this limit.
 const SEATS_MAX: u64 = 1_000_000;
 
 #[derive(Debug, Clone, PartialEq, clap::Args)]
@@ -64,7 +64,7 @@ pub(super) struct Cluster {
     pub(super) source: Source,
 }
 
-/// What the output of `/metrics` says.
+/// The parsed output of `/metrics`.
 #[derive(Default)]
 struct Scrape {
     metrics: Metrics,
@@ -86,7 +86,7 @@ impl Scrape {
 struct Fetched {
     objects: Objects,
     base: Base,
-    /// `None` if it cannot be read, or a file takes its place.
+    /// `None` if `/metrics` cannot be read, or if `--metrics` names a file instead.
     scrape: Option<Scrape>,
 }
 
@@ -98,13 +98,13 @@ fn duration(text: &str) -> Result<Duration, String> {
 }
 
 impl Flags {
-    /// Whether the base is a cluster's, and not the bootstrap objects.
+    /// Whether the base comes from a cluster or a dump, instead of being the bootstrap objects.
     pub(super) fn has_base(&self) -> bool {
         !self.base.is_empty() || self.is_remote()
     }
 
-    /// These flags as the words of another command. `--seats` is left out if it contradicts the
-    /// metrics, which only `simulate` accepts.
+    /// These flags as arguments for another `apf` command. `--seats` is left out if it contradicts
+    /// the metrics, which only `simulate` accepts.
     pub(super) fn words(&self, metrics: &Metrics) -> Vec<String> {
         let seats = self.seats.filter(|given| metrics.seats().is_none_or(|it| it == *given));
         let timeout = self.request_timeout.map(|timeout| format!("{}s", timeout.as_secs_f64()));
@@ -127,7 +127,8 @@ impl Flags {
         self.context.is_some() || self.kubeconfig.is_some()
     }
 
-    /// `others` are the command's other files, since only one of all can be standard input.
+    /// Reads the cluster. `others` are the command's other input files, which are needed to check
+    /// that at most one file is standard input.
     pub(super) fn read<'p>(
         &'p self,
         others: impl IntoIterator<Item = &'p PathBuf>,
@@ -171,7 +172,7 @@ impl Flags {
 
         let mut unknown_subjects: BTreeSet<_> = vendor::warnings(&base).collect();
         let stored = StoredObjects::of(&base, release);
-        // Only a cluster that has such subjects is known to accept them.
+        // Manifests may have vendor-specific subject kinds only if the base already has some.
         let manifests = load(&self.filename, stored, !unknown_subjects.is_empty())?;
         unknown_subjects.extend(manifests.iter().flat_map(vendor::warnings));
         let new = manifests.map(|it| Configuration::new(base.with(&it), server));
@@ -204,7 +205,8 @@ impl Flags {
         }
 
         let scrape = get(remote::METRICS).ok().and_then(|text| Scrape::parse(&text).ok());
-        // The default of 600 would pass for the cluster's own number.
+        // Do not fall back to the default of 600, which the user would take for the cluster's
+        // seats.
         if self.seats.is_none() && scrape.as_ref().and_then(|it| it.metrics.seats()).is_none() {
             return Err(failed(if scrape.is_some_and(|it| it.is_apf_off) {
                 format!("{APF_IS_OFF}. To see what would happen if it were on, give --seats")

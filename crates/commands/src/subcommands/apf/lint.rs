@@ -52,7 +52,7 @@ pub(super) fn run(arguments: &Arguments, stdin: &mut dyn Read) -> Result<Finding
         )?,
     };
 
-    // They are among the findings.
+    // The report already lists unknown subjects, so do not warn about them again.
     source.unknown_subjects.clear();
     source.print(output == Output::Text);
     Ok(Findings { text: output.render(&report, false), ok: report.passes() })

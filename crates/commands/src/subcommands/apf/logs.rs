@@ -42,7 +42,7 @@ pub(super) struct TimedFlags {
 }
 
 impl TimedFlags {
-    /// Fails if flags describe a log that is not given.
+    /// Whether no audit log is given. Fails if flags that need `--audit` are given without it.
     pub(super) fn is_empty(&self) -> Result<bool, Error> {
         let Self { logs: Flags { audit, groups }, server_log, servers } = self;
         if audit.is_empty() && !(groups.is_empty() && server_log.is_empty() && servers.is_none()) {
@@ -55,7 +55,7 @@ impl TimedFlags {
         self.logs.audit.iter().chain(&self.server_log)
     }
 
-    /// These flags as the words of another command.
+    /// These flags as arguments for another `apf` command.
     pub(super) fn words(&self) -> Vec<String> {
         let groups = self.logs.groups.iter().map(|(user, groups)| format!("{user}={groups}"));
         [
@@ -132,8 +132,8 @@ fn stream(
     read(&name, &mut Progress::new(file, &name, size))
 }
 
-/// The path itself, or the logs below a directory. A must-gather also has the logs of other API
-/// servers, and logs that are no audit logs.
+/// The path itself, or the audit logs below a directory. Files are filtered by path, because an
+/// OpenShift must-gather also has the logs of other API servers, and logs of other kinds.
 fn logs_in(path: &Path) -> io::Result<Vec<PathBuf>> {
     if path == STDIN || !path.is_dir() {
         return Ok(vec![path.to_owned()]);

@@ -57,7 +57,8 @@ impl StoredObjects {
         }
     }
 
-    /// Adds the stored fields that stay to the manifest's spec, and returns their paths.
+    /// Copies the stored spec fields that apply would keep into the manifest, and returns their
+    /// paths.
     pub(super) fn merge_into(&self, manifest: &mut Tree, resource: &Resource) -> Vec<String> {
         let mut kept = Vec::new();
         if let Some(Stored { object, last_applied }) = self.0.get(&key(manifest)) {
@@ -67,7 +68,7 @@ impl StoredObjects {
         kept
     }
 
-    /// Records what became of a manifest, for a later one of the same object.
+    /// Stores the result of applying a manifest, for a later manifest of the same object.
     pub(super) fn update(&mut self, manifest: Tree, object: &Value) {
         if let Some(stored) = self.0.get_mut(&key(&manifest)) {
             *stored = Stored { object: object.clone(), last_applied: manifest.into_value() };

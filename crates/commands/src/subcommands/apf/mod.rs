@@ -1,5 +1,5 @@
-//! `apiserver apf`: explains, lints, simulates and shows any cluster's flow control. The work is done by
-//! the crate `insight`; here are the flags and the files.
+//! `apiserver apf`: explains, lints, simulates and shows any cluster's flow control. This module
+//! reads the flags and files, and the crate `insight` does the analysis.
 
 mod cluster;
 mod error;
@@ -111,7 +111,7 @@ impl Report {
     }
 }
 
-/// The words that give a flag each of these values on a command line.
+/// The arguments `--flag VALUE` for each of the values.
 fn flag_words(flag: &str, values: impl IntoIterator<Item = impl Display>) -> Vec<String> {
     values.into_iter().flat_map(|value| [format!("--{flag}"), value.to_string()]).collect()
 }

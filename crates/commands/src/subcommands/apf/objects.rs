@@ -23,7 +23,7 @@ use crate::subcommands::validate::{lines, object};
 pub(super) const SCHEMA: &str = "FlowSchema";
 pub(super) const LEVEL: &str = "PriorityLevelConfiguration";
 
-/// Follows an error about a field that the manifest does not have.
+/// Appended to an error about a field that comes from the stored object, not from the manifest.
 const KEPT_FIELD: &str =
     " (kubectl apply keeps this field of the stored object: give it a value, or null to remove it)";
 
@@ -35,7 +35,8 @@ struct Loader {
     allows_vendor_subjects: bool,
 }
 
-/// Ignores objects of other kinds. Of two objects with the same name, the later one is applied last.
+/// Loads FlowSchemas and priority levels, and ignores other kinds. Objects with the same name are
+/// applied in order.
 pub(super) fn load(
     inputs: &Inputs,
     stored: StoredObjects,
@@ -57,9 +58,11 @@ pub(super) fn load(
         match &file.bytes {
             Ok(bytes) => {
                 let text = Text::new(bytes);
-                // A repository has templates and other files that are not even YAML.
+                // Skip unrelated files in directories, which may be templates or not YAML at all.
                 if file.is_named || [GROUP, SCHEMA, LEVEL].iter().any(|word| text.contains(word)) {
-                    text.documents().for_each(|it| loader.document(&file.name, it));
+                    for document in text.documents() {
+                        loader.document(&file.name, document);
+                    }
                 }
             }
             Err(error) => loader.fault(&file.name, None, error.to_string()),

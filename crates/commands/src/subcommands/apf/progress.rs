@@ -2,7 +2,7 @@
 
 use std::io::{self, IsTerminal as _, Read, Write as _};
 
-/// The bytes read between two updates, so small files show no progress.
+/// The number of bytes between two updates. Smaller files show no progress.
 const STEP_BYTES: u64 = 4 << 20;
 const CLEAR_LINE: &str = "\r\x1b[K";
 /// The maximum width of the file name, because a wrapped line cannot be cleared.

@@ -12,7 +12,7 @@ use super::cluster::{self, Cluster};
 use super::{Error, Output, logs};
 use crate::subcommands::Findings;
 
-/// As for `--seats`.
+/// The same limit as for `--seats`.
 const SEATS_MAX: u64 = 1_000_000;
 
 #[derive(Debug, Clone, PartialEq, clap::Args)]
@@ -86,7 +86,8 @@ pub(super) fn run(arguments: &Arguments, stdin: &mut dyn Read) -> Result<Finding
     Ok(Findings { text, ok: report.passes() })
 }
 
-/// Adds other seats and removed objects to the new configuration.
+/// Applies a changed number of seats and `--remove` to the new configuration. If `--seats` differs
+/// from the metrics, it counts as `--new-seats`.
 fn with_what_ifs(mut cluster: Cluster, arguments: &Arguments) -> Result<Cluster, Error> {
     let Cluster { base, new, metrics, server, .. } = &mut cluster;
     let mut new_seats = arguments.new_seats;

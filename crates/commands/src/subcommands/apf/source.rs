@@ -1,4 +1,5 @@
-//! Says whose configuration a report is about. It goes to standard error, so the report stays as it is.
+//! Says where a report's configuration comes from, on standard error so that the report's own
+//! output is not changed.
 
 use std::collections::BTreeSet;
 use std::io::{self, IsTerminal as _, Write as _};
@@ -21,13 +22,13 @@ pub(super) struct Source {
     pub(super) base: Base,
     pub(super) has_manifests: bool,
     pub(super) is_apf_off: bool,
-    /// The warnings about them.
+    /// A warning for each FlowSchema that has a subject of an unknown kind.
     pub(super) unknown_subjects: BTreeSet<String>,
 }
 
 impl Source {
-    /// A program that reads another format than text may read standard error with it, so it gets only
-    /// the warnings.
+    /// Prints the source and the warnings. For output other than text, the source is printed only
+    /// to a terminal, because a program may parse standard error together with the output.
     pub(super) fn print(&self, is_text: bool) {
         let mut stderr = io::stderr();
         if is_text || stderr.is_terminal() {
@@ -66,8 +67,8 @@ impl Source {
     }
 }
 
-/// Whether a scrape is that of a server without flow control. With it, a server reports the seats of
-/// each level from its start.
+/// Whether the metrics come from a server that has APF turned off. With APF, a server reports the
+/// seats of each priority level from startup on.
 pub(super) fn shows_apf_off(metrics: &str) -> bool {
     let has = |name: &str| metrics.lines().any(|line| line.starts_with(name));
     let seats = ["nominal_limit_seats", "upper_limit_seats", "request_concurrency_limit"];

@@ -71,7 +71,7 @@ pub(super) fn run(arguments: &Arguments, stdin: &mut dyn Read) -> Result<Finding
 }
 
 fn manifests(suggestion: &Suggestion, all: bool) -> String {
-    // In a name, YAML would take the first two for the end of the comment, and reject the others.
+    // These may occur in a name. YAML would end the comment at the first two, and rejects the rest.
     let unsafe_characters = ['\u{2028}', '\u{2029}', '\u{feff}', '\u{fffe}', '\u{ffff}'];
     let description = Output::Text.render(suggestion, all).replace(unsafe_characters, "\u{fffd}");
     let comment = description.lines().map(|line| format!("# {line}").trim_end().to_owned() + "\n");

@@ -42,7 +42,10 @@ pub(super) fn run(arguments: &Arguments, stdin: &mut dyn Read) -> Result<Finding
 
     let cluster = cluster.read(logs.files(), stdin)?;
     let mut query = Query::new(By::User);
-    (query.by, query.order, query.after, query.before) = (by, sort_by, after, before);
+    query.by = by;
+    query.order = sort_by;
+    query.after = after;
+    query.before = before;
 
     let configuration = cluster.new.as_ref().unwrap_or(&cluster.base);
     let trace = logs.read_under(configuration, &cluster, stdin)?;

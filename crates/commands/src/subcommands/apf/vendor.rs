@@ -1,5 +1,5 @@
-//! Subjects of a vendor's own kind, such as `UserAgent`. The vendor's server accepts them, so a
-//! dump has them, but we cannot tell whom they match.
+//! FlowSchema subjects of a vendor-specific kind, such as `UserAgent`. The vendor's server accepts
+//! them, so they occur in dumps, but we cannot tell which requests they match.
 
 use api::decode::Tree;
 use insight::Objects;
@@ -8,12 +8,12 @@ use validation::text::go_quote;
 
 const KNOWN_KINDS: [&str; 3] = ["User", "Group", "ServiceAccount"];
 
-/// The JSON pointer and kind of each such subject of one FlowSchema.
+/// The JSON pointer and kind of each vendor-specific subject of one FlowSchema.
 #[derive(Default)]
 pub(super) struct Subjects(Vec<(String, String)>);
 
 impl Subjects {
-    /// Replaces them with a valid subject, so that the rest of the FlowSchema can be validated.
+    /// Replaces each vendor-specific subject with a valid one, so that the rest can be validated.
     pub(super) fn take(schema: &mut Tree) -> Self {
         let text = |name: &str, text: &str| (name.to_owned(), Tree::String(text.to_owned()));
         let mut taken = Vec::new();
@@ -30,7 +30,8 @@ impl Subjects {
         Self(taken)
     }
 
-    /// Such a FlowSchema may also have the precedence that Kubernetes reserves for `exempt`.
+    /// Whether to ignore an error in `field`. A FlowSchema with a vendor-specific subject may have
+    /// the precedence that Kubernetes reserves for `exempt`.
     pub(super) fn excuse(&self, field: &str) -> bool {
         !self.0.is_empty() && field == "spec.matchingPrecedence"
     }
@@ -44,7 +45,7 @@ impl Subjects {
     }
 }
 
-/// One for each FlowSchema that has such a subject.
+/// A warning for each FlowSchema that has a vendor-specific subject.
 pub(super) fn warnings(objects: &Objects) -> impl Iterator<Item = String> {
     objects.schemas.iter().filter_map(|(name, entry)| {
         let mut subjects = entry.object.spec.rules.iter().flat_map(|rule| &rule.subjects);

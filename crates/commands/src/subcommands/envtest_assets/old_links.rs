@@ -1,5 +1,5 @@
-//! Tells the symbolic links that versions up to 0.1.4 made from the user's own, which are never
-//! replaced. In doubt, a link is the user's.
+//! Distinguishes the symbolic links that versions up to 0.1.4 created from the user's own links,
+//! which are never replaced. If in doubt, a link counts as the user's.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -8,7 +8,7 @@ use std::time::Duration;
 use super::{KUBECTL, setup_envtest};
 use crate::envtest::Persona;
 
-/// Those versions linked kubectl in the same moment as `etcd` or `setup-envtest`.
+/// Versions up to 0.1.4 created the kubectl link at the same time as `etcd` or `setup-envtest`.
 const SAME_RUN: Duration = Duration::from_secs(1);
 
 /// The names of the old links in a folder of `envtest-assets`.
@@ -35,7 +35,8 @@ pub(super) fn of_envtest(folder: &Path) -> Vec<&'static str> {
     links
 }
 
-/// The same for `kind-assets`. A link among other programs, as in `~/bin`, may be the user's.
+/// The names of the old links in a folder of `kind-assets`. A `kind` link counts only if it is
+/// alone in the folder: among other programs, as in `~/bin`, it may be the user's.
 pub(in super::super) fn of_kind(folder: &Path) -> Vec<&'static str> {
     const KIND: &str = "kind";
     let is_alone = || fs::read_dir(folder).is_ok_and(|mut all| all.nth(1).is_none());

@@ -54,7 +54,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<Findings, Exit> {
     let features = Features::of(arguments.release);
     let mut found = explain(features, RuntimeConfig::default());
     if found.is_empty() {
-        // A beta kind is not served by default.
+        // Retry with all gates and API versions on, because beta kinds are not served by default.
         let all_on = Gate::ALL.iter().fold(features, |all, gate| all.with(*gate, true));
         found = explain(all_on, RuntimeConfig::parse(["api/all=true"]).unwrap_or_default());
     }
@@ -88,7 +88,7 @@ fn explained(resource: &Resource, release: Release) -> String {
     let kind = &resource.kind;
     let mut text = format!("KIND:     {}\nVERSION:  {}\n", kind.kind, kind.group_version());
     let mut rules = describe(resource.type_def());
-    // The order of errors is no rule that an object could break.
+    // `apf:order` only orders the errors. It is not a rule that an object could break.
     rules.retain(|rule| rule.tag.name != "apf:order");
     rules.sort_by_key(|rule| !rule.path.starts_with("spec"));
 

@@ -4,7 +4,7 @@ use api::schema::tag::{Literal, Payload, Tag};
 use api::schema::{Field, Shape, TypeDef};
 use validation::internal::ApfTag;
 
-/// Where a tag stands. Some tags mean nothing without the field's constants or its siblings.
+/// The field that has a tag. Explaining some tags needs the field's enum values or its siblings.
 #[derive(Clone, Copy)]
 pub(super) struct TaggedField<'a> {
     /// `None` for a tag of the whole object.

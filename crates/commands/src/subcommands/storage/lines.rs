@@ -113,7 +113,7 @@ fn read_utf_8(from: &mut dyn BufRead) -> Result<Contents, String> {
     }
 
     let mut contents = Contents { revision: Revision(header.revision), entries };
-    // An earlier release exports compressed values as they are in etcd.
+    // Earlier releases exported etcd's compressed values without decompressing them.
     storage::internal::decompress_all(&mut contents);
     Ok(contents)
 }

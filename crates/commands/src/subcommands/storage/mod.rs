@@ -155,7 +155,7 @@ pub(super) fn run(arguments: &Arguments, stdin: &mut dyn Read) -> Result<Finding
 
 /// Formats the result of a check.
 fn report(checked: &Checked) -> Findings {
-    // These objects are intact, so they do not fail the check.
+    // Stranded objects are listed, but they are intact and do not fail the check.
     let stranded = records::stranded::findings(&checked.entries);
     let lines = checked.broken.iter().chain(&stranded);
     let lines: String = lines.map(|line| format!("{}\n", api::text::printable(line))).collect();

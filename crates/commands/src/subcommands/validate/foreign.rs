@@ -1,18 +1,18 @@
-//! Tells the YAML of other tools from manifests, also from broken ones.
+//! Distinguishes other tools' YAML files from manifests, including broken manifests.
 
 use api::decode::Tree;
 use system::manifests::objects::Object;
 
 use super::unrendered;
 
-/// The groups of files that kustomize, kind, kubeadm and the like read, beside `*.config.k8s.io`.
+/// API groups of the files that tools such as kind and kubeadm read, besides `*.config.k8s.io`.
 const TOOL_GROUPS: [&str; 6] =
     ["audit.k8s.io", "k3d.io", "kind.x-k8s.io", "kpt.dev", "kubeadm.k8s.io", "skaffold"];
 
 const HEADER: [&str; 3] = ["apiVersion", "kind", "metadata"];
 
-/// Two fields of the header are enough, so that a missing `kind` stays an error. A Chart.yaml has
-/// one, and so have some values of charts.
+/// Requires two of the three `HEADER` fields, so that a manifest without `kind` is still an error.
+/// One is not enough, because a Chart.yaml has one, and so do some charts' values files.
 fn has_header(has: impl Fn(&str) -> bool) -> bool {
     HEADER.into_iter().filter(|field| has(field)).count() >= 2
 }
@@ -36,7 +36,7 @@ pub(super) fn is_manifest(tree: &Tree) -> bool {
     }
 }
 
-/// Whether an object configures a tool, or does not show its kind before it is rendered.
+/// Whether an object configures a tool, or has an apiVersion or kind that is not rendered yet.
 pub(super) fn is_for_a_tool(object: &Object) -> bool {
     let annotations = object.tree.member("metadata").and_then(|it| it.member("annotations"));
     let local = annotations.and_then(|it| it.text_member("config.kubernetes.io/local-config"));

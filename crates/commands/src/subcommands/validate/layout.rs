@@ -24,7 +24,7 @@ const LISTS: [(&str, Role); 7] = [
     ("validators", Role::Data),
 ];
 
-/// What a file is used for. Of several uses the first here counts.
+/// What a file is used for. If it has several uses, the variant that is declared first wins.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Role {
     Resource,
@@ -33,7 +33,7 @@ pub(super) enum Role {
     Data,
 }
 
-/// All paths are canonical.
+/// The roles and namespaces of a repository's files. All paths are canonical.
 #[derive(Default)]
 pub(super) struct Layout {
     roles: BTreeMap<PathBuf, Role>,
@@ -44,8 +44,8 @@ pub(super) struct Layout {
 }
 
 impl Layout {
-    /// Also looks into the directories above the inputs, so that a file is checked alone as it is
-    /// with its repository.
+    /// Reads the kustomizations and charts in all directories above the inputs, so that a single
+    /// file gets the same result as it does when its whole repository is checked.
     pub(super) fn around(inputs: &[Input]) -> Self {
         let files: Vec<_> = inputs.iter().filter_map(canonical).collect();
         let directories: BTreeSet<_> = files.iter().flat_map(|it| it.ancestors().skip(1)).collect();

@@ -10,7 +10,7 @@ pub(in crate::subcommands) fn of(problem: &Problem, document: &Outline, items: &
         "" => in_message(&problem.message, object).unwrap_or(object),
         // Errors of `oneOf` and the like: `Invalid value: "": "spec.a" must validate ...`
         "<nil>" => object.nearest(problem.message.split('"').nth(3).unwrap_or_default()),
-        // The errors of a CRD name a schema that all versions share by its internal path.
+        // If all versions of a CRD share a schema, errors name it by the internal type's path.
         path => match path.strip_prefix("spec.validation.openAPIV3Schema") {
             Some(rest) => object.nearest(&format!("spec.versions[0].schema.openAPIV3Schema{rest}")),
             None => object.nearest(path),

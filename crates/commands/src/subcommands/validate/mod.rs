@@ -145,7 +145,7 @@ impl Arguments {
     }
 }
 
-/// Reads and validates all files. A file that cannot be read is an error like others.
+/// Reads and validates all files. An unreadable file is reported like any other error.
 pub(super) fn run(arguments: &Arguments, stdin: &mut dyn Read) -> Findings {
     let Arguments { inputs, crds, selection, output, releases, runtime_config, .. } = arguments;
     let schemas =

@@ -48,7 +48,7 @@ pub(in crate::subcommands) fn validate(
     (Some(object), problems.map(Problem::whole).chain(dropped).chain(invalid).collect())
 }
 
-/// Adds the new name to the error about a field that old guides still show.
+/// Adds a field's new name to the "unknown field" error, for a field that old guides still show.
 pub(in crate::subcommands) fn with_successor(resource: &Resource, problem: String) -> String {
     let is_renamed = resource.kind.kind == "PriorityLevelConfiguration"
         && problem == r#"unknown field "spec.limited.assuredConcurrencyShares""#;

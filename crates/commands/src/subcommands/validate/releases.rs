@@ -1,5 +1,5 @@
-//! What differs between releases: dropped fields, kinds that are not served, and which releases
-//! share a finding.
+//! Findings that depend on the Kubernetes release: dropped fields and kinds that are not served.
+//! Also merges the findings of several releases.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
@@ -11,7 +11,7 @@ use system::manifests::objects::Object;
 use super::report::{Entry, Problem};
 use crate::subcommands::convert;
 
-/// Reasons that a Status does not have, because a server does not report these as causes.
+/// Our own values of `Problem::reason`. A server never reports them as causes in a Status.
 pub(super) const DROPPED: &str = "FieldDropped";
 const NOT_SERVED: &str = "NotServed";
 
@@ -26,8 +26,8 @@ pub(super) fn dropped(field: String, gate: Gate, release: Release) -> Problem {
     Problem { reason: DROPPED.to_owned(), field, ..Problem::whole(why) }
 }
 
-/// Why `served` lacks an object's version; `None` unless its kind is built in. [`merge`] completes
-/// the message.
+/// Explains why `served` lacks an object's API version, or returns `None` if its kind is not built
+/// in. [`merge`] completes the message.
 pub(super) fn not_served(object: &Object, served: &Resources) -> Option<Problem> {
     static LATEST: LazyLock<Resources> = LazyLock::new(|| {
         Resources::for_features(Features::of(Release::LATEST), &registry::RuntimeConfig::default())
@@ -46,7 +46,7 @@ pub(super) fn not_served(object: &Object, served: &Resources) -> Option<Problem>
         |release: &Release| availability(&Features::of(*release)) == Availability::ByDefault;
     let first = served.features().release().later().find(serves);
 
-    // Only this server can still serve the beta versions of flow control.
+    // Kubernetes has removed the beta versions of flow control. Only this server can serve them.
     let is_removed = object.group() == "flowcontrol.apiserver.k8s.io" && version != "v1";
     let why = match (availability(served.features()), first) {
         (Availability::Absent, Some(first)) => format!("{version} is served from {first}"),
@@ -74,7 +74,7 @@ pub(super) fn convert_hint(object: &Object, served: &Resources) -> Option<String
     Some(format!("rewrite it with `apiserver convert --output-version={}`", to.api_version()))
 }
 
-/// Warns of the gates that are set, and whose rules are not checked.
+/// Warns about the feature gates that are set, but that this server does not implement.
 pub(super) fn gates_without_effect(releases: &[Features]) -> Option<Entry> {
     let ignored = |features: &Features| match features.without_effect() {
         Err(features::FlagError::WouldRestrict(gate, _)) => vec![gate],
@@ -90,12 +90,13 @@ pub(super) fn gates_without_effect(releases: &[Features]) -> Option<Entry> {
     (!gates.is_empty()).then_some(entry)
 }
 
-/// Lists each finding once. Rejections get their releases only if the flags name any.
+/// Lists each finding once, with the releases that have it. An ordinary error names its releases
+/// only if `are_named`, that is, if `--emulated-version` was given.
 pub(super) fn merge(found: Vec<(Release, Vec<Problem>)>, are_named: bool) -> Vec<Problem> {
     let mut merged = Vec::<Problem>::new();
     let mut indexes = BTreeMap::new();
     for (release, problems) in found {
-        // A server may report the same error twice.
+        // A server may report the same error twice, so each repeat is merged separately.
         let mut repeats = BTreeMap::new();
         for problem in problems {
             let key = (problem.field.clone(), problem.message.clone());

@@ -21,7 +21,7 @@ pub(super) struct Entry {
     /// The line where the document starts, from 1; absent if the file could not be read.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) line: Option<usize>,
-    /// Its index in a List, from 0.
+    /// The object's index in a List, from 0.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) item: Option<usize>,
     #[serde(skip_serializing_if = "String::is_empty")]
@@ -30,13 +30,13 @@ pub(super) struct Entry {
     pub(super) kind: String,
     #[serde(skip_serializing_if = "String::is_empty")]
     pub(super) name: String,
-    /// A flag leaves it out, or it is not meant for a cluster.
+    /// Whether the object was skipped, because of a flag or because it is not meant for a cluster.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(super) skipped: bool,
-    /// Why it was checked only in part.
+    /// Why the object was checked only in part.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) unrendered: Option<Unrendered>,
-    /// It does not look like a manifest.
+    /// Whether the document does not look like a manifest.
     #[serde(skip)]
     pub(super) is_foreign: bool,
     pub(super) errors: Vec<Problem>,
@@ -60,23 +60,24 @@ pub(in crate::subcommands) struct Problem {
     /// The releases that have this finding.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) versions: Vec<String>,
-    /// Names `versions` after a message that is the server's own.
+    /// Text that lists `versions` after `message`, which stays exactly as the server words it.
     #[serde(skip)]
     pub(super) suffix: String,
 }
 
 impl Problem {
-    /// Whether a validation rule reported it.
+    /// Whether a validation rule reported this problem, as opposed to decoding or a dropped field.
     pub(super) fn is_invalid_value(&self) -> bool {
         !self.reason.is_empty() && self.reason != DROPPED
     }
 
-    /// Whether it says that CEL rules did not run. kube-apiserver gives that no reason of its own.
+    /// Whether this error says that CEL rules did not run. It has no distinct reason to match on.
     pub(super) fn is_about_skipped_rules(&self) -> bool {
         self.message.contains("validation rules were not checked")
     }
 
-    /// Whether decoding failed at this malformed value. The released `Resource::decode` gives only a text.
+    /// Whether decoding failed at this malformed value. Compares messages, because the released
+    /// `Resource::decode` returns only a string.
     pub(super) fn is_cause_of(&self, decoding_error: &str) -> bool {
         decoding_error.contains(&self.message)
     }
@@ -125,7 +126,7 @@ impl Entry {
         errors.chain(self.warnings.iter().map(|warning| (Severity::Warning, warning)))
     }
 
-    /// One finding on one line, as compilers write them.
+    /// Formats a finding on one line, in the `file:line: message` style of compilers.
     fn text(&self, (severity, problem): (Severity, &Problem)) -> String {
         let label = if severity == Severity::Warning { ": warning" } else { "" };
         let parts =
@@ -138,11 +139,11 @@ impl Entry {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct Report {
-    /// The releases that the flags name.
+    /// The releases that `--emulated-version` names.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) versions: Vec<String>,
     pub(super) objects: Vec<Entry>,
-    /// The files that are no manifests.
+    /// The files that were skipped because they are not manifests.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) skipped_files: Vec<String>,
 }
@@ -185,7 +186,7 @@ impl Report {
         )
     }
 
-    /// A line for each finding, and a last one with their number.
+    /// A line for each finding, followed by a summary line.
     pub(super) fn text(&self) -> String {
         self.findings()
             .map(|(entry, found)| entry.text(found) + "\n")

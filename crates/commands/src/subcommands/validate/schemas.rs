@@ -71,7 +71,7 @@ impl Schemas {
                 found.map(AsRef::as_ref).ok_or_else(|| NoSchema::Wrong(unserved()))
             }
             Some(None) => Err(NoSchema::Wrong(format!("{no_match}: its CRD is invalid"))),
-            // The group of a CRD has a dot, so `extensions/v1beta1` is no missing schema.
+            // A CRD's group must contain a dot, so `extensions/v1beta1` cannot be a missing CRD.
             None if self.built_in.has_group(group) || !group.contains('.') => {
                 Err(NoSchema::Wrong(match super::releases::convert_hint(object, &self.built_in) {
                     Some(hint) => format!("{no_match}: {hint}"),

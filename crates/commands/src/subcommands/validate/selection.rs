@@ -23,7 +23,7 @@ pub(super) fn pattern(text: &str) -> Result<Glob, String> {
 }
 
 impl Selection {
-    /// A test for excluded files and directories.
+    /// Returns a predicate that says whether a file or directory is excluded.
     pub(super) fn excludes(&self) -> impl Fn(&Path) -> bool {
         let patterns: Vec<_> = self.excluded.iter().map(Glob::compile_matcher).collect();
         move |path| patterns.iter().any(|pattern| pattern.is_match(path))

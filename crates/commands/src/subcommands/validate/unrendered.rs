@@ -1,8 +1,8 @@
 //! Objects that a tool completes before they reach a cluster: kustomize patches, and objects with
 //! `${VARIABLES}` or values that SOPS has encrypted.
 //!
-//! An object with unknown values is validated twice, with different values in their place. An error
-//! that both have does not depend on them.
+//! An object with unknown values is validated twice, with different placeholders for them. Only
+//! the errors that both runs report are kept, because they do not depend on the unknown values.
 
 use std::collections::BTreeSet;
 use std::sync::LazyLock;
@@ -37,7 +37,7 @@ pub(super) enum Unrendered {
 /// The object as it would be stored, and its errors.
 type Outcome = (Option<Value>, Vec<Problem>);
 
-/// What stands for unknown values in one of the two validations.
+/// The values that replace unknown ones in one of the two validations.
 struct Placeholders {
     /// `None` leaves strings as they are, so that errors quote the file.
     text: Option<&'static str>,
@@ -68,7 +68,8 @@ fn has_variable(tree: &Tree) -> bool {
     }
 }
 
-/// Runs `check` on all of an object that is known.
+/// Runs `check` on an object, and drops the errors that depend on values which are not rendered
+/// yet. Also returns why the object was checked only in part, if it was.
 pub(super) fn validate(
     resource: &Resource,
     mut tree: Tree,
@@ -98,15 +99,15 @@ pub(super) fn validate(
         STAND_INS.map(|it| check(it.fill(resource, tree.clone(), is_encrypted, &mut unknown)));
     let others: BTreeSet<_> = others.iter().map(|it| (&it.field, &it.message)).collect();
     errors.retain(|it| others.contains(&(&it.field, &it.message)) && !unknown.explains(it));
-    // A patch lacks fields, so only the names and types of those that it has can be wrong.
+    // A patch is incomplete, so only errors about field names and types are reported for it.
     errors.retain(|it| !is_patch || !it.is_invalid_value());
-    // CEL rules do not run after a wrong type, which may be a stand-in's.
+    // CEL rules are skipped after a type error, which a placeholder may have caused.
     errors.retain(|it| !it.is_about_skipped_rules());
     ((stored, errors), Some(why))
 }
 
-/// Applies the `namespace` of a kustomization, which also renames a Namespace. What it replaces is
-/// often a placeholder such as `_`.
+/// Applies the `namespace` of a kustomization, which also renames a Namespace. The replaced value
+/// is often a placeholder such as `_`.
 pub(super) fn set_namespace(object: &mut Object, namespace: &str) {
     fn member<'t>(tree: &'t mut Tree, name: &str) -> Option<&'t mut Tree> {
         let Tree::Object(fields) = tree else { return None };
@@ -125,7 +126,9 @@ fn drop_directives(tree: &mut Tree) {
         Tree::List(items) => items.iter_mut().for_each(drop_directives),
         Tree::Object(fields) => {
             fields.retain(|(name, _)| !name.starts_with('$'));
-            fields.iter_mut().for_each(|(_, value)| drop_directives(value));
+            for (_, value) in fields {
+                drop_directives(value);
+            }
         }
         _ => {}
     }
@@ -140,7 +143,11 @@ impl Placeholders {
         unknown: &mut Unknown,
     ) -> Tree {
         values::visit(resource.type_def(), &mut object, &mut |path, shape, value| match value {
-            Tree::Object(fields) => fields.iter_mut().for_each(|(name, _)| *name = self.text(name)),
+            Tree::Object(fields) => {
+                for (name, _) in fields {
+                    *name = self.text(name);
+                }
+            }
             Tree::String(text)
                 if VARIABLE.is_match(text) || (is_encrypted && text.starts_with(ENCRYPTED)) =>
             {
@@ -181,12 +188,12 @@ impl Placeholders {
 #[derive(Default)]
 struct Unknown {
     replaced: BTreeSet<String>,
-    /// Nothing can stand for these, such as a whole list.
+    /// Values that have no placeholder, such as a whole list. They are replaced with null.
     omitted: BTreeSet<String>,
 }
 
 impl Unknown {
-    /// Whether an error is about an unknown value though it does not quote it.
+    /// Whether an unknown value caused this error, although the message does not quote the value.
     fn explains(&self, problem: &Problem) -> bool {
         let path = dotted(&problem.field);
         let mut ends = path.match_indices('.').map(|(at, _)| at).chain([path.len()]);

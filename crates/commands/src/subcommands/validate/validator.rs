@@ -29,9 +29,9 @@ pub(super) struct Validator {
 enum Pass<'n> {
     Crds,
     All,
-    /// All, in a file that a kustomization lists as a patch.
+    /// All objects, in a file that a kustomization lists as a patch.
     Patches,
-    /// All, in a file that a kustomization moves into a namespace.
+    /// All objects, in a file that a kustomization moves into a namespace.
     InNamespace(&'n str),
 }
 
@@ -59,7 +59,8 @@ impl Validator {
         for (input, role) in roles {
             match self.manifests(input, role, layout.namespace(input)) {
                 None => skipped_files.push(input.name.clone()),
-                // An empty pipe means that the command before it failed.
+                // Empty standard input is an error, because the command before the pipe may have
+                // failed.
                 Some(entries) if entries.is_empty() && input.name == STDIN => {
                     objects.push(Entry::of_file(STDIN, NO_OBJECTS));
                 }
@@ -76,7 +77,7 @@ impl Validator {
         Report { versions, objects, skipped_files }
     }
 
-    /// Validates a file; `None` if it is no manifest.
+    /// Validates a file. Returns `None` if it is not a manifest.
     fn manifests(
         &mut self,
         input: &Input,
@@ -88,7 +89,7 @@ impl Validator {
             Some(Role::Data | Role::Resource) => {
                 (namespace.map_or(Pass::All, Pass::InNamespace), false)
             }
-            // A JSON patch is a list of operations.
+            // A JSON patch is a list of operations, which does not look like a manifest.
             Some(Role::Patch) => (Pass::Patches, true),
             None => (Pass::All, !input.is_named && !self.is_strict),
         };
@@ -101,7 +102,8 @@ impl Validator {
         match &input.bytes {
             Ok(bytes) => {
                 let text = Text::new(bytes);
-                // Most files have no CRD, and are parsed once.
+                // The CRD pass parses only documents that mention the kind, so most are parsed
+                // once.
                 let word = (pass == Pass::Crds).then_some(schemas::CRD_KIND);
                 let documents = text.documents_with(word);
                 documents.flat_map(|document| self.document(&input.name, document, pass)).collect()
@@ -161,7 +163,7 @@ impl Validator {
             ..start
         };
 
-        // A skipped CRD still describes its objects.
+        // The CRD pass skips nothing, because a skipped CRD still provides a schema.
         let is_for_a_tool = !self.is_strict && foreign::is_for_a_tool(&object);
         if pass != Pass::Crds && (is_for_a_tool || self.selection.skips(&object)) {
             return Entry { skipped: true, ..entry };
@@ -215,7 +217,7 @@ impl Validator {
                 entry.unrendered = why;
                 return outcome;
             }
-            // The kind of a patch does not count if its kustomization names a target.
+            // A patch's kind may be arbitrary, because its kustomization can name the target.
             Err(_) if is_patch => None,
             Err(missing) => {
                 let explains = self.names_releases && object.fault.is_none();

@@ -1,4 +1,4 @@
-//! The values of an object with their paths and types, and those that cannot be decoded.
+//! Visits an object's values with their paths and types, and finds the ones that cannot be decoded.
 
 use api::decode::{Mismatch, Tree, canonical_base64};
 use api::quantity::{Quantity, QuantityError};
@@ -7,10 +7,10 @@ use api::time::{MicroTime, Timestamp};
 
 use super::report::Problem;
 
-/// As many as the decoder reports of unknown fields.
+/// The same as the decoder's limit on reported unknown fields.
 const PROBLEMS_MAX: usize = 100;
 
-/// Is given a value's path, its type if the schema has one, and the value.
+/// A callback that gets a value's path, its type if the schema has one, and the value.
 type Visitor<'v> = dyn FnMut(&str, Option<&Shape>, &mut Tree) + 'v;
 
 /// Visits all values below an object, each before its children.

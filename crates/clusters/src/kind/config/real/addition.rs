@@ -1,4 +1,4 @@
-//! What is added to the user's file, for one version of kubeadm's format.
+//! The flags, volumes and mounts that `kind-config` adds, for one version of kubeadm's format.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -21,23 +21,23 @@ const MOUNTS: &str = "/opt/apiserver";
 /// The directory of the program in kube-apiserver's image.
 const PROGRAMS: &str = "/usr/local/bin";
 const PROGRAM: &str = "kube-apiserver";
-/// The file in which a node's image has its version of Kubernetes.
+/// The file of a node's image that holds its Kubernetes version.
 const NODE_VERSION: &str = "/kind/version";
-/// These start the patches that a later run replaces, because the file may have changed.
+/// These comments mark the patches that a later run replaces, because the file may have changed.
 const RELEASE_MARK: &str = "# apiserver kind-config: the release of the image\n";
 const REFUSAL_MARK: &str = "# apiserver kind-config: this file cannot be read for this version\n";
 
-/// Flags for a log file, which is of use only in a volume.
+/// Flags that name a log file. The file must be in a volume to be of any use.
 const LOGS: [&str; 2] = ["audit-log-path", "log-creates"];
 
-/// Lists to which a flag adds. Any other flag replaces the file's.
+/// List flags whose value is added to the list in the file. Any other flag replaces the file's.
 const ADDING: [&str; 4] =
     ["feature-gates", "runtime-config", "enable-admission-plugins", "disable-admission-plugins"];
 
 #[derive(Default, PartialEq)]
 pub(super) struct Addition {
     flags: Flags,
-    /// Those of `flags` that the file does not set so already.
+    /// The subset of `flags` that the file does not already set to the same value.
     changed: Flags,
     release: Option<Release>,
     /// A JSON patch, because a merge patch would replace the user's volumes.
@@ -82,7 +82,7 @@ impl Addition {
         match (name, value.split_once('=')) {
             ("secure-port", _) => Err(Error::OfKind("secure-port", "apiServerPort")),
             ("bind-address", _) => Err(Error::OfKind("bind-address", "apiServerAddress")),
-            // The check of all flags refuses or ignores these.
+            // These are not mounted, because `Server::check` rejects or ignores them.
             ("data-dir" | "cert-dir", _) => Ok(value.to_owned()),
             ("oidc-jwks-file", Some((issuer, path))) => {
                 Ok(format!("{issuer}={}", self.path(server, name, path.trim())?))
@@ -114,7 +114,7 @@ impl Addition {
         }
     }
 
-    /// Brings a file of this machine to `directory/name` in the container.
+    /// Mounts a file of this machine at `directory/name` in the server's container.
     fn mount(
         &mut self,
         server: &mut Server,
@@ -132,7 +132,7 @@ impl Addition {
         Ok(())
     }
 
-    /// Brings a file of the node to `directory/name` in the container.
+    /// Mounts a file of the node at `directory/name` in the server's container.
     fn volume(
         &mut self,
         server: &mut Server,
@@ -171,7 +171,7 @@ impl Addition {
             let arguments: Value = match api_version {
                 _ if flags.is_empty() => continue,
                 Some(V1BETA4) => pairs.map(|it| json!({ "name": it.0, "value": it.1 })).collect(),
-                // kind turns the map into a list where it must.
+                // kind converts the map to a list if the format needs one.
                 _ => pairs.collect(),
             };
             let mut patch = json!({ "kind": CLUSTER, "apiServer": { "extraArgs": arguments } });
@@ -185,8 +185,8 @@ impl Addition {
         }
     }
 
-    /// A node's JSON patches apply after our flags, and may undo them. A second flag of the same
-    /// name would override ours, or add to it.
+    /// Fails if one of our flags would not apply. A node's JSON patches run after our merge patches
+    /// and may undo them, and a second flag of the same name would override ours or add to it.
     pub(super) fn check_kept(&self, server: &Server) -> Result<(), Error> {
         let release = self.release.map(|release| (RELEASE.to_owned(), release.to_string()));
         let mut flags = self.flags.iter().chain(&release);
@@ -198,7 +198,8 @@ impl Addition {
     }
 }
 
-/// Makes kind fail if it uses this format. Else it might start kube-apiserver, without our flags.
+/// Adds a patch that makes kind fail if it uses this format. Otherwise kind might start
+/// kube-apiserver without our flags.
 pub(super) fn refuse(node: &mut Value, api_version: &str) {
     // kind's error shows the path.
     let path = "/apiserver kind-config cannot read the patches for this version of kubeadm";
@@ -225,7 +226,7 @@ pub(super) fn remove_marked(node: &mut Value) {
     }
 }
 
-/// The items of both lists. Of `key=value` items with one key, the added one stays.
+/// Joins two comma-separated lists. If both have an item with the same key, the added one wins.
 fn joined(list: &str, added: &str) -> String {
     let key = |item: &str| item.split('=').next().unwrap_or_default().trim().to_owned();
     let kept = list.split(',').filter(|item| !added.split(',').any(|new| key(new) == key(item)));

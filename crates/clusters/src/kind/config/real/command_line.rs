@@ -19,7 +19,7 @@ pub struct Request {
     pub(crate) flags: Vec<(String, String)>,
 }
 
-/// Its clap definition.
+/// The clap definition of `apiserver kind-config`.
 pub fn parser() -> Command {
     let path = |id| Arg::new(id).value_name("FILE").value_parser(value_parser!(PathBuf));
     let binary = "The static Linux build of this program for the nodes; by default this file";

@@ -1,4 +1,4 @@
-//! Why no file is printed.
+//! Errors of `apiserver kind-config`.
 
 use std::env::consts::ARCH;
 use std::io;

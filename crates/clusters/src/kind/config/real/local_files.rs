@@ -1,8 +1,8 @@
-//! Turns the paths in the flags of the server's container into paths of this machine, so that the
-//! start's own code can read the mounted files.
+//! Translates the container paths in the server's flags into paths of this machine, so that the
+//! server's startup code can check the mounted files.
 //!
-//! A file that is not mounted exists only in the cluster. Its flag is left out, or it gets a valid
-//! stand-in where the server cannot do without it.
+//! A file that is not mounted exists only in the cluster. Its flag is left out, or gets a valid
+//! stand-in file if the server requires the flag.
 //!
 //! A file in none of the container's volumes is an error, or a warning if `patches.directory` or an
 //! external etcd may add volumes. A file in a volume that the node does not mount gets a warning,
@@ -44,31 +44,31 @@ const KEYS: [&str; 2] = ["service-account-key-file", "service-account-signing-ke
 /// Where kubeadm writes the kubeconfigs of a node, which end in `.conf`.
 const KUBEADM_DIRECTORY: &str = "/etc/kubernetes";
 
-/// Every container has these.
+/// Directories that every container has without a volume.
 const DEVICES: [&str; 2] = ["/dev", "/proc"];
 
 pub(super) struct LocalFiles<'a> {
     mounts: &'a mut Mounts,
     /// kubeadm's `certificatesDir`.
     keys: &'a Path,
-    /// Holds the stand-ins, and the copies of files that name others.
+    /// Holds the stand-in files, and the translated copies of files that name other files.
     scratch: TempDir,
     written: usize,
-    /// Each copy, with the user's file.
+    /// The path of each copy, and the path of the user's original.
     copies: Vec<(String, String)>,
-    /// Each flag whose file is mounted, with the user's file.
+    /// Each flag whose file is mounted, with that file's path on this machine.
     pub(super) mounted: Flags,
-    /// The files that a node has only through its mounts: the user's, by their path in the container.
+    /// The files that a node has only through its mounts. Maps container paths to local paths.
     pub(super) needed: BTreeMap<PathBuf, String>,
-    /// Each flag with a file that the container has only if something else than the mounts provides it.
+    /// Each flag whose file no mount provides, with the reason.
     pub(super) unseen: Vec<(String, FileError)>,
-    /// The certificate and the key that stand in for all others.
+    /// The paths of a generated certificate and key, which replace any that are not mounted.
     stand_ins: [String; 2],
 }
 
 impl<'a> LocalFiles<'a> {
     pub(super) fn new(mounts: &'a mut Mounts, keys: &'a Path) -> Result<Self, Error> {
-        // The copy of a kubeconfig has its tokens and keys.
+        // The directory is private, because the copy of a kubeconfig contains tokens and keys.
         let scratch =
             private_directory("kind-config-").map_err(Error::at(&std::env::temp_dir()))?;
         let mut this = Self {
@@ -91,7 +91,8 @@ impl<'a> LocalFiles<'a> {
         Ok(this)
     }
 
-    /// The flags with paths of this machine. No path of the container remains in a flag that is read.
+    /// Returns the flags with paths of this machine. No container path remains in a flag whose file
+    /// the check reads.
     pub(super) fn translate(&mut self, flags: &Flags) -> Result<Flags, Error> {
         let mut translated = Vec::new();
         for (at, (name, value)) in flags.iter().enumerate() {
@@ -106,7 +107,7 @@ impl<'a> LocalFiles<'a> {
                 translated.extend(local.map(|local| (name.clone(), local)));
             }
         }
-        // A certificate from this machine does not match the stand-in for its key.
+        // A mounted certificate would not match a stand-in key, or the reverse, so replace both.
         for pair in PAIRS {
             let values = pair.map(|name| kubeadm::last(&translated, name));
             if self.is_half_stand_in(values) {
@@ -116,7 +117,7 @@ impl<'a> LocalFiles<'a> {
         Ok(translated)
     }
 
-    /// An error of the start, with the user's paths.
+    /// Rewrites a startup error so that it names the user's files, not the temporary copies.
     pub(super) fn in_users_terms(&self, mut message: String) -> String {
         for (copy, original) in &self.copies {
             message = message.replace(copy, original);
@@ -143,7 +144,8 @@ impl<'a> LocalFiles<'a> {
         self.file(name, name, Path::new(value), format(name).unwrap_or(Format::Plain))
     }
 
-    /// The start's own checks do not serve here: they write, and only the server runs as root.
+    /// Checks a path that the server would write. The startup checks cannot be used for that: they
+    /// write files, and the server runs as root while this command may not.
     fn check_written(&mut self, name: &str, path: &Path) -> Result<(), FileError> {
         let Ok(on_host) = self.mounts.in_container(path) else { return Ok(()) };
         if on_host.is_read_only {
@@ -182,7 +184,8 @@ impl<'a> LocalFiles<'a> {
         }
     }
 
-    /// What the check reads for `path`, which the flag or field `name` has. `flag` has led there.
+    /// The local file that the check reads in place of `path`. `name` is the flag or field that
+    /// holds `path`, and `flag` is the flag that leads to it, directly or through other files.
     fn file(
         &mut self,
         flag: &str,
@@ -213,7 +216,7 @@ impl<'a> LocalFiles<'a> {
             return Ok(Some(users));
         }
 
-        // The start says what is wrong with a file that cannot be read or parsed.
+        // The startup check reports a file that cannot be read or parsed.
         let text = api::text::read(&mounted).ok();
         let Some(tree) = text.and_then(|text| codec::yaml::parse(text.as_bytes()).ok()) else {
             return Ok(Some(users));
@@ -266,7 +269,7 @@ impl<'a> LocalFiles<'a> {
         Ok(())
     }
 
-    /// The place of a file on this machine; `None` if only the cluster can tell what is in it.
+    /// The path of a file on this machine, or `None` if it can be read only in the cluster.
     fn locate(&mut self, path: &Path) -> Result<Option<PathBuf>, FileError> {
         let on_host = match self.mounts.in_container(path) {
             Ok(on_host) => on_host,
@@ -278,11 +281,11 @@ impl<'a> LocalFiles<'a> {
             self.check_link(path, on_host.path.clone())?;
         }
         let is_readable_now = match fs::metadata(&on_host.path) {
-            // Reading a pipe would block, or take what is meant for the server.
+            // Reading a pipe would block, or consume data that is meant for the server.
             Ok(metadata) => metadata.is_file() || metadata.is_dir(),
             Err(_) => on_host.is_mount_point || !self.is_of_kubeadm(path),
         };
-        // The server runs as root, and this command may not.
+        // The server runs as root, so it may be able to read a file that this command cannot.
         let is_forbidden = || {
             fs::File::open(&on_host.path)
                 .is_err_and(|error| error.kind() == ErrorKind::PermissionDenied)

@@ -1,8 +1,10 @@
-//! `apiserver kind-config`: a file with which the real kind runs this program as kube-apiserver.
+//! `apiserver kind-config` prints a configuration with which the real kind runs this program as
+//! kube-apiserver.
 //!
-//! kubeadm reads the `ClusterConfiguration` of the first control plane node alone, so our patches
-//! become that node's last. Which version of kubeadm's format they meet depends on the versions of
-//! kind and of the image. They are worked out for each that is possible, and then read back.
+//! kubeadm reads only the first control plane node's `ClusterConfiguration`, so our patches are
+//! appended to that node's patches. The version of kubeadm's format depends on the versions of kind
+//! and of the image. So the patches are generated for each possible format, and then applied to
+//! check the result.
 
 mod addition;
 mod binary;
@@ -34,8 +36,8 @@ use super::kubeadm::{Flags, V1BETA3, V1BETA4};
 use crate::notes;
 use crate::topology::Role;
 
-/// Fails with the message that a start would give for a file. The second argument says whether the
-/// manifests of `--load` are tried too.
+/// Checks the files that the settings name, and fails with the message that the server would print
+/// at startup. The second argument says whether to try the manifests of `--load` too.
 pub type CheckFiles = fn(Settings, bool) -> Result<(), String>;
 
 type Warnings = BTreeSet<String>;
@@ -43,7 +45,9 @@ type Warnings = BTreeSet<String>;
 /// Returns the text of the file, and prints warnings to standard error.
 pub fn run(request: &Request, check: CheckFiles) -> Result<String, Error> {
     let (text, warnings) = rewrite(request, check)?;
-    warnings.iter().for_each(|warning| notes::print(warning));
+    for warning in &warnings {
+        notes::print(warning);
+    }
     Ok(text)
 }
 
@@ -92,9 +96,15 @@ fn add_server(
         [(_, one), rest @ ..] if unreadable.is_empty() && rest.iter().all(|it| it.1 == *one) => {
             one.patch(node, None);
         }
-        _ => additions.iter().for_each(|(format, addition)| addition.patch(node, Some(format))),
+        _ => {
+            for (format, addition) in &additions {
+                addition.patch(node, Some(format));
+            }
+        }
     }
-    unreadable.iter().for_each(|(format, _)| addition::refuse(node, format));
+    for (format, _) in &unreadable {
+        addition::refuse(node, format);
+    }
 
     let mounts: BTreeMap<_, _> = additions.iter().flat_map(|(_, it)| &it.mounts).collect();
     for &at in &planes {
@@ -111,7 +121,7 @@ fn add_server(
     Ok(warnings)
 }
 
-/// Checks the server of each control plane node. They differ in their mounts.
+/// Checks the server on each control plane node, because their mounts may differ.
 fn check_planes(
     file: &Value,
     planes: &[usize],
@@ -136,7 +146,7 @@ fn check_planes(
         }
         warnings.extend(checked.unseen);
 
-        // Another image may have the files itself.
+        // A node with another image is skipped, because that image may contain the files.
         for &other in planes.iter().filter(|&&other| have_same("image", other, node)) {
             let mut mounts = server_on(other)?.mounts;
             for (path, source_path) in checked.needed.clone() {
@@ -158,9 +168,9 @@ fn formats(image: &str) -> &'static [&'static str] {
     }
 }
 
-/// Adds a read-only mount to a node, or replaces that of an earlier run.
+/// Adds a read-only mount to a node, or replaces the one that an earlier run added.
 fn mount(node: &mut Value, here: &str, on_node: &str) -> Result<(), Error> {
-    // Docker would create our mount point in the user's directory.
+    // Below one of the user's mounts, Docker would create our mount point in the user's directory.
     let mut points = node.items("extraMounts").iter().map(|it| it.text("containerPath"));
     let is_above =
         |point: &&str| Path::new(on_node).ancestors().skip(1).any(|it| it == Path::new(point));

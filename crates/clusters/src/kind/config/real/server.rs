@@ -21,7 +21,7 @@ use super::{CheckFiles, Error, token_keys};
 pub(super) const RELEASE: &str = "emulated-version";
 const ADMISSION: &str = "admission-control-config-file";
 
-/// kubeadm's flags besides those for keys and `FRONT_PROXY`, as far as the checks depend on them.
+/// kubeadm's default flags that matter to the checks, except for key files and `FRONT_PROXY`.
 const USUAL: [(&str, &str); 4] = [
     ("allow-privileged", "true"),
     ("enable-admission-plugins", "NodeRestriction"),
@@ -34,7 +34,7 @@ const KUBELET_KEYS: [(&str, &str); 2] = [
 ];
 
 pub(super) struct Server {
-    /// `apiServer.extraArgs`, by the names that the server takes them for.
+    /// `apiServer.extraArgs`, with each flag's name in its canonical spelling.
     pub(super) flags: Flags,
     /// `apiServer.extraVolumes`
     pub(super) volumes: Vec<Value>,
@@ -51,9 +51,9 @@ pub(super) struct Server {
     has_pod_patches: bool,
 }
 
-/// What the check of a server that would start has found.
+/// The findings of a check that the server has passed.
 pub(super) struct Checked {
-    /// As [`LocalFiles::needed`].
+    /// See [`LocalFiles::needed`].
     pub(super) needed: BTreeMap<PathBuf, String>,
     pub(super) warning: Option<&'static str>,
     /// A warning for each file that the container may lack.
@@ -66,7 +66,8 @@ impl Server {
         Self::read_on(first, file, first, format)
     }
 
-    /// The server on any control plane node. It has the first's configuration, and its own mounts.
+    /// Reads the server on the control plane node `node`, which has the first node's
+    /// `ClusterConfiguration` but its own mounts.
     pub(super) fn read_on(
         node: usize,
         file: &Value,
@@ -80,7 +81,7 @@ impl Server {
         let generator =
             Generator { config: &config, cluster: "kind", release: release.unwrap_or_default() };
 
-        // They say what a simulated cluster lacks.
+        // These warnings are discarded, because they concern only simulated clusters.
         let mut warnings = Warnings::default();
         let mut nodes = configure(&generator, &mut warnings)?;
 
@@ -127,7 +128,8 @@ impl Server {
         kubeadm::last(&self.flags, name).or(usual).unwrap_or_default()
     }
 
-    /// If only the node knows its release, the flags and files must suit one that is served.
+    /// Checks that the server would start. Without `--emulated-version`, only the node knows the
+    /// release, so it is enough that the flags and files suit any supported release.
     pub(super) fn check(&mut self, check_files: CheckFiles) -> Result<Checked, Error> {
         let mut error = match self.check_with(None, check_files) {
             Ok(checked) => return Ok(checked),
@@ -141,7 +143,7 @@ impl Server {
                 Ok(checked) => return Ok(checked),
                 Err(other) => other,
             };
-            // This release takes the flags, so the fault is in a file.
+            // Prefer a file error: this release accepts the flags, so the real fault is in a file.
             if matches!((&error, &other), (Error::Flags(_), Error::File(_))) {
                 error = other;
             }
@@ -156,7 +158,7 @@ impl Server {
     ) -> Result<Checked, Error> {
         let flags = self.all_flags(release);
         let mut settings = parse(&flags)?;
-        // The only file that the checks of flags read.
+        // The egress selector configuration is the only file that `check_flags` reads.
         let egress = settings.egress_selectors.take();
         settings.egress_selectors =
             egress.and_then(|path| Some(self.mounts.in_container(&path).ok()?.path));
@@ -206,7 +208,7 @@ impl Server {
         Ok(Checked { needed: files.needed, warning, unseen })
     }
 
-    /// kubeadm's flags, and those of the file in their place.
+    /// kubeadm's default flags, overridden by the file's `extraArgs`.
     fn all_flags(&self, release: Option<Release>) -> Flags {
         let usual = USUAL.into_iter().chain(FRONT_PROXY);
         let usual = usual.chain([("service-cluster-ip-range", self.services.as_str())]);
@@ -222,7 +224,7 @@ impl Server {
 
 fn release_of_patches(config: &Config, first: usize, format: &str) -> Option<Release> {
     let of_format = Release::all().filter(|it| it.includes("1.36") == (format == V1BETA4));
-    // Two are tried, because a patch that sets the generated version shows as no change.
+    // Two releases are tried, because a patch that sets the generated version looks like no change.
     of_format.take(2).find_map(|release| {
         let mut warnings = Warnings::default();
         let generator = Generator { config, cluster: "kind", release };

@@ -1,5 +1,5 @@
-//! Whether the server would accept its own service account tokens. A flag for one key replaces
-//! only one half of kubeadm's pair.
+//! Checks whether the server would accept its own service account tokens. A flag for the signing
+//! key or for the public key replaces only that half of kubeadm's key pair.
 
 use std::fs;
 use std::path::Path;
@@ -16,8 +16,8 @@ pub(super) const WARNING: &str = "Warning: no --service-account-key-file is know
     that it issues, and the cluster's pods and controllers get 401. Each flag replaces kubeadm's \
     own key, so give both; they may name the same file.";
 
-/// `flags` have the container's paths, and `mounted` those of this machine, where there are any.
-/// `keys` is kubeadm's `certificatesDir`.
+/// Whether the signing key may be missing from the public keys. `flags` has container paths, and
+/// `mounted` has the local paths of the mounted files. `keys` is kubeadm's `certificatesDir`.
 pub(super) fn may_mismatch(flags: &Flags, mounted: &Flags, keys: &Path) -> bool {
     let is_verifying = |path: &Path| values(flags, VERIFYING).any(|it| Path::new(it) == path);
     let signing = Path::new(kubeadm::last(flags, SIGNING).unwrap_or_default());

@@ -20,7 +20,7 @@ fn elf(segment: u8) -> Vec<u8> {
     let mut bytes = vec![0; 128];
     bytes[..7].copy_from_slice(b"\x7fELF\x02\x01\x01");
     let machine = if cfg!(target_arch = "aarch64") { 183 } else { 62 };
-    // The type, machine and entry point; the place, size and number of segments; that segment.
+    // By offset: e_type, e_machine, e_entry, e_phoff, e_phentsize, e_phnum, p_type and p_filesz.
     for (at, byte) in
         [(16, 3), (18, machine), (24, 120), (32, 64), (54, 56), (56, 1), (64, segment), (96, 128)]
     {
@@ -71,7 +71,7 @@ impl Folder {
         printed
     }
 
-    /// Also checks that a second run changes nothing.
+    /// Returns the printed file, and checks that a second run on it changes nothing.
     #[track_caller]
     fn printed(&self, body: &str, flags: &str) -> String {
         let printed = self.rewrite(format!("{HEAD}{body}"), flags).unwrap();

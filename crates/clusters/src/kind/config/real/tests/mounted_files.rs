@@ -1,4 +1,4 @@
-//! A mounted file with which the server would refuse to start is an error.
+//! `kind-config` rejects a mounted file with which the server would not start.
 
 use std::io::ErrorKind;
 use std::net::TcpListener;
@@ -23,7 +23,7 @@ fn assert_accepted(folder: &Folder, body: &str, flags: &str) {
     folder.rewrite(format!("{HEAD}{body}"), flags).unwrap();
 }
 
-/// The error has the start's message, and the path of `file` on this machine.
+/// Asserts that the error has the server's `message`, and the path of `file` on this machine.
 #[track_caller]
 fn assert_rejected(folder: &Folder, body: &str, flags: &str, file: &str, message: &str) {
     let error = folder.rewrite(format!("{HEAD}{body}"), flags).unwrap_err();
@@ -38,7 +38,7 @@ fn kubeconfig(url: &str, authority: &str) -> String {
     )
 }
 
-/// Each flag that names a file which the start reads, with the flags that it needs.
+/// Each flag whose file the server reads at startup, with the other flags that it needs.
 const READ: [(&str, &str); 17] = [
     ("load", ""),
     ("audit-policy-file", "audit-log-path: \"-\""),
