@@ -34,16 +34,16 @@ pub(super) fn create_private(directory: &Path) -> Result<(), FileError> {
 }
 
 /// The path itself, followed by each path in its chain of symbolic links.
-pub(super) fn names(path: &Path) -> Vec<PathBuf> {
+pub(super) fn link_chain(path: &Path) -> Vec<PathBuf> {
     let follow = |link: &PathBuf| Some(link.with_file_name(fs::read_link(link).ok()?));
     std::iter::successors(Some(path.to_owned()), follow).take(LINKS_MAX).collect()
 }
 
 /// Whether two absolute paths lead to the same file. Neither the file nor its directory need exist.
 /// Two hard links count as different files, because a rename replaces only one of them.
-pub(super) fn is_same(one: &Path, other: &Path) -> bool {
+pub(super) fn is_same_file(one: &Path, other: &Path) -> bool {
     let place = |path: &Path| {
-        let path = path.canonicalize().ok().or_else(|| names(path).pop())?;
+        let path = path.canonicalize().ok().or_else(|| link_chain(path).pop())?;
         path.ancestors().skip(1).find_map(|above| {
             let directory = above.metadata().ok()?;
             Some((directory.dev(), directory.ino(), path.strip_prefix(above).ok()?.to_owned()))

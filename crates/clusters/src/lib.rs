@@ -24,16 +24,16 @@ mod wait;
 use self::command_line::ClusterCommand;
 use self::error::Error;
 use self::kubeconfig::Files;
-use self::lifecycle::Launch;
+use self::lifecycle::LaunchOptions;
 pub use self::lifecycle::SERVER_NAME;
-use self::state::{Cluster, Status};
+use self::state::{Cluster, ClusterStatus};
 
 /// Runs a command of `apiserver cluster`, and returns its standard output.
 pub fn run(command: &ClusterCommand) -> Result<String, Error> {
     match command {
         ClusterCommand::Create { name, kubeconfig, flags } => {
             let files = Files::find(kubeconfig.as_deref())?;
-            let launch = Launch { flags: flags.clone(), ..Launch::default() };
+            let launch = LaunchOptions { flags: flags.clone(), ..LaunchOptions::default() };
             lifecycle::create(&Cluster::named(name)?, launch, &files, &notes::print)?;
         }
         ClusterCommand::List => return list(),
@@ -56,9 +56,9 @@ fn list() -> Result<String, Error> {
     for cluster in Cluster::all()? {
         let Some(record) = cluster.record()? else { continue };
         let (status, process) = match cluster.status(&record)? {
-            Status::Stopped => ("stopped", None),
-            Status::Starting(process) => ("starting", process),
-            Status::Running(process) => ("running", process),
+            ClusterStatus::Stopped => ("stopped", None),
+            ClusterStatus::Starting(process) => ("starting", process),
+            ClusterStatus::Running(process) => ("running", process),
         };
         let server = cluster.entries()?.map_or("-".to_owned(), |it| it.server().to_owned());
         let process = process.map_or("-".to_owned(), |id| id.to_string());

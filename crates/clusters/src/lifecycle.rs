@@ -18,9 +18,9 @@ use super::disk::if_found;
 use super::error::Error;
 use super::kubeconfig::{self, Entries, Files};
 use super::notes::{self, Note};
-use super::state::{Cluster, Record, Status};
+use super::state::{Cluster, ClusterStatus, Record};
 use super::topology::Topology;
-use super::wait::holds_within;
+use super::wait::poll_until;
 
 /// The `argv[0]` of the background server. The cluster's name, its ID and the flags follow.
 pub const SERVER_NAME: &str = "apiserver-cluster";
@@ -30,7 +30,7 @@ const STOP_WAIT: Duration = Duration::from_secs(5);
 
 /// What a cluster's server is started with.
 #[derive(Default)]
-pub(super) struct Launch {
+pub(super) struct LaunchOptions {
     /// Set only for clusters of `kind create`.
     pub(super) topology: Option<Topology>,
     pub(super) flags: Vec<String>,
@@ -41,17 +41,17 @@ pub(super) struct Launch {
 /// Starts a cluster and makes it the current context. Replaces a stopped cluster of the same name.
 pub(super) fn create(
     cluster: &Cluster,
-    mut launch: Launch,
+    mut launch: LaunchOptions,
     files: &Files,
     note: Note<'_>,
 ) -> Result<(), Error> {
     let _lock = cluster.create_and_lock()?;
     let earlier = cluster.record()?.unwrap_or_default();
-    if let Status::Running(_) = cluster.status(&earlier)? {
+    if let ClusterStatus::Running(_) = cluster.status(&earlier)? {
         return Err(Error::Taken(cluster.name.clone()));
     }
     stop(cluster)?;
-    forget(cluster, &earlier, files, &|_| ())?;
+    remove_entries_and_files(cluster, &earlier, files, &|_| ())?;
 
     let program = if launch.topology.is_some() { "kind" } else { "apiserver" };
     let mut record = Record {
@@ -71,7 +71,7 @@ pub(super) fn create(
 fn start(
     cluster: &Cluster,
     record: &mut Record,
-    launch: &Launch,
+    launch: &LaunchOptions,
     files: &Files,
     note: Note<'_>,
 ) -> Result<(), Error> {
@@ -87,7 +87,7 @@ fn start(
     let mut server = spawn(cluster, record, &launch.flags)?;
     let mut entries = None;
     let mut ended = None;
-    holds_within(Duration::MAX, || {
+    poll_until(Duration::MAX, || {
         entries = cluster.entries()?;
         ended = server.try_wait().map_err(Error::file(&cluster.directory))?;
         Ok::<_, Error>(entries.is_some() || ended.is_some())
@@ -187,7 +187,7 @@ pub(super) fn delete(
     // `create` holds the cluster's lock until its server is ready or has exited, which may never
     // happen. So stop a starting server before waiting for that lock.
     if let Some(record) = cluster.record()?
-        && let Status::Starting(_) = cluster.status(&record)?
+        && let ClusterStatus::Starting(_) = cluster.status(&record)?
     {
         if !is_meant(&record) {
             return Ok(None);
@@ -227,7 +227,7 @@ fn stop_holder(cluster: &Cluster, path: &Path) -> Result<(), Error> {
         if let Some(holder) = holder()? {
             holder.signal(signal);
         }
-        if holds_within(STOP_WAIT, || holder().map(|holder| holder.is_none()))? {
+        if poll_until(STOP_WAIT, || holder().map(|holder| holder.is_none()))? {
             return Ok(());
         }
     }
@@ -241,7 +241,7 @@ pub(super) fn remove(
     files: &Files,
     note: Note<'_>,
 ) -> Result<(), Error> {
-    forget(cluster, record, files, note)?;
+    remove_entries_and_files(cluster, record, files, note)?;
     // The directory stays if the user has files in it.
     drop(fs::remove_dir(&cluster.directory));
     Ok(())
@@ -249,7 +249,12 @@ pub(super) fn remove(
 
 /// Removes the cluster's entries from every kubeconfig, and then the cluster's files. If one
 /// kubeconfig cannot be changed, the rest still are, and the record stays for another attempt.
-fn forget(cluster: &Cluster, record: &Record, files: &Files, note: Note<'_>) -> Result<(), Error> {
+fn remove_entries_and_files(
+    cluster: &Cluster,
+    record: &Record,
+    files: &Files,
+    note: Note<'_>,
+) -> Result<(), Error> {
     if let Some(entries) = cluster.entries()? {
         let copies = files.named.iter().filter(|path| kubeconfig::has(path, &entries));
         let mut result = Ok(());

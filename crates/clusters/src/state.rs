@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use system::os;
 use system::output_file;
 
-use super::disk::{create_private, if_found, is_same};
+use super::disk::{create_private, if_found, is_same_file};
 use super::error::Error;
 use super::kubeconfig::Entries;
 use super::topology::Topology;
@@ -52,13 +52,14 @@ impl Record {
     /// The lists of merged kubeconfigs that include `path`. Release 0.1.3 recorded no order, so
     /// each list is also returned with `path` first, where removing entries uncovers the most.
     pub(super) fn lists_with(&self, path: &Path) -> Vec<Vec<PathBuf>> {
-        let lists = self.written.values().filter(|list| list.iter().any(|it| is_same(it, path)));
+        let lists =
+            self.written.values().filter(|list| list.iter().any(|it| is_same_file(it, path)));
         lists.flat_map(|list| [list.clone(), [&[path.to_owned()], &list[..]].concat()]).collect()
     }
 }
 
 /// The process ID is unknown if the server is in another PID namespace.
-pub(super) enum Status {
+pub(super) enum ClusterStatus {
     Stopped,
     Starting(Option<i32>),
     Running(Option<i32>),
@@ -144,13 +145,13 @@ impl Cluster {
         self.directory.join(LOGS[0])
     }
 
-    pub(super) fn status(&self, record: &Record) -> Result<Status, Error> {
+    pub(super) fn status(&self, record: &Record) -> Result<ClusterStatus, Error> {
         let path = self.server_lock(&record.id);
         let holder = File::open(&path).and_then(|file| os::lock_holder(&file));
         Ok(match if_found(holder, &path)?.flatten() {
-            None => Status::Stopped,
-            Some(holder) if record.is_complete => Status::Running(holder.id()),
-            Some(holder) => Status::Starting(holder.id()),
+            None => ClusterStatus::Stopped,
+            Some(holder) if record.is_complete => ClusterStatus::Running(holder.id()),
+            Some(holder) => ClusterStatus::Starting(holder.id()),
         })
     }
 
@@ -158,7 +159,7 @@ impl Cluster {
     pub(super) fn running(&self) -> Result<(Record, Entries), Error> {
         let record = self.record()?.ok_or_else(|| Error::Unknown(self.name.clone()))?;
         match (self.status(&record)?, self.entries()?) {
-            (Status::Running(_), Some(entries)) => Ok((record, entries)),
+            (ClusterStatus::Running(_), Some(entries)) => Ok((record, entries)),
             _ => Err(Error::NotRunning(self.name.clone())),
         }
     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// Polls `holds` until it returns true. Returns false if `time` passes first.
-pub(super) fn holds_within<E>(
+pub(super) fn poll_until<E>(
     time: Duration,
     mut holds: impl FnMut() -> Result<bool, E>,
 ) -> Result<bool, E> {

@@ -28,7 +28,7 @@ pub fn main(server: &dyn Server) -> ExitCode {
     let arguments: Vec<_> = std::env::args_os().collect();
     if let Some([name, rest @ ..]) = launcher::original(&arguments) {
         let error = launcher::restart_as(name, rest);
-        return fail(&format!("Error: cannot start as {}: {error}\n", name.display()));
+        return print_error(&format!("Error: cannot start as {}: {error}\n", name.display()));
     }
 
     name_process(&arguments);
@@ -65,7 +65,7 @@ pub fn main(server: &dyn Server) -> ExitCode {
             announce(settings, url);
             report(&started);
         });
-        ended(served.inspect_err(|error| report(&format!("Error: {error}"))))
+        exit_code_of(served.inspect_err(|error| report(&format!("Error: {error}"))))
     };
 
     let invocation = command_line::invocation(arguments, added.as_deref());
@@ -76,32 +76,32 @@ pub fn main(server: &dyn Server) -> ExitCode {
         Ok(Invocation::Serve(settings)) => serve(&settings),
         Ok(Invocation::Command(Command::Serve(config))) => serve(&(*config).into()),
         Ok(Invocation::Command(Command::Run(subcommand))) => {
-            offline(subcommand.run(&mut stdin().lock()), failure)
+            print_findings(subcommand.run(&mut stdin().lock()), failure)
         }
         Ok(Invocation::Apf(Apf::Report(report))) => {
-            offline(report.run(&mut stdin().lock()), failure)
+            print_findings(report.run(&mut stdin().lock()), failure)
         }
-        Ok(Invocation::Apf(Apf::View(arguments))) => ended(view(&arguments, server)),
-        Ok(Invocation::Command(Command::StandIn(etcd))) => ended(stand_in(&etcd, parent)),
+        Ok(Invocation::Apf(Apf::View(arguments))) => exit_code_of(view(&arguments, server)),
+        Ok(Invocation::Command(Command::StandIn(etcd))) => exit_code_of(stand_in(&etcd, parent)),
         Ok(Invocation::Run(run)) => {
             server.start_logging(&run.settings.config);
             run::run(run, server).map(run::end_as).unwrap_or_else(|error| {
-                fail(&format!("Error: {error}\n"));
+                print_error(&format!("Error: {error}\n"));
                 error.exit_code()
             })
         }
         Ok(Invocation::StaleCheck(arguments)) => stale_check::run(&arguments, server)
             .unwrap_or_else(|error| {
-                fail(&format!("Error: {error}\n"));
+                print_error(&format!("Error: {error}\n"));
                 error.end()
             }),
-        Ok(Invocation::Cluster(command)) => printed(clusters::run(&command)),
-        Ok(Invocation::KindAssets(folder)) => offline(kind_assets::run(&folder), failure),
+        Ok(Invocation::Cluster(command)) => print_output(clusters::run(&command)),
+        Ok(Invocation::KindAssets(folder)) => print_findings(kind_assets::run(&folder), failure),
         Ok(Invocation::KindConfig(request)) => {
-            printed(kind::real::run(&request, server.file_check()))
+            print_output(kind::real::run(&request, server.file_check()))
         }
-        Ok(Invocation::HealthCheck(timeout)) => ended(server.check_health(timeout)),
-        Err(exit) => end(&exit, failure),
+        Ok(Invocation::HealthCheck(timeout)) => exit_code_of(server.check_health(timeout)),
+        Err(exit) => print_exit(&exit, failure),
     }
 }
 
@@ -125,30 +125,32 @@ fn under_another_name(
 ) -> Option<ExitCode> {
     Some(match arguments.first()? {
         name if setup_envtest::is_name(name) => {
-            offline(setup_envtest::run(arguments), ExitCode::FAILURE)
+            print_findings(setup_envtest::run(arguments), ExitCode::FAILURE)
         }
-        name if kind::is_name(name) => end(&kind::run(arguments), ExitCode::FAILURE),
-        name if name == clusters::SERVER_NAME => ended(server.serve_cluster(arguments, parent)),
+        name if kind::is_name(name) => print_exit(&kind::run(arguments), ExitCode::FAILURE),
+        name if name == clusters::SERVER_NAME => {
+            exit_code_of(server.serve_cluster(arguments, parent))
+        }
         _ => return None,
     })
 }
 
-fn offline(result: Result<Findings, Exit>, failure: ExitCode) -> ExitCode {
+fn print_findings(result: Result<Findings, Exit>, failure: ExitCode) -> ExitCode {
     match result {
         Ok(findings) => {
             drop(write!(std::io::stdout(), "{}", findings.text));
             if findings.ok { ExitCode::SUCCESS } else { ExitCode::FAILURE }
         }
-        Err(exit) => end(&exit, failure),
+        Err(exit) => print_exit(&exit, failure),
     }
 }
 
-fn printed(result: Result<String, impl Display>) -> ExitCode {
+fn print_output(result: Result<String, impl Display>) -> ExitCode {
     let failed = |error| Exit::failure([format!("{error}")]);
-    end(&result.map_or_else(failed, Exit::Success), ExitCode::FAILURE)
+    print_exit(&result.map_or_else(failed, Exit::Success), ExitCode::FAILURE)
 }
 
-fn end(exit: &Exit, failure: ExitCode) -> ExitCode {
+fn print_exit(exit: &Exit, failure: ExitCode) -> ExitCode {
     match exit {
         Exit::Success(text) => {
             // A write error cannot be reported anywhere.
@@ -156,13 +158,13 @@ fn end(exit: &Exit, failure: ExitCode) -> ExitCode {
             ExitCode::SUCCESS
         }
         Exit::Failure(text) => {
-            fail(text);
+            print_error(text);
             failure
         }
     }
 }
 
-fn fail(text: &str) -> ExitCode {
+fn print_error(text: &str) -> ExitCode {
     // Errors quote files and flags, which must not control the terminal.
     for line in text.lines() {
         drop(writeln!(std::io::stderr(), "{}", api::text::printable(line)));
@@ -170,8 +172,8 @@ fn fail(text: &str) -> ExitCode {
     ExitCode::FAILURE
 }
 
-fn ended(result: Result<(), String>) -> ExitCode {
-    result.map_or_else(|error| fail(&format!("Error: {error}\n")), |()| ExitCode::SUCCESS)
+fn exit_code_of(result: Result<(), String>) -> ExitCode {
+    result.map_or_else(|error| print_error(&format!("Error: {error}\n")), |()| ExitCode::SUCCESS)
 }
 
 fn announce(Settings { config, .. }: &Settings, url: &str) {

@@ -72,7 +72,7 @@ pub(super) fn run(
     // The open file limit is raised after the spawn, so that the command inherits the original one.
     os::raise_limit();
     let status = wait(child, &mut signals).map_err(RunError::Wait)?;
-    if let Err(error) = environment.hand_back() {
+    if let Err(error) = environment.save_bash_env_additions() {
         tracing::warn!(%error, "what the command has appended to $BASH_ENV is lost");
     }
     Ok(status)

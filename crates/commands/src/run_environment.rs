@@ -61,7 +61,7 @@ impl Environment {
 
     /// Moves what the command has appended to `$BASH_ENV` to the user's file. That is how a step of
     /// CircleCI sets variables for later ones.
-    pub(super) fn hand_back(&self) -> io::Result<()> {
+    pub(super) fn save_bash_env_additions(&self) -> io::Result<()> {
         let Some((ours, text, users)) = &self.bash_env else { return Ok(()) };
         match fs::read(ours)?.strip_prefix(text.as_bytes()) {
             None | Some([]) => Ok(()),

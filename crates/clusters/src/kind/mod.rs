@@ -99,7 +99,7 @@ impl Name {
 }
 
 /// `None` if the name is invalid, which is no error: kind validates names only on `create`.
-fn if_valid(name: &str) -> Result<Option<Cluster>, ClusterError> {
+fn cluster_if_valid_name(name: &str) -> Result<Option<Cluster>, ClusterError> {
     match Cluster::named(name) {
         Err(ClusterError::Name { .. }) => Ok(None),
         cluster => cluster.map(Some),
@@ -143,7 +143,7 @@ fn create(command: Create, note: Note<'_>) -> Result<(), Error> {
     for warning in &warnings.0 {
         note(&format!("WARNING: {warning}"));
     }
-    let config::Plan { launch, reached } = plan?;
+    let config::ClusterPlan { launch, reached } = plan?;
     for line in &reached {
         note(line);
     }
@@ -183,7 +183,7 @@ fn delete(command: Delete, note: Note<'_>) -> Result<(), Error> {
 
 /// Returns whether the cluster existed.
 fn delete_one(name: &str, files: &Files, note: Note<'_>) -> Result<bool, Error> {
-    let Some(cluster) = if_valid(name)? else { return Ok(false) };
+    let Some(cluster) = cluster_if_valid_name(name)? else { return Ok(false) };
     if let Some(record) = lifecycle::delete(&cluster, is_kind, files, note)? {
         note(&format!("Deleted nodes: {}", quoted(&node_names(&record))));
         return Ok(true);
@@ -209,7 +209,7 @@ fn get(command: Get, note: Note<'_>) -> Result<String, Error> {
         }
         Get::Nodes { name, .. } => {
             let name = name.text(None);
-            let names = if_valid(&name)?.iter().flat_map(running_nodes).collect();
+            let names = cluster_if_valid_name(&name)?.iter().flat_map(running_nodes).collect();
             (names, format!("No kind nodes found for cluster {name:?}."))
         }
     };
@@ -250,6 +250,6 @@ fn export_logs(name: &Name, directory: Option<PathBuf>, note: Note<'_>) -> Resul
 
 fn load(command: &Load, note: Note<'_>) -> Result<(), Error> {
     let name = command.images().name.text(None);
-    let nodes: Vec<_> = if_valid(&name)?.iter().flat_map(running_nodes).collect();
+    let nodes: Vec<_> = cluster_if_valid_name(&name)?.iter().flat_map(running_nodes).collect();
     Ok(load::run(command, &name, &nodes, note)?)
 }

@@ -124,7 +124,7 @@ pub(crate) async fn install(
 
     let have_room = topology.nodes.iter().filter_map(|it| it.max_pods).all(|it| it >= SYSTEM_PODS);
     let is_ready = || {
-        topology.nodes.iter().all(|node| takes_pods(&served, node))
+        topology.nodes.iter().all(|node| is_schedulable(&served, node))
             && (!are_admitted || !have_room || pods_are_ready(&served, topology, &pods))
     };
     let settled = async {
@@ -187,7 +187,7 @@ fn pods_are_ready(served: &Served, topology: &Topology, mirror_pods: &[Value]) -
     let runs = |pod: &Value| status("", "pods", pod["metadata"].text("name"))["phase"] == "Running";
     let dns = status("apps", "deployments", "coredns");
     let dns_count =
-        if topology.nodes.iter().any(takes_dns) { "availableReplicas" } else { "replicas" };
+        if topology.nodes.iter().any(can_run_coredns) { "availableReplicas" } else { "replicas" };
     let lacks_dns =
         topology.skips_dns || topology.disables("deployment") || topology.disables("replicaset");
     (lacks_dns || dns[dns_count] == 2)
@@ -196,14 +196,14 @@ fn pods_are_ready(served: &Served, topology: &Topology, mirror_pods: &[Value]) -
         && mirror_pods.iter().all(runs)
 }
 
-fn takes_pods(served: &Served, node: &Node) -> bool {
+fn is_schedulable(served: &Served, node: &Node) -> bool {
     let node = served.object("", "nodes", "", node.object_name()).unwrap_or_default();
     let mut taints = node["spec"].items("taints").iter();
     !taints.any(|it| it["key"] == "node.kubernetes.io/not-ready" && it["effect"] == "NoSchedule")
 }
 
 /// Whether CoreDNS tolerates the node's taints. As in kind, it stays Pending if no node fits.
-fn takes_dns(node: &Node) -> bool {
+fn can_run_coredns(node: &Node) -> bool {
     node.taints.iter().all(|Taint { key, value, effect }| {
         let is_usual =
             key == CONTROL_PLANE && effect == "NoSchedule" && value.iter().all(String::is_empty);

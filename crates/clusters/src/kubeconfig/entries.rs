@@ -14,7 +14,7 @@ use rustls_pki_types::CertificateDer;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::source::Source;
+use super::source::KubeconfigFile;
 use super::text::{self, CLUSTERS, CONTEXTS, CURRENT, LISTS, USERS};
 
 const AUTHORITY: &str = "certificate-authority";
@@ -43,7 +43,7 @@ pub struct Unique {
 
 /// Who owns the entry that has our name in one list of a kubeconfig. `Nobody` if there is none.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Owner {
+pub(super) enum EntryOwner {
     Nobody,
     We,
     Other,
@@ -89,51 +89,51 @@ impl Entries {
     }
 
     /// The owner of the entry in each of [`LISTS`].
-    pub(super) fn owners(&self, source: &Source) -> [Owner; 3] {
+    pub(super) fn owners(&self, source: &KubeconfigFile) -> [EntryOwner; 3] {
         let owner = |list: &str, is_ours: &dyn Fn(&Value) -> bool| {
             let found = source.document.named(list, &self.name);
             match found.iter().all(|entry| is_ours(&entry[body(list)])) {
-                _ if found.is_empty() => Owner::Nobody,
-                true => Owner::We,
-                false => Owner::Other,
+                _ if found.is_empty() => EntryOwner::Nobody,
+                true => EntryOwner::We,
+                false => EntryOwner::Other,
             }
         };
         let credentials = owner(USERS, &|found| self.is_user(found, source));
         let cluster = owner(CLUSTERS, &|found| self.is_cluster(found, credentials, source));
         // Another cluster may accept our credentials, and then needs them.
-        let user = owner(USERS, &|_| credentials == Owner::We && cluster != Owner::Other);
-        let is_anchored = cluster == Owner::We || user == Owner::We;
+        let user = owner(USERS, &|_| credentials == EntryOwner::We && cluster != EntryOwner::Other);
+        let is_anchored = cluster == EntryOwner::We || user == EntryOwner::We;
         let context = owner(CONTEXTS, &|found| is_anchored && found["cluster"] == self.name);
         [cluster, context, user]
     }
 
-    fn is_user(&self, found: &Value, source: &Source) -> bool {
+    fn is_user(&self, found: &Value, source: &KubeconfigFile) -> bool {
         let ours = certificates(&self.user, CERTIFICATE, source);
         includes(found, &self.user)
             || (!ours.is_empty() && certificates(found, CERTIFICATE, source) == ours)
     }
 
-    fn is_cluster(&self, found: &Value, credentials: Owner, source: &Source) -> bool {
+    fn is_cluster(&self, found: &Value, credentials: EntryOwner, source: &KubeconfigFile) -> bool {
         let port = |server: &str| server.parse::<http::Uri>().ok()?.port_u16();
         // Scripts change the host to reach the cluster from a container.
         let has_port = port(found.text("server")).is_some_and(|it| Some(it) == port(self.server()));
         let trusted = certificates(found, AUTHORITY, source);
         if trusted.is_empty() {
-            return credentials == Owner::We && has_port;
+            return credentials == EntryOwner::We && has_port;
         }
         // Every kind cluster has a unique administrator, even if release 0.1.3 did not record that.
         let is_user_unique = self.unique.user || self.name.starts_with("kind-");
         let is_only_ours = match credentials {
             _ if self.unique.authority => true,
-            Owner::We => is_user_unique || has_port,
-            Owner::Nobody => found.text("server") == self.server(),
-            Owner::Other => false,
+            EntryOwner::We => is_user_unique || has_port,
+            EntryOwner::Nobody => found.text("server") == self.server(),
+            EntryOwner::Other => false,
         };
         is_only_ours && trusted == certificates(&self.cluster, AUTHORITY, source)
     }
 
     /// Adds the entries, or restores their fields. Other fields, such as a namespace, stay.
-    pub(super) fn put_into(&self, source: &mut Source) {
+    pub(super) fn put_into(&self, source: &mut KubeconfigFile) {
         let document = &mut source.document;
         let ours = self.document();
         if document.is_empty() {
@@ -158,12 +158,13 @@ impl Entries {
     }
 
     /// Removes the entries that are ours, and returns whether there were any.
-    pub(super) fn take_from(&self, source: &mut Source) -> bool {
+    pub(super) fn take_from(&self, source: &mut KubeconfigFile) -> bool {
         let owners = self.owners(source);
-        for (list, _) in LISTS.into_iter().zip(owners).filter(|(_, owner)| *owner == Owner::We) {
+        for (list, _) in LISTS.into_iter().zip(owners).filter(|(_, owner)| *owner == EntryOwner::We)
+        {
             source.document.remove(list, &self.name);
         }
-        owners.contains(&Owner::We)
+        owners.contains(&EntryOwner::We)
     }
 }
 
@@ -177,7 +178,11 @@ fn includes(found: &Value, ours: &Value) -> bool {
 }
 
 /// The certificates in `FIELD-data`, or else in the file `FIELD`, relative to the kubeconfig.
-fn certificates(fields: &Value, field: &str, source: &Source) -> Vec<CertificateDer<'static>> {
+fn certificates(
+    fields: &Value,
+    field: &str,
+    source: &KubeconfigFile,
+) -> Vec<CertificateDer<'static>> {
     let bytes = match fields.text(&format!("{field}-data")) {
         "" => {
             let path = source.path.with_file_name("").join(fields.text(field));

@@ -18,8 +18,8 @@ use system::os;
 
 use super::error::Error;
 use super::signals::DeferredSignals;
-use crate::disk::{FileError, create_private, if_found, names};
-use crate::wait::holds_within;
+use crate::disk::{FileError, create_private, if_found, link_chain};
+use crate::wait::poll_until;
 
 /// How long to wait for the directory's lock, for which many of our commands may be queued.
 const DIRECTORY_WAIT: Duration = Duration::from_secs(60);
@@ -39,7 +39,7 @@ impl Locked {
         if if_found(fs::metadata(path), path)?.is_some_and(|found| !found.is_file()) {
             return Err(Error::Unwritable(path.to_owned()));
         }
-        let names = names(path);
+        let names = link_chain(path);
         let target = names.last().map_or(path, PathBuf::as_path).to_owned();
         let directory = lock_directory(target.parent().unwrap_or(&target))?;
         let mut locked = Self {
@@ -50,7 +50,7 @@ impl Locked {
         };
         // kubectl locks the path that it is given, which may be any link in the chain.
         for lock in names.iter().map(|name| name.with_added_extension("lock")) {
-            if !holds_within(LOCK_FILE_WAIT, || try_lock(&lock)).map_err(FileError::at(&lock))? {
+            if !poll_until(LOCK_FILE_WAIT, || try_lock(&lock)).map_err(FileError::at(&lock))? {
                 return Err(Error::Locked(lock));
             }
             locked.lock_files.push(lock);
@@ -101,7 +101,7 @@ impl Drop for Locked {
 
 /// Fails if [`Locked::replace`] would fail. Leaves no files behind.
 pub(super) fn check_replace(path: &Path, text: &str) -> Result<(), Error> {
-    let names = names(path);
+    let names = link_chain(path);
     let exists = |path: &&Path| path.symlink_metadata().is_ok();
     if names.iter().all(|name| name.parent().as_ref().is_some_and(exists)) {
         return Locked::new(path)?.with_draft(text, |_, _| Ok(()));
@@ -117,7 +117,7 @@ pub(super) fn check_replace(path: &Path, text: &str) -> Result<(), Error> {
 fn lock_directory(path: &Path) -> Result<File, Error> {
     create_private(path)?;
     let directory = File::open(path).map_err(FileError::at(path))?;
-    let is_locked = holds_within(DIRECTORY_WAIT, || match directory.try_lock() {
+    let is_locked = poll_until(DIRECTORY_WAIT, || match directory.try_lock() {
         Ok(()) => Ok(true),
         Err(TryLockError::WouldBlock) => Ok(false),
         Err(TryLockError::Error(error)) => Err(FileError::at(path)(error)),

@@ -14,20 +14,20 @@ mod view;
 use std::path::{Path, PathBuf};
 
 pub(super) use self::entries::Entries;
-use self::entries::Owner;
+use self::entries::EntryOwner;
 pub use self::entries::Unique;
 pub(super) use self::error::Error;
 use self::file::Locked;
 pub(super) use self::paths::Files;
-use self::source::Source;
+use self::source::KubeconfigFile;
 use self::text::CURRENT;
-use self::view::{Destination, View};
+use self::view::{Destination, MergedKubeconfigs};
 use super::notes::{self, Note};
 
 /// Fails if the target, or a file that kubectl merges with it, has an entry with this name or
 /// cannot be read.
 pub(super) fn check_name(files: &Files, name: &str) -> Result<(), Error> {
-    View::read(&files.merged_with(&files.target))?.check_name(&Entries::planned(name))
+    MergedKubeconfigs::read(&files.merged_with(&files.target))?.check_name(&Entries::planned(name))
 }
 
 /// Fails if [`add`] would fail for a new cluster of this name. Changes nothing.
@@ -56,16 +56,19 @@ pub(super) fn add(files: &Files, entries: &Entries) -> Result<(), Error> {
 }
 
 /// Returns what kubectl will see, and the changed target.
-fn plan_add(files: &Files, entries: &Entries) -> Result<(View, Source), Error> {
-    let mut target = Source::read(&files.target)?;
-    let before = View::read(&files.merged_with(&files.target))?.with(&target);
+fn plan_add(
+    files: &Files,
+    entries: &Entries,
+) -> Result<(MergedKubeconfigs, KubeconfigFile), Error> {
+    let mut target = KubeconfigFile::read(&files.target)?;
+    let before = MergedKubeconfigs::read(&files.merged_with(&files.target))?.with(&target);
     before.check_name(entries)?;
     entries.put_into(&mut target);
     Ok((before.with(&target), target))
 }
 
 pub(super) fn has(path: &Path, entries: &Entries) -> bool {
-    Source::read(path).is_ok_and(|source| entries.owners(&source).contains(&Owner::We))
+    KubeconfigFile::read(path).is_ok_and(|source| entries.owners(&source).contains(&EntryOwner::We))
 }
 
 /// Removes the entries that are still ours. Each item of `lists` is a list of kubeconfigs that
@@ -80,7 +83,7 @@ pub(super) fn remove(
         return Ok(());
     }
     for list in lists {
-        keep_off_namesake(path, entries, list, note)?;
+        avoid_switch_to_hidden_cluster(path, entries, list, note)?;
     }
 
     // Lock even if the file is missing, because locking removes a killed command's leftovers.
@@ -88,10 +91,10 @@ pub(super) fn remove(
         Err(_) if path.try_exists().is_ok() && !path.is_file() => return Ok(()),
         locked => locked?,
     };
-    let mut source = Source::read(path)?;
+    let mut source = KubeconfigFile::read(path)?;
 
     let name = &entries.name;
-    if entries.owners(&source).contains(&Owner::Other) {
+    if entries.owners(&source).contains(&EntryOwner::Other) {
         note(&format!("Entries {name:?} in {} were changed, and stay.", path.display()));
     }
     if !entries.take_from(&mut source) {
@@ -102,12 +105,12 @@ pub(super) fn remove(
         let mut cleared = source.clone();
         cleared.document.set(CURRENT, "");
         // If `current-context` is empty in this file, kubectl uses that of the next file.
-        let is_harmless = |before: View| {
+        let is_harmless = |before: MergedKubeconfigs| {
             let after = before.with(&cleared);
             after.has_no_current_but(name)
                 && before.destination(entries).may_become(&after.destination(entries))
         };
-        if lists.iter().all(|list| View::read(list).is_ok_and(is_harmless)) {
+        if lists.iter().all(|list| MergedKubeconfigs::read(list).is_ok_and(is_harmless)) {
             source = cleared;
         } else {
             note(&format!(
@@ -122,13 +125,15 @@ pub(super) fn remove(
 
 /// Our entries in `path` may hide another cluster's entries of the same name in a later file. If
 /// removing ours would send kubectl to that cluster, sets `current-context` to an undefined name.
-fn keep_off_namesake(
+fn avoid_switch_to_hidden_cluster(
     path: &Path,
     entries: &Entries,
     list: &[PathBuf],
     note: Note<'_>,
 ) -> Result<(), Error> {
-    let (before, Ok(mut source)) = (View::of_readable(list), Source::read(path)) else {
+    let (before, Ok(mut source)) =
+        (MergedKubeconfigs::of_readable(list), KubeconfigFile::read(path))
+    else {
         return Ok(());
     };
 
@@ -139,7 +144,7 @@ fn keep_off_namesake(
     let Some((deciding, current)) = before.current().filter(|_| is_switch) else { return Ok(()) };
 
     let locked = Locked::new(deciding)?;
-    let mut source = Source::read(deciding)?;
+    let mut source = KubeconfigFile::read(deciding)?;
     if source.document.current() != current {
         return Ok(());
     }

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::disk::{FileError, is_same, names};
+use crate::disk::{FileError, is_same_file, link_chain};
 
 #[derive(Default)]
 pub(crate) struct Files {
@@ -50,7 +50,7 @@ impl Files {
 
     /// The files that kubectl merges when it reads `path`, including `path` itself.
     pub(crate) fn merged_with(&self, path: &Path) -> Vec<PathBuf> {
-        match self.of_kubectl.iter().any(|other| is_same(other, path)) {
+        match self.of_kubectl.iter().any(|other| is_same_file(other, path)) {
             true => self.of_kubectl.clone(),
             false => vec![path.to_owned()],
         }
@@ -58,7 +58,7 @@ impl Files {
 
     /// Whether the target, with symbolic links resolved, is directly in `directory`.
     pub(crate) fn is_target_in(&self, directory: &Path) -> bool {
-        let names = names(&self.target);
-        names.last().and_then(|name| name.parent()).is_some_and(|it| is_same(it, directory))
+        let names = link_chain(&self.target);
+        names.last().and_then(|name| name.parent()).is_some_and(|it| is_same_file(it, directory))
     }
 }

@@ -7,12 +7,12 @@ use super::text::Document;
 use crate::disk::{FileError, if_found};
 
 #[derive(Clone)]
-pub(super) struct Source {
+pub(super) struct KubeconfigFile {
     pub(super) path: PathBuf,
     pub(super) document: Document,
 }
 
-impl Source {
+impl KubeconfigFile {
     /// Anything but a regular file reads as empty, because opening a pipe would block.
     pub(super) fn read(path: &Path) -> Result<Self, Error> {
         let file = if_found(path.metadata(), path)?.filter(|found| found.is_file());

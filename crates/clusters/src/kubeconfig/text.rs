@@ -93,7 +93,7 @@ impl Document {
             None => (self.set_line(list, "") + 1, 0),
         };
         // An indented comment belongs to the entry above it.
-        let is_inside = |line: &&String| is_remark(line) && indent_of(line) > indent;
+        let is_inside = |line: &&String| is_blank_or_comment(line) && indent_of(line) > indent;
         let end = end + self.lines[end..].iter().take_while(is_inside).count();
         self.insert(end, indent, &json!([entry]));
         self.value[list] = self.value.items(list).iter().chain([entry]).cloned().collect();
@@ -138,9 +138,9 @@ impl Document {
         });
         let line = &mut self.lines[at];
         *line = [format!("{key}: {value}").trim_end(), after_value(line)].concat();
-        let goes_on = |line: &&String| is_remark(line) || line.starts_with([' ', ']']);
+        let goes_on = |line: &&String| is_blank_or_comment(line) || line.starts_with([' ', ']']);
         let end = at + 1 + self.lines[at + 1..].iter().take_while(goes_on).count();
-        self.lines.extract_if(at + 1..end, |line| !is_remark(line)).for_each(drop);
+        self.lines.extract_if(at + 1..end, |line| !is_blank_or_comment(line)).for_each(drop);
         at
     }
 
@@ -181,7 +181,7 @@ impl Document {
 }
 
 /// Whether a line is empty or a comment.
-fn is_remark(line: &str) -> bool {
+fn is_blank_or_comment(line: &str) -> bool {
     line.trim_start().chars().next().is_none_or(|first| first == '#')
 }
 
@@ -207,7 +207,7 @@ pub(super) fn yaml(value: &Value) -> String {
 fn split_suffix(text: &str) -> (&str, &str) {
     let is_empty = |(first, rest): &(&str, &str)| {
         !rest.starts_with('#')
-            && rest.split(['\r', '\n']).all(is_remark)
+            && rest.split(['\r', '\n']).all(is_blank_or_comment)
             && value_of(first).is_ok_and(|value| value != json!({}))
     };
     let first = text.rsplit_once("\n---").filter(is_empty);

@@ -6,13 +6,13 @@ use std::path::{Path, PathBuf};
 use api::json::Fields as _;
 use serde_json::Value;
 
-use super::entries::{Entries, Owner};
+use super::entries::{Entries, EntryOwner};
 use super::error::Error;
-use super::source::Source;
+use super::source::KubeconfigFile;
 use super::text::{CLUSTERS, CONTEXTS};
-use crate::disk::is_same;
+use crate::disk::is_same_file;
 
-pub(super) struct View(Vec<Source>);
+pub(super) struct MergedKubeconfigs(Vec<KubeconfigFile>);
 
 /// Where kubectl sends its next command.
 #[derive(PartialEq, Eq)]
@@ -32,27 +32,28 @@ impl Destination {
     }
 }
 
-impl View {
+impl MergedKubeconfigs {
     pub(super) fn read(paths: &[PathBuf]) -> Result<Self, Error> {
-        paths.iter().map(|path| Source::read(path)).collect::<Result<_, _>>().map(Self)
+        paths.iter().map(|path| KubeconfigFile::read(path)).collect::<Result<_, _>>().map(Self)
     }
 
     /// What kubectl will see once the unreadable files are removed.
     pub(super) fn of_readable(paths: &[PathBuf]) -> Self {
-        Self(paths.iter().filter_map(|path| Source::read(path).ok()).collect())
+        Self(paths.iter().filter_map(|path| KubeconfigFile::read(path).ok()).collect())
     }
 
     /// The view after one file has changed.
-    pub(super) fn with(&self, changed: &Source) -> Self {
-        let pick =
-            |it: &Source| if is_same(&it.path, &changed.path) { changed } else { it }.clone();
+    pub(super) fn with(&self, changed: &KubeconfigFile) -> Self {
+        let pick = |it: &KubeconfigFile| {
+            if is_same_file(&it.path, &changed.path) { changed } else { it }.clone()
+        };
         Self(self.0.iter().map(pick).collect())
     }
 
     /// Fails if a file uses the name for another cluster. In an earlier file that entry would hide
     /// ours, and in a later one ours would hide it.
     pub(super) fn check_name(&self, entries: &Entries) -> Result<(), Error> {
-        match self.0.iter().find(|source| entries.owners(source).contains(&Owner::Other)) {
+        match self.0.iter().find(|source| entries.owners(source).contains(&EntryOwner::Other)) {
             Some(it) => Err(Error::Foreign { path: it.path.clone(), name: entries.name.clone() }),
             None => Ok(()),
         }
@@ -74,7 +75,7 @@ impl View {
             let name = context["context"].text("cluster");
             let (source, cluster) = self.entry(CLUSTERS, name)?;
             let [owner, ..] = entries.owners(source);
-            Some(match name == entries.name && owner == Owner::We {
+            Some(match name == entries.name && owner == EntryOwner::We {
                 true => Destination::Ours,
                 false => Destination::Other(context.clone(), cluster.clone()),
             })
@@ -82,7 +83,7 @@ impl View {
         resolve().unwrap_or(Destination::Nowhere)
     }
 
-    fn entry(&self, list: &str, name: &str) -> Option<(&Source, &Value)> {
+    fn entry(&self, list: &str, name: &str) -> Option<(&KubeconfigFile, &Value)> {
         self.0.iter().find_map(|source| Some((source, source.document.named(list, name).pop()?)))
     }
 }

@@ -34,12 +34,12 @@ pub(super) struct Failures {
     /// For each Go package, whether all of its results came from Go's test cache.
     is_cached: BTreeMap<String, bool>,
     /// The state of each package, because `go test -json` interleaves the lines of packages.
-    progress: BTreeMap<String, Progress>,
+    progress: BTreeMap<String, PackageState>,
 }
 
 /// What one Go package has printed so far.
 #[derive(Default)]
-struct Progress {
+struct PackageState {
     /// Whether Ginkgo's summary is being read. Outside it, `[FAIL]` labels an error, not a spec.
     is_in_summary: bool,
     /// Whether the next failed Go test only wraps the failed Ginkgo specs, and so is not listed.
@@ -67,7 +67,7 @@ impl Failures {
             }
             *self.is_cached.entry(package).or_insert(true) &= line.contains("\t(cached)");
         } else if line.starts_with("Ginkgo ran ") {
-            *progress = Progress::default();
+            *progress = PackageState::default();
         } else if line.starts_with("Summarizing ") && line.contains(" Failure") {
             progress.is_in_summary = true;
             progress.follows_specs = true;

@@ -16,7 +16,7 @@ const NO_SERVER_ADVICE: &str = "The command must start envtest, the pytest fixtu
 
 /// The exit code. If several apply, the variant that is declared first wins.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Verdict {
+pub(super) enum CheckOutcome {
     Suspect = 1,
     FailsWithoutLag = 3,
     FailsWithLag = 5,
@@ -26,14 +26,15 @@ pub(super) enum Verdict {
 
 pub(super) struct Report {
     pub(super) lines: Vec<String>,
-    pub(super) verdict: Verdict,
+    pub(super) verdict: CheckOutcome,
 }
 
 /// Returns a report if no server received a write without lag, which makes a second run pointless.
 pub(super) fn unusable(baseline: &Run) -> Option<Report> {
     baseline.servers.is_empty().then(|| {
         let mut lines = failures_without_lag(baseline);
-        let verdict = if lines.is_empty() { Verdict::Incomplete } else { Verdict::FailsWithoutLag };
+        let verdict =
+            if lines.is_empty() { CheckOutcome::Incomplete } else { CheckOutcome::FailsWithoutLag };
         lines.extend([NO_SERVER, NO_SERVER_ADVICE].map(str::to_owned));
         Report { lines, verdict }
     })
@@ -84,15 +85,15 @@ pub(super) fn compare(baseline: &Run, lagging: &Run) -> Report {
     }
 
     let verdict = if !suspects.is_empty() {
-        Verdict::Suspect
+        CheckOutcome::Suspect
     } else if fails_without_lag {
-        Verdict::FailsWithoutLag
+        CheckOutcome::FailsWithoutLag
     } else if code != 0 || !differing.is_empty() {
-        Verdict::FailsWithLag
+        CheckOutcome::FailsWithLag
     } else if held.is_empty() || !gaps.is_empty() {
-        Verdict::Incomplete
+        CheckOutcome::Incomplete
     } else {
-        Verdict::Clean
+        CheckOutcome::Clean
     };
 
     if suspects.is_empty() && !held.is_empty() {

@@ -137,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn a_path_without_its_flag_leads_to_the_flag() {
+    fn a_path_without_its_flag_gets_a_suggestion() {
         for (command, path, flag) in [
             ("apf top", "audit.log", "audit"),
             ("apf top", "-", "audit"),
@@ -177,7 +177,7 @@ mod tests {
     }
 
     #[test]
-    fn a_duration_without_its_equals_sign_leads_to_it() {
+    fn a_duration_without_an_equals_sign_gets_a_suggestion() {
         let error = error("apiserver --health-check 60s");
         assert!(error.ends_with("Did you mean \"--health-check=60s\"?\n"), "{error}");
     }

@@ -17,7 +17,7 @@ const TIMEOUT: Duration = Duration::from_secs(20);
 const LOGIN_TIMEOUT: Duration = Duration::from_mins(5);
 
 #[derive(Default)]
-enum State {
+enum LoginState {
     #[default]
     Untried,
     Accepted,
@@ -30,14 +30,15 @@ enum State {
 
 #[derive(Default)]
 pub(super) struct Login {
-    state: Mutex<State>,
+    state: Mutex<LoginState>,
     is_asked_for: AtomicBool,
 }
 
 impl Login {
     /// Allows one more attempt, if the last has failed.
     pub(super) fn ask_again(&self) {
-        let has_failed = self.state.try_lock().is_ok_and(|it| matches!(*it, State::Failed { .. }));
+        let has_failed =
+            self.state.try_lock().is_ok_and(|it| matches!(*it, LoginState::Failed { .. }));
         self.is_asked_for.store(has_failed, Ordering::Relaxed);
     }
 
@@ -49,12 +50,15 @@ impl Login {
     ) -> Result<T, FetchError> {
         let within =
             async |limit| timeout(limit, request).await.unwrap_or(Err(FetchError::Timeout(limit)));
-        let failed =
-            |why: &String, retries| State::Failed { why: why.clone(), retries, at: Instant::now() };
+        let failed = |why: &String, retries| LoginState::Failed {
+            why: why.clone(),
+            retries,
+            at: Instant::now(),
+        };
 
         let mut state = self.state.lock().await;
         let retries = match &*state {
-            State::Accepted => {
+            LoginState::Accepted => {
                 drop(state);
                 let response = within(TIMEOUT).await;
                 if let Err(FetchError::Login(why)) = &response {
@@ -62,8 +66,8 @@ impl Login {
                 }
                 return response;
             }
-            State::Untried => 0,
-            State::Failed { why, retries, at } => {
+            LoginState::Untried => 0,
+            LoginState::Failed { why, retries, at } => {
                 let is_due = PAUSES.get(*retries).is_some_and(|pause| at.elapsed() >= *pause);
                 if !self.is_asked_for.swap(false, Ordering::Relaxed) && !is_due {
                     return Err(FetchError::Login(why.clone()));
@@ -75,8 +79,8 @@ impl Login {
         let response = within(LOGIN_TIMEOUT).await;
         *state = match &response {
             Err(FetchError::Login(why)) => failed(why, retries),
-            Err(FetchError::Timeout(_)) => State::Untried,
-            _ => State::Accepted,
+            Err(FetchError::Timeout(_)) => LoginState::Untried,
+            _ => LoginState::Accepted,
         };
         response
     }

@@ -22,9 +22,9 @@ const FAULTS: &str = "/apis/rehearsal.apiserver.test/v1alpha1/faults";
 pub(super) const PATHS: [&str; 7] =
     [DUMP_LEVELS, DUMP_QUEUES, DUMP_REQUESTS, METRICS, SCHEMAS, LEVELS, FAULTS];
 
-const FAST: Duration = Duration::from_secs(1);
+const FAST_INTERVAL: Duration = Duration::from_secs(1);
 /// APF adjusts its seat limits this often. Scrapes are rare, because each one has megabytes.
-const SLOW: Duration = Duration::from_secs(10);
+const SLOW_INTERVAL: Duration = Duration::from_secs(10);
 /// Before an early scrape, wait this many times as long as the last one took, to spare a busy
 /// server.
 const PAUSE_PER_SCRAPE: u32 = 20;
@@ -38,16 +38,16 @@ pub(super) async fn run(upstream: &Upstream, monitor: &Mutex<Monitor>) -> Infall
     let metrics = async {
         loop {
             let last = Instant::now();
-            sleep((took * PAUSE_PER_SCRAPE).clamp(2 * FAST, SLOW)).await;
-            while last.elapsed() < SLOW && !monitor.lock().wants_scrape() {
-                sleep(FAST / 4).await;
+            sleep((took * PAUSE_PER_SCRAPE).clamp(2 * FAST_INTERVAL, SLOW_INTERVAL)).await;
+            while last.elapsed() < SLOW_INTERVAL && !monitor.lock().wants_scrape() {
+                sleep(FAST_INTERVAL / 4).await;
             }
             took = scrape(upstream, monitor).await;
         }
     };
 
     let dumps = async {
-        let mut ticks = ticks(FAST);
+        let mut ticks = ticks(FAST_INTERVAL);
         loop {
             ticks.tick().await;
             // Read the time before the request, so that an occasional slow response skips no
@@ -61,7 +61,7 @@ pub(super) async fn run(upstream: &Upstream, monitor: &Mutex<Monitor>) -> Infall
     };
 
     let objects = async {
-        let mut ticks = ticks(SLOW);
+        let mut ticks = ticks(SLOW_INTERVAL);
         let mut linted = None;
         loop {
             ticks.tick().await;
@@ -131,7 +131,7 @@ async fn lint(
 
 /// Polls the Faults. Most clusters do not serve them, so polling stops after a 404 or 403.
 async fn follow_faults(upstream: &Upstream, monitor: &Mutex<Monitor>) -> Infallible {
-    let mut ticks = ticks(FAST);
+    let mut ticks = ticks(FAST_INTERVAL);
     loop {
         ticks.tick().await;
         let listed = upstream.get(FAULTS, &[]).await;

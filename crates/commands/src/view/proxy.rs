@@ -18,7 +18,7 @@ pub(super) struct Proxy {
     child: Child,
     socket: PathBuf,
     /// The last line that kubectl wrote to standard error.
-    complaint: Arc<Mutex<String>>,
+    last_error_line: Arc<Mutex<String>>,
 }
 
 impl Proxy {
@@ -42,12 +42,12 @@ impl Proxy {
         command.arg(paths.join(",")).arg("--unix-socket").arg(&socket);
         let mut child = command.stdout(Stdio::null()).stderr(Stdio::piped()).spawn()?;
 
-        let complaint = Arc::<Mutex<String>>::default();
+        let last_error_line = Arc::<Mutex<String>>::default();
         if let Some(errors) = child.stderr.take() {
-            let complaint = Arc::clone(&complaint);
-            std::thread::spawn(move || relay(errors, &complaint));
+            let last_error_line = Arc::clone(&last_error_line);
+            std::thread::spawn(move || relay(errors, &last_error_line));
         }
-        let mut proxy = Self { child, socket: socket.clone(), complaint };
+        let mut proxy = Self { child, socket: socket.clone(), last_error_line };
 
         let listens = async {
             while tokio::net::UnixStream::connect(&socket).await.is_err() {
@@ -70,11 +70,11 @@ impl Proxy {
         }
         // Wait for kubectl's last output, and for a Ctrl-C that ended it to reach this process too.
         tokio::time::sleep(CHECK_INTERVAL).await;
-        let complaint = self.complaint.lock().clone();
-        KubectlError::Failed(if complaint.is_empty() {
+        let last_error_line = self.last_error_line.lock().clone();
+        KubectlError::Failed(if last_error_line.is_empty() {
             "its proxy has ended".to_owned()
         } else {
-            complaint
+            last_error_line
         })
     }
 }
@@ -86,10 +86,10 @@ impl Drop for Proxy {
 }
 
 /// Forwards kubectl's messages, such as a login prompt, and skips immediate repeats.
-fn relay(errors: impl Read, complaint: &Mutex<String>) {
+fn relay(errors: impl Read, last_error_line: &Mutex<String>) {
     for line in BufReader::new(errors).lines().map_while(Result::ok) {
         let message = without_log_header(&line);
-        if std::mem::replace(&mut *complaint.lock(), message.to_owned()) != message {
+        if std::mem::replace(&mut *last_error_line.lock(), message.to_owned()) != message {
             drop(writeln!(std::io::stderr(), "kubectl: {}", api::text::printable(message)));
         }
     }

@@ -6,14 +6,14 @@ use settings::flags;
 
 use super::error::FileError;
 use super::kubeadm::{self, Flags};
-use super::mounts::{Format, Mounts};
+use super::mounts::{FileFormat, Mounts};
 use super::{ConfigError, Warnings};
 use crate::state::Cluster;
 
 /// Flags that say where kube-apiserver listens and stores inside its node, and how it reaches
 /// kubelets. They are ignored, because here they would open a port of this machine, use its etcd
 /// and its files, or make the server connect to kubelets.
-const OF_THE_NODE: [&str; 13] = [
+const NODE_ONLY_FLAGS: [&str; 13] = [
     "bind-address",
     "secure-port",
     "cert-dir",
@@ -54,7 +54,7 @@ pub(super) const FRONT_PROXY: [(&str, &str); 4] = [
 ];
 
 /// `keys` is kubeadm's `certificatesDir`. A flag of `extra` replaces the `usual` one of its name.
-pub(super) fn of_server(
+pub(super) fn server_flags(
     usual: &[(&'static str, &str)],
     extra: &Flags,
     keys: &Path,
@@ -77,7 +77,7 @@ pub(super) fn of_server(
     for (name, value) in given {
         let failed = |error| ConfigError::File(format!("--{name}"), error);
         match (name, format(name)) {
-            _ if OF_THE_NODE.contains(&name) => {
+            _ if NODE_ONLY_FLAGS.contains(&name) => {
                 warnings
                     .without_effect(&format!("ClusterConfiguration.apiServer.extraArgs.{name}"));
             }
@@ -121,17 +121,17 @@ pub(super) fn of_server(
 
 /// The format of the file that a flag names, or `None` if it names no file. Most flags are
 /// recognized by their suffix, so that flags which are added to the server later are covered too.
-pub(super) fn format(name: &str) -> Option<Format> {
+pub(super) fn format(name: &str) -> Option<FileFormat> {
     match name {
         "runtime-config" => None,
-        "load" => Some(Format::Plain),
-        "admission-control-config-file" => Some(Format::Admission),
-        "authorization-config" => Some(Format::Webhooks),
-        _ if name.ends_with("-webhook-config-file") => Some(Format::Kubeconfig),
+        "load" => Some(FileFormat::Plain),
+        "admission-control-config-file" => Some(FileFormat::Admission),
+        "authorization-config" => Some(FileFormat::Webhooks),
+        _ if name.ends_with("-webhook-config-file") => Some(FileFormat::Kubeconfig),
         _ => ["file", "-config", "-path", "-dir", "-certificate", "-client-key", "-authority"]
             .iter()
             .any(|end| name.ends_with(end))
-            .then_some(Format::Plain),
+            .then_some(FileFormat::Plain),
     }
 }
 

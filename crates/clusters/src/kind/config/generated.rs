@@ -24,7 +24,7 @@ pub(super) struct Generator<'a> {
 
 impl Generator<'_> {
     pub(super) fn documents(&self, name: &str, node: &NodeConfig) -> Vec<Value> {
-        let kubeadm = if self.lists_flags() { V1BETA4 } else { V1BETA3 };
+        let kubeadm = if self.uses_flag_lists() { V1BETA4 } else { V1BETA3 };
         let mut documents = vec![
             document(kubeadm, CLUSTER, self.cluster()),
             document(kubeadm, INIT, self.init(name, node)),
@@ -138,7 +138,7 @@ impl Generator<'_> {
             flags.iter().filter_map(|(name, value)| Some((*name, (*value)?))).peekable();
         match given.peek() {
             None => Value::Null,
-            Some(_) if self.lists_flags() => {
+            Some(_) if self.uses_flag_lists() => {
                 given.map(|(name, value)| json!({ "name": name, "value": value })).collect()
             }
             Some(_) => given.collect(),
@@ -152,7 +152,7 @@ impl Generator<'_> {
         format!("{}-{host}:{PORT}", self.cluster)
     }
 
-    fn lists_flags(&self) -> bool {
+    fn uses_flag_lists(&self) -> bool {
         self.release.includes("1.36")
     }
 

@@ -36,7 +36,7 @@ use self::generated::Generator;
 use self::kubeadm::{CLUSTER, Document, INIT, JOIN, KUBELET, PROXY};
 use self::mounts::Mounts;
 use self::patches::Patches;
-use crate::lifecycle::Launch;
+use crate::lifecycle::LaunchOptions;
 use crate::state::Cluster;
 use crate::topology::{Node, Role, Taint, Topology};
 
@@ -46,8 +46,8 @@ pub(super) const CONTROL_PLANE: &str = "node-role.kubernetes.io/control-plane";
 const KEYS_DIRECTORY: &str = "/etc/kubernetes/pki";
 
 /// How to start a cluster.
-pub(super) struct Plan {
-    pub(super) launch: Launch,
+pub(super) struct ClusterPlan {
+    pub(super) launch: LaunchOptions,
     /// A line for each file of this machine that the config has the server read or write.
     pub(super) reached: BTreeSet<String>,
 }
@@ -66,13 +66,13 @@ impl Warnings {
 }
 
 /// A node with its patched kubeadm configuration.
-struct Configured<'a> {
+struct ConfiguredNode<'a> {
     name: String,
     config: &'a NodeConfig,
     documents: BTreeMap<String, Document>,
 }
 
-impl Configured<'_> {
+impl ConfiguredNode<'_> {
     fn take(&mut self, kind: &str) -> Document {
         self.documents.remove(kind).unwrap_or_default()
     }
@@ -84,7 +84,7 @@ pub(super) fn plan(
     place: &Cluster,
     image: Option<&str>,
     warnings: &mut Warnings,
-) -> Result<Plan, ConfigError> {
+) -> Result<ClusterPlan, ConfigError> {
     if config.nodes.is_empty() {
         config.nodes.push(NodeConfig::default());
     }
@@ -124,7 +124,7 @@ pub(super) fn plan(
         warnings.0.extend(of_release.0);
     }
 
-    let keys = or(cluster.text("certificatesDir")?, KEYS_DIRECTORY);
+    let keys = default_if_empty(cluster.text("certificatesDir")?, KEYS_DIRECTORY);
     let volumes = cluster.take("apiServer.extraVolumes", "a list of volumes")?;
     let of_node = |node: &NodeConfig, volumes| {
         Mounts::new(node.extra_mounts.clone(), volumes, Path::new(&keys))
@@ -149,12 +149,12 @@ pub(super) fn plan(
         has_kube_proxy: !(cluster.flag("proxy.disabled")? || skips("addon/kube-proxy"))
             && config.networking.kube_proxy_mode != "none",
         skips_dns: cluster.flag("dns.disabled")? || skips("addon/coredns"),
-        dns_domain: or(cluster.text("networking.dnsDomain")?, "cluster.local"),
+        dns_domain: default_if_empty(cluster.text("networking.dnsDomain")?, "cluster.local"),
         server_names: Vec::new(),
         disabled_controllers: choice.disabled(),
     };
 
-    let services = or(cluster.text("networking.serviceSubnet")?, "10.96.0.0/12");
+    let services = default_if_empty(cluster.text("networking.serviceSubnet")?, "10.96.0.0/12");
     let service_ranges = network::ranges("service subnet", &services)?;
     let pod_subnet = cluster.text("networking.podSubnet")?;
     if choice.assigns_ranges() {
@@ -186,7 +186,14 @@ pub(super) fn plan(
     ];
 
     let extra = cluster.flags("apiServer.extraArgs", |_| true)?;
-    flags.extend(flags::of_server(&usual, &extra, Path::new(&keys), place, &mut mounts, warnings)?);
+    flags.extend(flags::server_flags(
+        &usual,
+        &extra,
+        Path::new(&keys),
+        place,
+        &mut mounts,
+        warnings,
+    )?);
 
     for document in [&cluster, &init, &kubelet, &proxy] {
         document.warn(warnings);
@@ -195,8 +202,8 @@ pub(super) fn plan(
         warnings.without_effect("an item of extraMounts that the API server does not use");
     }
 
-    let launch = Launch { topology: Some(topology), flags, copies: mounts.copies };
-    Ok(Plan { launch, reached: mounts.reached })
+    let launch = LaunchOptions { topology: Some(topology), flags, copies: mounts.copies };
+    Ok(ClusterPlan { launch, reached: mounts.reached })
 }
 
 /// The release that a patch of `kubernetesVersion` names. kubeadm uses it as the tag of the control
@@ -226,7 +233,7 @@ fn patched_release(
 /// A file without an image may have been written for the default image of any version of kind.
 fn release_for_gates(config: &Config, cluster: &str, warnings: &mut Warnings) -> Release {
     let check = |release| {
-        let gates = gates_of_server(&Generator { config, cluster, release })?;
+        let gates = server_feature_gates(&Generator { config, cluster, release })?;
         Some(Features::from_flag(release, gates.iter().map(String::as_str)))
     };
     let default = Release::default();
@@ -243,7 +250,7 @@ fn release_for_gates(config: &Config, cluster: &str, warnings: &mut Warnings) ->
 }
 
 /// The values of the API server's `--feature-gates`, after the patches.
-fn gates_of_server(generator: &Generator<'_>) -> Option<Vec<String>> {
+fn server_feature_gates(generator: &Generator<'_>) -> Option<Vec<String>> {
     let configured = configure(generator, &mut Warnings::default()).ok()?;
     let mut first = configured.into_iter().find(|node| node.config.role == Role::ControlPlane)?;
     let flags = first.take(CLUSTER).flags("apiServer.extraArgs", |name| name == "feature-gates");
@@ -253,7 +260,7 @@ fn gates_of_server(generator: &Generator<'_>) -> Option<Vec<String>> {
 fn configure<'a>(
     generator: &Generator<'a>,
     warnings: &mut Warnings,
-) -> Result<Vec<Configured<'a>>, ConfigError> {
+) -> Result<Vec<ConfiguredNode<'a>>, ConfigError> {
     let Generator { config, cluster, .. } = *generator;
     let common =
         Patches::parse(&config.kubeadm_config_patches, &config.kubeadm_json_patches, warnings)?;
@@ -285,13 +292,13 @@ fn configure<'a>(
         let documents = generated.into_iter().zip(patched).map(|(generated, patched)| {
             (generated.text("kind").to_owned(), Document { generated, patched })
         });
-        configured.push(Configured { name, config: node, documents: documents.collect() });
+        configured.push(ConfiguredNode { name, config: node, documents: documents.collect() });
     }
     Ok(configured)
 }
 
 fn read_nodes(
-    configured: Vec<Configured<'_>>,
+    configured: Vec<ConfiguredNode<'_>>,
     first: usize,
     init: &mut Document,
     kubelet: &mut Document,
@@ -371,6 +378,6 @@ fn server_names(
     Ok(names)
 }
 
-fn or(text: String, default: &str) -> String {
+fn default_if_empty(text: String, default: &str) -> String {
     if text.is_empty() { default.to_owned() } else { text }
 }

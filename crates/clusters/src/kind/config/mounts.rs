@@ -39,7 +39,7 @@ pub(super) struct Volume {
 
 /// The format of a file, which decides which of its fields name other files.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Format {
+pub(super) enum FileFormat {
     Plain,
     Kubeconfig,
     /// The configuration of authorizers, or of one admission plugin.
@@ -47,7 +47,7 @@ pub(super) enum Format {
     Admission,
 }
 
-impl Format {
+impl FileFormat {
     /// The format of the file that a field names.
     pub(super) fn named_by(self, field: &str) -> Option<Self> {
         match (self, field) {
@@ -144,12 +144,12 @@ impl Mounts {
     pub(super) fn readable(
         &mut self,
         path: &Path,
-        format: Format,
+        format: FileFormat,
         cluster: &Cluster,
     ) -> Result<String, FileError> {
         let mounted = self.in_container(path)?.path;
         self.reached.insert(format!("The API server reads {}", resolved(&mounted).display()));
-        if format == Format::Plain {
+        if format == FileFormat::Plain {
             return text(mounted);
         }
 
@@ -193,7 +193,7 @@ impl Mounts {
     fn replace_paths(
         &mut self,
         content: &mut Value,
-        format: Format,
+        format: FileFormat,
         directory: &Path,
         cluster: &Cluster,
     ) -> Result<(), FileError> {

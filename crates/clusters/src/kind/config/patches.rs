@@ -88,8 +88,8 @@ impl Patch {
     fn apply(&self, mut document: Value, warnings: &mut Warnings) -> Result<Value, ConfigError> {
         let mut content = self.content.clone();
         let patched = if self.is_merge {
-            let lists_flags = document["apiVersion"] == V1BETA4;
-            self.merge_lists(&mut document, &mut content, lists_flags, warnings);
+            let uses_flag_lists = document["apiVersion"] == V1BETA4;
+            self.merge_lists(&mut document, &mut content, uses_flag_lists, warnings);
             patch::merge_patch(document, content.into())
         } else {
             patch::json_patch(document, content.into())
@@ -103,7 +103,7 @@ impl Patch {
         &self,
         document: &mut Value,
         patch: &mut Value,
-        lists_flags: bool,
+        uses_flag_lists: bool,
         warnings: &mut Warnings,
     ) {
         let (Some(document), Some(patch)) = (document.as_object_mut(), patch.as_object_mut())
@@ -113,7 +113,7 @@ impl Patch {
         patch.retain(|key, added| {
             match key.as_str() {
                 "certSANs" => merge_names(document.entry(key).or_insert(Value::Null), added),
-                "extraArgs" | "kubeletExtraArgs" if !lists_flags => return true,
+                "extraArgs" | "kubeletExtraArgs" if !uses_flag_lists => return true,
                 "extraArgs" | "kubeletExtraArgs"
                     if added.is_object() && !self.api_version.is_empty() =>
                 {
@@ -126,7 +126,7 @@ impl Patch {
                 }
                 _ if added.is_object() => {
                     let below = document.entry(key).or_insert_with(|| json!({}));
-                    self.merge_lists(below, added, lists_flags, warnings);
+                    self.merge_lists(below, added, uses_flag_lists, warnings);
                     return true;
                 }
                 _ => return true,

@@ -61,7 +61,7 @@ fn given_flags_override_the_defaults() {
 }
 
 #[test]
-fn it_takes_the_name_and_the_command_line_of_a_cluster() {
+fn cluster_mode_needs_the_program_name_and_the_flags_of_a_real_cluster() {
     let real = format!("{FILES} --etcd-servers=etcd:1");
     for (line, variable, is_cluster) in [
         (format!("/bin/kube-apiserver {real} {KUBELET}"), "", true),
@@ -86,7 +86,7 @@ fn it_takes_the_name_and_the_command_line_of_a_cluster() {
 }
 
 #[test]
-fn kind_and_the_released_parser_never_choose_it() {
+fn kind_and_the_released_parser_never_choose_cluster_mode() {
     let flags = format!("{FILES} {KUBELET} --etcd-servers=etcd:1");
     let of_kind = settings::flags::parse_cluster(&words(&flags), "".as_ref()).unwrap();
     assert!(of_kind.cluster_mode.is_none() && of_kind.config.controllers.simulates());

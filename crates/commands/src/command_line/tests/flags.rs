@@ -175,7 +175,7 @@ fn a_leading_zero_leaves_an_integer_decimal() {
 }
 
 #[test]
-fn quotes_lift_no_restriction() {
+fn a_quoted_blank_value_does_not_count_as_an_empty_list() {
     for blank in [r#""""#, r#"" ""#] {
         let names = format!("--requestheader-allowed-names={blank}");
         let config = read(&["--requestheader-client-ca-file=a", &names]).unwrap();
@@ -212,13 +212,13 @@ fn a_former_name_sets_its_successor_and_a_command_keeps_its_arguments() {
 }
 
 #[test]
-fn a_config_stands_for_the_defaults_of_all_later_settings() {
+fn a_config_converts_to_settings_with_defaults_for_newer_fields() {
     let settings = parse_temporary(Vec::new()).unwrap();
     assert_eq!(Settings::from(settings.config.clone()), settings);
 }
 
 #[test]
-fn a_config_loses_no_setting_in_silence() {
+fn settings_that_a_config_cannot_hold_are_reported() {
     for flag in [
         "--allow-privileged=false",
         "--event-ttl=2h",
@@ -258,7 +258,7 @@ fn a_config_warns_of_the_lost_settings_that_restrict_nothing() {
 }
 
 #[test]
-fn a_config_loses_nothing_by_a_default_in_another_spelling() {
+fn a_default_in_another_spelling_is_not_reported_as_lost() {
     let flags = [
         "--event-ttl=60m",
         "--allow-privileged=false",
@@ -270,7 +270,7 @@ fn a_config_loses_nothing_by_a_default_in_another_spelling() {
 }
 
 #[test]
-fn no_flag_stands_in_both_tables() {
+fn no_flag_is_defined_twice() {
     let mut names: Vec<_> = flag::accepted().map(|(name, _)| name).collect();
     names.sort_unstable();
     names.dedup();
@@ -430,7 +430,7 @@ fn every_service_account_issuer_is_an_audience_by_default() {
 }
 
 #[test]
-fn a_space_is_part_of_a_name_that_lets_someone_in() {
+fn spaces_in_authentication_lists_are_not_trimmed() {
     let config = read(&[
         "--api-audiences=a, b",
         "--requestheader-client-ca-file=a",
@@ -477,7 +477,7 @@ fn modes_come_from_a_flag_or_from_a_file() {
 }
 
 #[test]
-fn everything_that_is_wrong_is_said_at_once() {
+fn all_flag_errors_are_reported_together() {
     let text = failure(&[
         "--max-requests-inflight=-1",
         "--request-timeout=abc",
@@ -613,7 +613,7 @@ fn help_version_and_completions_are_commands() {
 }
 
 #[test]
-fn a_slip_is_answered_with_what_may_have_been_meant() {
+fn a_typo_gets_a_suggestion() {
     for (arguments, last_line) in [
         (&["valdate"][..], "Did you mean \"validate\"?"),
         (&["storage", "exprot"], "Did you mean \"export\"?"),

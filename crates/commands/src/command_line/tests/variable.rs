@@ -7,7 +7,7 @@ fn read(command_line: &str, variable: &str) -> Result<Invocation, Exit> {
 }
 
 #[test]
-fn it_is_split_as_by_a_shell_and_applies_after_the_command_line() {
+fn the_variable_is_split_as_by_a_shell_and_applies_after_the_command_line() {
     let given = "--watch-lag=1s --event-ttl=1s --emulated-version=1.34";
     let variable =
         "--watch-lag pods=2s\n--event-ttl=3s --emulated-version=1.35 --log-creates='/a b'";
@@ -25,7 +25,7 @@ fn it_is_split_as_by_a_shell_and_applies_after_the_command_line() {
 }
 
 #[test]
-fn all_else_ignores_it() {
+fn other_commands_ignore_the_variable() {
     for command_line in [
         "apiserver",
         "etcd",

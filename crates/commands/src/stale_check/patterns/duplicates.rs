@@ -57,7 +57,7 @@ struct Family<'a> {
     unseen: VecDeque<Millis>,
     /// The last create with a new name that raised `peak` while ADDED events of other children
     /// were delayed, and the number of those children.
-    blind_create: Option<(&'a Write, usize)>,
+    suspect_create: Option<(&'a Write, usize)>,
 }
 
 /// Families by the owner's kind and the children's resource, each list with the highest peak first.
@@ -76,7 +76,7 @@ pub(super) fn find(baseline: &[History<'_>], lagging: &[History<'_>]) -> Vec<Sus
             .into_iter()
             .filter(|(family, usual)| family.peak > *usual)
             .filter(|(family, _)| is_owned || is_created_more(family.owner, families, without_lag))
-            .filter_map(|(family, usual)| Some((family, usual, family.blind_create?)))
+            .filter_map(|(family, usual)| Some((family, usual, family.suspect_create?)))
             .collect();
 
         let (family, usual, (create, unseen)) =
@@ -137,7 +137,7 @@ fn families<'a>(run: &[History<'a>], usual: &BTreeSet<(&'a str, &'a str)>) -> Fa
                 }
                 let is_new = !usual.contains(&resource_and_name(write));
                 if is_new && living > family.peak && !family.unseen.is_empty() {
-                    family.blind_create = Some((write, family.unseen.len()));
+                    family.suspect_create = Some((write, family.unseen.len()));
                 }
                 family.unseen.extend(history.unseen_until(&write.object));
             }

@@ -17,7 +17,7 @@ struct Removals<'a> {
     /// The owner's name, for each removal that left children behind.
     left: Vec<&'a str>,
     /// Each removal that left a child whose ADDED event was still delayed, with that child.
-    blind: Vec<(&'a Write, &'a Names)>,
+    suspect_removals: Vec<(&'a Write, &'a Names)>,
 }
 
 pub(super) fn find(baseline: &[History<'_>], lagging: &[History<'_>]) -> Vec<Suspect> {
@@ -38,10 +38,10 @@ pub(super) fn find(baseline: &[History<'_>], lagging: &[History<'_>]) -> Vec<Sus
         }
 
         let usually_left: BTreeSet<_> = usual.left.iter().copied().collect();
-        let blind: Vec<_> = (removals.blind.iter())
+        let suspect_removals: Vec<_> = (removals.suspect_removals.iter())
             .filter(|(removal, _)| !usually_left.contains(removal.object.name.as_str()))
             .collect();
-        let (removal, child) = blind.first()?;
+        let (removal, child) = suspect_removals.first()?;
         Some(Suspect {
             claim: format!(
                 "the finalizer {finalizer} of {owners} leaves {children} behind with lag"
@@ -50,7 +50,7 @@ pub(super) fn find(baseline: &[History<'_>], lagging: &[History<'_>]) -> Vec<Sus
                 "{}: removed while the creation of its child {} was held{}",
                 path(&removal.object.namespace, &removal.object.name),
                 child.name,
-                and_others(blind.len()),
+                and_others(suspect_removals.len()),
             ),
         })
     });
@@ -79,7 +79,7 @@ fn removals<'a>(run: &[History<'a>]) -> BTreeMap<(&'a str, &'a str, &'a str), Re
                     }
                     let is_unseen = |child: &&Names| history.unseen_until(child) > Some(write.at);
                     let unseen = living.values().copied().find(is_unseen);
-                    removals.blind.extend(unseen.map(|child| (write, child)));
+                    removals.suspect_removals.extend(unseen.map(|child| (write, child)));
                 }
             }
         }

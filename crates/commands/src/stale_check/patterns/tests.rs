@@ -64,7 +64,7 @@ fn more_children_at_once_are_suspect_also_under_other_names_and_after_a_cleanup(
 }
 
 #[test]
-fn bursts_replacements_updates_and_further_owners_are_not() {
+fn bursts_replacements_updates_and_extra_owners_are_not_suspect() {
     let baseline = "0 created a.1, 1 created a.2, 2 created b.1";
     for lagging in [
         "0 created a.x, 1 created a.y",

@@ -3,12 +3,12 @@
 use api::text::printable;
 
 /// The maximum number of file errors that are listed.
-const FAULTS: usize = 20;
+const LISTED_ERRORS_MAX: usize = 20;
 
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Error {
     #[error("the files have errors")]
-    Files(Vec<Fault>),
+    Files(Vec<InputFileError>),
     #[error("{0}")]
     Usage(&'static str),
     #[error(transparent)]
@@ -31,7 +31,7 @@ pub(super) enum Error {
 
 /// An error in an input file.
 #[derive(Debug)]
-pub(super) struct Fault {
+pub(super) struct InputFileError {
     pub(super) file: String,
     pub(super) line: Option<usize>,
     pub(super) message: String,
@@ -39,24 +39,26 @@ pub(super) struct Fault {
 
 impl Error {
     pub(super) fn in_file(file: &impl ToString, line: Option<usize>, why: &impl ToString) -> Self {
-        Self::Files(vec![Fault { file: file.to_string(), line, message: why.to_string() }])
+        Self::Files(vec![InputFileError { file: file.to_string(), line, message: why.to_string() }])
     }
 
     pub(super) fn lines(&self) -> Vec<String> {
         let mut lines = match self {
-            Self::Files(faults) => faults.iter().take(FAULTS).map(Fault::text).collect(),
+            Self::Files(faults) => {
+                faults.iter().take(LISTED_ERRORS_MAX).map(InputFileError::text).collect()
+            }
             other => vec![other.to_string()],
         };
         if let Self::Files(faults) = self
-            && faults.len() > FAULTS
+            && faults.len() > LISTED_ERRORS_MAX
         {
-            lines.push(format!("and {} more", faults.len() - FAULTS));
+            lines.push(format!("and {} more", faults.len() - LISTED_ERRORS_MAX));
         }
         lines.iter().map(|line| printable(line).into_owned()).collect()
     }
 }
 
-impl Fault {
+impl InputFileError {
     fn text(&self) -> String {
         let line = self.line.map(|line| format!(":{line}")).unwrap_or_default();
         format!("{}{line}: {}", self.file, self.message)

@@ -13,7 +13,7 @@ use system::manifests::documents::{Document, Remark, Text};
 use system::manifests::objects::{self, Object};
 use validation::text::go_quote;
 
-use super::error::{Error, Fault};
+use super::error::{Error, InputFileError};
 use super::merge::StoredObjects;
 use super::vendor;
 use crate::subcommands::inputs::Inputs;
@@ -31,7 +31,7 @@ struct Loader {
     resources: Resources,
     stored: StoredObjects,
     objects: Objects,
-    faults: Vec<Fault>,
+    faults: Vec<InputFileError>,
     allows_vendor_subjects: bool,
 }
 
@@ -80,7 +80,7 @@ pub(super) fn load(
 
 impl Loader {
     fn fault(&mut self, file: &str, line: Option<usize>, message: String) {
-        self.faults.push(Fault { file: file.to_owned(), line, message });
+        self.faults.push(InputFileError { file: file.to_owned(), line, message });
     }
 
     fn document(&mut self, file: &str, document: Document<'_>) {
@@ -133,7 +133,7 @@ impl Loader {
         };
         let (valid, mut problems) =
             object::validate(resource, object.tree, self.resources.features());
-        problems.retain(|problem| !subjects.excuse(&problem.field));
+        problems.retain(|problem| !subjects.ignores_error_in(&problem.field));
         for problem in problems.iter_mut().filter(|problem| kept.contains(&problem.field)) {
             problem.message.push_str(KEPT_FIELD);
         }

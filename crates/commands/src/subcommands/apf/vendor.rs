@@ -32,7 +32,7 @@ impl Subjects {
 
     /// Whether to ignore an error in `field`. A FlowSchema with a vendor-specific subject may have
     /// the precedence that Kubernetes reserves for `exempt`.
-    pub(super) fn excuse(&self, field: &str) -> bool {
+    pub(super) fn ignores_error_in(&self, field: &str) -> bool {
         !self.0.is_empty() && field == "spec.matchingPrecedence"
     }
 

@@ -21,7 +21,7 @@ pub(super) const NAME: &str = "storage";
 /// The arguments of `apiserver storage`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Arguments {
-    task: Task,
+    task: StorageTask,
     directory: PathBuf,
     /// The file to export to or import from.
     file: String,
@@ -30,14 +30,14 @@ pub struct Arguments {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Task {
+enum StorageTask {
     Check,
     Export,
     Import,
     Compact,
 }
 
-impl Task {
+impl StorageTask {
     const ALL: [Self; 4] = [Self::Check, Self::Export, Self::Import, Self::Compact];
 
     fn name(self) -> &'static str {
@@ -86,14 +86,14 @@ pub(super) fn parser() -> Command {
     Command::new(NAME)
         .about("Check, export, import or compact a store")
         .long_about("Check, export, import or compact the objects on disk, while no server runs")
-        .subcommands(Task::ALL.map(Task::parser))
+        .subcommands(StorageTask::ALL.map(StorageTask::parser))
         .disable_help_subcommand(true)
 }
 
 impl Arguments {
     pub(super) fn read(matches: &ArgMatches) -> Result<Self, Exit> {
         let given = matches.subcommand().and_then(|(name, matches)| {
-            let task = Task::ALL.into_iter().find(|task| task.name() == name)?;
+            let task = StorageTask::ALL.into_iter().find(|task| task.name() == name)?;
             Some((task, matches))
         });
         let Some((task, matches)) = given else {
@@ -111,12 +111,12 @@ pub(super) fn run(arguments: &Arguments, stdin: &mut dyn Read) -> Result<Finding
     let failed = |why: &dyn std::fmt::Display| Exit::failure([why.to_string()]);
     let directory = &arguments.directory;
     match arguments.task {
-        Task::Check => {
+        StorageTask::Check => {
             let mut checked = tools::check(directory).map_err(|why| failed(&why))?;
             checked.broken.extend(lines::not_json(&checked.entries));
             Ok(report(&checked))
         }
-        Task::Export => {
+        StorageTask::Export => {
             let contents = match &arguments.etcd {
                 Some(flags) => etcd::export(flags).map_err(|why| failed(&why))?,
                 None => tools::read(directory).map_err(|why| failed(&why))?,
@@ -126,7 +126,7 @@ pub(super) fn run(arguments: &Arguments, stdin: &mut dyn Read) -> Result<Finding
             written.map_err(|why| failed(&format!("{}: {why}", arguments.file)))?;
             Ok(Findings { text: String::new(), ok: true })
         }
-        Task::Import => {
+        StorageTask::Import => {
             let contents = match arguments.file.as_str() {
                 STDIN => lines::read(&mut BufReader::new(stdin)),
                 path => File::open(path)
@@ -144,7 +144,7 @@ pub(super) fn run(arguments: &Arguments, stdin: &mut dyn Read) -> Result<Finding
             let keys = contents.entries.len();
             Ok(Findings { text: format!("{keys} keys imported, revision {revision}\n"), ok: true })
         }
-        Task::Compact => {
+        StorageTask::Compact => {
             let compacted = tools::compact(directory).map_err(|why| failed(&why))?;
             let [before, after] =
                 [compacted.before_bytes, compacted.after_bytes].map(|bytes| bytes / 1000);

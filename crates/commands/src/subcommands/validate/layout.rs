@@ -14,19 +14,19 @@ use crate::subcommands::inputs::Input;
 const KUSTOMIZATIONS: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
 
 /// The fields of a kustomization that list files, by name or as `path`.
-const LISTS: [(&str, Role); 7] = [
-    ("resources", Role::Resource),
-    ("patches", Role::Patch),
-    ("patchesStrategicMerge", Role::Patch),
-    ("configurations", Role::Data),
-    ("generators", Role::Data),
-    ("transformers", Role::Data),
-    ("validators", Role::Data),
+const LISTS: [(&str, FileRole); 7] = [
+    ("resources", FileRole::Resource),
+    ("patches", FileRole::Patch),
+    ("patchesStrategicMerge", FileRole::Patch),
+    ("configurations", FileRole::Data),
+    ("generators", FileRole::Data),
+    ("transformers", FileRole::Data),
+    ("validators", FileRole::Data),
 ];
 
 /// What a file is used for. If it has several uses, the variant that is declared first wins.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Role {
+pub(super) enum FileRole {
     Resource,
     Patch,
     /// The input of a generator or of Helm, whatever it looks like.
@@ -36,7 +36,7 @@ pub(super) enum Role {
 /// The roles and namespaces of a repository's files. All paths are canonical.
 #[derive(Default)]
 pub(super) struct Layout {
-    roles: BTreeMap<PathBuf, Role>,
+    roles: BTreeMap<PathBuf, FileRole>,
     /// The `namespace` of the kustomization that lists a file.
     namespaces: BTreeMap<PathBuf, String>,
     /// The `templates` directories of charts.
@@ -71,12 +71,12 @@ impl Layout {
         self.namespaces.get(&canonical(input)?).map(String::as_str).filter(|it| !it.is_empty())
     }
 
-    pub(super) fn role(&self, input: &Input) -> Option<Role> {
+    pub(super) fn role(&self, input: &Input) -> Option<FileRole> {
         let file = canonical(input)?;
         let bytes = input.bytes.as_ref().ok()?;
         let is_template = file.ancestors().any(|directory| self.templates.contains(directory))
             && Text::new(bytes).contains("{{");
-        self.roles.get(&file).copied().or(is_template.then_some(Role::Data))
+        self.roles.get(&file).copied().or(is_template.then_some(FileRole::Data))
     }
 }
 
@@ -90,7 +90,7 @@ fn kustomization(directory: &Path) -> Option<Value> {
     Some(Text::new(&bytes).documents().next()?.content.ok()?.into_value())
 }
 
-fn listed(kustomization: &Value) -> impl Iterator<Item = (&str, Role)> {
+fn listed(kustomization: &Value) -> impl Iterator<Item = (&str, FileRole)> {
     let named = LISTS.into_iter().flat_map(|(field, role)| {
         let items = kustomization.items(field).iter();
         items.map(move |item| (item.as_str().unwrap_or(item.text("path")), role))
@@ -98,5 +98,5 @@ fn listed(kustomization: &Value) -> impl Iterator<Item = (&str, Role)> {
     let generators = ["configMapGenerator", "secretGenerator"].map(|it| kustomization.items(it));
     let sources = generators.into_iter().flatten().flat_map(|generator| generator.items("files"));
     // A source is `FILE` or `KEY=FILE`.
-    named.chain(sources.filter_map(|it| Some((it.as_str()?.rsplit('=').next()?, Role::Data))))
+    named.chain(sources.filter_map(|it| Some((it.as_str()?.rsplit('=').next()?, FileRole::Data))))
 }

@@ -35,7 +35,7 @@ pub(super) enum Unrendered {
 }
 
 /// The object as it would be stored, and its errors.
-type Outcome = (Option<Value>, Vec<Problem>);
+type ValidationOutcome = (Option<Value>, Vec<Problem>);
 
 /// The values that replace unknown ones in one of the two validations.
 struct Placeholders {
@@ -47,7 +47,7 @@ struct Placeholders {
     base64: &'static str,
 }
 
-const STAND_INS: [Placeholders; 2] = [
+const PLACEHOLDERS: [Placeholders; 2] = [
     Placeholders { text: None, number: 1, flag: false, quantity: "1m", base64: "e30=" },
     Placeholders { text: Some("x"), number: 30_000, flag: true, quantity: "1Pi", base64: "eA==" },
 ];
@@ -74,8 +74,8 @@ pub(super) fn validate(
     resource: &Resource,
     mut tree: Tree,
     is_patch: bool,
-    check: impl Fn(Tree) -> Outcome,
-) -> (Outcome, Option<Unrendered>) {
+    check: impl Fn(Tree) -> ValidationOutcome,
+) -> (ValidationOutcome, Option<Unrendered>) {
     let is_encrypted = matches!(tree.member("sops"), Some(Tree::Object(_)));
     if let Tree::Object(fields) = &mut tree
         && is_encrypted
@@ -94,9 +94,9 @@ pub(super) fn validate(
         return (check(tree), None);
     };
 
-    let mut unknown = Unknown::default();
+    let mut unknown = UnknownPaths::default();
     let [(stored, mut errors), (_, others)] =
-        STAND_INS.map(|it| check(it.fill(resource, tree.clone(), is_encrypted, &mut unknown)));
+        PLACEHOLDERS.map(|it| check(it.fill(resource, tree.clone(), is_encrypted, &mut unknown)));
     let others: BTreeSet<_> = others.iter().map(|it| (&it.field, &it.message)).collect();
     errors.retain(|it| others.contains(&(&it.field, &it.message)) && !unknown.explains(it));
     // A patch is incomplete, so only errors about field names and types are reported for it.
@@ -140,7 +140,7 @@ impl Placeholders {
         resource: &Resource,
         mut object: Tree,
         is_encrypted: bool,
-        unknown: &mut Unknown,
+        unknown: &mut UnknownPaths,
     ) -> Tree {
         values::visit(resource.type_def(), &mut object, &mut |path, shape, value| match value {
             Tree::Object(fields) => {
@@ -186,13 +186,13 @@ impl Placeholders {
 
 /// The paths of unknown values.
 #[derive(Default)]
-struct Unknown {
+struct UnknownPaths {
     replaced: BTreeSet<String>,
     /// Values that have no placeholder, such as a whole list. They are replaced with null.
     omitted: BTreeSet<String>,
 }
 
-impl Unknown {
+impl UnknownPaths {
     /// Whether an unknown value caused this error, although the message does not quote the value.
     fn explains(&self, problem: &Problem) -> bool {
         let path = dotted(&problem.field);

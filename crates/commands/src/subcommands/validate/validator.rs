@@ -6,7 +6,7 @@ use system::manifests::documents::{Document, Remark, Text};
 use system::manifests::files::STDIN;
 use system::manifests::objects::{self, Object};
 
-use super::layout::{Layout, Role};
+use super::layout::{FileRole, Layout};
 use super::report::{Entry, Problem, Report};
 use super::schemas::{self, NoSchema, Schemas};
 use super::selection::Selection;
@@ -26,7 +26,7 @@ pub(super) struct Validator {
 
 /// Which objects a pass over a file looks at.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Pass<'n> {
+enum FilePass<'n> {
     Crds,
     All,
     /// All objects, in a file that a kustomization lists as a patch.
@@ -39,7 +39,8 @@ impl Validator {
     /// `crds` only supply schemas. Invalid CRDs are reported and other objects in those files are
     /// ignored, so that an operator's whole install bundle can be passed.
     pub(super) fn run(mut self, crds: &[Input], inputs: &[Input]) -> Report {
-        let given: Vec<_> = crds.iter().flat_map(|input| self.file(input, Pass::Crds)).collect();
+        let given: Vec<_> =
+            crds.iter().flat_map(|input| self.file(input, FilePass::Crds)).collect();
         let none = crds.first().filter(|_| given.is_empty());
         let none = none.map(|first| Entry::of_file(&first.name, "no CRD in the files of --crds"));
         let mut objects: Vec<_> =
@@ -49,8 +50,8 @@ impl Validator {
         let roles: Vec<_> = inputs.iter().map(|input| (input, layout.role(input))).collect();
         // A CRD may come after its objects. Its errors are reported in the second pass.
         for (input, role) in &roles {
-            if matches!(role, None | Some(Role::Resource)) {
-                self.file(input, Pass::Crds);
+            if matches!(role, None | Some(FileRole::Resource)) {
+                self.file(input, FilePass::Crds);
             }
         }
 
@@ -81,30 +82,30 @@ impl Validator {
     fn manifests(
         &mut self,
         input: &Input,
-        role: Option<Role>,
+        role: Option<FileRole>,
         namespace: Option<&str>,
     ) -> Option<Vec<Entry>> {
         let (pass, may_be_foreign) = match role {
-            Some(Role::Data) if !input.is_named => return None,
-            Some(Role::Data | Role::Resource) => {
-                (namespace.map_or(Pass::All, Pass::InNamespace), false)
+            Some(FileRole::Data) if !input.is_named => return None,
+            Some(FileRole::Data | FileRole::Resource) => {
+                (namespace.map_or(FilePass::All, FilePass::InNamespace), false)
             }
             // A JSON patch is a list of operations, which does not look like a manifest.
-            Some(Role::Patch) => (Pass::Patches, true),
-            None => (Pass::All, !input.is_named && !self.is_strict),
+            Some(FileRole::Patch) => (FilePass::Patches, true),
+            None => (FilePass::All, !input.is_named && !self.is_strict),
         };
         let entries = self.file(input, pass);
         let is_foreign = !entries.is_empty() && entries.iter().all(|entry| entry.is_foreign);
         (!(may_be_foreign && is_foreign)).then_some(entries)
     }
 
-    fn file(&mut self, input: &Input, pass: Pass<'_>) -> Vec<Entry> {
+    fn file(&mut self, input: &Input, pass: FilePass<'_>) -> Vec<Entry> {
         match &input.bytes {
             Ok(bytes) => {
                 let text = Text::new(bytes);
                 // The CRD pass parses only documents that mention the kind, so most are parsed
                 // once.
-                let word = (pass == Pass::Crds).then_some(schemas::CRD_KIND);
+                let word = (pass == FilePass::Crds).then_some(schemas::CRD_KIND);
                 let documents = text.documents_with(word);
                 documents.flat_map(|document| self.document(&input.name, document, pass)).collect()
             }
@@ -112,7 +113,7 @@ impl Validator {
         }
     }
 
-    fn document(&mut self, file: &str, document: Document<'_>, pass: Pass<'_>) -> Vec<Entry> {
+    fn document(&mut self, file: &str, document: Document<'_>, pass: FilePass<'_>) -> Vec<Entry> {
         let remark =
             |Remark { line, message }| Problem { line: Some(line), ..Problem::whole(message) };
         let start = Entry { file: file.to_owned(), line: Some(document.line), ..Entry::default() };
@@ -130,7 +131,7 @@ impl Validator {
         let mut entries = Vec::new();
         let is_left_out = objects.iter().all(|object| self.selection.skips(object));
         for object in objects {
-            if pass == Pass::Crds && !schemas::is_crd(&object) {
+            if pass == FilePass::Crds && !schemas::is_crd(&object) {
                 continue;
             }
             let items = object.items.clone();
@@ -149,8 +150,8 @@ impl Validator {
         entries
     }
 
-    fn object(&mut self, mut object: Object, start: Entry, pass: Pass<'_>) -> Entry {
-        if let Pass::InNamespace(namespace) = pass {
+    fn object(&mut self, mut object: Object, start: Entry, pass: FilePass<'_>) -> Entry {
+        if let FilePass::InNamespace(namespace) = pass {
             unrendered::set_namespace(&mut object, namespace);
         }
 
@@ -165,11 +166,11 @@ impl Validator {
 
         // The CRD pass skips nothing, because a skipped CRD still provides a schema.
         let is_for_a_tool = !self.is_strict && foreign::is_for_a_tool(&object);
-        if pass != Pass::Crds && (is_for_a_tool || self.selection.skips(&object)) {
+        if pass != FilePass::Crds && (is_for_a_tool || self.selection.skips(&object)) {
             return Entry { skipped: true, ..entry };
         }
 
-        let defined = schemas::defined_kind(&object).filter(|_| pass == Pass::Crds);
+        let defined = schemas::defined_kind(&object).filter(|_| pass == FilePass::Crds);
         let mut found = Vec::new();
         for (index, object) in std::iter::repeat_n(object, self.releases.len()).enumerate() {
             let (stored, problems) = self.check(&self.releases[index], object, pass, &mut entry);
@@ -197,7 +198,7 @@ impl Validator {
         &self,
         schemas: &Schemas,
         object: Object,
-        pass: Pass<'_>,
+        pass: FilePass<'_>,
         entry: &mut Entry,
     ) -> (Option<Value>, Vec<Problem>) {
         let found = match object.fault {
@@ -206,7 +207,7 @@ impl Validator {
         };
         entry.is_foreign = found.is_err() && !foreign::is_manifest(&object.tree);
 
-        let is_patch = pass == Pass::Patches;
+        let is_patch = pass == FilePass::Patches;
         let problem = match found {
             Ok(resource) => {
                 let check = |tree| object::validate(resource, tree, schemas.built_in.features());

@@ -12,7 +12,7 @@ use super::super::error::FileError;
 use super::super::file::release_of;
 use super::super::flags::format;
 use super::super::kubeadm::{self, CLUSTER, Flags, V1BETA4};
-use super::super::mounts::Format;
+use super::super::mounts::FileFormat;
 use super::Error;
 use super::server::{RELEASE, Server};
 
@@ -31,7 +31,7 @@ const REFUSAL_MARK: &str = "# apiserver kind-config: this file cannot be read fo
 const LOGS: [&str; 2] = ["audit-log-path", "log-creates"];
 
 /// List flags whose value is added to the list in the file. Any other flag replaces the file's.
-const ADDING: [&str; 4] =
+const ADDITIVE_FLAGS: [&str; 4] =
     ["feature-gates", "runtime-config", "enable-admission-plugins", "disable-admission-plugins"];
 
 #[derive(Default, PartialEq)]
@@ -87,7 +87,7 @@ impl Addition {
             ("oidc-jwks-file", Some((issuer, path))) => {
                 Ok(format!("{issuer}={}", self.path(server, name, path.trim())?))
             }
-            _ if ADDING.contains(&name) => Ok(joined(server.value(name), value)),
+            _ if ADDITIVE_FLAGS.contains(&name) => Ok(joined(server.value(name), value)),
             _ if format(name).is_some() || LOGS.contains(&name) => self.path(server, name, value),
             _ => Ok(value.to_owned()),
         }
@@ -105,11 +105,11 @@ impl Addition {
         match format(name) {
             _ if LOGS.contains(&name) => unmounted("the server would write it"),
             _ if path.is_dir() && name != "load" => unmounted("it is a directory"),
-            Some(Format::Plain) if path.is_file() || path.is_dir() => {
+            Some(FileFormat::Plain) if path.is_file() || path.is_dir() => {
                 self.mount(server, path, name, MOUNTS)?;
                 Ok(format!("{MOUNTS}/{name}"))
             }
-            Some(Format::Plain) => unmounted("this machine has no such file"),
+            Some(FileFormat::Plain) => unmounted("this machine has no such file"),
             _ => unmounted("it may name other files"),
         }
     }

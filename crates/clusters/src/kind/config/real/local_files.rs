@@ -22,11 +22,11 @@ use super::super::ConfigError;
 use super::super::error::FileError;
 use super::super::flags::format;
 use super::super::kubeadm::{self, Flags};
-use super::super::mounts::{Format, Mounts, TRUST_STORES};
+use super::super::mounts::{FileFormat, Mounts, TRUST_STORES};
 use super::Error;
 
 /// Flags that name a file or a directory to write.
-const WRITTEN: [&str; 3] = ["audit-log-path", "log-creates", "record-writes"];
+const OUTPUT_PATH_FLAGS: [&str; 3] = ["audit-log-path", "log-creates", "record-writes"];
 
 /// Flags, and fields of a kubeconfig, for a certificate and its key.
 const PAIRS: [[&str; 2]; 5] = [
@@ -99,7 +99,7 @@ impl<'a> LocalFiles<'a> {
             let is_repeatable = ["load", "service-account-key-file", "oidc-jwks-file"];
             let is_overridden = !is_repeatable.contains(&name.as_str())
                 && flags[at + 1..].iter().any(|later| later.0 == *name);
-            let names_file = format(name).is_some() || WRITTEN.contains(&name.as_str());
+            let names_file = format(name).is_some() || OUTPUT_PATH_FLAGS.contains(&name.as_str());
             if !names_file || value.is_empty() {
                 translated.push((name.clone(), value.clone()));
             } else if !is_overridden {
@@ -118,7 +118,7 @@ impl<'a> LocalFiles<'a> {
     }
 
     /// Rewrites a startup error so that it names the user's files, not the temporary copies.
-    pub(super) fn in_users_terms(&self, mut message: String) -> String {
+    pub(super) fn with_user_paths(&self, mut message: String) -> String {
         for (copy, original) in &self.copies {
             message = message.replace(copy, original);
         }
@@ -133,15 +133,15 @@ impl<'a> LocalFiles<'a> {
     }
 
     fn flag(&mut self, name: &str, value: &str) -> Result<Option<String>, Error> {
-        if WRITTEN.contains(&name) {
+        if OUTPUT_PATH_FLAGS.contains(&name) {
             self.check_written(name, Path::new(value)).map_err(|error| in_flag(name, error))?;
             return Ok(None);
         }
         if let ("oidc-jwks-file", Some((issuer, path))) = (name, value.split_once('=')) {
-            let local = self.file(name, name, Path::new(path.trim()), Format::Plain)?;
+            let local = self.file(name, name, Path::new(path.trim()), FileFormat::Plain)?;
             return Ok(local.map(|local| format!("{issuer}={local}")));
         }
-        self.file(name, name, Path::new(value), format(name).unwrap_or(Format::Plain))
+        self.file(name, name, Path::new(value), format(name).unwrap_or(FileFormat::Plain))
     }
 
     /// Checks a path that the server would write. The startup checks cannot be used for that: they
@@ -191,7 +191,7 @@ impl<'a> LocalFiles<'a> {
         flag: &str,
         name: &str,
         path: &Path,
-        format: Format,
+        format: FileFormat,
     ) -> Result<Option<String>, Error> {
         let Some(mounted) = self.locate(path).map_err(|error| in_flag(flag, error))? else {
             self.note_if_unseen(flag, path);
@@ -212,7 +212,7 @@ impl<'a> LocalFiles<'a> {
         if mounted.is_file() && !self.is_on_every_node(path) {
             self.needed.insert(path.to_owned(), users.clone());
         }
-        if format == Format::Plain {
+        if format == FileFormat::Plain {
             return Ok(Some(users));
         }
 
@@ -238,7 +238,7 @@ impl<'a> LocalFiles<'a> {
         &mut self,
         flag: &str,
         content: &mut Value,
-        format: Format,
+        format: FileFormat,
         directory: &Path,
     ) -> Result<(), Error> {
         match content {
@@ -283,7 +283,7 @@ impl<'a> LocalFiles<'a> {
         let is_readable_now = match fs::metadata(&on_host.path) {
             // Reading a pipe would block, or consume data that is meant for the server.
             Ok(metadata) => metadata.is_file() || metadata.is_dir(),
-            Err(_) => on_host.is_mount_point || !self.is_of_kubeadm(path),
+            Err(_) => on_host.is_mount_point || !self.is_generated_by_kubeadm(path),
         };
         // The server runs as root, so it may be able to read a file that this command cannot.
         let is_forbidden = || {
@@ -304,10 +304,11 @@ impl<'a> LocalFiles<'a> {
     }
 
     fn is_on_every_node(&self, path: &Path) -> bool {
-        TRUST_STORES.iter().any(|store| path.starts_with(store)) || self.is_of_kubeadm(path)
+        TRUST_STORES.iter().any(|store| path.starts_with(store))
+            || self.is_generated_by_kubeadm(path)
     }
 
-    fn is_of_kubeadm(&self, path: &Path) -> bool {
+    fn is_generated_by_kubeadm(&self, path: &Path) -> bool {
         path.starts_with(self.keys)
             || (path.starts_with(KUBEADM_DIRECTORY) && path.extension() == Some("conf".as_ref()))
     }
@@ -321,7 +322,7 @@ impl<'a> LocalFiles<'a> {
         }
     }
 
-    fn stand_in(&mut self, name: &str, format: Format) -> Result<Option<String>, Error> {
+    fn stand_in(&mut self, name: &str, format: FileFormat) -> Result<Option<String>, Error> {
         let [certificate, key] = self.stand_ins.clone();
         if CERTIFICATES.contains(&name) || PAIRS.iter().any(|pair| pair[0] == name) {
             return Ok(Some(certificate));
@@ -332,7 +333,7 @@ impl<'a> LocalFiles<'a> {
         if name == "tokenFile" {
             return self.write("token").map(Some);
         }
-        if format != Format::Kubeconfig {
+        if format != FileFormat::Kubeconfig {
             return Ok(None);
         }
 

@@ -14,7 +14,9 @@ use super::super::flags::{FRONT_PROXY, KEYS};
 use super::super::generated::Generator;
 use super::super::kubeadm::{self, CLUSTER, Document, Flags, INIT, JOIN, V1BETA4};
 use super::super::mounts::Mounts;
-use super::super::{ConfigError, KEYS_DIRECTORY, Warnings, configure, or, patched_release};
+use super::super::{
+    ConfigError, KEYS_DIRECTORY, Warnings, configure, default_if_empty, patched_release,
+};
 use super::local_files::LocalFiles;
 use super::{CheckFiles, Error, token_keys};
 
@@ -22,7 +24,7 @@ pub(super) const RELEASE: &str = "emulated-version";
 const ADMISSION: &str = "admission-control-config-file";
 
 /// kubeadm's default flags that matter to the checks, except for key files and `FRONT_PROXY`.
-const USUAL: [(&str, &str); 4] = [
+const KUBEADM_FLAGS: [(&str, &str); 4] = [
     ("allow-privileged", "true"),
     ("enable-admission-plugins", "NodeRestriction"),
     ("etcd-servers", "https://127.0.0.1:2379"),
@@ -52,7 +54,7 @@ pub(super) struct Server {
 }
 
 /// The findings of a check that the server has passed.
-pub(super) struct Checked {
+pub(super) struct CheckedServer {
     /// See [`LocalFiles::needed`].
     pub(super) needed: BTreeMap<PathBuf, String>,
     pub(super) warning: Option<&'static str>,
@@ -89,8 +91,9 @@ impl Server {
         let own = nodes[node].take(if node == first { INIT } else { JOIN });
         let has_pod_patches = !own.patched["patches"]["directory"].is_null();
         let volumes = cluster.patched["apiServer"]["extraVolumes"].as_array().cloned();
-        let keys = PathBuf::from(or(cluster.text("certificatesDir")?, KEYS_DIRECTORY));
-        let services = or(cluster.text("networking.serviceSubnet")?, "10.96.0.0/12");
+        let keys =
+            PathBuf::from(default_if_empty(cluster.text("certificatesDir")?, KEYS_DIRECTORY));
+        let services = default_if_empty(cluster.text("networking.serviceSubnet")?, "10.96.0.0/12");
         let has_external_etcd = !cluster.patched["etcd"]["external"].is_null();
 
         let mounts = Mounts::new(
@@ -124,13 +127,13 @@ impl Server {
 
     /// The value that a flag has from the file, or else from kubeadm.
     pub(super) fn value(&self, name: &str) -> &str {
-        let usual = USUAL.iter().find(|usual| usual.0 == name).map(|usual| usual.1);
+        let usual = KUBEADM_FLAGS.iter().find(|usual| usual.0 == name).map(|usual| usual.1);
         kubeadm::last(&self.flags, name).or(usual).unwrap_or_default()
     }
 
     /// Checks that the server would start. Without `--emulated-version`, only the node knows the
     /// release, so it is enough that the flags and files suit any supported release.
-    pub(super) fn check(&mut self, check_files: CheckFiles) -> Result<Checked, Error> {
+    pub(super) fn check(&mut self, check_files: CheckFiles) -> Result<CheckedServer, Error> {
         let mut error = match self.check_with(None, check_files) {
             Ok(checked) => return Ok(checked),
             Err(error) => error,
@@ -155,7 +158,7 @@ impl Server {
         &mut self,
         release: Option<Release>,
         check_files: CheckFiles,
-    ) -> Result<Checked, Error> {
+    ) -> Result<CheckedServer, Error> {
         let flags = self.all_flags(release);
         let mut settings = parse(&flags)?;
         // The egress selector configuration is the only file that `check_flags` reads.
@@ -201,16 +204,16 @@ impl Server {
         let is_mounted = |name| count(&local, name) == count(&flags, name);
         let applies_manifests = is_store_new && is_mounted("load") && is_mounted(ADMISSION);
         check_files(parse(&local)?, applies_manifests)
-            .map_err(|error| Error::File(files.in_users_terms(error)))?;
+            .map_err(|error| Error::File(files.with_user_paths(error)))?;
 
         let may_mismatch = token_keys::may_mismatch(&flags, &files.mounted, &self.keys);
         let warning = may_mismatch.then_some(token_keys::WARNING);
-        Ok(Checked { needed: files.needed, warning, unseen })
+        Ok(CheckedServer { needed: files.needed, warning, unseen })
     }
 
     /// kubeadm's default flags, overridden by the file's `extraArgs`.
     fn all_flags(&self, release: Option<Release>) -> Flags {
-        let usual = USUAL.into_iter().chain(FRONT_PROXY);
+        let usual = KUBEADM_FLAGS.into_iter().chain(FRONT_PROXY);
         let usual = usual.chain([("service-cluster-ip-range", self.services.as_str())]);
         let usual = usual.map(|(name, value)| (name, value.to_owned()));
         let keys = KEYS.into_iter().chain(KUBELET_KEYS);

@@ -299,7 +299,7 @@ kubeadmConfigPatchesJSON6902:
 }
 
 #[test]
-fn what_would_undo_an_addition_is_an_error() {
+fn patches_and_mounts_that_conflict_with_ours_are_errors() {
     let folder = Folder::new();
     let replacing = "nodes: [{image: 'a:v1.34.0', kubeadmConfigPatchesJSON6902: [{kind: \
         ClusterConfiguration, patch: '[{op: add, path: /apiServer/extraArgs, value: {}}]'}]}]";
