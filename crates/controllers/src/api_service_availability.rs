@@ -82,9 +82,11 @@ impl Reconciler for Controller {
         let mut objects: Vec<Value> =
             store.peek_in("").iter().map(|entry| entry.object.value(&store.resource)).collect();
         self.aggregator.set(&objects);
+
         objects.retain(|it| {
             service_of(it).is_some() || is_outdated(client, it, &availability(it, None, &[]))
         });
+
         let names = Vec::from_iter(objects.iter().map(|it| metadata::text(it, "name").to_owned()));
         *self.to_check.lock() =
             names.iter().cloned().zip(objects.into_iter().map(Arc::new)).collect();
@@ -96,14 +98,17 @@ impl Reconciler for Controller {
             attempt.slot.release();
             let client = &self.api_services.client;
             client.rules.wait_for_start().await;
+
             let object = self.to_check.lock().get(name).cloned();
             let Some(object) = object else { return Ok(Outcome::Done) };
+
             let listing = self.aggregator.listing();
             let remote: Option<&Remote> = listing.remote(name).map(AsRef::as_ref);
             let found = check(client, &object, remote).await;
             if let Some(due) = remote.and_then(Remote::due) {
                 attempt.repeat_at(due);
             }
+
             if is_outdated(client, &object, &found) {
                 let now = client.clock.timestamp().to_string();
                 let change = |live: &mut Value| {
@@ -117,6 +122,7 @@ impl Reconciler for Controller {
                 let write = Write::Edit { uid: uid.as_deref(), change: &change };
                 attempt.restore(&context, (found.reason, &found.message), write).await?;
             }
+
             Ok(Outcome::Done)
         })
     }
@@ -127,6 +133,7 @@ async fn check(client: &Client, api_service: &Value, remote: Option<&Remote>) ->
     let Some(((namespace, name), remote)) = service_of(api_service).zip(remote) else {
         return availability(api_service, None, &[]);
     };
+
     let served = client.served();
     let service = served.object("", "services", namespace, name);
     let found = availability(
@@ -134,10 +141,12 @@ async fn check(client: &Client, api_service: &Value, remote: Option<&Remote>) ->
         service.as_ref(),
         &service_resolver::slices(&served, namespace, name),
     );
+
     if !found.available {
         remote.forget();
         return found;
     }
+
     match remote.check(&*client.catalog).await {
         Ok(()) => found,
         Err(message) => Availability { available: false, reason: "FailedDiscoveryCheck", message },

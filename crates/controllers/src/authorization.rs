@@ -128,14 +128,17 @@ pub(crate) async fn check(
     if is_exempt(client, user, target) {
         return Ok(());
     }
+
     let target = as_in_path(verb, target);
     let roles = &client.roles.in_force;
     roles.wait(Instant::now() + WAIT_MAX).await?;
+
     let attributes = Attributes { user, verb, target: Target::Resource(target) };
     let authorization = match client.authorizer.remote() {
         Some(authorizer) => authorizer.decide(&attributes).await.authorization,
         None => client.authorizer.authorize(&attributes),
     };
+
     let is_refused = match authorization.decision {
         Decision::Allow => false,
         Decision::Deny => true,
@@ -144,6 +147,7 @@ pub(crate) async fn check(
     if !is_refused {
         return Ok(());
     }
+
     let Forbidden { cause, .. } = Forbidden::new(&attributes, &authorization.reason);
     let resource = GroupResource { group: target.group, resource: target.resource };
     Err(Status::forbidden(resource, target.name, &cause))

@@ -87,6 +87,7 @@ pub(crate) fn keep_reloading(client: &Client, dynamic: DynamicAdmission, in_forc
             }
         });
     });
+
     client.rules.in_force.mirror(in_force);
     if let Some(started) = &client.rules.started {
         started.cancel();

@@ -131,6 +131,7 @@ impl Controllers {
         if list.is_empty() {
             return Ok(Self::usual(bare));
         }
+
         let is_known =
             |item: &&&str| **item == "*" || find(item).is_some() || is_pod_group_protection(item);
         let unknown: Vec<_> = list.iter().filter(|item| !is_known(item)).collect();
@@ -141,12 +142,14 @@ impl Controllers {
             };
             return Err(unknown.into_iter().map(message).collect());
         }
+
         let all = list.contains(&"*");
         // The first mention of a controller wins.
         let runs = |is_named: &dyn Fn(&str) -> bool| {
             let first = list.iter().find(|item| is_named(item));
             first.map_or(all, |item| !item.starts_with('-'))
         };
+
         let controllers = NAMES.iter().map(|(controller, _)| *controller);
         Ok(Self {
             built_in: controllers.filter(|it| runs(&|item| find(item) == Some(*it))).collect(),
@@ -169,9 +172,11 @@ impl Controllers {
         let mut others: Vec<_> =
             list.iter().copied().filter(|item| !all().any(|index| names(item, index))).collect();
         others.push(if others.is_empty() { "*" } else { "garbage-collector" });
+
         let runs = |index: &usize| {
             list.iter().find(|item| names(item, *index)).is_none_or(|item| !item.starts_with('-'))
         };
+
         Ok(Self {
             simulation: Some(Simulation {
                 nodes,

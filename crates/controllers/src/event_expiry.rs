@@ -67,10 +67,12 @@ fn spawn(
     let Ok(ResourceClient { store, .. }) = ResourceClient::find(client, "", "events") else {
         return;
     };
+
     let (report, own_writes) = mpsc::channel(OWN_WRITES_MAX);
     if longest.is_some() {
         registry::internal::report_writes(&store, report);
     }
+
     client.spawn(
         Expiry {
             client: client.clone(),
@@ -136,6 +138,7 @@ impl Expiry {
             (&*store.resource.kind.group, &*store.resource.described.plural) == ("", "events")
         });
         informer.catch_up().into_iter().for_each(|event| self.note(event));
+
         loop {
             let first = self.due.in_order.keys().next().map(|(deadline, _)| *deadline);
             let mut own = None;
@@ -147,9 +150,11 @@ impl Expiry {
                 }
                 event = informer.next() => self.note(event),
             }
+
             while let Some(event) = informer.next_ready() {
                 self.note(event);
             }
+
             if let Some((key, revision)) = own
                 && let Some((_, deadline)) = self.due.get(&key, revision)
             {
@@ -201,12 +206,14 @@ impl Expiry {
         let expired = self.due.in_order.iter().take_while(|((deadline, _), _)| *deadline <= now);
         let expired =
             Vec::from_iter(expired.take(AT_ONCE_MAX.get()).map(|(due, it)| (due.clone(), *it)));
+
         // Read each time, because a replica with a longer TTL may have started.
         let longest = match &self.longest {
             Some(read) => read().await,
             None => Some(self.ttl),
         };
         let Some(longest) = longest else { return tokio::time::sleep(RETRY).await };
+
         let mut deletions = Vec::new();
         for ((deadline, key), write) in expired {
             match write.assumed_ttl {
@@ -218,10 +225,12 @@ impl Expiry {
                 _ => deletions.push((key, write.revision)),
             }
         }
+
         let store = &self.store;
         let deletions = deletions.into_iter().map(|(key, revision)| async move {
             (store.delete(key.as_str(), revision).await, key)
         });
+
         let mut failure = None;
         for (deleted, key) in futures_util::future::join_all(deletions).await {
             match deleted {

@@ -82,9 +82,11 @@ impl HotLoops {
         let before = context.store.cache.peek(&key);
         let uid = before.as_ref().map(|entry| entry.object.metadata.uid.as_str());
         let fingerprint = fingerprint((uid, wanted));
+
         if self.state.lock().holds_back(&key, fingerprint) {
             return Ok(None);
         }
+
         let written = write.await?;
         let after = context.store.cache.peek(&key).map(|entry| entry.modified);
         match before {
@@ -114,14 +116,17 @@ impl HotLoops {
         let last = state.written.get(&key);
         let last = last.filter(|last| last.fingerprint == fingerprint && now < last.forgotten_at);
         let count = last.map_or(1, |last| last.count.saturating_add(1));
+
         if count > FREE_WRITES && !std::mem::replace(&mut state.has_warned, true) {
             warn(&key, &self.remedy);
         }
+
         let pause = count.checked_sub(FREE_WRITES).map_or(Duration::ZERO, |doublings| {
             FIRST_PAUSE.saturating_mul(2_u32.saturating_pow(doublings)).min(pause_max)
         });
         let paused_until = now + pause;
         let forgotten_at = now + SETTLED_AFTER;
+
         if state.written.len() >= state.sweep_at {
             state.written.retain(|_, last| now < last.forgotten_at);
             state.sweep_at = 2 * state.written.len();

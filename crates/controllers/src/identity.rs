@@ -91,11 +91,13 @@ impl LeaseHolder {
     async fn run(self, renews: bool) {
         tokio::time::sleep(BEGINS_AFTER).await;
         self.leases.client.rules.wait_for_start().await;
+
         // A Lease left by a previous process is stale.
         report("an old lease could not be deleted", self.delete(&self.name).await);
         if !renews {
             return report("the server's lease could not be created", self.renew().await);
         }
+
         loop {
             for _ in 0..RENEWALS_PER_SWEEP {
                 report("the server's lease could not be renewed", self.renew().await);

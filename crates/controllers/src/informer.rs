@@ -76,12 +76,14 @@ impl Informer {
             return Vec::new();
         }
         self.served = Arc::downgrade(&served);
+
         let current: BTreeMap<Arc<str>, Arc<ObjectStore>> = served
             .stores
             .iter()
             .filter(|store| (self.wanted)(store))
             .map(|store| (Arc::from(store.resource.key_prefix()), Arc::clone(store)))
             .collect();
+
         let same = |prefix: &Arc<str>, store: &Arc<ObjectStore>| {
             current.get(prefix).is_some_and(|now| Arc::ptr_eq(now, store))
         };
@@ -91,6 +93,7 @@ impl Informer {
         self.stores = kept;
         let mut events: Vec<InformerEvent> =
             gone.into_keys().map(InformerEvent::Unserved).collect();
+
         for (prefix, store) in current {
             if self.stores.insert(prefix, Arc::clone(&store)).is_none() {
                 events.extend(self.take(Watch::new(&store)));

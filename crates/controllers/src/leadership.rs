@@ -53,8 +53,10 @@ pub(crate) async fn try_start(client: &Client, needs: Needs) -> Result<(), Error
         client.leads.store(true, Ordering::Relaxed);
         return start_enabled(client, &needs.enabled, &needs.root_ca, &needs.quota_locks).await;
     };
+
     let mut leadership = Leadership::new(leases, needs);
     leadership.decide().await?;
+
     let client = client.clone();
     tokio::spawn(async move {
         let deciding = client.tasks.count(Box::pin(leadership.keep_deciding()));
@@ -119,6 +121,7 @@ impl Leadership {
             } else {
                 tick.await;
             }
+
             let was_running = self.running.is_some();
             match self.decide().await {
                 Err(error) => tracing::error!(%error, "the controllers cannot start"),
@@ -135,6 +138,7 @@ impl Leadership {
         let client = &self.leases.client;
         client.leads.store(leads, Ordering::Relaxed);
         self.needs.quota_locks.leave_to_others(has_controller_manager);
+
         if !leads || has_controller_manager {
             self.running = None;
         } else if self.running.is_none() {

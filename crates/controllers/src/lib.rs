@@ -75,6 +75,7 @@ async fn start_enabled(
             Controller::AttributesClassProtection => storage_protection::start(client, &CLASSES),
         }
     }
+
     if enabled.protects_pod_groups {
         storage_protection::start(&client.of_pod_group_protection(), &POD_GROUPS);
     }

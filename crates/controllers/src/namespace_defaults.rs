@@ -129,6 +129,7 @@ impl Controller {
         let Some(found) = found.filter(|it| it.object.metadata.deletion_timestamp.is_none()) else {
             return Ok(());
         };
+
         let context = objects.context(FIELD_MANAGER, namespace, default.name(), Subresource::NONE);
         let Some(live) = context.live().await? else {
             // A namespace that is created again under its name gets its objects at once.
@@ -136,6 +137,7 @@ impl Controller {
             let create = attempt.restore(&context, namespace_uid, Write::Create(&default.object));
             return objects.client.rules.early.skip_for(("Namespace", namespace), create).await;
         };
+
         let corrected = |live: &Value| (default.reconcile)(live, &default.object);
         if corrected(&live.object.value(context.resource)).is_none() {
             return Ok(());

@@ -30,6 +30,7 @@ pub(crate) fn keep_feeding(client: &Client, authorizer: &Arc<NodeAuthorizer>, in
     };
     let sources: Vec<_> = GraphSource::all().filter_map(served).collect();
     let stores = sources.iter().map(|(_, store)| Arc::clone(store)).collect();
+
     let authorizer = Arc::clone(authorizer);
     follow(client, (in_force, "pods and volumes of nodes"), stores, move |changes| {
         for (source, store) in &sources {

@@ -105,6 +105,7 @@ fn kinds(client: &Client, rules: &Value) -> Vec<CheckedKind> {
             continue;
         }
         plurals.retain(|plural| !plural.contains(['*', '/']));
+
         let mut count = 0;
         // Only what is served is combined, because each of the three lists may be long.
         let groups = groups.iter().filter(|group| served.resources.has_group(group));
@@ -128,6 +129,7 @@ fn kinds(client: &Client, rules: &Value) -> Vec<CheckedKind> {
             }
         }
     }
+
     found.into_values().collect()
 }
 

@@ -58,6 +58,7 @@ impl Batch {
         let untried = self.untried.clone();
         let kept = client.clone();
         untried.send_modify(|count| *count += 1);
+
         client.spawn(async move {
             begun.cancelled().await;
             for failures in 0..u32::MAX {
@@ -65,6 +66,7 @@ impl Batch {
                     Ok(()) => Box::pin(write.clone()()).await,
                     Err(status) => Err(status),
                 };
+
                 if failures == 0 {
                     if let Err(status) = &written {
                         tracing::error!(
@@ -75,6 +77,7 @@ impl Batch {
                     }
                     untried.send_modify(|count| *count -= 1);
                 }
+
                 if written.is_ok() {
                     return;
                 }

@@ -59,6 +59,7 @@ pub(super) fn start(client: &Client, locks: QuotaLocks) -> Result<(), Error> {
             watch.ready().await;
         }
         drop(watch);
+
         let counter = Arc::new(Counter {
             quotas,
             locks,
@@ -70,10 +71,12 @@ pub(super) fn start(client: &Client, locks: QuotaLocks) -> Result<(), Error> {
             // The last leader may have died between two counts.
             *counter.unguarded.lock() = counter.namespaces();
         }
+
         let watches = |it: &ObjectStore| is_counted(it) || serving::holds_api_services(it);
         let options = Options::new("resourcequota", watches).with_short_pauses();
         let options = Options { watches_custom_resources: true, ..options };
         let queue = runtime::start(&counter.quotas.client, options, counter.clone());
+
         loop {
             tokio::time::sleep(RESYNC).await;
             let rejected = std::mem::take(&mut *counter.rejected.lock());
@@ -177,11 +180,13 @@ impl Counter {
         // The objects are decoded before the lock is taken. Under it, only those that changed since are.
         let tallies = &mut Tallies::default();
         self.usages(namespace, None, tallies);
+
         let _lock = self.locks.lock(namespace).await;
         let mut store = self.quotas.store.clone();
         let barrier = QuotaLocks::barrier(namespace);
         store.cache.wait_until(Freshness::Consistent).await.map_err(|it| errors::read(&it))?;
         let seen = store.cache.progress();
+
         let Some(mut usages) = self.usages(namespace, None, tallies) else {
             return Ok(false);
         };
@@ -195,6 +200,7 @@ impl Counter {
                 return Ok(true);
             }
         }
+
         if store.is_shared() {
             let raised = store.raise_barrier(barrier.clone()).await;
             let raised = raised.map_err(|error| errors::storage(&error))?;
@@ -208,6 +214,7 @@ impl Counter {
                 self.unguarded.lock().remove(namespace);
             }
         }
+
         let mut is_done = true;
         let mut denial = None;
         for (quota, sums) in usages.iter().filter(|(it, sums)| counted_status(it, sums).is_some()) {
@@ -221,6 +228,7 @@ impl Counter {
                 (namespace, name),
                 Subresource::STATUS,
             );
+
             let propose = |live: &Value| {
                 if store.is_barred() || live["spec"] != quota["spec"] {
                     let resource = store.resource.group_resource();
@@ -232,6 +240,7 @@ impl Counter {
                 }
                 Ok(UpdatedObject { object, applied: false, uid: metadata::uid(quota) })
             };
+
             let limits = &quota["spec"]["hard"];
             // It is normal for the same usage to be written again and again, but not the same limits.
             let written = if quota["status"]["hard"] == *limits {
@@ -239,6 +248,7 @@ impl Counter {
             } else {
                 attempt.restore(&context, limits.to_string(), Write::Update(&propose)).await
             };
+
             match written {
                 Ok(()) => {}
                 Err(Failure::Outdated) => is_done = false,
@@ -253,6 +263,7 @@ impl Counter {
                 Err(unavailable @ Failure::Unavailable(_)) => return Err(unavailable),
             }
         }
+
         let Some(denial) = denial else { return Ok(is_done) };
         // After the back-off, the same status may be accepted.
         self.rejected.lock().insert(namespace.to_owned(), BTreeSet::new());
@@ -306,6 +317,7 @@ impl Counter {
             if concerned.is_empty() || serving::is_hidden(&served, store) {
                 continue;
             }
+
             let objects = objects(store)?;
             if counted.is_measured() {
                 let quotas: Vec<_> = concerned.iter().map(|(quota, _)| *quota).collect();

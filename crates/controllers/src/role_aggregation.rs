@@ -54,6 +54,7 @@ pub(super) async fn start(client: &Client) -> Result<(), Error> {
     if client.held_until.is_none() && client.authorizer.remote().is_none() {
         fill(&cluster_roles).await;
     }
+
     let options = Options::new("clusterrole-aggregation", |it| holds(it, GROUP, "clusterroles"));
     let options = Options { concurrency: CONCURRENCY.get(), ..options.with_short_pauses() };
     let controller =
@@ -143,6 +144,7 @@ async fn allowed_writes(cluster_roles: &ResourceClient) -> Result<(), Error> {
             awaited.push(name);
         }
     }
+
     while !awaited.is_empty() {
         tokio::time::sleep(POLL_INTERVAL).await;
         let (_, stale) = find_stale(cluster_roles).await?;
@@ -179,8 +181,10 @@ fn find_stale_in_cache(store: &ObjectStore) -> (Vec<Selector>, Stale) {
     let list = store.cache.peek_list();
     let rules = list.entries.iter().filter_map(aggregation_rule);
     let selectors: Vec<_> = rules.flat_map(|rule| part_selectors(&rule)).collect();
+
     let concerned = list.entries.iter().filter(|role| is_concerned(role, &selectors));
     let mut new_rules = stale_roles(concerned.map(|it| it.object.value(&store.resource)).collect());
+
     let stale = list.entries.iter().filter_map(|role| {
         let (name, rules) = new_rules.remove_entry(&role.object.metadata.name)?;
         Some((name, (Arc::clone(role), rules)))

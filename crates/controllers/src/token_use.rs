@@ -47,6 +47,7 @@ fn day(unix_seconds: i64) -> String {
 pub fn start(client: &Client, used: Arc<UsedTokens>) {
     // The API group may be disabled.
     let Ok(secrets) = ResourceClient::find(client, "", "secrets") else { return };
+
     client.spawn(async move {
         loop {
             let next = used.waiting.lock().pop_first();
@@ -54,6 +55,7 @@ pub fn start(client: &Client, used: Arc<UsedTokens>) {
                 used.added.notified().await;
                 continue;
             };
+
             let today = day(secrets.client.clock.timestamp().unix_seconds());
             let label = |secret: &mut Value| {
                 secret["metadata"]["labels"][LAST_USED] = today.as_str().into();

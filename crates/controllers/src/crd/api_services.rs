@@ -34,6 +34,7 @@ pub(super) fn start(client: &Client) -> Option<Arc<Queue>> {
         hot_loops: HotLoops::with_remedy(remedy),
         ..Options::new("apiservice-registration", |store| holds(store, GROUP, PLURAL))
     };
+
     let unserved = of_unserved_versions(&api_services);
     Some(runtime::start(client, options, Arc::new(Registration { api_services, unserved })))
 }
@@ -75,9 +76,11 @@ impl Registration {
         let Some(entry) = store.cache.peek(&store.resource.key("", name)) else {
             return is_wanted.then_some(Repair::Create);
         };
+
         let stored = entry.object.value(&store.resource);
         let is_unserved = is_built_in(&entry)
             && self.unserved.iter().any(|it| it.object.metadata.uid == entry.object.metadata.uid);
+
         if !is_automanaged(&stored) && !is_unserved {
             None
         } else if is_wanted {
@@ -113,6 +116,7 @@ impl Reconciler for Registration {
                     live["spec"] = wanted["spec"].clone();
                 }
             };
+
             match self.repair(name, is_wanted) {
                 None => {}
                 Some(Repair::Create) => {

@@ -70,6 +70,7 @@ impl Cleanup {
         } else {
             Progress::NeverEstablished
         };
+
         Self {
             crds: Arc::clone(crds),
             name: name.to_owned(),
@@ -115,6 +116,7 @@ impl Cleanup {
         };
         self.crds.client.rules.catch_up().await?;
         let written = write_status(&self.crds, &self.name, &change).await.map(drop);
+
         // As in kube-apiserver, a denied status keeps the objects from being deleted.
         if self.crds.needs_admission("", &self.name, Subresource::STATUS) {
             return Ok(written?);
@@ -129,6 +131,7 @@ impl Cleanup {
         if !self.is_still_terminating().await? {
             return Ok(true);
         }
+
         let deletions = stream::iter(entries).map(|entry| self.delete(store, entry));
         let deleted: Vec<_> = deletions.buffer_unordered(CONCURRENCY.get()).collect().await;
         deleted.into_iter().collect::<Result<(), _>>()?;
@@ -151,6 +154,7 @@ impl Cleanup {
             && entry.object.is_of_former_version
             && !entry.object.metadata.finalizers.is_empty();
         let _slot = if calls_webhook { None } else { self.slots.0.acquire().await.ok() };
+
         let deletion = Deletion { registry: &self.crds.client, resource: &store.resource, store };
         let name = &entry.object.metadata.name;
         // After the wait, the name may belong to an object of a recreated CRD.

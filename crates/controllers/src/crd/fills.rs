@@ -67,6 +67,7 @@ impl Fills {
         let before = catalog.now();
         let mut resources = Vec::with_capacity(wanted.len());
         let mut stores = Vec::new();
+
         for resource in wanted {
             let stored = &resource.stored;
             let former = before.stores.of(stored);
@@ -74,6 +75,7 @@ impl Fills {
                 resources.push(resource);
                 continue;
             }
+
             let fill = match (earlier_fills.remove(stored.key_prefix()), former) {
                 (Some(earlier), _) => self.resume(earlier, catalog, stored),
                 (None, Some(former)) => {
@@ -82,6 +84,7 @@ impl Fills {
                 }
                 (None, None) => self.open_new(catalog, stored).await?,
             };
+
             match fill {
                 Progress::Done(store) => {
                     stores.push(store);
@@ -96,6 +99,7 @@ impl Fills {
                 }
             }
         }
+
         self.has_started = true;
         catalog.serve_with(&resources, &stores).await
     }

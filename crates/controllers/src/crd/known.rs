@@ -155,6 +155,7 @@ impl CrdCache {
                 self.observe(name, entry.object.value(resource), entry.modified, catalog).await;
             }
         }
+
         // Damaged CRDs have no name, so they hide a deletion from the count.
         let has_damaged = self.all.contains_key("");
         if has_damaged || self.all.len() > stored.len() {
@@ -181,6 +182,7 @@ impl CrdCache {
         if self.get(name).is_some_and(|known| known.modified == modified) {
             return;
         }
+
         let mut known = CachedCrd {
             summary: summary(&crd),
             modified,
@@ -189,6 +191,7 @@ impl CrdCache {
             served: None,
             is_empty: false,
         };
+
         if let Some(before) = self.take(name) {
             let same_object = before.uid() == known.uid();
             if !same_object
@@ -199,6 +202,7 @@ impl CrdCache {
             known.is_empty = before.is_empty && same_object;
             (known.compiled, known.served) = (before.compiled, before.served);
         }
+
         if known.is_wanted() {
             let basis = Basis::of(&crd);
             if known.compiled.as_ref().is_none_or(|(before, _)| *before != basis) {
@@ -206,6 +210,7 @@ impl CrdCache {
                 self.gone |= known.served.take().is_some();
             }
         }
+
         self.insert(name, known);
     }
 
@@ -338,6 +343,7 @@ async fn compile(name: &str, value: Value, catalog: &Catalog) -> Option<Arc<Comp
             return None;
         }
     };
+
     if catalog.is_built_in(compiled.stored()) {
         tracing::warn!(name, "a definition of a built-in kind is not served");
         return None;

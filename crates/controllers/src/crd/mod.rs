@@ -58,11 +58,14 @@ pub(crate) async fn try_start(client: &Client) -> Result<(), Error> {
     let mut watch = Watch::new(&crds.store);
     // The first pass makes its own list.
     watch.next_ready();
+
     let mut controller = Controller::new(crds);
     controller.pass().await?;
+
     let mut held = client.clone();
     held.held_until = client.rules.pending_start(client);
     controller.api_services = api_services::start(&held);
+
     client.spawn(async move {
         loop {
             controller.next(&mut watch).await;
@@ -139,15 +142,18 @@ impl Controller {
         self.writes.reap();
         self.writes.retries.retain(|name| self.known.get(name).is_some());
         let unlisted = self.writes.names_in_flight();
+
         let list = self.crds.store.cache.list(Freshness::Consistent).await?;
         self.forget_cleanups_after_reset();
         self.known
             .refresh(&list.entries, &self.crds.store.resource, &self.crds.client.catalog)
             .await;
+
         if self.crds.client.rules.pending_start(&self.crds.client).is_some() {
             self.retry = true;
             return self.serve().await;
         }
+
         self.accept_names(unlisted).await;
         self.serve().await?;
         self.establish().await;
@@ -184,6 +190,7 @@ impl Controller {
                 failed.push(name);
                 continue;
             }
+
             let hot_loops = Arc::clone(&self.name_hot_loops);
             let change = self.known.naming(summary);
             match self.correct_status(hot_loops, &name, change).await {
@@ -197,6 +204,7 @@ impl Controller {
                 }
             }
         }
+
         failed.into_iter().for_each(|name| self.known.requeue(name));
     }
 
@@ -271,6 +279,7 @@ impl Controller {
     /// Makes a write. If it needs admission, this returns `None` without waiting for it.
     async fn write(&mut self, name: &str, mut write: StatusWrite) -> Result<Option<Value>, Status> {
         self.crds.client.rules.catch_up().await?;
+
         if !self.needs_admission(name) && !self.writes.is_busy(name) {
             let written = write.await;
             if written.is_ok() || !self.needs_admission(name) {
@@ -280,6 +289,7 @@ impl Controller {
             // A rule has come into force meanwhile, so the failure needs a back-off.
             write = Box::pin(std::future::ready(written));
         }
+
         self.writes.begin(&self.crds.client, name.to_owned(), write);
         Ok(None)
     }
@@ -302,6 +312,7 @@ impl Controller {
                 .await?;
             written.ok_or_else(|| try_again_later(&Error::HeldBack.to_string()))
         };
+
         match self.write(name, Box::pin(write)).await {
             Err(Status { code: 429, .. }) => Err(Error::HeldBack),
             written => unless_rejected(PLURAL, name, written),
@@ -317,11 +328,13 @@ async fn write_status(
 ) -> Result<Option<Value>, Status> {
     let context = crds.context(FIELD_MANAGER, "", name, Subresource::STATUS);
     let now = crds.client.clock.timestamp().to_string();
+
     let Some(live) = context.live().await? else { return Ok(None) };
     let live = live.object.value(&crds.store.resource);
     if change(&live, &now).is_none() {
         return Ok(None);
     }
+
     let propose = |live: &Value| {
         let object = change(live, &now).unwrap_or_else(|| live.clone());
         Ok(UpdatedObject { object, applied: false, uid: None })

@@ -52,6 +52,7 @@ impl Configuration {
         let stores = [Arc::clone(&schemas.store), Arc::clone(&levels.store)];
         // The caches all advance together.
         schemas.store.cache.wait_until(Freshness::Consistent).await?;
+
         let mut configuration = Self {
             schemas: CountedWatch::new(schemas, count),
             levels: CountedWatch::new(levels, count),
@@ -116,6 +117,7 @@ impl Configuration {
         let seen = self.applier.seen();
         let schema_events = self.schemas.drain();
         let level_events = self.levels.drain();
+
         let entries = schema_events.iter().chain(&level_events).flat_map(InformerEvent::entries);
         let bytes: usize = entries.map(|entry| entry.bytes).sum();
         let is_long = bytes > FEW_BYTES.get()

@@ -54,12 +54,14 @@ pub(crate) async fn try_start(
         status_writes: StatusWriteLimiter::default(),
         failures: 0,
     };
+
     let mut retry = if client.rules.postponed.is_some() {
         // Webhooks and policies must see the conditions, so the task writes them.
         Some(Duration::ZERO)
     } else {
         consumer.run().await
     };
+
     let rules = Arc::clone(&client.rules);
     let user = client.acting_as;
     tokio::spawn(client.until_stopped(async move {
@@ -113,6 +115,7 @@ impl Consumer {
                 crate::hot_loops::warn_of_flow_schemas();
             }
             again_after = again_after.or(writes.again_after);
+
             // Concurrent, so that the writes share a disk sync.
             let all = writes.now.iter().map(|update| write_condition(&self.schemas, update));
             let written = self.configuration.serve_during(join_all(all)).await;
@@ -123,6 +126,7 @@ impl Consumer {
                 }
             }
         }
+
         if errors.is_empty() { Ok(again_after) } else { Err(Error::Several(errors)) }
     }
 }

@@ -90,6 +90,7 @@ pub(crate) async fn try_start(client: &Client) -> Result<(), Error> {
         }
     };
     tokio::time::timeout(FIRST_PASS_MAX, first).await.map_err(|_| Error::FlowControlTimeout)?;
+
     let kept = client.clone();
     client.spawn(async move {
         loop {
@@ -115,6 +116,7 @@ async fn pass(client: &Client) -> Result<(), Error> {
             ensure::<FlowSchema>(&schemas, wanted_schemas.collect()),
         )?;
     }
+
     remove_obsolete::<FlowSchema>(&schemas).await?;
     remove_obsolete::<PriorityLevelConfiguration>(&levels).await
 }
@@ -135,6 +137,7 @@ async fn ensure<T: Bootstrapped>(
         }
         return Ok(());
     }
+
     let stored = resource_client.list::<T>().await?;
     let ensured = objects.iter().map(|object| async {
         unless_rejected(
@@ -156,12 +159,15 @@ async fn ensure_one<T: Bootstrapped>(
         // If another writer creates it first, the next pass checks it.
         return resource_client.create_missing(&context, &T::build(object)).await;
     };
+
     let Decision::Update { spec, autoupdate } = object.decide(found.metadata(), found.spec())
     else {
         return Ok(());
     };
+
     let spec = spec.map(serde_json::to_value).transpose();
     let spec = spec.map_err(|error| Status::other(error.to_string()))?;
+
     // This edits the stored JSON instead of `found`, because a Rust struct may lack newer fields.
     let propose = |live: &Value| {
         let mut object = live.clone();
@@ -177,6 +183,7 @@ async fn ensure_one<T: Bootstrapped>(
         }
         Ok(UpdatedObject { object: resource_client.canonical(&object)?, applied: false, uid: None })
     };
+
     // After a conflict, the next pass checks it again.
     unless_outdated(Write::Update(&propose).send(&context).await)
 }

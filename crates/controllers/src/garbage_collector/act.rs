@@ -102,6 +102,7 @@ impl Actor {
         let Some(resource_client) = PreferredClient::of(&self.client, &store) else {
             return Outcome::Undecided { aggregated: Vec::new() };
         };
+
         let done = match job {
             Job::Check { object_ref, dependents, deleted_owners } => {
                 self.check(&resource_client, uid, object_ref, *dependents, deleted_owners).await
@@ -142,6 +143,7 @@ impl Actor {
         if *found.uid != **uid {
             return Ok(Outcome::Done);
         }
+
         let mut owners = Vec::new();
         for owner in &found.owner_references {
             let uid = Uid::from(owner.uid.as_str());
@@ -151,6 +153,7 @@ impl Actor {
             };
             owners.push((uid, state));
         }
+
         let candidate = Candidate {
             is_terminating: found.deletion_timestamp.is_some(),
             propagation: propagation_of(&found.finalizers),
@@ -161,6 +164,7 @@ impl Actor {
             matches!(state, OwnerState::Absent | OwnerState::Unresolvable)
         });
         let missing: Vec<Missing> = missing.map(|(owner, _)| owner.clone()).collect();
+
         match judge(candidate, &owners) {
             Verdict::Keep => {}
             Verdict::Survey => return Ok(Outcome::NeedsSurvey),
@@ -182,6 +186,7 @@ impl Actor {
                 self.delete(resource_client, &live, Propagation::Foreground).await?;
             }
         }
+
         if missing.is_empty() {
             return Ok(Outcome::Done);
         }
@@ -209,11 +214,13 @@ impl Actor {
         if resource.described.namespaced && namespace.is_empty() {
             return Ok(OwnerState::Unresolvable);
         }
+
         let key = store.resource.key(namespace, &owner.name);
         let found = read(store, &key).await?;
         if found.as_ref().is_some_and(|found| is_damaged(&found.object)) {
             return Ok(OwnerState::Unknown);
         }
+
         let owner_metadata = found.as_ref().map(|entry| &entry.object.metadata);
         let state = match owner_metadata.filter(|found| found.uid == owner.uid) {
             None => OwnerState::Absent,
@@ -223,6 +230,7 @@ impl Actor {
                 if terminating && waits { OwnerState::Waiting } else { OwnerState::Solid }
             }
         };
+
         if state == OwnerState::Waiting && resource.reviewed.is_some() {
             // Kubernetes watches the owner in the preferred version, and gets it in that of the reference.
             let watched = serving::preferred(&served, store);
@@ -231,6 +239,7 @@ impl Actor {
             }
             check_convertible(&self.client, resource, found.as_slice()).await?;
         }
+
         if state != OwnerState::Solid && !resource.is_typed() {
             // The version may have been taken over just now, perhaps through another replica.
             serving::catch_up(&served).await?;
@@ -257,10 +266,12 @@ impl Actor {
             propagation: Some(propagation),
             ..DeleteOptions::default()
         };
+
         let user = self.client.acting_as.user();
         let target = authorization::target(resource, (&found.namespace, &found.name));
         authorization::check(&self.client, user, "delete", target).await?;
         check_convertible(&self.client, resource, std::slice::from_ref(judged)).await?;
+
         self.client.rules.catch_up().await?;
         let resource = written_version(&self.client, resource, store);
         let deletion = Deletion { registry: &self.client, resource, store };
@@ -286,6 +297,7 @@ impl Actor {
             let owner = live(&resource_client.store, object_ref).await?;
             check_convertible(&self.client, &resource_client.resource, owner.as_slice()).await?;
         }
+
         let releases = dependents.iter().filter_map(|(dependent, object_ref)| {
             let store = stores.get(&object_ref.prefix)?;
             let owners = std::slice::from_ref(uid);
@@ -305,14 +317,17 @@ impl Actor {
                     .map(|()| slot.is_some())
             })
         });
+
         let releases: Vec<_> = releases.collect();
         let released: Vec<_> =
             stream::iter(releases).buffer_unordered(CONCURRENCY.get()).collect().await;
         let paused = released.into_iter().collect::<Result<Vec<bool>, Status>>()?;
+
         if paused.contains(&true) {
             // A dependent that was created during a pause would be deleted with its owner.
             return Ok(Outcome::Again);
         }
+
         change(resource_client, uid, object_ref, |it| remove_finalizer(it, ORPHAN)).await?;
         Ok(Outcome::Done)
     }
@@ -325,6 +340,7 @@ impl Actor {
         let now = self.client.clock.timestamp();
         let nanos =
             self.client.clock.now().duration_since(UNIX_EPOCH).unwrap_or_default().as_nanos();
+
         for (owner, nanos) in owners.iter().take(EVENTS_MAX).zip(nanos..) {
             let event = event(found, owner, &now.to_string(), nanos);
             let namespace = metadata::text(&event, "namespace").to_owned();
@@ -346,11 +362,13 @@ fn event(found: &MissingOwners, owner: &Missing, now: &str, nanos: u128) -> Valu
     let metadata = &found.object["metadata"];
     let name = metadata["name"].as_str().unwrap_or_default();
     let namespace = if found.namespace.is_empty() { "default" } else { &found.namespace };
+
     let reference = format!(
         "[{}/{}, namespace: {}, name: {}, uid: {}]",
         owner.api_version, owner.kind, found.namespace, owner.name, owner.uid
     );
     let quoted = validation::text::go_quote(&found.namespace);
+
     json!({
         "metadata": { "name": format!("{name}.{nanos:x}"), "namespace": namespace },
         "involvedObject": {
@@ -445,6 +463,7 @@ async fn change(
         resource_client.context(FIELD_MANAGER, (&object_ref.namespace, &object_ref.name));
     client.permit("patch", &context).await?;
     context.resource = written_version(client, context.resource, context.store);
+
     let another =
         || Status::not_found(resource_client.store.resource.group_resource(), &object_ref.name);
     let propose = |live: &Value| {
@@ -461,6 +480,7 @@ async fn change(
         }
         Ok(UpdatedObject { object, applied: false, uid: None })
     };
+
     let key = || context.resource.key(context.namespace, context.name);
     match Write::Update(&propose).send(&context).await {
         Ok(()) => Ok(()),

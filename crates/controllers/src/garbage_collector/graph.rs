@@ -115,6 +115,7 @@ impl Graph {
         let old_owners = old.as_ref().map(|old| old.owners.as_slice()).unwrap_or_default();
         let old_phase = old.as_ref().map_or(Phase::Live, |old| old.phase);
         let has_new_owners = old_owners != node.owners.as_slice();
+
         if has_new_owners || old_phase != node.phase {
             self.unlink(uid, old_owners);
             self.link(uid, &node);
@@ -123,11 +124,13 @@ impl Graph {
         if has_new_owners && !node.owners.is_empty() {
             self.tasks.insert(Task::Check(Arc::clone(uid)));
         }
+
         self.prefixes.insert(Arc::clone(&node.object_ref.prefix));
         let owners = old_owners.iter().chain(&node.owners);
         let owners: Vec<Uid> = owners.map(|owner| Arc::clone(&owner.uid)).collect();
         let phase = node.phase;
         self.nodes.insert(Arc::clone(uid), node);
+
         if old_phase != phase {
             self.enter(uid, phase);
         }

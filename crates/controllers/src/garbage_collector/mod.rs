@@ -160,6 +160,7 @@ impl Collector {
         | Job::Finish { object_ref }
         | Job::Orphan { object_ref, .. }) = &job;
         let Some(store) = self.informer.store(&object_ref.prefix).map(Arc::clone) else { return };
+
         let dependents = match &job {
             Job::Orphan { dependents, .. } => dependents.as_slice(),
             _ => &[],
@@ -170,6 +171,7 @@ impl Collector {
                 .map(|store| (Arc::clone(&object_ref.prefix), Arc::clone(store)))
         });
         let stores: StoresByPrefix = stores.collect();
+
         let actor = Arc::clone(&self.actor);
         let delayed = if actor.needs_admission(&store, object_ref) {
             Some(object_ref)
@@ -178,6 +180,7 @@ impl Collector {
                 stores.get(&dependent.prefix).is_some_and(|it| actor.needs_admission(it, dependent))
             })
         };
+
         let paced: Arc<str> = format!("{} in {}", object_ref.prefix, object_ref.namespace).into();
         let converted_owner = self.converted_owner(&task);
         let lane = match converted_owner.as_ref().or(delayed.map(|it| &it.prefix)) {
@@ -187,6 +190,7 @@ impl Collector {
         if lane.is_some_and(|(name, running_max)| !self.lanes.enter(name, &task, running_max)) {
             return;
         }
+
         self.passes.remove(&task);
         // The other jobs depend on a list of dependents, which must not grow old.
         let slot = if matches!(job, Job::Check { .. }) {
@@ -198,6 +202,7 @@ impl Collector {
             // The first pause opens the lane, so it has room.
             self.lanes.enter(&paced, &task, CONCURRENCY.get());
         }
+
         self.in_flight.insert(task.clone());
         self.running.push(Box::pin(async move {
             if let Some(slot) = slot {
@@ -237,6 +242,7 @@ impl Collector {
             self.in_flight.remove(&task);
             self.lanes.leave(&task).into_iter().for_each(|next| self.graph.requeue(next));
         }
+
         let keeps_back_off = matches!(
             outcome,
             Outcome::NeedsSurvey | Outcome::Listed(_) | Outcome::Passed(_) | Outcome::Failed(_)
@@ -244,6 +250,7 @@ impl Collector {
         if !keeps_back_off {
             self.failed.done(&task);
         }
+
         match outcome {
             Outcome::Done => {
                 // The deletion of an owner whose kind is not watched yet causes no event.

@@ -70,11 +70,13 @@ pub(super) fn plan(graph: &Graph, root: &Uid, objects: &[RemoteObject]) -> Vec<S
             by_owner.entry(reference.text("uid")).or_default().push((object, blocks));
         }
     }
+
     let mut owners = match graph.phase_of(root) {
         Some(Phase::Foreground) => vec![(Uid::clone(root), FOREGROUND)],
         Some(Phase::Orphaning) => vec![(Uid::clone(root), ORPHAN)],
         _ => Vec::new(),
     };
+
     let mut steps = Vec::new();
     let mut visited = BTreeSet::new();
     while let Some((owner, finalizer)) = owners.pop() {
@@ -102,6 +104,7 @@ pub(super) fn plan(graph: &Graph, root: &Uid, objects: &[RemoteObject]) -> Vec<S
             steps.push(Step { object: object.clone(), action, holds });
         }
     }
+
     // Dependents come before their owners.
     steps.reverse();
     steps
@@ -143,6 +146,7 @@ async fn take(actor: &Actor, step: &Step) -> Result<bool, StepError> {
     if object.is_unreachable {
         return Err(StepError::Unreachable(object.source.api_service.clone()));
     }
+
     let mut finalizers = metadata::finalizers(&object.value);
     let verdict = match &step.action {
         Action::Wait => Verdict::Keep,
@@ -159,6 +163,7 @@ async fn take(actor: &Actor, step: &Step) -> Result<bool, StepError> {
             return Ok(false);
         }
     };
+
     match verdict {
         Verdict::Keep | Verdict::Recheck | Verdict::Survey | Verdict::BreakCycle => Ok(false),
         Verdict::Release(owners) => {

@@ -142,6 +142,7 @@ impl RemoteLists {
         let client = &self.client;
         let mut found = Discovered::default();
         let Some(aggregator) = &client.aggregator else { return found };
+
         let served = client.served();
         let listing = aggregator.listing();
         let mut seen = BTreeSet::new();
@@ -164,6 +165,7 @@ impl RemoteLists {
                 }
             }
         }
+
         found
     }
 
@@ -181,6 +183,7 @@ impl RemoteLists {
                 tried.clear();
                 continue;
             }
+
             let found = self.discover("");
             let ids = BTreeSet::from_iter(found.sources.iter().map(|it| it.id.clone()));
             if ids != tried || Instant::now() >= due {
@@ -188,10 +191,12 @@ impl RemoteLists {
                     found.unavailable.contains(&key.0)
                         || found.sources.iter().any(|source| source.key() == *key)
                 });
+
                 let mut lists = Vec::new();
                 for source in &found.sources {
                     lists.push(self.list_once(source, "", REFRESH_TIMEOUT));
                 }
+
                 let began = Instant::now();
                 // Each round starts new watches, which replace any that hang.
                 watches = Box::pin(self.watch_all(found.sources.clone()));
@@ -199,6 +204,7 @@ impl RemoteLists {
                     lists = join_all(lists) => lists,
                     never = &mut watches => match never {},
                 };
+
                 self.forget_watched_before(began, &found, &lists);
                 self.remember(&found, "", lists);
                 (tried, due) = (ids, Instant::now() + RECHECK);
@@ -344,6 +350,7 @@ impl RemoteLists {
                 Ok(objects) => return Ok(objects),
                 Err(error) => error,
             };
+
             let Some(wait) = self.wait_after(source, &error, began.elapsed(), longest_wait) else {
                 if self.log_limit.admit(api_service).is_some() {
                     tracing::warn!(
@@ -354,6 +361,7 @@ impl RemoteLists {
                 }
                 return Err(error);
             };
+
             longest_wait = wait;
             self.log_wait(api_service, wait, &error.to_string());
             sleep(RETRY).await;
@@ -388,6 +396,7 @@ impl RemoteLists {
         if !self.is_registered(source) {
             return None;
         }
+
         let mut histories = self.histories.lock();
         let history = histories.entry(source.key()).or_default();
         let wait = match error {
@@ -399,6 +408,7 @@ impl RemoteLists {
             }
             ListError::Failed(_) => FAILING_SERVER_WAIT,
         };
+
         let wait = wait.max(earlier_wait);
         if history.waited >= wait {
             return None;
@@ -446,6 +456,7 @@ impl RemoteLists {
             found.unavailable.contains(&it.source.api_service)
                 || found.sources.iter().any(|source| source.id == it.source.id)
         });
+
         for (source, list) in found.sources.iter().zip(lists) {
             let Ok(values) = list else { continue };
             earlier.retain(|it| it.source.id != source.id);
@@ -453,6 +464,7 @@ impl RemoteLists {
                 known.push(RemoteObject::new(source, value));
             }
         }
+
         known.extend(earlier.into_iter().map(|it| RemoteObject { is_unreachable: true, ..it }));
     }
 }

@@ -45,6 +45,7 @@ impl Collector {
         if !*self.surveys.are_needed.get_or_insert_with(has_servers) {
             return Some(job);
         }
+
         let uid = task.uid();
         // Below a waiting owner, an object is deleted in the foreground if it has any dependent.
         if let Job::Check { dependents, .. } = &mut job {
@@ -57,6 +58,7 @@ impl Collector {
                 return Some(job);
             }
         }
+
         let namespace = self.graph.namespace_of(uid)?.to_owned();
         match self.passes.get(task) {
             Some(Pass::Clear { has_dependents }) => {
@@ -71,6 +73,7 @@ impl Collector {
                 return None;
             }
         }
+
         if self.lanes.enter(&Arc::from("aggregated dependents"), task, IN_FLIGHT_MAX) {
             let actor = Arc::clone(&self.actor);
             let task = task.clone();

@@ -254,13 +254,16 @@ proptest! {
             let owners: Vec<_> = owners.iter().map(|(to, blocks)| (to.as_str(), *blocks)).collect();
             cluster.add(&object.to_string(), &owners);
         }
+
         for (object, propagation, settle) in deletions {
             if settle {
                 cluster.settle();
             }
             cluster.delete(&uid(&object.to_string()), propagation);
         }
+
         cluster.settle();
+
         for (name, node) in &cluster.objects {
             prop_assert_eq!(node.phase, Phase::Live, "{} waits for ever", name);
             for owner in &node.owners {
@@ -283,9 +286,11 @@ proptest! {
             let owners: Vec<_> = owners.iter().map(|to| (to.as_str(), true)).collect();
             cluster.add(&object.to_string(), &owners);
         }
+
         let before = cluster.objects.clone();
         cluster.delete(&uid(&deleted.to_string()), propagation);
         cluster.settle();
+
         for (name, node) in before {
             let gone = !cluster.objects.contains_key(&name);
             let lost_all = !node.owners.is_empty()

@@ -55,9 +55,11 @@ pub(super) fn judge(candidate: Candidate, owners: &[(Uid, OwnerState)]) -> Verdi
     if candidate.is_terminating || owners.is_empty() || any(OwnerState::Unresolvable) {
         return Verdict::Keep;
     }
+
     if any(OwnerState::Unknown) {
         return Verdict::Recheck;
     }
+
     let remains = |state: &OwnerState| matches!(state, OwnerState::Solid | OwnerState::Aggregated);
     if any(OwnerState::Orphaning) || owners.iter().any(|(_, state)| remains(state)) {
         let others = owners.iter().filter(|(_, state)| !remains(state));
@@ -68,6 +70,7 @@ pub(super) fn judge(candidate: Candidate, owners: &[(Uid, OwnerState)]) -> Verdi
             (true, false) => Verdict::Keep,
         };
     }
+
     match (any(OwnerState::Waiting), candidate.dependents) {
         (true, Dependents::Waiting) => Verdict::BreakCycle,
         (true, Dependents::Unlisted) => Verdict::Survey,

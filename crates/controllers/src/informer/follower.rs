@@ -43,9 +43,11 @@ pub(crate) fn follow(
     if stores.is_empty() {
         return;
     }
+
     let mut follower = Follower::new(in_force.follow(rules, &stores), stores);
     let seen = follower.take_events();
     follower.apply(seen, &mut apply);
+
     client.spawn(async move {
         loop {
             follower.changed().await;

@@ -43,6 +43,7 @@ pub(super) async fn empty(
         .filter(|store| store.resource.described.namespaced)
         .filter_map(|store| Some((preferred::version(&namespaces.client, &served, store)?, store)))
         .partition(|(_, store)| is_pods(store));
+
     for (resource, store) in pods {
         if content.may_wait(resource) {
             slot.release();
@@ -52,6 +53,7 @@ pub(super) async fn empty(
     if content.remains.lock().has_objects() {
         return Ok(content.remains.into_inner());
     }
+
     let mut delayed = Vec::new();
     let mut result = Ok(());
     for (resource, store) in others {
@@ -64,6 +66,7 @@ pub(super) async fn empty(
             result = result.and(Err(error));
         }
     }
+
     slot.release();
     let (delayed, aggregated) =
         tokio::join!(join_all(delayed), Box::pin(content.delete_aggregated(&served)));
@@ -122,11 +125,13 @@ impl Content<'_> {
         if entries.is_empty() || !self.is_terminating().await? {
             return Ok(());
         }
+
         let plural = &resource.described.plural;
         let group = &resource.kind.group;
         if !self.may_delete(group, &resource.kind.version, plural).await {
             return Ok(());
         }
+
         // Kubernetes lists the collection first, so one failed conversion keeps all of it.
         if resource.reviewed.is_some()
             && entries.iter().any(|entry| !is_waiting(store, &entry.object))
@@ -136,6 +141,7 @@ impl Content<'_> {
             self.remains.lock().add_failure(plural, group, message);
             return Ok(());
         }
+
         let wait_for =
             |object: &Object| self.remains.lock().add(plural, group, &object.metadata.finalizers);
         entries.sort_unstable_by(|one, other| one.key.as_str().cmp(other.key.as_str()));
@@ -145,10 +151,12 @@ impl Content<'_> {
                 tokio::task::consume_budget().await;
                 continue;
             }
+
             if let Some(time) = store.cache.deletion_slot(entry.key.as_str()) {
                 self.slot.release();
                 tokio::time::sleep_until(time).await;
             }
+
             match self.delete(resource, store, &entry).await {
                 Ok(Deleted::Gone(_)) => {}
                 Ok(Deleted::Waiting(object)) => wait_for(&object),
@@ -189,6 +197,7 @@ impl Content<'_> {
     async fn delete_aggregated(&self, served: &Served) -> Result<(), Error> {
         let client = &self.namespaces.client;
         let Some(aggregator) = &client.aggregator else { return Ok(()) };
+
         let listing = aggregator.listing();
         let mut emptied = BTreeSet::new();
         for (api_service, object) in preferred::aggregated_versions(served) {
@@ -204,6 +213,7 @@ impl Content<'_> {
                 self.remains.lock().add_undiscovered(group, spec.text("version"));
                 continue;
             };
+
             for plural in plurals {
                 let is_first = emptied.insert((group.to_owned(), plural.clone()));
                 if !is_first
@@ -213,6 +223,7 @@ impl Content<'_> {
                 {
                     continue;
                 }
+
                 let left = remote.delete_all(&plural).await;
                 let mut remains = self.remains.lock();
                 match left {

@@ -102,9 +102,11 @@ async fn empty_and_finalize(
     let begun = Instant::now();
     // The name may belong to a new namespace by now.
     let Some(uid) = terminating_uid(namespaces, name).await? else { return Ok(Outcome::Done) };
+
     wait_for_creates(&namespaces.client, name).await;
     namespaces.client.rules.catch_up().await?;
     let remains = empty(namespaces, name, &attempt.slot).await?;
+
     if remains.is_empty() {
         let finalized = finalize(namespaces, name, &uid).await;
         // If the namespace stays, its conditions must not name what is gone.
@@ -112,6 +114,7 @@ async fn empty_and_finalize(
         finalized?;
         return Ok(Outcome::Done);
     }
+
     update_status(namespaces, attempt, name, &uid, &remains).await?;
     if let Some(causes) = remains.causes() {
         return Err(Failure::Blocked(causes));
@@ -134,6 +137,7 @@ async fn update_status(
     if cached.is_none_or(|cached| remains.reported(&cached, &now).is_none()) {
         return Ok(());
     }
+
     let change = |object: &mut Value| {
         if metadata::is_being_deleted(object)
             && let Some(reported) = remains.reported(object, &now)
@@ -141,6 +145,7 @@ async fn update_status(
             *object = reported;
         }
     };
+
     let write = Write::Edit { uid: Some(uid), change: &change };
     match attempt.restore(&context, remains, write).await {
         Err(Failure::Outdated) => Ok(()),
@@ -159,6 +164,7 @@ async fn finalize(namespaces: &ResourceClient, name: &str, uid: &str) -> Result<
             finalizers.retain(|finalizer| finalizer != FINALIZER);
         }
     };
+
     let write = Write::Edit { uid: Some(uid), change: &change };
     namespaces.client.permit(write.verb(), &context).await?;
     let Err(status) = write.send(&context).await else { return Ok(()) };

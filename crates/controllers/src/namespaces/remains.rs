@@ -70,6 +70,7 @@ impl Remains {
         if self.is_empty() && namespace["status"]["conditions"].is_null() {
             return None;
         }
+
         let resources = self.resources.iter().map(|((plural, group), count)| {
             format!("{plural}.{group} has {count} resource instances")
         });
@@ -77,6 +78,7 @@ impl Remains {
             .finalizers
             .iter()
             .map(|(name, count)| format!("{name} in {count} resource instances"));
+
         let wanted = [
             condition(
                 "NamespaceDeletionDiscoveryFailure",
@@ -142,6 +144,7 @@ fn with_conditions(namespace: &Value, wanted: &[Value], now: &str) -> Option<Val
         if known.as_deref().is_some_and(same) {
             continue;
         }
+
         let mut condition = wanted.clone();
         condition["lastTransitionTime"] = json!(now);
         match known {
@@ -149,6 +152,7 @@ fn with_conditions(namespace: &Value, wanted: &[Value], now: &str) -> Option<Val
             None => conditions.push(condition),
         }
     }
+
     if conditions == stored {
         return None;
     }

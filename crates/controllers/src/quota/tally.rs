@@ -35,6 +35,7 @@ impl Tallies {
             *tally =
                 Tally { specs, objects: Vec::new(), usages: vec![Amounts::new(); quotas.len()] };
         }
+
         let added = usages(store, quotas, only_in(&objects, &tally.objects));
         let removed = usages(store, quotas, only_in(&tally.objects, &objects));
         for ((usage, added), removed) in tally.usages.iter_mut().zip(&added).zip(&removed) {

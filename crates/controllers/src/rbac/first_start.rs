@@ -28,6 +28,7 @@ pub(crate) async fn bootstrap_policy(client: &Client, features: Features) -> Res
     {
         return try_create_defaults(client, objects_for(features)).await;
     }
+
     let lines: Vec<_> = policy_lines(features).collect::<Result<_, _>>()?;
     let mut forms = BTreeMap::<_, Vec<_>>::new();
     for line in &lines {
@@ -44,6 +45,7 @@ async fn create_alike(clients: &[ResourceClient], lines: &[&PolicyLine]) -> Resu
     let name = metadata::text(&first, "name");
     let context = client.context(FIELD_MANAGER, namespace, name, Subresource::NONE);
     let created = async { context.create(client.canonical(&first)?).await };
+
     let Ok(model) = created.await else {
         // Another replica was first, or the store fails.
         for line in lines {
@@ -51,6 +53,7 @@ async fn create_alike(clients: &[ResourceClient], lines: &[&PolicyLine]) -> Resu
         }
         return Ok(());
     };
+
     let copy = async |line: &PolicyLine| {
         let kind = &client.store.resource.kind.kind;
         match client.store.create_copy(&model, line.name(), line.content()).await {

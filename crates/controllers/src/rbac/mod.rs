@@ -75,6 +75,7 @@ pub(crate) async fn try_start(
     for store in &stores {
         store.cache.wait_until(Freshness::Consistent).await?;
     }
+
     // The lock is held until the authorizer has the result, so that both sources of changes keep one order.
     let aggregated = Arc::new(Mutex::new(AggregatedRoles::new(has_aggregation_controller)));
     client.rules.listener.get_or_init(|| {
@@ -86,9 +87,11 @@ pub(crate) async fn try_start(
             aggregated.apply(registry, &rbac, changes);
         })
     });
+
     let planned = client.roles.planned.get_or_init(|| {
         PlannedPolicy::new(Arc::clone(rbac), stores.clone(), Arc::clone(&aggregated))
     });
+
     let rbac = Arc::clone(rbac);
     let registry = client.clone();
     follow(client, (in_force, "roles and bindings"), stores, move |changes| {
@@ -102,6 +105,7 @@ pub(crate) async fn try_start(
             planned.follow(changes);
         }
     });
+
     planned.withhold_outdated_copies();
     Ok(())
 }
@@ -162,6 +166,7 @@ async fn restore(resource_client: &ResourceClient, object: &Value) -> Result<(),
     let corrected = |live: &Value| if manifest.is_some() { None } else { reconciled(live, object) };
     // Until the manifest is applied, other replicas would grant the defaults that it removes.
     let narrowed = manifest.map(|manifest| narrowed_to(manifest, object));
+
     let write = match context.live().await? {
         None => Write::Create(narrowed.as_ref().unwrap_or(object)),
         Some(live) if corrected(&live.object.value(context.resource)).is_none() => return Ok(()),

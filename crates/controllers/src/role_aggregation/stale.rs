@@ -67,6 +67,7 @@ pub(super) fn stale_roles(mut roles: Vec<Value>) -> BTreeMap<String, Vec<Arc<Val
     let numbered = |role: &Value| role.items("rules").iter().map(|it| table.number(it)).collect();
     let mut rules: Vec<Vec<usize>> = roles.iter().map(numbered).collect();
     let wholes: Vec<_> = (0..roles.len()).filter_map(|it| Whole::at(it, &roles)).collect();
+
     let mut due: Vec<_> = wholes.iter().collect();
     let mut stale = BTreeSet::new();
     for _ in 0..wholes.len() {
@@ -84,6 +85,7 @@ pub(super) fn stale_roles(mut roles: Vec<Value>) -> BTreeMap<String, Vec<Arc<Val
             stale.insert(position);
         }
     }
+
     let rules_of =
         |role: usize| rules[role].iter().map(|it| Arc::clone(&table.rules[*it])).collect();
     stale.into_iter().map(|role| (name(&roles[role]).to_owned(), rules_of(role))).collect()

@@ -87,10 +87,12 @@ impl Attempt<'_> {
         Box::pin(async move {
             let permitted = self.runtime.client.permit(write.verb(), context).await;
             permitted.map_err(|status| Failure::Blocked(status.message))?;
+
             let needed_admission = write.needs_admission(context);
             if needed_admission {
                 self.slot.release();
             }
+
             let Err(status) = write.send(context).await else {
                 if matches!(write, Write::Delete { .. }) {
                     let key = context.resource.key(context.namespace, context.name);
@@ -98,6 +100,7 @@ impl Attempt<'_> {
                 }
                 return Ok(());
             };
+
             Err(if matches!(status.code, 404 | 409) || is_namespace_terminating(&status) {
                 Failure::Outdated
             } else if status.code == 403 || needed_admission || write.needs_admission(context) {

@@ -227,6 +227,7 @@ impl Runtime {
         let slot = Slot::acquire(&self.slots).await;
         let attempt = Attempt { runtime: self, key: &key, earlier_attempts, slot };
         let outcome = self.reconciler.reconcile(&key, &attempt).await;
+
         let keys = &self.queue.keys;
         let (error, limit) = match outcome {
             Ok(Outcome::Done) | Err(Failure::Outdated) => return keys.lock().done(&key),
@@ -238,6 +239,7 @@ impl Runtime {
             Err(Failure::Blocked(error)) => (error, BACK_OFF_MAX),
             Err(Failure::Unavailable(error)) => (error, RETRY),
         };
+
         if keys.lock().fail(&key, Instant::now(), limit) == 0 {
             log_first_failure(self.options.name, &key, &error);
         }

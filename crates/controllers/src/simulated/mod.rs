@@ -44,14 +44,17 @@ pub(crate) async fn start_with(
     has_ipv6: bool,
 ) -> Result<(), Error> {
     let Some(settings) = &enabled.simulation else { return Ok(()) };
+
     let rules = settings.options.rules.parse().map_err(Error::SimulationRules)?;
     let mut cluster = Cluster::new(*client.features());
     internal::configure(&mut cluster, rules, signer);
     internal::set_pod_events(&mut cluster, settings.options.has_pod_events);
     internal::set_ipv6(&mut cluster, has_ipv6);
+
     for resource in Resource::all().filter(|resource| !internal::is_optional(*resource)) {
         client_for(client, resource)?;
     }
+
     let failed = |status: Status| Error::SimulatedObject(Box::new(status));
     let nodes = client_for(client, Resource::Node)?;
     let version = client.features().release().git_version();
@@ -67,6 +70,7 @@ pub(crate) async fn start_with(
         let write = move || async move { add_node(&kept, node, &is_new).await };
         write_or_postpone(&nodes, &name, &postponed, write).await.map_err(failed)?;
     }
+
     let new_class = if settings.options.has_local_paths {
         internal::new_local_path_class
     } else {
@@ -86,12 +90,15 @@ pub(crate) async fn start_with(
         };
         write_or_postpone(&classes, &name, &postponed, write).await.map_err(failed)?;
     }
+
     postponed.run().await;
+
     let mut enabled = settings.controllers.clone();
     // Every token Secret would seem to have lost its account, and be deleted.
     if client_for(client, Resource::ServiceAccount).is_err() {
         enabled.retain(|index| CONTROLLERS[*index].resource != Resource::Secret);
     }
+
     let has_heartbeats = settings.options.has_heartbeats;
     client.spawn(Runner::new(client, cluster, enabled, has_heartbeats, rescale).run());
     Ok(())
@@ -120,6 +127,7 @@ async fn add_node(nodes: &ResourceClient, node: Value, is_new: &AtomicBool) -> R
         nodes.create_missing(&context, &node).await?;
         is_new.store(true, Ordering::Relaxed);
     }
+
     if !is_new.load(Ordering::Relaxed) {
         return Ok(());
     }

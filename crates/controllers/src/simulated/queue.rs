@@ -113,6 +113,7 @@ impl Queue {
         {
             self.add(key);
         }
+
         let key = self.next_key()?;
         self.large.remove(&key);
         self.due.remove(&key);

@@ -41,6 +41,7 @@ impl Rounds {
         if self.due(begun).is_none_or(|due| begun < due) {
             return offers;
         }
+
         if self.round.is_over() {
             let pods = u32::try_from(unscheduled_count(cluster)).unwrap_or(u32::MAX);
             *self = Self {
@@ -49,6 +50,7 @@ impl Rounds {
                 ..Self::default()
             };
         }
+
         while begun.elapsed() < time
             && let Some(id) = self.round.next_pod()
         {
@@ -57,6 +59,7 @@ impl Rounds {
                 offers.push((id, offer));
             }
         }
+
         self.took += begun.elapsed();
         if self.round.is_over() {
             let pause = pause_after(self.took).min(self.pause_max);

@@ -128,6 +128,7 @@ impl Runner {
                 let _stopped = self.brake.write().await;
                 let_watchers_catch_up(&pods.store).await;
             }
+
             // A write returns once the cache has it, so the events of ended tasks are here by now.
             ended.extend(std::iter::from_fn(|| self.tasks.try_join_next()));
             ended.extend(std::iter::from_fn(|| self.pauses.try_join_next()));
@@ -136,16 +137,19 @@ impl Runner {
             for (key, run, time) in ended.drain(..).flatten() {
                 self.finish_at(key, run, time);
             }
+
             self.sweep_memories();
             self.choose_active();
             self.retry_waiting_pods();
             while let Some(owners) = self.waves.take_overdue(Instant::now()) {
                 owners.into_iter().for_each(|owner| self.queue.add(owner));
             }
+
             if self.begin_batch() {
                 tokio::task::yield_now().await;
                 continue;
             }
+
             if self.tasks.is_empty() && self.pauses.is_empty() {
                 self.waves.rest();
             }
@@ -170,11 +174,13 @@ impl Runner {
     fn observe(&mut self, event: InformerEvent) {
         self.rounds.is_wanted |=
             devices::observe(internal::device_claims(&mut self.cluster), &event);
+
         if let Some(kind) = references::observe(internal::references(&mut self.cluster), &event) {
             let affected = internal::readers_of(&self.cluster, kind);
             self.rounds.is_wanted |= affected.may_fit;
             self.enqueue(affected.ids, None);
         }
+
         match event {
             InformerEvent::Changed(store, event) => {
                 let Some(resource) = resource_of(&store) else { return };
@@ -193,6 +199,7 @@ impl Runner {
         // After a restore of etcd, a resourceVersion can stand for other content.
         let resets = store.cache.resets();
         let was_reset = self.resets.insert(resource, resets) != Some(resets);
+
         let mut missing = BTreeSet::from_iter(self.cluster.ids(resource));
         for entry in entries {
             let id = id_of(resource, entry);
@@ -209,6 +216,7 @@ impl Runner {
                 self.replace(&id, source_of(store, entry));
             }
         }
+
         missing.iter().for_each(|id| self.replace(id, None));
     }
 
@@ -225,6 +233,7 @@ impl Runner {
             self.rounds = Rounds::default();
             return;
         };
+
         // Each rejected binding frees a node, and would cut short the back-off of the others.
         let take_part =
             |id: &Id| !self.memories.get(&(id.clone(), index)).is_some_and(Memory::is_retrying);
@@ -296,6 +305,7 @@ impl Runner {
         };
         let manager = is_held(&mut self.manager_lease, "kube-controller-manager");
         let scheduler = is_held(&mut self.scheduler_lease, "kube-scheduler");
+
         let leads = self.client.leads.load(Ordering::Relaxed);
         let active = self.enabled.iter().copied().filter(|index| {
             leads
@@ -306,6 +316,7 @@ impl Runner {
                     Program::Kubelet | Program::Provider => true,
                 }
         });
+
         if !active.clone().eq(self.active.iter().copied()) {
             self.active = active.collect();
             self.rounds.is_wanted = true;
@@ -329,16 +340,19 @@ impl Runner {
         let Some(key) = self.queue.begin(begun) else {
             return false;
         };
+
         if !self.active.contains(&key.1) {
             self.memories.remove(&key);
             self.leave_wave(&key);
             self.queue.finish(key, None);
             return true;
         }
+
         let id = &key.0;
         let controller = &CONTROLLERS[key.1];
         let memory = self.memories.get(&key).cloned().unwrap_or_default();
         let mut run = Run::new(controller, &self.cluster, id, memory, now(&self.client));
+
         if run.competes_for_room() && self.rounds.due(begun).is_some() {
             // The pod must not overtake those that wait. The next round has it in its place.
             self.rounds.is_wanted = true;
@@ -346,15 +360,18 @@ impl Runner {
             self.queue.finish(key, None);
             return true;
         }
+
         let pause = Some(begun.elapsed()).filter(|took| *took > LONG_PLAN).map(pause_after);
         self.log_once(&key, &run);
         self.waves.count(run.size());
         self.writes_in_a_row += run.size();
         self.cluster.reserve(id, &run.plan);
+
         if run.is_empty() && pause.is_none() {
             self.finish(key, run);
             return true;
         }
+
         self.join_wave(&key);
         let pace = if is_owner(id.resource) {
             self.queue.add_weight(&key, run.size());
@@ -362,6 +379,7 @@ impl Runner {
         } else {
             Pace::default()
         };
+
         let brake = Arc::clone(&self.brake);
         let writer = Writer::new(
             &self.client,
@@ -405,17 +423,20 @@ impl Runner {
 
     fn finish(&mut self, key: Key, run: Run) {
         self.rounds.is_wanted |= internal::release(&mut self.cluster, &key.0, &run.plan);
+
         let now = now(&self.client);
         let (memory, again) = run.finish(now);
         match memory {
             Some(memory) => self.memories.insert(key.clone(), memory),
             None => self.memories.remove(&key),
         };
+
         let wait = again.map(|time| Duration::from_millis((time - now).try_into().unwrap_or(0)));
         if wait == Some(Duration::ZERO) {
             let workload = internal::workload_of(&self.cluster, &key.0);
             self.add(key.clone(), workload.as_ref());
         }
+
         self.leave_wave(&key);
         let later = wait.filter(|wait| !wait.is_zero());
         self.queue.finish(key, later.and_then(|wait| Instant::now().checked_add(wait)));

@@ -79,6 +79,7 @@ impl Writer {
         // The next controller may react to a write, and record its events, before this run ends.
         let begun = now(&self.client);
         let ticks = self.events.reserve_ticks(run.events_max(), begun);
+
         while let Some(mut step) = run.next_step() {
             if step.write.verb == Verb::Create && step.write.resource == Resource::Pod {
                 pace.wait_for_room().await;
@@ -90,6 +91,7 @@ impl Writer {
             {
                 self.log_refusal(&run.plan.subject, status);
             }
+
             let response = response.map_err(|status| match status {
                 Status { reason: Some(Reason::Conflict | Reason::NotFound), .. }
                     if step.write.verb != Verb::Create =>
@@ -100,10 +102,12 @@ impl Writer {
             });
             run.record(step, response, now(&self.client));
         }
+
         for (mut event, tick) in run.take_events(begun).into_iter().zip(ticks) {
             let Ok(events) = ResourceClient::find(&self.client, "", "events") else { return };
             event.object["metadata"]["name"] =
                 stored_name(&events.store, &event.object, tick).into();
+
             let [namespace, name] =
                 ["namespace", "name"].map(|field| metadata::text(&event.object, field));
             if !events.needs_admission(namespace, name, Subresource::NONE) {
@@ -150,15 +154,18 @@ impl Writer {
             ["namespace", "name"].map(|field| metadata::text(&object, field).to_owned());
         let subresource =
             if verb == Verb::UpdateStatus { Subresource::STATUS } else { Subresource::NONE };
+
         let mut context = client.context(self.manager, &namespace, &name, subresource);
         let uid = metadata::uid(&object);
         context.options.user = Some(Arc::clone(&self.user));
         context.options.dry_run = step.is_dry_run;
         context.options.recorder = Some(Arc::new(Unrecorded));
+
         self.authorize(request_of(step), &context).await?;
         if let Some(rescale) = self.rescale.filter(|_| step.is_scale) {
             return rescale(context, object).await.map(|()| Value::Null);
         }
+
         let decode =
             |object| context.decode(object).map(|(object, _)| object).map_err(Status::bad_request);
         match verb {
@@ -235,10 +242,12 @@ impl Writer {
         let [namespace, name] = ["namespace", "name"].map(|field| metadata::text(new, field));
         let mut context = events.context(self.manager, namespace, name, Subresource::NONE);
         context.options.user = write_needs_admission(&context).then(|| Arc::clone(&self.user));
+
         if events.store.cache.peek(&context.resource.key(namespace, name)).is_none() {
             self.authorize(("create", ""), &context).await?;
             return events.create_missing(&context, new).await;
         }
+
         let repeated = |live: &Value| {
             let mut object = live.clone();
             object.set("count", live.int("count").unwrap_or(1).min(i64::from(i32::MAX) - 1) + 1);

@@ -107,10 +107,13 @@ pub(super) async fn create_in_new_store(client: &Client, required: &[SystemObjec
         |it: &&SystemObject| it.plural == PLURAL && it.object["spec"]["group"].is_string();
     let mut alike = required.iter().filter(is_alike);
     let first = alike.next()?;
+
     let services = ResourceClient::find(client, GROUP, PLURAL).ok()?;
     services.store.cache.peek_list().entries.is_empty().then_some(())?;
+
     let context = services.context(FIELD_MANAGER, "", &first.name, Subresource::NONE);
     let model = context.create(services.canonical(&first.object).ok()?).await.ok()?;
+
     let status = model.item_value()["status"].to_string();
     let copy = async |it: &SystemObject| {
         let content = format!(r#""spec":{},"status":{status}"#, it.object["spec"]);

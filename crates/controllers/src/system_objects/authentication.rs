@@ -58,6 +58,7 @@ pub(super) async fn start(
 ) {
     // The resource may be disabled.
     let Ok(config_maps) = ResourceClient::find(client, "", "configmaps") else { return };
+
     let clock = Arc::clone(&client.clock);
     let first_try = CancellationToken::new();
     let tried = first_try.clone().drop_guard();
@@ -83,6 +84,7 @@ pub(super) async fn start(
             }
         }
     });
+
     match Postponed::batch(client, "kube-system") {
         Some(batch) => batch.add(client, format!("configmaps {NAME}"), move || async move {
             first_try.cancelled().await;
@@ -105,6 +107,7 @@ async fn publish(
         // Another replica may be first, so the update follows in any case.
         config_maps.create_missing(&context, &object).await?;
     }
+
     let change = |live: &Value| {
         let mut data = merged(&live["data"], proxy, cas, now);
         let bytes = data.iter().map(|(key, text)| key.len() + text.as_str().map_or(0, str::len));
@@ -129,9 +132,11 @@ fn merged(stored: &Value, proxy: &FrontProxy, cas: &TrustedCas, now: i64) -> Map
             data.insert(key.to_owned(), bundle.into());
         }
     }
+
     if !data.contains_key(FRONT_PROXY_CA) {
         return data;
     }
+
     for (key, own) in [
         ("requestheader-allowed-names", &proxy.allowed_names),
         ("requestheader-extra-headers-prefix", &proxy.extra_header_prefixes),
@@ -146,6 +151,7 @@ fn merged(stored: &Value, proxy: &FrontProxy, cas: &TrustedCas, now: i64) -> Map
             data.insert(key.to_owned(), json!(names).to_string().into());
         }
     }
+
     data.sort_keys();
     data
 }

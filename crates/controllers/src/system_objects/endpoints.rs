@@ -85,12 +85,14 @@ impl EndpointReconciler {
                  Set --advertise-address"
             );
         }
+
         // They run side by side, because a webhook can delay the objects for longer than a lease lasts.
         let maintained = Notify::new();
         tokio::join!(
             self.keep_lease(&maintained, &stopping),
             self.keep_objects(&maintained, &stopping)
         );
+
         loop {
             match Box::pin(self.leave()).await {
                 Ok(true) => break,
@@ -98,6 +100,7 @@ impl EndpointReconciler {
                 Err(_) => tokio::time::sleep(PERIOD).await,
             }
         }
+
         // A replica of an earlier version lists itself only once it leads.
         leadership::hand_over(&self.client).await;
     }
@@ -179,12 +182,14 @@ impl EndpointReconciler {
             let Some(wanted) = wanted else { return Ok(true) };
             return self.create(&context, wanted).await;
         };
+
         let version = metadata::text(&cached, "resourceVersion");
         if let Some(wanted) = wanted.filter(|wanted| has_other_family(&cached, wanted)) {
             delete(&context, version.to_owned()).await?;
             self.create(&context, wanted).await?;
             return Ok(false);
         }
+
         let canonical = wanted.map(|wanted| objects.canonical(&wanted.object)).transpose()?;
         let corrected = |live: &Value| match wanted.zip(canonical.as_ref()) {
             Some((wanted, canonical)) => reconcile(live, canonical, wanted.kept),
@@ -193,6 +198,7 @@ impl EndpointReconciler {
         if corrected(&cached).is_none() {
             return Ok(true);
         }
+
         let unless_changed = |live: &Value| {
             if metadata::text(live, "resourceVersion") == version { corrected(live) } else { None }
         };

@@ -89,9 +89,11 @@ async fn restore(client: &Client, required: &SystemObject) -> Result<(), Status>
     let Ok(resource_client) = ResourceClient::find(client, required.group, required.plural) else {
         return Ok(());
     };
+
     let namespace = required.namespace;
     let name = &required.name;
     let context = resource_client.context(FIELD_MANAGER, namespace, name, Subresource::NONE);
+
     let mut live = context.live().await?;
     if let Some(stale) = live.take_if(|live| {
         !required.kept.is_empty()
@@ -99,6 +101,7 @@ async fn restore(client: &Client, required: &SystemObject) -> Result<(), Status>
     }) {
         delete(&context, stale.modified.to_string()).await?;
     }
+
     if live.is_none() {
         let mut object = required.object.clone();
         object.take_member("status");
@@ -107,6 +110,7 @@ async fn restore(client: &Client, required: &SystemObject) -> Result<(), Status>
         let wanted = resource_client.canonical(&required.object)?;
         write(&context, |live| reconcile(live, &wanted, required.kept)).await?;
     }
+
     if required.object["status"].is_null() {
         return Ok(());
     }

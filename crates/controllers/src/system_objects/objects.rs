@@ -99,6 +99,7 @@ impl Cluster {
                 group_versions.push(each);
             }
         }
+
         let has_cidr = client.features().on(Gate::MultiCIDRServiceAllocator);
         Self {
             service_address: info.service_address.unwrap_or(DEFAULT_ADDRESS),
@@ -230,6 +231,7 @@ pub(super) fn endpoints(addresses: &[IpAddr], port: u16) -> Vec<SystemObject> {
     let port = json!({ "name": "https", "port": port, "protocol": "TCP" });
     let in_subset = |address: &IpAddr| json!({ "ip": address.to_string() });
     let in_slice = |address: &IpAddr| json!({ "addresses": [address.to_string()], "conditions": { "ready": true } });
+
     let old = json!({
         "metadata": {
             "name": "kubernetes",
@@ -237,6 +239,7 @@ pub(super) fn endpoints(addresses: &[IpAddr], port: u16) -> Vec<SystemObject> {
         },
         "subsets": [{ "addresses": Value::from_iter(addresses.iter().map(in_subset)), "ports": [port] }],
     });
+
     let slice = json!({
         "metadata": {
             "name": "kubernetes",
@@ -246,6 +249,7 @@ pub(super) fn endpoints(addresses: &[IpAddr], port: u16) -> Vec<SystemObject> {
         "endpoints": Value::from_iter(addresses.iter().map(in_slice)),
         "ports": [port],
     });
+
     vec![
         SystemObject::new("", "endpoints", old).within("default").keeping(&["/subsets"]),
         SystemObject::new("discovery.k8s.io", "endpointslices", slice)

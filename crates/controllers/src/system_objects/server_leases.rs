@@ -56,6 +56,7 @@ impl ServerLeases {
             let since = same.map_or_else(Instant::now, |(_, since)| *since);
             self.seen.insert(lease.key.clone(), (lease.modified, since));
         }
+
         let own = stored.iter().find(|lease| Some(&lease.key) == self.own.as_ref());
         let is_due = own.is_none() || self.renewed.is_none_or(|it| it.elapsed() >= RENEWED_AFTER);
         if is_due && let Some(key) = self.own.clone() {
@@ -67,6 +68,7 @@ impl ServerLeases {
             self.commit(change).await?;
             self.renewed = Some(Instant::now());
         }
+
         for lease in stored.iter().filter(|lease| Some(&lease.key) != self.own.as_ref()) {
             let seen = self.seen.get(&lease.key);
             let has_expired = seen.is_some_and(|(_, since)| since.elapsed() >= EXPIRES_AFTER);
@@ -76,6 +78,7 @@ impl ServerLeases {
                 self.delete(lease).await?;
             }
         }
+
         self.is_starting = false;
         Ok(())
     }

@@ -41,6 +41,7 @@ pub(crate) async fn start_system_objects(
     let mut endpoints = None;
     required.retain(|it| keeps_endpoints || !["endpoints", "endpointslices"].contains(&it.plural));
     required.retain(|it| keeps_account || it.plural != "serviceaccounts");
+
     if client.has_replicas() {
         // Until its Lease says otherwise.
         client.leads.store(false, Ordering::Relaxed);
@@ -48,11 +49,13 @@ pub(crate) async fn start_system_objects(
             endpoints = EndpointReconciler::take_over(client, &cluster, &mut required);
         }
     }
+
     api_services::undo_edits(client, &mut required);
     let is_postponed = client.rules.postponed.is_some();
     if !is_postponed {
         api_services::create_in_new_store(client, &required).await;
     }
+
     // Repair first: a crash may have leaked the ClusterIP of a Service that is created below.
     let end = Instant::now() + if client.has_replicas() { FIRST_PASS_MAX } else { Duration::ZERO };
     loop {
@@ -67,9 +70,11 @@ pub(crate) async fn start_system_objects(
         }
         tokio::time::sleep(RETRY).await;
     }
+
     api_services::keep_edits(&mut required);
     let proxy = info.front_proxy.map(|(proxy, _)| proxy.clone()).unwrap_or_default();
     authentication::start(client, proxy, cas).await;
+
     let kept = client.clone();
     client.spawn(async move {
         loop {
