@@ -28,9 +28,9 @@ const FIELD_MANAGER: &str = "kube-apiserver";
 /// Changes of Services and EndpointSlices within this window share one check.
 const BATCH_WINDOW: Duration = Duration::from_millis(5);
 
-/// Hands all APIServices to the aggregator and checks them: now, whenever one of them changes, and
-/// when a server is due to be called again. A change of a Service or an EndpointSlice checks only
-/// those that name a Service.
+/// Passes all APIServices to the aggregator, and checks their availability: at the start, whenever
+/// an APIService changes, and when an aggregated server's next check is due. A change of a Service
+/// or an EndpointSlice rechecks only the APIServices that refer to a Service.
 pub fn start(client: &Client, aggregator: Arc<Aggregator>) -> Result<(), String> {
     try_start(client, aggregator).map_err(|error| error.to_string())
 }
@@ -62,7 +62,8 @@ fn is_watched(store: &ObjectStore) -> bool {
 struct Controller {
     api_services: ResourceClient,
     aggregator: Arc<Aggregator>,
-    /// By name, as the aggregator has them. Local ones whose status is right are left out.
+    /// The APIServices to check, by name, as they were last passed to the aggregator. Local
+    /// APIServices whose status is up to date are left out.
     to_check: Mutex<BTreeMap<String, Arc<Value>>>,
 }
 
@@ -71,7 +72,9 @@ impl Reconciler for Controller {
         match event {
             InformerEvent::Changed(store, _) if !holds_api_services(store) => {
                 let time = Instant::now() + BATCH_WINDOW;
-                self.to_check.lock().keys().for_each(|name| queue.add_at(name, time));
+                for name in self.to_check.lock().keys() {
+                    queue.add_at(name, time);
+                }
             }
             _ => queue.request_scan(),
         }
@@ -155,7 +158,8 @@ async fn check(client: &Client, api_service: &Value, remote: Option<&Remote>) ->
 
 /// Whether this replica must write the status.
 fn is_outdated(client: &Client, object: &Value, found: &Availability) -> bool {
-    // Replicas that reach a server differently would overwrite each other without end.
+    // Only the leader writes the status of a non-local APIService. Replicas whose checks have
+    // different results would otherwise overwrite each other forever.
     let is_left_to_leader = found.reason != "Local" && !client.leads.load(Ordering::Relaxed);
     let now = client.clock.timestamp().to_string();
     !is_left_to_leader && status(&object["status"], found, &now).is_some()

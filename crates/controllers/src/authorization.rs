@@ -1,8 +1,9 @@
 //! Authorizes the controllers' writes.
 //!
-//! An explicit denial always stops a write. The lack of a permission does so only under RBAC, and only if
-//! the default roles grant it. So the controllers also work in modes that have no roles, and so do the
-//! simulated programs for which Kubernetes has none.
+//! An explicit denial always stops a write. A missing permission stops it only if RBAC is enabled
+//! and the default roles grant that permission, which means that someone has revoked it. So the
+//! controllers also work in authorization modes without roles, and so do the simulated components
+//! for which Kubernetes has no default role.
 
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
@@ -23,16 +24,18 @@ use crate::informer::in_force::InForce;
 use crate::rbac::planned::{ObjectKey, PlannedPolicy};
 use crate::{Client, Controller, users};
 
-/// The authorizers deny Faults to all but `system:masters`, but a Fault must still go with its owner.
+/// The API group of the kind Fault. Only `system:masters` may write Faults, but the controllers are
+/// exempt, so that a Fault is still deleted with its owner.
 const FAULTS_GROUP: &str = "rehearsal.apiserver.test";
 
-/// What the controllers know of RBAC.
+/// The RBAC state that the controllers share.
 #[derive(Default)]
 pub(crate) struct Roles {
-    /// Follows the stored roles, if RBAC is among the authorizers.
+    /// Lets a write wait until RBAC changes have taken effect. Unset unless RBAC is enabled.
     pub(crate) in_force: InForce,
     pub(crate) planned: OnceLock<PlannedPolicy>,
-    /// The manifests of the roles and bindings whose default rules or subjects this start must not restore.
+    /// The roles and bindings that `--load` provides. The start must not restore their default
+    /// rules or subjects.
     pub(crate) left_to_manifests: OnceLock<BTreeMap<ObjectKey, Value>>,
     defaults: OnceLock<RbacIndex>,
 }
@@ -50,7 +53,7 @@ fn is_granted_by_default(client: &Client, attributes: &Attributes<'_>) -> bool {
     defaults.authorize(attributes).is_allowed()
 }
 
-/// An object, or without a name its collection.
+/// The authorization target for an object, or for its collection if the name is empty.
 pub(crate) fn target<'a>(
     resource: &'a Resource,
     (namespace, name): (&'a str, &'a str),
@@ -66,14 +69,15 @@ pub(crate) fn target<'a>(
     }
 }
 
-/// Whether a write needs no decision.
+/// Whether a write can skip authorization.
 fn is_exempt(client: &Client, user: &User, target: ResourceTarget<'_>) -> bool {
-    // No default role lets a kubelet write.
+    // A kubelet gets no write permission from the default roles, so it has none to lose.
     let needs_role = client.roles.in_force.is_followed() && !user.is_in(NODES_GROUP);
     (!needs_role && client.authorizer.remote().is_none()) || is_fault(client, target)
 }
 
-/// A CRD can have the same group, and without `--enable-rehearsal` even the same name.
+/// Whether the target is the built-in Fault resource. Checking the group is not enough: a CRD can
+/// use the same group, and without `--enable-rehearsal` even the same resource name.
 fn is_fault(client: &Client, target: ResourceTarget<'_>) -> bool {
     if target.group != FAULTS_GROUP {
         return false;
@@ -110,7 +114,7 @@ pub fn may_be_unauthorized(
         || !registry.authorizer.allows(user, verb, as_in_path(verb, target_of(write)))
 }
 
-/// The path of a POST to a collection has no name.
+/// Clears the name for a create, because the URL of a POST to a collection has no name.
 fn as_in_path<'a>(verb: &str, mut target: ResourceTarget<'a>) -> ResourceTarget<'a> {
     if verb == "create" && target.subresource.is_empty() {
         target.name = "";

@@ -31,16 +31,18 @@ pub struct Client {
     registry: Arc<Registry>,
     pub(crate) stop: CancellationToken,
     pub(crate) tasks: RunningTasks,
-    /// Whether this replica does the work that one of them is enough for.
+    /// Whether this replica is the leader, which does the work that only one replica should do.
     pub(crate) leads: Arc<AtomicBool>,
-    /// Tells this replica to leave that work to another, before `stop`.
+    /// Cancelled to make this replica give up the leadership. Cancelling `stop` cancels it too.
     pub(crate) resign: CancellationToken,
-    /// Whom webhooks and policies see as the user in spawned tasks. They do not see a write outside
-    /// of those, so they cannot block a start.
+    /// The user that admission webhooks and policies see for the writes of spawned tasks. Writes
+    /// outside of spawned tasks bypass webhooks and policies, so that these cannot block the
+    /// server's start.
     pub(crate) acting_as: &'static ControllerUser,
     pub(crate) rules: Arc<AdmissionProgress>,
     pub(crate) roles: Arc<Roles>,
-    /// The signal that spawned tasks wait for, so that a restart does not get them past a stored rule.
+    /// Spawned tasks do not begin until this token is cancelled. Otherwise their first writes after
+    /// a restart could bypass webhooks and policies that are not loaded yet.
     pub(crate) held_until: Option<CancellationToken>,
     pub(crate) aggregator: Option<Arc<Aggregator>>,
 }
@@ -63,10 +65,12 @@ impl Client {
         }
     }
 
-    /// The client of a controller that stands for one of kube-controller-manager.
+    /// The client for a built-in controller. It acts as the service account of the same controller
+    /// in kube-controller-manager.
     pub(crate) fn of_controller(&self, controller: Controller) -> Self {
         let held_until = match controller {
-            // A manifest or an authorizer may protect what they would delete.
+            // These controllers delete objects or remove finalizers. They wait for the `--load`
+            // manifests, because a manifest or an authorizer may protect those objects.
             Controller::GarbageCollector
             | Controller::Namespace
             | Controller::ClaimProtection
@@ -82,7 +86,7 @@ impl Client {
         Self { acting_as: &users::POD_GROUPS, ..self.of_controller(Controller::ClaimProtection) }
     }
 
-    /// A client whose controllers can be stopped by themselves.
+    /// A client whose controllers can be stopped without stopping the controllers of `self`.
     pub(crate) fn child(&self) -> Self {
         Self { stop: self.stop.child_token(), ..self.clone() }
     }
@@ -92,7 +96,8 @@ impl Client {
         self.catalog.peek().stores.iter().any(|store| store.is_shared())
     }
 
-    /// What precedes a write: it is authorized, and the stored webhooks and policies come into force.
+    /// Call this before a write. It authorizes the write, and waits until the stored admission
+    /// webhooks and policies have taken effect.
     pub(crate) fn permit<'a>(
         &'a self,
         verb: &'a str,
@@ -124,7 +129,8 @@ impl Client {
         tokio::spawn(self.until_stopped(work));
     }
 
-    /// Ends `work` when the server stops, which waits for that.
+    /// Wraps `work` so that it is cancelled when the server stops, and so that the shutdown waits
+    /// for it to end.
     pub(crate) fn until_stopped<F: Future>(
         &self,
         work: F,
@@ -167,7 +173,8 @@ impl ResourceClient {
         Ok(list.entries.iter().filter_map(|entry| self.read(&entry.object)).map(Arc::new).collect())
     }
 
-    /// Whether an object is unchanged since it was read. If it is not, an event follows.
+    /// Whether an object is unchanged since it was read. If it has changed, a watch event reports
+    /// that.
     pub(super) fn is_current(&self, entry: &ObjectEntry) -> bool {
         self.store.cache.peek(entry.key.as_str()).is_some_and(|now| now.modified == entry.modified)
     }
@@ -214,7 +221,7 @@ impl ResourceClient {
     }
 }
 
-/// The clients for these `v1` resources of a group.
+/// The clients for several resources of one API group. Fails if any of them is not served.
 pub(super) fn find_all(
     client: &Client,
     group: &str,
@@ -225,7 +232,8 @@ pub(super) fn find_all(
 
 #[cfg(test)]
 impl ResourceClient {
-    /// Each key with its object, without the resourceVersion and the uid. No uid may repeat.
+    /// Returns each storage key with its object's JSON, without the resourceVersion and the uid.
+    /// Panics if two objects have the same uid.
     pub(super) fn stored_texts(&self) -> Vec<String> {
         let mut uids = std::collections::BTreeSet::new();
         let text = |entry: &ObjectEntry| {

@@ -27,18 +27,20 @@ pub(crate) const WAIT_MAX: Duration = Duration::from_secs(10);
 
 type Listener = Box<dyn Fn(&Registry) + Send + Sync>;
 
-/// How far the stored webhooks and policies are in force.
+/// Tracks whether the stored admission webhooks and policies have taken effect.
 #[derive(Default)]
 pub(crate) struct AdmissionProgress {
-    /// Cancelled once the server's start has put them in force. `None` if nothing is to wait for that.
+    /// Cancelled once the server's start has loaded the stored webhooks and policies. `None` if
+    /// controllers need not wait for that.
     started: Option<CancellationToken>,
-    /// Cancelled once the start has also applied its manifests.
+    /// Cancelled once the start has also applied its `--load` manifests.
     pub(crate) loaded: Option<CancellationToken>,
-    /// `None` unless the start has found stored rules.
+    /// The start's writes that must pass admission. `None` unless the store already had webhooks or
+    /// policies at the start.
     pub(crate) postponed: Option<Postponed>,
     pub(crate) early: EarlyRules,
     in_force: InForce,
-    /// Called after each reload, before requests go on.
+    /// Called after each reload, before the requests that wait for the reload continue.
     pub(crate) listener: OnceLock<Listener>,
 }
 
@@ -49,33 +51,36 @@ impl AdmissionProgress {
         Self { started, postponed, loaded: Some(CancellationToken::new()), ..Self::default() }
     }
 
-    /// The signal to wait for, if webhooks or policies are stored but the start has not yet read them.
+    /// The signal to wait for, if webhooks or policies are stored but the start has not yet read
+    /// them.
     pub(crate) fn pending_start(&self, client: &Client) -> Option<CancellationToken> {
         let started = self.started.as_ref().filter(|started| !started.is_cancelled())?;
         has_stored_rules(client).then(|| started.clone())
     }
 
-    /// Waits until the start has put the stored webhooks and policies in force, if there are any.
+    /// Waits until the start has loaded the stored webhooks and policies, if there are any.
     pub(crate) async fn wait_for_start(&self) {
         if let Some(started) = self.postponed.as_ref().and(self.started.as_ref()) {
             started.cancelled().await;
         }
     }
 
-    /// Waits until the changes that the caches have now are in force.
+    /// Waits until all changes of webhooks and policies that are in the watch caches have taken
+    /// effect. Fails with a 429 after `WAIT_MAX`.
     pub(crate) async fn catch_up(&self) -> Result<(), Status> {
         self.in_force.wait(Instant::now() + WAIT_MAX).await
     }
 }
 
-/// Puts the stored configurations and policies in force, now and after every change.
+/// Loads the stored webhook configurations and policies, now and after every change.
 pub fn start(client: &Client, dynamic: DynamicAdmission) -> Result<(), String> {
     keep_reloading(client, dynamic, &InForce::default());
     Ok(())
 }
 
 pub(crate) fn keep_reloading(client: &Client, dynamic: DynamicAdmission, in_force: &InForce) {
-    // Without stored objects there is no first reload.
+    // The callback below runs only once there is an object, so begin by assuming that there is
+    // none.
     set_may_have_webhooks_or_policies(client, false);
     let kept = client.clone();
     follow(client, (in_force, "admission webhooks and policies"), stores(client), move |_| {

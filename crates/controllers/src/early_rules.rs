@@ -1,10 +1,11 @@
-//! Keeps the webhooks and policies of `--load` from blocking the namespaces and CRDs that come before
-//! them in the order of manifests.
+//! Keeps the webhooks and policies of `--load` from blocking the namespaces and CRDs that should
+//! have been applied before them.
 //!
-//! A loaded rule takes effect at once, even if a namespace or CRD still waits for a stored webhook. In
-//! the regular order, the namespace would already have its default objects, and the CRD its status. So
-//! the rule does not see those writes, and a manifest that waits, such as the rule's parameter, does
-//! not hold them up.
+//! `--load` normally applies namespaces and CRDs first, so a namespace gets its default objects,
+//! and a CRD its status, before any loaded webhook or policy (a *rule*) exists. But if a namespace
+//! or CRD has to wait for a stored webhook, the loaded rules overtake it. The controllers' writes
+//! for that namespace or CRD are then exempt from these early rules. Otherwise a rule could block
+//! the writes, for example because its parameter object is not applied yet.
 
 use std::collections::BTreeSet;
 
@@ -12,11 +13,12 @@ use admission::internal::Exemption;
 use futures_util::future::Either;
 use parking_lot::Mutex;
 
-/// The rules that a start has applied early, and the namespaces and CRDs that are exempt from them.
+/// The webhooks and policies that `--load` has applied early, and the namespaces and CRDs that are
+/// exempt from them.
 #[derive(Debug, Default)]
 pub struct EarlyRules(Mutex<LoadedObjects>);
 
-/// Each object is a kind and a name.
+/// Each object is identified by its kind and name.
 #[derive(Debug, Default)]
 struct LoadedObjects {
     rules: BTreeSet<(String, String)>,
@@ -24,12 +26,12 @@ struct LoadedObjects {
 }
 
 impl EarlyRules {
-    /// Call this before the webhook configuration, policy or binding is written.
+    /// Records an early webhook configuration, policy or binding. Call this before it is written.
     pub fn add_rule(&self, kind: &str, name: &str) {
         self.0.lock().rules.insert((kind.to_owned(), name.to_owned()));
     }
 
-    /// Call this before the namespace or CRD is written.
+    /// Exempts a namespace or CRD from the early rules. Call this before it is written.
     pub fn exempt(&self, kind: &str, name: &str) {
         self.0.lock().exempt.insert((kind.to_owned(), name.to_owned()));
     }
@@ -39,7 +41,8 @@ impl EarlyRules {
         *self.0.lock() = LoadedObjects::default();
     }
 
-    /// Runs a controller's write for a namespace or CRD, without the early rules if that is exempt.
+    /// Wraps a controller's write for a namespace or CRD. If that object is exempt, the write
+    /// bypasses the early rules.
     pub(crate) fn skip_for<F: Future>(
         &self,
         (kind, name): (&str, &str),

@@ -69,7 +69,8 @@ const NAMES: [(Controller, &[&str]); 10] = [
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Controllers {
     pub(crate) built_in: BTreeSet<Controller>,
-    /// Whether `podgroup-protection` runs. The released [`Controller`] can gain no variant for it.
+    /// Whether `podgroup-protection` runs. It is not a variant of [`Controller`], because adding
+    /// one would break the released API.
     pub(crate) protects_pod_groups: bool,
     pub(crate) simulation: Option<Simulation>,
 }
@@ -83,7 +84,7 @@ pub(crate) struct Simulation {
     pub(crate) options: SimulationOptions,
 }
 
-/// The other flags of the simulation.
+/// The simulation's settings, apart from the number of nodes.
 #[derive(Debug, Default, Clone, PartialEq, Eq)]
 pub struct SimulationOptions {
     /// `--simulate-node-names`
@@ -94,12 +95,12 @@ pub struct SimulationOptions {
     pub has_heartbeats: bool,
     /// `--simulate-pod-events`
     pub has_pod_events: bool,
-    /// Whether the default StorageClass is kind's.
+    /// Whether the default StorageClass is the local-path class of a `kind` cluster.
     pub has_local_paths: bool,
 }
 
 impl SimulationOptions {
-    /// Sets them, if these controllers simulate nodes.
+    /// Returns `controllers` with these options. Has no effect unless nodes are simulated.
     #[must_use]
     pub fn apply_to(self, controllers: Controllers) -> Controllers {
         let simulation = controllers.simulation.map(|it| Simulation { options: self, ..it });
@@ -158,8 +159,9 @@ impl Controllers {
         })
     }
 
-    /// [`Self::parse`] with so many simulated nodes. Their controllers and the garbage collector
-    /// run unless the list excludes them, and an empty list means all.
+    /// Like [`Self::parse`], for a server with `nodes` simulated nodes. The simulated controllers
+    /// and the garbage collector run unless the list excludes them. An empty list enables all
+    /// controllers.
     ///
     /// # Errors
     ///

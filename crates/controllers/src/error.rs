@@ -36,13 +36,13 @@ pub enum Error {
     /// Several writes of one pass failed.
     #[error("{}", Vec::from_iter(.0.iter().map(ToString::to_string)).join("; "))]
     Several(Vec<Self>),
-    /// A write was not made yet, because another writer keeps undoing it.
+    /// A write was postponed, because another writer keeps undoing it.
     #[error("the write is held back")]
     HeldBack,
     /// The built-in roles and bindings cannot be read.
     #[error(transparent)]
     DefaultPolicy(#[from] BootstrapError),
-    /// An object among the default roles and bindings has this other kind.
+    /// A default RBAC object has this kind, which is neither a role nor a binding.
     #[error("{0} is no kind of policy")]
     NotPolicy(String),
     /// The default FlowSchemas and priority levels could not be stored.
@@ -57,8 +57,9 @@ pub enum Error {
 }
 
 impl Error {
-    /// Whether the store is the cause. The registry reports that as a Status with a 5xx code, so every
-    /// such Status counts. Other sources are rare, because the writes of a start call no admission webhook.
+    /// Whether the error was caused by the store. The registry reports a store failure as a Status
+    /// with a 5xx code, so every 5xx counts. Other causes of a 5xx are rare, because the writes of
+    /// a start call no admission webhook.
     #[must_use]
     pub fn is_store_failure(&self) -> bool {
         match self {
@@ -70,7 +71,7 @@ impl Error {
         }
     }
 
-    /// Names the object whose write failed.
+    /// Wraps `cause` with the name of the object whose write failed.
     pub(crate) fn of_object(resource: &str, name: &str, cause: impl Into<Self>) -> Self {
         let cause = Box::new(cause.into());
         Self::Object { resource: resource.to_owned(), name: name.to_owned(), cause }
@@ -83,7 +84,7 @@ impl From<Status> for Error {
     }
 }
 
-/// For a step that reports a Status, as a write does.
+/// Lets a function that returns a `Status` use `?` on this error.
 impl From<Error> for Status {
     fn from(error: Error) -> Self {
         Self::other(error.to_string())

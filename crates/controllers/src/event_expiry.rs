@@ -1,7 +1,9 @@
-//! `--event-ttl`: removes each Event that long after its last write, whatever its finalizers.
+//! Implements `--event-ttl`: deletes each Event once the TTL has passed since its last write, even
+//! if it has finalizers.
 //!
-//! Every replica does so. A deletion names its revision, so a late one removes nothing newer.
-//! A replica knows the TTL only of its own writes, so it gives other Events the longest of all replicas.
+//! Every replica runs this controller. A deletion has the Event's revision as a precondition, so a
+//! late deletion cannot remove a newer write. A replica knows which TTL applies only for its own
+//! writes. For all other Events it uses the longest TTL of all replicas.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -20,18 +22,21 @@ use crate::client::ResourceClient;
 use crate::informer::{Informer, InformerEvent};
 use crate::starts::{EventHistory, LongestTtl};
 
-/// How many deletions share a write to the disk.
+/// The most Events that are deleted concurrently, so that the deletions share a disk sync.
 const AT_ONCE_MAX: Tunable = Tunable::new(64);
-/// How many reports of this replica's writes can wait. Further Events count as those of another.
+/// The capacity of the channel that reports this replica's writes of Events. If it overflows, an
+/// Event is treated as written by another replica.
 const OWN_WRITES_MAX: usize = 4096;
 const RETRY: Duration = Duration::from_secs(5);
 
 /// Returns the latest Unix second in which a stored Event may have been written, if that is known.
 type LastWrite = Box<dyn Fn(&ObjectEntry) -> Option<i64> + Send + Sync>;
 
-/// Starts the controller. An Event from before the Unix second `since` counts as written then.
+/// Starts the controller. An Event that is older than `since`, in Unix seconds, is treated as
+/// written at `since`.
 ///
-/// A stored Event is dated by its own metadata, so it expires early if its last write left no time there.
+/// The age of an already stored Event is taken from its metadata, so it expires early if its last
+/// write updated no timestamp there.
 pub fn start(client: &Client, ttl: Duration, since: i64) {
     spawn(
         client,
@@ -91,7 +96,8 @@ fn spawn(
 #[derive(Clone, Copy)]
 struct Write {
     revision: Revision,
-    /// The TTL that its deadline assumes; `None` once this replica is known to be the writer.
+    /// The TTL from which the deadline was computed. `None` once this replica is known to be the
+    /// writer, which makes the deadline final.
     assumed_ttl: Option<Duration>,
 }
 
@@ -137,7 +143,9 @@ impl Expiry {
         let mut informer = Informer::new(&self.client, |store| {
             (&*store.resource.kind.group, &*store.resource.described.plural) == ("", "events")
         });
-        informer.catch_up().into_iter().for_each(|event| self.note(event));
+        for event in informer.catch_up() {
+            self.note(event);
+        }
 
         loop {
             let first = self.due.in_order.keys().next().map(|(deadline, _)| *deadline);
@@ -173,7 +181,7 @@ impl Expiry {
                     if let Some((write, deadline)) = before.get(&entry.key, entry.modified) {
                         self.due.set(&entry.key, write, deadline);
                     } else if let Some(ttl) = self.ttl_at(entry.modified) {
-                        // A second less, because stored times are rounded down.
+                        // Subtract one second, because stored times are rounded down.
                         let age = unix_now - (self.last_write)(entry).unwrap_or(unix_now) - 1;
                         let age = Duration::from_secs(age.try_into().unwrap_or(0));
                         let write = Write { revision: entry.modified, assumed_ttl: Some(ttl) };
@@ -195,7 +203,8 @@ impl Expiry {
     /// The TTL of an Event that was written at this revision; `None` if it is kept forever.
     fn ttl_at(&self, written: Revision) -> Option<Duration> {
         match self.periods.iter().rfind(|(after, _)| *after < written.0) {
-            // The longer one counts, because earlier versions of this server noted no TTL.
+            // Use the longer of the recorded and the current TTL, because earlier versions of this
+            // server did not record their TTL.
             Some(&(_, ttl)) => (ttl > 0).then_some(Duration::from_secs(ttl).max(self.ttl)),
             None => Some(self.ttl),
         }
@@ -245,7 +254,8 @@ impl Expiry {
     }
 }
 
-/// The store keeps no times, so this is the latest that the Event itself has.
+/// The latest timestamp in an Event's managedFields and `creationTimestamp`, in Unix seconds. It
+/// stands in for the time of the last write, which the store does not record.
 fn newest_time(entry: &ObjectEntry) -> Option<i64> {
     let event = entry.object.item_value();
     let metadata = event.member("metadata");

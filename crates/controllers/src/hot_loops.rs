@@ -1,8 +1,9 @@
 //! Keeps a controller from fighting another writer.
 //!
-//! A controller that has to make the same write to the same object again and again is being undone.
-//! It then pauses before each repetition, for longer each time, and logs the cause once. Other objects,
-//! and other writes to that object, are not delayed. Nor is the correction of an occasional change.
+//! If a controller has to make the same write to the same object again and again, another writer is
+//! undoing it. In such a *hot loop*, the controller pauses before each repetition, with exponential
+//! back-off, and logs a warning once. Other objects, other writes to the same object, and the
+//! correction of an occasional change are not delayed.
 
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher as _};
@@ -13,21 +14,21 @@ use parking_lot::Mutex;
 use registry::write::WriteContext;
 use tokio::time::Instant;
 
-/// How often a write is made without a pause.
+/// How many times the same write is made before the pauses begin.
 const FREE_WRITES: u32 = 5;
 const FIRST_PAUSE: Duration = Duration::from_millis(250);
-/// A write that lasts this long is forgotten, and its pause ends. It is longer than the 2 s between two
-/// passes over the endpoints, or a fight about them would go unnoticed.
+/// A write that is not undone for this long is forgotten, and its pause ends. This must exceed the
+/// 2 s between two passes of the endpoint reconciler, or its hot loops would go unnoticed.
 const SETTLED_AFTER: Duration = Duration::from_secs(3);
 /// The longest pause.
 const PAUSE_MAX: Duration = Duration::from_secs(60);
-/// The same where others depend on the write. That includes an object that was deleted: test suites do
-/// that in their clean-up, and their next test needs the object.
+/// The longest pause for writes that requests depend on, and for recreating a deleted object. Test
+/// suites delete such objects in their clean-up, and the next test needs them back.
 const SHORT_PAUSE_MAX: Duration = Duration::from_secs(1);
 
-/// The writes of one controller that may be undone.
+/// Detects and slows down the hot loops of one controller.
 pub(crate) struct HotLoops {
-    /// What the user can do about it.
+    /// The advice in the warning, which tells the user how to end the hot loop.
     remedy: String,
     pause_max: Duration,
     state: Mutex<State>,
@@ -35,7 +36,7 @@ pub(crate) struct HotLoops {
 
 #[derive(Default)]
 struct State {
-    /// By storage key.
+    /// The last write to each object, by storage key.
     written: BTreeMap<String, Repeated>,
     /// The size of `written` at which its forgotten entries are removed.
     sweep_at: usize,
@@ -65,13 +66,13 @@ impl HotLoops {
         Self { remedy, pause_max: PAUSE_MAX, state: Mutex::default() }
     }
 
-    /// For writes that requests depend on.
+    /// Caps the pauses at `SHORT_PAUSE_MAX`, for writes that requests depend on.
     pub(crate) fn with_short_pauses(self) -> Self {
         Self { pause_max: SHORT_PAUSE_MAX, ..self }
     }
 
-    /// Runs a write to the object of `context`, unless it is held back. `wanted` must be equal for
-    /// writes that have the same purpose, so it must not include a timestamp.
+    /// Runs a write to the object of `context`, or returns `None` if a hot loop's pause is not
+    /// over. `wanted` identifies repetitions of the same write, so it must not include a timestamp.
     pub(crate) async fn write<T, E>(
         &self,
         context: &WriteContext<'_>,
@@ -99,13 +100,14 @@ impl HotLoops {
         Ok(Some(written))
     }
 
-    /// When a write to the object of `context` that was held back may be made.
+    /// The end of the pause for the object of `context`.
     pub(crate) fn paused_until(&self, context: &WriteContext<'_>) -> Instant {
         let key = context.resource.key(context.namespace, context.name);
         self.state.lock().written.get(&key).map_or_else(Instant::now, |last| last.paused_until)
     }
 
-    /// Call this when the controller has deleted an object itself. To create it again is then no repetition.
+    /// Call this when the controller itself has deleted an object, so that recreating the object
+    /// does not count as a repetition.
     pub(crate) fn forget(&self, key: &str) {
         self.state.lock().written.remove(key);
     }
@@ -140,7 +142,8 @@ impl State {
         let Some(last) = self.written.get_mut(key) else { return false };
         let held_until = last.paused_until.min(last.forgotten_at);
         if last.fingerprint == fingerprint && Instant::now() < held_until {
-            // It was undone at once, so the write after the pause counts as a repetition.
+            // The last write was undone quickly. Remember it beyond the pause, so that the next
+            // write counts as a repetition.
             last.forgotten_at = last.paused_until + SETTLED_AFTER;
             return true;
         }
@@ -154,7 +157,7 @@ pub(crate) fn fingerprint(wanted: impl Hash) -> u64 {
     hasher.finish()
 }
 
-/// How to end a fight of the controller with this name in `--controllers`.
+/// The advice for ending a hot loop of the controller with this name in `--controllers`.
 pub(crate) fn remedy_for(controller: &str) -> String {
     format!(
         "If that is kube-controller-manager, run it with --leader-elect=true, which stops the \
@@ -171,7 +174,8 @@ pub(crate) fn warn(object: &str, remedy: &str) {
     );
 }
 
-/// The conditions of FlowSchemas have kube-apiserver's own limit on repeated writes.
+/// Logs, once, a hot loop on the `Dangling` condition of a FlowSchema. Those writes do not use
+/// `HotLoops`, because they are rate-limited as in kube-apiserver.
 pub(crate) fn warn_of_flow_schemas() {
     static WARNED: Once = Once::new();
     WARNED.call_once(|| {

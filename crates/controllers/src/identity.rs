@@ -28,7 +28,7 @@ const ADDRESS: &str = "kubernetes.io/peer-advertise-address";
 /// The Lease's `leaseDurationSeconds`.
 const DURATION_SECONDS: i64 = 3600;
 const RENEWED_EVERY: Duration = Duration::from_secs(10);
-/// Renewals between two sweeps for expired Leases: one hour.
+/// The number of renewals between two sweeps for expired Leases, which makes one sweep an hour.
 const RENEWALS_PER_SWEEP: u32 = 360;
 /// Delays the first write, so that it does not slow down readiness.
 const BEGINS_AFTER: Duration = Duration::from_millis(250);
@@ -66,8 +66,8 @@ pub(crate) fn name_of(hostname: &str) -> String {
     format!("apiserver-{}", base32(hash.as_ref().get(..16).unwrap_or_default()))
 }
 
-/// A host name as a label's value; a valid one is unchanged. kube-apiserver has no Lease on a machine
-/// with any other name.
+/// Converts a hostname to a valid label value. A hostname that is already valid is unchanged. With
+/// an invalid one, kube-apiserver fails to create its Lease.
 fn label_value(hostname: &str) -> String {
     let allowed = |letter: char| letter.is_ascii_alphanumeric() || "-_.".contains(letter);
     let letters = hostname.chars().map(|letter| if allowed(letter) { letter } else { '-' });

@@ -19,7 +19,7 @@ use registry::objects::{Object, ObjectEntry, ObjectStore};
 
 /// An event for one resource.
 pub(super) enum InformerEvent {
-    /// All its objects: the initial list, or a relist after the watch fell behind.
+    /// All objects of the resource: the initial list, or a relist after the watch fell behind.
     All(Arc<ObjectStore>, List<Object>),
     /// An object changed.
     Changed(Arc<ObjectStore>, Arc<Event<Object>>),
@@ -28,7 +28,7 @@ pub(super) enum InformerEvent {
 }
 
 impl InformerEvent {
-    /// The objects that it is about. A deleted one has its last state.
+    /// The objects in this event. For a deletion, this is the object's last state.
     pub(super) fn entries(&self) -> &[ObjectEntry] {
         match self {
             Self::All(_, list) => &list.entries,
@@ -38,7 +38,7 @@ impl InformerEvent {
     }
 }
 
-/// Whether a store is that of this resource.
+/// Whether `store` holds the resource with this group and plural name.
 pub(super) fn holds(store: &ObjectStore, group: &str, plural: &str) -> bool {
     store.resource.kind.group == group && store.resource.described.plural == plural
 }
@@ -124,7 +124,8 @@ impl Informer {
         }
     }
 
-    /// Takes the event of a watch that is ready, and waits for its next.
+    /// Takes the next event from a watch that is ready, and puts the watch back among the polled
+    /// ones. Drops the watch if its store is no longer served.
     fn take(&self, mut watch: Watch) -> Option<InformerEvent> {
         // A recreated resource has a new store, with its own watch.
         let store = watch.store.upgrade()?;

@@ -47,34 +47,36 @@ pub fn with_tasks(mut client: Client, tasks: RunningTasks) -> Client {
     client
 }
 
-/// Lets the controllers begin that delete objects or remove finalizers.
+/// Releases the controllers that delete objects or remove finalizers. They wait for this call, so
+/// that they do not run before the `--load` manifests are applied.
 pub fn allow_deletions(client: &Client) {
     if let Some(loaded) = &client.rules.loaded {
         loaded.cancel();
     }
 }
 
-/// Makes RBAC grant only what it will still grant once these roles and bindings are stored.
+/// Restricts RBAC to the permissions that will remain once the `pending` roles and bindings are
+/// stored.
 pub fn set_pending_permissions(client: &Client, pending: &[serde_json::Value]) {
     if let Some(planned) = client.roles.planned.get() {
         planned.set_pending(pending);
     }
 }
 
-/// Keeps the start from restoring the default rules or subjects of these roles and bindings. Call it
-/// before [`bootstrap_policy`].
+/// Keeps the start from restoring the default rules or subjects of these roles and bindings. Call
+/// it before [`bootstrap_policy`].
 pub fn leave_to_manifests(client: &Client, objects: &[serde_json::Value]) {
     let by_key = objects.iter().map(|object| (crate::rbac::planned::key(object), object.clone()));
     client.roles.left_to_manifests.get_or_init(|| by_key.collect());
 }
 
-/// The rules of `--load` that are applied ahead of its namespaces and CRDs.
+/// The webhooks and policies of `--load` that are applied ahead of its namespaces and CRDs.
 #[must_use]
 pub fn early_rules(client: &Client) -> &EarlyRules {
     &client.rules.early
 }
 
-/// `--enable-garbage-collector=false`
+/// Turns the garbage collector off, for `--enable-garbage-collector=false`.
 pub fn disable_garbage_collector(enabled: &mut Controllers) {
     enabled.built_in.remove(&Controller::GarbageCollector);
 }
@@ -91,7 +93,7 @@ pub fn identity_name(hostname: &str) -> String {
     crate::identity::name_of(hostname)
 }
 
-/// [`crate::identity::start`], which without `renews` writes the Lease only once.
+/// Like [`crate::identity::start`]. If `renews` is false, the Lease is written only once.
 pub fn start_identity(
     client: &Client,
     hostname: String,
@@ -101,7 +103,7 @@ pub fn start_identity(
     crate::identity::start_with(client, hostname, address, renews);
 }
 
-/// `--simulate-heartbeats`
+/// Whether nodes are simulated with `--simulate-heartbeats`.
 #[must_use]
 pub fn has_heartbeats(enabled: &Controllers) -> bool {
     enabled.simulation.as_ref().is_some_and(|it| it.options.has_heartbeats)
@@ -117,7 +119,7 @@ pub fn simulates_node(enabled: &Controllers, name: &str) -> bool {
     })
 }
 
-/// Makes the default StorageClass that of kind, if nodes are simulated.
+/// Makes the simulation's default StorageClass the local-path class of a `kind` cluster.
 pub fn use_local_paths(enabled: &mut Controllers) {
     if let Some(simulation) = &mut enabled.simulation {
         simulation.options.has_local_paths = true;

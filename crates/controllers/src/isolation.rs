@@ -3,8 +3,9 @@
 use crate::error::Error;
 use api::status::Status;
 
-/// Logs and drops the rejection of a write: trying again is useless until the object changes,
-/// which the controller sees. Any other failure is returned, so that the pass is repeated.
+/// Logs a rejected write (400, 403, 413 or 422) and treats it as a success. Retrying is useless
+/// until the object changes, and the controller sees that change. Any other failure is returned, so
+/// that the pass is repeated.
 pub(crate) fn unless_rejected<T: Default>(
     resource: &str,
     name: &str,

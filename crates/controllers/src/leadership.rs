@@ -1,5 +1,6 @@
-//! Decides whether the controllers of `--controllers` run here: not while kube-controller-manager
-//! holds its Lease, and among replicas only in the one that holds ours.
+//! Decides whether the controllers of `--controllers` run in this server. They stop while a real
+//! kube-controller-manager holds its Lease. Among replicas, they run only in the replica that holds
+//! the Lease `apiserver-controllers`.
 
 use std::sync::atomic::Ordering;
 use std::time::{Duration, SystemTime};
@@ -21,24 +22,25 @@ use crate::{Client, Controllers, start_enabled};
 const NAMESPACE: &str = "kube-system";
 const THEIRS: &str = "kube-controller-manager";
 const OURS: &str = "apiserver-controllers";
-/// Ends the identity of a holder that shares the endpoints of the Service `kubernetes` with the other
-/// replicas. Up to version 0.1.4, the holder lists only itself there.
+/// A suffix of `holderIdentity`. It says that the leader lets all replicas write the endpoints of
+/// the Service `kubernetes`. A leader of version 0.1.4 or older lists only itself there.
 const SHARES_ENDPOINTS: &str = "_shares-endpoints";
 const FIELD_MANAGER: &str = "kube-apiserver";
 const LEASE_SECONDS: i64 = 15;
 const RENEWED_AFTER: Duration = Duration::from_secs(4);
-/// With the age of the last renewal, less than the Lease lasts.
+/// The timeout of a renewal. Together with `RENEWED_AFTER`, it must stay below the Lease's
+/// duration.
 const RENEWAL_MAX: Duration = Duration::from_secs(8);
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const HAND_OVER_POLL: Duration = Duration::from_millis(10);
 
-/// What the controllers need.
+/// The settings with which the controllers of `--controllers` are started.
 pub struct Needs {
-    /// Which of them run.
+    /// Which controllers run.
     pub enabled: Controllers,
     /// The CA of the server, in PEM.
     pub root_ca: String,
-    /// Shared with admission.
+    /// The per-namespace locks that the quota controller shares with quota admission.
     pub quota_locks: QuotaLocks,
 }
 
@@ -75,7 +77,8 @@ pub(crate) async fn hand_over(client: &Client) {
     }
 }
 
-/// Whether the Lease has run out does not matter, because this replica then takes it.
+/// Whether the Lease's holder is a replica that lists only itself in the endpoints (see
+/// `SHARES_ENDPOINTS`). Expiry is not checked, because this replica takes over an expired Lease.
 pub(crate) fn is_led_by_earlier_version(client: &Client) -> bool {
     holder(&peek(client, OURS)).is_some_and(|holder| !holder.ends_with(SHARES_ENDPOINTS))
 }
@@ -93,9 +96,9 @@ struct Leadership {
     theirs: ObservedLease,
     /// When the last successful write of our Lease began, by the monotonic and the wall clock.
     renewed: Option<(Instant, SystemTime)>,
-    /// Set until the start has applied its manifests, which cancels it.
+    /// Cancelled once the start has applied its `--load` manifests, and then set to `None`.
     loading: Option<CancellationToken>,
-    /// Stops the controllers.
+    /// Set while the controllers run. Dropping it stops them.
     running: Option<DropGuard>,
 }
 
@@ -142,7 +145,8 @@ impl Leadership {
         if !leads || has_controller_manager {
             self.running = None;
         } else if self.running.is_none() {
-            let (client, Needs { enabled, root_ca, quota_locks }) = (client.child(), &self.needs);
+            let client = client.child();
+            let Needs { enabled, root_ca, quota_locks } = &self.needs;
             let running = client.stop.clone().drop_guard();
             start_enabled(&client, enabled, root_ca, quota_locks).await?;
             self.running = Some(running);
@@ -154,7 +158,8 @@ impl Leadership {
         self.loading.take_if(|loaded| loaded.is_cancelled());
         let client = &self.leases.client;
         let lease = peek(client, THEIRS);
-        // A manifest may still bring an old Lease, as in a dump of a cluster. That is no renewal.
+        // While manifests are loading, do not record that the Lease is missing. A cluster dump may
+        // still add an old Lease, which would then look like a fresh renewal.
         if self.loading.is_some() && lease.is_null() {
             return false;
         }
@@ -177,7 +182,8 @@ impl Leadership {
         self.renewed.is_some()
     }
 
-    /// The wall clock counts too, because the other replicas go on while this machine sleeps.
+    /// Checks the wall clock too, because the monotonic clock stops while this machine is
+    /// suspended, and the other replicas keep running.
     fn is_renewal_due(&self) -> bool {
         self.renewed.is_none_or(|(monotonic, wall)| {
             monotonic.elapsed() >= RENEWED_AFTER
@@ -194,7 +200,7 @@ impl Leadership {
         }
     }
 
-    /// Fails if the Lease has changed since it was read.
+    /// Writes this server's Lease with `holder`. Fails if the Lease has changed since it was read.
     async fn write(&self, mut lease: Value, holder: &str) -> Result<(), Status> {
         let is_new = lease.is_null();
         let now = MicroTime::from_system_time(self.leases.client.clock.now());
@@ -220,7 +226,7 @@ mod tests {
 
     use super::*;
 
-    /// A wall clock that runs with tokio's, and is so many seconds ahead.
+    /// A wall clock that advances with tokio's clock, plus an offset of `ahead` seconds.
     struct SkewedClock {
         start: Instant,
         ahead: AtomicI64,

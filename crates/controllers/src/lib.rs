@@ -1,9 +1,11 @@
 //! The controllers that run inside the server.
 //!
-//! Each is handed a [`Client`] and the one or two things that it feeds. It writes through the
-//! registry as any client does, without HTTP. `start` functions return once the controller runs.
-//! The public ones were released with a `String` as their error, so each wraps a `try_start` that
-//! returns the typed `internal::Error`.
+//! Each controller gets a [`Client`] and the components that it updates, such as an authorizer. It
+//! writes through the registry like any client, but without HTTP.
+//!
+//! A `start` function returns once its controller runs. The public `start` functions were released
+//! with `String` as their error type, so most wrap a `try_start` that returns the typed
+//! `internal::Error`.
 
 pub mod api_service_availability;
 mod authorization;

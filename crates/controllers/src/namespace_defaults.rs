@@ -20,7 +20,7 @@ const FIELD_MANAGER: &str = "kube-controller-manager";
 /// How many namespaces are synced concurrently.
 const CONCURRENCY: Tunable = Tunable::new(16);
 
-/// The description annotation of the ConfigMap: key and value.
+/// The key of the ConfigMap's description annotation.
 const DESCRIPTION: &str = "kubernetes.io/description";
 const ROOT_CERTIFICATE_DESCRIPTION: &str = "Contains a CA bundle that can be used to verify the kube-apiserver when using internal \
      endpoints such as the internal service IP or kubernetes.default.svc. No other usage is \
@@ -62,7 +62,8 @@ pub(super) fn publish_root_certificate(client: &Client, pem: &str) -> Result<(),
     start(client, Options::new("root-ca-certificate-publisher", watches), default)
 }
 
-/// `data` must hold only the certificate; any non-empty description is accepted.
+/// Returns the corrected ConfigMap, or `None` if it is correct: its `data` holds only the
+/// certificate, and it has any non-empty description.
 fn with_certificate(live: &Value, wanted: &Value) -> Option<Value> {
     let described = live["metadata"]["annotations"][DESCRIPTION].as_str().unwrap_or_default();
     if live["data"] == wanted["data"] && !described.is_empty() {
@@ -103,9 +104,12 @@ struct Controller {
 impl Reconciler for Controller {
     fn observe(&self, event: &InformerEvent, queue: &Queue) {
         let InformerEvent::Changed(store, event) = event else {
-            // A deletion may have been missed.
+            // After a relist, check every namespace, because a deletion may have been missed.
             let all = self.namespaces.cache.peek_list();
-            return all.entries.iter().for_each(|entry| queue.add(&entry.object.metadata.name));
+            for entry in all.entries.iter() {
+                queue.add(&entry.object.metadata.name);
+            }
+            return;
         };
         let metadata = &event.current.object.metadata;
         if is_namespaces(store) {
@@ -132,7 +136,8 @@ impl Controller {
 
         let context = objects.context(FIELD_MANAGER, namespace, default.name(), Subresource::NONE);
         let Some(live) = context.live().await? else {
-            // A namespace that is created again under its name gets its objects at once.
+            // The uid keeps a recreated namespace from looking like a hot loop, which would delay
+            // its default objects.
             let namespace_uid = &found.object.metadata.uid;
             let create = attempt.restore(&context, namespace_uid, Write::Create(&default.object));
             return objects.client.rules.early.skip_for(("Namespace", namespace), create).await;

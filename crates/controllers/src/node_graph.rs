@@ -10,7 +10,8 @@ use crate::client::ResourceClient;
 use crate::informer::follower::{Change, follow};
 use crate::informer::in_force::InForce;
 
-/// The fields of a bound pod that can still change its edges, and the annotation of mirror pods.
+/// The names of the fields through which a bound pod's edges in the graph can still change, and of
+/// the mirror pod annotation.
 const CHANGING_REFERENCES: [&str; 4] = [
     "ephemeralContainers",
     "resourceClaimStatuses",
@@ -35,7 +36,9 @@ pub(crate) fn keep_feeding(client: &Client, authorizer: &Arc<NodeAuthorizer>, in
     follow(client, (in_force, "pods and volumes of nodes"), stores, move |changes| {
         for (source, store) in &sources {
             let own = changes.iter().filter(|change| Arc::ptr_eq(&change.store, store));
-            own.for_each(|change| apply(&authorizer, *source, change));
+            for change in own {
+                apply(&authorizer, *source, change);
+            }
         }
     });
 }
@@ -49,8 +52,9 @@ fn apply(authorizer: &NodeAuthorizer, source: GraphSource, change: &Change) {
     authorizer.observe(source, &object.metadata.namespace, &object.metadata.name, value.as_ref());
 }
 
-/// Whether a pod's change can be skipped without parsing the pod, as most can. Validation keeps
-/// its other references immutable. A pod whose text has one of the names anywhere is parsed.
+/// Whether a pod's update leaves its edges unchanged, as most updates do. This avoids parsing the
+/// pod: it only compares the uid and node, and searches the JSON text for `CHANGING_REFERENCES`.
+/// Validation keeps a pod's other references immutable.
 fn keeps_edges(Change { previous, current, is_deleted, .. }: &Change) -> bool {
     let Some(previous) = previous.as_ref().filter(|_| !is_deleted) else { return false };
     let pods = [&previous.object, &current.object];

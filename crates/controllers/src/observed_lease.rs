@@ -1,8 +1,9 @@
 //! Decides whether the holder of a leader election Lease is alive.
 //!
 //! As in client-go, a Lease lasts for its duration from when it was last seen to change, so the
-//! holder's clock need not agree with ours. Unlike there, the date can shorten the first period.
-//! Otherwise each start would wait for a holder that is long gone.
+//! holder's clock need not agree with this server's. Unlike in client-go, `renewTime` can shorten
+//! the wait when the Lease is first seen. Otherwise every start would wait for a holder that is
+//! long gone.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -11,7 +12,8 @@ use api::time::Clock;
 use serde_json::Value;
 use tokio::time::Instant;
 
-/// Controllers may stand down this long for a dead holder without a warning.
+/// A warning is logged if a Lease can keep this server's controllers stopped for longer than this
+/// without being renewed.
 const SILENT_WAIT_MAX: Duration = Duration::from_secs(60);
 
 /// What one observer has seen of one Lease.
@@ -19,13 +21,14 @@ const SILENT_WAIT_MAX: Duration = Duration::from_secs(60);
 pub(crate) struct ObservedLease {
     /// The latest `spec`, which is null for a missing Lease, and when it runs out.
     latest: Option<(Value, Instant)>,
-    /// Whether the latest `spec` lasts long, so that its renewals need no further warning.
+    /// Whether the latest `spec` exceeds `SILENT_WAIT_MAX`. The warning is then not repeated for
+    /// renewals.
     is_long: bool,
 }
 
 impl ObservedLease {
-    /// Who holds the Lease, unless it has run out. Call this often, also while the Lease is missing:
-    /// a renewal counts from the call that first sees it.
+    /// Who holds the Lease, unless it has run out. Call this often, also while the Lease is
+    /// missing: a renewal counts from the call that first sees it.
     pub(crate) fn live_holder<'a>(
         &mut self,
         lease: &'a Value,
@@ -69,7 +72,7 @@ fn duration(spec: &Value) -> Duration {
     Duration::from_secs(seconds.unwrap_or(0).into())
 }
 
-/// How long a Lease has left by its own date, but at most its duration.
+/// The time that a Lease has left according to its `renewTime`, but at most its duration.
 fn left_by_date(spec: &Value, clock: &dyn Clock) -> Duration {
     let end = renew_time(spec).map(|renewed| renewed + duration(spec));
     let left = end.and_then(|end| end.duration_since(clock.now()).ok());
@@ -99,7 +102,7 @@ mod tests {
         }
     }
 
-    /// A Lease for 15 s, whose date is so many seconds ahead of the observer's clock.
+    /// A Lease for 15 s, whose `renewTime` is `ahead` seconds ahead of the observer's clock.
     fn lease(holder: &str, ahead: i64) -> Value {
         let renewed = jiff::Timestamp::from_second(NOW + ahead).unwrap().to_string();
         json!({"spec": {"holderIdentity": holder, "leaseDurationSeconds": 15, "renewTime": renewed}})

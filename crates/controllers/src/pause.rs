@@ -1,25 +1,26 @@
 //! Pauses for controllers that read many objects for one change.
 //!
-//! Without them, N changes among N objects would cost N² reads. The changes during a pause share the
-//! next pass, so the passes take a fixed share of the time that the changes take.
+//! Without pauses, N changes among N objects would cost N² reads. All changes during a pause are
+//! handled by the next pass, so the passes take only a fixed share of the time.
 
 use std::time::Duration;
 
 use registry::objects::ObjectStore;
 
-/// How many times as long as a pass the pause after it is.
+/// A pause is this many times as long as the pass before it.
 const FACTOR: u32 = 9;
 
 /// The longest pause, which bounds how late a change is acted on.
 pub(super) const PAUSE_MAX: Duration = Duration::from_secs(2);
 
-/// The pause after a pass that took so long.
+/// The pause that follows a pass of this duration.
 pub(super) fn pause_after(pass: Duration) -> Duration {
     pass.saturating_mul(FACTOR).min(PAUSE_MAX)
 }
 
-/// Slows a controller down while a client's watch is far behind, so that its informer need not list again.
-/// If the client has stopped reading, that lasts until its buffer is full and its watch is ended.
+/// Sleeps briefly if a client's watch is far behind, so that the watch is not ended and the client
+/// need not relist. A client that has stopped reading causes such pauses only until its buffer is
+/// full and its watch is ended.
 pub(super) async fn let_watchers_catch_up(store: &ObjectStore) {
     // Callers make between eight and a few dozen writes from one pause to the next.
     const PAUSE: Duration = Duration::from_millis(80);

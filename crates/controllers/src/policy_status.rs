@@ -23,7 +23,7 @@ use registry::resources::Resource;
 const GROUP: &str = "admissionregistration.k8s.io";
 const PLURAL: &str = "validatingadmissionpolicies";
 const FIELD_MANAGER: &str = "validatingadmissionpolicy-status";
-/// How many kinds one rule is checked against.
+/// The search for kinds to type-check stops once one rule has matched this many.
 const KINDS_MAX: usize = 10;
 
 /// Type-checks each policy when its spec changes.
@@ -60,7 +60,7 @@ fn is_stale(policy: &Value) -> bool {
     policy["metadata"]["generation"].as_i64().unwrap_or(0) > observed
 }
 
-/// The configuration to apply.
+/// Type-checks a policy, and returns its new status as a server-side apply configuration.
 fn checked_status(client: &Client, policy: &Value) -> Value {
     let warnings = warnings(client, &policy["spec"]);
     let name = metadata::text(policy, "name");
@@ -107,7 +107,8 @@ fn kinds(client: &Client, rules: &Value) -> Vec<CheckedKind> {
         plurals.retain(|plural| !plural.contains(['*', '/']));
 
         let mut count = 0;
-        // Only what is served is combined, because each of the three lists may be long.
+        // Skip unserved groups and versions early, because the product of the three lists can be
+        // huge.
         let groups = groups.iter().filter(|group| served.resources.has_group(group));
         let pairs = groups.flat_map(|group| versions.iter().map(move |version| (group, version)));
         for (group, version) in

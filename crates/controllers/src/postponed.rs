@@ -1,7 +1,8 @@
-//! The writes of a start on a store that has webhooks or policies.
+//! Postpones the writes of built-in objects when the server starts on a store that already has
+//! admission webhooks or policies.
 //!
-//! They must obey those rules, but no rule may block the start. So each is a task that begins once the
-//! rules are in force, and is repeated until it succeeds.
+//! These writes must pass admission, but no webhook or policy may block the start. So each write is
+//! a task that begins once the webhooks and policies are loaded, and is retried until it succeeds.
 
 use std::time::Duration;
 
@@ -13,14 +14,15 @@ use tokio_util::sync::CancellationToken;
 use crate::Client;
 use crate::runtime::work_queue::back_off;
 
-/// A start goes on if none of the writes has ended for this long.
+/// The start stops waiting for a batch if no write finishes its first attempt for this long.
 const START_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The writes of the built-in objects.
 #[derive(Default)]
 pub(crate) struct Postponed {
     cluster_scoped: Batch,
-    /// These need their namespaces, and a Service needs its ServiceCIDR.
+    /// Runs second, because these objects need their namespaces, and a Service needs its
+    /// ServiceCIDR.
     namespaced: Batch,
 }
 
@@ -42,7 +44,7 @@ impl Postponed {
 #[derive(Default)]
 pub(crate) struct Batch {
     begun: CancellationToken,
-    /// How many have not ended their first attempt.
+    /// The number of writes that have not finished their first attempt.
     untried: watch::Sender<usize>,
 }
 

@@ -1,5 +1,6 @@
-//! Writes in the version that discovery prefers, as Kubernetes' controllers do. The version decides
-//! which rules match, which schema prunes, and whether a conversion webhook is needed.
+//! Chooses the API version for a controller's writes: the one that discovery prefers, as in
+//! Kubernetes' controllers. The version decides which webhooks and policies match, which schema
+//! prunes the object, and whether a conversion webhook is called.
 
 use std::cmp::Reverse;
 use std::sync::Arc;
@@ -22,7 +23,9 @@ pub(crate) const CRD_PRIORITY: i64 = 100;
 /// How many converted objects are in memory at a time.
 const CONVERTED_MAX: usize = 64;
 
-/// The version in which to write a store's objects; `None` if Kubernetes' controllers would not find them.
+/// The version in which to write a store's objects. `None` if discovery would not lead Kubernetes'
+/// controllers to this store, because no version is served or an aggregated server has a preferred
+/// one.
 pub(crate) fn version<'a>(
     client: &Client,
     served: &'a Served,
@@ -31,7 +34,8 @@ pub(crate) fn version<'a>(
     serving::preferred(served, store).filter(|resource| !is_outranked(client, served, resource))
 }
 
-/// Whether a CRD has the preferred version of a resource that an aggregated server has too.
+/// Whether a CRD serves the preferred version of this resource. An aggregated server's version of
+/// the same resource is then ignored.
 pub(crate) fn is_local(client: &Client, served: &Served, group: &str, plural: &str) -> bool {
     served
         .stores
@@ -39,7 +43,7 @@ pub(crate) fn is_local(client: &Client, served: &Served, group: &str, plural: &s
         .is_some_and(|store| !store.resource.is_typed() && version(client, served, store).is_some())
 }
 
-/// The APIServices of other servers with their names, preferred versions first.
+/// The names and objects of the APIServices of aggregated servers, preferred versions first.
 pub(crate) fn aggregated_versions(served: &Served) -> Vec<(String, Value)> {
     let Some(store) = served.stores.find("apiregistration.k8s.io", "apiservices") else {
         return Vec::new();
@@ -86,9 +90,9 @@ fn is_outranked(client: &Client, served: &Served, resource: &Resource) -> bool {
     })
 }
 
-/// The version of one write.
-///
-/// A simulated conversion webhook fails here and works on Kubernetes, so the storage version avoids it.
+/// The version in which a write is actually sent: the preferred version, or the storage version if
+/// the conversion webhook is backed by simulated pods. Such a webhook would work on Kubernetes, but
+/// cannot be called here.
 pub(crate) fn written_version<'a>(
     client: &Client,
     preferred: &'a Arc<Resource>,
@@ -97,8 +101,8 @@ pub(crate) fn written_version<'a>(
     if has_simulated_converter(&client.catalog, preferred) { &store.resource } else { preferred }
 }
 
-/// Fails if a conversion webhook does not convert these objects. Kubernetes then cannot delete them.
-/// A simulated one counts as working.
+/// Fails if the conversion webhook cannot convert these objects, in which case Kubernetes cannot
+/// delete them either. A webhook that is backed by simulated pods counts as working.
 pub(crate) async fn check_convertible(
     client: &Client,
     resource: &Resource,

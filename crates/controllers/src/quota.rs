@@ -1,9 +1,10 @@
 //! The ResourceQuota controller. Admission charges for new objects; this recalculates usage when
 //! objects are deleted or shrink, or a quota changes.
 //!
-//! Among replicas it first raises the namespace's barrier. A write that was charged before is then
-//! stored or never will be, so the objects at that revision give the exact usage. What is charged
-//! after the barrier is added to that.
+//! With replicas, the controller first writes the namespace's *barrier*, a storage key whose
+//! revision is a precondition of charged writes. A write that was charged before the barrier is
+//! then either stored or bound to fail, so the objects at the barrier's revision give the exact
+//! usage. Charges made after the barrier are added to that usage.
 //!
 //! Contention: the controller counts one namespace after the other. If a thousand namespaces get a
 //! quota at once, a write can get 429s for some seconds.
@@ -44,7 +45,8 @@ use registry::{Subresource, errors};
 const FIELD_MANAGER: &str = "kube-controller-manager";
 /// Changes within this window share one recalculation.
 const BATCH_WINDOW: Duration = Duration::from_millis(50);
-/// The same among replicas, where each barrier makes the writes in flight start again.
+/// The batch window with replicas. It is longer, because each barrier forces the writes in flight
+/// to retry.
 const SHARED_BATCH_WINDOW: Duration = Duration::from_millis(500);
 /// The interval of full recalculations.
 const RESYNC: Duration = Duration::from_secs(300);
@@ -68,7 +70,7 @@ pub(super) fn start(client: &Client, locks: QuotaLocks) -> Result<(), Error> {
             paused_until: Mutex::new(Instant::now() + BATCH_WINDOW),
         });
         if counter.quotas.store.is_shared() {
-            // The last leader may have died between two counts.
+            // The previous leader may have died between the two counts that a new limit needs.
             *counter.unguarded.lock() = counter.namespaces();
         }
 
@@ -89,15 +91,17 @@ pub(super) fn start(client: &Client, locks: QuotaLocks) -> Result<(), Error> {
     Ok(())
 }
 
-/// Counts namespaces, and writes the status of their quotas.
+/// Recalculates the usage in each namespace, and writes the status of its quotas.
 struct Counter {
     quotas: ResourceClient,
     locks: QuotaLocks,
-    /// The end of the pause after the last counts and events.
+    /// No new count is scheduled before this time. Each count and each event extends the pause.
     paused_until: Mutex<Instant>,
-    /// The namespaces in which a write may be in flight that was decided before a limit came into force.
+    /// The namespaces that need another count, because a write that was admitted before a new limit
+    /// took effect may still be in flight.
     unguarded: Mutex<BTreeSet<String>>,
-    /// By namespace, the resourceVersions of quotas whose status was rejected. They are not counted again until they change.
+    /// The resourceVersions of the quotas whose status write was rejected, by namespace. These
+    /// quotas are skipped until they change, or until the next resync.
     rejected: Mutex<BTreeMap<String, BTreeSet<String>>>,
 }
 
@@ -116,7 +120,8 @@ impl Reconciler for Counter {
             InformerEvent::Changed(..) | InformerEvent::All(..) => self.queue_all(queue),
             InformerEvent::Unserved(_) => {}
         }
-        // A change after a quiet time is counted at once, and those that follow it share a count.
+        // The first change after a quiet period is counted at once. Changes that follow within the
+        // batch window share one count.
         let mut until = self.paused_until.lock();
         *until = (Instant::now() + BATCH_WINDOW).max(*until);
     }
@@ -124,10 +129,11 @@ impl Reconciler for Counter {
     fn reconcile<'a>(&'a self, namespace: &'a str, attempt: &'a Attempt<'a>) -> Reconciling<'a> {
         Box::pin(async move {
             tasks::delay_in_tests().await;
-            // Not under the namespace's lock, where clients would wait for it too.
+            // Wait here, before the namespace's quota lock is taken, so that clients do not wait
+            // too.
             self.quotas.client.rules.catch_up().await?;
             if self.needs_admission(namespace) {
-                // A client may hold that lock while it waits for a webhook.
+                // A client may hold the namespace's quota lock while it waits for a webhook.
                 attempt.slot.release();
             }
             // A new limit takes a second count, for the writes that were in flight.
@@ -153,7 +159,9 @@ impl Counter {
 
     fn queue_all(&self, queue: &Queue) {
         let time = self.next_count();
-        self.namespaces().iter().for_each(|namespace| queue.add_at(namespace, time));
+        for namespace in &self.namespaces() {
+            queue.add_at(namespace, time);
+        }
     }
 
     /// When a change that happens now is counted.
@@ -174,10 +182,12 @@ impl Counter {
         })
     }
 
-    /// Recalculates a namespace's quotas, and returns whether all are done. The lock keeps this
-    /// replica from charging meanwhile.
+    /// Recalculates the usage of a namespace's quotas, and returns false if it must be repeated. It
+    /// holds the namespace's quota lock, so that this replica's admission charges nothing
+    /// meanwhile.
     async fn count(&self, namespace: &str, attempt: &Attempt<'_>) -> Result<bool, Failure> {
-        // The objects are decoded before the lock is taken. Under it, only those that changed since are.
+        // Decode the objects before taking the lock. Under the lock, only objects that have changed
+        // since then are decoded.
         let tallies = &mut Tallies::default();
         self.usages(namespace, None, tallies);
 
@@ -207,7 +217,8 @@ impl Counter {
             let Some(exact) = self.usages(namespace, Some(raised), tallies) else {
                 return Ok(false);
             };
-            (usages, store) = (exact, store.guarded(Guard::new(barrier, raised)));
+            usages = exact;
+            store = store.guarded(Guard::new(barrier, raised));
             if usages.iter().any(|(quota, _)| quota["status"]["hard"] != quota["spec"]["hard"]) {
                 self.unguarded.lock().insert(namespace.to_owned());
             } else {
@@ -242,7 +253,8 @@ impl Counter {
             };
 
             let limits = &quota["spec"]["hard"];
-            // It is normal for the same usage to be written again and again, but not the same limits.
+            // Only a write of `status.hard` is checked for hot loops. Writing the same usage
+            // repeatedly is normal.
             let written = if quota["status"]["hard"] == *limits {
                 attempt.write(&context, Write::Update(&propose)).await
             } else {
@@ -270,7 +282,7 @@ impl Counter {
         Err(denial)
     }
 
-    /// Tells admission that it is no use waiting for this quota's status.
+    /// Records that this quota's status was rejected, and tells admission not to wait for it.
     fn note_rejected(&self, namespace: &str, quota: &Value) {
         let mut rejected = self.rejected.lock();
         let versions = rejected.entry(namespace.to_owned()).or_default();
@@ -278,7 +290,8 @@ impl Counter {
         self.locks.set_uncountable(namespace, versions.clone());
     }
 
-    /// Each quota with its usage, now or at a revision; `None` if a cache no longer has that.
+    /// Returns each quota with its usage, now or at the revision `at`. `None` if a watch cache no
+    /// longer has that revision.
     fn usages(
         &self,
         namespace: &str,
@@ -326,16 +339,17 @@ impl Counter {
                     tally::add(sums, usage);
                 }
             } else {
-                concerned
-                    .iter_mut()
-                    .for_each(|(quota, sums)| count_many(quota, counted, objects.len(), sums));
+                for (quota, sums) in &mut concerned {
+                    count_many(quota, counted, objects.len(), sums);
+                }
             }
         }
         Some(sums)
     }
 }
 
-/// The usage of the quota as it was `counted`, plus what has been charged to it since.
+/// Adds to `sums` what admission has charged since the count. That is the growth of `status.used`
+/// from the `counted` quota to the `live` one.
 fn with_charges(sums: &Amounts, counted: &Value, live: &Value) -> Amounts {
     let mut sums = sums.clone();
     for (name, used) in live["status"]["used"].as_object().into_iter().flatten() {

@@ -36,7 +36,8 @@ use registry::{Registry, Subresource};
 
 const GROUP: &str = "rbac.authorization.k8s.io";
 const FIELD_MANAGER: &str = "clusterrole-aggregation-controller";
-/// What a write needs. Without `escalate`, nobody can change the rules of an aggregated role.
+/// The verbs that the controller needs. Changing the rules of an aggregated role requires
+/// `escalate`.
 const VERBS: [&str; 2] = ["patch", "escalate"];
 /// Concurrent writes share a disk sync, but each holds a whole role in memory.
 const CONCURRENCY: Tunable = Tunable::new(16);
@@ -63,7 +64,8 @@ pub(super) async fn start(client: &Client) -> Result<(), Error> {
     Ok(())
 }
 
-/// Writes the roles before the start goes on. What fails or needs admission is left to the controller.
+/// Writes the aggregated rules once, before the start continues. Writes that fail or need admission
+/// are left to the running controller.
 async fn fill(cluster_roles: &ResourceClient) {
     let Ok((_, stale)) = find_stale(cluster_roles).await else { return };
     let writes = stream::iter(stale).map(|(name, (_, rules))| async move {
@@ -119,7 +121,8 @@ impl Reconciler for Aggregation {
     }
 }
 
-/// Behind an authorization webhook only stored rules count, so a start waits until they are written.
+/// Waits a short time until the aggregated roles are written, if an authorization webhook decides
+/// about the controller's writes. In that case the roles grant only their stored rules.
 pub(crate) async fn wait_until_filled(client: &Client) -> Result<(), Error> {
     let is_behind_webhook = client.roles.in_force.is_followed()
         && client.authorizer.remote().is_some()
@@ -135,7 +138,7 @@ pub(crate) async fn wait_until_filled(client: &Client) -> Result<(), Error> {
     Ok(())
 }
 
-/// Ends once the controller has written each role for which it is authorized.
+/// Waits until the controller has written each outdated role that it is authorized to write.
 async fn allowed_writes(cluster_roles: &ResourceClient) -> Result<(), Error> {
     let (_, stale) = find_stale(cluster_roles).await?;
     let mut awaited = Vec::new();
@@ -158,7 +161,7 @@ fn matters(event: &InformerEvent, selectors: &[Selector]) -> bool {
     event.previous.iter().chain([&event.current]).any(|role| is_concerned(role, selectors))
 }
 
-/// Few roles have one, so the others are not parsed.
+/// Returns a role's `aggregationRule`. Few roles have one, so a text search comes before parsing.
 fn aggregation_rule(entry: &ObjectEntry) -> Option<AggregationRule> {
     entry.object.mentions(r#""aggregationRule":"#).then_some(())?;
     entry.object.parse::<Role>().ok()?.aggregation_rule
@@ -173,7 +176,8 @@ fn is_concerned(role: &ObjectEntry, selectors: &[Selector]) -> bool {
 async fn find_stale(cluster_roles: &ResourceClient) -> Result<(Vec<Selector>, Stale), Error> {
     let store = &cluster_roles.store;
     store.cache.wait_until(Freshness::Consistent).await?;
-    // Nothing is awaited from here on, so no later event is judged by the former selectors.
+    // There is no await from here until `scan` has stored the new selectors, so no later event is
+    // filtered with the old ones.
     Ok(find_stale_in_cache(store))
 }
 
@@ -218,7 +222,8 @@ pub(crate) fn is_authorized(authorize: impl Fn(&Attributes<'_>) -> Authorization
     })
 }
 
-/// Whether a role's rules stay when it has no parts, because the controller is not their only manager.
+/// Whether the aggregation controller is not the only field manager of a role's `rules`. Such rules
+/// are kept if the role's selectors yield no rules.
 #[must_use]
 pub fn has_own_rules(role: &Value) -> bool {
     let entries = role.member("metadata").items("managedFields").iter();
@@ -239,7 +244,7 @@ fn context<'a>(cluster_roles: &'a ResourceClient, name: &'a str) -> WriteContext
     context
 }
 
-/// The configuration to apply.
+/// The server-side apply configuration that sets a ClusterRole's rules.
 fn with_rules(name: &str, rules: Vec<Arc<Value>>) -> Value {
     let mut applied = json!({
         "apiVersion": "rbac.authorization.k8s.io/v1",

@@ -1,14 +1,15 @@
 //! Counts the controllers' tasks, so that the server can wait for their end.
 //!
-//! The signal to stop ends a task only at its next await. If the runtime were dropped before that, the
-//! store would close under the task, which would log a failed write.
+//! The signal to stop ends a task only at its next await. If the runtime were dropped before that,
+//! the store would close under the task, which would log a failed write.
 
 use std::time::Duration;
 
 use tokio_util::task::TaskTracker;
 use tokio_util::task::task_tracker::TrackedFuture;
 
-/// Only a task in the middle of a long computation takes more than a moment to end.
+/// The longest wait for the tasks to end. Only a task in the middle of a long computation needs
+/// more than a moment.
 const END_MAX: Duration = Duration::from_secs(1);
 
 /// The tasks of one server's controllers that have not ended.

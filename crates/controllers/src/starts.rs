@@ -1,7 +1,7 @@
 //! The functions with which the server starts each controller.
 //!
-//! They return boxed futures, so that the controllers are compiled once, in this crate. The code of an
-//! `async fn` would be generated again in the server's crate, for which a build waits longest.
+//! They return boxed futures, so that the controllers are compiled once, in this crate. The code of
+//! an `async fn` would be generated again in the server's crate, which takes longest to build.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -30,7 +30,8 @@ use crate::{
     role_aggregation,
 };
 
-/// This future ends after the controller's first pass. The controller then runs on in the background.
+/// This future ends after the controller's first pass. The controller then runs on in the
+/// background.
 type Starting<'a, T = ()> = BoxFuture<'a, Result<T, Error>>;
 
 /// Creates the namespaces, the Service `kubernetes` and the other objects that every cluster has.
@@ -54,7 +55,8 @@ pub fn create_default_roles(client: &Client, objects: Vec<Value>) -> Starting<'_
     Box::pin(rbac::try_create_defaults(client, objects.into_iter().map(Ok)))
 }
 
-/// Writes the built-in objects that have waited for the stored webhooks and policies to be in force.
+/// Writes the built-in objects that have waited for the stored webhooks and policies to be in
+/// force.
 pub fn write_postponed(client: &Client) -> BoxFuture<'_, ()> {
     Box::pin(async move {
         if let Some(postponed) = &client.rules.postponed {
@@ -63,8 +65,8 @@ pub fn write_postponed(client: &Client) -> BoxFuture<'_, ()> {
     })
 }
 
-/// Feeds the stored roles and bindings to the authorizer. The `ignored` ClusterRoleBindings grant nothing
-/// while they are as [`create_default_roles`] stored them.
+/// Feeds the stored roles and bindings to the authorizer. The `ignored` ClusterRoleBindings grant
+/// nothing while they are as [`create_default_roles`] stored them.
 pub fn start_rbac<'a>(
     client: &'a Client,
     authorizer: &'a Arc<RbacAuthorizer>,
@@ -80,7 +82,8 @@ pub fn start_rbac<'a>(
     })
 }
 
-/// Waits a short time for the aggregated ClusterRoles, if they grant nothing until they are written.
+/// Waits a short time for the aggregated ClusterRoles, if they grant nothing until they are
+/// written.
 pub fn wait_for_aggregated_roles<'a>(client: &'a Client, enabled: &'a Controllers) -> Starting<'a> {
     Box::pin(async move {
         if enabled.has(Controller::RoleAggregation) {
@@ -122,8 +125,8 @@ pub fn start_flow_control_consumer<'a>(
     Box::pin(consumer::try_start(client, controller, count, in_force))
 }
 
-/// Starts the simulation, if nodes are simulated. With a signer it also issues tokens and certificates.
-/// `has_ipv6` says whether Services can be IPv6.
+/// Starts the simulation, if nodes are simulated. With a signer it also issues tokens and
+/// certificates. `has_ipv6` says whether Services can be IPv6.
 pub fn start_simulation<'a>(
     client: &'a Client,
     enabled: &'a Controllers,
@@ -144,19 +147,22 @@ pub fn start_dynamic_admission(client: &Client, dynamic: DynamicAdmission, in_fo
     dynamic_admission::keep_reloading(client, dynamic, in_force);
 }
 
-/// What is known about the Events that a start finds.
+/// What is known about the age and TTL of the Events that are already stored at the start.
 #[derive(Debug, Default)]
 pub struct EventHistory {
-    /// A revision, and a Unix second by which the store had reached it. Later Events count as written now.
+    /// A store revision, and a time in Unix seconds by which the store had reached it. Events up to
+    /// that revision count as written at that time, and later Events as written now.
     pub seen: Option<(u64, i64)>,
-    /// Revisions, oldest first, each with the TTL in seconds that applied after it. Zero means forever.
+    /// Revisions, oldest first, each with the TTL in seconds that applied after it. Zero means
+    /// forever.
     pub periods: Vec<(u64, u64)>,
 }
 
-/// Reads the longest `--event-ttl` of all replicas. Zero means forever, and `None` that the read failed.
+/// Reads the longest `--event-ttl` of all replicas. Zero means forever, and `None` that the read
+/// failed.
 pub type LongestTtl = Box<dyn Fn() -> BoxFuture<'static, Option<Duration>> + Send + Sync>;
 
-/// Removes expired Events. A store that replicas share needs `longest`.
+/// Starts deleting expired Events. `longest` is required if replicas share the store.
 pub fn start_event_expiry(
     client: &Client,
     ttl: Duration,

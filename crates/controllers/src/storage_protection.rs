@@ -1,5 +1,6 @@
-//! Removes the protection finalizer from terminating PVCs, PVs, VolumeAttributesClasses and PodGroups
-//! once they are unused. The admission plugins StorageObjectInUseProtection and PodGroupProtection add it.
+//! Removes the protection finalizer from terminating PVCs, PVs, VolumeAttributesClasses and
+//! PodGroups once they are unused. The admission plugins StorageObjectInUseProtection and
+//! PodGroupProtection add it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -24,11 +25,13 @@ pub(super) struct Protected {
     group: &'static str,
     plural: &'static str,
     finalizer: &'static str,
-    /// Selects this resource, and those whose objects use it.
+    /// Selects the resources to watch: the protected resource, and the resources that can refer to
+    /// it.
     watches: fn(&ObjectStore) -> bool,
-    /// The names of its objects that are in use in a namespace, or in the cluster.
+    /// Returns the names of the protected objects that are in use in a namespace, or in the whole
+    /// cluster if the namespace is empty.
     used: fn(&Client, &str) -> BTreeSet<String>,
-    /// Whether an object says by itself that it is in use.
+    /// Whether an object's own status says that it is in use.
     is_bound: fn(&Value) -> bool,
 }
 
@@ -75,7 +78,8 @@ pub(super) const POD_GROUPS: Protected = Protected {
     is_bound: |_| false,
 };
 
-/// The names in the objects of a core resource, in a namespace or, if that is empty, in all.
+/// Collects the names that `names` extracts from each object of a core resource. An empty
+/// `namespace` means all namespaces.
 fn named_by(
     client: &Client,
     plural: &str,
@@ -104,7 +108,7 @@ pub(super) fn start(client: &Client, protected: &'static Protected) {
 struct Controller {
     objects: ResourceClient,
     protected: &'static Protected,
-    /// The objects that the last scan found ready to go, by their keys.
+    /// The terminating objects that the last scan found unused, by storage key.
     unused: Mutex<BTreeMap<String, ObjectEntry>>,
 }
 
@@ -135,7 +139,8 @@ impl Reconciler for Controller {
     fn observe(&self, event: &InformerEvent, queue: &Queue) {
         let is_creation = matches!(event, InformerEvent::Changed(_, it)
             if it.kind == EventKind::Put && it.previous.is_none());
-        // A new object releases nothing, but may use one whose write is still to come.
+        // A create cannot make an object unused, so it needs no scan, unless a finalizer is about
+        // to be removed from an object that the new one may use.
         if !is_creation || !self.unused.lock().is_empty() {
             queue.request_scan();
         }

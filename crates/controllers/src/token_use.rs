@@ -1,5 +1,5 @@
-//! Notes the day on which a Secret's token was last used. kube-controller-manager invalidates the
-//! tokens that seem unused.
+//! Labels the Secret of a legacy service account token with the day on which the token was last
+//! used. kube-controller-manager invalidates the tokens that seem unused.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -15,12 +15,12 @@ use crate::Client;
 use crate::client::ResourceClient;
 use crate::write::Write;
 
-/// The label with the day.
+/// The label that holds the date of a token's last use.
 pub const LAST_USED: &str = "kubernetes.io/legacy-token-last-used";
 const FIELD_MANAGER: &str = "kube-apiserver";
 const PAUSE_AFTER_FAILURE: Duration = Duration::from_secs(1);
 
-/// The Secrets that wait for their label, by namespace and name. Each waits once.
+/// The set of Secrets whose label must be updated, by namespace and name.
 #[derive(Debug, Default)]
 pub struct UsedTokens {
     waiting: Mutex<BTreeSet<(String, String)>>,
@@ -28,9 +28,10 @@ pub struct UsedTokens {
 }
 
 impl UsedTokens {
-    /// Notes a use of the token of a Secret whose label is `last_used`.
+    /// Records a use of a Secret's token, and queues the Secret if its label `last_used` is out of
+    /// date. `now` is in Unix seconds.
     pub fn note(&self, namespace: &str, name: &str, last_used: Option<&str>, now: i64) {
-        // Tomorrow, if the clock of another replica is ahead.
+        // Tomorrow's date is accepted too, because another replica's clock may be ahead.
         if [day(now), day(now + 86_400)].iter().all(|day| Some(day.as_str()) != last_used) {
             self.waiting.lock().insert((namespace.to_owned(), name.to_owned()));
             self.added.notify_one();
@@ -85,7 +86,9 @@ mod tests {
             [(None, 1), (Some("1970-01-01"), 1), (Some("1970-01-02"), 0), (Some("1970-01-03"), 0)]
         {
             let used = UsedTokens::default();
-            (0..3).for_each(|_| used.note("a", "a", last_used, 86_400));
+            for _ in 0..3 {
+                used.note("a", "a", last_used, 86_400);
+            }
             assert_eq!(used.waiting.lock().len(), writes, "{last_used:?}");
         }
     }

@@ -1,4 +1,5 @@
-//! The service accounts of kube-controller-manager's controllers, as which the built-in ones write.
+//! The users as which the built-in controllers write: the service accounts of the same controllers
+//! in kube-controller-manager.
 
 use registry::internal::own_writes::ControllerUser;
 

@@ -1,4 +1,5 @@
-//! A controller's write, as a value. The registry's generic write path is thus compiled once for all of them.
+//! Describes a controller's write as an enum, so that the registry's generic write path is compiled
+//! once for all controllers.
 
 use std::sync::Arc;
 
@@ -21,7 +22,8 @@ type Propose<'a> = &'a (dyn Fn(&Value) -> Result<UpdatedObject, Status> + Sync);
 #[derive(Clone, Copy)]
 pub(crate) enum Write<'a> {
     Create(&'a Value),
-    /// Changes the stored object. With a uid, a later object of the same name is a conflict.
+    /// Changes the stored object. If `uid` is set and the object has another uid, the write fails
+    /// with a conflict.
     Edit {
         uid: Option<&'a str>,
         change: Change<'a>,
@@ -32,14 +34,15 @@ pub(crate) enum Write<'a> {
     Update(Propose<'a>),
     /// A forced server-side apply to an object that exists.
     Apply(&'a Value),
-    /// With a resourceVersion, an object that has changed is a conflict.
+    /// Deletes the object. If `resource_version` is set and the object has changed, the write fails
+    /// with a conflict.
     Delete {
         resource_version: Option<&'a str>,
     },
 }
 
 impl<'a> Write<'a> {
-    /// Changes whichever object has the name.
+    /// An `Edit` without a uid precondition.
     pub(crate) fn edit(change: Change<'a>) -> Self {
         Self::Edit { uid: None, change }
     }
@@ -54,7 +57,7 @@ impl<'a> Write<'a> {
         }
     }
 
-    /// Whether a webhook or policy may delay or deny it.
+    /// Whether a webhook or policy may delay or deny this write.
     pub(crate) fn needs_admission(self, context: &WriteContext<'_>) -> bool {
         let WriteContext { registry, resource, namespace, name, .. } = *context;
         match self {
@@ -63,7 +66,8 @@ impl<'a> Write<'a> {
         }
     }
 
-    /// Hands it to the registry. Unless it is the server's own, [`crate::Client::permit`] comes first.
+    /// Sends the write to the registry. Call [`crate::Client::permit`] first, unless the write is
+    /// made as the server itself.
     pub(crate) fn send(self, context: &'a WriteContext<'a>) -> BoxFuture<'a, Result<(), Status>> {
         Box::pin(async move {
             match self {
@@ -109,12 +113,13 @@ async fn delete(context: &WriteContext<'_>, resource_version: Option<&str>) -> R
     deletion.delete(&resource.key(namespace, name), name, &options).await.map(drop)
 }
 
-/// Takes it for a success if the object was deleted meanwhile.
+/// Treats a 404 as success, because the object was deleted meanwhile.
 pub(crate) fn unless_gone(written: Result<(), Status>) -> Result<(), Status> {
     written.or_else(|status| if status.code == 404 { Ok(()) } else { Err(status) })
 }
 
-/// The same if another writer has created, changed or deleted it first.
+/// Treats a 404 or 409 as success, because another writer has created, changed or deleted the
+/// object first.
 pub(crate) fn unless_outdated(written: Result<(), Status>) -> Result<(), Status> {
     written.or_else(|status| if matches!(status.code, 404 | 409) { Ok(()) } else { Err(status) })
 }
@@ -126,7 +131,8 @@ pub(crate) fn remove_finalizer(object: &mut Value, name: &str) {
     metadata::set(object, "finalizers", left);
 }
 
-/// Whether admission, a conversion webhook or an authorization webhook may delay or deny a deletion.
+/// Whether admission, a conversion webhook or an authorization webhook may delay or deny a
+/// deletion.
 pub(crate) fn may_deletion_wait(
     client: &Client,
     resource: &Arc<Resource>,

@@ -24,7 +24,8 @@ use crate::write::Write;
 const GROUP: &str = "apiregistration.k8s.io";
 const PLURAL: &str = "apiservices";
 
-/// Syncs now, and when an APIService changes. The caller requests a scan when the catalog does.
+/// Syncs the APIServices now, and whenever one changes. When the served custom resources change,
+/// the caller must request a scan on the returned queue.
 pub(super) fn start(client: &Client) -> Option<Arc<Queue>> {
     // The API group may be disabled.
     let api_services = ResourceClient::find(client, GROUP, PLURAL).ok()?;
@@ -39,8 +40,9 @@ pub(super) fn start(client: &Client) -> Option<Arc<Queue>> {
     Some(runtime::start(client, options, Arc::new(Registration { api_services, unserved })))
 }
 
-/// The stored APIServices that earlier starts made for versions which this server does not serve.
-/// They are listed only once, because a replica that serves such a version creates its APIService again.
+/// The APIServices that earlier starts created for built-in versions which this server does not
+/// serve. Called only once, at the start: a replica that serves such a version recreates its
+/// APIService, which must not be deleted again and again.
 fn of_unserved_versions(ResourceClient { client, store }: &ResourceClient) -> Vec<ObjectEntry> {
     let served = client.served();
     let is_unserved = |entry: &&ObjectEntry| {
@@ -50,7 +52,7 @@ fn of_unserved_versions(ResourceClient { client, store }: &ResourceClient) -> Ve
     store.cache.peek_list().entries.iter().filter(is_unserved).cloned().collect()
 }
 
-/// Whether an APIService is that of a built-in version which is not served.
+/// Whether an APIService belongs to a built-in group version that is not served.
 fn is_left_over(entry: &ObjectEntry, resources: &Resources) -> bool {
     let (version, group) = entry.object.metadata.name.split_once('.').unwrap_or_default();
     let is_known = resources.has_version(group, version)
@@ -70,7 +72,8 @@ enum Repair {
 }
 
 impl Registration {
-    /// What an APIService needs. `is_wanted` says whether a CRD serves its version.
+    /// The write that an APIService needs, if any. `is_wanted` says whether a CRD serves its
+    /// version.
     fn repair(&self, name: &str, is_wanted: bool) -> Option<Repair> {
         let store = &self.api_services.store;
         let Some(entry) = store.cache.peek(&store.resource.key("", name)) else {
@@ -86,7 +89,8 @@ impl Registration {
         } else if is_wanted {
             (stored["spec"] != api_service(name)["spec"]).then_some(Repair::UndoEdit)
         } else {
-            // It may be given to another server before it is deleted.
+            // The precondition spares an APIService that a user points to a Service in the
+            // meantime.
             Some(Repair::Delete { resource_version: entry.modified.to_string() })
         }
     }
@@ -141,8 +145,9 @@ fn is_built_in(api_service: &ObjectEntry) -> bool {
     api_service.object.metadata.labels.get(AUTOMANAGED).is_some_and(|value| value == "onstart")
 }
 
-/// Labels the manifest of an APIService that gives a CRD's version or a disabled one to a Service, so that
-/// applying it is not undone.
+/// Sets the `automanaged` label to `false` in an APIService manifest that points a CRD's version,
+/// or a disabled built-in version, to a Service. Without the label, this controller would undo the
+/// manifest.
 pub fn take_over_version(manifest: &mut Value, Served { resources, stores, .. }: &Served) {
     let is_managed = |name: &str| {
         is_wanted(resources, name)

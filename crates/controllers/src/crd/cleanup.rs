@@ -32,8 +32,8 @@ const RETRY: Duration = Duration::from_secs(1);
 /// Concurrent deletions, so that they share a disk sync.
 const CONCURRENCY: Tunable = Tunable::new(64);
 
-/// Limits the deletions of all cleanups together. The store takes writes in order, so every client's
-/// write waits for those in flight.
+/// Limits the concurrent deletions of all CRD cleanups together. The store commits writes in order,
+/// so every client's write has to wait for the deletions in flight.
 #[derive(Clone)]
 pub(super) struct Slots(Arc<Semaphore>);
 
@@ -47,10 +47,12 @@ impl Default for Slots {
 pub(super) struct Cleanup {
     crds: Arc<ResourceClient>,
     name: String,
-    /// Tells the CRD from a successor of the same name, as its finalizer can be removed by force.
+    /// Distinguishes the CRD from a later CRD of the same name, which can exist if a user removes
+    /// the finalizer by force.
     uid: String,
     /// `None` if the CRD has no store of its own.
     store: Option<Arc<ObjectStore>>,
+    /// The state to report if `store` is `None`.
     nothing: Progress,
     slots: Slots,
 }
@@ -102,11 +104,13 @@ impl Cleanup {
         self.note(Progress::Done).await
     }
 
-    /// The resource's present store. A terminating CRD can still be changed, and its former store then takes no writes.
+    /// Returns the resource's current store. A terminating CRD can still be updated, which replaces
+    /// its store, and the old store then rejects writes.
     fn newest(&self, store: &Arc<ObjectStore>) -> Arc<ObjectStore> {
         Arc::clone(self.crds.client.served().stores.of(&store.resource).unwrap_or(store))
     }
 
+    /// Writes the CRD's `Terminating` condition.
     async fn note(&self, progress: Progress) -> Result<(), Error> {
         let condition = progress.condition();
         let change = |live: &Value, now: &str| {
@@ -117,7 +121,7 @@ impl Cleanup {
         self.crds.client.rules.catch_up().await?;
         let written = write_status(&self.crds, &self.name, &change).await.map(drop);
 
-        // As in kube-apiserver, a denied status keeps the objects from being deleted.
+        // As in kube-apiserver, the objects are not deleted while admission denies this write.
         if self.crds.needs_admission("", &self.name, Subresource::STATUS) {
             return Ok(written?);
         }
@@ -149,7 +153,8 @@ impl Cleanup {
 
     async fn delete(&self, store: &Arc<ObjectStore>, entry: ObjectEntry) -> Result<(), Error> {
         store.cache.pace_deletion(entry.key.as_str()).await;
-        // With slots, one slow webhook would hold up the cleanups of all other CRDs.
+        // A deletion that calls a conversion webhook takes no slot. Otherwise one slow webhook
+        // would hold up the cleanups of all other CRDs.
         let calls_webhook = store.resource.reviewed.is_some()
             && entry.object.is_of_former_version
             && !entry.object.metadata.finalizers.is_empty();
@@ -160,7 +165,7 @@ impl Cleanup {
         // After the wait, the name may belong to an object of a recreated CRD.
         let uid = Some(entry.object.metadata.uid.clone());
         let options = DeleteOptions { uid, ..DeleteOptions::default() };
-        // kube-apiserver deletes them in its storage layer, past admission.
+        // kube-apiserver deletes these objects in its storage layer, which bypasses admission.
         let deleted = without_admission(deletion.delete(entry.key.as_str(), name, &options)).await;
         Ok(unless_outdated(deleted.map(drop))?)
     }
@@ -170,13 +175,15 @@ async fn list(store: &ObjectStore) -> Result<List<Object>, Error> {
     Ok(store.cache.list(Freshness::Consistent).await?)
 }
 
-/// Removes the cleanup finalizer from an empty CRD. Removing the last finalizer deletes the CRD.
+/// Removes the cleanup finalizer from a CRD that has no objects left. If that is the last
+/// finalizer, the CRD is deleted.
 pub(super) async fn remove_finalizer(
     crds: &ResourceClient,
     name: &str,
     uid: &str,
 ) -> Result<(), Status> {
-    // As in kube-apiserver, a webhook on CRDs themselves does not see this.
+    // The write goes to the status subresource. So, as in kube-apiserver, a webhook that matches
+    // only the main CRD resource does not see it.
     let context = crds.context(FIELD_MANAGER, "", name, Subresource::STATUS);
     let propose = |live: &Value| {
         // Another replica may have finished first, and the name may belong to a new CRD by now.

@@ -1,7 +1,8 @@
 //! Fills the new cache of a changed CRD in the background, so that other CRDs need not wait.
 //!
-//! A cache holds objects as they are read: pruned and defaulted by the schema, with their selectable fields
-//! and Table rows. So a changed CRD needs a new one. Until that is full, requests for the resource wait.
+//! A watch cache holds objects in the form in which they are served: pruned and defaulted by the
+//! schema, with their selectable fields and Table rows. So a changed CRD needs a new cache.
+//! Requests for the resource wait until the new cache is filled.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
@@ -19,7 +20,7 @@ use crate::running::RunningTasks;
 
 #[derive(Default)]
 pub(super) struct Fills {
-    /// By key prefix.
+    /// The caches that are being filled, by their resource's storage key prefix.
     running: BTreeMap<String, Fill>,
     ended: Arc<Notify>,
     has_started: bool,
@@ -55,14 +56,16 @@ impl Fills {
         self.running.contains_key(stored.key_prefix())
     }
 
-    /// Serves the CRDs. One whose cache is still being filled keeps its former cache, which only controllers
-    /// and policies read meanwhile. Discovery and OpenAPI show its new versions at once.
+    /// Makes the catalog serve these CRDs. A CRD whose new cache is still being filled keeps its
+    /// old cache, which only controllers and admission policies read meanwhile. Discovery and
+    /// OpenAPI show the CRD's new versions at once.
     pub(super) async fn serve(
         &mut self,
         catalog: &Arc<Catalog>,
         wanted: Vec<CustomResource>,
     ) -> Result<(), storage::Error> {
-        // The fills that are not put back are no longer wanted, and end here.
+        // Fills that the loop does not put back into `running` are obsolete, and are aborted on
+        // drop.
         let mut earlier_fills = std::mem::take(&mut self.running);
         let before = catalog.now();
         let mut resources = Vec::with_capacity(wanted.len());
@@ -104,22 +107,25 @@ impl Fills {
         catalog.serve_with(&resources, &stores).await
     }
 
-    /// Looks at a fill, which may be for an earlier change of the CRD.
+    /// Checks on a running fill. Starts a new fill if that one has ended without a store for the
+    /// current state of the CRD.
     fn resume(&self, fill: Fill, catalog: &Arc<Catalog>, stored: &Arc<Resource>) -> Progress {
         let has_ended = fill.task.is_finished();
         match fill.store.get() {
             Some(store) if Arc::ptr_eq(&store.resource, stored) => {
                 Progress::Done(Arc::clone(store))
             }
-            // A fill cannot be interrupted, so one for an earlier change ends before the next starts.
+            // A fill cannot be interrupted, so even an outdated fill must end before the next
+            // starts.
             None if !has_ended => Progress::Running(fill),
-            // It was for an earlier change, or it has panicked.
+            // The fill was for an earlier state of the CRD, or its task has panicked.
             _ => Progress::Running(self.start(catalog, stored)),
         }
     }
 
-    /// Opens the store of a new CRD, which seldom has objects. A failure stops a start of the server. Later
-    /// it must not hold up other CRDs, so the store is then opened in the background.
+    /// Opens the store of a new CRD directly, because it seldom has objects. During the server's
+    /// start, a failure is returned. Later, the store is opened in the background after a failure,
+    /// so that other CRDs are not held up.
     async fn open_new(
         &self,
         catalog: &Arc<Catalog>,
@@ -140,7 +146,8 @@ impl Fills {
             let store = Arc::clone(&store);
             let ended = Arc::clone(&self.ended);
             self.tasks.count(async move {
-                // Otherwise a list could miss an object that is yet to be stored in the former version.
+                // Wait for running writes, or the new cache could miss an object that is about to
+                // be stored under the CRD's old definition.
                 wait_for_writes_of_crd(&catalog, &crd_name(&stored)).await;
                 let opened = open_with_retries(&catalog, &stored).await;
                 store.get_or_init(|| opened);
@@ -211,7 +218,7 @@ mod tests {
             Arc::clone(catalog.peek().resources.find("a.example", "v1", "widgets").unwrap());
         assert!(Arc::ptr_eq(&listed, &changed.served[0]));
 
-        // The cache of a change that has been overtaken is never served.
+        // If the CRD changes again during a fill, the outdated cache is never served.
         let changed_again = compiled("a.example");
         for is_second_fill in [false, true] {
             while !fills.has_one_ended() {

@@ -24,10 +24,10 @@ pub(super) struct CachedCrd {
     pub(super) summary: Value,
     modified: Revision,
     state: CrdState,
-    /// `None` inside if it cannot be served.
+    /// The last compilation's inputs and result. The result is `None` if the CRD cannot be served.
     compiled: Option<(Basis, Option<Arc<Compiled>>)>,
     served: Option<Served>,
-    /// Whether the cleanup has deleted its objects.
+    /// Whether the cleanup has deleted all of the CRD's custom resources.
     pub(super) is_empty: bool,
 }
 
@@ -75,7 +75,7 @@ impl CachedCrd {
         metadata::text(&self.summary, "uid")
     }
 
-    /// Whether it is terminating and still has the cleanup finalizer.
+    /// Whether the CRD is terminating and still has the cleanup finalizer.
     pub(super) fn awaits_cleanup(&self) -> bool {
         metadata::is_being_deleted(&self.summary)
             && metadata::finalizers(&self.summary).iter().any(|finalizer| finalizer == CLEANUP)
@@ -89,15 +89,16 @@ impl CachedCrd {
         self.served.as_ref().is_some_and(|served| fills.is_filling(&served.resource.stored))
     }
 
-    /// Whether to serve it: not once it is empty and only the cleanup finalizer remains.
+    /// Whether the CRD should be served. Serving stops once its objects are deleted and no
+    /// finalizer other than the cleanup finalizer remains.
     fn is_wanted(&self) -> bool {
         let alone = metadata::finalizers(&self.summary).iter().all(|name| name == CLEANUP);
         definition::is_served(&self.summary) && !(self.is_empty && alone)
     }
 }
 
-/// All CRDs by name. The work for a change does not depend on how many there are, but for the
-/// lists in [`Self::refresh`], [`Self::served`] and [`Self::in_force`].
+/// All CRDs by name. The cost of a change does not depend on the number of CRDs, except in
+/// [`Self::refresh`], [`Self::served`] and [`Self::in_force`], which visit all of them.
 #[derive(Default)]
 pub(super) struct CrdCache {
     all: BTreeMap<String, CachedCrd>,
@@ -156,7 +157,8 @@ impl CrdCache {
             }
         }
 
-        // Damaged CRDs have no name, so they hide a deletion from the count.
+        // Comparing the counts usually reveals a deletion. But CRDs that cannot be decoded all
+        // share the empty name, which makes the count too low.
         let has_damaged = self.all.contains_key("");
         if has_damaged || self.all.len() > stored.len() {
             let names: BTreeSet<&String> =
@@ -238,8 +240,9 @@ impl CrdCache {
     /// Requeues the CRDs that ask for a name which `owner` may have freed.
     fn requeue_claimants(&mut self, owner: &Value) {
         for name in self.claimants.find(group(owner), definition::accepted_names(owner)) {
-            self.unsettled
-                .extend(self.all.get(name).map(|known| (known.modified, name.to_owned())));
+            if let Some(known) = self.all.get(name) {
+                self.unsettled.insert((known.modified, name.to_owned()));
+            }
         }
     }
 
@@ -257,15 +260,16 @@ impl CrdCache {
         }
     }
 
-    /// A CRD with the names that it can get; `None` if it has them already.
+    /// Returns the CRD with updated `status.acceptedNames` and naming conditions, or `None` if they
+    /// are up to date.
     pub(super) fn with_names(&self, crd: &Value, now: &str) -> Option<Value> {
         let owners = self.owners.find(group(crd), &crd["spec"]["names"]);
         let owners = owners.into_iter().filter_map(|name| self.get(name));
         definition::with_names(crd, &TakenNames::of(owners.map(|known| &known.summary)), now)
     }
 
-    /// [`Self::with_names`] for a write that may be made later. It leaves the CRD alone if that asks for
-    /// other names by then.
+    /// Returns [`Self::with_names`] as a function, for a write that may run later. The function
+    /// makes no change if the CRD's `spec.names` have changed by then.
     pub(super) fn naming(&self, crd: &Value) -> impl Fn(&Value, &str) -> Option<Value> + use<> {
         let asked = crd["spec"]["names"].clone();
         let owners = self.owners.find(group(crd), &asked).into_iter();
@@ -293,7 +297,8 @@ impl CrdCache {
                 changed |= known.served.take().is_some();
                 continue;
             }
-            // The condition turns false when the cleanup ends, which is before its finalizer is removed.
+            // The `Terminating` condition turns false when the cleanup ends, but creates must be
+            // refused until the finalizer is removed too.
             let terminating = definition::is_terminating(&known.summary) || known.awaits_cleanup();
             let Some(compiled) = known.compiled() else { continue };
             if known.served.as_ref().is_none_or(|served| served.is_terminating != terminating) {
@@ -324,7 +329,9 @@ impl CrdCache {
 
     /// Queues a name check again after its write failed.
     pub(super) fn requeue(&mut self, name: String) {
-        self.unsettled.extend(self.all.get(&name).map(|known| (known.modified, name)));
+        if let Some(known) = self.all.get(&name) {
+            self.unsettled.insert((known.modified, name));
+        }
     }
 }
 
@@ -452,7 +459,7 @@ mod tests {
         assert_eq!(known.served().len(), 0);
     }
 
-    /// A CRD of the group of [`definition`] that asks for a kind, and has the names that it can get.
+    /// Builds a CRD in the group of [`definition`], and accepts those of its names that are free.
     fn settled(known: &CrdCache, plural: &str, kind: &str) -> Value {
         let mut crd = definition();
         crd["metadata"]["name"] = json!(format!("{plural}.example.com"));

@@ -1,8 +1,8 @@
 //! The CRD controller: accepts names, serves custom resources, and deletes them with their CRD.
 //!
-//! Contention: one task serves all CRDs. In one step it compiles the changed CRDs, writes their
-//! names, and makes one pass over all CRDs. Other tasks fill their caches. The catalog is swapped
-//! without a lock.
+//! Contention: one task handles all CRDs. Each pass compiles the changed CRDs, writes their
+//! accepted names, and visits every CRD. Separate tasks fill the watch caches. The catalog is
+//! swapped without a lock.
 //!
 //! A resource is served before its CRD becomes `Established`, and stops being served before the
 //! CRD's last finalizer is removed.
@@ -56,7 +56,7 @@ pub async fn start(client: &Client) -> Result<(), String> {
 pub(crate) async fn try_start(client: &Client) -> Result<(), Error> {
     let Ok(crds) = ResourceClient::find(client, GROUP, PLURAL) else { return Ok(()) };
     let mut watch = Watch::new(&crds.store);
-    // The first pass makes its own list.
+    // Discard the watch's initial list, because the first pass lists the CRDs itself.
     watch.next_ready();
 
     let mut controller = Controller::new(crds);
@@ -82,19 +82,21 @@ struct Controller {
     crds: Arc<ResourceClient>,
     known: CrdCache,
     fills: Fills,
-    /// Those about accepted names, and about the condition Established.
+    /// Backs off if another writer keeps undoing the accepted names.
     name_hot_loops: Arc<HotLoops>,
+    /// Backs off if another writer keeps undoing the `Established` condition.
     establish_hot_loops: Arc<HotLoops>,
     writes: StatusWrites,
-    /// The running cleanups; each returns its CRD's uid. They are tasks, because a future that is not
-    /// polled during a pass would keep its place in the store's queue, and block all writes.
+    /// The running cleanups; each returns its CRD's uid. They are tasks, because a future that is
+    /// not polled during a pass would keep its place in the store's queue, and block all writes.
     cleanups: JoinSet<String>,
     cleaning: BTreeSet<String>,
     slots: cleanup::Slots,
     /// How often the CRD cache had been reset when the cleanups began.
     resets: u64,
     retry: bool,
-    /// Told when the served resources have changed.
+    /// The queue of the APIService registration controller, which must scan again when the served
+    /// resources change.
     api_services: Option<Arc<Queue>>,
 }
 
@@ -131,12 +133,17 @@ impl Controller {
                 }
             }
             () = self.fills.one_ends() => {}
-            due = self.writes.due() => due.into_iter().for_each(|name| self.known.requeue(name)),
+            due = self.writes.due() => {
+                for name in due {
+                    self.known.requeue(name);
+                }
+            }
             () = tokio::time::sleep(RETRY), if self.retry => {}
         }
     }
 
-    /// Fails only if the store does. A CRD that cannot be written is left for the next pass.
+    /// Brings all CRDs up to date. Fails only if the store fails. A CRD that cannot be written is
+    /// left for the next pass.
     async fn pass(&mut self) -> Result<(), Error> {
         self.retry = false;
         self.writes.reap();
@@ -161,7 +168,8 @@ impl Controller {
         Ok(())
     }
 
-    /// A restore of etcd may have undone the deletion of a CRD, or of its objects.
+    /// Discards all cleanup progress if the CRD cache was reset, because a restore of etcd may have
+    /// undone the deletion of a CRD or of its objects.
     fn forget_cleanups_after_reset(&mut self) {
         let resets = self.crds.store.cache.resets();
         if std::mem::replace(&mut self.resets, resets) != resets {
@@ -179,7 +187,9 @@ impl Controller {
     }
 
     /// Accepts or rejects the names of CRDs, first come, first served.
-    /// `unlisted` has the CRDs with a write that this pass may not have seen.
+    ///
+    /// `unlisted` names the CRDs with a background write that this pass's list may not include. A
+    /// CRD that competes with one of these for a name waits for a later pass.
     async fn accept_names(&mut self, mut unlisted: BTreeSet<String>) {
         let mut failed = Vec::new();
         while let Some(name) = self.known.next_unsettled() {
@@ -205,10 +215,13 @@ impl Controller {
             }
         }
 
-        failed.into_iter().for_each(|name| self.known.requeue(name));
+        for name in failed {
+            self.known.requeue(name);
+        }
     }
 
-    /// Takes in the result of a write, so that the next step does not wait for its event.
+    /// Updates the cached CRD with the result of a write, so that the next step need not wait for
+    /// the watch event.
     async fn observe(&mut self, name: &str, written: Option<Value>) {
         let Some(crd) = written else { return };
         let Ok(modified) = metadata::text(&crd, "resourceVersion").parse() else { return };
@@ -276,7 +289,8 @@ impl Controller {
         self.crds.needs_admission("", name, Subresource::STATUS)
     }
 
-    /// Makes a write. If it needs admission, this returns `None` without waiting for it.
+    /// Runs a status write. If it needs admission, or an earlier write to the CRD is running or
+    /// backing off, the write is left to `self.writes` and this returns `None` at once.
     async fn write(&mut self, name: &str, mut write: StatusWrite) -> Result<Option<Value>, Status> {
         self.crds.client.rules.catch_up().await?;
 
@@ -286,7 +300,8 @@ impl Controller {
                 self.writes.retries.done(&name.to_owned());
                 return written;
             }
-            // A rule has come into force meanwhile, so the failure needs a back-off.
+            // A webhook or policy took effect during the write. Pass the failure on to
+            // `self.writes`, so that it gets a back-off.
             write = Box::pin(std::future::ready(written));
         }
 
@@ -294,8 +309,8 @@ impl Controller {
         Ok(None)
     }
 
-    /// Like [`write_status`], but backs off if another writer keeps undoing the change. It also returns
-    /// `None` if the write is rejected, or waits for admission.
+    /// Like [`write_status`], but backs off if another writer keeps undoing the change. It also
+    /// returns `None` if the write is rejected, or waits for admission.
     async fn correct_status(
         &mut self,
         hot_loops: Arc<HotLoops>,

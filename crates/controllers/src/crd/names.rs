@@ -1,16 +1,17 @@
-//! Which CRDs have or want a name, so that a name check does not visit the whole group.
+//! An index of CRDs by their accepted or requested names, so that a check for name conflicts need
+//! not visit every CRD of the group.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use api::json::Fields as _;
 use serde_json::Value;
 
-/// CRDs by group and by a name of their resource or kind.
+/// Maps a group and a name (plural, singular, short name, kind or list kind) to CRD names.
 #[derive(Default)]
 pub(super) struct NameIndex(BTreeMap<(String, String), BTreeSet<String>>);
 
 impl NameIndex {
-    /// Files the CRD `crd` under `names`, which is `spec.names` or `status.acceptedNames`.
+    /// Indexes the CRD `crd` under `names`, which is `spec.names` or `status.acceptedNames`.
     pub(super) fn insert(&mut self, group: &str, names: &Value, crd: &str) {
         for key in keys(group, names) {
             self.0.entry(key).or_default().insert(crd.to_owned());
@@ -27,7 +28,7 @@ impl NameIndex {
         }
     }
 
-    /// The CRDs that are filed under any of `names`.
+    /// The CRDs that are indexed under any of `names`.
     pub(super) fn find(&self, group: &str, names: &Value) -> BTreeSet<&str> {
         let found = keys(group, names).filter_map(|key| self.0.get(&key));
         found.flatten().map(String::as_str).collect()

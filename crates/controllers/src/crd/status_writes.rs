@@ -1,7 +1,8 @@
-//! Keeps a write that a webhook or policy may delay or deny from holding up the CRD controller.
+//! Runs the CRD status writes that a webhook or policy may delay or deny as background tasks.
 //!
-//! That controller gives out names in one pass over all CRDs, so it cannot reconcile them one by one.
-//! Such a write runs as a task instead. After a failure and its back-off, a pass decides anew what to write.
+//! The CRD controller assigns names in one pass over all CRDs, so one slow write would hold up all
+//! of them. A failed write is not simply repeated: after its back-off, the next pass decides again
+//! what to write.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -19,13 +20,13 @@ use crate::Client;
 use crate::runtime::work_queue::{BACK_OFF_MAX, WorkQueue};
 use crate::runtime::{IN_FLIGHT_MAX, log_first_failure, sleep_until};
 
-/// It results in the CRD, if that was changed.
+/// A write of a CRD's status. Its output is the updated CRD, or `None` if there is none to cache.
 pub(super) type StatusWrite = BoxFuture<'static, Result<Option<Value>, Status>>;
 
 pub(super) struct StatusWrites {
     tasks: JoinSet<(String, Option<Status>)>,
     slots: Arc<Semaphore>,
-    /// The CRDs that are being written, and whether another write was skipped for that.
+    /// The CRDs with a running write. The flag is set if another write was skipped meanwhile.
     in_flight: BTreeMap<String, bool>,
     pub(super) retries: WorkQueue<String>,
 }
@@ -48,7 +49,8 @@ impl StatusWrites {
         self.in_flight.keys().cloned().collect()
     }
 
-    /// Begins a write. If its CRD is busy, that becomes [`Self::due`] later instead.
+    /// Spawns a write. If the CRD has a running write or is backing off, the new write is dropped,
+    /// and [`Self::due`] returns the CRD later.
     pub(super) fn begin(&mut self, client: &Client, name: String, write: StatusWrite) {
         if let Some(was_skipped) = self.in_flight.get_mut(&name) {
             *was_skipped = true;
@@ -77,7 +79,7 @@ impl StatusWrites {
         }
     }
 
-    /// Takes in the writes that have ended.
+    /// Collects the results of finished writes, without waiting.
     pub(super) fn reap(&mut self) {
         while let Some(Ok((name, failure))) = self.tasks.try_join_next() {
             self.end(&name, failure);

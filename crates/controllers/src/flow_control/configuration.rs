@@ -1,6 +1,7 @@
-//! Puts the stored FlowSchemas and priority levels in force, change by change.
+//! Applies changes of the stored FlowSchemas and priority levels to flow control, incrementally.
 //!
-//! A request that waits for a change does not wait for the writes of conditions.
+//! Changes are also applied while `Dangling` conditions are being written, so a request that waits
+//! for a change does not wait for those writes.
 
 use std::collections::BTreeSet;
 use std::pin::pin;
@@ -24,9 +25,10 @@ use crate::error::Error;
 use crate::informer::InformerEvent;
 use crate::informer::in_force::{Applier, InForce};
 
-/// Up to this many FlowSchemas, a change of a priority level is applied quickly.
+/// With more FlowSchemas than this, applying a change of a priority level counts as blocking work.
 const FEW_SCHEMAS: Tunable = Tunable::new(500);
-/// Changed objects of up to this total size are applied quickly.
+/// If the changed objects have more bytes than this in total, applying them counts as blocking
+/// work.
 const FEW_BYTES: Tunable = Tunable::new(256 * 1024);
 
 pub(super) struct Configuration {
@@ -50,7 +52,7 @@ impl Configuration {
         let schemas = ResourceClient::of(client, "flowschemas")?;
         let levels = ResourceClient::of(client, "prioritylevelconfigurations")?;
         let stores = [Arc::clone(&schemas.store), Arc::clone(&levels.store)];
-        // The caches all advance together.
+        // All caches advance together, so waiting for one of them is enough.
         schemas.store.cache.wait_until(Freshness::Consistent).await?;
 
         let mut configuration = Self {

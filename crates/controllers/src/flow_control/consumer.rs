@@ -1,7 +1,8 @@
 //! Applies changes of FlowSchemas and priority levels, and maintains the Dangling condition.
 //!
-//! Contention: the lock of all levels is held for one pass over the levels and the changed
-//! FlowSchemas. Only a change of a level visits all FlowSchemas.
+//! Contention: applying a change holds the lock that covers all priority levels, for one pass over
+//! the levels and the changed FlowSchemas. Only a change of a priority level visits all
+//! FlowSchemas.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -56,7 +57,8 @@ pub(crate) async fn try_start(
     };
 
     let mut retry = if client.rules.postponed.is_some() {
-        // Webhooks and policies must see the conditions, so the task writes them.
+        // The stored webhooks and policies must see these writes, so leave them to the task below,
+        // which waits until they are loaded.
         Some(Duration::ZERO)
     } else {
         consumer.run().await

@@ -45,7 +45,8 @@ impl CountedWatch {
         events
     }
 
-    /// The name and new state of each object of an event. A deleted or unreadable object has no state.
+    /// Returns the name and the decoded value of each object in an event. The value is `None` if
+    /// the object was deleted or cannot be decoded.
     pub(super) fn decode<T: DeserializeOwned>(
         &self,
         event: &InformerEvent,

@@ -10,6 +10,7 @@ use registry::resources::Resource;
 /// Counts a watch event, given its size in bytes. The watch counts as open until this is dropped.
 pub type EventCounter = Box<dyn Fn(usize) + Send + Sync>;
 
-/// Starts the metrics of a watch, given its initial object count. kube-apiserver's controller
-/// watches over HTTP, so its watches show in the metrics.
+/// Registers a watch in the metrics, given its resource and its initial number of objects.
+/// kube-apiserver's flow control controller watches over HTTP, so its watches appear in the
+/// metrics, and this server imitates that.
 pub type CountWatch<'a> = &'a (dyn Fn(&Resource, usize) -> EventCounter + Sync);

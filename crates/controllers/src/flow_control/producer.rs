@@ -103,7 +103,8 @@ pub(crate) async fn try_start(client: &Client) -> Result<(), Error> {
     Ok(())
 }
 
-/// Creates, restores and removes; suggested objects before mandatory ones.
+/// Creates or restores the suggested objects, then the mandatory ones, and then deletes obsolete
+/// default objects.
 async fn pass(client: &Client) -> Result<(), Error> {
     let levels = ResourceClient::of(client, "prioritylevelconfigurations")?;
     let schemas = ResourceClient::of(client, "flowschemas")?;

@@ -36,7 +36,8 @@ use tuning::Tunable;
 const FIELD_MANAGER: &str = "kube-controller-manager";
 /// The source component of `OwnerRefInvalidNamespace` events.
 const REPORTER: &str = "garbage-collector-controller";
-/// Each Event repeats its object's name. Kubernetes' recorder also drops a longer burst about one object.
+/// The most Events that are recorded for one object at a time. Each Event repeats the object's
+/// name, which can be long. Kubernetes' event recorder also drops longer bursts about one object.
 const EVENTS_MAX: usize = 25;
 /// How many dependents of one owner are orphaned concurrently.
 const CONCURRENCY: Tunable = Tunable::new(16);
@@ -44,19 +45,19 @@ const CONCURRENCY: Tunable = Tunable::new(16);
 /// The result of a job.
 pub(super) enum Outcome {
     Done,
-    /// Repeat at once, with what the graph knows now.
+    /// Repeat the task at once, with the current state of the graph.
     Again,
-    /// Repeat after a survey of the aggregated API servers.
+    /// Repeat the task after listing the dependents on aggregated API servers.
     NeedsSurvey,
-    /// A pass has listed the aggregated API servers, and goes on.
+    /// A pass over the aggregated API servers has listed their objects. Its writes follow.
     Listed(Vec<RemoteObject>),
-    /// A pass has ended.
+    /// A pass over the aggregated API servers has made its writes.
     Passed(Pass),
     /// Retry soon.
     Failed(String),
     /// An owner cannot be looked up, or the object is not served, at least for now.
     Undecided {
-        /// The owners whose kind an aggregated API server has.
+        /// The owners whose kind is served by an aggregated API server.
         aggregated: Vec<Uid>,
     },
     /// Some owners were not found in the object's namespace.
@@ -232,7 +233,8 @@ impl Actor {
         };
 
         if state == OwnerState::Waiting && resource.reviewed.is_some() {
-            // Kubernetes watches the owner in the preferred version, and gets it in that of the reference.
+            // Kubernetes' collector watches the owner in its preferred version, and gets it in the
+            // version of the owner reference. So both conversions must work.
             let watched = serving::preferred(&served, store);
             if let Some(watched) = watched.filter(|it| !Arc::ptr_eq(it, resource)) {
                 check_convertible(&self.client, watched, found.as_slice()).await?;
@@ -241,7 +243,8 @@ impl Actor {
         }
 
         if state != OwnerState::Solid && !resource.is_typed() {
-            // The version may have been taken over just now, perhaps through another replica.
+            // An APIService may just have moved this CRD version to an aggregated server, perhaps
+            // through another replica.
             serving::catch_up(&served).await?;
             if matches!(locate(), KindLocation::Aggregated(_)) {
                 return Ok(OwnerState::Aggregated);
@@ -250,7 +253,8 @@ impl Actor {
         Ok(state)
     }
 
-    /// Deletes an object unless it changed since the verdict; the job is then retried.
+    /// Deletes an object. Fails with a conflict if it has changed since it was checked, so that the
+    /// job is retried.
     async fn delete(
         &self,
         resource_client: &PreferredClient<'_>,
@@ -293,7 +297,8 @@ impl Actor {
         stores: &StoresByPrefix,
     ) -> Result<Outcome, Status> {
         if resource_client.resource.reviewed.is_some() {
-            // Kubernetes learns of the deletion from a watch in this version.
+            // Kubernetes' collector learns of the deletion from a watch in the preferred version,
+            // so it does nothing while the conversion webhook fails.
             let owner = live(&resource_client.store, object_ref).await?;
             check_convertible(&self.client, &resource_client.resource, owner.as_slice()).await?;
         }
@@ -302,7 +307,8 @@ impl Actor {
             let store = stores.get(&object_ref.prefix)?;
             let owners = std::slice::from_ref(uid);
             Some(async move {
-                // If the owner went first, the dependent would be deleted once it is served again.
+                // Fail, so that the owner stays. Without its owner, the dependent would be deleted
+                // once its resource is served again.
                 let Some(resource_client) = PreferredClient::of(&self.client, store) else {
                     return Err(Status::other(format!("{} is not served", object_ref.prefix)));
                 };
@@ -324,7 +330,8 @@ impl Actor {
         let paused = released.into_iter().collect::<Result<Vec<bool>, Status>>()?;
 
         if paused.contains(&true) {
-            // A dependent that was created during a pause would be deleted with its owner.
+            // Look for dependents again. One that was created during a pause is not orphaned yet,
+            // and would be deleted with its owner.
             return Ok(Outcome::Again);
         }
 
@@ -408,7 +415,8 @@ async fn live(store: &ObjectStore, object_ref: &ObjectRef) -> Result<Option<Obje
     read(store, &store.resource.key(&object_ref.namespace, &object_ref.name)).await
 }
 
-/// A 404 does not prove this, because admission can also miss the namespace.
+/// Whether the object with this uid no longer exists. A 404 alone does not prove that, because
+/// admission also returns 404 for a missing namespace.
 fn is_gone(store: &ObjectStore, key: &str, uid: &str) -> bool {
     store.cache.peek(key).is_none_or(|entry| entry.object.metadata.uid != uid)
 }
@@ -475,7 +483,8 @@ async fn change(
         if !context.resource.is_typed()
             && context.resource.kind.version != context.store.resource.kind.version
         {
-            // A patch gets the defaults of its version, and a read only those of the storage version.
+            // Kubernetes sends a patch, which applies the defaults of the request's version. The
+            // object as read has only the defaults of the storage version.
             object = context.decode(object).map_err(Status::other)?.0;
         }
         Ok(UpdatedObject { object, applied: false, uid: None })

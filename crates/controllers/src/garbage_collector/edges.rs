@@ -1,4 +1,4 @@
-//! One relation between owners and their dependents.
+//! A set of edges from owners to their dependents. The ownership graph has several such sets.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -8,8 +8,9 @@ use super::graph::Uid;
 /// Dependents by the uid of their owner.
 #[derive(Debug, Default)]
 pub(super) struct Edges {
-    /// One set for all, because most owners have a single dependent. `None` is never stored: it sorts
-    /// before the dependents of an owner, and so starts a search.
+    /// Pairs of owner and dependent. One flat set is used, because most owners have a single
+    /// dependent. `None` is never stored: it sorts before all dependents of an owner, and serves as
+    /// the start of a range query.
     pairs: BTreeSet<(Uid, Option<Uid>)>,
     #[cfg(test)]
     pub(super) visits: std::cell::Cell<usize>,

@@ -8,11 +8,11 @@ use super::graph::{Graph, Node, ObjectRef, Owner, Phase, Uid};
 use crate::informer::InformerEvent;
 use registry::objects::{ObjectEntry, ObjectStore};
 
-/// The finalizers that record the collector's pending work.
+/// The finalizer of an owner whose dependents must be orphaned.
 pub(super) const ORPHAN: &str = "orphan";
+/// The finalizer of an owner whose dependents must be deleted first.
 pub(super) const FOREGROUND: &str = "foregroundDeletion";
 
-/// Applies one event.
 pub(super) fn apply(graph: &mut Graph, event: InformerEvent) {
     match event {
         InformerEvent::All(store, list) => {
@@ -33,7 +33,8 @@ pub(super) fn apply(graph: &mut Graph, event: InformerEvent) {
     }
 }
 
-/// Excludes Events, which have no owners, and resources without list, watch and delete.
+/// Whether the collector watches a resource. It skips Events, and resources that lack list, watch
+/// or delete.
 pub(super) fn is_collectable(store: &ObjectStore) -> bool {
     let described = &store.resource.described;
     let is_event = store.resource.is_typed() && store.resource.kind.kind == "Event";

@@ -48,7 +48,8 @@ pub(super) struct Node {
     pub(super) phase: Phase,
 }
 
-/// Queued work for an object. Tasks that others wait for sort first.
+/// Queued work for an object. The variants are in order of priority: `Orphan` and `Finish` come
+/// first, because a deletion waits for them.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Task {
     /// Orphan its dependents.
@@ -84,7 +85,7 @@ pub(super) enum Job {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Dependents {
     None,
-    /// None here, but the aggregated API servers were not asked.
+    /// No local dependents, but the aggregated API servers have not been asked.
     Unlisted,
     Some,
     /// At least one is in foreground deletion, so there may be a cycle.
@@ -134,10 +135,13 @@ impl Graph {
         if old_phase != phase {
             self.enter(uid, phase);
         }
-        owners.iter().for_each(|owner| self.requeue_owner(owner));
+        for owner in &owners {
+            self.requeue_owner(owner);
+        }
     }
 
-    /// Records a deletion, which stays known even if the kind is no longer served.
+    /// Removes a deleted object. While it has dependents, the deletion is remembered, even if its
+    /// kind is no longer served.
     pub(super) fn delete(&mut self, uid: &Uid) {
         self.forget(uid);
         if self.dependents.has(uid) {
@@ -145,7 +149,8 @@ impl Graph {
         }
     }
 
-    /// Drops the record of a deletion: the object may have moved to another server with its uid.
+    /// Forgets that an object was deleted, because it may have been moved to an aggregated API
+    /// server with the same uid.
     pub(super) fn doubt_deletion(&mut self, uid: &Uid) {
         self.deleted.remove(uid);
     }
@@ -156,24 +161,30 @@ impl Graph {
         self.unlink(uid, &node.owners);
         self.forget_deleted(&node.owners);
         self.check_dependents(uid);
-        node.owners.iter().for_each(|owner| self.requeue_owner(&owner.uid));
+        for owner in &node.owners {
+            self.requeue_owner(&owner.uid);
+        }
     }
 
     /// Replaces all objects of a resource after a relist.
     pub(super) fn replace(&mut self, prefix: &str, objects: Vec<(Uid, Node)>) {
-        // The first list of a resource, as for each new CRD, has nothing to look for.
+        // Skip the search for deleted objects if the resource has had none, as with a new CRD.
         if self.prefixes.remove(prefix) {
             let there: BTreeSet<&Uid> = objects.iter().map(|(uid, _)| uid).collect();
             let of_kind = self.nodes.iter().filter(|(_, node)| &*node.object_ref.prefix == prefix);
             let gone =
                 of_kind.filter(|(uid, _)| !there.contains(uid)).map(|(uid, _)| Arc::clone(uid));
             let gone: Vec<Uid> = gone.collect();
-            gone.iter().for_each(|uid| self.forget(uid));
+            for uid in &gone {
+                self.forget(uid);
+            }
         }
-        objects.into_iter().for_each(|(uid, node)| self.observe(&uid, node));
+
+        for (uid, node) in objects {
+            self.observe(&uid, node);
+        }
     }
 
-    /// Requeues a task.
     pub(super) fn requeue(&mut self, task: Task) {
         self.tasks.insert(task);
     }
@@ -246,8 +257,8 @@ impl Graph {
         }
     }
 
-    /// The `Finish` job of an owner, unless a dependent blocks it. Every change of a dependent asks
-    /// again, so this stops at the first that blocks.
+    /// The `Finish` job of an owner, or `None` if a dependent still blocks its deletion. This runs
+    /// after every change of a dependent, so it stops at the first dependent that blocks.
     fn finish(&self, uid: &Uid) -> Option<Job> {
         let node = self.nodes.get(uid).filter(|node| node.phase == Phase::Foreground)?;
         self.is_unblocked(uid, uid).then(|| Job::Finish { object_ref: node.object_ref.clone() })
@@ -298,7 +309,9 @@ impl Graph {
     fn enter(&mut self, uid: &Uid, phase: Phase) {
         match phase {
             Phase::Live | Phase::Terminating => {}
-            Phase::Orphaning => drop(self.tasks.insert(Task::Orphan(Arc::clone(uid)))),
+            Phase::Orphaning => {
+                self.tasks.insert(Task::Orphan(Arc::clone(uid)));
+            }
             Phase::Foreground => {
                 self.check_dependents(uid);
                 self.tasks.insert(Task::Finish(Arc::clone(uid)));
@@ -337,7 +350,7 @@ impl Graph {
         }
     }
 
-    /// Forgets the deletion of those owners that have no dependents left.
+    /// Stops remembering the deletion of each owner that has no dependents left.
     fn forget_deleted(&mut self, owners: &[Owner]) {
         for owner in owners.iter().filter(|owner| !self.dependents.has(&owner.uid)) {
             self.deleted.remove(&owner.uid);

@@ -1,5 +1,8 @@
-//! Bounds the jobs that need admission for each resource apart, so that a webhook which
-//! hangs holds up no other resource. Jobs that pause for a slow watcher get a lane for their namespace. Pure.
+//! Separate concurrency limits, called lanes, for the collector's jobs that may have to wait. Pure.
+//!
+//! Jobs that may call a webhook share a lane for each resource, so that a hanging webhook holds up
+//! no other resource. Jobs that pause for a slow watcher share a lane for each resource and
+//! namespace.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -8,7 +11,7 @@ use super::graph::Task;
 
 #[derive(Default)]
 pub(super) struct Lanes {
-    /// By name.
+    /// The lanes that have running tasks, by lane name.
     lanes: BTreeMap<Arc<str>, Lane>,
     running: BTreeMap<Task, Arc<str>>,
 }
@@ -28,7 +31,8 @@ impl Lanes {
         self.lanes.contains_key(name)
     }
 
-    /// Whether the task may begin. If not, [`Self::leave`] returns it later.
+    /// Adds a task to a lane, and returns whether it may begin. If the lane is full, the task waits
+    /// there until [`Self::leave`] returns it.
     pub(super) fn enter(&mut self, name: &Arc<str>, task: &Task, running_max: usize) -> bool {
         let lane = self.lanes.entry(Arc::clone(name)).or_default();
         if lane.running >= running_max {
@@ -40,12 +44,13 @@ impl Lanes {
         true
     }
 
-    /// Returns the tasks to queue again.
+    /// Removes a finished task from its lane, and returns the waiting tasks to queue again.
     pub(super) fn leave(&mut self, task: &Task) -> BTreeSet<Task> {
         let Some(name) = self.running.remove(task) else { return BTreeSet::new() };
         let Some(mut lane) = self.lanes.remove(&name) else { return BTreeSet::new() };
         lane.running -= 1;
-        // A returned task may have nothing left to do, so the last one to leave returns all.
+        // A returned task may have nothing left to do, and then never enters or leaves the lane. So
+        // the last running task returns all waiting tasks, or they could be stuck.
         if lane.running == 0 {
             return lane.waiting;
         }

@@ -3,7 +3,8 @@
 //! [`graph`] and [`verdict`] are pure and decide; [`events`] feeds the graph and [`act`] writes.
 //! All durable state is in finalizers and owner references, so it resumes after a restart.
 //!
-//! The graph comes from the caches, and each write names a uid.
+//! The graph is built from the watch caches, so it can be stale. Each write therefore checks the
+//! object's uid.
 
 mod act;
 mod edges;
@@ -60,10 +61,12 @@ struct Collector {
     in_flight: BTreeSet<Task>,
     running: FuturesUnordered<Running>,
     lanes: Lanes,
-    /// The back-offs. The graph orders the tasks that are due.
+    /// The back-offs of failed tasks. When a back-off ends, the task returns to the graph's queue.
     failed: WorkQueue<Task>,
+    /// What each task has found out about its dependents on aggregated API servers.
     passes: BTreeMap<Task, Pass>,
     surveys: Surveys,
+    /// The tasks to repeat every `RECHECK`, because no event may report a change of their owners.
     undecided: BTreeSet<Task>,
     /// The undecided tasks of each owner on an aggregated API server.
     by_remote_owner: BTreeMap<graph::Uid, BTreeSet<Task>>,
@@ -122,7 +125,9 @@ impl Collector {
             }
             let came = self.informer.catch_up();
             if !came.is_empty() {
-                came.into_iter().for_each(|event| self.handle_event(event));
+                for event in came {
+                    self.handle_event(event);
+                }
                 self.recheck();
             }
             let Some((task, job)) = self.graph.next(&self.in_flight) else { break };
@@ -141,7 +146,8 @@ impl Collector {
         self.passes.retain(|task, _| exists(task));
     }
 
-    /// Other tasks are not due yet: their APIService may be gone for a moment.
+    /// Requeues the undecided tasks of these aggregated owners. Other undecided tasks keep waiting,
+    /// because their owner's APIService may be missing only for a moment.
     fn recheck_dependents(&mut self, owners: &BTreeSet<graph::Uid>) {
         for owner in owners {
             for task in self.by_remote_owner.remove(owner).unwrap_or_default() {
@@ -152,7 +158,9 @@ impl Collector {
 
     fn recheck(&mut self) {
         self.by_remote_owner.clear();
-        std::mem::take(&mut self.undecided).into_iter().for_each(|task| self.graph.requeue(task));
+        for task in std::mem::take(&mut self.undecided) {
+            self.graph.requeue(task);
+        }
     }
 
     fn begin(&mut self, task: Task, job: Job) {
@@ -192,14 +200,15 @@ impl Collector {
         }
 
         self.passes.remove(&task);
-        // The other jobs depend on a list of dependents, which must not grow old.
+        // Only a check pauses for slow watchers here. The other jobs rely on the graph's view of
+        // the dependents, which would become stale during a pause.
         let slot = if matches!(job, Job::Check { .. }) {
             store.cache.deletion_slot(&store.resource.key(&object_ref.namespace, &object_ref.name))
         } else {
             None
         };
         if slot.is_some() && lane.is_none() {
-            // The first pause opens the lane, so it has room.
+            // This task opens the lane, so entering cannot fail.
             self.lanes.enter(&paced, &task, CONCURRENCY.get());
         }
 
@@ -223,7 +232,8 @@ impl Collector {
     }
 
     fn handle_event(&mut self, event: InformerEvent) {
-        // An APIService that is replaced is gone for a moment, and the CRD's store lacks its owners.
+        // Postpone the recheck when an APIService is deleted, because it may be about to be
+        // recreated. Meanwhile owners would be looked up in a CRD's store, and seem to be gone.
         if let InformerEvent::Changed(store, change) = &event
             && matches!(change.kind, storage::EventKind::Delete)
             && serving::holds_api_services(store)
@@ -240,7 +250,9 @@ impl Collector {
     fn end(&mut self, task: Task, outcome: Outcome) {
         if !matches!(outcome, Outcome::Listed(_)) {
             self.in_flight.remove(&task);
-            self.lanes.leave(&task).into_iter().for_each(|next| self.graph.requeue(next));
+            for next in self.lanes.leave(&task) {
+                self.graph.requeue(next);
+            }
         }
 
         let keeps_back_off = matches!(
@@ -272,7 +284,7 @@ impl Collector {
             }
             Outcome::Again => self.graph.requeue(task),
             Outcome::Failed(error) => {
-                // A first failure is usually a conflict.
+                // Log only the second failure in a row. The first is usually a harmless conflict.
                 if self.failed.fail(&task, Instant::now(), BACK_OFF_MAX) == 1 {
                     tracing::warn!(?task, error, "the garbage collector tries again");
                 }

@@ -1,5 +1,5 @@
-//! Deletes or orphans a waiting owner's dependents on aggregated API servers. The owner's task
-//! repeats this until a list shows no dependent that holds it.
+//! Deletes or orphans a terminating owner's dependents on aggregated API servers. The owner's task
+//! repeats this until a list shows no dependent that the owner must wait for.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -24,7 +24,7 @@ use crate::{Client, authorization};
 pub(super) struct Step {
     object: RemoteObject,
     action: Action,
-    /// Whether the owner waits, whatever comes of the action.
+    /// Whether the owner must keep waiting, regardless of the action's result.
     holds: bool,
 }
 
@@ -61,7 +61,8 @@ pub(super) fn owners_of(objects: &[RemoteObject]) -> BTreeSet<Uid> {
     objects.iter().flat_map(references).map(|it| Uid::from(it.text("uid"))).collect()
 }
 
-/// The steps for the dependents of `root`, and for theirs if they wait for the collector too.
+/// Plans the steps for the dependents of `root`. It recurses into dependents that are terminating
+/// with the `orphan` or `foregroundDeletion` finalizer themselves.
 pub(super) fn plan(graph: &Graph, root: &Uid, objects: &[RemoteObject]) -> Vec<Step> {
     let mut by_owner = BTreeMap::<&str, Vec<(&RemoteObject, bool)>>::new();
     for object in objects {
@@ -96,7 +97,8 @@ pub(super) fn plan(graph: &Graph, root: &Uid, objects: &[RemoteObject]) -> Vec<S
                 if visited.insert(Uid::clone(&uid)) {
                     owners.push((uid, own));
                 }
-                // Once the owner is gone, nothing would remove this finalizer.
+                // The owner must wait. Once it is gone, nothing would remove the dependent's
+                // finalizer.
                 (if is_free { Action::RemoveFinalizer(own) } else { Action::Wait }, true)
             } else {
                 (Action::Wait, blocks)
@@ -118,7 +120,7 @@ fn collectors_finalizer(object: &Value) -> Option<&'static str> {
     }
 }
 
-/// Takes the steps, and returns whether the owner still waits.
+/// Performs the steps, and returns whether the owner must keep waiting.
 pub(super) async fn perform(actor: &Actor, steps: Vec<Step>) -> bool {
     let mut is_held = false;
     for step in steps {
@@ -135,11 +137,12 @@ pub(super) async fn perform(actor: &Actor, steps: Vec<Step>) -> bool {
     is_held
 }
 
-/// Returns whether the dependent needs another step.
+/// Performs one step, and returns whether the dependent needs another.
 async fn take(actor: &Actor, step: &Step) -> Result<bool, StepError> {
     let client = &actor.client;
     let object = &step.object;
-    // A busy server will answer later, so even a dependent that does not block is waited for.
+    // A server that returns 429 will answer later, so the owner waits even for a dependent without
+    // `blockOwnerDeletion`.
     if object.is_throttled {
         return Err(ContentError::Failed(429).into());
     }

@@ -1,10 +1,12 @@
-//! Lists the objects with owners on aggregated API servers.
+//! Lists the objects on aggregated API servers that have owner references.
 //!
-//! In an outage, Kubernetes' collector waits only for the dependents that its watch has seen. Here a
-//! deletion repeats a failed list for a while, once in each outage. After that it uses the last list
-//! and what a watch has seen since, so a server that is down holds up no other owner. The same
-//! goes for a server that keeps responding with 429. It may refuse a new watch too, so a watch stays
-//! open until another has replaced it.
+//! While such a server is down, Kubernetes' collector waits only for the dependents that its watch
+//! has seen. Here a deletion retries a failed list for a limited time, once per outage. After that,
+//! deletions use the last successful list and the watch events since, so the outage delays only
+//! owners with known dependents on that server.
+//!
+//! A server that keeps responding with 429 is treated in the same way. It may reject a new watch
+//! too, so the old watch stays open until a new one has replaced it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
@@ -29,7 +31,7 @@ use crate::{Client, preferred};
 
 /// How long a deletion waits for all pages of a list.
 const DELETION_TIMEOUT: Duration = Duration::from_secs(10);
-/// The same in the background, where a slow server delays nobody.
+/// How long the background refresh waits for a list. It delays no deletion, so it can wait longer.
 const REFRESH_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long a deletion waits for a server that fails or is unavailable.
 const FAILING_SERVER_WAIT: Duration = Duration::from_secs(10);
@@ -37,7 +39,7 @@ const FAILING_SERVER_WAIT: Duration = Duration::from_secs(10);
 /// reports its dependents.
 const BUSY_SERVER_WAIT: Duration = Duration::from_secs(30);
 
-/// A resource that Kubernetes' collector would watch.
+/// A resource on an aggregated API server that Kubernetes' collector would watch.
 pub(super) struct Source {
     pub(super) api_service: String,
     pub(super) plural: String,
@@ -65,9 +67,10 @@ fn at<'a>(client: &'a Client, remote: &'a Remote, name: &'a str) -> RemoteNamesp
 pub(super) struct RemoteObject {
     pub(super) source: Arc<Source>,
     pub(super) value: Value,
-    /// Whether it is only remembered, because its server has failed since.
+    /// Whether the object is known only from an earlier list or a watch, because the latest list
+    /// failed.
     pub(super) is_unreachable: bool,
-    /// Whether that failure is a 429.
+    /// Whether the latest list of the object's resource failed with a 429.
     pub(super) is_throttled: bool,
 }
 
@@ -82,7 +85,8 @@ struct Discovered {
     sources: Vec<Arc<Source>>,
     /// The APIServices whose resources are not known now.
     unavailable: BTreeSet<String>,
-    /// Whether one of those is stored as available, as after a restart until its first check.
+    /// Whether one of the `unavailable` APIServices still has `Available=True` in its stored
+    /// status, as happens between a restart and its first check.
     is_incomplete: bool,
 }
 
@@ -100,13 +104,14 @@ impl ListError {
     }
 }
 
-/// The objects with owners that a watch has seen since the last refresh, and when, by uid.
+/// The objects with owner references that a watch has reported since the last refresh, by uid. Each
+/// has the time of its event.
 type WatchedObjects = Mutex<BTreeMap<String, (Instant, RemoteObject)>>;
 
 #[derive(Default)]
 struct ListHistory {
     has_succeeded: bool,
-    /// How long a deletion has waited in vain in the current outage.
+    /// How long a deletion has already waited without success during the current outage.
     waited: Duration,
     watched: Arc<WatchedObjects>,
     /// The task that reads the newest watch into `watched`.
@@ -137,7 +142,8 @@ impl RemoteLists {
         }
     }
 
-    /// The resources that can have dependents of an owner in `namespace`, in their preferred versions.
+    /// The resources that can have dependents of an owner in `namespace`, in their preferred
+    /// versions.
     fn discover(&self, namespace: &str) -> Discovered {
         let client = &self.client;
         let mut found = Discovered::default();
@@ -169,7 +175,8 @@ impl RemoteLists {
         found
     }
 
-    /// Lists all resources now and then, and when there is a new one, to know their objects in an outage.
+    /// Lists all aggregated resources periodically, and when the set of resources changes, so that
+    /// their objects are known during an outage.
     pub(super) async fn keep_refreshing(&self) -> Infallible {
         let mut tried = BTreeSet::new();
         let mut due = Instant::now();
@@ -310,7 +317,8 @@ impl RemoteLists {
         objects
     }
 
-    /// Waits for servers that were available until now: one failed check makes a server unavailable.
+    /// Like `discover`, but waits a limited time for servers that have just become unavailable. A
+    /// single failed check makes a server unavailable, so it may be back soon.
     async fn discover_with_retries(&self, namespace: &str) -> Discovered {
         let deadline = Instant::now() + FAILING_SERVER_WAIT;
         loop {
@@ -369,7 +377,8 @@ impl RemoteLists {
         }
     }
 
-    /// A terminating APIService does not count: its own deletion must not wait for its server.
+    /// Whether the resource's APIService still exists. A terminating APIService does not count,
+    /// because its own deletion must not wait for its server.
     fn is_registered(&self, source: &Source) -> bool {
         let served = self.client.served();
         preferred::aggregated_versions(&served).iter().any(|(name, api_service)| {
@@ -384,8 +393,9 @@ impl RemoteLists {
         history.waited = Duration::ZERO;
     }
 
-    /// How long a deletion waits in all after this error. `None` if that time is used up in this outage.
-    /// `earlier_wait` is the result for the deletion's previous error, which this one does not shorten.
+    /// The total time for which a deletion keeps retrying after this error, or `None` if it should
+    /// give up, as when that time is used up in the current outage. `earlier_wait` is the result
+    /// for the deletion's previous error, and is a lower bound.
     fn wait_after(
         &self,
         source: &Source,
@@ -402,7 +412,8 @@ impl RemoteLists {
         let wait = match error {
             _ if error.is_throttling() && history.is_watched() => FAILING_SERVER_WAIT,
             ListError::TimedOut | ListError::Failed(ContentError::Failed(429)) => BUSY_SERVER_WAIT,
-            // Kubernetes' collector has never seen these objects either.
+            // The server has never allowed this list, so Kubernetes' collector would not know the
+            // objects either.
             ListError::Failed(ContentError::Failed(401 | 403..=405)) if !history.has_succeeded => {
                 return None;
             }

@@ -1,5 +1,5 @@
-//! Polls the owners that are on aggregated API servers. Jobs only read the results, so a slow server holds
-//! up none of them. An owner counts as existing until its server says otherwise.
+//! Polls the owners that are on aggregated API servers. Jobs only read the results, so a slow
+//! server holds up none of them. An owner counts as existing until its server says otherwise.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -20,17 +20,18 @@ use super::graph::Uid;
 use super::verdict::OwnerState;
 use crate::Client;
 
-/// The pause after a round over a server's owners, and what each owner adds to it.
+/// The pause between two rounds of polling one server. Each owner adds `PAUSE_PER_OWNER`.
 const PAUSE: Duration = Duration::from_secs(1);
 const PAUSE_PER_OWNER: Duration = Duration::from_millis(20);
 const CALLS_MAX: usize = 4;
-/// Its dependents ask for an owner at each recheck, so after this it has none.
+/// An owner is no longer polled once no job has asked for it for this long. Dependents ask at every
+/// recheck, so the owner then has none.
 const UNWANTED_AFTER: Duration = RECHECK.saturating_mul(3);
 
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct Owner {
     kind: String,
-    /// That of the dependent.
+    /// The dependent's namespace.
     namespace: String,
     name: String,
     uid: String,
@@ -50,9 +51,9 @@ struct Known {
 
 pub(super) struct RemoteOwners {
     client: Client,
-    /// By APIService. A task runs for each.
+    /// The polled owners, by APIService name. One polling task runs for each APIService.
     servers: Mutex<BTreeMap<String, BTreeMap<Owner, Known>>>,
-    /// The owners for whose dependents there is something new to do.
+    /// The owners whose state has changed, so that their dependents must be checked again.
     changed: Mutex<BTreeSet<Uid>>,
     has_changed: Notify,
 }
@@ -67,7 +68,7 @@ impl RemoteOwners {
         })
     }
 
-    /// Waits for owners whose dependents need another check. Cancelling it loses none.
+    /// Waits for owners whose dependents need another check. Cancel-safe.
     pub(super) async fn next_changes(&self) -> BTreeSet<Uid> {
         self.has_changed.notified().await;
         std::mem::take(&mut *self.changed.lock())
@@ -91,7 +92,8 @@ impl RemoteOwners {
         state
     }
 
-    /// Waits for the owner's server, so it is only for a task in a lane.
+    /// Fetches an owner's state from its server. That can be slow, so call this only from a task
+    /// that runs in a lane.
     pub(super) async fn current_state(
         &self,
         api_service: &str,
@@ -104,7 +106,7 @@ impl RemoteOwners {
     }
 
     async fn poll(self: Arc<Self>, api_service: String) {
-        // The job that has asked must end first, or it would miss the notification.
+        // Let the job that started the polling end first, or its task would miss the notification.
         tokio::time::sleep(PAUSE).await;
         while let Some(owners) = self.wanted(&api_service) {
             let count = u32::try_from(owners.len()).unwrap_or(u32::MAX);
@@ -114,7 +116,8 @@ impl RemoteOwners {
         }
     }
 
-    /// Forgets the owners without dependents, and returns the others; `None` ends the server's task.
+    /// Drops the owners that no job asks for any more, and returns the rest. `None` means that no
+    /// owner is left, and ends the polling task.
     fn wanted(&self, api_service: &str) -> Option<Vec<Owner>> {
         let mut servers = self.servers.lock();
         let owners = servers.get_mut(api_service)?;
@@ -158,7 +161,8 @@ impl RemoteOwners {
     }
 }
 
-/// `None` if the response is no object.
+/// The state of the owner with `uid`, given the object that has its name. `None` if the response
+/// has no uid, and so is not a valid object.
 fn state_of(object: &Value, uid: &str) -> Option<OwnerState> {
     let waits_for = |finalizer: &str| {
         metadata::is_being_deleted(object)

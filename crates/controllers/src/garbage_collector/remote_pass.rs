@@ -1,6 +1,11 @@
-//! Asks the aggregated API servers before a job that must know all dependents. The tasks of a namespace
-//! share a survey, and only an owner with dependents there goes on to passes of its own. The job is then
-//! built anew, because its local dependents may have changed meanwhile.
+//! Looks for dependents on aggregated API servers, before a job that must know all dependents.
+//!
+//! - A *survey* lists the objects of one namespace on all aggregated servers. All tasks that wait
+//!   in that namespace share it.
+//! - A *pass* lists the objects again, and deletes or orphans the dependents of one owner. It runs
+//!   only for a terminating owner for which the survey has found dependents.
+//!
+//! Afterwards the job is built again, because the local dependents may have changed meanwhile.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -18,17 +23,17 @@ use crate::runtime::IN_FLIGHT_MAX;
 
 /// The result of a task's survey or last pass.
 pub(super) enum Pass {
+    /// The owner still waits for aggregated dependents, and needs another pass.
     Held,
     /// The job may run once.
-    Clear {
-        has_dependents: bool,
-    },
+    Clear { has_dependents: bool },
 }
 
 /// A namespace, and its owners that have dependents on aggregated servers.
 type Survey = (String, BTreeSet<Uid>);
 
-/// The tasks that wait for a survey, by namespace. A survey answers only those that came before it began.
+/// The tasks that wait for a survey, by namespace. A task that arrives while a survey is running
+/// waits for the next one.
 #[derive(Default)]
 pub(super) struct Surveys {
     /// Whether there is an aggregated server; `None` after a change of the APIServices.
@@ -47,13 +52,15 @@ impl Collector {
         }
 
         let uid = task.uid();
-        // Below a waiting owner, an object is deleted in the foreground if it has any dependent.
+        // If its owner is in foreground deletion, an object with any dependent is deleted in the
+        // foreground too. Only in that case does a check need to know the aggregated dependents.
         if let Job::Check { dependents, .. } = &mut job {
             if *dependents != Dependents::None {
                 return Some(job);
             }
             if !self.graph.has_waiting_owner(uid) && !self.passes.contains_key(task) {
-                // The check may find one: its owners are newer than the graph, or aggregated.
+                // The check may still find an owner in foreground deletion, because it reads newer
+                // state than the graph, and also aggregated owners. It then asks for a survey.
                 *dependents = Dependents::Unlisted;
                 return Some(job);
             }
@@ -107,7 +114,7 @@ impl Collector {
 
     pub(super) fn end_survey(&mut self, (namespace, owners): Survey) {
         for task in self.surveys.begun.remove(&namespace).unwrap_or_default() {
-            // It was queued twice, and has gone on meanwhile.
+            // The task was queued for two surveys, and has already continued after the first.
             if self.in_flight.contains(&task) || self.passes.contains_key(&task) {
                 continue;
             }
@@ -119,7 +126,7 @@ impl Collector {
         }
     }
 
-    /// Goes on with the writes of a pass, in the same lane.
+    /// Starts the writes of a pass whose list has arrived. The task stays in its lane.
     pub(super) fn continue_pass(&mut self, task: Task, objects: &[RemoteObject]) {
         let steps = plan(&self.graph, task.uid(), objects);
         let actor = Arc::clone(&self.actor);

@@ -99,7 +99,9 @@ impl Cluster {
                     Verdict::Delete(propagation) => self.delete(uid, propagation),
                     Verdict::BreakCycle => {
                         self.change_owners(uid, |owners| {
-                            owners.iter_mut().for_each(|owner| owner.blocks = false);
+                            for owner in owners {
+                                owner.blocks = false;
+                            }
                         });
                         self.delete(uid, Propagation::Foreground);
                     }

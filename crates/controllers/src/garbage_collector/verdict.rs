@@ -6,19 +6,21 @@ use registry::options::Propagation;
 /// The result of looking up an owner.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum OwnerState {
-    /// It exists and is not in foreground deletion.
+    /// The owner exists and is not in foreground deletion.
     Solid,
-    /// It is in foreground deletion.
+    /// The owner is in foreground deletion.
     Waiting,
     /// No object has that name and uid.
     Absent,
-    /// It is namespaced and the dependent is cluster-scoped, so it cannot be looked up.
+    /// The owner's kind is namespaced but the dependent is cluster-scoped, so no lookup is
+    /// possible.
     Unresolvable,
-    /// An aggregated API server has its kind, and has not said that it is deleted.
+    /// The owner's kind is on an aggregated API server, which has not reported the owner as
+    /// deleted.
     Aggregated,
-    /// It is on an aggregated API server, and waits for its dependents to be orphaned.
+    /// The owner is on an aggregated API server, and waits for its dependents to be orphaned.
     Orphaning,
-    /// Its kind is not served, or its stored value cannot be read.
+    /// The owner's kind is not served, or the owner cannot be read.
     Unknown,
 }
 
@@ -35,21 +37,22 @@ pub(super) struct Candidate {
 /// What to do with the object.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Verdict {
-    /// Nothing.
+    /// Leave the object as it is.
     Keep,
     /// Check again later.
     Recheck,
     /// Check again after asking the aggregated API servers for its dependents.
     Survey,
-    /// Another owner remains: remove the references to these.
+    /// Keep the object, but remove its references to these owners.
     Release(Vec<Uid>),
     /// Delete it.
     Delete(Propagation),
-    /// There may be a cycle: unblock its owners, then delete it in the foreground.
+    /// There may be an ownership cycle: clear `blockOwnerDeletion` on the object's owner
+    /// references, then delete it in the foreground.
     BreakCycle,
 }
 
-/// Decides by the state of the object's owners.
+/// Decides what to do with an object, given the state of each of its owners.
 pub(super) fn judge(candidate: Candidate, owners: &[(Uid, OwnerState)]) -> Verdict {
     let any = |state| owners.iter().any(|(_, found)| *found == state);
     if candidate.is_terminating || owners.is_empty() || any(OwnerState::Unresolvable) {

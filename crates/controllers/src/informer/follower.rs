@@ -1,7 +1,7 @@
-//! Keeps something that requests read, such as the RBAC index, in step with stored objects, and lets
+//! Keeps state that is derived from stored objects, such as the RBAC index, up to date, and lets
 //! requests wait for that.
 //!
-//! The work is in proportion to what has changed, also after the watch has fallen behind.
+//! Only changed objects are applied, even after a relist.
 //!
 //! Contention: requests wait for the followers of RBAC and of the Node graph while they parse the
 //! changed objects. If a watch has fallen behind, they also compare the revision of each object.
@@ -22,7 +22,7 @@ use super::in_force::{Applier, InForce, Seen};
 use super::watch::Watch;
 use crate::Client;
 
-/// What has become of one object since it was last applied.
+/// The net change of one object since it was last applied.
 pub(crate) struct Change {
     pub(crate) store: Arc<ObjectStore>,
     /// The object as it was last applied.
@@ -32,8 +32,8 @@ pub(crate) struct Change {
     pub(crate) is_deleted: bool,
 }
 
-/// Applies all stored objects now, and later their changes, until the server stops. Each call of
-/// `apply` leads from one state of all these stores to a later one.
+/// Calls `apply` with all stored objects now, and with their changes later, until the server stops.
+/// Each call moves from one consistent snapshot of all `stores` to a later one.
 pub(crate) fn follow(
     client: &Client,
     (in_force, rules): (&InForce, &'static str),
@@ -66,10 +66,11 @@ struct Follower {
 struct Source {
     store: Arc<ObjectStore>,
     watch: Watch,
-    /// The objects after all events that were taken. The cache shares them.
+    /// The objects as of the last event that was read. They share their memory with the watch
+    /// cache.
     known: BTreeMap<Key, ObjectEntry>,
     unapplied: BTreeMap<Key, Change>,
-    /// The revision of its last list.
+    /// The revision of the store's last list.
     listed: Revision,
 }
 
@@ -83,20 +84,23 @@ impl Follower {
         select_all(self.sources.iter_mut().map(|source| Box::pin(source.watch.ready()))).await;
     }
 
-    /// The stores must be read as of one moment: a role must not grow before a binding to it that was
-    /// deleted earlier is gone.
+    /// Reads the pending events of all stores, and repeats that until no store has changed
+    /// meanwhile. The result must be one consistent snapshot. Otherwise new rules of a role could
+    /// be granted through a binding that was deleted before they were added.
     fn take_events(&mut self) -> Seen {
         loop {
             let seen = self.applier.seen();
-            self.sources.iter_mut().for_each(Source::take_events);
+            for source in &mut self.sources {
+                source.take_events();
+            }
             if seen == self.applier.seen() {
                 return seen;
             }
         }
     }
 
-    /// Like [`Self::take_events`], but it also waits out a refill, which replaces the caches one by
-    /// one and only then advances their progress.
+    /// Like [`Self::take_events`], but also waits for a reload of the watch caches to finish. A
+    /// reload replaces the caches one by one, and advances their revision only at the end.
     async fn settle(&mut self) -> Seen {
         loop {
             let progress = self.sources.first().map(|it| it.store.cache.progress());
@@ -147,7 +151,7 @@ impl Source {
         }
     }
 
-    /// Notes how the stored objects differ from the known ones.
+    /// Records the differences between a new list and the known objects as changes.
     fn note_all(&mut self, listed: &[ObjectEntry]) {
         const SHORT_OBJECTS_MAX: Tunable = Tunable::new(1024);
         blocking::run(listed.len() + self.known.len() > SHORT_OBJECTS_MAX.get(), || {
@@ -155,9 +159,12 @@ impl Source {
                 listed.binary_search_by(|other| other.key.cmp(&entry.key)).is_err()
             };
             let gone: Vec<_> = self.known.values().filter(is_gone).cloned().collect();
-            gone.iter().for_each(|entry| self.note(entry, true));
+            for entry in &gone {
+                self.note(entry, true);
+            }
             for entry in listed {
-                // A refill decodes unchanged objects anew.
+                // A cache reload creates new entries for unchanged objects too, so compare the
+                // revision and size instead of the pointers.
                 let version = |entry: &ObjectEntry| (entry.modified, entry.bytes);
                 match self.known.get_mut(&entry.key) {
                     Some(known) if version(known) == version(entry) => *known = Arc::clone(entry),

@@ -1,8 +1,9 @@
-//! Lets a request wait until the stored rules that the server has seen are in force.
+//! Lets a request wait until changes of stored objects, such as RBAC roles or admission webhooks,
+//! have taken effect. They are then *in force*.
 //!
-//! Some rules, such as RBAC, are not read from the caches. A controller follows the caches and builds
-//! what requests use. It reports how far it is through an [`Applier`], and a request compares that
-//! with the caches in [`InForce::wait`].
+//! Requests do not read these objects from the watch caches. A controller watches them, and builds
+//! the index that requests use. The controller reports its progress through an [`Applier`], and
+//! [`InForce::wait`] compares that progress with the caches.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -14,17 +15,19 @@ use storage::internal::events_received;
 use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, timeout_at};
 
-/// The 429 for a request that `rules`, a plural noun, have kept waiting for too long.
+/// The 429 for a request that has waited too long. `rules` is a plural noun for the message, such
+/// as "roles and bindings".
 fn not_in_force(rules: &str) -> Status {
     try_again_later(&format!("changed {rules} are not in force yet"))
 }
 
-/// Counts the changes and refills of a cache, including every one that a reader can have seen.
+/// Counts the events and reloads of a watch cache. The count includes every change that a reader
+/// may already have seen.
 fn changes(store: &ObjectStore) -> u64 {
     events_received(&store.cache) + store.cache.resets()
 }
 
-/// The progress of one controller. Until that controller starts, nobody waits.
+/// Tracks which changes one controller has applied. Until that controller starts, no request waits.
 #[derive(Debug, Default)]
 pub struct InForce(OnceLock<Arc<Progress>>);
 
@@ -50,7 +53,8 @@ pub(crate) struct Applier {
 pub(crate) struct Seen(Vec<u64>);
 
 impl InForce {
-    /// Makes requests wait for the changes of these built-in resources. `rules` names them in a 429.
+    /// Makes requests wait for the changes of these built-in resources. `rules` names them in a
+    /// 429.
     #[must_use]
     pub(crate) fn follow(&self, rules: &'static str, stores: &[Arc<ObjectStore>]) -> Applier {
         let (sender, advanced) = watch::channel(());
@@ -65,7 +69,7 @@ impl InForce {
         self.0.get().is_some()
     }
 
-    /// Makes this wait for the same controller as `other`.
+    /// Makes `self` track the same controller as `other`.
     pub(crate) fn mirror(&self, other: &Self) {
         if let Some(progress) = other.0.get() {
             self.0.get_or_init(|| Arc::clone(progress));
@@ -77,7 +81,7 @@ impl InForce {
     ///
     /// # Errors
     ///
-    /// A 429 at the time `give_up`, or if the controller has ended.
+    /// Returns a 429 if the time `give_up` is reached, or if the controller has ended.
     pub async fn wait(&self, give_up: Instant) -> Result<(), Status> {
         match self.0.get() {
             Some(progress) if progress.is_behind() => Box::pin(progress.catch_up(give_up)).await,
@@ -107,12 +111,14 @@ impl Progress {
 }
 
 impl Applier {
-    /// The changes so far. Watches have been sent them, and later lists include them.
+    /// Counts the changes so far. Every counted change has already been sent to the watches, and is
+    /// included in later lists.
     #[must_use]
     pub(crate) fn seen(&self) -> Seen {
         let sent = |(store, _): &(Arc<ObjectStore>, AtomicU64)| {
             let counted = changes(store);
-            // This takes the cache's lock, under which a change is first counted and then sent.
+            // The cache counts a change and then sends it, both under its lock. Taking that lock
+            // here waits until the counted changes are sent.
             let _size = store.cache.size();
             counted
         };
@@ -127,7 +133,8 @@ impl Applier {
         self.advanced.send_replace(());
     }
 
-    /// Returns when a request waits, for a controller that otherwise pauses between changes.
+    /// Completes when a request begins to wait, so that the controller can apply its changes at
+    /// once.
     pub(crate) async fn wanted(&self) {
         self.progress.wanted.notified().await;
     }

@@ -1,4 +1,5 @@
-//! The one way to follow a cache: a list, then each change, and a new list after falling behind.
+//! A controller's watch on one cache. It yields a list, then each change, and a new list whenever
+//! it has fallen behind.
 
 use std::sync::{Arc, Weak};
 
@@ -12,25 +13,26 @@ pub(crate) struct Watch {
     /// Weak, so that the objects of a resource that is no longer served are freed.
     pub(super) store: Weak<ObjectStore>,
     events: mpsc::Receiver<Arc<Event<Object>>>,
-    /// The event that has ended [`Self::ready`].
+    /// The event that [`Self::ready`] has received, and that is not taken yet.
     received: Option<Arc<Event<Object>>>,
 }
 
 impl Watch {
-    /// It begins like one that has fallen behind, so its first event is a list.
+    /// Starts with a closed channel, like a watch that has fallen behind, so the first event is a
+    /// list.
     pub(crate) fn new(store: &Arc<ObjectStore>) -> Self {
         let (_, events) = mpsc::channel(1);
         Self { store: Arc::downgrade(store), events, received: None }
     }
 
-    /// Waits until [`Self::next_ready`] has an event. Cancelling this loses none.
+    /// Waits until [`Self::next_ready`] has an event. Cancel-safe.
     pub(crate) async fn ready(&mut self) {
         if self.received.is_none() {
             self.received = self.events.recv().await;
         }
     }
 
-    /// The next event; `None` once all that the cache has sent are taken.
+    /// Returns the next event without waiting, or `None` if none is queued.
     pub(crate) fn next_ready(&mut self) -> Option<InformerEvent> {
         let store = self.store.upgrade()?;
         match self.received.take().map_or_else(|| self.events.try_recv(), Ok) {

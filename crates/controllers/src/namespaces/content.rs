@@ -28,8 +28,9 @@ use crate::runtime::Slot;
 use crate::users;
 use crate::write::may_deletion_wait;
 
-/// Deletes a namespace's content; returns what remains. Pods are deleted first, because they may
-/// need the other objects to shut down cleanly. `slot` is released before any wait for another server or a watcher.
+/// Deletes a namespace's content, and returns what remains. Pods are deleted first, because they
+/// may need the other objects to shut down cleanly. `slot` is released before waiting for a
+/// webhook, an aggregated server or a slow watcher.
 pub(super) async fn empty(
     namespaces: &ResourceClient,
     namespace: &str,
@@ -92,17 +93,20 @@ impl Content<'_> {
         deletion_needs_admission(&self.namespaces.client, resource, (self.namespace, ""))
     }
 
-    /// During a long pass, a user can finalize the namespace by force and create it again.
+    /// Whether the namespace is still terminating. During a long pass, a user can finalize it by
+    /// force and create it again.
     async fn is_terminating(&self) -> Result<bool, Error> {
         Ok(terminating_uid(self.namespaces, self.namespace).await?.is_some())
     }
 
-    /// Whether to go on deleting after a failure, whose cause may be a restore of etcd.
+    /// Whether to keep deleting after a failure. The failure may come from a restore of etcd, which
+    /// can have undone the namespace's deletion.
     async fn may_continue(&self) -> bool {
         matches!(self.is_terminating().await, Ok(true))
     }
 
-    /// Asks the authorizers, and notes their refusal.
+    /// Whether the controller is authorized to delete this collection. A denial is recorded in
+    /// `remains`.
     async fn may_delete(&self, group: &str, version: &str, resource: &str) -> bool {
         let client = &self.namespaces.client;
         let namespace = self.namespace;
@@ -114,7 +118,8 @@ impl Content<'_> {
         false
     }
 
-    /// Notes the objects that remain, and the first that cannot be deleted.
+    /// Deletes one resource's objects in the namespace. Records the objects that remain, and the
+    /// first failure, in `remains`.
     async fn delete_all(
         &self,
         resource: &Arc<Resource>,
@@ -132,7 +137,8 @@ impl Content<'_> {
             return Ok(());
         }
 
-        // Kubernetes lists the collection first, so one failed conversion keeps all of it.
+        // Kubernetes lists the collection first, so one failed conversion prevents all its
+        // deletions.
         if resource.reviewed.is_some()
             && entries.iter().any(|entry| !is_waiting(store, &entry.object))
             && let Err(Status { message, .. }) =
@@ -160,13 +166,14 @@ impl Content<'_> {
             match self.delete(resource, store, &entry).await {
                 Ok(Deleted::Gone(_)) => {}
                 Ok(Deleted::Waiting(object)) => wait_for(&object),
-                // Admission can also miss the namespace.
+                // Check the cache, because admission also returns 404 for a missing namespace.
                 Err(Status { code: 404, .. }) if store.cache.peek(entry.key.as_str()).is_none() => {
                 }
                 Err(status) if !self.may_continue().await => return Err(status.into()),
                 Err(Status { message, .. }) => {
                     self.remains.lock().add_failure(plural, group, message);
-                    // Kubernetes keeps the objects that follow a denied one by name.
+                    // Kubernetes deletes in name order, and stops at the first object that
+                    // admission denies.
                     if self.needs_admission(resource) {
                         break;
                     }
@@ -244,7 +251,8 @@ fn is_pods(store: &ObjectStore) -> bool {
     store.resource.is_typed() && store.resource.kind.kind == "Pod"
 }
 
-/// Whether another delete would change nothing. It would still parse the object and call webhooks in each pass.
+/// Whether an object is already terminating, so that deleting it again would change nothing.
+/// Skipping it saves parsing the object and calling webhooks in every pass.
 fn is_waiting(store: &ObjectStore, object: &Object) -> bool {
     let finalizers = &object.metadata.finalizers;
     let is_held = object.metadata.deletion_timestamp.is_some()

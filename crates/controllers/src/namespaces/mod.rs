@@ -32,9 +32,11 @@ const FINALIZER: &str = "kubernetes";
 
 /// How many namespaces are emptied at a time, so that a large one does not hold up the others.
 const CONCURRENCY: Tunable = Tunable::new(4);
-/// How many passes run at a time, with those that wait for a webhook or an aggregated server.
+/// The most passes that run at a time, including passes that have released their slot to wait for a
+/// webhook or an aggregated server.
 const PASSES_MAX: usize = 256;
-/// Among replicas, the time that the creates of the others get to be stored. Kubernetes waits as long.
+/// With replicas, the wait before a namespace is emptied, so that creates in flight on other
+/// replicas are stored first. Kubernetes' controller also waits 5 s.
 const SHARED_GRACE_PERIOD: Duration = Duration::from_secs(5);
 /// The wait for the next pass while content remains. It doubles each time.
 const DELAY_FIRST: Duration = Duration::from_millis(20);
@@ -73,14 +75,16 @@ impl Reconciler for Controller {
 
     fn reconcile<'a>(&'a self, name: &'a str, attempt: &'a Attempt<'a>) -> Reconciling<'a> {
         Box::pin(async move {
-            // No event of the namespace says that its content has changed, so every failure backs off.
+            // Back off after every failure. Waiting for an event would not work, because a change
+            // of the content causes no event on the namespace.
             let outcome = Box::pin(empty_and_finalize(&self.namespaces, name, attempt)).await;
             outcome.map_err(|failure| Failure::Blocked(failure.to_string()))
         })
     }
 }
 
-/// A pass reads all pods that are still stopping, so a long one is followed by a long pause.
+/// The wait before the next pass. It doubles with each pass, and is longer after a slow pass,
+/// because each pass reads all pods that are still terminating.
 fn delay(earlier_passes: u32, pass: Duration) -> Duration {
     let doubled = DELAY_FIRST.saturating_mul(2_u32.saturating_pow(earlier_passes));
     doubled.min(DELAY_MAX).max(pause_after(pass))
@@ -109,7 +113,8 @@ async fn empty_and_finalize(
 
     if remains.is_empty() {
         let finalized = finalize(namespaces, name, &uid).await;
-        // If the namespace stays, its conditions must not name what is gone.
+        // Other finalizers may keep the namespace, so remove the deleted content from its
+        // conditions.
         update_status(namespaces, attempt, name, &uid, &remains).await?;
         finalized?;
         return Ok(Outcome::Done);

@@ -122,7 +122,8 @@ fn listed(start: &str, items: impl IntoIterator<Item = String>) -> Option<String
     (!items.is_empty()).then(|| format!("{start}: {}", items.join(", ")))
 }
 
-/// `on` and `off` are a reason and a message. The condition is true if `on` has a message.
+/// Builds a condition. `on` and `off` are the reason and message for the status `True` and `False`.
+/// The status is `True` if `on` has a message.
 fn condition(kind: &str, on: (&str, Option<String>), off: (&str, &str)) -> Value {
     let (status, reason, message) = match on {
         (reason, Some(message)) => ("True", reason, message),

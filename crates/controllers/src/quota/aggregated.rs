@@ -1,11 +1,13 @@
-//! Warns of limits on aggregated and hidden resources, whose objects are not counted.
+//! Warns about quota limits that are not enforced, because their resource is on an aggregated
+//! server or is not listed in discovery.
 
 use registry::catalog::Served;
 use registry::internal::serving;
 use registry::objects::metadata;
 use serde_json::Value;
 
-/// Logs each such limit whose usage is about to be set to zero.
+/// Logs a warning for each unenforced limit of a quota, unless its usage is already recorded as
+/// zero.
 pub(super) fn warn_of_uncounted(served: &Served, quota: &Value) {
     for (limit, _) in quota["spec"]["hard"].as_object().into_iter().flatten() {
         if quota["status"]["used"][limit] != "0" && is_uncounted(served, limit) {
@@ -18,7 +20,8 @@ pub(super) fn warn_of_uncounted(served: &Served, quota: &Value) {
     }
 }
 
-/// Whether a limit counts a hidden resource, or an unknown one in a group that another server has.
+/// Whether a `count/` limit names a resource that discovery does not list, or an unknown resource
+/// in a group of an aggregated server.
 fn is_uncounted(served: &Served, limit: &str) -> bool {
     let resource = limit.strip_prefix("count/").and_then(|name| name.split_once('.'));
     let Some((plural, group)) = resource else { return false };

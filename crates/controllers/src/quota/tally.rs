@@ -1,4 +1,5 @@
-//! Sums up the usage of objects, and later corrects the sum by those that have changed.
+//! Sums up the quota usage of objects incrementally: a repeated count decodes only the objects that
+//! have changed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -22,7 +23,7 @@ struct Tally {
 }
 
 impl Tallies {
-    /// What the objects of a resource use of each quota.
+    /// Returns how much one resource's objects use of each quota.
     pub(super) fn usages(
         &mut self,
         store: &ObjectStore,
@@ -63,7 +64,7 @@ fn only_in<'a>(
     these.iter().filter(move |entry| !others.contains(&Arc::as_ptr(entry)))
 }
 
-/// An object is decoded once for all quotas.
+/// Returns the objects' usage of each quota. Each object is decoded once for all quotas.
 fn usages<'a>(
     store: &ObjectStore,
     quotas: &[&Value],

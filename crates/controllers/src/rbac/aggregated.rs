@@ -1,8 +1,9 @@
-//! Decides what the authorizer is told about aggregated ClusterRoles.
+//! Decides in which form aggregated ClusterRoles are passed to the RBAC authorizer.
 //!
-//! Usually it aggregates by itself, so that a changed part is in force at once. But if admission or the
-//! authorizers may refuse the aggregation controller's write, only a role's stored rules count.
-//! Without any such controller the stored rules stay empty, so it always aggregates then.
+//! Usually the authorizer aggregates the rules itself, so that a change of a selected role takes
+//! effect at once. But if admission or authorization may reject the aggregation controller's write,
+//! only the aggregated role's stored rules count. If no aggregation controller runs at all, the
+//! stored rules stay empty, so the authorizer always aggregates.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,9 +18,10 @@ use crate::role_aggregation::{has_own_rules, is_authorized, needs_admission};
 /// The aggregated roles that the authorizer has.
 pub(super) struct AggregatedRoles {
     by_name: BTreeMap<String, Told>,
-    /// A controller that is turned off needs no permission.
+    /// Whether the built-in aggregation controller is enabled. If not, its permissions do not
+    /// matter.
     has_controller: bool,
-    /// Whether the authorizers may refuse the controller.
+    /// Whether the authorizers may deny the aggregation controller's writes.
     may_be_refused: bool,
 }
 
@@ -34,7 +36,7 @@ impl Told {
         if self.needs_admission || may_be_refused {
             role.aggregation_rule = None;
         } else if !has_own_rules(&self.entry.object.value(&self.store.resource)) {
-            // They are copies, which may be outdated.
+            // The stored rules are the controller's copies, which may be outdated.
             role.rules.clear();
         }
     }
@@ -51,12 +53,14 @@ impl AggregatedRoles {
         Self { by_name: BTreeMap::new(), has_controller, may_be_refused: has_controller }
     }
 
-    /// Whether any aggregated role grants its stored rules, instead of those of its parts.
+    /// Whether any aggregated role grants its stored rules, instead of the rules of the roles that
+    /// it selects.
     pub(super) fn counts_stored_rules(&self) -> bool {
         self.may_be_refused || self.by_name.values().any(|told| told.needs_admission)
     }
 
-    /// Adjusts what was read from a stored change, before the authorizer gets it.
+    /// Adjusts the aggregated ClusterRole in `read`, which was parsed from `stored`, before the
+    /// authorizer gets it. Other objects are left as they are.
     pub(super) fn adjust(&mut self, registry: &Registry, stored: &Change, read: &mut PolicyChange) {
         let Change { store, previous, current, .. } = stored;
         if store.resource.kind.kind != "ClusterRole" {
@@ -74,7 +78,8 @@ impl AggregatedRoles {
         }
     }
 
-    /// Gives the authorizer adjusted changes, which may take or restore the controller's permission.
+    /// Passes adjusted changes to the authorizer. If they revoke or restore the aggregation
+    /// controller's permission, all aggregated roles are adjusted again.
     pub(super) fn apply(
         &mut self,
         registry: &Registry,
@@ -84,10 +89,12 @@ impl AggregatedRoles {
         if !self.has_controller {
             return rbac.apply(changes);
         }
-        // This calls no webhook: one that would be asked counts as a denial. A reload can add one.
+        // This calls no authorization webhook. If one would have to be asked, that counts as a
+        // denial. It is checked each time, because a reload of the configuration can add a webhook.
         let is_allowed = || is_authorized(|request| registry.authorizer.authorize(request));
         let was_allowed = !self.may_be_refused && is_allowed();
-        // In one step, or a part that comes with the loss of the permission would be granted for a moment.
+        // Apply both atomically. Otherwise the rules of a selected role that arrives together with
+        // the loss of the permission would be granted for a moment.
         rbac.apply_and_amend(changes, |index| {
             let stays_allowed = was_allowed && is_authorized(|request| index.authorize(request));
             self.set_may_be_refused(!stays_allowed)
@@ -104,7 +111,8 @@ impl AggregatedRoles {
         self.by_name.values().filter_map(|told| told.put_again(may_be_refused)).collect()
     }
 
-    /// What a change of webhooks and policies means for the authorizer.
+    /// Returns the aggregated roles that the authorizer must get again after admission webhooks or
+    /// policies have changed.
     pub(super) fn after_admission_change(&mut self, registry: &Registry) -> Vec<PolicyChange> {
         let mut changes = Vec::new();
         for (name, told) in &mut self.by_name {

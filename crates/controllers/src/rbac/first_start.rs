@@ -1,8 +1,9 @@
 //! Creates the default roles and bindings in a new store.
 //!
-//! There are about 140, and the write path for each would be much of a start. Most differ only in
-//! their name and in atomic lists, which managedFields do not look into. So one of each form is
-//! written as usual, and the others are copies of its stored text.
+//! There are about 140, and sending each through the write path would take much of the start's
+//! time. Most differ only in their name and in atomic lists, so they have the same managedFields.
+//! So one object of each such group is written as usual, and the rest are stored as edited copies
+//! of its JSON.
 
 use std::collections::BTreeMap;
 
@@ -21,7 +22,7 @@ use crate::error::Error;
 /// Creates or reconciles the default roles and bindings of a release.
 pub(crate) async fn bootstrap_policy(client: &Client, features: Features) -> Result<(), Error> {
     let clients = find_all(client, GROUP, &PLURALS)?;
-    // Copies pass no admission, so they would skip quotas, webhooks and policies.
+    // Copies bypass admission, so they are used only if there are no quotas, webhooks or policies.
     let quotas = ResourceClient::find(client, "", "resourcequotas").ok();
     if client.rules.postponed.is_some()
         || clients.iter().chain(&quotas).any(|it| !it.store.cache.peek_list().entries.is_empty())
@@ -47,7 +48,7 @@ async fn create_alike(clients: &[ResourceClient], lines: &[&PolicyLine]) -> Resu
     let created = async { context.create(client.canonical(&first)?).await };
 
     let Ok(model) = created.await else {
-        // Another replica was first, or the store fails.
+        // Another replica was first, or the store is failing. Fall back to the regular write path.
         for line in lines {
             ensure(clients, &line.object()?).await?;
         }
@@ -100,7 +101,9 @@ mod tests {
             let copied = stored(&copied);
             let written = stored(&written);
             assert!(written.len() > 100 && copied.len() == written.len());
-            copied.iter().zip(&written).for_each(|(copied, written)| assert_eq!(copied, written));
+            for (copied, written) in copied.iter().zip(&written) {
+                assert_eq!(copied, written);
+            }
         }
     }
 

@@ -1,4 +1,5 @@
-//! Recognises the ClusterRoleBindings that a server created for users whom this server does not have.
+//! Recognises the ClusterRoleBindings that an earlier start or another replica created for users
+//! that this server does not have. The authorizer ignores these bindings.
 //!
 //! They are not deleted, because another replica on the same store may need them.
 

@@ -76,7 +76,8 @@ pub(crate) async fn try_start(
         store.cache.wait_until(Freshness::Consistent).await?;
     }
 
-    // The lock is held until the authorizer has the result, so that both sources of changes keep one order.
+    // Both admission changes and RBAC changes update the authorizer. Each holds this lock until the
+    // authorizer has the result, so that updates cannot be reordered.
     let aggregated = Arc::new(Mutex::new(AggregatedRoles::new(has_aggregation_controller)));
     client.rules.listener.get_or_init(|| {
         let rbac = Arc::clone(rbac);
@@ -110,7 +111,8 @@ pub(crate) async fn try_start(
     Ok(())
 }
 
-/// An object that cannot be read grants nothing.
+/// Converts a stored change into a change for the authorizer. An object that is ignored or cannot
+/// be parsed is treated as deleted, so it grants nothing.
 fn policy_change(change: &Change, ignored: &[Value]) -> PolicyChange {
     let Change { store, previous, current, is_deleted } = change;
     let mut objects = PolicyObjects::default();
@@ -123,7 +125,7 @@ fn policy_change(change: &Change, ignored: &[Value]) -> PolicyChange {
     PolicyChange::Delete { kind: store.resource.kind.kind.clone(), namespace, name }
 }
 
-/// Adds an object; returns whether it could be read.
+/// Parses a stored object into `policy`, and returns whether that succeeded.
 fn read(policy: &mut PolicyObjects, store: &ObjectStore, entry: &ObjectEntry) -> bool {
     let json = entry.object.full_json(&store.resource);
     let mut text = serde_json::Deserializer::from_slice(&json);
@@ -141,7 +143,8 @@ fn client_of<'a>(
     found.ok_or_else(|| Error::NotPolicy(kind.to_owned()))
 }
 
-/// Creates a default role or binding, or reconciles the stored one if it allows that.
+/// Creates a default role or binding, or reconciles the stored one if its autoupdate annotation is
+/// `true`.
 async fn ensure(clients: &[ResourceClient], object: &Value) -> Result<(), Error> {
     let resource_client = client_of(clients, object)?;
     let namespace = metadata::text(object, "namespace");
@@ -164,7 +167,8 @@ async fn restore(resource_client: &ResourceClient, object: &Value) -> Result<(),
     let loaded = resource_client.client.roles.left_to_manifests.get();
     let manifest = loaded.and_then(|loaded| loaded.get(&planned::key(object)));
     let corrected = |live: &Value| if manifest.is_some() { None } else { reconciled(live, object) };
-    // Until the manifest is applied, other replicas would grant the defaults that it removes.
+    // Create the object without the defaults that its manifest removes. Otherwise other replicas
+    // would grant them until the manifest is applied.
     let narrowed = manifest.map(|manifest| narrowed_to(manifest, object));
 
     let write = match context.live().await? {
@@ -184,8 +188,9 @@ fn narrowed_to(manifest: &Value, object: &Value) -> Value {
             let default_count = items.len();
             items.retain(|item| kept.contains(item));
 
-            // An apply that changes nothing only shares the list, and a later manifest could not
-            // remove it. A repeated item grants nothing more, and makes the apply a change.
+            // If the lists were equal, applying the manifest would only share the ownership of the
+            // field, and a later manifest could not remove it. A duplicate item grants nothing
+            // more, but makes the apply a change.
             if items.len() < default_count && items.as_slice() == kept {
                 items.extend(kept.first().cloned());
             }

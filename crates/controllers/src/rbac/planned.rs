@@ -1,12 +1,14 @@
-//! Keeps a start from granting what its manifests take away.
+//! Keeps a starting server from granting permissions that its `--load` manifests revoke.
 //!
-//! A role or binding of `--load` may have to wait for a webhook, and so may the aggregated roles that
-//! copy its rules. Meanwhile a request must also be allowed by the policy as it will be afterwards.
-//! Access that both policies grant goes on, so the webhook itself can read the API.
+//! A loaded role or binding may have to wait for an admission webhook, and so may the aggregated
+//! roles that copy its rules. Meanwhile the authorizer has a *ceiling*: a second policy, with the
+//! manifests already applied, that must allow each request too. Access that both policies grant
+//! keeps working, so the webhook itself can read the API.
 //!
-//! Where the copied rules count, this ceiling stays until the server stops. A controller, also one in
-//! another process, may have copied a rule before its removal, and a slow webhook can let that write
-//! land at any later time. Once no manifest is pending, the ceiling withholds only outdated copies.
+//! If aggregated roles grant their stored rules (see `rbac::aggregated`), the ceiling stays until
+//! the server stops. An aggregation controller, even one in another process, may have copied a rule
+//! before its removal, and a slow webhook can let that write land at any later time. Once no
+//! manifest is pending, the ceiling withholds only such outdated copies.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -47,14 +49,16 @@ impl PlannedPolicy {
         Self { rbac, stores, aggregated, ceiling: Mutex::default() }
     }
 
-    /// An earlier start may have removed a rule, and ended before the copies were corrected.
+    /// Sets a ceiling if an aggregated role has outdated rules. An earlier run of the server may
+    /// have removed a rule, and ended before its copies were corrected.
     pub(super) fn withhold_outdated_copies(&self) {
         if self.awaits_aggregation() {
             self.set_ceiling(&[]);
         }
     }
 
-    /// Says which roles and bindings are still to be stored.
+    /// Updates the ceiling, given the roles and bindings that are still to be stored. Removes the
+    /// ceiling if it is no longer needed.
     pub(crate) fn set_pending(&self, pending: &[Value]) {
         let counts_copies = self.aggregated.lock().counts_stored_rules();
         if !pending.is_empty() || counts_copies || self.awaits_aggregation() {
@@ -80,7 +84,7 @@ impl PlannedPolicy {
         *ceiling = Some(Ceiling { policy, replaced: pending.iter().map(key).collect() });
     }
 
-    /// Takes in stored changes that the authorizer already has.
+    /// Applies stored changes to the ceiling. Call this after the authorizer has received them.
     pub(super) fn follow(&self, changes: &[Change]) {
         let ceiling = self.ceiling.lock();
         let Some(Ceiling { policy, replaced }) = &*ceiling else { return };

@@ -11,7 +11,8 @@ use serde_json::Value;
 
 use super::has_own_rules;
 
-/// The distinct rules of all roles. Roles hold their numbers, so a rule is read and kept only once.
+/// Interns the rules of all roles. A role is then a list of indexes, and each distinct rule is
+/// stored only once.
 #[derive(Default)]
 struct RuleTable {
     numbers: BTreeMap<String, usize>,
@@ -20,7 +21,7 @@ struct RuleTable {
 
 impl RuleTable {
     fn number(&mut self, rule: &Value) -> usize {
-        // Stored rules have their fields in one order.
+        // Stored rules have a canonical field order, so equal rules have equal JSON.
         *self.numbers.entry(rule.to_string()).or_insert_with(|| {
             self.rules.push(Arc::new(rule.clone()));
             self.rules.len() - 1
@@ -28,10 +29,11 @@ impl RuleTable {
     }
 }
 
-/// An aggregated role. It and its parts are positions in the sorted list of roles.
+/// An aggregated ClusterRole. Roles are identified by their index in the list that is sorted by
+/// name.
 struct Whole {
     position: usize,
-    /// Each once, ordered by selector and then by name.
+    /// The roles that it selects, without duplicates, ordered by selector and then by name.
     parts: Vec<usize>,
     has_own_rules: bool,
 }
@@ -49,7 +51,7 @@ impl Whole {
         Some(Self { position, parts, has_own_rules: has_own_rules(&roles[position]) })
     }
 
-    /// The distinct rules of its parts, if they differ from its own.
+    /// The distinct rules of the selected roles, or `None` if this role needs no change.
     fn wanted(&self, rules: &[Vec<usize>]) -> Option<Vec<usize>> {
         let mut seen = BTreeSet::new();
         let all = self.parts.iter().flat_map(|part| &rules[*part]).copied();

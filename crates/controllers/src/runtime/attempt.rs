@@ -16,10 +16,11 @@ use crate::hot_loops::fingerprint;
 use crate::isolation::{is_namespace_terminating, is_rejection};
 use crate::write::Write;
 
+/// The result of an attempt that has not failed.
 pub(crate) enum Outcome {
     /// Nothing is left to do until the key is queued again.
     Done,
-    /// The next attempt is at this time, whatever events come before.
+    /// The next attempt is at `retry_at`, even if events arrive earlier.
     Unfinished { retry_at: Instant },
 }
 
@@ -32,7 +33,8 @@ pub(crate) enum Failure {
     /// The write is invalid. That is logged, and the next attempt waits for an event.
     #[error("{}", .0.message)]
     Rejected(Box<Status>),
-    /// An authorizer, a webhook, a policy or a quota is in the way. No event says when that ends, so the key backs off.
+    /// An authorizer, a webhook, a policy or a quota has denied the write. No event tells when a
+    /// retry would succeed, so the key is retried with back-off.
     #[error("{0}")]
     Blocked(String),
     /// The store has failed. The key backs off briefly.
@@ -47,7 +49,7 @@ impl<E: Into<Error>> From<E> for Failure {
     }
 }
 
-/// A share of a controller's concurrency.
+/// One of the `Options::concurrency` permits of a controller.
 #[derive(Default)]
 pub(crate) struct Slot(Mutex<Option<OwnedSemaphorePermit>>);
 
@@ -56,7 +58,8 @@ impl Slot {
         Self(Mutex::new(Arc::clone(slots).acquire_owned().await.ok()))
     }
 
-    /// Call this before a wait for another server, so that it holds up no other key.
+    /// Gives up the slot early. Call this before waiting for another server, such as a webhook, so
+    /// that other keys can be reconciled meanwhile.
     pub(crate) fn release(&self) {
         *self.0.lock() = None;
     }
@@ -67,7 +70,7 @@ type Writing<'a> = BoxFuture<'a, Result<(), Failure>>;
 pub(crate) struct Attempt<'a> {
     pub(super) runtime: &'a Runtime,
     pub(super) key: &'a str,
-    /// Since the key was last done.
+    /// The number of attempts since the key was last done.
     pub(crate) earlier_attempts: u32,
     pub(crate) slot: Slot,
 }
@@ -78,7 +81,8 @@ impl Attempt<'_> {
         self.runtime.queue.add_at(self.key, time);
     }
 
-    /// Makes a write that is authorized, and that the present webhooks and policies admit.
+    /// Authorizes and sends a write, and classifies its failure. The slot is released first if a
+    /// webhook or policy may delay the write.
     pub(crate) fn write<'a>(
         &'a self,
         context: &'a WriteContext<'a>,
@@ -104,7 +108,8 @@ impl Attempt<'_> {
             Err(if matches!(status.code, 404 | 409) || is_namespace_terminating(&status) {
                 Failure::Outdated
             } else if status.code == 403 || needed_admission || write.needs_admission(context) {
-                // The rule may have come or gone during the write.
+                // Admission is checked before and after, because a webhook or policy may have been
+                // added or removed during the write.
                 Failure::Blocked(status.message)
             } else if is_rejection(&status) {
                 Failure::Rejected(Box::new(status))
@@ -114,8 +119,9 @@ impl Attempt<'_> {
         })
     }
 
-    /// Like [`Self::write`], for a write that another writer may undo. In a hot loop it is left to a
-    /// later attempt. `purpose` must be equal for repetitions, so it must not include a timestamp.
+    /// Like [`Self::write`], for a write that another writer may undo. In a hot loop, the write is
+    /// skipped and the key is queued for the end of the pause. `purpose` identifies repetitions of
+    /// the same write, so it must not include a timestamp.
     pub(crate) fn restore<'a>(
         &'a self,
         context: &'a WriteContext<'a>,

@@ -2,9 +2,9 @@
 //!
 //! Nothing here is generic over the controller, so that it is compiled once.
 //!
-//! Other keys go on while a write waits for admission, so an object that cannot be written blocks
-//! neither the others nor the start. The garbage collector, the CRD controller and the simulation
-//! order their own work.
+//! Other keys are reconciled while a write waits for admission, so an object that cannot be written
+//! blocks neither other objects nor the server's start. The garbage collector, the CRD controller
+//! and the simulation do not use this runtime, because they order their own work.
 
 mod attempt;
 #[cfg(test)]
@@ -30,7 +30,8 @@ use crate::hot_loops::HotLoops;
 use crate::informer::{Informer, InformerEvent};
 use crate::pause::pause_after;
 
-/// How many writes of one controller, or the garbage collector's of one resource, wait for admission at a time.
+/// The most writes of one controller that wait for admission at a time. In the garbage collector,
+/// the limit applies to each resource.
 pub(crate) const IN_FLIGHT_MAX: usize = 64;
 /// The longest wait after a failure of the store.
 const RETRY: Duration = Duration::from_secs(1);
@@ -40,15 +41,17 @@ const CATCH_UP: Duration = Duration::from_secs(1);
 pub(crate) type Reconciling<'a> = BoxFuture<'a, Result<Outcome, Failure>>;
 pub(crate) type Scanning<'a> = BoxFuture<'a, Result<Vec<String>, Error>>;
 
-/// What is particular to one controller. All its methods run in one task.
+/// The logic of one controller. All its methods run in one task.
 pub(crate) trait Reconciler: Send + Sync {
     /// Queues the work that an event causes: by default, the storage keys of its objects.
     fn observe(&self, event: &InformerEvent, queue: &Queue) {
-        event.entries().iter().for_each(|entry| queue.add(entry.key.as_str()));
+        for entry in event.entries() {
+            queue.add(entry.key.as_str());
+        }
     }
 
-    /// Finds the keys to queue, for a controller that must read many objects to know them.
-    /// It runs after [`Queue::request_scan`], and is followed by a pause in proportion.
+    /// Finds the keys to queue, for a controller that must read many objects to know them. It runs
+    /// after [`Queue::request_scan`], and is followed by a pause in proportion to its duration.
     fn scan(&self) -> Scanning<'_> {
         Box::pin(async { Ok(Vec::new()) })
     }
@@ -59,15 +62,16 @@ pub(crate) trait Reconciler: Send + Sync {
 
 /// How a controller is run.
 pub(crate) struct Options {
-    /// For the log.
+    /// The controller's name in log messages.
     pub(crate) name: &'static str,
     /// Selects the resources whose events it observes.
     pub(crate) watches: fn(&ObjectStore) -> bool,
-    /// Whether those include resources that are served later.
+    /// Whether `watches` can select resources that are only served later, such as those of new
+    /// CRDs.
     pub(crate) watches_custom_resources: bool,
     /// How many attempts have a [`Slot`] at a time.
     pub(crate) concurrency: usize,
-    /// How many attempts there are at a time, with those that wait for another server.
+    /// The most attempts in flight, including those that have no slot.
     pub(crate) in_flight_max: usize,
     pub(crate) hot_loops: HotLoops,
 }
@@ -91,7 +95,7 @@ impl Options {
     }
 }
 
-/// Takes the work of a running controller.
+/// The handle through which keys and scans are queued for a running controller.
 #[derive(Default)]
 pub(crate) struct Queue {
     keys: Mutex<WorkQueue<String>>,
@@ -141,7 +145,7 @@ pub(crate) fn start(
     queue
 }
 
-/// Without a time, it sleeps forever.
+/// Sleeps until `time`, or forever if it is `None`.
 pub(crate) async fn sleep_until(time: Option<Instant>) {
     match time {
         Some(time) => tokio::time::sleep_until(time).await,
@@ -186,12 +190,14 @@ impl Runtime {
     async fn keep_scanning(&self) {
         loop {
             self.queue.scan_requested.notified().await;
-            // This scan also answers the requests that followed the first.
+            // Consume a second pending request, because this scan covers it too.
             self.queue.scan_requested.notified().now_or_never();
             let begin = Instant::now();
             let pause = match self.reconciler.scan().await {
                 Ok(keys) => {
-                    keys.iter().for_each(|key| self.queue.add(key));
+                    for key in &keys {
+                        self.queue.add(key);
+                    }
                     pause_after(begin.elapsed())
                 }
                 Err(error) => {

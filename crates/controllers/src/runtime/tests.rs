@@ -10,7 +10,7 @@ use crate::write::Write;
 
 const TICK: Duration = Duration::from_millis(100);
 
-/// Does what its key says.
+/// A test controller whose behaviour is selected by the name of the key.
 struct Script {
     nodes: ResourceClient,
     begun: Instant,

@@ -1,4 +1,5 @@
-//! When each key is due. It is told the time, and does not wait.
+//! A work queue with due times and back-off. Pure: the caller passes in the time, and does the
+//! waiting.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -8,7 +9,7 @@ use tokio::time::Instant;
 const BACK_OFF_FIRST: Duration = Duration::from_millis(100);
 pub(crate) const BACK_OFF_MAX: Duration = Duration::from_secs(10);
 
-/// The pause after a failure that followed so many others.
+/// The exponential back-off after a failure, given the number of failures in a row before it.
 pub(crate) fn back_off(earlier_failures: u32) -> Duration {
     BACK_OFF_FIRST.saturating_mul(2_u32.saturating_pow(earlier_failures)).min(BACK_OFF_MAX)
 }
@@ -23,11 +24,11 @@ pub(crate) struct WorkQueue<K> {
 #[derive(Clone, Copy, Default)]
 struct Entry {
     state: State,
-    /// For a key that is taken, this counts once it is done.
+    /// When the key is due. For a taken key, this takes effect only once the key is done.
     due: Option<Instant>,
-    /// Since the key was last done.
+    /// The number of attempts since the key was last done.
     attempts: u32,
-    /// In a row.
+    /// The number of consecutive failures.
     failures: u32,
 }
 
@@ -36,7 +37,8 @@ enum State {
     #[default]
     Queued,
     Taken,
-    /// Adding it changes nothing, or else a controller's own writes would end the pause.
+    /// Adding a paused key has no effect. Otherwise the events of a controller's own writes would
+    /// end the pause.
     Paused,
 }
 
@@ -93,7 +95,8 @@ impl<K: Ord + Clone> WorkQueue<K> {
         self.insert(key, Entry { state: State::Paused, due: Some(time), failures: 0, ..entry });
     }
 
-    /// Pauses a key for its back-off, but for at most `limit`. Returns the number of its earlier failures.
+    /// Pauses a key for its back-off, but for at most `limit`. Returns the number of its earlier
+    /// failures.
     pub(crate) fn fail(&mut self, key: &K, now: Instant, limit: Duration) -> u32 {
         let entry = self.remove(key);
         let due = Some(now + back_off(entry.failures).min(limit));
@@ -106,7 +109,7 @@ impl<K: Ord + Clone> WorkQueue<K> {
         self.entries.get(key).is_some_and(|entry| entry.state == State::Paused)
     }
 
-    /// Forgets the other keys.
+    /// Removes the keys for which `keep` returns false.
     pub(crate) fn retain(&mut self, keep: impl Fn(&K) -> bool) {
         self.entries.retain(|key, _| keep(key));
         self.by_time.retain(|(_, key)| self.entries.contains_key(key));

@@ -1,4 +1,5 @@
-//! Tells the simulated scheduler which ResourceClaims and templates exist, in whichever version they are served.
+//! Tells the simulated scheduler which ResourceClaims and templates exist, in whichever version
+//! they are served.
 
 use registry::objects::{ObjectEntry, ObjectStore};
 use simulation::internal::{ClaimKind, DeviceClaims};
@@ -15,7 +16,7 @@ pub(super) fn kind_of(store: &ObjectStore) -> Option<ClaimKind> {
     store.resource.is_typed().then_some(kind)
 }
 
-/// Returns whether a waiting pod may fit now.
+/// Applies an event to `claims`, and returns whether a pending pod may have become schedulable.
 pub(super) fn observe(claims: &mut DeviceClaims, event: &InformerEvent) -> bool {
     match event {
         InformerEvent::Changed(store, event) => kind_of(store)

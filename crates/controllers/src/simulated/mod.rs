@@ -1,4 +1,5 @@
-//! Runs the controllers of crate [`simulation`]: feeds them from the watch caches, and makes their writes.
+//! Runs the controllers of crate [`simulation`]: feeds them from the watch caches, and makes their
+//! writes. Each run of a controller on an object yields a *plan*, which is a list of writes.
 
 mod devices;
 mod events;
@@ -94,7 +95,7 @@ pub(crate) async fn start_with(
     postponed.run().await;
 
     let mut enabled = settings.controllers.clone();
-    // Every token Secret would seem to have lost its account, and be deleted.
+    // Without ServiceAccounts, the token controller would delete every token Secret as orphaned.
     if client_for(client, Resource::ServiceAccount).is_err() {
         enabled.retain(|index| CONTROLLERS[*index].resource != Resource::Secret);
     }
@@ -104,7 +105,7 @@ pub(crate) async fn start_with(
     Ok(())
 }
 
-/// Leaves a write to `postponed` if the start has found stored rules, and one may match.
+/// Runs a write now, or adds it to `postponed` if a stored webhook or policy may match it.
 async fn write_or_postpone<F: Future<Output = Result<(), Status>> + Send + 'static>(
     target: &ResourceClient,
     name: &str,
@@ -120,7 +121,8 @@ async fn write_or_postpone<F: Future<Output = Result<(), Status>> + Send + 'stat
     Ok(())
 }
 
-/// `is_new` tells a later attempt that this start has created the node.
+/// Creates a node unless it exists, and removes the not-ready taint from a node that this start has
+/// created. `is_new` remembers the creation across retries.
 async fn add_node(nodes: &ResourceClient, node: Value, is_new: &AtomicBool) -> Result<(), Status> {
     let context = nodes.context("kubelet", "", metadata::text(&node, "name"), Subresource::NONE);
     if context.live().await?.is_none() {

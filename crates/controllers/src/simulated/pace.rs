@@ -1,16 +1,18 @@
 //! Keeps a plan from creating pods faster than the scheduler and the kubelets start them.
 //!
-//! Pods that pile up leave the CPU's caches, and have to be parsed again for each step.
+//! Pods that pile up drop out of the CPU caches, and have to be parsed again for each step.
 
 use std::time::Duration;
 
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 
-/// How long one plan waits in all. It grows outdated meanwhile, and its pods may be waiting for a webhook.
+/// The total time that one plan may wait. It is limited, because the plan becomes outdated
+/// meanwhile, and its earlier pods may be stuck at a webhook.
 const WAIT_MAX: Duration = Duration::from_secs(2);
 
-/// Tells one plan whether its own workload has room for another starting pod. The default always has.
+/// Makes a plan wait while too many pods of its workload are still starting. The default value
+/// never waits.
 #[derive(Default)]
 pub(super) struct Pace {
     has_room: Option<watch::Receiver<bool>>,

@@ -1,8 +1,10 @@
-//! A work queue in which a key waits at most once, and never runs twice at a time.
+//! The simulation's work queue. A key is queued at most once, and never runs concurrently with
+//! itself.
 //!
-//! Each controller has a lane for each namespace, and the lanes take turns. So the pods of one
-//! workload do not hold up other namespaces, however many wait for a plan or for a slow webhook.
-//! Within a lane, the backlog of large workloads leaves every second turn to the other keys.
+//! Each pair of a controller and a namespace has its own sub-queue, called a *lane*, and the lanes
+//! are served round-robin. So the pods of one workload do not hold up other namespaces, however
+//! many of them are queued or wait for a slow webhook. Within a lane, the keys of large workloads
+//! form a *backlog*, which gets at most every second turn while other keys wait.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -13,12 +15,13 @@ use tokio::time::Instant;
 /// How many keys of one lane may run at a time.
 const LANE_RUNNING_MAX: usize = 64;
 
-/// While the running plans weigh so much, a lane that has one of them begins no other. That bounds
-/// the pods that start at a time, and a lane without such a plan never waits.
+/// The *weight* of a workload controller's plan is its number of writes. While the running plans
+/// weigh this much in total, a lane with such a plan begins no further key. That bounds the number
+/// of pods that start at a time, and does not delay the other lanes.
 const WEIGHT_MAX: usize = 128;
 /// The most that one plan weighs, so that a few large workloads leave room for their neighbours.
 const PLAN_WEIGHT_MAX: usize = 16;
-/// After a plan with so many writes, the owner's next one is part of its lane's backlog.
+/// After a plan with at least this many writes, the key's next run is queued in its lane's backlog.
 const LARGE_PLAN_WRITES: usize = 8;
 
 /// An object, and an index into [`simulation::CONTROLLERS`].
@@ -27,7 +30,8 @@ pub(super) type Key = (Id, usize);
 /// The namespace and the controller of a key.
 type LaneId = (Arc<str>, usize);
 
-/// The waiting keys of a lane, each with the number of its arrival. Only the backlog is overtaken.
+/// The waiting keys of a lane, each with its sequence number. Other keys can overtake the backlog,
+/// but the backlog never overtakes them.
 #[derive(Default)]
 struct Waiting {
     backlog: VecDeque<(u64, Key)>,
@@ -74,13 +78,13 @@ impl Lane {
 #[derive(Default)]
 pub(super) struct Queue {
     lanes: BTreeMap<LaneId, Lane>,
-    /// The lanes that can begin a key, each once.
+    /// The lanes that can begin a key, in round-robin order. Each appears once.
     turns: VecDeque<LaneId>,
-    /// The lanes whose turn came while there was too much weight.
+    /// The lanes that were skipped because the total weight had reached `WEIGHT_MAX`.
     postponed: VecDeque<LaneId>,
     weights: BTreeMap<Key, usize>,
     weight: usize,
-    /// The owners whose last plan was large.
+    /// The keys whose last plan had at least `LARGE_PLAN_WRITES` writes.
     large: BTreeSet<Key>,
     /// The waiting keys, and the running ones that must run again.
     due: BTreeSet<Key>,
@@ -140,7 +144,8 @@ impl Queue {
         }
     }
 
-    /// Whether a key is running, or has left something here that its next run clears.
+    /// Whether a key is running, has a timer, or is marked as large. Only another run clears the
+    /// timer and the mark.
     pub(super) fn is_in_use(&self, key: &Key) -> bool {
         self.running.contains(key) || self.has_timer(key) || self.large.contains(key)
     }
@@ -157,9 +162,12 @@ impl Queue {
         self.due.contains(key)
     }
 
-    /// Lets the `writes` of a running key weigh on the queue, until [`Self::remove_weight`].
+    /// Adds the weight of a running key's plan, which has `writes` writes, until
+    /// [`Self::remove_weight`].
     pub(super) fn add_weight(&mut self, key: &Key, writes: usize) {
-        self.large.extend((writes >= LARGE_PLAN_WRITES).then(|| key.clone()));
+        if writes >= LARGE_PLAN_WRITES {
+            self.large.insert(key.clone());
+        }
         let weight = writes.min(PLAN_WEIGHT_MAX);
         self.weights.insert(key.clone(), weight);
         self.weight += weight;
@@ -200,7 +208,8 @@ impl Queue {
         }
     }
 
-    /// Gives a lane a turn if the change lets it begin, and forgets it once it is idle.
+    /// Applies `change` to a lane. Adds the lane to `turns` if it has become able to begin a key,
+    /// and removes the lane if it has become idle.
     fn change_lane(&mut self, id: LaneId, change: impl FnOnce(&mut Lane)) {
         let lane = self.lanes.entry(id.clone()).or_default();
         let has_turn = lane.can_begin();
@@ -252,9 +261,15 @@ mod tests {
     fn a_backlog_takes_turns_with_later_keys_and_overtakes_none() {
         let mut queue = Queue::default();
         let now = Instant::now();
-        (0..2).for_each(|number| queue.add(key("a", number)));
-        (2..6).for_each(|number| queue.add_to_backlog(key("a", number)));
-        (6..8).for_each(|number| queue.add(key("a", number)));
+        for number in 0..2 {
+            queue.add(key("a", number));
+        }
+        for number in 2..6 {
+            queue.add_to_backlog(key("a", number));
+        }
+        for number in 6..8 {
+            queue.add(key("a", number));
+        }
         let begun: Vec<_> = std::iter::from_fn(|| queue.begin(now)).collect();
         assert_eq!(begun, [0, 1, 2, 6, 3, 7, 4, 5].map(|number| key("a", number)));
     }
@@ -270,7 +285,9 @@ mod tests {
             queue.remove_weight(&large);
             queue.finish(large, None);
         }
-        (0..3).for_each(|number| queue.add(key("a", number)));
+        for number in 0..3 {
+            queue.add(key("a", number));
+        }
         let begun: Vec<_> = std::iter::from_fn(|| queue.begin(now)).collect();
         assert_eq!(begun, [0, 2, 1].map(|number| key("a", number)));
         assert!(queue.large.is_empty());
@@ -280,7 +297,9 @@ mod tests {
     fn large_plans_hold_up_only_their_own_lane() {
         let mut queue = Queue::default();
         let now = Instant::now();
-        (0..100).for_each(|number| queue.add(key("busy", number)));
+        for number in 0..100 {
+            queue.add(key("busy", number));
+        }
         while let Some(key) = queue.begin(now) {
             queue.add_weight(&key, 250);
         }
@@ -295,7 +314,9 @@ mod tests {
     fn a_busy_namespace_leaves_turns_and_tasks_to_others() {
         let mut queue = Queue::default();
         let now = Instant::now();
-        (0..5000).for_each(|number| queue.add(key("busy", number)));
+        for number in 0..5000 {
+            queue.add(key("busy", number));
+        }
         queue.add(key("other", 0));
         let begun: Vec<_> = std::iter::from_fn(|| queue.begin(now)).collect();
         assert_eq!(begun[..3], [key("busy", 0), key("other", 0), key("busy", 1)]);

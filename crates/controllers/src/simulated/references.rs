@@ -1,4 +1,5 @@
-//! Hands the simulation the objects that it only looks up, in whichever version they are served.
+//! Passes the objects that the simulation reads but never writes, such as CSIDrivers, to it, in
+//! whichever version they are served.
 
 use registry::internal::parts::without_managed_fields;
 use registry::objects::{ObjectEntry, ObjectStore};
@@ -19,7 +20,7 @@ pub(super) fn kind_of(store: &ObjectStore) -> Option<ReferenceKind> {
     store.resource.is_typed().then_some(kind)
 }
 
-/// Returns the kind that has changed.
+/// Applies an event to `references`, and returns the kind that has changed.
 pub(super) fn observe(references: &mut References, event: &InformerEvent) -> Option<ReferenceKind> {
     let (InformerEvent::Changed(store, _) | InformerEvent::All(store, _)) = event else {
         return None;
@@ -35,7 +36,9 @@ pub(super) fn observe(references: &mut References, event: &InformerEvent) -> Opt
         }
         InformerEvent::All(_, list) => {
             references.reset(kind);
-            list.entries.iter().for_each(|entry| set(references, entry, true));
+            for entry in list.entries.iter() {
+                set(references, entry, true);
+            }
         }
         InformerEvent::Unserved(_) => {}
     }

@@ -1,4 +1,5 @@
-//! Decides when the waiting pods are offered the room that has become free.
+//! Decides when the simulated scheduler retries the pending pods. A *round* is one scheduling
+//! attempt for each of them.
 
 use std::time::Duration;
 
@@ -8,28 +9,31 @@ use tokio::time::Instant;
 
 use crate::pause::pause_after;
 
-/// A round is followed by a pause, or each pod that ends would cost work for each that waits. This
-/// bounds the pause for each pod without a node, so that a few cause no delay on a busy machine.
+/// The longest pause after a round, per unscheduled pod. Without a pause, every pod that ends would
+/// cause work for every pending pod. The limit keeps the pause short if there are few pods and the
+/// round was slow only because the machine is busy.
 const PAUSE_PER_POD_MAX: Duration = Duration::from_micros(200);
 
 #[derive(Default)]
 pub(super) struct Rounds {
-    /// Whether a waiting pod may fit, by a change since the last round began.
+    /// Whether a change since the start of the last round may have made a pending pod schedulable.
     pub(super) is_wanted: bool,
     round: Round,
-    /// The time that this round has taken, and the longest pause after it.
+    /// The time spent on the current round so far.
     took: Duration,
+    /// The longest pause after the current round.
     pause_max: Duration,
     pause_end: Option<Instant>,
 }
 
 impl Rounds {
-    /// When to call [`Self::advance`]; `None` if all free room has been offered.
+    /// When to call [`Self::advance`], or `None` if no round is running or wanted.
     pub(super) fn due(&self, now: Instant) -> Option<Instant> {
         (self.is_wanted || !self.round.is_over()).then(|| self.pause_end.unwrap_or(now))
     }
 
-    /// Makes offers for about so much `time`, to the pods that `take_part`.
+    /// Starts or continues a round if one is due, and works on it for about `time`. Pods for which
+    /// `take_part` returns false are skipped.
     pub(super) fn advance(
         &mut self,
         cluster: &mut Cluster,

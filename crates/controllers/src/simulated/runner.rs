@@ -1,4 +1,5 @@
-//! The loop that keeps the cluster current, makes plans, and hands them to tasks.
+//! The simulation's main loop. It applies watch events to the simulated cluster, makes plans, and
+//! spawns a task to write each plan.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -30,16 +31,16 @@ use crate::{Client, hot_loops};
 
 /// How many plans may wait for the store or for a webhook at a time.
 const TASKS_MAX: usize = 512;
-/// How many plans are made, and for how long, before other tasks get the thread.
+/// The loop yields to other tasks after `BATCH` plans, or after `BATCH_TIME`.
 const BATCH: Tunable = Tunable::new(64);
 const BATCH_TIME: Duration = Duration::from_millis(10);
 /// How often an idle loop looks for an expired Lease or a lost leadership.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const SWEEP_INTERVAL: Duration = Duration::from_secs(10);
-/// A plan that takes longer reads many pods. It is followed by a pause in proportion, or else it
-/// would run for the change of each of them.
+/// A plan that takes longer than this to compute has read many pods. Its key then pauses in
+/// proportion to that time, so that it does not run again for every change of one pod.
 const LONG_PLAN: Duration = Duration::from_micros(500);
-/// After so many writes, slow watchers get time to catch up.
+/// After this many writes, slow watchers get time to catch up.
 const WRITES_IN_A_ROW: usize = 8;
 
 pub(super) struct Runner {
@@ -51,7 +52,7 @@ pub(super) struct Runner {
     cluster: Cluster,
     queue: Queue,
     waves: Waves,
-    /// Stops the running plans while watchers catch up.
+    /// Write-locked to pause the running plans while watchers catch up.
     brake: Arc<RwLock<()>>,
     /// How often each cache had been reset when it was last listed.
     resets: BTreeMap<Resource, u64>,
@@ -61,13 +62,15 @@ pub(super) struct Runner {
     enabled: Vec<usize>,
     /// Whether node Leases are renewed even without kube-controller-manager.
     has_heartbeats: bool,
-    /// The enabled controllers that do not stand down for a real program or another replica.
+    /// The enabled controllers that currently run. A controller stops while another replica leads,
+    /// or while the real kube-controller-manager or kube-scheduler does its job.
     active: Vec<usize>,
-    /// The Leases of those programs.
+    /// The leader election Leases of kube-controller-manager and kube-scheduler.
     manager_lease: ObservedLease,
     scheduler_lease: ObservedLease,
+    /// The retry and rate limit state that is kept between the runs of a key.
     memories: BTreeMap<Key, Memory>,
-    /// When to drop the memories that no longer matter.
+    /// When to next drop the entries of `memories` that can no longer affect a run.
     next_sweep: Instant,
     /// The controllers whose fight with another writer has been logged.
     logged_hot_loops: BTreeSet<usize>,
@@ -133,7 +136,9 @@ impl Runner {
             ended.extend(std::iter::from_fn(|| self.tasks.try_join_next()));
             ended.extend(std::iter::from_fn(|| self.pauses.try_join_next()));
             events.extend(std::iter::from_fn(|| self.informer.next_ready()));
-            without_superseded(std::mem::take(&mut events)).for_each(|event| self.observe(event));
+            for event in without_superseded(std::mem::take(&mut events)) {
+                self.observe(event);
+            }
             for (key, run, time) in ended.drain(..).flatten() {
                 self.finish_at(key, run, time);
             }
@@ -142,7 +147,9 @@ impl Runner {
             self.choose_active();
             self.retry_waiting_pods();
             while let Some(owners) = self.waves.take_overdue(Instant::now()) {
-                owners.into_iter().for_each(|owner| self.queue.add(owner));
+                for owner in owners {
+                    self.queue.add(owner);
+                }
             }
 
             if self.begin_batch() {
@@ -193,7 +200,8 @@ impl Runner {
         }
     }
 
-    /// Parses only what has changed. Otherwise the watch would fall behind again meanwhile.
+    /// Applies a relist. Only changed objects are parsed, or the watch would fall behind again
+    /// meanwhile.
     fn observe_all(&mut self, store: &ObjectStore, entries: &[ObjectEntry]) {
         let Some(resource) = resource_of(store) else { return };
         // After a restore of etcd, a resourceVersion can stand for other content.
@@ -217,7 +225,9 @@ impl Runner {
             }
         }
 
-        missing.iter().for_each(|id| self.replace(id, None));
+        for id in &missing {
+            self.replace(id, None);
+        }
     }
 
     fn replace(&mut self, id: &Id, source: Option<Source>) {
@@ -234,7 +244,8 @@ impl Runner {
             return;
         };
 
-        // Each rejected binding frees a node, and would cut short the back-off of the others.
+        // Skip pods that are backing off. Each rejected binding frees capacity and triggers a
+        // round, which would otherwise cut their back-off short.
         let take_part =
             |id: &Id| !self.memories.get(&(id.clone(), index)).is_some_and(Memory::is_retrying);
         for (id, offer) in self.rounds.advance(&mut self.cluster, BATCH_TIME, take_part) {
@@ -246,17 +257,20 @@ impl Runner {
         }
     }
 
-    /// `cause` is the workload that has changed. Pods sort first, so its wave begins before its owners are added.
+    /// Queues the controllers of these objects. `cause` is the workload that has changed. Pods come
+    /// first in `ids`, so the workload's wave begins before its owners are added.
     fn enqueue(&mut self, ids: Vec<Id>, cause: Option<&Id>) {
         for id in ids {
-            self.keys_of(&id).into_iter().for_each(|key| self.add(key, cause));
+            for key in self.keys_of(&id) {
+                self.add(key, cause);
+            }
         }
     }
 
     fn keys_of(&self, id: &Id) -> Vec<Key> {
         let is_concerned = internal::concerned(&self.cluster, id);
         let controllers = self.active.iter().filter(|it| CONTROLLERS[**it].resource == id.resource);
-        // A last run also clears the memory and the timer of an object that is gone.
+        // A deleted object needs one last run, which clears its retry state and its timer.
         let must_run = |key: &Key| {
             is_concerned(&CONTROLLERS[key.1])
                 || self.memories.contains_key(key)
@@ -286,7 +300,9 @@ impl Runner {
     /// A pod stays in its wave while it has more work.
     fn leave_wave(&mut self, key: &Key) {
         if key.0.resource != Resource::Pod || !self.queue.is_due(key) {
-            self.waves.leave(key).into_iter().flatten().for_each(|owner| self.queue.add(owner));
+            for owner in self.waves.leave(key).unwrap_or_default() {
+                self.queue.add(owner);
+            }
         }
     }
 
@@ -321,11 +337,13 @@ impl Runner {
             self.active = active.collect();
             self.rounds.is_wanted = true;
             self.memories.retain(|(_, index), _| self.active.contains(index));
-            Resource::all().for_each(|resource| self.enqueue(self.cluster.ids(resource), None));
+            for resource in Resource::all() {
+                self.enqueue(self.cluster.ids(resource), None);
+            }
         }
     }
 
-    /// Returns whether more keys may be due.
+    /// Begins up to one batch of keys, and returns whether more keys may be due.
     fn begin_batch(&mut self) -> bool {
         let end = Instant::now() + BATCH_TIME;
         (0..BATCH.get()).take_while(|_| Instant::now() < end).all(|_| self.begin())
@@ -354,7 +372,8 @@ impl Runner {
         let mut run = Run::new(controller, &self.cluster, id, memory, now(&self.client));
 
         if run.competes_for_room() && self.rounds.due(begun).is_some() {
-            // The pod must not overtake those that wait. The next round has it in its place.
+            // The pod must not overtake the pending pods. The next round schedules it in the proper
+            // order.
             self.rounds.is_wanted = true;
             self.leave_wave(&key);
             self.queue.finish(key, None);
@@ -452,7 +471,8 @@ fn id_of(resource: Resource, entry: &ObjectEntry) -> Id {
     resource.id(&entry.object.metadata.namespace, &entry.object.metadata.name)
 }
 
-/// `None` for a Secret that holds no token, such as a release of Helm, which would only take memory.
+/// Returns a function that parses the object on demand. `None` for a Secret that is not a service
+/// account token, such as a Helm release, because the simulation does not need it.
 fn source_of(store: &ObjectStore, entry: &ObjectEntry) -> Option<Source> {
     if store.resource.kind.kind == "Secret"
         && entry.object.field("type").is_some_and(|kind| kind != internal::TOKEN_TYPE)
@@ -464,7 +484,8 @@ fn source_of(store: &ObjectStore, entry: &ObjectEntry) -> Option<Source> {
     Some(Box::new(move || without_managed_fields(&entry.object, &resource)))
 }
 
-/// Leaves out each change that a later one of the same object replaces, before any plan could read it.
+/// Drops each create or update that is followed by a later event for the same object. No plan would
+/// have read that state.
 fn without_superseded(mut events: Vec<InformerEvent>) -> impl Iterator<Item = InformerEvent> {
     let mut changed = BTreeSet::new();
     events.reverse();

@@ -1,4 +1,4 @@
-//! The users of the simulated controllers. They are kept, so that a write need not build one.
+//! Caches the user identities of the simulated controllers, so that a write need not build one.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -8,7 +8,8 @@ use auth::internal::{certificate_user, controller_user};
 use auth::user::NODES_GROUP;
 use simulation::{Controller, Program, Resource};
 
-/// Bounds the users of deleted nodes. A user that is built again is the same.
+/// Caps the cache of kubelet identities, which would otherwise keep those of deleted nodes. A full
+/// cache is cleared, and identities are rebuilt on demand.
 const KUBELETS_MAX: usize = 16_384;
 
 #[derive(Default)]
@@ -19,12 +20,12 @@ pub(super) struct Users {
 }
 
 impl Users {
-    /// `node` names the kubelet, if the controller is one.
+    /// The user as which a controller writes. For a kubelet, `node` is the name of its node.
     pub(super) fn of(&mut self, controller: &Controller, node: Option<&str>) -> Arc<User> {
         match controller.program {
             Program::Kubelet | Program::Heartbeat => self.kubelet(node.unwrap_or_default()),
             Program::Scheduler => self.program("system:kube-scheduler"),
-            // The controller that issues tokens cannot depend on one.
+            // The token controller issues service account tokens, so it cannot depend on one.
             Program::ControllerManager if controller.resource == Resource::Secret => {
                 self.program("system:kube-controller-manager")
             }

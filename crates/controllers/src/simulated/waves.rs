@@ -1,8 +1,11 @@
-//! Lets a busy simulation work in waves, so that many changes of pods share one write to their owner and Service.
+//! Batches the work of a busy simulation, so that many changes of pods lead to one write of their
+//! workload or Service.
 //!
-//! The controllers of workloads, Services and disruption budgets are called *owners* here. Each workload has its own
-//! wave, which lasts while its controller writes or its pods have work for the scheduler or a kubelet. The owners
-//! hear of that workload's changes when the wave ends. A small cluster comes to rest before any owner has to wait.
+//! The controllers of workloads, Services and PodDisruptionBudgets are called *owners* here. A
+//! *wave* is a burst of activity in one workload. It lasts while the workload's controller is
+//! writing, or while its pods have work for the scheduler or a kubelet. Owners that the workload's
+//! changes affect are held back until the wave ends. A small cluster becomes idle before it counts
+//! as busy, so its owners never wait.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -15,15 +18,17 @@ use tuning::Tunable;
 use super::pace::Pace;
 use super::queue::Key;
 
-/// After so many writes without a rest, the simulation is busy. A large object counts several times.
+/// After this many writes without an idle moment, the simulation counts as busy. A large object
+/// counts as several writes.
 const WRITES_MAX: Tunable = Tunable::new(128).at_least(8);
-/// How long owners wait for a wave that does not end. Many waves share the CPU, so each then gets more time.
+/// Owners wait for a wave for at most this time multiplied by the number of waves, which share the
+/// CPU. The result is clamped to `WAIT_MIN` and `WAIT_MAX`.
 const WAIT_PER_WAVE: Duration = Duration::from_millis(200);
 const WAIT_MIN: Duration = Duration::from_secs(1);
 const WAIT_MAX: Duration = Duration::from_secs(10);
-/// A wave that waits for more keys has a backlog.
+/// If a wave has more members than this, its pods are queued in their lane's backlog.
 const FEW_MEMBERS: usize = 16;
-/// While a wave waits for so many keys, its workload creates no further pod.
+/// While a wave has at least this many members, its workload waits before it creates another pod.
 const CROWDED_MEMBERS: usize = 6;
 
 pub(super) fn is_owner(resource: Resource) -> bool {
@@ -42,10 +47,11 @@ pub(super) fn is_owner(resource: Resource) -> bool {
 
 #[derive(Default)]
 struct Wave {
-    /// How many keys it waits for.
+    /// The number of keys that have joined. The wave ends when all have left.
     members: usize,
+    /// The owners that wait for the wave to end.
     held: BTreeSet<Key>,
-    /// When the held owners run even if it has not ended.
+    /// When the held owners run even if the wave has not ended.
     deadline: Option<Instant>,
     /// Exists once a plan has asked for its [`Pace`].
     has_room: Option<watch::Sender<bool>>,
@@ -66,7 +72,7 @@ pub(super) struct Waves {
     by_workload: BTreeMap<Id, Wave>,
     workload_of: BTreeMap<Key, Id>,
     deadlines: BTreeSet<(Instant, Id)>,
-    /// The writes since the last rest.
+    /// The number of writes since the simulation was last idle.
     writes: usize,
 }
 
@@ -75,12 +81,13 @@ impl Waves {
         self.writes += writes;
     }
 
-    /// Call it when no key is due or running.
+    /// Marks the simulation as idle. Call this when no key is due or running.
     pub(super) fn rest(&mut self) {
         self.writes = 0;
     }
 
-    /// Makes the wave of a key's workload last until [`Self::leave`].
+    /// Adds a key to its workload's wave, which then lasts at least until the key calls
+    /// [`Self::leave`].
     pub(super) fn join(&mut self, key: &Key, workload: impl FnOnce() -> Option<Id>) {
         if !self.workload_of.contains_key(key)
             && let Some(workload) = workload()
@@ -97,7 +104,8 @@ impl Waves {
         self.writes >= WRITES_MAX.get() && wave.is_some_and(|wave| wave.members > FEW_MEMBERS)
     }
 
-    /// The pace for the plan of an owner that has joined its wave. Only a busy simulation has one.
+    /// The `Pace` for the plan of an owner that has joined its wave. It never waits unless the
+    /// simulation is busy.
     pub(super) fn pace_of(&mut self, owner: &Key) -> Pace {
         if self.writes >= WRITES_MAX.get()
             && let Some(workload) = self.workload_of.get(owner)
@@ -109,7 +117,7 @@ impl Waves {
         Pace::default()
     }
 
-    /// Returns the held owners, if the wave ends with this key.
+    /// Removes a key from its wave. If that ends the wave, returns the owners that were held back.
     pub(super) fn leave(&mut self, key: &Key) -> Option<BTreeSet<Key>> {
         let workload = self.workload_of.remove(key)?;
         let wave = self.by_workload.get_mut(&workload)?;
@@ -122,7 +130,8 @@ impl Waves {
         Some(wave.held)
     }
 
-    /// Holds an owner back for which this workload has a change. Returns false if it should run now.
+    /// Holds back an owner that a change of `workload` affects, until that workload's wave ends.
+    /// Returns false if the owner should run now.
     pub(super) fn hold(&mut self, owner: &Key, workload: &Id, now: Instant) -> bool {
         if self.writes < WRITES_MAX.get() {
             return false;

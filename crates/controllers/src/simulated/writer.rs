@@ -30,10 +30,12 @@ use crate::authorization;
 use crate::client::ResourceClient;
 use crate::isolation::is_namespace_terminating;
 
-/// So many failures in a row are not logged. Most are races, as with the service account of a new namespace.
+/// This many failures in a row are not logged. Most are brief races, such as a new namespace that
+/// has no service account yet.
 const QUIET_FAILURES: i64 = 6;
 
-/// Writes the `replicas` of an object to its subresource `scale`. Its uid and resourceVersion are preconditions.
+/// Writes the `replicas` of an object to its subresource `scale`. Its uid and resourceVersion are
+/// preconditions.
 pub type Rescale = for<'a> fn(WriteContext<'a>, Value) -> Rescaled<'a>;
 /// The result of a [`Rescale`].
 pub type Rescaled<'a> = Pin<Box<dyn Future<Output = Result<(), Status>> + Send + 'a>>;
@@ -43,12 +45,13 @@ pub(super) struct Writer {
     client: Client,
     user: Arc<User>,
     manager: &'static str,
-    /// Without it a scaled object is updated as a whole.
+    /// Writes the `scale` subresource. If `None`, the whole object is updated instead.
     rescale: Option<Rescale>,
     events: Arc<Events>,
 }
 
-/// Nobody reads the warnings of these writes, and they are not audited.
+/// A `Recorder` that discards warnings and audit annotations. Simulated writes have no client to
+/// warn, and are not audited.
 #[derive(Debug)]
 struct Unrecorded;
 
@@ -74,9 +77,11 @@ impl Writer {
         Self { client: client.clone(), user, manager, rescale, events }
     }
 
-    /// Sends a run's requests, and then records its events. No request begins while `brake` is locked.
+    /// Sends a run's requests, and then records its events. No request begins while `brake` is
+    /// locked.
     pub(super) async fn carry_out(&self, run: &mut Run, brake: &RwLock<()>, mut pace: Pace) {
-        // The next controller may react to a write, and record its events, before this run ends.
+        // Reserve the Events' times first, to keep Events in causal order. Another controller may
+        // react to a write, and record its own Events, before this run ends.
         let begun = now(&self.client);
         let ticks = self.events.reserve_ticks(run.events_max(), begun);
 
@@ -123,7 +128,8 @@ impl Writer {
         }
     }
 
-    /// An Event is not enough, because the controller may be refused that too.
+    /// Logs a rejected write. Recording an Event is not enough, because the Event may be rejected
+    /// too.
     fn log_refusal(&self, subject: &Value, status: &Status) {
         static LIMIT: LogLimit = LogLimit::new();
         let is_expected =
@@ -143,10 +149,11 @@ impl Writer {
         }
     }
 
-    /// Returns the object of a creation as admission has left it, and else null.
+    /// Sends one write. For a create, returns the object after admission. Otherwise returns null.
     async fn write(&self, step: &mut Step) -> Result<Value, Status> {
         self.client.rules.catch_up().await?;
-        let (object, Write { verb, resource, .. }) = (step.write.object.take(), &step.write);
+        let object = step.write.object.take();
+        let Write { verb, resource, .. } = &step.write;
         let verb = *verb;
         let resource = *resource;
         let client = client_for(&self.client, resource)?;
@@ -180,7 +187,8 @@ impl Writer {
             }
             Verb::Bind => drop(context.bind(object).await?),
             Verb::Update | Verb::UpdateStatus => {
-                // The object has a resourceVersion, so a second attempt could only be a conflict.
+                // The object is proposed only once. It has a resourceVersion, so a retry could only
+                // conflict.
                 let object = Mutex::new(Some(decode(object)?));
                 let conflict =
                     || Status::conflict(context.resource.group_resource(), &name, MODIFIED);

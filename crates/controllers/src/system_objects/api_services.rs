@@ -69,8 +69,9 @@ pub(super) fn local(group: &str, version: &str) -> Option<Value> {
     Some(object)
 }
 
-/// Whether a user may have edited it under an earlier version. Those kept edits despite the label
-/// `onstart`, so a start neither resets nor deletes it.
+/// Whether an APIService has an edit from before an upgrade of the server. Earlier versions kept
+/// edits despite the label value `onstart`, so a start neither resets nor deletes such an
+/// APIService.
 pub(crate) fn has_inherited_edit(client: &Client, stored: &Value) -> bool {
     let spec = &stored["spec"];
     let is_edited = spec["service"].is_object()
@@ -78,7 +79,8 @@ pub(crate) fn has_inherited_edit(client: &Client, stored: &Value) -> bool {
     is_edited && predates_upgrade(&client.catalog, stored)
 }
 
-/// Lets the passes reset the specs that were edited before this start, until [`keep_edits`].
+/// Marks the APIServices that were edited before this start, so that each pass resets their spec
+/// until [`keep_edits`] is called.
 pub(super) fn undo_edits(client: &Client, required: &mut [SystemObject]) {
     let served = client.served();
     for wanted in required.iter_mut().filter(|it| it.plural == PLURAL) {
@@ -92,17 +94,19 @@ pub(super) fn undo_edits(client: &Client, required: &mut [SystemObject]) {
     }
 }
 
-/// As on kube-apiserver, a later edit lasts until the next start.
+/// Stops resetting the specs of APIServices. As on kube-apiserver, a later edit lasts until the
+/// next start.
 pub(super) fn keep_edits(required: &mut [SystemObject]) {
     for wanted in required.iter_mut().filter(|it| it.plural == PLURAL) {
         wanted.kept = &[];
     }
 }
 
-/// Fills a new store with copies of one APIService, which costs a start much less than the write
-/// path for each. The first pass creates those that are still missing, and reports any failure.
+/// Creates the APIServices in a new store as edited copies of the first one, which is much faster
+/// than the write path for each. The first pass creates any that are still missing, and reports
+/// failures.
 pub(super) async fn create_in_new_store(client: &Client, required: &[SystemObject]) -> Option<()> {
-    // That of the core group has other managedFields.
+    // The core group's APIService has no `spec.group`, so its managedFields differ.
     let is_alike =
         |it: &&SystemObject| it.plural == PLURAL && it.object["spec"]["group"].is_string();
     let mut alike = required.iter().filter(is_alike);

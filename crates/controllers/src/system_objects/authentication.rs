@@ -28,13 +28,14 @@ const CLIENT_CA: &str = "client-ca-file";
 const FRONT_PROXY_CA: &str = "requestheader-client-ca-file";
 const UID_HEADERS: &str = "requestheader-uid-headers";
 
-/// How long an expired certificate stays, for clocks that differ.
+/// How long a certificate stays published after it has expired, to allow for clock skew.
 const EXPIRED_SECONDS_MAX: i64 = 5 * 60;
-/// What a ConfigMap may hold.
+/// The size limit of a ConfigMap's data.
 const DATA_BYTES_MAX: usize = 1024 * 1024;
 const RETRY: Duration = Duration::from_secs(1);
 
-/// The CAs that a server trusts. Of the texts, only certificates are published.
+/// The CA bundles that a server trusts, in PEM. Only their certificates are published, and never a
+/// private key.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TrustedCas {
     clients: String,
@@ -42,15 +43,16 @@ pub struct TrustedCas {
 }
 
 impl TrustedCas {
-    /// Takes PEM; the second text is empty without a front proxy.
+    /// Takes two PEM bundles. `front_proxies` is empty if there is no front proxy.
     #[must_use]
     pub fn new(clients: &str, front_proxies: &str) -> Self {
         Self { clients: clients.to_owned(), front_proxies: front_proxies.to_owned() }
     }
 }
 
-/// Publishes now, and then after each change and once a minute. A failure does not end the start:
-/// the ConfigMap may be immutable, which only a running server can repair.
+/// Writes the ConfigMap now, after each change of `cas`, and once a minute. A failure does not
+/// abort the start, because the ConfigMap may be immutable, and repairing that needs a running
+/// server.
 pub(super) async fn start(
     client: &Client,
     proxy: FrontProxy,
@@ -112,7 +114,7 @@ async fn publish(
         let mut data = merged(&live["data"], proxy, cas, now);
         let bytes = data.iter().map(|(key, text)| key.len() + text.as_str().map_or(0, str::len));
         if bytes.sum::<usize>() > DATA_BYTES_MAX {
-            // The other replicas add theirs again.
+            // Too large: keep only this server's settings. The other replicas add theirs again.
             data = merged(&Value::Null, proxy, cas, now);
         }
         let mut object = live.clone();
@@ -122,7 +124,7 @@ async fn publish(
     write(&context, change).await
 }
 
-/// The stored data with ours added.
+/// The ConfigMap's stored data, merged with this server's settings.
 fn merged(stored: &Value, proxy: &FrontProxy, cas: &TrustedCas, now: i64) -> Map<String, Value> {
     let text = |key: &str| stored[key].as_str().unwrap_or_default();
     let mut data = Map::new();
@@ -156,7 +158,8 @@ fn merged(stored: &Value, proxy: &FrontProxy, cas: &TrustedCas, now: i64) -> Map
     data
 }
 
-/// The certificates that have not expired, each once, and nothing else: a CA file may hold a key.
+/// Returns the unexpired certificates of both PEM texts, without duplicates. Other blocks are
+/// dropped, because a CA file may hold a private key.
 fn certificates(texts: [&str; 2], now: i64) -> String {
     let is_current = |block: &Block| {
         Certificate::parse(&block.der).is_ok_and(|it| it.not_after > now - EXPIRED_SECONDS_MAX)

@@ -1,7 +1,7 @@
 //! Among replicas, keeps every live server in the endpoints of the Service `kubernetes`.
 //!
-//! All replicas write them. They do not overwrite each other, because each computes the same objects
-//! from the servers' leases.
+//! All replicas write the Endpoints and the EndpointSlice. They do not undo each other's writes,
+//! because each computes the same objects from the servers' leases.
 
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
@@ -43,7 +43,9 @@ pub struct EndpointReconciler {
 }
 
 impl EndpointReconciler {
-    /// Takes over the Service and its endpoints. A start then only creates what is missing of them.
+    /// Creates the reconciler, which takes over the Service `kubernetes` and its endpoints. Their
+    /// entries in `required` are changed so that the regular passes only create them if they are
+    /// missing.
     pub(super) fn take_over(
         client: &Client,
         cluster: &Cluster,
@@ -86,7 +88,8 @@ impl EndpointReconciler {
             );
         }
 
-        // They run side by side, because a webhook can delay the objects for longer than a lease lasts.
+        // Renew the lease concurrently with the writes, because a webhook can delay a write for
+        // longer than the lease lasts.
         let maintained = Notify::new();
         tokio::join!(
             self.keep_lease(&maintained, &stopping),
@@ -101,7 +104,8 @@ impl EndpointReconciler {
             }
         }
 
-        // A replica of an earlier version lists itself only once it leads.
+        // Hand over the leadership now, because a replica of an earlier version adds itself to the
+        // endpoints only once it leads.
         leadership::hand_over(&self.client).await;
     }
 
@@ -133,21 +137,24 @@ impl EndpointReconciler {
         self.update_objects().await
     }
 
-    /// The stored Service decides, so that replicas with different flags agree on the family.
+    /// The Service's ClusterIP. The stored value takes precedence over the flags, so that replicas
+    /// with different flags agree on the IP family.
     fn cluster_ip(&self) -> IpAddr {
         let service = self.client.served().object("", "services", NAMESPACE, NAME);
         let stored = service.and_then(|it| it["spec"]["clusterIP"].as_str()?.parse().ok());
         stored.unwrap_or(self.service_address)
     }
 
-    /// Returns whether there was nothing to change.
+    /// Updates the EndpointSlice, the Endpoints and the Service from the leases. Returns true if
+    /// there was nothing to change.
     async fn update_objects(&self) -> Result<bool, Error> {
         let client = &self.client;
         if leadership::is_led_by_earlier_version(client) {
             // That replica would undo every change.
             return Ok(true);
         }
-        // Read before the leases, so that a write cannot replace the result of newer leases.
+        // Read the objects before the leases. A write is skipped if its object has changed since,
+        // so it cannot overwrite what another replica computed from newer leases.
         let cached = RESOURCES
             .map(|(group, plural, _)| client.served().object(group, plural, NAMESPACE, NAME));
         let servers = self.leases.servers().await?;
@@ -169,7 +176,8 @@ impl EndpointReconciler {
         result.map(|()| was_right)
     }
 
-    /// Returns whether there was nothing to change. Without `wanted`, the field `addresses` is emptied.
+    /// Updates one object, and returns true if it needs no further attempt. If `wanted` is `None`,
+    /// the field that `addresses` names is emptied.
     async fn update_object(
         &self,
         objects: &ResourceClient,
@@ -225,8 +233,9 @@ fn log_first_failure(failure: Option<Error>, is_failing: &mut bool) {
     }
 }
 
-/// The objects for those of the sorted servers that have the Service's IP family; none without such a
-/// server. An EndpointSlice has one port, which the first server decides.
+/// The Endpoints, EndpointSlice and Service for the `servers` that have the Service's IP family.
+/// Empty if there is no such server. `servers` must be sorted. An EndpointSlice has one port for
+/// all addresses, so the first server's port is used.
 fn wanted_objects(servers: &[SocketAddr], cluster_ip: IpAddr) -> Vec<SystemObject> {
     let of_family = servers.iter().filter(|server| server.is_ipv4() == cluster_ip.is_ipv4());
     let Some(first) = of_family.clone().next() else { return Vec::new() };

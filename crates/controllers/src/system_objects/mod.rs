@@ -35,8 +35,8 @@ pub async fn start(client: &Client, info: &ClusterInfo<'_>) -> Result<(), String
     start_with(client, info, true, watch::channel(cas).1).await
 }
 
-/// Like [`start`]. Without `keeps_endpoints`, those of the Service `kubernetes` are left to others.
-/// `cas` is published instead of the CAs in `info`, and again when it changes.
+/// Like [`start`]. If `keeps_endpoints` is false, the endpoints of the Service `kubernetes` are not
+/// maintained. `cas` is published instead of the CAs in `info`, and again whenever it changes.
 pub async fn start_with(
     client: &Client,
     info: &ClusterInfo<'_>,
@@ -135,7 +135,7 @@ async fn write(
     context: &WriteContext<'_>,
     change: impl Fn(&Value) -> Option<Value> + Sync,
 ) -> Result<(), Status> {
-    // A webhook must not be called in every pass.
+    // Skip a write that changes nothing, so that a webhook is not called in every pass.
     if write_needs_admission(context)
         && let Some(live) = context.live().await?
     {

@@ -63,7 +63,7 @@ pub struct ClusterInfo<'a> {
     pub port: u16,
     /// The ClusterIP of the `kubernetes` Service, if a flag sets the range.
     pub service_address: Option<IpAddr>,
-    /// The ranges of Services.
+    /// The IP ranges of Services.
     pub services: &'a ServiceNetwork,
     /// The CAs of client certificates, in PEM.
     pub client_ca: &'a str,
@@ -71,7 +71,7 @@ pub struct ClusterInfo<'a> {
     pub front_proxy: Option<(&'a FrontProxy, &'a str)>,
 }
 
-/// What the objects depend on.
+/// The settings from which the system objects are built.
 pub(super) struct Cluster {
     /// The ClusterIP of the `kubernetes` Service.
     pub(super) service_address: IpAddr,
@@ -80,7 +80,7 @@ pub(super) struct Cluster {
     /// The advertised address, if it is known and valid for an endpoint.
     address: Option<IpAddr>,
     port: u16,
-    /// `2026-01-31`
+    /// The current date, such as `2026-01-31`.
     today: String,
     now: String,
     /// Groups and versions, in the order of discovery.
@@ -124,8 +124,8 @@ pub fn advertised_address(given: Option<IpAddr>, bound: IpAddr) -> Option<IpAddr
     given.or_else(|| address_of(bound))
 }
 
-/// Whether an address is valid in Endpoints. For a loopback, link-local or multicast one there
-/// are no Endpoints: kube-apiserver fails to create them, logs that and continues.
+/// Whether an address is valid in Endpoints. A server with a loopback, link-local or multicast
+/// address has no Endpoints: kube-apiserver fails to create them, logs that and continues.
 #[must_use]
 pub fn may_be_endpoint(address: &IpAddr) -> bool {
     let is_link_local = match address {

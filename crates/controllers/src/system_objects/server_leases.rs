@@ -1,8 +1,9 @@
 //! Which servers are alive. Each renews a key of its own in the store, and deletes the keys that
 //! others have stopped renewing.
 //!
-//! The keys are no API objects. Many controllers may write Leases, and could then draw the traffic
-//! of the Service `kubernetes` to an address of their choice.
+//! These leases are plain storage keys, and not Lease objects. Many controllers are allowed to
+//! write Leases, and could use that to redirect the traffic of the Service `kubernetes` to any
+//! address.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -14,10 +15,11 @@ use tokio::time::Instant;
 
 use super::objects::may_be_endpoint;
 
-/// A key is this and `ADDRESS:PORT`. Its value is the Unix second of its last renewal.
+/// A lease's key is this prefix followed by `ADDRESS:PORT`. Its value is the time of its last
+/// renewal, in Unix seconds.
 const PREFIX: &str = "server_leases/";
 const RENEWED_AFTER: Duration = Duration::from_secs(5);
-/// kube-apiserver's.
+/// The same as the TTL of kube-apiserver's endpoint leases.
 const EXPIRES_AFTER: Duration = Duration::from_secs(15);
 
 #[derive(Clone)]
@@ -25,8 +27,8 @@ pub(super) struct ServerLeases {
     backend: Arc<dyn Backend>,
     /// `None` if this server has no address to advertise.
     own: Option<Key>,
-    /// Each key's revision, and when this server first saw it. Expiry is measured on this clock, so
-    /// the servers' clocks need not agree.
+    /// Each key's revision, and when this server first saw that revision. Expiry is measured on
+    /// this server's monotonic clock, so the servers' clocks need not agree.
     seen: BTreeMap<Key, (Revision, Instant)>,
     renewed: Option<Instant>,
     is_starting: bool,
@@ -42,7 +44,8 @@ impl ServerLeases {
     pub(super) async fn maintain(&mut self, now_unix_seconds: i64) -> Result<(), Error> {
         let maintained = self.renew_and_expire(now_unix_seconds).await;
         if maintained.is_err() {
-            // The others cannot renew either while etcd is unavailable, so they get a new period.
+            // The other servers cannot renew either while etcd is unavailable, so restart their
+            // expiry timers.
             self.seen.clear();
         }
         maintained
@@ -72,7 +75,8 @@ impl ServerLeases {
         for lease in stored.iter().filter(|lease| Some(&lease.key) != self.own.as_ref()) {
             let seen = self.seen.get(&lease.key);
             let has_expired = seen.is_some_and(|(_, since)| since.elapsed() >= EXPIRES_AFTER);
-            // Otherwise a cluster that starts again would list its former servers for a period.
+            // In the first pass, trust the time in the lease. Otherwise a restarted cluster would
+            // list its former servers until `EXPIRES_AFTER` has passed.
             let was_left_behind = self.is_starting && is_old(lease, now_unix_seconds);
             if has_expired || was_left_behind {
                 self.delete(lease).await?;
@@ -96,8 +100,10 @@ impl ServerLeases {
     pub(super) async fn servers(&self) -> Result<Vec<SocketAddr>, Error> {
         let address = |lease: &KeyValue| lease.key.as_str().strip_prefix(PREFIX)?.parse().ok();
         let mut servers: Vec<SocketAddr> = self.read().await?.iter().filter_map(address).collect();
-        // An earlier version may advertise what is not valid in an endpoint.
-        servers.iter_mut().for_each(|server| server.set_ip(server.ip().to_canonical()));
+        // A replica of an earlier version may advertise an address that is not valid in Endpoints.
+        for server in &mut servers {
+            server.set_ip(server.ip().to_canonical());
+        }
         servers.retain(|server| may_be_endpoint(&server.ip()));
         servers.sort();
         Ok(servers)

@@ -1,4 +1,4 @@
-//! The first pass over the objects, and those that follow it.
+//! Creates the system objects at the start, and then reconciles them once a minute.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -13,17 +13,18 @@ use crate::Client;
 use crate::error::Error;
 
 pub(super) const PERIOD: Duration = Duration::from_secs(60);
-/// Replicas that start together compete for the address of the `kubernetes` Service. If the winner
-/// then dies, its claim is repaired within this time.
+/// How long a replica retries the first pass. Replicas that start together compete for the
+/// ClusterIP of the `kubernetes` Service. If the winner dies before it has stored the Service, its
+/// allocation is repaired within this time.
 const FIRST_PASS_MAX: Duration = Duration::from_secs(90);
 const RETRY: Duration = Duration::from_millis(100);
 
-/// The objects that a server may leave to others.
+/// Which of the optional system objects the server maintains.
 #[derive(Debug, Clone, Copy)]
 pub struct OptionalObjects {
-    /// Those of the Service `kubernetes`.
+    /// Whether it maintains the Endpoints and EndpointSlice of the Service `kubernetes`.
     pub keeps_endpoints: bool,
-    /// The service account `default` of the namespace `default`.
+    /// Whether it maintains the service account `default` of the namespace `default`.
     pub keeps_account: bool,
 }
 
@@ -43,7 +44,7 @@ pub(crate) async fn start_system_objects(
     required.retain(|it| keeps_account || it.plural != "serviceaccounts");
 
     if client.has_replicas() {
-        // Until its Lease says otherwise.
+        // A replica is not the leader until it has acquired the Lease.
         client.leads.store(false, Ordering::Relaxed);
         if keeps_endpoints {
             endpoints = EndpointReconciler::take_over(client, &cluster, &mut required);
