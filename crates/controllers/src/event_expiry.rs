@@ -94,7 +94,7 @@ fn spawn(
 
 /// The last write of an Event.
 #[derive(Clone, Copy)]
-struct Write {
+struct EventWrite {
     revision: Revision,
     /// The TTL from which the deadline was computed. `None` once this replica is known to be the
     /// writer, which makes the deadline final.
@@ -103,18 +103,18 @@ struct Write {
 
 #[derive(Default)]
 struct Deadlines {
-    in_order: BTreeMap<(Instant, Key), Write>,
+    in_order: BTreeMap<(Instant, Key), EventWrite>,
     by_key: BTreeMap<Key, Instant>,
 }
 
 impl Deadlines {
-    fn set(&mut self, key: &Key, write: Write, deadline: Instant) {
+    fn set(&mut self, key: &Key, write: EventWrite, deadline: Instant) {
         self.remove(key);
         self.by_key.insert(key.clone(), deadline);
         self.in_order.insert((deadline, key.clone()), write);
     }
 
-    fn get(&self, key: &Key, revision: Revision) -> Option<(Write, Instant)> {
+    fn get(&self, key: &Key, revision: Revision) -> Option<(EventWrite, Instant)> {
         let deadline = *self.by_key.get(key)?;
         let write = *self.in_order.get(&(deadline, key.clone()))?;
         (write.revision == revision).then_some((write, deadline))
@@ -144,7 +144,7 @@ impl Expiry {
             (&*store.resource.kind.group, &*store.resource.described.plural) == ("", "events")
         });
         for event in informer.catch_up() {
-            self.note(event);
+            self.observe(event);
         }
 
         loop {
@@ -156,22 +156,22 @@ impl Expiry {
                 () = tokio::time::sleep_until(first.unwrap_or_else(Instant::now)), if first.is_some() => {
                     self.remove_expired().await;
                 }
-                event = informer.next() => self.note(event),
+                event = informer.next() => self.observe(event),
             }
 
             while let Some(event) = informer.next_ready() {
-                self.note(event);
+                self.observe(event);
             }
 
             if let Some((key, revision)) = own
                 && let Some((_, deadline)) = self.due.get(&key, revision)
             {
-                self.due.set(&key, Write { revision, assumed_ttl: None }, deadline);
+                self.due.set(&key, EventWrite { revision, assumed_ttl: None }, deadline);
             }
         }
     }
 
-    fn note(&mut self, event: InformerEvent) {
+    fn observe(&mut self, event: InformerEvent) {
         let now = Instant::now();
         match event {
             InformerEvent::All(_, list) => {
@@ -184,14 +184,15 @@ impl Expiry {
                         // Subtract one second, because stored times are rounded down.
                         let age = unix_now - (self.last_write)(entry).unwrap_or(unix_now) - 1;
                         let age = Duration::from_secs(age.try_into().unwrap_or(0));
-                        let write = Write { revision: entry.modified, assumed_ttl: Some(ttl) };
+                        let write = EventWrite { revision: entry.modified, assumed_ttl: Some(ttl) };
                         self.due.set(&entry.key, write, now + ttl.saturating_sub(age));
                     }
                 }
             }
             InformerEvent::Changed(_, event) => match event.kind {
                 EventKind::Put => {
-                    let write = Write { revision: event.revision(), assumed_ttl: Some(self.ttl) };
+                    let write =
+                        EventWrite { revision: event.revision(), assumed_ttl: Some(self.ttl) };
                     self.due.set(&event.current.key, write, now + self.ttl);
                 }
                 EventKind::Delete => self.due.remove(&event.current.key),
@@ -228,7 +229,7 @@ impl Expiry {
             match write.assumed_ttl {
                 Some(_) if longest.is_zero() && self.longest.is_some() => self.due.remove(&key),
                 Some(assumed) if assumed < longest => {
-                    let write = Write { assumed_ttl: Some(longest), ..write };
+                    let write = EventWrite { assumed_ttl: Some(longest), ..write };
                     self.due.set(&key, write, deadline + longest.saturating_sub(assumed));
                 }
                 _ => deletions.push((key, write.revision)),

@@ -31,20 +31,20 @@ pub(crate) struct HotLoops {
     /// The advice in the warning, which tells the user how to end the hot loop.
     remedy: String,
     pause_max: Duration,
-    state: Mutex<State>,
+    state: Mutex<WriteHistory>,
 }
 
 #[derive(Default)]
-struct State {
+struct WriteHistory {
     /// The last write to each object, by storage key.
-    written: BTreeMap<String, Repeated>,
+    written: BTreeMap<String, LastWrite>,
     /// The size of `written` at which its forgotten entries are removed.
     sweep_at: usize,
     has_warned: bool,
 }
 
 /// The last write to an object.
-struct Repeated {
+struct LastWrite {
     fingerprint: u64,
     count: u32,
     paused_until: Instant,
@@ -133,11 +133,11 @@ impl HotLoops {
             state.written.retain(|_, last| now < last.forgotten_at);
             state.sweep_at = 2 * state.written.len();
         }
-        state.written.insert(key, Repeated { fingerprint, count, paused_until, forgotten_at });
+        state.written.insert(key, LastWrite { fingerprint, count, paused_until, forgotten_at });
     }
 }
 
-impl State {
+impl WriteHistory {
     fn holds_back(&mut self, key: &str, fingerprint: u64) -> bool {
         let Some(last) = self.written.get_mut(key) else { return false };
         let held_until = last.paused_until.min(last.forgotten_at);
@@ -230,7 +230,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_deleted_object_is_back_within_a_second() {
+    async fn a_deleted_object_is_recreated_within_a_second() {
         let found = pauses(&HotLoops::of_server(), 10, SHORT_PAUSE_MAX).await;
         assert_eq!(found[7..], [1000; 3]);
     }

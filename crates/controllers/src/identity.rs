@@ -186,7 +186,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_machine_with_any_name_gets_its_lease() {
+    async fn a_lease_is_created_for_any_hostname() {
         let registry = TestCluster::start().await.registry;
         let client = Client::new(registry.into(), CancellationToken::new());
         let longest = "a".repeat(63);

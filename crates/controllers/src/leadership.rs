@@ -20,8 +20,8 @@ use crate::write::Write;
 use crate::{Client, Controllers, start_enabled};
 
 const NAMESPACE: &str = "kube-system";
-const THEIRS: &str = "kube-controller-manager";
-const OURS: &str = "apiserver-controllers";
+const CONTROLLER_MANAGER_LEASE: &str = "kube-controller-manager";
+const LEADER_LEASE: &str = "apiserver-controllers";
 /// A suffix of `holderIdentity`. It says that the leader lets all replicas write the endpoints of
 /// the Service `kubernetes`. A leader of version 0.1.4 or older lists only itself there.
 const SHARES_ENDPOINTS: &str = "_shares-endpoints";
@@ -72,7 +72,7 @@ pub(crate) async fn try_start(client: &Client, needs: Needs) -> Result<(), Error
 /// Stops the controllers, and returns once this replica has freed the Lease.
 pub(crate) async fn hand_over(client: &Client) {
     client.resign.cancel();
-    while client.leads.load(Ordering::Relaxed) && holder(&peek(client, OURS)).is_some() {
+    while client.leads.load(Ordering::Relaxed) && holder(&peek(client, LEADER_LEASE)).is_some() {
         tokio::time::sleep(HAND_OVER_POLL).await;
     }
 }
@@ -80,7 +80,7 @@ pub(crate) async fn hand_over(client: &Client) {
 /// Whether the Lease's holder is a replica that lists only itself in the endpoints (see
 /// `SHARES_ENDPOINTS`). Expiry is not checked, because this replica takes over an expired Lease.
 pub(crate) fn is_led_by_earlier_version(client: &Client) -> bool {
-    holder(&peek(client, OURS)).is_some_and(|holder| !holder.ends_with(SHARES_ENDPOINTS))
+    holder(&peek(client, LEADER_LEASE)).is_some_and(|holder| !holder.ends_with(SHARES_ENDPOINTS))
 }
 
 /// The cached Lease; null if there is none.
@@ -92,8 +92,8 @@ struct Leadership {
     leases: ResourceClient,
     needs: Needs,
     holder: String,
-    ours: ObservedLease,
-    theirs: ObservedLease,
+    leader_lease: ObservedLease,
+    controller_manager_lease: ObservedLease,
     /// When the last successful write of our Lease began, by the monotonic and the wall clock.
     renewed: Option<(Instant, SystemTime)>,
     /// Cancelled once the start has applied its `--load` manifests, and then set to `None`.
@@ -109,8 +109,8 @@ impl Leadership {
             leases,
             needs,
             holder: format!("{}{SHARES_ENDPOINTS}", uuid::Uuid::new_v4()),
-            ours: ObservedLease::default(),
-            theirs: ObservedLease::default(),
+            leader_lease: ObservedLease::default(),
+            controller_manager_lease: ObservedLease::default(),
             renewed: None,
             running: None,
         }
@@ -136,7 +136,7 @@ impl Leadership {
     }
 
     async fn decide(&mut self) -> Result<(), Error> {
-        let leads = !self.leases.store.is_shared() || self.hold().await;
+        let leads = !self.leases.store.is_shared() || self.acquire_or_renew().await;
         let has_controller_manager = self.has_controller_manager();
         let client = &self.leases.client;
         client.leads.store(leads, Ordering::Relaxed);
@@ -157,20 +157,20 @@ impl Leadership {
     fn has_controller_manager(&mut self) -> bool {
         self.loading.take_if(|loaded| loaded.is_cancelled());
         let client = &self.leases.client;
-        let lease = peek(client, THEIRS);
+        let lease = peek(client, CONTROLLER_MANAGER_LEASE);
         // While manifests are loading, do not record that the Lease is missing. A cluster dump may
         // still add an old Lease, which would then look like a fresh renewal.
         if self.loading.is_some() && lease.is_null() {
             return false;
         }
-        self.theirs.live_holder(&lease, &*client.clock).is_some()
+        self.controller_manager_lease.live_holder(&lease, &*client.clock).is_some()
     }
 
     /// Takes or renews our Lease, and returns whether this replica has it.
-    async fn hold(&mut self) -> bool {
+    async fn acquire_or_renew(&mut self) -> bool {
         let client = &self.leases.client;
-        let lease = peek(client, OURS);
-        match self.ours.live_holder(&lease, &*client.clock) {
+        let lease = peek(client, LEADER_LEASE);
+        match self.leader_lease.live_holder(&lease, &*client.clock) {
             Some(holder) if holder != self.holder => return false,
             Some(_) if !self.is_renewal_due() => return true,
             _ => {}
@@ -194,7 +194,7 @@ impl Leadership {
     /// Frees the Lease, so that another replica need not wait for it to run out.
     async fn resign(&mut self) {
         self.running = None;
-        let lease = peek(&self.leases.client, OURS);
+        let lease = peek(&self.leases.client, LEADER_LEASE);
         if holder(&lease) == Some(&self.holder) {
             drop(self.write(lease, "").await);
         }
@@ -204,10 +204,11 @@ impl Leadership {
     async fn write(&self, mut lease: Value, holder: &str) -> Result<(), Status> {
         let is_new = lease.is_null();
         let now = MicroTime::from_system_time(self.leases.client.clock.now());
-        lease["metadata"]["name"] = json!(OURS);
+        lease["metadata"]["name"] = json!(LEADER_LEASE);
         lease["spec"] = json!({"holderIdentity": holder, "leaseDurationSeconds": LEASE_SECONDS, "renewTime": now.to_string()});
         let lease = self.leases.canonical(&lease)?;
-        let context = self.leases.context(FIELD_MANAGER, NAMESPACE, OURS, Subresource::NONE);
+        let context =
+            self.leases.context(FIELD_MANAGER, NAMESPACE, LEADER_LEASE, Subresource::NONE);
         let replace = |live: &mut Value| live.clone_from(&lease);
         let write = if is_new { Write::Create(&lease) } else { Write::edit(&replace) };
         write.send(&context).await
@@ -263,7 +264,7 @@ mod tests {
             let (mut other, _) = replica_of(&cluster).await;
             for second in 0..40 {
                 assert_eq!(
-                    (leader.hold().await, other.hold().await),
+                    (leader.acquire_or_renew().await, other.acquire_or_renew().await),
                     (true, false),
                     "{step} {second}"
                 );
@@ -272,18 +273,18 @@ mod tests {
             }
 
             let died = Instant::now();
-            while !other.hold().await {
+            while !other.acquire_or_renew().await {
                 assert!(died.elapsed().as_secs() < LEASE_SECONDS.unsigned_abs(), "{step}");
                 advance(CHECK_INTERVAL).await;
             }
-            assert!(!leader.hold().await, "{step}");
+            assert!(!leader.acquire_or_renew().await, "{step}");
         }
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_leader_renews_its_lease_at_once_after_the_machine_has_slept() {
         let (mut leader, clock) = replica_of(&TestCluster::start().await).await;
-        assert!(leader.hold().await && !leader.is_renewal_due());
+        assert!(leader.acquire_or_renew().await && !leader.is_renewal_due());
         clock.ahead.store(3600, Ordering::Relaxed);
         assert!(leader.is_renewal_due());
     }

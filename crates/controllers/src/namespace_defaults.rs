@@ -57,14 +57,14 @@ pub(super) fn publish_root_certificate(client: &Client, pem: &str) -> Result<(),
         },
         "data": { "ca.crt": pem },
     });
-    let default = DefaultObject { plural: "configmaps", object, reconcile: with_certificate };
+    let default = DefaultObject { plural: "configmaps", object, reconcile: corrected_config_map };
     let watches = |it: &ObjectStore| is_namespaces(it) || holds(it, "", "configmaps");
     start(client, Options::new("root-ca-certificate-publisher", watches), default)
 }
 
 /// Returns the corrected ConfigMap, or `None` if it is correct: its `data` holds only the
 /// certificate, and it has any non-empty description.
-fn with_certificate(live: &Value, wanted: &Value) -> Option<Value> {
+fn corrected_config_map(live: &Value, wanted: &Value) -> Option<Value> {
     let described = live["metadata"]["annotations"][DESCRIPTION].as_str().unwrap_or_default();
     if live["data"] == wanted["data"] && !described.is_empty() {
         return None;
@@ -162,18 +162,18 @@ mod tests {
     #[test]
     fn changed_certificate_is_restored_and_annotations_are_kept() {
         let live = json!({ "metadata": { "annotations": { "own": "x" } }, "data": { "a": "b" } });
-        let right = with_certificate(&live, &wanted()).unwrap();
+        let right = corrected_config_map(&live, &wanted()).unwrap();
         assert_eq!(right["data"], json!({ "ca.crt": "c" }));
         assert_eq!(right["metadata"]["annotations"], json!({ "own": "x", DESCRIPTION: "d" }));
-        assert_eq!(with_certificate(&right, &wanted()), None);
+        assert_eq!(corrected_config_map(&right, &wanted()), None);
     }
 
     #[test]
     fn any_description_is_accepted() {
         let mut live = wanted();
         live["metadata"]["annotations"][DESCRIPTION] = json!("their own");
-        assert_eq!(with_certificate(&live, &wanted()), None);
+        assert_eq!(corrected_config_map(&live, &wanted()), None);
         live["metadata"]["annotations"] = Value::Null;
-        assert_eq!(with_certificate(&live, &wanted()), Some(wanted()));
+        assert_eq!(corrected_config_map(&live, &wanted()), Some(wanted()));
     }
 }

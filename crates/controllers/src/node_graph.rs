@@ -44,7 +44,7 @@ pub(crate) fn keep_feeding(client: &Client, authorizer: &Arc<NodeAuthorizer>, in
 }
 
 fn apply(authorizer: &NodeAuthorizer, source: GraphSource, change: &Change) {
-    if source.group_resource == ("", "pods") && keeps_edges(change) {
+    if source.group_resource == ("", "pods") && has_same_edges(change) {
         return;
     }
     let object = &change.current.object;
@@ -55,7 +55,7 @@ fn apply(authorizer: &NodeAuthorizer, source: GraphSource, change: &Change) {
 /// Whether a pod's update leaves its edges unchanged, as most updates do. This avoids parsing the
 /// pod: it only compares the uid and node, and searches the JSON text for `CHANGING_REFERENCES`.
 /// Validation keeps a pod's other references immutable.
-fn keeps_edges(Change { previous, current, is_deleted, .. }: &Change) -> bool {
+fn has_same_edges(Change { previous, current, is_deleted, .. }: &Change) -> bool {
     let Some(previous) = previous.as_ref().filter(|_| !is_deleted) else { return false };
     let pods = [&previous.object, &current.object];
     let [before, now] = pods.map(|pod| Some((&pod.metadata.uid, pod.field("spec.nodeName")?)));

@@ -39,8 +39,11 @@ impl ObservedLease {
         let end = match &self.latest {
             Some((seen, end)) if seen == spec => *end,
             earlier => {
-                let lasts =
-                    if earlier.is_some() { duration(spec) } else { left_by_date(spec, clock) };
+                let lasts = if earlier.is_some() {
+                    duration(spec)
+                } else {
+                    time_left_by_renew_time(spec, clock)
+                };
                 self.warn_if_long(lease, lasts);
                 self.latest.insert((spec.clone(), now + lasts)).1
             }
@@ -73,7 +76,7 @@ fn duration(spec: &Value) -> Duration {
 }
 
 /// The time that a Lease has left according to its `renewTime`, but at most its duration.
-fn left_by_date(spec: &Value, clock: &dyn Clock) -> Duration {
+fn time_left_by_renew_time(spec: &Value, clock: &dyn Clock) -> Duration {
     let end = renew_time(spec).map(|renewed| renewed + duration(spec));
     let left = end.and_then(|end| end.duration_since(clock.now()).ok());
     left.unwrap_or_default().min(duration(spec))
@@ -94,9 +97,9 @@ mod tests {
     const NOW: i64 = 1_800_000_000;
     const SECOND: Duration = Duration::from_secs(1);
 
-    struct Standing;
+    struct FixedClock;
 
-    impl Clock for Standing {
+    impl Clock for FixedClock {
         fn now(&self) -> SystemTime {
             UNIX_EPOCH + Duration::from_secs(NOW.unsigned_abs())
         }
@@ -110,7 +113,7 @@ mod tests {
 
     async fn seconds_until_it_runs_out(observed: &mut ObservedLease, lease: &Value) -> u32 {
         let mut seconds = 0;
-        while seconds < 100 && observed.live_holder(lease, &Standing).is_some() {
+        while seconds < 100 && observed.live_holder(lease, &FixedClock).is_some() {
             advance(SECOND).await;
             seconds += 1;
         }
@@ -121,25 +124,25 @@ mod tests {
     async fn a_lease_lasts_for_its_duration_after_each_renewal_whatever_its_date() {
         for ahead in [-3600, -60, 0, 3600] {
             let mut observed = ObservedLease::default();
-            assert_eq!(observed.live_holder(&Value::Null, &Standing), None);
+            assert_eq!(observed.live_holder(&Value::Null, &FixedClock), None);
             for renewal in 0..2 {
                 let mut lease = lease("a", ahead + renewal);
                 assert_eq!(seconds_until_it_runs_out(&mut observed, &lease).await, 15, "{ahead}");
 
                 lease["metadata"] = json!({"labels": {"edited": ""}});
-                assert_eq!(observed.live_holder(&lease, &Standing), None, "{ahead}");
+                assert_eq!(observed.live_holder(&lease, &FixedClock), None, "{ahead}");
             }
-            assert_eq!(observed.live_holder(&lease("", ahead), &Standing), None, "released");
+            assert_eq!(observed.live_holder(&lease("", ahead), &FixedClock), None, "released");
         }
     }
 
     #[tokio::test(start_paused = true)]
-    async fn at_a_start_the_date_can_only_shorten_the_wait() {
+    async fn renew_time_can_only_shorten_the_first_wait() {
         for (ahead, expected) in [(-3600, 0), (-15, 0), (-10, 5), (0, 15), (3600, 15)] {
             let mut observed = ObservedLease::default();
             let seconds = seconds_until_it_runs_out(&mut observed, &lease("a", ahead)).await;
             assert_eq!(seconds, expected, "{ahead}");
-            assert_eq!(observed.live_holder(&lease("a", ahead + 1), &Standing), Some("a"));
+            assert_eq!(observed.live_holder(&lease("a", ahead + 1), &FixedClock), Some("a"));
         }
     }
 }

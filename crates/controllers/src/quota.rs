@@ -62,16 +62,16 @@ pub(super) fn start(client: &Client, locks: QuotaLocks) -> Result<(), Error> {
         }
         drop(watch);
 
-        let counter = Arc::new(Counter {
+        let counter = Arc::new(QuotaCounter {
             quotas,
             locks,
-            unguarded: Mutex::default(),
+            needs_recount: Mutex::default(),
             rejected: Mutex::default(),
             paused_until: Mutex::new(Instant::now() + BATCH_WINDOW),
         });
         if counter.quotas.store.is_shared() {
             // The previous leader may have died between the two counts that a new limit needs.
-            *counter.unguarded.lock() = counter.namespaces();
+            *counter.needs_recount.lock() = counter.namespaces();
         }
 
         let watches = |it: &ObjectStore| is_counted(it) || serving::holds_api_services(it);
@@ -92,20 +92,20 @@ pub(super) fn start(client: &Client, locks: QuotaLocks) -> Result<(), Error> {
 }
 
 /// Recalculates the usage in each namespace, and writes the status of its quotas.
-struct Counter {
+struct QuotaCounter {
     quotas: ResourceClient,
     locks: QuotaLocks,
     /// No new count is scheduled before this time. Each count and each event extends the pause.
     paused_until: Mutex<Instant>,
     /// The namespaces that need another count, because a write that was admitted before a new limit
     /// took effect may still be in flight.
-    unguarded: Mutex<BTreeSet<String>>,
+    needs_recount: Mutex<BTreeSet<String>>,
     /// The resourceVersions of the quotas whose status write was rejected, by namespace. These
     /// quotas are skipped until they change, or until the next resync.
     rejected: Mutex<BTreeMap<String, BTreeSet<String>>>,
 }
 
-impl Reconciler for Counter {
+impl Reconciler for QuotaCounter {
     fn observe(&self, event: &InformerEvent, queue: &Queue) {
         match event {
             InformerEvent::Changed(store, event) if !serving::holds_api_services(store) => {
@@ -141,7 +141,7 @@ impl Reconciler for Counter {
                 if !self.count(namespace, attempt).await? {
                     break;
                 }
-                if !self.unguarded.lock().contains(namespace) {
+                if !self.needs_recount.lock().contains(namespace) {
                     return Ok(Outcome::Done);
                 }
             }
@@ -150,7 +150,7 @@ impl Reconciler for Counter {
     }
 }
 
-impl Counter {
+impl QuotaCounter {
     /// The namespaces that have quotas.
     fn namespaces(&self) -> BTreeSet<String> {
         let list = self.quotas.store.cache.peek_list();
@@ -200,9 +200,9 @@ impl Counter {
         let Some(mut usages) = self.usages(namespace, None, tallies) else {
             return Ok(false);
         };
-        if !self.unguarded.lock().contains(namespace) || usages.is_empty() {
+        if !self.needs_recount.lock().contains(namespace) || usages.is_empty() {
             if usages.is_empty() && store.is_shared() {
-                self.unguarded.lock().remove(namespace);
+                self.needs_recount.lock().remove(namespace);
                 store.remove_barrier(barrier, seen).await.map_err(|it| errors::storage(&it))?;
                 return Ok(true);
             }
@@ -220,9 +220,9 @@ impl Counter {
             usages = exact;
             store = store.guarded(Guard::new(barrier, raised));
             if usages.iter().any(|(quota, _)| quota["status"]["hard"] != quota["spec"]["hard"]) {
-                self.unguarded.lock().insert(namespace.to_owned());
+                self.needs_recount.lock().insert(namespace.to_owned());
             } else {
-                self.unguarded.lock().remove(namespace);
+                self.needs_recount.lock().remove(namespace);
             }
         }
 

@@ -46,7 +46,7 @@ const START_TIMEOUT: Duration = Duration::from_secs(3);
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// The out-of-date roles with their new rules, by name.
-type Stale = BTreeMap<String, (ObjectEntry, Vec<Arc<Value>>)>;
+type StaleRoles = BTreeMap<String, (ObjectEntry, Vec<Arc<Value>>)>;
 
 /// Syncs now and after every change of an aggregated role or of a role that one selects.
 pub(super) async fn start(client: &Client) -> Result<(), Error> {
@@ -81,12 +81,12 @@ async fn fill(cluster_roles: &ResourceClient) {
 struct Aggregation {
     cluster_roles: ResourceClient,
     selectors: Mutex<Vec<Selector>>,
-    stale: Mutex<Stale>,
+    stale: Mutex<StaleRoles>,
 }
 
 impl Reconciler for Aggregation {
     fn observe(&self, event: &InformerEvent, queue: &Queue) {
-        if matters(event, &self.selectors.lock()) {
+        if needs_scan(event, &self.selectors.lock()) {
             queue.request_scan();
         }
     }
@@ -132,14 +132,15 @@ pub(crate) async fn wait_until_filled(client: &Client) -> Result<(), Error> {
     }
     let client = client.of_controller(Controller::RoleAggregation);
     let cluster_roles = ResourceClient::find(&client, GROUP, "clusterroles")?;
-    if !matches!(timeout(START_TIMEOUT, allowed_writes(&cluster_roles)).await, Ok(Ok(()))) {
+    if !matches!(timeout(START_TIMEOUT, wait_for_allowed_writes(&cluster_roles)).await, Ok(Ok(())))
+    {
         tracing::warn!("the start goes on before the aggregated ClusterRoles have their rules");
     }
     Ok(())
 }
 
 /// Waits until the controller has written each outdated role that it is authorized to write.
-async fn allowed_writes(cluster_roles: &ResourceClient) -> Result<(), Error> {
+async fn wait_for_allowed_writes(cluster_roles: &ResourceClient) -> Result<(), Error> {
     let (_, stale) = find_stale(cluster_roles).await?;
     let mut awaited = Vec::new();
     for name in stale.into_keys() {
@@ -156,9 +157,13 @@ async fn allowed_writes(cluster_roles: &ResourceClient) -> Result<(), Error> {
     Ok(())
 }
 
-fn matters(event: &InformerEvent, selectors: &[Selector]) -> bool {
+fn needs_scan(event: &InformerEvent, selectors: &[Selector]) -> bool {
     let InformerEvent::Changed(_, event) = event else { return true };
-    event.previous.iter().chain([&event.current]).any(|role| is_concerned(role, selectors))
+    event
+        .previous
+        .iter()
+        .chain([&event.current])
+        .any(|role| is_aggregated_or_selected(role, selectors))
 }
 
 /// Returns a role's `aggregationRule`. Few roles have one, so a text search comes before parsing.
@@ -167,13 +172,13 @@ fn aggregation_rule(entry: &ObjectEntry) -> Option<AggregationRule> {
     entry.object.parse::<Role>().ok()?.aggregation_rule
 }
 
-fn is_concerned(role: &ObjectEntry, selectors: &[Selector]) -> bool {
+fn is_aggregated_or_selected(role: &ObjectEntry, selectors: &[Selector]) -> bool {
     let labels = &role.object.metadata.labels;
     selectors.iter().any(|selector| selector.matches(labels)) || aggregation_rule(role).is_some()
 }
 
 /// The selectors of all aggregated roles, and the roles that must be written.
-async fn find_stale(cluster_roles: &ResourceClient) -> Result<(Vec<Selector>, Stale), Error> {
+async fn find_stale(cluster_roles: &ResourceClient) -> Result<(Vec<Selector>, StaleRoles), Error> {
     let store = &cluster_roles.store;
     store.cache.wait_until(Freshness::Consistent).await?;
     // There is no await from here until `scan` has stored the new selectors, so no later event is
@@ -181,12 +186,12 @@ async fn find_stale(cluster_roles: &ResourceClient) -> Result<(Vec<Selector>, St
     Ok(find_stale_in_cache(store))
 }
 
-fn find_stale_in_cache(store: &ObjectStore) -> (Vec<Selector>, Stale) {
+fn find_stale_in_cache(store: &ObjectStore) -> (Vec<Selector>, StaleRoles) {
     let list = store.cache.peek_list();
     let rules = list.entries.iter().filter_map(aggregation_rule);
     let selectors: Vec<_> = rules.flat_map(|rule| part_selectors(&rule)).collect();
 
-    let concerned = list.entries.iter().filter(|role| is_concerned(role, &selectors));
+    let concerned = list.entries.iter().filter(|role| is_aggregated_or_selected(role, &selectors));
     let mut new_rules = stale_roles(concerned.map(|it| it.object.value(&store.resource)).collect());
 
     let stale = list.entries.iter().filter_map(|role| {
@@ -272,11 +277,11 @@ mod tests {
         let rule = json!({ "clusterRoleSelectors": [{ "matchLabels": { "part": "true" } }] });
         let aggregated = role("a", json!({ "metadata": {}, "aggregationRule": rule })).await;
         let selectors = part_selectors(&aggregation_rule(&aggregated).unwrap());
-        assert!(is_concerned(&aggregated, &[]));
+        assert!(is_aggregated_or_selected(&aggregated, &[]));
         let part = role("b", json!({ "metadata": { "labels": { "part": "true" } } })).await;
-        assert!(is_concerned(&part, &selectors));
+        assert!(is_aggregated_or_selected(&part, &selectors));
         let other =
             role("c", json!({ "metadata": { "labels": { "aggregationRule": "b" } } })).await;
-        assert!(!is_concerned(&other, &selectors));
+        assert!(!is_aggregated_or_selected(&other, &selectors));
     }
 }

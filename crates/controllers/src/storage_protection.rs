@@ -40,7 +40,7 @@ pub(super) const CLAIMS: Protected = Protected {
     plural: "persistentvolumeclaims",
     finalizer: "kubernetes.io/pvc-protection",
     watches: |it| holds(it, "", "persistentvolumeclaims") || holds(it, "", "pods"),
-    used: |client, namespace| named_by(client, "pods", namespace, used_claims),
+    used: |client, namespace| referenced_names(client, "pods", namespace, used_claims),
     is_bound: |_| false,
 };
 
@@ -64,7 +64,7 @@ pub(super) const CLASSES: Protected = Protected {
     },
     used: |client, _| {
         let users = ["persistentvolumeclaims", "persistentvolumes"].into_iter();
-        users.flat_map(|plural| named_by(client, plural, "", classes)).collect()
+        users.flat_map(|plural| referenced_names(client, plural, "", classes)).collect()
     },
     is_bound: |_| false,
 };
@@ -74,13 +74,13 @@ pub(super) const POD_GROUPS: Protected = Protected {
     plural: "podgroups",
     finalizer: "scheduling.k8s.io/podgroup-protection",
     watches: |it| holds(it, "scheduling.k8s.io", "podgroups") || holds(it, "", "pods"),
-    used: |client, namespace| named_by(client, "pods", namespace, used_group),
+    used: |client, namespace| referenced_names(client, "pods", namespace, used_group),
     is_bound: |_| false,
 };
 
 /// Collects the names that `names` extracts from each object of a core resource. An empty
 /// `namespace` means all namespaces.
-fn named_by(
+fn referenced_names(
     client: &Client,
     plural: &str,
     namespace: &str,

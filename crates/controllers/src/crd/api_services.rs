@@ -36,14 +36,14 @@ pub(super) fn start(client: &Client) -> Option<Arc<Queue>> {
         ..Options::new("apiservice-registration", |store| holds(store, GROUP, PLURAL))
     };
 
-    let unserved = of_unserved_versions(&api_services);
+    let unserved = find_unserved(&api_services);
     Some(runtime::start(client, options, Arc::new(Registration { api_services, unserved })))
 }
 
 /// The APIServices that earlier starts created for built-in versions which this server does not
 /// serve. Called only once, at the start: a replica that serves such a version recreates its
 /// APIService, which must not be deleted again and again.
-fn of_unserved_versions(ResourceClient { client, store }: &ResourceClient) -> Vec<ObjectEntry> {
+fn find_unserved(ResourceClient { client, store }: &ResourceClient) -> Vec<ObjectEntry> {
     let served = client.served();
     let is_unserved = |entry: &&ObjectEntry| {
         is_left_over(entry, &served.resources)
@@ -212,7 +212,7 @@ mod tests {
         }
         store.cache.wait_until(storage::cache::Freshness::Consistent).await.unwrap();
         registry::internal::set_upgrade_time(&client.catalog, NOW.to_owned());
-        let doomed = of_unserved_versions(&api_services);
+        let doomed = find_unserved(&api_services);
         let names: Vec<_> = doomed.iter().map(|it| it.object.metadata.name.as_str()).collect();
         assert_eq!(names, ["v1.later", "v1.local"]);
     }

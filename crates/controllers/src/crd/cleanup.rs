@@ -35,9 +35,9 @@ const CONCURRENCY: Tunable = Tunable::new(64);
 /// Limits the concurrent deletions of all CRD cleanups together. The store commits writes in order,
 /// so every client's write has to wait for the deletions in flight.
 #[derive(Clone)]
-pub(super) struct Slots(Arc<Semaphore>);
+pub(super) struct DeletionSlots(Arc<Semaphore>);
 
-impl Default for Slots {
+impl Default for DeletionSlots {
     fn default() -> Self {
         Self(Arc::new(Semaphore::new(CONCURRENCY.get())))
     }
@@ -53,8 +53,8 @@ pub(super) struct Cleanup {
     /// `None` if the CRD has no store of its own.
     store: Option<Arc<ObjectStore>>,
     /// The state to report if `store` is `None`.
-    nothing: Progress,
-    slots: Slots,
+    state_without_store: Progress,
+    slots: DeletionSlots,
 }
 
 impl Cleanup {
@@ -62,12 +62,12 @@ impl Cleanup {
         crds: &Arc<ResourceClient>,
         name: &str,
         known: &CachedCrd,
-        slots: Slots,
+        slots: DeletionSlots,
     ) -> Self {
         let stored = known.compiled().map(|compiled| compiled.stored());
         let served = crds.client.served();
         let store = stored.and_then(|stored| served.stores.of(stored)).map(Arc::clone);
-        let nothing = if definition::is_true(&known.summary, ESTABLISHED) {
+        let state_without_store = if definition::is_true(&known.summary, ESTABLISHED) {
             Progress::Overlapping
         } else {
             Progress::NeverEstablished
@@ -78,7 +78,7 @@ impl Cleanup {
             name: name.to_owned(),
             uid: known.uid().to_owned(),
             store,
-            nothing,
+            state_without_store,
             slots,
         }
     }
@@ -95,23 +95,25 @@ impl Cleanup {
     }
 
     async fn try_run(&self) -> Result<(), Error> {
-        self.note(Progress::Running).await?;
-        let Some(store) = &self.store else { return self.note(self.nothing).await };
+        self.write_condition(Progress::Running).await?;
+        let Some(store) = &self.store else {
+            return self.write_condition(self.state_without_store).await;
+        };
         wait_for_writes_of_crd(&self.crds.client.catalog, &self.name).await;
-        while !self.delete_all(&self.newest(store)).await? {
+        while !self.delete_all(&self.current_store(store)).await? {
             tokio::time::sleep(RETRY).await;
         }
-        self.note(Progress::Done).await
+        self.write_condition(Progress::Done).await
     }
 
     /// Returns the resource's current store. A terminating CRD can still be updated, which replaces
     /// its store, and the old store then rejects writes.
-    fn newest(&self, store: &Arc<ObjectStore>) -> Arc<ObjectStore> {
+    fn current_store(&self, store: &Arc<ObjectStore>) -> Arc<ObjectStore> {
         Arc::clone(self.crds.client.served().stores.of(&store.resource).unwrap_or(store))
     }
 
     /// Writes the CRD's `Terminating` condition.
-    async fn note(&self, progress: Progress) -> Result<(), Error> {
+    async fn write_condition(&self, progress: Progress) -> Result<(), Error> {
         let condition = progress.condition();
         let change = |live: &Value, now: &str| {
             let mut noted = live.clone();
@@ -256,8 +258,8 @@ mod tests {
             name: NAME.to_owned(),
             uid: String::new(),
             store: None,
-            nothing: Progress::Overlapping,
-            slots: Slots(Arc::new(Semaphore::new(0))),
+            state_without_store: Progress::Overlapping,
+            slots: DeletionSlots(Arc::new(Semaphore::new(0))),
         };
         let map = json!({
             "apiVersion": "v1", "kind": "ConfigMap",

@@ -32,7 +32,7 @@ struct Fill {
     task: AbortOnDropHandle<()>,
 }
 
-enum Progress {
+enum FillProgress {
     Running(Fill),
     Done(Arc<ObjectStore>),
 }
@@ -43,7 +43,7 @@ impl Fills {
     }
 
     /// Waits until a fill ends.
-    pub(super) async fn one_ends(&self) {
+    pub(super) async fn wait_for_one(&self) {
         self.ended.notified().await;
     }
 
@@ -83,17 +83,17 @@ impl Fills {
                 (Some(earlier), _) => self.resume(earlier, catalog, stored),
                 (None, Some(former)) => {
                     retire(former);
-                    Progress::Running(self.start(catalog, stored))
+                    FillProgress::Running(self.start(catalog, stored))
                 }
                 (None, None) => self.open_new(catalog, stored).await?,
             };
 
             match fill {
-                Progress::Done(store) => {
+                FillProgress::Done(store) => {
                     stores.push(store);
                     resources.push(resource);
                 }
-                Progress::Running(fill) => {
+                FillProgress::Running(fill) => {
                     self.running.insert(stored.key_prefix().to_owned(), fill);
                     resources.extend(former.map(|former| CustomResource {
                         stored: Arc::clone(&former.resource),
@@ -109,17 +109,17 @@ impl Fills {
 
     /// Checks on a running fill. Starts a new fill if that one has ended without a store for the
     /// current state of the CRD.
-    fn resume(&self, fill: Fill, catalog: &Arc<Catalog>, stored: &Arc<Resource>) -> Progress {
+    fn resume(&self, fill: Fill, catalog: &Arc<Catalog>, stored: &Arc<Resource>) -> FillProgress {
         let has_ended = fill.task.is_finished();
         match fill.store.get() {
             Some(store) if Arc::ptr_eq(&store.resource, stored) => {
-                Progress::Done(Arc::clone(store))
+                FillProgress::Done(Arc::clone(store))
             }
             // A fill cannot be interrupted, so even an outdated fill must end before the next
             // starts.
-            None if !has_ended => Progress::Running(fill),
+            None if !has_ended => FillProgress::Running(fill),
             // The fill was for an earlier state of the CRD, or its task has panicked.
-            _ => Progress::Running(self.start(catalog, stored)),
+            _ => FillProgress::Running(self.start(catalog, stored)),
         }
     }
 
@@ -130,10 +130,10 @@ impl Fills {
         &self,
         catalog: &Arc<Catalog>,
         stored: &Arc<Resource>,
-    ) -> Result<Progress, storage::Error> {
+    ) -> Result<FillProgress, storage::Error> {
         match catalog.open_custom(stored).await {
-            Ok(store) => Ok(Progress::Done(store)),
-            Err(_) if self.has_started => Ok(Progress::Running(self.start(catalog, stored))),
+            Ok(store) => Ok(FillProgress::Done(store)),
+            Err(_) if self.has_started => Ok(FillProgress::Running(self.start(catalog, stored))),
             Err(error) => Err(error),
         }
     }
@@ -222,7 +222,7 @@ mod tests {
         let changed_again = compiled("a.example");
         for is_second_fill in [false, true] {
             while !fills.has_one_ended() {
-                fills.one_ends().await;
+                fills.wait_for_one().await;
             }
             fills.serve(&catalog, vec![changed_again.clone(), other.clone()]).await.unwrap();
             assert!(store_of(&changed).is_none());

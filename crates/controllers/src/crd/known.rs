@@ -25,23 +25,23 @@ pub(super) struct CachedCrd {
     modified: Revision,
     state: CrdState,
     /// The last compilation's inputs and result. The result is `None` if the CRD cannot be served.
-    compiled: Option<(Basis, Option<Arc<Compiled>>)>,
-    served: Option<Served>,
+    compiled: Option<(CompileDigest, Option<Arc<Compiled>>)>,
+    served: Option<ServedCrd>,
     /// Whether the cleanup has deleted all of the CRD's custom resources.
     pub(super) is_empty: bool,
 }
 
 /// A CRD as it should be served.
-struct Served {
+struct ServedCrd {
     resource: CustomResource,
     is_terminating: bool,
 }
 
 /// A digest of the inputs of compilation: a CRD is recompiled only when they change.
 #[derive(Debug, PartialEq)]
-struct Basis(String);
+struct CompileDigest(String);
 
-impl Basis {
+impl CompileDigest {
     fn of(crd: &Value) -> Self {
         let names = definition::accepted_names(crd);
         let inputs = (metadata::text(crd, "uid"), &crd["spec"], names, awaits_ca_bundle(crd));
@@ -113,7 +113,7 @@ pub(super) struct CrdCache {
     /// The CRDs that wait to be established or cleaned up.
     unfinished: BTreeSet<String>,
     /// Whether a served CRD was deleted or recompiled.
-    gone: bool,
+    must_serve_again: bool,
 }
 
 impl CrdCache {
@@ -167,7 +167,7 @@ impl CrdCache {
                 self.all.keys().filter(|name| !names.contains(name)).cloned().collect();
             for name in deleted {
                 let Some(known) = self.take(&name) else { continue };
-                self.gone |= known.served.is_some();
+                self.must_serve_again |= known.served.is_some();
                 self.requeue_claimants(&known.summary);
             }
         }
@@ -206,10 +206,10 @@ impl CrdCache {
         }
 
         if known.is_wanted() {
-            let basis = Basis::of(&crd);
-            if known.compiled.as_ref().is_none_or(|(before, _)| *before != basis) {
-                known.compiled = Some((basis, compile(name, crd, catalog).await));
-                self.gone |= known.served.take().is_some();
+            let digest = CompileDigest::of(&crd);
+            if known.compiled.as_ref().is_none_or(|(before, _)| *before != digest) {
+                known.compiled = Some((digest, compile(name, crd, catalog).await));
+                self.must_serve_again |= known.served.take().is_some();
             }
         }
 
@@ -290,7 +290,7 @@ impl CrdCache {
 
     /// Starts or stops serving the changed CRDs; returns whether the served resources changed.
     pub(super) fn update_served(&mut self) -> bool {
-        let mut changed = std::mem::take(&mut self.gone);
+        let mut changed = std::mem::take(&mut self.must_serve_again);
         for name in std::mem::take(&mut self.changed) {
             let Some(known) = self.all.get_mut(&name) else { continue };
             if !known.is_wanted() {
@@ -303,7 +303,7 @@ impl CrdCache {
             let Some(compiled) = known.compiled() else { continue };
             if known.served.as_ref().is_none_or(|served| served.is_terminating != terminating) {
                 let resource = compiled.serve(terminating);
-                known.served = Some(Served { resource, is_terminating: terminating });
+                known.served = Some(ServedCrd { resource, is_terminating: terminating });
                 changed = true;
             }
         }
@@ -324,7 +324,7 @@ impl CrdCache {
 
     /// Makes the next pass retry after serving failed.
     pub(super) fn forget_served(&mut self) {
-        self.gone = true;
+        self.must_serve_again = true;
     }
 
     /// Queues a name check again after its write failed.

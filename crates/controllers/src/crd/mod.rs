@@ -91,7 +91,7 @@ struct Controller {
     /// not polled during a pass would keep its place in the store's queue, and block all writes.
     cleanups: JoinSet<String>,
     cleaning: BTreeSet<String>,
-    slots: cleanup::Slots,
+    slots: cleanup::DeletionSlots,
     /// How often the CRD cache had been reset when the cleanups began.
     resets: u64,
     retry: bool,
@@ -111,7 +111,7 @@ impl Controller {
             establish_hot_loops: Arc::new(HotLoops::of_server()),
             cleanups: JoinSet::new(),
             cleaning: BTreeSet::new(),
-            slots: cleanup::Slots::default(),
+            slots: cleanup::DeletionSlots::default(),
             resets: 0,
             retry: false,
             api_services: None,
@@ -132,7 +132,7 @@ impl Controller {
                     self.known.set_empty(&name);
                 }
             }
-            () = self.fills.one_ends() => {}
+            () = self.fills.wait_for_one() => {}
             due = self.writes.due() => {
                 for name in due {
                     self.known.requeue(name);

@@ -15,8 +15,8 @@ use super::events::{FOREGROUND, ORPHAN};
 use super::graph::{Dependents, Job, ObjectRef, Task, Uid};
 use super::remote_lists::{RemoteLists, RemoteObject};
 use super::remote_owners::RemoteOwners;
-use super::remote_pass::Pass;
-use super::verdict::{Candidate, OwnerState, Verdict, judge};
+use super::remote_pass::PassResult;
+use super::verdict::{Candidate, CollectionDecision, OwnerState, judge};
 use crate::Client;
 use crate::authorization;
 use crate::client::ResourceClient;
@@ -52,7 +52,7 @@ pub(super) enum Outcome {
     /// A pass over the aggregated API servers has listed their objects. Its writes follow.
     Listed(Vec<RemoteObject>),
     /// A pass over the aggregated API servers has made its writes.
-    Passed(Pass),
+    Passed(PassResult),
     /// Retry soon.
     Failed(String),
     /// An owner cannot be looked up, or the object is not served, at least for now.
@@ -67,12 +67,12 @@ pub(super) enum Outcome {
 /// An object some of whose owners were not found.
 pub(super) struct MissingOwners {
     pub(super) namespace: String,
-    pub(super) owners: Vec<Missing>,
+    pub(super) owners: Vec<MissingOwner>,
     object: Value,
 }
 
 /// An owner that is not in the namespace of its dependent.
-pub(super) type Missing = OwnerReference;
+pub(super) type MissingOwner = OwnerReference;
 
 /// The stores of dependents, by key prefix.
 pub(super) type StoresByPrefix = BTreeMap<Arc<str>, Arc<ObjectStore>>;
@@ -164,22 +164,24 @@ impl Actor {
         let missing = missing.filter(|(_, (_, state))| {
             matches!(state, OwnerState::Absent | OwnerState::Unresolvable)
         });
-        let missing: Vec<Missing> = missing.map(|(owner, _)| owner.clone()).collect();
+        let missing: Vec<MissingOwner> = missing.map(|(owner, _)| owner.clone()).collect();
 
         match judge(candidate, &owners) {
-            Verdict::Keep => {}
-            Verdict::Survey => return Ok(Outcome::NeedsSurvey),
-            Verdict::Recheck => {
+            CollectionDecision::Keep => {}
+            CollectionDecision::Survey => return Ok(Outcome::NeedsSurvey),
+            CollectionDecision::Recheck => {
                 let aggregated = owners.into_iter().filter(|(_, it)| *it == OwnerState::Aggregated);
                 return Ok(Outcome::Undecided {
                     aggregated: aggregated.map(|(uid, _)| uid).collect(),
                 });
             }
-            Verdict::Release(owners) => release(resource_client, uid, object_ref, &owners).await?,
-            Verdict::Delete(propagation) => {
+            CollectionDecision::Release(owners) => {
+                release(resource_client, uid, object_ref, &owners).await?;
+            }
+            CollectionDecision::Delete(propagation) => {
                 self.delete(resource_client, &live, propagation).await?;
             }
-            Verdict::BreakCycle => {
+            CollectionDecision::BreakCycle => {
                 unblock(resource_client, uid, object_ref).await?;
                 let Some(live) = self::live(&resource_client.store, object_ref).await? else {
                     return Ok(Outcome::Done);
@@ -228,7 +230,7 @@ impl Actor {
             Some(found) => {
                 let waits = found.finalizers.iter().any(|finalizer| finalizer == FOREGROUND);
                 let terminating = found.deletion_timestamp.is_some();
-                if terminating && waits { OwnerState::Waiting } else { OwnerState::Solid }
+                if terminating && waits { OwnerState::Waiting } else { OwnerState::Present }
             }
         };
 
@@ -242,7 +244,7 @@ impl Actor {
             check_convertible(&self.client, resource, found.as_slice()).await?;
         }
 
-        if state != OwnerState::Solid && !resource.is_typed() {
+        if state != OwnerState::Present && !resource.is_typed() {
             // An APIService may just have moved this CRD version to an aggregated server, perhaps
             // through another replica.
             serving::catch_up(&served).await?;
@@ -340,7 +342,7 @@ impl Actor {
     }
 
     /// Emits an `OwnerRefInvalidNamespace` event for each owner.
-    pub(super) async fn report(&self, found: &MissingOwners, owners: &[Missing]) {
+    pub(super) async fn report(&self, found: &MissingOwners, owners: &[MissingOwner]) {
         let Ok(resource_client) = ResourceClient::find(&self.client, "", "events") else {
             return;
         };
@@ -365,7 +367,7 @@ impl Actor {
     }
 }
 
-fn event(found: &MissingOwners, owner: &Missing, now: &str, nanos: u128) -> Value {
+fn event(found: &MissingOwners, owner: &MissingOwner, now: &str, nanos: u128) -> Value {
     let metadata = &found.object["metadata"];
     let name = metadata["name"].as_str().unwrap_or_default();
     let namespace = if found.namespace.is_empty() { "default" } else { &found.namespace };

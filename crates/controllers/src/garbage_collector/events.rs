@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use openapi::resource::Verb;
 
-use super::graph::{Graph, Node, ObjectRef, Owner, Phase, Uid};
+use super::graph::{DeletionPhase, Graph, Node, ObjectRef, Owner, Uid};
 use crate::informer::InformerEvent;
 use registry::objects::{ObjectEntry, ObjectStore};
 
@@ -57,10 +57,10 @@ fn node(prefix: &Arc<str>, entry: &ObjectEntry) -> (Uid, Node) {
         },
         owners: owners.collect(),
         phase: match &metadata.deletion_timestamp {
-            None => Phase::Live,
-            Some(_) if has(ORPHAN) => Phase::Orphaning,
-            Some(_) if has(FOREGROUND) => Phase::Foreground,
-            Some(_) => Phase::Terminating,
+            None => DeletionPhase::Live,
+            Some(_) if has(ORPHAN) => DeletionPhase::Orphaning,
+            Some(_) if has(FOREGROUND) => DeletionPhase::Foreground,
+            Some(_) => DeletionPhase::Terminating,
         },
     };
     (metadata.uid.as_str().into(), node)

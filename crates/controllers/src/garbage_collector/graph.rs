@@ -29,7 +29,7 @@ pub(super) struct Owner {
 
 /// An object's deletion state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Phase {
+pub(super) enum DeletionPhase {
     /// Not being deleted.
     Live,
     /// Terminating, but not waiting for the collector.
@@ -45,7 +45,7 @@ pub(super) enum Phase {
 pub(super) struct Node {
     pub(super) object_ref: ObjectRef,
     pub(super) owners: Vec<Owner>,
-    pub(super) phase: Phase,
+    pub(super) phase: DeletionPhase,
 }
 
 /// Queued work for an object. The variants are in order of priority: `Orphan` and `Finish` come
@@ -114,7 +114,7 @@ impl Graph {
     pub(super) fn observe(&mut self, uid: &Uid, node: Node) {
         let old = self.nodes.remove(uid);
         let old_owners = old.as_ref().map(|old| old.owners.as_slice()).unwrap_or_default();
-        let old_phase = old.as_ref().map_or(Phase::Live, |old| old.phase);
+        let old_phase = old.as_ref().map_or(DeletionPhase::Live, |old| old.phase);
         let has_new_owners = old_owners != node.owners.as_slice();
 
         if has_new_owners || old_phase != node.phase {
@@ -205,14 +205,14 @@ impl Graph {
         self.nodes.get(uid).map(|node| node.object_ref.namespace.as_str())
     }
 
-    pub(super) fn phase_of(&self, uid: &Uid) -> Option<Phase> {
+    pub(super) fn phase_of(&self, uid: &Uid) -> Option<DeletionPhase> {
         self.nodes.get(uid).map(|node| node.phase)
     }
 
     /// Whether an object has an owner in foreground deletion.
     pub(super) fn has_waiting_owner(&self, uid: &Uid) -> bool {
         let owners = self.nodes.get(uid).map(|node| node.owners.as_slice()).unwrap_or_default();
-        owners.iter().any(|owner| self.phase_of(&owner.uid) == Some(Phase::Foreground))
+        owners.iter().any(|owner| self.phase_of(&owner.uid) == Some(DeletionPhase::Foreground))
     }
 
     /// The owners of an object that are in the graph.
@@ -243,7 +243,11 @@ impl Graph {
                 let deleted = owners.iter().filter_map(|owner| self.deleted.get(&owner.uid));
                 let object_ref = object_ref.clone();
                 let deleted_owners = deleted.cloned().collect();
-                Some(Job::Check { object_ref, dependents: self.below(uid), deleted_owners })
+                Some(Job::Check {
+                    object_ref,
+                    dependents: self.dependents_state(uid),
+                    deleted_owners,
+                })
             }
             Task::Finish(uid) => self.finish(uid),
             Task::Orphan(uid) => {
@@ -260,7 +264,7 @@ impl Graph {
     /// The `Finish` job of an owner, or `None` if a dependent still blocks its deletion. This runs
     /// after every change of a dependent, so it stops at the first dependent that blocks.
     fn finish(&self, uid: &Uid) -> Option<Job> {
-        let node = self.nodes.get(uid).filter(|node| node.phase == Phase::Foreground)?;
+        let node = self.nodes.get(uid).filter(|node| node.phase == DeletionPhase::Foreground)?;
         self.is_unblocked(uid, uid).then(|| Job::Finish { object_ref: node.object_ref.clone() })
     }
 
@@ -278,20 +282,21 @@ impl Graph {
             if uid == target {
                 return true;
             }
-            let waits = self.nodes.get(uid).is_some_and(|node| node.phase == Phase::Foreground);
+            let waits =
+                self.nodes.get(uid).is_some_and(|node| node.phase == DeletionPhase::Foreground);
             if !waits || visited.len() > CYCLE_SEARCH_MAX {
                 continue;
             }
             if self.waiting.contains(uid, target) {
                 return true;
             }
-            let below = self.waiting.of(uid).take(CYCLE_SEARCH_MAX);
-            next.extend(below.filter(|uid| visited.insert(uid)));
+            let waiting = self.waiting.of(uid).take(CYCLE_SEARCH_MAX);
+            next.extend(waiting.filter(|uid| visited.insert(uid)));
         }
         false
     }
 
-    pub(super) fn below(&self, uid: &Uid) -> Dependents {
+    pub(super) fn dependents_state(&self, uid: &Uid) -> Dependents {
         match (self.waiting.has(uid), self.dependents.has(uid)) {
             (true, _) => Dependents::Waiting,
             (false, true) => Dependents::Some,
@@ -306,13 +311,13 @@ impl Graph {
         self.dependents.of(uid).filter_map(|uid| self.nodes.get_key_value(uid))
     }
 
-    fn enter(&mut self, uid: &Uid, phase: Phase) {
+    fn enter(&mut self, uid: &Uid, phase: DeletionPhase) {
         match phase {
-            Phase::Live | Phase::Terminating => {}
-            Phase::Orphaning => {
+            DeletionPhase::Live | DeletionPhase::Terminating => {}
+            DeletionPhase::Orphaning => {
                 self.tasks.insert(Task::Orphan(Arc::clone(uid)));
             }
-            Phase::Foreground => {
+            DeletionPhase::Foreground => {
                 self.check_dependents(uid);
                 self.tasks.insert(Task::Finish(Arc::clone(uid)));
             }
@@ -325,7 +330,7 @@ impl Graph {
 
     /// Requeues an owner in foreground deletion: a change of a dependent may unblock it.
     fn requeue_owner(&mut self, uid: &Uid) {
-        if self.nodes.get(uid).is_some_and(|owner| owner.phase == Phase::Foreground) {
+        if self.nodes.get(uid).is_some_and(|owner| owner.phase == DeletionPhase::Foreground) {
             self.tasks.insert(Task::Finish(Arc::clone(uid)));
         }
     }
@@ -336,7 +341,7 @@ impl Graph {
             if owner.blocks {
                 self.blocking.insert(&owner.uid, uid);
             }
-            if node.phase == Phase::Foreground {
+            if node.phase == DeletionPhase::Foreground {
                 self.waiting.insert(&owner.uid, uid);
             }
         }

@@ -31,7 +31,7 @@ use tokio::time::{Instant, MissedTickBehavior};
 use self::act::{Actor, Outcome, StoresByPrefix};
 use self::graph::{Graph, Job, Task};
 use self::lanes::Lanes;
-use self::remote_pass::{Pass, Surveys};
+use self::remote_pass::{PassResult, Surveys};
 use crate::Client;
 use crate::informer::{Informer, InformerEvent};
 use crate::runtime::IN_FLIGHT_MAX;
@@ -64,7 +64,7 @@ struct Collector {
     /// The back-offs of failed tasks. When a back-off ends, the task returns to the graph's queue.
     failed: WorkQueue<Task>,
     /// What each task has found out about its dependents on aggregated API servers.
-    passes: BTreeMap<Task, Pass>,
+    passes: BTreeMap<Task, PassResult>,
     surveys: Surveys,
     /// The tasks to repeat every `RECHECK`, because no event may report a change of their owners.
     undecided: BTreeSet<Task>,
@@ -123,9 +123,9 @@ impl Collector {
             while let Some(event) = self.informer.next_ready() {
                 self.handle_event(event);
             }
-            let came = self.informer.catch_up();
-            if !came.is_empty() {
-                for event in came {
+            let lists = self.informer.catch_up();
+            if !lists.is_empty() {
+                for event in lists {
                     self.handle_event(event);
                 }
                 self.recheck();
@@ -190,8 +190,8 @@ impl Collector {
         };
 
         let paced: Arc<str> = format!("{} in {}", object_ref.prefix, object_ref.namespace).into();
-        let converted_owner = self.converted_owner(&task);
-        let lane = match converted_owner.as_ref().or(delayed.map(|it| &it.prefix)) {
+        let owner_conversion_lane = self.owner_conversion_lane(&task);
+        let lane = match owner_conversion_lane.as_ref().or(delayed.map(|it| &it.prefix)) {
             Some(prefix) => Some((prefix, IN_FLIGHT_MAX)),
             None => self.lanes.is_open(&paced).then_some((&paced, CONCURRENCY.get())),
         };
@@ -223,7 +223,7 @@ impl Collector {
     }
 
     /// The lane of a check that may wait for the conversion webhook of an owner.
-    fn converted_owner(&self, task: &Task) -> Option<Arc<str>> {
+    fn owner_conversion_lane(&self, task: &Task) -> Option<Arc<str>> {
         let Task::Check(uid) = task else { return None };
         let owner = self.graph.owners_of(uid).find(|owner| {
             self.informer.store(&owner.prefix).is_some_and(|it| it.resource.reviewed.is_some())
@@ -275,7 +275,7 @@ impl Collector {
             Outcome::NeedsSurvey => self.queue_for_survey(task),
             Outcome::Listed(objects) => self.continue_pass(task, &objects),
             Outcome::Passed(pass) => {
-                if matches!(pass, Pass::Held) {
+                if matches!(pass, PassResult::Held) {
                     self.failed.fail(&task, Instant::now(), BACK_OFF_MAX);
                 } else {
                     self.graph.requeue(task.clone());
@@ -297,7 +297,7 @@ impl Collector {
                 self.undecided.insert(task);
             }
             Outcome::OwnersMissing(found) => {
-                let elsewhere = |owner: &&act::Missing| {
+                let elsewhere = |owner: &&act::MissingOwner| {
                     let at = self.graph.namespace_of(&owner.uid);
                     at.is_some_and(|namespace| {
                         !namespace.is_empty() && namespace != found.namespace

@@ -15,20 +15,20 @@ use serde_json::{Value, json};
 
 use super::act::{Actor, propagation_of};
 use super::events::{FOREGROUND, ORPHAN};
-use super::graph::{Dependents, Graph, Phase, Uid};
+use super::graph::{DeletionPhase, Dependents, Graph, Uid};
 use super::remote_lists::RemoteObject;
-use super::verdict::{Candidate, OwnerState, Verdict, judge};
+use super::verdict::{Candidate, CollectionDecision, OwnerState, judge};
 use crate::{Client, authorization};
 
 /// What to do with one dependent.
-pub(super) struct Step {
+pub(super) struct DependentStep {
     object: RemoteObject,
-    action: Action,
+    action: DependentAction,
     /// Whether the owner must keep waiting, regardless of the action's result.
     holds: bool,
 }
 
-enum Action {
+enum DependentAction {
     Wait,
     Release(Uid),
     Judge(Dependents),
@@ -63,7 +63,7 @@ pub(super) fn owners_of(objects: &[RemoteObject]) -> BTreeSet<Uid> {
 
 /// Plans the steps for the dependents of `root`. It recurses into dependents that are terminating
 /// with the `orphan` or `foregroundDeletion` finalizer themselves.
-pub(super) fn plan(graph: &Graph, root: &Uid, objects: &[RemoteObject]) -> Vec<Step> {
+pub(super) fn plan(graph: &Graph, root: &Uid, objects: &[RemoteObject]) -> Vec<DependentStep> {
     let mut by_owner = BTreeMap::<&str, Vec<(&RemoteObject, bool)>>::new();
     for object in objects {
         for reference in references(object) {
@@ -73,8 +73,8 @@ pub(super) fn plan(graph: &Graph, root: &Uid, objects: &[RemoteObject]) -> Vec<S
     }
 
     let mut owners = match graph.phase_of(root) {
-        Some(Phase::Foreground) => vec![(Uid::clone(root), FOREGROUND)],
-        Some(Phase::Orphaning) => vec![(Uid::clone(root), ORPHAN)],
+        Some(DeletionPhase::Foreground) => vec![(Uid::clone(root), FOREGROUND)],
+        Some(DeletionPhase::Orphaning) => vec![(Uid::clone(root), ORPHAN)],
         _ => Vec::new(),
     };
 
@@ -84,11 +84,12 @@ pub(super) fn plan(graph: &Graph, root: &Uid, objects: &[RemoteObject]) -> Vec<S
         for &(object, blocks) in by_owner.get(&*owner).into_iter().flatten() {
             let uid = Uid::from(metadata::text(&object.value, "uid"));
             let below = by_owner.get(&*uid).map(Vec::as_slice).unwrap_or_default();
-            let is_leaf = below.is_empty() && graph.below(&uid) == Dependents::None;
+            let is_leaf = below.is_empty() && graph.dependents_state(&uid) == Dependents::None;
             let (action, holds) = if finalizer == ORPHAN {
-                (Action::Release(Uid::clone(&owner)), true)
+                (DependentAction::Release(Uid::clone(&owner)), true)
             } else if !metadata::is_being_deleted(&object.value) {
-                (Action::Judge(if is_leaf { Dependents::None } else { Dependents::Some }), blocks)
+                let dependents = if is_leaf { Dependents::None } else { Dependents::Some };
+                (DependentAction::Judge(dependents), blocks)
             } else if let Some(own) = collectors_finalizer(&object.value) {
                 let is_free = is_leaf
                     || (own == FOREGROUND
@@ -97,13 +98,18 @@ pub(super) fn plan(graph: &Graph, root: &Uid, objects: &[RemoteObject]) -> Vec<S
                 if visited.insert(Uid::clone(&uid)) {
                     owners.push((uid, own));
                 }
+                let action = if is_free {
+                    DependentAction::RemoveFinalizer(own)
+                } else {
+                    DependentAction::Wait
+                };
                 // The owner must wait. Once it is gone, nothing would remove the dependent's
                 // finalizer.
-                (if is_free { Action::RemoveFinalizer(own) } else { Action::Wait }, true)
+                (action, true)
             } else {
-                (Action::Wait, blocks)
+                (DependentAction::Wait, blocks)
             };
-            steps.push(Step { object: object.clone(), action, holds });
+            steps.push(DependentStep { object: object.clone(), action, holds });
         }
     }
 
@@ -121,11 +127,11 @@ fn collectors_finalizer(object: &Value) -> Option<&'static str> {
 }
 
 /// Performs the steps, and returns whether the owner must keep waiting.
-pub(super) async fn perform(actor: &Actor, steps: Vec<Step>) -> bool {
+pub(super) async fn perform(actor: &Actor, steps: Vec<DependentStep>) -> bool {
     let mut is_held = false;
     for step in steps {
         let source = &step.object.source;
-        let is_unfinished = Box::pin(take(actor, &step)).await.unwrap_or_else(|error| {
+        let is_unfinished = Box::pin(perform_step(actor, &step)).await.unwrap_or_else(|error| {
             let object = metadata::text(&step.object.value, "name");
             if actor.remote_lists.log_limit.admit(&source.plural).is_some() {
                 tracing::warn!(%error, resource = source.plural, object, "an aggregated dependent stays");
@@ -138,7 +144,7 @@ pub(super) async fn perform(actor: &Actor, steps: Vec<Step>) -> bool {
 }
 
 /// Performs one step, and returns whether the dependent needs another.
-async fn take(actor: &Actor, step: &Step) -> Result<bool, StepError> {
+async fn perform_step(actor: &Actor, step: &DependentStep) -> Result<bool, StepError> {
     let client = &actor.client;
     let object = &step.object;
     // A server that returns 429 will answer later, so the owner waits even for a dependent without
@@ -152,30 +158,33 @@ async fn take(actor: &Actor, step: &Step) -> Result<bool, StepError> {
 
     let mut finalizers = metadata::finalizers(&object.value);
     let verdict = match &step.action {
-        Action::Wait => Verdict::Keep,
-        Action::Release(owner) => Verdict::Release(vec![Uid::clone(owner)]),
-        Action::Judge(dependents) => {
+        DependentAction::Wait => CollectionDecision::Keep,
+        DependentAction::Release(owner) => CollectionDecision::Release(vec![Uid::clone(owner)]),
+        DependentAction::Judge(dependents) => {
             let propagation = propagation_of(&finalizers);
             let candidate =
                 Candidate { is_terminating: false, propagation, dependents: *dependents };
             judge(candidate, &owner_states(actor, object).await?)
         }
-        Action::RemoveFinalizer(finalizer) => {
+        DependentAction::RemoveFinalizer(finalizer) => {
             finalizers.retain(|it| it != finalizer);
-            replace(client, object, "finalizers", json!(finalizers)).await?;
+            patch_metadata_field(client, object, "finalizers", json!(finalizers)).await?;
             return Ok(false);
         }
     };
 
     match verdict {
-        Verdict::Keep | Verdict::Recheck | Verdict::Survey | Verdict::BreakCycle => Ok(false),
-        Verdict::Release(owners) => {
+        CollectionDecision::Keep
+        | CollectionDecision::Recheck
+        | CollectionDecision::Survey
+        | CollectionDecision::BreakCycle => Ok(false),
+        CollectionDecision::Release(owners) => {
             let mut kept = references(object).to_vec();
             kept.retain(|it| !owners.contains(&Uid::from(it.text("uid"))));
-            replace(client, object, "ownerReferences", Value::Array(kept)).await?;
+            patch_metadata_field(client, object, "ownerReferences", Value::Array(kept)).await?;
             Ok(false)
         }
-        Verdict::Delete(propagation) => {
+        CollectionDecision::Delete(propagation) => {
             authorize(client, "delete", object).await?;
             let remote = object.source.at(client, metadata::text(&object.value, "namespace"));
             remote.delete(&object.source.plural, &object.value, json!(propagation)).await?;
@@ -206,7 +215,7 @@ async fn owner_states(
     Ok(states)
 }
 
-async fn replace(
+async fn patch_metadata_field(
     client: &Client,
     object: &RemoteObject,
     field: &str,

@@ -40,7 +40,7 @@ const FAILING_SERVER_WAIT: Duration = Duration::from_secs(10);
 const BUSY_SERVER_WAIT: Duration = Duration::from_secs(30);
 
 /// A resource on an aggregated API server that Kubernetes' collector would watch.
-pub(super) struct Source {
+pub(super) struct RemoteResource {
     pub(super) api_service: String,
     pub(super) plural: String,
     remote: Arc<Remote>,
@@ -48,7 +48,7 @@ pub(super) struct Source {
     id: (String, String),
 }
 
-impl Source {
+impl RemoteResource {
     pub(super) fn at<'a>(&'a self, client: &'a Client, namespace: &'a str) -> RemoteNamespace<'a> {
         at(client, &self.remote, namespace)
     }
@@ -65,7 +65,7 @@ fn at<'a>(client: &'a Client, remote: &'a Remote, name: &'a str) -> RemoteNamesp
 /// An object on an aggregated API server.
 #[derive(Clone)]
 pub(super) struct RemoteObject {
-    pub(super) source: Arc<Source>,
+    pub(super) source: Arc<RemoteResource>,
     pub(super) value: Value,
     /// Whether the object is known only from an earlier list or a watch, because the latest list
     /// failed.
@@ -75,14 +75,14 @@ pub(super) struct RemoteObject {
 }
 
 impl RemoteObject {
-    fn new(source: &Arc<Source>, value: Value) -> Self {
+    fn new(source: &Arc<RemoteResource>, value: Value) -> Self {
         Self { source: Arc::clone(source), value, is_unreachable: false, is_throttled: false }
     }
 }
 
 #[derive(Default)]
 struct Discovered {
-    sources: Vec<Arc<Source>>,
+    sources: Vec<Arc<RemoteResource>>,
     /// The APIServices whose resources are not known now.
     unavailable: BTreeSet<String>,
     /// Whether one of the `unavailable` APIServices still has `Available=True` in its stored
@@ -167,7 +167,12 @@ impl RemoteLists {
                 {
                     let api_service = name.clone();
                     let remote = Arc::clone(remote);
-                    found.sources.push(Arc::new(Source { api_service, plural, remote, id }));
+                    found.sources.push(Arc::new(RemoteResource {
+                        api_service,
+                        plural,
+                        remote,
+                        id,
+                    }));
                 }
             }
         }
@@ -236,7 +241,7 @@ impl RemoteLists {
         }
     }
 
-    async fn watch_all(&self, sources: Vec<Arc<Source>>) -> Infallible {
+    async fn watch_all(&self, sources: Vec<Arc<RemoteResource>>) -> Infallible {
         let mut watches = Vec::new();
         for source in &sources {
             watches.push(self.watch(source));
@@ -246,7 +251,7 @@ impl RemoteLists {
     }
 
     /// Records the dependents that appear between two lists, in case the second list fails.
-    async fn watch(&self, source: &Arc<Source>) -> Infallible {
+    async fn watch(&self, source: &Arc<RemoteResource>) -> Infallible {
         let mut pause = RETRY;
         loop {
             if let Err(error) = self.watch_once(source).await {
@@ -259,7 +264,7 @@ impl RemoteLists {
 
     /// Opens a watch in place of the former one, and waits for its end. The watch stays open if
     /// this future is dropped.
-    async fn watch_once(&self, source: &Arc<Source>) -> Result<(), ContentError> {
+    async fn watch_once(&self, source: &Arc<RemoteResource>) -> Result<(), ContentError> {
         let watched = Arc::clone(&self.histories.lock().entry(source.key()).or_default().watched);
         let shared_source = Arc::clone(source);
         let record = move |value| record_watched(&watched, &shared_source, value);
@@ -346,10 +351,10 @@ impl RemoteLists {
 
     async fn list_with_retries(
         &self,
-        source: &Source,
+        source: &RemoteResource,
         namespace: &str,
     ) -> Result<Vec<Value>, ListError> {
-        let Source { api_service, plural, .. } = source;
+        let RemoteResource { api_service, plural, .. } = source;
         let began = Instant::now();
         let mut longest_wait = Duration::ZERO;
         let mut limit = DELETION_TIMEOUT;
@@ -379,14 +384,14 @@ impl RemoteLists {
 
     /// Whether the resource's APIService still exists. A terminating APIService does not count,
     /// because its own deletion must not wait for its server.
-    fn is_registered(&self, source: &Source) -> bool {
+    fn is_registered(&self, source: &RemoteResource) -> bool {
         let served = self.client.served();
         preferred::aggregated_versions(&served).iter().any(|(name, api_service)| {
             *name == source.api_service && !metadata::is_being_deleted(api_service)
         })
     }
 
-    fn end_outage(&self, source: &Source) {
+    fn end_outage(&self, source: &RemoteResource) {
         let mut histories = self.histories.lock();
         let history = histories.entry(source.key()).or_default();
         history.has_succeeded = true;
@@ -398,7 +403,7 @@ impl RemoteLists {
     /// for the deletion's previous error, and is a lower bound.
     fn wait_after(
         &self,
-        source: &Source,
+        source: &RemoteResource,
         error: &ListError,
         elapsed: Duration,
         earlier_wait: Duration,
@@ -443,7 +448,7 @@ impl RemoteLists {
 
     async fn list_once(
         &self,
-        source: &Source,
+        source: &RemoteResource,
         namespace: &str,
         limit: Duration,
     ) -> Result<Vec<Value>, ListError> {
@@ -480,7 +485,7 @@ impl RemoteLists {
     }
 }
 
-fn record_watched(watched: &WatchedObjects, source: &Arc<Source>, value: Value) {
+fn record_watched(watched: &WatchedObjects, source: &Arc<RemoteResource>, value: Value) {
     let uid = metadata::text(&value, "uid").to_owned();
     if value.member("metadata").items("ownerReferences").is_empty() {
         watched.lock().remove(&uid);

@@ -29,7 +29,7 @@ const CALLS_MAX: usize = 4;
 const UNWANTED_AFTER: Duration = RECHECK.saturating_mul(3);
 
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
-struct Owner {
+struct OwnerKey {
     kind: String,
     /// The dependent's namespace.
     namespace: String,
@@ -37,14 +37,14 @@ struct Owner {
     uid: String,
 }
 
-impl Owner {
+impl OwnerKey {
     fn new(reference: &OwnerReference, namespace: &str) -> Self {
         let OwnerReference { kind, name, uid, .. } = reference.clone();
         Self { kind, namespace: namespace.to_owned(), name, uid }
     }
 }
 
-struct Known {
+struct PolledOwner {
     state: OwnerState,
     wanted_at: Instant,
 }
@@ -52,7 +52,7 @@ struct Known {
 pub(super) struct RemoteOwners {
     client: Client,
     /// The polled owners, by APIService name. One polling task runs for each APIService.
-    servers: Mutex<BTreeMap<String, BTreeMap<Owner, Known>>>,
+    servers: Mutex<BTreeMap<String, BTreeMap<OwnerKey, PolledOwner>>>,
     /// The owners whose state has changed, so that their dependents must be checked again.
     changed: Mutex<BTreeSet<Uid>>,
     has_changed: Notify,
@@ -81,14 +81,14 @@ impl RemoteOwners {
         reference: &OwnerReference,
         namespace: &str,
     ) -> OwnerState {
-        let owner = Owner::new(reference, namespace);
+        let owner = OwnerKey::new(reference, namespace);
         let mut servers = self.servers.lock();
         let owners = servers.entry(api_service).or_insert_with_key(|api_service| {
             self.client.spawn(Arc::clone(self).poll(api_service.clone()));
             BTreeMap::new()
         });
         let state = owners.get(&owner).map_or(OwnerState::Aggregated, |known| known.state);
-        owners.insert(owner, Known { state, wanted_at: Instant::now() });
+        owners.insert(owner, PolledOwner { state, wanted_at: Instant::now() });
         state
     }
 
@@ -100,7 +100,7 @@ impl RemoteOwners {
         reference: &OwnerReference,
         namespace: &str,
     ) -> OwnerState {
-        self.read(api_service, &Owner::new(reference, namespace))
+        self.read(api_service, &OwnerKey::new(reference, namespace))
             .await
             .unwrap_or(OwnerState::Unknown)
     }
@@ -118,7 +118,7 @@ impl RemoteOwners {
 
     /// Drops the owners that no job asks for any more, and returns the rest. `None` means that no
     /// owner is left, and ends the polling task.
-    fn wanted(&self, api_service: &str) -> Option<Vec<Owner>> {
+    fn wanted(&self, api_service: &str) -> Option<Vec<OwnerKey>> {
         let mut servers = self.servers.lock();
         let owners = servers.get_mut(api_service)?;
         owners.retain(|_, known| known.wanted_at.elapsed() < UNWANTED_AFTER);
@@ -129,7 +129,7 @@ impl RemoteOwners {
         Some(owners.keys().cloned().collect())
     }
 
-    async fn refresh(&self, api_service: &str, owner: Owner) {
+    async fn refresh(&self, api_service: &str, owner: OwnerKey) {
         let state = self.read(api_service, &owner).await.unwrap_or(OwnerState::Aggregated);
         let mut servers = self.servers.lock();
         let known = servers.get_mut(api_service).and_then(|owners| owners.get_mut(&owner));
@@ -140,7 +140,7 @@ impl RemoteOwners {
         }
     }
 
-    async fn read(&self, api_service: &str, owner: &Owner) -> Option<OwnerState> {
+    async fn read(&self, api_service: &str, owner: &OwnerKey) -> Option<OwnerState> {
         let aggregator = self.client.aggregator.as_ref()?;
         let (plural, is_namespaced) =
             resource_of_kind(aggregator, api_service, &|kind| kind == owner.kind)?;

@@ -22,7 +22,7 @@ use crate::preferred::aggregated_versions;
 use crate::runtime::IN_FLIGHT_MAX;
 
 /// The result of a task's survey or last pass.
-pub(super) enum Pass {
+pub(super) enum PassResult {
     /// The owner still waits for aggregated dependents, and needs another pass.
     Held,
     /// The job may run once.
@@ -68,13 +68,13 @@ impl Collector {
 
         let namespace = self.graph.namespace_of(uid)?.to_owned();
         match self.passes.get(task) {
-            Some(Pass::Clear { has_dependents }) => {
+            Some(PassResult::Clear { has_dependents }) => {
                 if *has_dependents && let Job::Check { dependents, .. } = &mut job {
                     *dependents = Dependents::Some;
                 }
                 return Some(job);
             }
-            Some(Pass::Held) => {}
+            Some(PassResult::Held) => {}
             None => {
                 self.queue_for_survey(task.clone());
                 return None;
@@ -120,7 +120,8 @@ impl Collector {
             }
             let has_dependents = owners.contains(task.uid());
             let is_held = has_dependents && !matches!(task, Task::Check(_));
-            let pass = if is_held { Pass::Held } else { Pass::Clear { has_dependents } };
+            let pass =
+                if is_held { PassResult::Held } else { PassResult::Clear { has_dependents } };
             self.passes.insert(task.clone(), pass);
             self.graph.requeue(task);
         }
@@ -132,7 +133,11 @@ impl Collector {
         let actor = Arc::clone(&self.actor);
         self.running.push(Box::pin(async move {
             let is_held = perform(&actor, steps).await;
-            let pass = if is_held { Pass::Held } else { Pass::Clear { has_dependents: false } };
+            let pass = if is_held {
+                PassResult::Held
+            } else {
+                PassResult::Clear { has_dependents: false }
+            };
             (task, Outcome::Passed(pass))
         }));
     }

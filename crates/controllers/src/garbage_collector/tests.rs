@@ -5,15 +5,15 @@ use std::sync::Arc;
 
 use proptest::prelude::*;
 
-use super::graph::{Graph, Job, Node, ObjectRef, Owner, Phase, Task, Uid};
-use super::verdict::{Candidate, OwnerState, Verdict, judge};
+use super::graph::{DeletionPhase, Graph, Job, Node, ObjectRef, Owner, Task, Uid};
+use super::verdict::{Candidate, CollectionDecision, OwnerState, judge};
 use registry::options::Propagation;
 
 /// More steps than any of these clusters needs.
 const STEPS_MAX: usize = 10_000;
 
 #[derive(Default)]
-struct Cluster {
+struct ModelCluster {
     objects: BTreeMap<Uid, Node>,
     graph: Graph,
 }
@@ -22,13 +22,13 @@ fn uid(name: &str) -> Uid {
     name.into()
 }
 
-impl Cluster {
+impl ModelCluster {
     fn add(&mut self, name: &str, owners: &[(&str, bool)]) {
         let object_ref =
             ObjectRef { prefix: "/k/".into(), namespace: "n".to_owned(), name: name.to_owned() };
         let owners =
             owners.iter().map(|(owner, blocks)| Owner { uid: uid(owner), blocks: *blocks });
-        let node = Node { object_ref, owners: owners.collect(), phase: Phase::Live };
+        let node = Node { object_ref, owners: owners.collect(), phase: DeletionPhase::Live };
         self.put(&uid(name), node);
     }
 
@@ -41,10 +41,10 @@ impl Cluster {
         let Some(node) = self.objects.get(uid) else { return };
         let phase = match propagation {
             Propagation::Background => return self.remove(&Arc::clone(uid)),
-            Propagation::Foreground => Phase::Foreground,
-            Propagation::Orphan => Phase::Orphaning,
+            Propagation::Foreground => DeletionPhase::Foreground,
+            Propagation::Orphan => DeletionPhase::Orphaning,
         };
-        if node.phase == Phase::Live {
+        if node.phase == DeletionPhase::Live {
             self.put(&Arc::clone(uid), Node { phase, ..node.clone() });
         }
     }
@@ -89,15 +89,17 @@ impl Cluster {
                     .iter()
                     .map(|owner| (Arc::clone(&owner.uid), self.state(&owner.uid)))
                     .collect();
-                let is_terminating = node.phase != Phase::Live;
+                let is_terminating = node.phase != DeletionPhase::Live;
                 let propagation = Propagation::Background;
                 match judge(Candidate { is_terminating, propagation, dependents }, &owners) {
-                    Verdict::Keep | Verdict::Recheck | Verdict::Survey => {}
-                    Verdict::Release(gone) => {
+                    CollectionDecision::Keep
+                    | CollectionDecision::Recheck
+                    | CollectionDecision::Survey => {}
+                    CollectionDecision::Release(gone) => {
                         self.change_owners(uid, |owners| owners.retain(|o| !gone.contains(&o.uid)));
                     }
-                    Verdict::Delete(propagation) => self.delete(uid, propagation),
-                    Verdict::BreakCycle => {
+                    CollectionDecision::Delete(propagation) => self.delete(uid, propagation),
+                    CollectionDecision::BreakCycle => {
                         self.change_owners(uid, |owners| {
                             for owner in owners {
                                 owner.blocks = false;
@@ -113,8 +115,8 @@ impl Cluster {
     fn state(&self, uid: &Uid) -> OwnerState {
         match self.objects.get(uid).map(|node| node.phase) {
             None => OwnerState::Absent,
-            Some(Phase::Foreground) => OwnerState::Waiting,
-            Some(_) => OwnerState::Solid,
+            Some(DeletionPhase::Foreground) => OwnerState::Waiting,
+            Some(_) => OwnerState::Present,
         }
     }
 
@@ -125,7 +127,7 @@ impl Cluster {
 
 #[test]
 fn background_deletion_cascades() {
-    let mut cluster = Cluster::default();
+    let mut cluster = ModelCluster::default();
     cluster.add("owner", &[]);
     cluster.add("child", &[("owner", false)]);
     cluster.add("grandchild", &[("child", true)]);
@@ -139,11 +141,11 @@ fn background_deletion_cascades() {
 
 #[test]
 fn foreground_deletion_removes_the_owner_last() {
-    let mut cluster = Cluster::default();
+    let mut cluster = ModelCluster::default();
     cluster.add("owner", &[]);
     cluster.add("child", &[("owner", true)]);
     cluster.settle();
-    cluster.objects.get_mut(&uid("child")).unwrap().phase = Phase::Terminating;
+    cluster.objects.get_mut(&uid("child")).unwrap().phase = DeletionPhase::Terminating;
     let terminating = cluster.objects[&uid("child")].clone();
     cluster.put(&uid("child"), terminating);
     cluster.delete(&uid("owner"), Propagation::Foreground);
@@ -156,7 +158,7 @@ fn foreground_deletion_removes_the_owner_last() {
 
 #[test]
 fn orphans_stay_and_lose_the_owner_reference() {
-    let mut cluster = Cluster::default();
+    let mut cluster = ModelCluster::default();
     cluster.add("owner", &[]);
     cluster.add("child", &[("owner", true)]);
     cluster.delete(&uid("owner"), Propagation::Orphan);
@@ -167,7 +169,7 @@ fn orphans_stay_and_lose_the_owner_reference() {
 
 #[test]
 fn foreground_deletion_breaks_a_cycle() {
-    let mut cluster = Cluster::default();
+    let mut cluster = ModelCluster::default();
     cluster.add("a", &[("c", true)]);
     cluster.add("b", &[("a", true)]);
     cluster.add("c", &[("b", true)]);
@@ -180,7 +182,7 @@ fn foreground_deletion_breaks_a_cycle() {
 
 #[test]
 fn cycle_deleted_all_at_once_does_not_deadlock() {
-    let mut cluster = Cluster::default();
+    let mut cluster = ModelCluster::default();
     cluster.add("a", &[("b", true), ("a", true)]);
     cluster.add("b", &[("a", true)]);
     for name in ["a", "b"] {
@@ -192,7 +194,7 @@ fn cycle_deleted_all_at_once_does_not_deadlock() {
 
 #[test]
 fn dependent_with_another_owner_loses_only_the_reference() {
-    let mut cluster = Cluster::default();
+    let mut cluster = ModelCluster::default();
     cluster.add("waits", &[]);
     cluster.add("stays", &[]);
     cluster.add("child", &[("waits", true), ("stays", true)]);
@@ -204,7 +206,7 @@ fn dependent_with_another_owner_loses_only_the_reference() {
 
 #[test]
 fn relist_catches_missed_deletions() {
-    let mut cluster = Cluster::default();
+    let mut cluster = ModelCluster::default();
     cluster.add("owner", &[]);
     cluster.add("child", &[("owner", false)]);
     cluster.settle();
@@ -217,7 +219,7 @@ fn relist_catches_missed_deletions() {
 
 #[test]
 fn unobserved_owners_are_detected() {
-    let mut cluster = Cluster::default();
+    let mut cluster = ModelCluster::default();
     cluster.add("child", &[("owner", false)]);
     assert!(cluster.graph.has_unseen_owner(&uid("child")));
     cluster.add("owner", &[]);
@@ -227,7 +229,7 @@ fn unobserved_owners_are_detected() {
 
 #[test]
 fn task_in_flight_is_not_started_again() {
-    let mut cluster = Cluster::default();
+    let mut cluster = ModelCluster::default();
     cluster.add("child", &[("owner", false)]);
     let (task, _) = cluster.graph.next(&BTreeSet::new()).unwrap();
     cluster.graph.requeue(task.clone());
@@ -249,7 +251,7 @@ proptest! {
         references in prop::collection::vec((0..12_u8, 0..14_u8, any::<bool>()), 0..30),
         deletions in prop::collection::vec((0..12_u8, propagation(), any::<bool>()), 0..8),
     ) {
-        let mut cluster = Cluster::default();
+        let mut cluster = ModelCluster::default();
         for object in 0..12_u8 {
             let owners = references.iter().filter(|(of, _, _)| *of == object);
             let owners: Vec<_> = owners.map(|(_, to, blocks)| (to.to_string(), *blocks)).collect();
@@ -267,9 +269,9 @@ proptest! {
         cluster.settle();
 
         for (name, node) in &cluster.objects {
-            prop_assert_eq!(node.phase, Phase::Live, "{} waits for ever", name);
+            prop_assert_eq!(node.phase, DeletionPhase::Live, "{} waits for ever", name);
             for owner in &node.owners {
-                prop_assert_eq!(cluster.state(&owner.uid), OwnerState::Solid, "{}", name);
+                prop_assert_eq!(cluster.state(&owner.uid), OwnerState::Present, "{}", name);
             }
         }
     }
@@ -280,7 +282,7 @@ proptest! {
         deleted in 0..10_u8,
         propagation in propagation(),
     ) {
-        let mut cluster = Cluster::default();
+        let mut cluster = ModelCluster::default();
         for object in 0..10_u8 {
             // Owners are older, so that there are no cycles.
             let owners = references.iter().filter(|(of, to)| *of == object && to < of);
@@ -308,7 +310,7 @@ proptest! {
 fn deletion_visits_each_dependent_a_few_times() {
     const CHILDREN: usize = 300;
     for propagation in [Propagation::Foreground, Propagation::Background, Propagation::Orphan] {
-        let mut cluster = Cluster::default();
+        let mut cluster = ModelCluster::default();
         cluster.add("owner", &[]);
         for number in 0..CHILDREN {
             let child = format!("child-{number}");
@@ -329,7 +331,7 @@ fn deletion_visits_each_dependent_a_few_times() {
 fn each_propagation_reaches_all_of_thousands_of_dependents() {
     const CHILDREN: usize = 2_100;
     for propagation in [Propagation::Foreground, Propagation::Background, Propagation::Orphan] {
-        let mut cluster = Cluster::default();
+        let mut cluster = ModelCluster::default();
         cluster.add("owner", &[]);
         for number in 0..CHILDREN {
             cluster.add(&format!("child-{number}"), &[("owner", true)]);

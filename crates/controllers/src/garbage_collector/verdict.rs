@@ -7,7 +7,7 @@ use registry::options::Propagation;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum OwnerState {
     /// The owner exists and is not in foreground deletion.
-    Solid,
+    Present,
     /// The owner is in foreground deletion.
     Waiting,
     /// No object has that name and uid.
@@ -36,7 +36,7 @@ pub(super) struct Candidate {
 
 /// What to do with the object.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Verdict {
+pub(super) enum CollectionDecision {
     /// Leave the object as it is.
     Keep,
     /// Check again later.
@@ -53,41 +53,42 @@ pub(super) enum Verdict {
 }
 
 /// Decides what to do with an object, given the state of each of its owners.
-pub(super) fn judge(candidate: Candidate, owners: &[(Uid, OwnerState)]) -> Verdict {
+pub(super) fn judge(candidate: Candidate, owners: &[(Uid, OwnerState)]) -> CollectionDecision {
     let any = |state| owners.iter().any(|(_, found)| *found == state);
     if candidate.is_terminating || owners.is_empty() || any(OwnerState::Unresolvable) {
-        return Verdict::Keep;
+        return CollectionDecision::Keep;
     }
 
     if any(OwnerState::Unknown) {
-        return Verdict::Recheck;
+        return CollectionDecision::Recheck;
     }
 
-    let remains = |state: &OwnerState| matches!(state, OwnerState::Solid | OwnerState::Aggregated);
+    let remains =
+        |state: &OwnerState| matches!(state, OwnerState::Present | OwnerState::Aggregated);
     if any(OwnerState::Orphaning) || owners.iter().any(|(_, state)| remains(state)) {
         let others = owners.iter().filter(|(_, state)| !remains(state));
         let others: Vec<Uid> = others.map(|(uid, _)| uid.clone()).collect();
         return match (others.is_empty(), any(OwnerState::Aggregated)) {
-            (false, _) => Verdict::Release(others),
-            (true, true) => Verdict::Recheck,
-            (true, false) => Verdict::Keep,
+            (false, _) => CollectionDecision::Release(others),
+            (true, true) => CollectionDecision::Recheck,
+            (true, false) => CollectionDecision::Keep,
         };
     }
 
     match (any(OwnerState::Waiting), candidate.dependents) {
-        (true, Dependents::Waiting) => Verdict::BreakCycle,
-        (true, Dependents::Unlisted) => Verdict::Survey,
-        (true, Dependents::Some) => Verdict::Delete(Propagation::Foreground),
-        (true, Dependents::None) | (false, _) => Verdict::Delete(candidate.propagation),
+        (true, Dependents::Waiting) => CollectionDecision::BreakCycle,
+        (true, Dependents::Unlisted) => CollectionDecision::Survey,
+        (true, Dependents::Some) => CollectionDecision::Delete(Propagation::Foreground),
+        (true, Dependents::None) | (false, _) => CollectionDecision::Delete(candidate.propagation),
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::OwnerState::{Absent, Aggregated, Solid, Unknown, Unresolvable, Waiting};
+    use super::OwnerState::{Absent, Aggregated, Present, Unknown, Unresolvable, Waiting};
     use super::*;
 
-    fn judged(dependents: Dependents, owners: &[OwnerState]) -> Verdict {
+    fn judged(dependents: Dependents, owners: &[OwnerState]) -> CollectionDecision {
         let candidate =
             Candidate { is_terminating: false, propagation: Propagation::Background, dependents };
         let named = owners.iter().enumerate().map(|(at, state)| (at.to_string().into(), *state));
@@ -96,45 +97,45 @@ mod tests {
 
     #[test]
     fn object_without_remaining_owners_is_deleted() {
-        let background = Verdict::Delete(Propagation::Background);
+        let background = CollectionDecision::Delete(Propagation::Background);
         assert_eq!(judged(Dependents::None, &[Absent]), background);
         assert_eq!(judged(Dependents::Some, &[Absent, Absent]), background);
         assert_eq!(judged(Dependents::None, &[Waiting]), background);
-        assert_eq!(judged(Dependents::None, &[]), Verdict::Keep);
+        assert_eq!(judged(Dependents::None, &[]), CollectionDecision::Keep);
     }
 
     #[test]
     fn one_remaining_owner_keeps_the_object() {
-        assert_eq!(judged(Dependents::None, &[Solid]), Verdict::Keep);
-        let released = Verdict::Release(vec!["1".into(), "2".into()]);
-        assert_eq!(judged(Dependents::Some, &[Solid, Absent, Waiting]), released);
+        assert_eq!(judged(Dependents::None, &[Present]), CollectionDecision::Keep);
+        let released = CollectionDecision::Release(vec!["1".into(), "2".into()]);
+        assert_eq!(judged(Dependents::Some, &[Present, Absent, Waiting]), released);
     }
 
     #[test]
     fn foreground_deletion_propagates_to_objects_with_dependents() {
-        let foreground = Verdict::Delete(Propagation::Foreground);
+        let foreground = CollectionDecision::Delete(Propagation::Foreground);
         assert_eq!(judged(Dependents::Some, &[Waiting, Absent]), foreground);
-        assert_eq!(judged(Dependents::Waiting, &[Waiting]), Verdict::BreakCycle);
+        assert_eq!(judged(Dependents::Waiting, &[Waiting]), CollectionDecision::BreakCycle);
     }
 
     #[test]
     fn only_a_deletion_below_a_waiting_owner_needs_the_aggregated_dependents() {
         let unlisted = |owners: &[OwnerState]| judged(Dependents::Unlisted, owners);
-        assert_eq!(unlisted(&[Waiting, Absent]), Verdict::Survey);
-        assert_eq!(unlisted(&[Absent]), Verdict::Delete(Propagation::Background));
-        assert_eq!(unlisted(&[Waiting, Solid]), Verdict::Release(vec!["0".into()]));
+        assert_eq!(unlisted(&[Waiting, Absent]), CollectionDecision::Survey);
+        assert_eq!(unlisted(&[Absent]), CollectionDecision::Delete(Propagation::Background));
+        assert_eq!(unlisted(&[Waiting, Present]), CollectionDecision::Release(vec!["0".into()]));
     }
 
     #[test]
     fn unresolvable_owner_prevents_deletion() {
-        assert_eq!(judged(Dependents::None, &[Absent, Unknown]), Verdict::Recheck);
-        assert_eq!(judged(Dependents::None, &[Absent, Unresolvable]), Verdict::Keep);
+        assert_eq!(judged(Dependents::None, &[Absent, Unknown]), CollectionDecision::Recheck);
+        assert_eq!(judged(Dependents::None, &[Absent, Unresolvable]), CollectionDecision::Keep);
     }
 
     #[test]
     fn aggregated_owner_keeps_the_object_without_blocking_other_owners() {
-        assert_eq!(judged(Dependents::None, &[Aggregated]), Verdict::Recheck);
-        let released = Verdict::Release(vec!["0".into(), "2".into()]);
+        assert_eq!(judged(Dependents::None, &[Aggregated]), CollectionDecision::Recheck);
+        let released = CollectionDecision::Release(vec!["0".into(), "2".into()]);
         assert_eq!(judged(Dependents::None, &[Waiting, Aggregated, Absent]), released);
     }
 
@@ -146,7 +147,10 @@ mod tests {
             dependents: Dependents::Some,
         };
         let owners = [("o".into(), Absent)];
-        assert_eq!(judge(candidate, &owners), Verdict::Delete(Propagation::Orphan));
-        assert_eq!(judge(Candidate { is_terminating: true, ..candidate }, &owners), Verdict::Keep);
+        assert_eq!(judge(candidate, &owners), CollectionDecision::Delete(Propagation::Orphan));
+        assert_eq!(
+            judge(Candidate { is_terminating: true, ..candidate }, &owners),
+            CollectionDecision::Keep
+        );
     }
 }

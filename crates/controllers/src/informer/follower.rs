@@ -18,7 +18,7 @@ use tasks::delay_in_tests;
 use tuning::Tunable;
 
 use super::InformerEvent;
-use super::in_force::{Applier, InForce, Seen};
+use super::in_force::{Applier, ChangeCounts, InForce};
 use super::watch::Watch;
 use crate::Client;
 
@@ -60,10 +60,10 @@ pub(crate) fn follow(
 
 struct Follower {
     applier: Applier,
-    sources: Vec<Source>,
+    sources: Vec<FollowedStore>,
 }
 
-struct Source {
+struct FollowedStore {
     store: Arc<ObjectStore>,
     watch: Watch,
     /// The objects as of the last event that was read. They share their memory with the watch
@@ -76,7 +76,7 @@ struct Source {
 
 impl Follower {
     fn new(applier: Applier, stores: Vec<Arc<ObjectStore>>) -> Self {
-        Self { applier, sources: stores.into_iter().map(Source::new).collect() }
+        Self { applier, sources: stores.into_iter().map(FollowedStore::new).collect() }
     }
 
     /// Waits for an event, or for the end of a watch.
@@ -87,7 +87,7 @@ impl Follower {
     /// Reads the pending events of all stores, and repeats that until no store has changed
     /// meanwhile. The result must be one consistent snapshot. Otherwise new rules of a role could
     /// be granted through a binding that was deleted before they were added.
-    fn take_events(&mut self) -> Seen {
+    fn take_events(&mut self) -> ChangeCounts {
         loop {
             let seen = self.applier.seen();
             for source in &mut self.sources {
@@ -101,7 +101,7 @@ impl Follower {
 
     /// Like [`Self::take_events`], but also waits for a reload of the watch caches to finish. A
     /// reload replaces the caches one by one, and advances their revision only at the end.
-    async fn settle(&mut self) -> Seen {
+    async fn settle(&mut self) -> ChangeCounts {
         loop {
             let progress = self.sources.first().map(|it| it.store.cache.progress());
             let seen = self.take_events();
@@ -114,7 +114,7 @@ impl Follower {
         }
     }
 
-    fn apply(&mut self, seen: Seen, apply: &mut impl FnMut(&[Change])) {
+    fn apply(&mut self, seen: ChangeCounts, apply: &mut impl FnMut(&[Change])) {
         let unapplied = self.sources.iter_mut().map(|it| std::mem::take(&mut it.unapplied));
         let changes: Vec<_> = unapplied.flat_map(BTreeMap::into_values).collect();
         let cost: CpuCost = changes.iter().map(|it| CpuCost::scanning(it.current.bytes)).sum();
@@ -125,7 +125,7 @@ impl Follower {
     }
 }
 
-impl Source {
+impl FollowedStore {
     fn new(store: Arc<ObjectStore>) -> Self {
         Self {
             watch: Watch::new(&store),

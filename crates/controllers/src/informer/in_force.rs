@@ -50,7 +50,7 @@ pub(crate) struct Applier {
 
 /// The number of changes of each store at some moment.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Seen(Vec<u64>);
+pub(crate) struct ChangeCounts(Vec<u64>);
 
 impl InForce {
     /// Makes requests wait for the changes of these built-in resources. `rules` names them in a
@@ -114,7 +114,7 @@ impl Applier {
     /// Counts the changes so far. Every counted change has already been sent to the watches, and is
     /// included in later lists.
     #[must_use]
-    pub(crate) fn seen(&self) -> Seen {
+    pub(crate) fn seen(&self) -> ChangeCounts {
         let sent = |(store, _): &(Arc<ObjectStore>, AtomicU64)| {
             let counted = changes(store);
             // The cache counts a change and then sends it, both under its lock. Taking that lock
@@ -122,11 +122,11 @@ impl Applier {
             let _size = store.cache.size();
             counted
         };
-        Seen(self.progress.stores.iter().map(sent).collect())
+        ChangeCounts(self.progress.stores.iter().map(sent).collect())
     }
 
     /// Reports that these changes are in force.
-    pub(crate) fn applied(&self, Seen(seen): Seen) {
+    pub(crate) fn applied(&self, ChangeCounts(seen): ChangeCounts) {
         for ((_, applied), seen) in self.progress.stores.iter().zip(seen) {
             applied.store(seen, Ordering::Release);
         }

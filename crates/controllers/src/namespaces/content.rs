@@ -36,7 +36,7 @@ pub(super) async fn empty(
     namespace: &str,
     slot: &Slot,
 ) -> Result<Remains, Error> {
-    let content = Content { namespaces, namespace, slot, remains: Mutex::default() };
+    let content = ContentDeleter { namespaces, namespace, slot, remains: Mutex::default() };
     let served = namespaces.client.served();
     let (pods, others): (Vec<_>, Vec<_>) = served
         .stores
@@ -77,14 +77,14 @@ pub(super) async fn empty(
 }
 
 /// One pass over a namespace.
-struct Content<'a> {
+struct ContentDeleter<'a> {
     namespaces: &'a ResourceClient,
     namespace: &'a str,
     slot: &'a Slot,
     remains: Mutex<Remains>,
 }
 
-impl Content<'_> {
+impl ContentDeleter<'_> {
     fn may_wait(&self, resource: &Arc<Resource>) -> bool {
         may_deletion_wait(&self.namespaces.client, resource, (self.namespace, ""))
     }

@@ -52,7 +52,7 @@ impl Remains {
         let count = self.failures.len();
         let mut messages = Vec::from_iter(self.failures.values().cloned());
         messages.sort();
-        listed(&format!("Failed to delete all resource types, {count} remaining"), messages)
+        list_message(&format!("Failed to delete all resource types, {count} remaining"), messages)
     }
 
     fn discovery_failure(&self) -> Option<String> {
@@ -62,7 +62,7 @@ impl Remains {
             self.undiscovered.len()
         );
         let stale = |version| format!("{version}: stale GroupVersion discovery: {version}");
-        listed(&start, self.undiscovered.iter().map(stale))
+        list_message(&start, self.undiscovered.iter().map(stale))
     }
 
     /// The namespace with updated conditions; `None` if they are up to date.
@@ -100,14 +100,17 @@ impl Remains {
             ),
             condition(
                 "NamespaceContentRemaining",
-                ("SomeResourcesRemain", listed("Some resources are remaining", resources)),
+                ("SomeResourcesRemain", list_message("Some resources are remaining", resources)),
                 ("ContentRemoved", "All content successfully removed"),
             ),
             condition(
                 "NamespaceFinalizersRemaining",
                 (
                     "SomeFinalizersRemain",
-                    listed("Some content in the namespace has finalizers remaining", finalizers),
+                    list_message(
+                        "Some content in the namespace has finalizers remaining",
+                        finalizers,
+                    ),
                 ),
                 ("ContentHasNoFinalizers", "All content-preserving finalizers finished"),
             ),
@@ -117,7 +120,7 @@ impl Remains {
 }
 
 /// A message that lists the items; `None` if there are none.
-fn listed(start: &str, items: impl IntoIterator<Item = String>) -> Option<String> {
+fn list_message(start: &str, items: impl IntoIterator<Item = String>) -> Option<String> {
     let items = Vec::from_iter(items);
     (!items.is_empty()).then(|| format!("{start}: {}", items.join(", ")))
 }

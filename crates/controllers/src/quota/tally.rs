@@ -86,7 +86,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_corrected_sum_is_that_of_the_present_objects() {
+    async fn an_incremental_sum_equals_the_usage_of_the_current_objects() {
         let cluster = registry::testing::TestCluster::start().await;
         let served = cluster.registry.served();
         let store = served.stores.find("", "persistentvolumeclaims").unwrap();

@@ -17,7 +17,7 @@ use crate::role_aggregation::{has_own_rules, is_authorized, needs_admission};
 
 /// The aggregated roles that the authorizer has.
 pub(super) struct AggregatedRoles {
-    by_name: BTreeMap<String, Told>,
+    by_name: BTreeMap<String, AggregatedRole>,
     /// Whether the built-in aggregation controller is enabled. If not, its permissions do not
     /// matter.
     has_controller: bool,
@@ -25,13 +25,13 @@ pub(super) struct AggregatedRoles {
     may_be_refused: bool,
 }
 
-struct Told {
+struct AggregatedRole {
     store: Arc<ObjectStore>,
     entry: ObjectEntry,
     needs_admission: bool,
 }
 
-impl Told {
+impl AggregatedRole {
     fn adjust(&self, role: &mut Role, may_be_refused: bool) {
         if self.needs_admission || may_be_refused {
             role.aggregation_rule = None;
@@ -56,7 +56,7 @@ impl AggregatedRoles {
     /// Whether any aggregated role grants its stored rules, instead of the rules of the roles that
     /// it selects.
     pub(super) fn counts_stored_rules(&self) -> bool {
-        self.may_be_refused || self.by_name.values().any(|told| told.needs_admission)
+        self.may_be_refused || self.by_name.values().any(|aggregated| aggregated.needs_admission)
     }
 
     /// Adjusts the aggregated ClusterRole in `read`, which was parsed from `stored`, before the
@@ -71,10 +71,13 @@ impl AggregatedRoles {
         for role in objects.cluster_roles.iter_mut().filter(|it| it.aggregation_rule.is_some()) {
             let needs_admission = needs_admission(registry, store, &role.metadata.name)
                 && (self.has_controller || has_other_controller(store));
-            let told =
-                Told { store: Arc::clone(store), entry: Arc::clone(current), needs_admission };
-            told.adjust(role, self.may_be_refused);
-            self.by_name.insert(role.metadata.name.clone(), told);
+            let aggregated = AggregatedRole {
+                store: Arc::clone(store),
+                entry: Arc::clone(current),
+                needs_admission,
+            };
+            aggregated.adjust(role, self.may_be_refused);
+            self.by_name.insert(role.metadata.name.clone(), aggregated);
         }
     }
 
@@ -108,18 +111,23 @@ impl AggregatedRoles {
         if std::mem::replace(&mut self.may_be_refused, may_be_refused) == may_be_refused {
             return Vec::new();
         }
-        self.by_name.values().filter_map(|told| told.put_again(may_be_refused)).collect()
+        self.by_name
+            .values()
+            .filter_map(|aggregated| aggregated.put_again(may_be_refused))
+            .collect()
     }
 
     /// Returns the aggregated roles that the authorizer must get again after admission webhooks or
     /// policies have changed.
     pub(super) fn after_admission_change(&mut self, registry: &Registry) -> Vec<PolicyChange> {
         let mut changes = Vec::new();
-        for (name, told) in &mut self.by_name {
-            let needs_admission = needs_admission(registry, &told.store, name)
-                && (self.has_controller || has_other_controller(&told.store));
-            if std::mem::replace(&mut told.needs_admission, needs_admission) != needs_admission {
-                changes.extend(told.put_again(self.may_be_refused));
+        for (name, aggregated) in &mut self.by_name {
+            let needs_admission = needs_admission(registry, &aggregated.store, name)
+                && (self.has_controller || has_other_controller(&aggregated.store));
+            if std::mem::replace(&mut aggregated.needs_admission, needs_admission)
+                != needs_admission
+            {
+                changes.extend(aggregated.put_again(self.may_be_refused));
             }
         }
         changes

@@ -35,10 +35,15 @@ pub(crate) async fn bootstrap_policy(client: &Client, features: Features) -> Res
     for line in &lines {
         forms.entry(line.form()).or_default().push(line);
     }
-    try_join_all(forms.values().map(|alike| create_alike(&clients, alike))).await.map(drop)
+    try_join_all(forms.values().map(|alike| create_group_by_copying(&clients, alike)))
+        .await
+        .map(drop)
 }
 
-async fn create_alike(clients: &[ResourceClient], lines: &[&PolicyLine]) -> Result<(), Error> {
+async fn create_group_by_copying(
+    clients: &[ResourceClient],
+    lines: &[&PolicyLine],
+) -> Result<(), Error> {
     let Some((first, others)) = lines.split_first() else { return Ok(()) };
     let first = first.object()?;
     let client = client_of(clients, &first)?;
@@ -91,7 +96,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn copies_are_what_the_write_path_stores() {
+    async fn copies_equal_what_the_write_path_stores() {
         let all_gates = Features::from_flag(Release::LATEST, ["AllAlpha=true,AllBeta=true"]);
         for features in Release::all().map(Features::of).chain([all_gates.unwrap()]) {
             let copied = new_store().await;

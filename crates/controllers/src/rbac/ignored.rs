@@ -9,12 +9,12 @@ use serde_json::Value;
 
 /// Whether the entry is one of the `ignored` bindings, and no user has written or edited it.
 pub(super) fn is_ignored(ignored: &[Value], store: &ObjectStore, entry: &ObjectEntry) -> bool {
-    let is_it = |binding: &Value| {
+    let matches_entry = |binding: &Value| {
         binding["kind"] == store.resource.kind.kind
             && binding["metadata"]["name"] == entry.object.metadata.name
             && is_unedited(&entry.object.value(&store.resource), binding)
     };
-    ignored.iter().any(is_it)
+    ignored.iter().any(matches_entry)
 }
 
 fn is_unedited(stored: &Value, created: &Value) -> bool {

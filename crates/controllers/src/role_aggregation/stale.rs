@@ -31,14 +31,14 @@ impl RuleTable {
 
 /// An aggregated ClusterRole. Roles are identified by their index in the list that is sorted by
 /// name.
-struct Whole {
+struct AggregatedRole {
     position: usize,
     /// The roles that it selects, without duplicates, ordered by selector and then by name.
     parts: Vec<usize>,
     has_own_rules: bool,
 }
 
-impl Whole {
+impl AggregatedRole {
     fn at(position: usize, roles: &[Value]) -> Option<Self> {
         let rule = AggregationRule::deserialize(&roles[position]["aggregationRule"]).ok()?;
         let labels = roles.iter().map(|role| role.member("metadata").member("labels"));
@@ -68,17 +68,18 @@ pub(super) fn stale_roles(mut roles: Vec<Value>) -> BTreeMap<String, Vec<Arc<Val
     let mut table = RuleTable::default();
     let numbered = |role: &Value| role.items("rules").iter().map(|it| table.number(it)).collect();
     let mut rules: Vec<Vec<usize>> = roles.iter().map(numbered).collect();
-    let wholes: Vec<_> = (0..roles.len()).filter_map(|it| Whole::at(it, &roles)).collect();
+    let aggregated: Vec<_> =
+        (0..roles.len()).filter_map(|it| AggregatedRole::at(it, &roles)).collect();
 
-    let mut due: Vec<_> = wholes.iter().collect();
+    let mut due: Vec<_> = aggregated.iter().collect();
     let mut stale = BTreeSet::new();
-    for _ in 0..wholes.len() {
+    for _ in 0..aggregated.len() {
         let changed: BTreeMap<_, _> =
             due.iter().filter_map(|it| Some((it.position, it.wanted(&rules)?))).collect();
         if changed.is_empty() {
             break;
         }
-        due = wholes
+        due = aggregated
             .iter()
             .filter(|it| it.parts.iter().any(|part| changed.contains_key(part)))
             .collect();
@@ -117,7 +118,7 @@ mod tests {
         json!({ "metadata": { "name": name, "labels": { label: "true" } }, "rules": rules })
     }
 
-    fn whole(name: &str, own: &str, parts: &str, rules: &[Value]) -> Value {
+    fn aggregated_role(name: &str, own: &str, parts: &str, rules: &[Value]) -> Value {
         json!({
             "metadata": { "name": name, "labels": { own: "true" } },
             "aggregationRule": { "clusterRoleSelectors": [{ "matchLabels": { parts: "true" } }] },
@@ -128,7 +129,7 @@ mod tests {
     #[test]
     fn rules_are_aggregated_by_name_without_duplicates() {
         let stale = stale(vec![
-            whole("view", "none", "to-view", &[]),
+            aggregated_role("view", "none", "to-view", &[]),
             source("b", "to-view", &["get", "list"]),
             source("a", "to-view", &["watch", "get"]),
             source("c", "to-edit", &["delete"]),
@@ -140,8 +141,8 @@ mod tests {
     #[test]
     fn aggregation_can_nest() {
         let stale = stale(vec![
-            whole("admin", "none", "to-admin", &[]),
-            whole("edit", "to-admin", "to-edit", &[]),
+            aggregated_role("admin", "none", "to-admin", &[]),
+            aggregated_role("edit", "to-admin", "to-edit", &[]),
             source("x", "to-edit", &["get"]),
         ]);
         assert_eq!((&stale["admin"], &stale["edit"]), (&vec![rule("get")], &vec![rule("get")]));
@@ -149,18 +150,18 @@ mod tests {
 
     #[test]
     fn extra_rules_are_removed_and_current_roles_are_unchanged() {
-        let stale_role = whole("view", "none", "to-view", &[rule("get"), rule("own")]);
+        let stale_role = aggregated_role("view", "none", "to-view", &[rule("get"), rule("own")]);
         let parts = source("x", "to-view", &["get"]);
         assert_eq!(stale(vec![stale_role, parts.clone()])["view"], [rule("get")]);
-        let right = whole("view", "none", "to-view", &[rule("get")]);
+        let right = aggregated_role("view", "none", "to-view", &[rule("get")]);
         assert!(stale(vec![right, parts]).is_empty());
-        assert!(stale(vec![whole("none", "none", "nothing", &[])]).is_empty());
+        assert!(stale(vec![aggregated_role("none", "none", "nothing", &[])]).is_empty());
     }
 
     #[test]
     fn aggregation_cycles_terminate() {
-        let one = whole("one", "to-two", "to-one", &[rule("get")]);
-        let two = whole("two", "to-one", "to-two", &[rule("list")]);
+        let one = aggregated_role("one", "to-two", "to-one", &[rule("get")]);
+        let two = aggregated_role("two", "to-one", "to-two", &[rule("list")]);
         assert!(stale(vec![one, two]).len() <= 2);
     }
 }

@@ -11,13 +11,13 @@ use crate::write::Write;
 const TICK: Duration = Duration::from_millis(100);
 
 /// A test controller whose behaviour is selected by the name of the key.
-struct Script {
+struct ScriptedController {
     nodes: ResourceClient,
     begun: Instant,
     calls: Mutex<Vec<(String, Duration)>>,
 }
 
-impl Script {
+impl ScriptedController {
     async fn start() -> (Arc<Self>, Arc<Queue>) {
         let client = Client::new(TestCluster::start().await.registry.into(), Default::default());
         let nodes = ResourceClient::find(&client, "", "nodes").unwrap();
@@ -39,7 +39,7 @@ impl Script {
     }
 }
 
-impl Reconciler for Script {
+impl Reconciler for ScriptedController {
     fn scan(&self) -> Scanning<'_> {
         Box::pin(async move {
             self.note("scan");
@@ -79,8 +79,8 @@ impl Reconciler for Script {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_kind_of_failure_decides_the_back_off_beside_a_key_that_hangs() {
-    let (script, queue) = Script::start().await;
+async fn back_off_depends_on_the_failure_and_ignores_a_hanging_key() {
+    let (script, queue) = ScriptedController::start().await;
     for key in ["hanging", "blocked", "unavailable", "in_valid", "missing"] {
         queue.add(key);
     }
@@ -94,7 +94,7 @@ async fn the_kind_of_failure_decides_the_back_off_beside_a_key_that_hangs() {
 
 #[tokio::test(start_paused = true)]
 async fn an_event_does_not_end_a_pause() {
-    let (script, queue) = Script::start().await;
+    let (script, queue) = ScriptedController::start().await;
     queue.add("unfinished");
     sleep(TICK).await;
     queue.add("unfinished");
@@ -104,7 +104,7 @@ async fn an_event_does_not_end_a_pause() {
 
 #[tokio::test(start_paused = true)]
 async fn a_key_waits_for_a_slot() {
-    let (script, queue) = Script::start().await;
+    let (script, queue) = ScriptedController::start().await;
     queue.add("busy");
     queue.add_at("other", Instant::now() + TICK);
     sleep(10 * TICK).await;
@@ -112,8 +112,8 @@ async fn a_key_waits_for_a_slot() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_requests_during_a_scan_and_its_pause_share_the_next() {
-    let (script, queue) = Script::start().await;
+async fn requests_during_a_scan_and_its_pause_share_one_more_scan() {
+    let (script, queue) = ScriptedController::start().await;
     for _ in 0..5 {
         queue.request_scan();
         sleep(TICK).await;
@@ -125,7 +125,7 @@ async fn the_requests_during_a_scan_and_its_pause_share_the_next() {
 
 #[tokio::test(start_paused = true)]
 async fn a_write_that_a_hot_loop_holds_back_is_made_later_and_its_event_is_observed() {
-    let (script, queue) = Script::start().await;
+    let (script, queue) = ScriptedController::start().await;
     let store = &script.nodes.store;
     let key = store.resource.key("", "undone");
     for _ in 0..5 {

@@ -23,7 +23,7 @@ pub(crate) struct WorkQueue<K> {
 
 #[derive(Clone, Copy, Default)]
 struct Entry {
-    state: State,
+    state: KeyState,
     /// When the key is due. For a taken key, this takes effect only once the key is done.
     due: Option<Instant>,
     /// The number of attempts since the key was last done.
@@ -33,7 +33,7 @@ struct Entry {
 }
 
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
-enum State {
+enum KeyState {
     #[default]
     Queued,
     Taken,
@@ -52,7 +52,7 @@ impl<K: Ord + Clone> WorkQueue<K> {
     /// Makes a key due at `time`, unless it is due earlier or paused.
     pub(crate) fn add(&mut self, key: &K, time: Instant) {
         let mut entry = self.remove(key);
-        if entry.state != State::Paused {
+        if entry.state != KeyState::Paused {
             entry.due = Some(entry.due.map_or(time, |due| due.min(time)));
         }
         self.insert(key, entry);
@@ -61,9 +61,9 @@ impl<K: Ord + Clone> WorkQueue<K> {
     /// Like [`Self::add`], but also ends a pause.
     pub(crate) fn resume(&mut self, key: &K, time: Instant) {
         if let Some(entry) = self.entries.get_mut(key)
-            && entry.state == State::Paused
+            && entry.state == KeyState::Paused
         {
-            entry.state = State::Queued;
+            entry.state = KeyState::Queued;
         }
         self.add(key, time);
     }
@@ -78,13 +78,13 @@ impl<K: Ord + Clone> WorkQueue<K> {
         let (_, key) = self.by_time.first().filter(|(time, _)| *time <= now)?.clone();
         let entry = self.remove(&key);
         let attempts = entry.attempts.saturating_add(1);
-        self.insert(&key, Entry { state: State::Taken, due: None, attempts, ..entry });
+        self.insert(&key, Entry { state: KeyState::Taken, due: None, attempts, ..entry });
         Some((key, entry.attempts))
     }
 
     /// Forgets a key. If it was added since it was taken, it is queued like a new one.
     pub(crate) fn done(&mut self, key: &K) {
-        if let Entry { state: State::Taken, due: Some(time), .. } = self.remove(key) {
+        if let Entry { state: KeyState::Taken, due: Some(time), .. } = self.remove(key) {
             self.add(key, time);
         }
     }
@@ -92,7 +92,7 @@ impl<K: Ord + Clone> WorkQueue<K> {
     /// Makes a key due at `time` and no earlier.
     pub(crate) fn pause(&mut self, key: &K, time: Instant) {
         let entry = self.remove(key);
-        self.insert(key, Entry { state: State::Paused, due: Some(time), failures: 0, ..entry });
+        self.insert(key, Entry { state: KeyState::Paused, due: Some(time), failures: 0, ..entry });
     }
 
     /// Pauses a key for its back-off, but for at most `limit`. Returns the number of its earlier
@@ -101,12 +101,12 @@ impl<K: Ord + Clone> WorkQueue<K> {
         let entry = self.remove(key);
         let due = Some(now + back_off(entry.failures).min(limit));
         let failures = entry.failures.saturating_add(1);
-        self.insert(key, Entry { state: State::Paused, due, failures, ..entry });
+        self.insert(key, Entry { state: KeyState::Paused, due, failures, ..entry });
         entry.failures
     }
 
     pub(crate) fn is_paused(&self, key: &K) -> bool {
-        self.entries.get(key).is_some_and(|entry| entry.state == State::Paused)
+        self.entries.get(key).is_some_and(|entry| entry.state == KeyState::Paused)
     }
 
     /// Removes the keys for which `keep` returns false.
@@ -124,7 +124,7 @@ impl<K: Ord + Clone> WorkQueue<K> {
     }
 
     fn insert(&mut self, key: &K, entry: Entry) {
-        if let Some(due) = entry.due.filter(|_| entry.state != State::Taken) {
+        if let Some(due) = entry.due.filter(|_| entry.state != KeyState::Taken) {
             self.by_time.insert((due, key.clone()));
         }
         self.entries.insert(key.clone(), entry);

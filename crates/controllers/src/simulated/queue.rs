@@ -33,14 +33,14 @@ type LaneId = (Arc<str>, usize);
 /// The waiting keys of a lane, each with its sequence number. Other keys can overtake the backlog,
 /// but the backlog never overtakes them.
 #[derive(Default)]
-struct Waiting {
+struct WaitingKeys {
     backlog: VecDeque<(u64, Key)>,
     others: VecDeque<(u64, Key)>,
     arrivals: u64,
     was_last_from_backlog: bool,
 }
 
-impl Waiting {
+impl WaitingKeys {
     fn is_empty(&self) -> bool {
         self.backlog.is_empty() && self.others.is_empty()
     }
@@ -64,7 +64,7 @@ impl Waiting {
 
 #[derive(Default)]
 struct Lane {
-    waiting: Waiting,
+    waiting: WaitingKeys,
     running: usize,
     weight: usize,
 }

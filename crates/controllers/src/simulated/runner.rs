@@ -20,7 +20,7 @@ use super::events::Events;
 use super::pace::Pace;
 use super::queue::{Key, Queue};
 use super::rounds::Rounds;
-use super::users::Users;
+use super::users::UserCache;
 use super::waves::{Waves, is_owner};
 use super::writer::{Rescale, Writer};
 use super::{client_for, devices, now, references};
@@ -47,7 +47,7 @@ pub(super) struct Runner {
     client: Client,
     rescale: Option<Rescale>,
     events: Arc<Events>,
-    users: Users,
+    users: UserCache,
     informer: Informer,
     cluster: Cluster,
     queue: Queue,
@@ -97,7 +97,7 @@ impl Runner {
             }),
             rescale,
             events: Arc::default(),
-            users: Users::default(),
+            users: UserCache::default(),
             cluster,
             has_heartbeats,
             queue: Queue::default(),

@@ -13,13 +13,13 @@ use simulation::{Controller, Program, Resource};
 const KUBELETS_MAX: usize = 16_384;
 
 #[derive(Default)]
-pub(super) struct Users {
+pub(super) struct UserCache {
     programs: BTreeMap<&'static str, Arc<User>>,
     accounts: BTreeMap<&'static str, Arc<User>>,
     kubelets: BTreeMap<String, Arc<User>>,
 }
 
-impl Users {
+impl UserCache {
     /// The user as which a controller writes. For a kubelet, `node` is the name of its node.
     pub(super) fn of(&mut self, controller: &Controller, node: Option<&str>) -> Arc<User> {
         match controller.program {

@@ -137,7 +137,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn copies_are_what_the_write_path_stores() {
+    async fn copies_equal_what_the_write_path_stores() {
         let services = PRIORITIES.iter().filter_map(|(group, version, ..)| local(group, version));
         let required: Vec<_> = services.map(|it| SystemObject::new(GROUP, PLURAL, it)).collect();
         let mut stores = Vec::new();

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
-use super::objects::{Cluster, SystemObject, endpoints, service};
+use super::objects::{ClusterSettings, SystemObject, endpoints, service};
 use super::server_leases::ServerLeases;
 use super::{FIELD_MANAGER, delete, ensure, has_other_family, reconcile, write};
 use crate::client::ResourceClient;
@@ -48,7 +48,7 @@ impl EndpointReconciler {
     /// missing.
     pub(super) fn take_over(
         client: &Client,
-        cluster: &Cluster,
+        cluster: &ClusterSettings,
         required: &mut [SystemObject],
     ) -> Option<Self> {
         let services = ResourceClient::find(client, "", "services").ok()?;
@@ -201,7 +201,7 @@ impl EndpointReconciler {
         let canonical = wanted.map(|wanted| objects.canonical(&wanted.object)).transpose()?;
         let corrected = |live: &Value| match wanted.zip(canonical.as_ref()) {
             Some((wanted, canonical)) => reconcile(live, canonical, wanted.kept),
-            None => objects.canonical(&without(live, addresses?)?).ok(),
+            None => objects.canonical(&with_empty_list(live, addresses?)?).ok(),
         };
         if corrected(&cached).is_none() {
             return Ok(true);
@@ -247,7 +247,7 @@ fn wanted_objects(servers: &[SocketAddr], cluster_ip: IpAddr) -> Vec<SystemObjec
 }
 
 /// The object with an empty list in `field`; `None` if it has no items there.
-fn without(live: &Value, field: &str) -> Option<Value> {
+fn with_empty_list(live: &Value, field: &str) -> Option<Value> {
     live[field].as_array()?.first()?;
     let mut object = live.clone();
     object[field] = json!([]);

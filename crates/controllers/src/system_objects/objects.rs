@@ -72,7 +72,7 @@ pub struct ClusterInfo<'a> {
 }
 
 /// The settings from which the system objects are built.
-pub(super) struct Cluster {
+pub(super) struct ClusterSettings {
     /// The ClusterIP of the `kubernetes` Service.
     pub(super) service_address: IpAddr,
     /// The ranges of the default ServiceCIDR. Empty if there is none.
@@ -87,7 +87,7 @@ pub(super) struct Cluster {
     group_versions: Vec<(String, String)>,
 }
 
-impl Cluster {
+impl ClusterSettings {
     pub(super) fn new(client: &Client, info: &ClusterInfo<'_>) -> Self {
         let now = client.clock.timestamp().to_string();
         let mut group_versions: Vec<(String, String)> = Vec::new();
@@ -148,7 +148,7 @@ fn address_of(listening: IpAddr) -> Option<IpAddr> {
     (!own.is_loopback() && !own.is_unspecified()).then_some(own)
 }
 
-pub(super) fn required(cluster: &Cluster) -> Vec<SystemObject> {
+pub(super) fn required(cluster: &ClusterSettings) -> Vec<SystemObject> {
     let namespace =
         |name: &str| SystemObject::new("", "namespaces", json!({ "metadata": { "name": name } }));
     let mut required: Vec<SystemObject> =
@@ -181,7 +181,7 @@ fn priority_class((name, value, description): (&str, i64, &str)) -> SystemObject
 }
 
 /// The default ServiceCIDR. Its creator sets the Ready condition.
-fn service_networks(cluster: &Cluster) -> Option<SystemObject> {
+fn service_networks(cluster: &ClusterSettings) -> Option<SystemObject> {
     let networks: Vec<String> = cluster.networks.iter().map(ToString::to_string).collect();
     let object = json!({
         "metadata": { "name": "kubernetes" },
@@ -259,7 +259,7 @@ pub(super) fn endpoints(addresses: &[IpAddr], port: u16) -> Vec<SystemObject> {
 }
 
 /// The ConfigMap that says since when the use of legacy tokens is tracked.
-fn legacy_token_tracking(cluster: &Cluster) -> SystemObject {
+fn legacy_token_tracking(cluster: &ClusterSettings) -> SystemObject {
     let tracking = json!({
         "metadata": { "name": "kube-apiserver-legacy-service-account-token-tracking" },
         "data": { "since": cluster.today },

@@ -7,7 +7,7 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use super::endpoints::EndpointReconciler;
-use super::objects::{Cluster, SystemObject, required};
+use super::objects::{ClusterSettings, SystemObject, required};
 use super::{ClusterInfo, TrustedCas, api_services, authentication, pass, repair_addresses};
 use crate::Client;
 use crate::error::Error;
@@ -36,7 +36,7 @@ pub(crate) async fn start_system_objects(
     OptionalObjects { keeps_endpoints, keeps_account }: OptionalObjects,
     cas: watch::Receiver<TrustedCas>,
 ) -> Result<Option<EndpointReconciler>, Error> {
-    let cluster = Cluster::new(client, info);
+    let cluster = ClusterSettings::new(client, info);
     let mut required = required(&cluster);
     let services = info.services.clone();
     let mut endpoints = None;
