@@ -36,6 +36,7 @@ fn write_log(mut out: impl Write, requests: i64) {
             1..=3 => ("update", format!("/object-{number}")),
             _ => ("get", format!("/object-{number}")),
         };
+
         let time =
             |micros| jiff::Timestamp::from_microsecond(1_790_000_000_000_000 + micros).unwrap();
         let event = json!({
@@ -90,6 +91,7 @@ fn main() {
     let base = tenants(0);
     let new = tenants(100);
     let metrics = Metrics::default();
+
     for requests in [100_000 / divisor, 1_000_000 / divisor] {
         let log = tempfile::NamedTempFile::new().unwrap();
         write_log(BufWriter::new(&log), requests);
@@ -97,11 +99,13 @@ fn main() {
         let is_json = |line: String| serde_json::from_str::<serde::de::IgnoredAny>(&line).is_ok();
         let (_, baseline) =
             timed(|| assert!(BufReader::new(open()).lines().map(Result::unwrap).all(is_json)));
+
         let (trace, reading) = timed(|| {
             let mut builder = Builder::default();
             builder.read("audit.log", open()).unwrap();
             builder.finish(None, &metrics).unwrap()
         });
+
         let simulation = Simulation {
             base: &base,
             new: Some(&new),
@@ -112,6 +116,7 @@ fn main() {
         };
         let (report, replaying) =
             timed(|| simulate::Forecast::of_log(&simulation, &trace).unwrap().report);
+
         println!(
             "simulate, {} requests in {} MB: {:.2} s ({reading:.2} s reading), peak {}; JSON check alone {baseline:.2} s",
             report.total.base.requests,
@@ -120,6 +125,7 @@ fn main() {
             peak_memory(),
         );
     }
+
     for schemas in [1000 / divisor, 10_000 / divisor] {
         let configuration = tenants(schemas as usize);
         let (report, seconds) = timed(|| lint(&configuration, &base, &Policy::default()).unwrap());

@@ -94,10 +94,12 @@ impl Metrics {
         let mut metrics = Self::default();
         let mut has_sizes = false;
         let mut started = None;
+
         for (number, line) in (1..).zip(text.split_inclusive('\n')) {
             if let Some(seconds) = line.strip_prefix("process_start_time_seconds ") {
                 started = seconds.trim().parse().ok();
             }
+
             let sample = line.trim().strip_prefix("apiserver_").and_then(|it| it.split_once('{'));
             let Some((name, rest)) = sample.filter(|(name, _)| READ.contains(name)) else {
                 continue;
@@ -112,6 +114,7 @@ impl Metrics {
             }
             has_sizes |= name == "resource_size_estimate_bytes";
         }
+
         if metrics == Self::default() {
             return Err(MetricsError::Empty);
         }
@@ -135,6 +138,7 @@ impl Metrics {
         let group = label("group");
         let resource = label("resource");
         let count = (value >= 0.0).then_some(value as u64);
+
         match name {
             "resource_objects" => self.resource_stats_mut(group, resource).count = count,
             "resource_size_estimate_bytes" => {

@@ -28,6 +28,7 @@ pub(crate) fn by_change(cluster: &Cluster, old: Option<&Object>, new: Option<&Ob
     for state in old.into_iter().chain(new) {
         may_fit |= add_dependents(cluster, state, &mut found);
     }
+
     let has_changed = |differ: &dyn Fn(&Object, &Object) -> bool| {
         old.zip(new).is_none_or(|(old, new)| old.uid() != new.uid() || differ(old, new))
     };
@@ -44,6 +45,7 @@ pub(crate) fn by_change(cluster: &Cluster, old: Option<&Object>, new: Option<&Ob
         && cluster
             .rules_of_unschedulable_pods()
             .any(|rules| old.into_iter().chain(new).any(|pod| rules.selects_pod(cluster, pod)));
+
     match resource {
         Resource::Pod
             if old.is_some_and(|old| !old.has_ended && !old.node().is_empty())
@@ -114,6 +116,7 @@ pub(crate) fn by_change(cluster: &Cluster, old: Option<&Object>, new: Option<&Ob
         }
         _ => {}
     }
+
     // The old and the new version mostly affect the same objects.
     found.sort_by_key(|object| &object.id);
     found.dedup_by_key(|object| &object.id);
@@ -141,6 +144,7 @@ fn add_dependents<'a>(
     let Id { resource, namespace, name } = &object.id;
     let owner = cluster.controller_of(object);
     found.extend(owner);
+
     match resource {
         Resource::Pod => {
             let reads = |other: &&Object| match other.id.resource {
@@ -154,6 +158,7 @@ fn add_dependents<'a>(
                     object.claims().filter_map(|it| cluster.get(Resource::Claim, namespace, it)),
                 );
             }
+
             // Also requeue the pod's Deployment. It may be waiting for old pods to terminate, and
             // the status of its ReplicaSets does not show when they are gone.
             found.extend(
@@ -185,5 +190,6 @@ fn add_dependents<'a>(
         }
         _ => {}
     }
+
     false
 }

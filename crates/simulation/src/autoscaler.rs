@@ -33,6 +33,7 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
     let Some(id) = target_of(pass.object) else {
         return pass.warn_not_simulated_if(true, "the kind in spec.scaleTargetRef");
     };
+
     let mut status = pass.object.status().clone();
     let now = pass.timestamp();
     let found = if let Some(target) = pass.cluster.object(&id) {
@@ -46,11 +47,13 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
         vec![conditions::new(ABLE, false, "FailedGetScale", &message)]
     };
     found.into_iter().for_each(|condition| conditions::set(&mut status, condition, &now));
+
     // Put `AbleToScale` first, whatever the stored order is: tools derive the autoscaler's health
     // from the first condition that they recognize.
     if let Some(all) = status["conditions"].as_array_mut() {
         all.sort_by_key(|condition| condition["type"] != ABLE);
     }
+
     pass.plan.skips_status_on_failure = true;
     pass.set_status(status);
 }
@@ -60,6 +63,7 @@ fn scale(pass: &mut ReconcilePass<'_>, target: &Object, status: &mut Value) -> V
     let spec = pass.object.spec();
     let current = target.replicas();
     status.set("currentReplicas", current);
+
     let (reason, message) = if current == 0 && number(spec, "minReplicas") > 0 {
         status.set("desiredReplicas", 0);
         ("ScalingDisabled", "scaling is disabled since the replica count of the target is zero")
@@ -75,6 +79,7 @@ fn scale(pass: &mut ReconcilePass<'_>, target: &Object, status: &mut Value) -> V
             "the HPA was unable to compute the replica count: metrics are not simulated",
         )
     };
+
     let able = "the HPA controller was able to get the target's current scale";
     vec![
         conditions::new(ABLE, true, "SucceededGetScale", able),
@@ -99,6 +104,7 @@ fn clamp_replicas(
     {
         return None;
     }
+
     // If the previous reconcile failed to scale the target, it also skipped its status update.
     // Report that failure in the status now.
     if let Some(failure) = pass.failure.filter(|failure| failure.verb == Verb::Update)
@@ -110,12 +116,14 @@ fn clamp_replicas(
         );
         return Some(conditions::new(ABLE, false, REJECTED, &message));
     }
+
     let limit = if current < desired { "below Spec.Min" } else { "above Spec.Max" };
     let change = format!("New size: {desired}; reason: Current number of replicas {limit}Replicas");
     pass.plan.scales = true;
     pass.set_rejection_event("FailedRescale", format!("{change}; error: "));
     pass.update(target, |target| target["spec"].set("replicas", desired));
     pass.event("SuccessfulRescale", change);
+
     status.set("desiredReplicas", desired);
     status.set("lastScaleTime", pass.timestamp());
     let message = format!("the HPA controller was able to update the target scale to {desired}");

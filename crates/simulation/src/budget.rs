@@ -91,6 +91,7 @@ impl ReconcilePass<'_> {
         if self.plan.is_full || (verb == Verb::Create && !self.may_create(resource)) {
             return false;
         }
+
         let units = bounds::units(object);
         let budget = &mut self.budget;
         budget.written += units;
@@ -98,6 +99,7 @@ impl ReconcilePass<'_> {
             budget.created_count += 1;
             budget.created += units + budget.surcharge;
         }
+
         let batch = match self.failure {
             Some(_) => 1,
             None => bounds::create_batch_size(self.cluster.pod_count(), budget.held_count),

@@ -87,6 +87,7 @@ impl DomainCountCache {
         if !self.counts.contains_key(&rule) && self.is_full() {
             self.clear();
         }
+
         let locate =
             |pod: &'a Object| domain(pod, cluster.node_of(pod).filter(|_| !pod.has_ended)?);
         let changes_seen = self.changes.len();
@@ -98,6 +99,7 @@ impl DomainCountCache {
             }
             Arc::new(count)
         });
+
         let count = Arc::make_mut(shared);
         for id in &self.changes[count.changes_seen..] {
             count.set(id, cluster.object(id).and_then(locate));

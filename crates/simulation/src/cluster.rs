@@ -136,6 +136,7 @@ impl Cluster {
                 new.reuse_size_and_requests_of(old);
             }
         }
+
         let awaits_node = self.object(id).zip(new.as_ref()).is_some_and(|(old, new)| {
             old.uid() == new.uid() && new.is_active() && new.node().is_empty()
         });
@@ -143,6 +144,7 @@ impl Cluster {
             let is_room = |key: &Index| matches!(key, Index::Running(_));
             (!awaits_node && this.unreserve(id, is_room), this.store(id, new))
         });
+
         let new = self.object(id);
         let mut affected = affected::by_change(self, old.as_deref(), new);
         let is_only_bound = old.zip(new).is_some_and(|(old, new)| {
@@ -452,15 +454,18 @@ impl Cluster {
             let slot = this.objects.get(id).copied();
             (slot, slot.map(|slot| this.keys(this.in_slot(slot))).unwrap_or_default())
         };
+
         let (old_slot, old_keys) = indexed(self);
         let result = change(self);
         let (slot, keys) = indexed(self);
+
         for key in old_keys.iter().filter(|key| keys.binary_search(key).is_err()) {
             self.set_in_index(key, id, None);
         }
         for key in keys.iter().filter(|key| old_keys.binary_search(key).is_err()) {
             self.set_in_index(key, id, slot);
         }
+
         let takes_room = old_keys.iter().chain(&keys).any(|key| matches!(key, Index::Placed(_)));
         if takes_room {
             self.verdicts.get_mut().census.record_pod_change(id);
@@ -470,6 +475,7 @@ impl Cluster {
         if takes_room || id.resource == Resource::Namespace {
             self.verdicts.get_mut().clear_failures();
         }
+
         if id.resource == Resource::Node
             && let Some(changed) = slot.or(old_slot)
         {
@@ -478,6 +484,7 @@ impl Cluster {
             self.by_load.remove(&rank);
             self.by_load.extend(slot.map(|slot| (rank, slot)));
         }
+
         result
     }
 
@@ -508,6 +515,7 @@ impl Cluster {
         let resource = object.id.resource;
         let namespace = || Arc::clone(&object.id.namespace);
         let mut keys = Vec::from_iter(self.reserved.get(&object.id).into_iter().flatten().cloned());
+
         keys.push(match object.controller() {
             Some(owner) => Index::Owned(resource, owner.uid.clone()),
             None => Index::Orphans(resource, namespace()),
@@ -517,6 +525,7 @@ impl Cluster {
             let label = selector.required_values().nth(object.indexed_label);
             keys.push(selector_index_key(object, label.unwrap_or_default()));
         }
+
         match resource {
             Resource::Pod => {
                 let by_node = if object.has_ended { Index::Ended } else { Index::Running };
@@ -562,6 +571,7 @@ impl Cluster {
             }
             _ => {}
         }
+
         keys.sort_unstable();
         keys
     }

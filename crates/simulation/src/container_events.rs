@@ -26,6 +26,7 @@ pub(crate) fn add_for_status(pass: &mut ReconcilePass<'_>, status: &Value) {
     if !pass.allows_pod_events(pass.cluster.find(&siblings).len() > PODS_MAX) {
         return;
     }
+
     let has_run = |container: &Value| !container.is_null() && !failed_pull::is_waiting(container);
     for list in ["initContainerStatuses", "containerStatuses", "ephemeralContainerStatuses"] {
         for (index, new) in status.items(list).iter().enumerate().take(CONTAINERS_MAX) {

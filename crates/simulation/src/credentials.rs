@@ -56,6 +56,7 @@ pub(crate) fn fill_secret(pass: &mut ReconcilePass<'_>) {
     if secret.is_deleted || secret.value()["type"] != TOKEN_TYPE {
         return;
     }
+
     let [name, uid] = [ACCOUNT_NAME, ACCOUNT_UID].map(|key| secret.annotation(key).unwrap_or(""));
     // Test suites written for envtest fill in the token themselves, often without a ServiceAccount.
     let has_user_supplied_token = uid.is_empty() && !secret.value()["data"].is_blank("token");
@@ -68,6 +69,7 @@ pub(crate) fn fill_secret(pass: &mut ReconcilePass<'_>) {
         }
         return;
     };
+
     let namespace = &*secret.id.namespace;
     let mut data = secret.value()["data"].clone();
     for key in ["ca.crt", "namespace", "token"] {
@@ -85,6 +87,7 @@ pub(crate) fn fill_secret(pass: &mut ReconcilePass<'_>) {
             Err(why) => return pass.warn("FailedUpdate", why.to_string()),
         }
     }
+
     if data != secret.value()["data"] {
         pass.update(secret, |secret| {
             secret.set("data", data);
@@ -111,6 +114,7 @@ pub(crate) fn sign_request(pass: &mut ReconcilePass<'_>) {
     {
         return;
     }
+
     let usages = spec.texts("usages");
     let now = pass.now / 1000;
     let signed = if let Some(usage) = usages.iter().find(|it| !USAGES.contains(&it.as_str())) {
@@ -126,6 +130,7 @@ pub(crate) fn sign_request(pass: &mut ReconcilePass<'_>) {
         let valid = start..seconds + if seconds < LONG_LIFETIME_SECONDS { now } else { start };
         signer.certificate(&request, valid).map_err(|why| why.to_string())
     };
+
     match signed {
         Ok(certificate) => status.set("certificate", STANDARD.encode(certificate)),
         Err(why) => {

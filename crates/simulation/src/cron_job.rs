@@ -73,11 +73,13 @@ fn start_job(pass: &mut ReconcilePass<'_>, time: Millis, active: &[&Object]) -> 
     if pass.get_in_namespace(Resource::Job, &name).is_some() {
         return true;
     }
+
     let policy = spec.text("concurrencyPolicy");
     let template = spec.member("jobTemplate");
     if policy == "Forbid" && !active.is_empty() {
         return false;
     }
+
     let pods = planned_pod_units(pass, template.member("spec"));
     let pause = Millis::try_from(pods).unwrap_or(0) * MILLIS_PER_UNIT;
     if time::parse(&pass.object.status()["lastScheduleTime"]).is_some_and(|it| time < it + pause) {
@@ -86,12 +88,14 @@ fn start_job(pass: &mut ReconcilePass<'_>, time: Millis, active: &[&Object]) -> 
         pass.warn("SimulationLimit", limit);
         return false;
     }
+
     if policy == "Replace" {
         active.iter().for_each(|job| delete(pass, job));
     }
     if !may_start_job(pass) {
         return false;
     }
+
     let mut metadata = pass.child_metadata(&template["metadata"]["labels"]);
     metadata.set("name", name);
     metadata["annotations"] = template["metadata"]["annotations"].clone();

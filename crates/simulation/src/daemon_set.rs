@@ -38,6 +38,7 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
     else {
         return;
     };
+
     let Some(history) = RevisionHistory::of(pass, POD_LABEL) else { return };
     let hash = history.latest.labels().text(POD_LABEL);
     let daemon = new_daemon_pod(pass, hash);
@@ -45,11 +46,13 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
     let is_updated = |pod: &Object| revisions::of_pod(pod) == hash;
     let rolls = set.spec()["updateStrategy"]["type"] == "RollingUpdate";
     let surges = rolls && rolling_update_limit(set, "maxSurge", 1) > 0;
+
     // Times are in whole seconds, so pods of several revisions often have the same age.
     pods.sort_by_key(|pod| {
         let ready_since = pod.ready_since.unwrap_or(Millis::MAX);
         (!pod.is_active(), pod.node().is_empty(), pod.created(), ready_since)
     });
+
     let mut by_node = BTreeMap::new();
     // With `maxSurge`, ignore terminating pods, so that their replacements can start at once.
     for &pod in pods.iter().filter(|pod| !(surges && pod.is_deleted)) {
@@ -61,6 +64,7 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
         let residents = by_node
             .entry(&*pod.pod.target_node)
             .or_insert(PodsOnNode { oldest: pod, second: None });
+
         let may_run =
             !pod.has_ended && node.is_some_and(|node| demands.allows_node(node, &["NoExecute"]));
         let is_second =
@@ -71,8 +75,10 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
             pass.delete_pod(pod);
         }
     }
+
     let surging =
         count(by_node.values(), |residents| delete_outdated_if_replaced(pass, *residents, hash));
+
     let mut desired = 0;
     let mut placed = Vec::new();
     let mut outdated = Vec::new();
@@ -92,6 +98,7 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
             _ => {}
         }
     }
+
     let available = count(&placed, |pod| pass.is_available(pod, set));
     if surges {
         for pod in next_to_replace(
@@ -110,9 +117,11 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
             pass.delete_pod(pod);
         }
     }
+
     history.trim(pass, |revision| {
         pods.iter().any(|pod| revisions::of_pod(pod) == revision.labels().text(POD_LABEL))
     });
+
     pass.set_status(json!({
         "observedGeneration": set.generation(),
         "desiredNumberScheduled": desired,

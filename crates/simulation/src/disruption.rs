@@ -17,6 +17,7 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
     let budget = pass.object;
     let spec = pass.object.spec();
     let pods = pass.cluster.selected_by(budget);
+
     let mut disrupted = Map::new();
     for pod in pods.iter().filter(|pod| !pod.is_deleted) {
         let evicted = &budget.status()["disruptedPods"][pod.name()];
@@ -32,6 +33,7 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
     let healthy = count(&pods, |pod| {
         pod.is_ready() && !pod.is_deleted && !disrupted.contains_key(pod.name())
     });
+
     let scale = match (spec.get("minAvailable"), spec.get("maxUnavailable")) {
         (None, None) => Some(0),
         (Some(least), _) if least.is_number() => Some(count(&pods, |_| true)),
@@ -42,12 +44,14 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
         scale.is_none() && owners.any(|owner| owner.resource.is_none()),
         "the scale of an owner other than a Deployment, ReplicaSet or StatefulSet",
     );
+
     let expected = scale.unwrap_or(0);
     let desired = match spec.get("maxUnavailable") {
         Some(most) => (expected - resolve_int_or_percent(most, expected, Round::Up)).max(0),
         None => resolve_int_or_percent(&spec["minAvailable"], expected, Round::Up),
     };
     let allowed = if expected > 0 { (healthy - desired).max(0) } else { 0 };
+
     let mut status = json!({
         "observedGeneration": budget.generation(),
         "expectedPods": expected,
@@ -57,6 +61,7 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
         "disruptedPods": disrupted,
         "conditions": budget.status().items("conditions"),
     });
+
     let reason = match (scale, allowed) {
         (None, _) => "SyncFailed",
         (_, 0) => "InsufficientPods",
@@ -66,6 +71,7 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
     condition.set("observedGeneration", budget.generation());
     condition.set("message", "");
     conditions::set(&mut status, condition, &pass.timestamp());
+
     pass.set_status(status);
 }
 

@@ -29,6 +29,7 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
             pass.count_as_owned(claim);
             continue;
         }
+
         let template = &volume["ephemeral"]["volumeClaimTemplate"];
         let metadata = json!({
             "namespace": *pod.id.namespace, "name": name, "ownerReferences": [pod.as_owner()],

@@ -44,11 +44,13 @@ impl CreatingOwner {
         let metadata = object.member("metadata");
         let spec = object.member("spec");
         let label = |key| metadata.member("labels").member(key).clone();
+
         let mut marks = vec![("name", metadata.member("name").clone())];
         if !matches!(resource, Resource::Claim | Resource::Lease) {
             let owner = controller_of(object).map(|owner| owner.text("uid"));
             marks.push(("owner reference", owner.into()));
         }
+
         match (self.resource, resource) {
             (Resource::Job, Resource::Pod) => marks.extend(job::identifying_fields(object)),
             (owner, Resource::Pod) => {
@@ -69,6 +71,7 @@ impl CreatingOwner {
             }
             _ => {}
         }
+
         marks
     }
 

@@ -51,6 +51,7 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
     if pod.has_ended {
         return finish_deletion(pass);
     }
+
     let deadline =
         time::after(pod.status().member("startTime"), pod.spec().int("activeDeadlineSeconds"));
     let mut status = pod.status().clone();
@@ -77,6 +78,7 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
         let ready = ready_condition_from_gates(pod, node);
         conditions::set(&mut status, ready, &pass.timestamp());
     }
+
     if pass.cluster.has_ipv6 {
         address::add_ipv6(&mut status);
     }
@@ -84,6 +86,7 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
         set_ephemeral_statuses(pass, &mut status);
         resize::apply(pass, node, &mut status);
     }
+
     if !is_same(&status, pod.status()) {
         status.set("observedGeneration", pod.generation());
         container_events::add_for_status(pass, &status);
@@ -137,6 +140,7 @@ fn set_ephemeral_statuses(pass: &ReconcilePass<'_>, status: &mut Value) {
     } else {
         ContainerStage::Running { ready: false }
     };
+
     let old: BTreeMap<_, _> =
         pod.status().items(STATUSES).iter().map(|old| (old.text("name"), old)).collect();
     let each = pod.spec().items("ephemeralContainers").iter().map(|container| {
@@ -149,6 +153,7 @@ fn set_ephemeral_statuses(pass: &ReconcilePass<'_>, status: &mut Value) {
         status.set("containerID", id);
         status
     });
+
     if pod.spec().has("ephemeralContainers") {
         status.set(STATUSES, Value::from_iter(each));
     }
@@ -181,6 +186,7 @@ fn desired_outcome(pass: &mut ReconcilePass<'_>) -> Option<PodOutcome> {
         };
         ("namespace", rules.parse().map(choose))
     };
+
     state
         .map_err(|why| {
             pass.warn(
@@ -237,6 +243,7 @@ fn next_stage(pass: &mut ReconcilePass<'_>, state: State) -> ContainerStage {
         }
         State::Exit(code) => code,
     };
+
     match (pod.spec().text("restartPolicy"), code) {
         ("Always", _) | ("OnFailure", 1..) => {
             let restarts = number(first_container_status(pod), "restartCount");
@@ -258,6 +265,7 @@ fn apply_stage(
 ) {
     let pod = pass.object;
     let now = pass.timestamp();
+
     status.set("observedGeneration", pod.generation());
     status.set(
         "phase",
@@ -269,6 +277,7 @@ fn apply_stage(
         },
     );
     status.set_absent("startTime", now.clone());
+
     let host = address::of(node).map(str::to_owned);
     let own = if pod.spec().flag("hostNetwork") { host.clone() } else { address::assign(pass) };
     for (one, all, address) in [("hostIP", "hostIPs", host), ("podIP", "podIPs", own)] {
@@ -277,6 +286,7 @@ fn apply_stage(
             status.set(one, address);
         }
     }
+
     let suffix = outcome_from_rules.map(PodOutcome::container_id_suffix).unwrap_or_default();
     for (containers, statuses) in CONTAINER_LISTS {
         let old: BTreeMap<_, _> =
@@ -291,6 +301,7 @@ fn apply_stage(
                 (ContainerStage::Ended(_), Some(id)) => id.to_owned(),
                 _ => container_id(pod, container, &suffix),
             };
+
             let mut status = container_status(container, &id, old, own_stage, &now);
             status.set("ready", runs_once || stage == ContainerStage::Running { ready: true });
             if pass.cluster.features.on(Gate::InPlacePodVerticalScaling) {
@@ -304,11 +315,13 @@ fn apply_stage(
             }
             status
         });
+
         let each: Vec<_> = each.collect();
         if !each.is_empty() {
             status.set(statuses, each);
         }
     }
+
     set_conditions(pod, node, status, stage, &now);
 }
 
@@ -322,6 +335,7 @@ fn container_status(
     let image = container.text("image");
     let state = old.member("state");
     let started = state["running"].get("startedAt").unwrap_or(now);
+
     let terminated = |code: u8| {
         let reason = if code == 0 { "Completed" } else { "Error" };
         json!({ "terminated": {
@@ -330,11 +344,13 @@ fn container_status(
         } })
     };
     let waiting = |reason: &str, message: &str| json!({ "waiting": { "reason": reason, "message": message } });
+
     let mut status = json!({
         "name": container["name"], "image": image, "imageID": "",
         "lastState": old["lastState"], "restartCount": number(old, "restartCount"),
         "started": matches!(stage, ContainerStage::Running { .. }),
     });
+
     let state = match stage {
         ContainerStage::Pulling => failed_pull::state(image, old),
         ContainerStage::Running { .. } => json!({ "running": { "startedAt": started } }),
@@ -375,6 +391,7 @@ fn set_conditions(
             ("ContainersNotReady", format!("containers with unready status: [{}]", names.join(" ")))
         }
     };
+
     let readiness = |kind| conditions::new(kind, reason.is_empty(), reason, &message);
     for condition in [
         conditions::new(
@@ -394,9 +411,11 @@ fn set_conditions(
     ] {
         conditions::set(status, condition, now);
     }
+
     if conditions::find(status, "PodScheduled").is_null() {
         conditions::set(status, conditions::new("PodScheduled", true, "", ""), now);
     }
+
     if let Some(all) = status["conditions"].as_array_mut() {
         all.sort_by_key(|condition| {
             OWN_CONDITIONS.iter().position(|own| condition["type"] == *own)

@@ -190,6 +190,7 @@ impl Controller {
     ) -> Plan {
         let is_concerned = |object: &&Object| deadline.is_some() || self.concerns(cluster, object);
         let Some(object) = cluster.object(id).filter(is_concerned) else { return Plan::default() };
+
         let plan = Plan::default();
         let budget = WriteBudget::new(object, allowance);
         let mut pass = ReconcilePass {
@@ -203,6 +204,7 @@ impl Controller {
             was_last_write_planned: false,
         };
         (self.sync)(&mut pass);
+
         let Plan { writes, warnings, state_events, .. } = &pass.plan;
         if !writes.is_empty() || !warnings.is_empty() || !state_events.is_empty() {
             pass.plan.subject = object.reference();

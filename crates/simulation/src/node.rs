@@ -91,6 +91,7 @@ pub(crate) fn reconcile(pass: &mut ReconcilePass<'_>) {
         // no `timeAdded`.
         taints.retain(|it| !(UNAVAILABLE.contains(&it.text("key")) && it.has("timeAdded")));
     }
+
     let has = |condition| conditions::is_true(node.status(), condition);
     for (name, is_wanted) in [
         ("not-ready", !node.is_ready()),
@@ -109,10 +110,12 @@ pub(crate) fn reconcile(pass: &mut ReconcilePass<'_>) {
                 .push(json!({ "key": key, "effect": "NoSchedule", "timeAdded": pass.timestamp() }));
         }
     }
+
     pass.warn_not_simulated_if(
         conditions::find(node.status(), "Ready")["status"] == "False",
         "eviction because a node is not ready",
     );
+
     pass.update(node, |node| {
         node.ensure("spec").set("taints", taints);
         set_beta_labels(node["metadata"].ensure("labels"));
@@ -178,6 +181,7 @@ pub(crate) fn gc_pod(pass: &mut ReconcilePass<'_>) {
     if !needs_garbage_collection(pass.cluster, pod) {
         return;
     }
+
     if !pod.is_deleted && !was_marked_failed_by_gc(pod) {
         let deadline = pass.deadline.unwrap_or(pass.now + DELETED_NODE_GRACE_PERIOD);
         pass.plan.deadline = Some(deadline);
@@ -185,6 +189,7 @@ pub(crate) fn gc_pod(pass: &mut ReconcilePass<'_>) {
             return;
         }
     }
+
     if !pod.has_ended {
         let mut status = if pod.node().is_empty() {
             pod.status().clone()

@@ -140,6 +140,7 @@ impl Object {
         let selector = Some(spec.member("selector")).filter(|selector| !selector.is_null());
         let ready = conditions::find(status, "Ready");
         let has_ended = matches!(status.text("phase"), "Succeeded" | "Failed");
+
         Self {
             is_deleted: value.member("metadata").has("deletionTimestamp"),
             has_ended,

@@ -122,6 +122,7 @@ impl<'a> AffinityAndSpreadFilter<'a> {
         census: &mut DomainCountCache,
     ) -> Self {
         let Some(rules) = pod.pod.peer_rules.as_deref() else { return Self::default() };
+
         let mut spreads = Vec::new();
         for (index, spread) in rules.spreads.iter().enumerate() {
             let domain = |node: &'a Object| {
@@ -131,6 +132,7 @@ impl<'a> AffinityAndSpreadFilter<'a> {
                         && (!spread.honors_taints || demands.tolerates_node_taints(node, &BLOCKING))
                 })
             };
+
             let survey = || {
                 let domains: BTreeSet<_> =
                     cluster.list(Resource::Node, "").filter_map(domain).collect();
@@ -144,11 +146,13 @@ impl<'a> AffinityAndSpreadFilter<'a> {
                 let counts = other.id.namespace == pod.id.namespace && spread.selects(other);
                 if counts { domain(node) } else { None }
             });
+
             let has_empty = count.pods.len() < count.domains.max(spread.domains_min);
             let fewest =
                 if has_empty { 0 } else { count.pods.values().copied().min().unwrap_or(0) };
             spreads.push((spread.key.as_str(), count, fewest + spread.max_pods_above_lowest));
         }
+
         let mut affinity = Vec::new();
         let mut keys = BTreeSet::new();
         for term in &rules.affinity {
@@ -164,6 +168,7 @@ impl<'a> AffinityAndSpreadFilter<'a> {
                 affinity.push((key, count));
             }
         }
+
         let is_first = affinity.iter().all(|(_, count)| count.pods.is_empty())
             && rules.matches_affinity(cluster, pod);
         Self { spreads, affinity, is_first }

@@ -28,6 +28,7 @@ pub(crate) fn outcome_for(volume: &Object) -> ReclaimOutcome {
     if spec.text(POLICY) != "Delete" || volume.is_deleted {
         return ReclaimOutcome::Kept;
     }
+
     if !provisioner.is_empty()
         && (provisioner != "kubernetes.io/host-path" || !spec.has("hostPath"))
     {
@@ -36,6 +37,7 @@ pub(crate) fn outcome_for(volume: &Object) -> ReclaimOutcome {
     if spec.has("csi") || volume.annotation(MIGRATED_TO).is_some() {
         return ReclaimOutcome::Kept;
     }
+
     match spec["hostPath"]["path"].as_str() {
         // Kubernetes' pattern is not anchored, so `/tmp/` may be anywhere in the path.
         Some(path) if path.split_once("/tmp/").is_some_and(|(_, rest)| !rest.is_empty()) => {

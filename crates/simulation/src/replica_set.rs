@@ -17,11 +17,13 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
     else {
         return;
     };
+
     let terminating = count(&pods, |pod| pod.is_deleted && !pod.has_ended);
     if !set.is_deleted && count(&pods, |pod| pod.is_active()) < set.replicas() {
         pass.delete_excess_ended_pods(&pods);
     }
     pods.retain(|pod| pod.is_active());
+
     let template = set.spec().member("template");
     let wanted =
         if set.is_deleted { pods.len() } else { usize::try_from(set.replicas()).unwrap_or(0) };
@@ -31,10 +33,12 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
         }
         pass.create_pod(pass.new_pod(template));
     }
+
     if pods.len() > wanted {
         sort_for_deletion(&mut pods);
         pods.iter().take(pods.len() - wanted).for_each(|pod| pass.delete_pod(pod));
     }
+
     let labeled = count(&pods, |pod| {
         template
             .member("metadata")
@@ -52,6 +56,7 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
     if set.id.resource == Resource::ReplicaSet {
         status.set("terminatingReplicas", terminating);
     }
+
     match pass.failure.filter(|failure| {
         pods.len() != wanted && matches!(failure.verb, Verb::Create | Verb::Delete)
     }) {
@@ -65,5 +70,6 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
             conditions::set(&mut status, condition, &pass.timestamp());
         }
     }
+
     pass.set_status(status);
 }

@@ -77,6 +77,7 @@ impl<'a> AntiAffinityFilter<'a> {
             }
             ruled_out.get_or_init(|| self.forbidden_domains(key)).get(value).copied()
         });
+
         unschedulable_reasons.min().map(|whose| match whose {
             AntiAffinitySource::Own => "didn't match pod anti-affinity rules",
             AntiAffinitySource::Other => "didn't satisfy existing pods anti-affinity rules",

@@ -38,6 +38,7 @@ pub(crate) fn apply(pass: &mut ReconcilePass<'_>, node: &Object, status: &mut Va
     if pod.generation() == 1 {
         return;
     }
+
     let mut resized = status.clone();
     let mut differs = false;
     for (containers, statuses) in CONTAINER_LISTS {
@@ -49,6 +50,7 @@ pub(crate) fn apply(pass: &mut ReconcilePass<'_>, node: &Object, status: &mut Va
             }
         }
     }
+
     if differs && let Some((reason, resource)) = pending_reason(pass, node) {
         let message = format!("Node didn't have enough resource: {resource}");
         conditions::set(status, conditions::new(PENDING, true, reason, &message), &now);

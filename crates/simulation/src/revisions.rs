@@ -26,10 +26,12 @@ impl<'a> RevisionHistory<'a> {
         let mut old = pass.claim_children(Resource::Revision, |_| true)?;
         old.sort_by_key(|revision| number(revision.value(), "revision"));
         let next = old.last().map_or(1, |last| number(last.value(), "revision").saturating_add(1));
+
         // `kubectl rollout undo` sends the data as a strategic merge patch.
         let mut patch = owner.spec()["template"].clone();
         patch.set("$patch", "replace");
         let (name, hash) = pass.template_name(Resource::Revision);
+
         if let Some(index) =
             old.iter().rposition(|revision| revision.name() == name || *template(revision) == patch)
         {
@@ -39,6 +41,7 @@ impl<'a> RevisionHistory<'a> {
             }
             return Some(Self { old, latest });
         }
+
         if !owner.is_deleted {
             patch.sort_all_objects();
             let mut metadata = pass.child_metadata(&patch["metadata"]["labels"]);

@@ -111,6 +111,7 @@ impl FromStr for Rule {
         let words = outcome.split(' ').map(|word| if word == DEFAULT { "ready" } else { word });
         Vec::from_iter(words).join(" ").replace('#', "1").parse::<PodOutcome>()?;
         let mut rule = Self { outcome: outcome.to_owned(), ..Self::default() };
+
         // Split at `and` only if there is a glob condition (`~`). Otherwise the text is a single
         // label selector, in which `and` could be a label value.
         let most = if conditions.contains('~') { usize::MAX } else { 1 };
@@ -127,6 +128,7 @@ impl FromStr for Rule {
             check_limit(glob.len(), GLOB_BYTES_MAX, "bytes in a glob")?;
             rule.globs.push((subject, glob.trim().to_owned()));
         }
+
         let numbers = conditions.matches('#').count();
         check_limit(numbers, NUMBERS_MAX, "# in the globs of a rule")?;
         if outcome.matches('#').count() > numbers {
@@ -231,6 +233,7 @@ mod tests {
                 "{rules}"
             );
         }
+
         assert!(matches!(outcome("ready if a in b", ""), Err(StateError::Selector(_))));
     }
 

@@ -175,6 +175,7 @@ impl Run {
                 if memory.subject.0 == subject.0 { memory } else { Memory::default() };
             memory = Memory { subject, failure, deadline, ..Memory::default() };
         }
+
         let owed = usize::try_from((memory.burst_refilled_at - now) / MILLIS_PER_UNIT).unwrap_or(0);
         let allowance = bounds::max_units_per_owner(cluster).saturating_sub(owed);
         let failure = memory.failure.as_ref();
@@ -188,6 +189,7 @@ impl Run {
         );
         memory.deadline = plan.deadline;
         memory.planned_at = now;
+
         let taints = evicting_taints_for_new_pods(cluster, &plan.writes);
         let earlier = std::mem::take(&mut memory.repeats);
         let mut steps = VecDeque::new();
@@ -216,6 +218,7 @@ impl Run {
             let is_patch = verbs::is_patch(controller, cluster, &write);
             steps.push_back(Step { is_scale, is_patch, ..Step::new(write, change) });
         }
+
         let is_blocked = memory.failure.as_ref().is_some_and(|it| it.verb == Verb::Bind)
             && plan.reserved.is_none()
             && object.is_some_and(|pod| pod.node().is_empty());
@@ -225,6 +228,7 @@ impl Run {
             Resource::Pod => object.node().to_owned(),
             _ => object.name().to_owned(),
         });
+
         Self {
             source: controller.source,
             host,
@@ -328,6 +332,7 @@ impl Run {
             {
                 continue;
             }
+
             let Some(creator) = self.creator.as_ref().filter(|_| verb == Verb::Create) else {
                 return Some(step);
             };
@@ -355,10 +360,12 @@ impl Run {
             Ok(written) => written,
             Err(refusal) => return self.fail(verb, refusal),
         };
+
         self.has_written |= !is_dry_run;
         if let Some(repeat) = step.change.and_then(|change| self.memory.repeats.get_mut(&change)) {
             *repeat = RepeatedUpdate { count: repeat.count + 1, last: now };
         }
+
         let mut missed = None;
         if let Some(creator) = self.creator.as_ref().filter(|_| verb == Verb::Create) {
             written.member("metadata").text("name").clone_into(&mut name);
@@ -382,12 +389,14 @@ impl Run {
                 self.memory.strays += usize::from(missed.is_some());
             }
         }
+
         self.events.extend(
             event.map(|event| Event { message: event.message.replace("{name}", &name), ..event }),
         );
         if self.steps.is_empty() && !self.has_failed {
             self.events.append(&mut self.plan.success_events);
         }
+
         if let Some(why) = missed {
             self.fail(verb, Refusal::Rejected(why));
             // Delete a ReplicaSet that its Deployment does not recognize, because it would create

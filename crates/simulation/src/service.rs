@@ -23,11 +23,13 @@ pub(crate) fn sync_slices(pass: &mut ReconcilePass<'_>) {
     if service.selector.is_none() || service.is_deleted {
         return;
     }
+
     let present = cluster.owned(Resource::EndpointSlice, service).filter(|slice| {
         !slice.is_deleted && slice.labels().text(SLICE_MANAGER.0) == SLICE_MANAGER.1
     });
     let present: Vec<_> = present.collect();
     cluster.owned(Resource::EndpointSlice, service).for_each(|slice| pass.count_as_owned(slice));
+
     let families = families(service);
     pass.warn_not_simulated_if(
         !cluster.has_ipv6 && families.contains(&"IPv6"),
@@ -37,6 +39,7 @@ pub(crate) fn sync_slices(pass: &mut ReconcilePass<'_>) {
         let own = present.iter().copied().filter(|it| it.value().text("addressType") == family);
         sync_family(pass, family, own.collect());
     }
+
     for slice in present {
         if !families.contains(&slice.value().text("addressType")) {
             pass.delete(Verb::Delete, slice);
@@ -51,20 +54,24 @@ fn sync_family<'a>(pass: &mut ReconcilePass<'a>, family: &str, present: Vec<&'a 
     let service = pass.object;
     let groups = group_by_ports(service, backends(pass, family).into_iter());
     let mut wanted = assign_pods_to_slices(&groups, &present);
+
     // Each slice repeats the Service's labels and ports, so a large Service gets fewer slices.
     let most = bounds::max_units_per_owner(cluster);
     if wanted.len() > most.div_ceil(service.units()) {
         wanted.truncate(most.div_ceil(service.units()));
         pass.warn_owner_limit_reached(most);
     }
+
     let mut labels = labels(service, SLICE_MANAGER);
     labels.set("kubernetes.io/service-name", service.name());
     let used: BTreeSet<_> = wanted.iter().filter_map(|it| it.slice).map(Object::name).collect();
     let mut unused = present.into_iter().filter(|slice| !used.contains(slice.name()));
+
     for DesiredSlice { slice, numbers, pods } in wanted {
         if pass.plan.is_full {
             return;
         }
+
         let ports = numbers.map(|numbers| ports(service, numbers)).unwrap_or_default();
         let endpoints: Vec<_> = pods.iter().map(|pod| slice_endpoint(pass, pod, family)).collect();
         let fill = |slice: &mut Value| {
@@ -73,6 +80,7 @@ fn sync_family<'a>(pass: &mut ReconcilePass<'a>, family: &str, present: Vec<&'a 
             slice.set("ports", ports);
             slice.items_mut("ports").for_each(|port| port.set_absent("name", ""));
         };
+
         if let Some(slice) = slice.or_else(|| unused.next()) {
             pass.update(slice, fill);
         } else {
@@ -83,6 +91,7 @@ fn sync_family<'a>(pass: &mut ReconcilePass<'a>, family: &str, present: Vec<&'a 
             pass.create(Resource::EndpointSlice, slice);
         }
     }
+
     for slice in unused {
         pass.delete(Verb::Delete, slice);
     }
@@ -110,6 +119,7 @@ fn assign_pods_to_slices<'a>(
             position_of.insert(endpoint.member("targetRef").text("name"), position);
         }
     }
+
     let mut parts = Vec::new();
     let mut taken = BTreeSet::new();
     for (numbers, pods) in groups {
@@ -120,6 +130,7 @@ fn assign_pods_to_slices<'a>(
                 None => new.push(pod),
             }
         }
+
         let numbers = Some(numbers);
         let mut new = new.into_iter();
         for (position, mut pods) in staying {
@@ -128,9 +139,11 @@ fn assign_pods_to_slices<'a>(
             pods.sort_by_key(|pod| pod.name());
             parts.push(DesiredSlice { slice: Some(present[position]), numbers, pods });
         }
+
         let rest = new.as_slice().chunks(SLICE_SIZE);
         parts.extend(rest.map(|pods| DesiredSlice { slice: None, numbers, pods: pods.to_vec() }));
     }
+
     if parts.is_empty() {
         parts.push(DesiredSlice::default());
     }
@@ -157,6 +170,7 @@ pub(crate) fn sync_endpoints(pass: &mut ReconcilePass<'_>) {
     if service.selector.is_none() || service.is_deleted {
         return;
     }
+
     let family = families(service)[0];
     let pods = backends(pass, family)
         .into_iter()
@@ -168,6 +182,7 @@ pub(crate) fn sync_endpoints(pass: &mut ReconcilePass<'_>) {
         .take(ENDPOINTS_MAX.div_ceil(service.units()))
         .map(|(numbers, pods)| (ports(service, &numbers), pods))
         .filter(|(ports, _)| !ports.is_empty() || service.spec().is_blank("ports"));
+
     let subsets = groups.map(|(ports, pods)| {
         let mut subset = json!({ "ports": ports });
         for pod in pods {
@@ -185,6 +200,7 @@ pub(crate) fn sync_endpoints(pass: &mut ReconcilePass<'_>) {
         subset
     });
     let (subsets, labels): (Vec<_>, _) = (subsets.collect(), labels(service, ENDPOINTS_MANAGER));
+
     if let Some(endpoints) = pass.get_in_namespace(Resource::Endpoints, service.name()) {
         pass.update(endpoints, |endpoints| {
             endpoints["metadata"].set("labels", labels);
@@ -218,6 +234,7 @@ pub(crate) fn sync_load_balancer(pass: &mut ReconcilePass<'_>) {
     if spec["type"] != "LoadBalancer" || spec.has("loadBalancerClass") {
         return;
     }
+
     let address = match (spec.text("loadBalancerIP"), status["loadBalancer"].items("ingress")) {
         ("", []) => address::assign(pass),
         ("", _) => None,
@@ -233,6 +250,7 @@ pub(crate) fn sync_load_balancer(pass: &mut ReconcilePass<'_>) {
             None
         }
     };
+
     if let Some(address) = address {
         status.set("loadBalancer", json!({ "ingress": [{ "ip": address }] }));
         pass.set_status(status);

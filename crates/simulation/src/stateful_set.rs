@@ -30,10 +30,12 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
     let ordinal = |pod: &Object| {
         pod.name().strip_prefix(set.name())?.strip_prefix('-')?.parse::<u32>().ok().map(i64::from)
     };
+
     let Some(pods) = pass.claim_children(Resource::Pod, |pod| ordinal(pod).is_some()) else {
         return;
     };
     let Some(history) = RevisionHistory::of(pass, "controller.kubernetes.io/hash") else { return };
+
     let start = number(spec.member("ordinals"), "start");
     let current =
         history.old.iter().find(|revision| revision.name() == set.status().text("currentRevision"));
@@ -45,10 +47,12 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
         update: history.latest,
         is_ordered: spec.text("podManagementPolicy") != "Parallel",
     };
+
     pass.warn_not_simulated_if(
         spec["updateStrategy"]["type"] == "Recreate",
         "spec.updateStrategy.type Recreate",
     );
+
     if !set.is_deleted {
         for pod in pods.iter().filter(|pod| pod.labels().text(POD_NAME) != pod.name()) {
             pass.update(pod, |edited| {
@@ -71,6 +75,7 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
                 || pods.iter().any(|pod| revisions::of_pod(pod) == revision.name())
         });
     }
+
     let status = members.status(pass);
     pass.set_status(status);
 }
@@ -179,12 +184,14 @@ impl StatefulSetPods<'_> {
         if !self.create_claims(pass, ordinal) || !pass.may_create(Resource::Pod) {
             return;
         }
+
         let kept = self.partition().unwrap_or(number(self.set.status(), "currentReplicas"));
         let revision = if self.uses_rolling_update() && ordinal < self.ordinals.start + kept {
             self.current
         } else {
             self.update
         };
+
         let mut pod = pass.new_pod(revisions::template(revision));
         let name = format!("{}-{ordinal}", self.set.name());
         pod["metadata"].set("name", &*name);
@@ -192,9 +199,11 @@ impl StatefulSetPods<'_> {
         labels.set(POD_NAME, &*name);
         labels.set("apps.kubernetes.io/pod-index", ordinal.to_string());
         labels.set(revisions::POD_LABEL, revision.name());
+
         let spec = pod.ensure("spec");
         spec.set("hostname", name);
         spec.set("subdomain", self.set.spec().text("serviceName"));
+
         let mut volumes: Vec<_> = self
             .claims(ordinal)
             .map(|(template, claim)| {
@@ -207,6 +216,7 @@ impl StatefulSetPods<'_> {
         let others = spec.items("volumes").iter().filter(|it| !claimed.contains(it.text("name")));
         volumes.extend(others.cloned());
         spec.set("volumes", volumes);
+
         pass.create(Resource::Pod, pod).event("SuccessfulCreate", self.message("create Pod"));
     }
 
@@ -241,6 +251,7 @@ impl StatefulSetPods<'_> {
             if !pass.may_create(Resource::Claim) {
                 return false;
             }
+
             let mut metadata = template["metadata"].clone();
             metadata.set("name", name);
             metadata.set("namespace", &*self.set.id.namespace);
@@ -250,6 +261,7 @@ impl StatefulSetPods<'_> {
             if self.deletes_claims("whenDeleted") {
                 metadata.push_item("ownerReferences", self.set.as_owner());
             }
+
             let claim = json!({ "metadata": metadata, "spec": template["spec"] });
             pass.create(Resource::Claim, claim)
                 .event("SuccessfulCreate", self.message("create Claim"));

@@ -55,6 +55,7 @@ impl ObjectSummary {
     pub(crate) fn of(resource: Resource, object: &Value) -> Self {
         let metadata = object.member("metadata");
         let status = object.member("status");
+
         Self {
             uid: metadata.text("uid").into(),
             resource_version: metadata.text("resourceVersion").into(),
@@ -137,6 +138,7 @@ impl PodSummary {
             Some(NamedPort { name, protocol, number: port.int("containerPort")? })
         });
         let scheduled = conditions::find(status, "PodScheduled");
+
         Self {
             node: spec.text("nodeName").into(),
             target_node: daemon_set::target_node(pod).into(),

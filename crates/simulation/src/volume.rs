@@ -116,6 +116,7 @@ pub(crate) fn bind(pass: &mut ReconcilePass<'_>) {
     if claim.is_deleted {
         return;
     }
+
     if let Some(volume) = bound_or_prebound_volume(cluster, claim) {
         // Unless the claim sets `volumeName`, bind only if the VolumeAttributesClass matches. This
         // applies even to a volume that was provisioned for this claim.
@@ -124,6 +125,7 @@ pub(crate) fn bind(pass: &mut ReconcilePass<'_>) {
         }
         return;
     }
+
     if claim.annotation(BIND_COMPLETED).is_some() {
         pass.set_status(json!({ "phase": "Lost" }));
         return pass.warn(
@@ -131,6 +133,7 @@ pub(crate) fn bind(pass: &mut ReconcilePass<'_>) {
             "The claim's PersistentVolume is gone, or is bound to another claim",
         );
     }
+
     let selected = claim.annotation(SELECTED_NODE);
     if claim.spec().has("volumeName") {
         return;
@@ -138,6 +141,7 @@ pub(crate) fn bind(pass: &mut ReconcilePass<'_>) {
     if selected.is_none() && waits_for_consumer(cluster, claim) {
         return report_waiting(pass);
     }
+
     if let Some(volume) = smallest_matching_volume(
         cluster,
         claim,
@@ -270,6 +274,7 @@ pub(crate) fn provision(pass: &mut ReconcilePass<'_>) {
     let Some((named, class)) = claim.annotation(PROVISIONER).zip(class(cluster, claim)) else {
         return;
     };
+
     // Check the annotation against the StorageClass, because it may have been copied from another
     // claim. For an in-tree plugin they may differ: the annotation then names the CSI driver.
     let is_asked = provisioner(cluster, claim)
@@ -282,6 +287,7 @@ pub(crate) fn provision(pass: &mut ReconcilePass<'_>) {
     {
         return;
     }
+
     // A real provisioner appends its pod's name to the event source. There is no pod here, so
     // append `simulated`.
     pass.plan.source = Some(format!("{named}_simulated"));
@@ -290,6 +296,7 @@ pub(crate) fn provision(pass: &mut ReconcilePass<'_>) {
         let why = format!("{named} does not support block volume provisioning");
         return pass.warn("ProvisioningFailed", why);
     }
+
     pass.event_once(
         "Provisioning",
         format!(
@@ -300,6 +307,7 @@ pub(crate) fn provision(pass: &mut ReconcilePass<'_>) {
     );
     let failed = format!("failed to provision volume with StorageClass {:?}: ", class.name());
     pass.warn_not_simulated_if(spec.has("dataSourceRef"), "spec.dataSource");
+
     let name = format!("pvc-{}", claim.uid());
     let mut volume = json!({
         "metadata": { "name": name, "annotations": { PROVISIONED_BY: named } },
@@ -316,6 +324,7 @@ pub(crate) fn provision(pass: &mut ReconcilePass<'_>) {
     if let Some(allowed) = allowed_nodes(class) {
         volume["spec"].set("nodeAffinity", json!({ "required": allowed }));
     }
+
     match selected {
         None => {
             volume["spec"].set("csi", json!({ "driver": DRIVER, "volumeHandle": name }));
@@ -335,6 +344,7 @@ pub(crate) fn provision(pass: &mut ReconcilePass<'_>) {
             None => return,
         },
     }
+
     pass.set_rejection_event("ProvisioningFailed", failed);
     pass.create(Resource::Volume, volume)
         .event("ProvisioningSucceeded", "Successfully provisioned volume {name}");

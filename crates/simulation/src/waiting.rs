@@ -72,6 +72,7 @@ impl Round {
     /// Tries to find a feasible node for the pod, and reserves it.
     pub fn offer(&mut self, cluster: &mut Cluster, id: &Id) -> Offer {
         cluster.drop_oldest_parsed_json();
+
         // Do not check the PodGroup again. It had enough pods when the round began, but its first
         // pods may have ended since.
         let Some(pod) =
@@ -82,6 +83,7 @@ impl Round {
         if !cluster.node_name(pod).is_empty() {
             return Offer::Taken;
         }
+
         let needs = pod
             .pod
             .claims
@@ -99,6 +101,7 @@ impl Round {
             },
         };
         self.unmet.extend(needs.map(|needs| (needs, message)));
+
         if message == pod.pod.scheduling_message { Offer::Unchanged } else { Offer::Unreported }
     }
 }

@@ -63,6 +63,7 @@ pub(super) fn match_schema(
         Some((format!("rules[{number}]{path}"), lacks, subject, path.is_empty()))
     });
     let closest = about_user.min_by_key(|(_, lacks, _, has_no_rules)| (*has_no_rules, lacks.len()));
+
     let (verdict, rule, failed_fields, detail) = match closest {
         None => (Verdict::OtherSubjects, String::new(), Vec::new(), "other subjects".to_owned()),
         Some((rule, lacks, subject, _)) if lacks.is_empty() => {
@@ -73,6 +74,7 @@ pub(super) fn match_schema(
             (Verdict::NoMatch, rule, fields, format!("lacks {}", lacks.join(", ")))
         }
     };
+
     Attempt {
         precedence: schema.spec.matching_precedence,
         schema: schema.metadata.name.clone(),
@@ -110,6 +112,7 @@ fn closest_rule(
             ("nonResourceRules", lacks.collect())
         }
     };
+
     match lacks.into_iter().enumerate().min_by_key(|(_, lacks)| lacks.len()) {
         Some((number, lacks)) => (format!(".{list}[{number}]"), lacks),
         None => (String::new(), vec![(list, list.to_owned())]),

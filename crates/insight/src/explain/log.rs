@@ -69,6 +69,7 @@ pub fn log(trace: &Trace, base: &Configuration, new: Option<&Configuration>) -> 
         counts[request.class as usize][0] += 1;
         counts[request.class as usize][1] += u64::from(request.outcome == Outcome::Rejected);
     }
+
     let mut landings = BTreeMap::new();
     let mut moves = BTreeMap::new();
     for (class, counts) in trace.classes.iter().zip(counts).filter(|(_, counts)| counts[0] > 0) {
@@ -83,6 +84,7 @@ pub fn log(trace: &Trace, base: &Configuration, new: Option<&Configuration>) -> 
             add(moves.entry(((digest.user_name, from), to)).or_default());
         }
     }
+
     let landing = |(user, (schema, level)): RowKey<'_>, [requests, rejected]: [u64; 2]| Landing {
         schema: schema.to_owned(),
         level: level.to_owned(),
@@ -92,6 +94,7 @@ pub fn log(trace: &Trace, base: &Configuration, new: Option<&Configuration>) -> 
     };
     let mut landings: Vec<_> = landings.into_iter().map(|(key, sum)| landing(key, sum)).collect();
     landings.sort_by_key(|it| Reverse((it.rejected, it.requests)));
+
     let moves = moves.into_iter().map(|((key, (schema, level)), sum)| Move {
         from: landing(key, sum),
         new_schema: schema.to_owned(),
@@ -99,6 +102,7 @@ pub fn log(trace: &Trace, base: &Configuration, new: Option<&Configuration>) -> 
     });
     let mut moves: Vec<_> = moves.collect();
     moves.sort_by_key(|it| Reverse(it.from.requests));
+
     LogExplanation { log: trace.reading.clone(), landings, moves: new.map(|_| moves) }
 }
 

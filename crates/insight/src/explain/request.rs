@@ -101,10 +101,12 @@ fn classify_and_estimate_seats(
     let Request { info, query, .. } = request;
     let digest = request.digest();
     let placed = configuration.classify(&digest);
+
     let stored = metrics.resource_stats(&info.api_group, &info.resource);
     // Most watches of pods come from kubelets, and the seat estimate ignores those watches.
     let watchers = if info.resource == "pods" { 0 } else { stored.watches };
     let work = metrics.estimate_work(placed.allotment, &digest.target, query, watchers);
+
     let (response, queues, wait_limit) = match placed.allotment.spec.kind {
         LevelKind::Exempt => ("Exempt", Vec::new(), 0.0),
         LevelKind::Limited { response: LimitResponse::Reject, .. } => ("Reject", Vec::new(), 0.0),
@@ -114,6 +116,7 @@ fn classify_and_estimate_seats(
             configuration.wait_limit(timeout_parameter(info, query)).as_secs_f64(),
         ),
     };
+
     let unknown = match info.verb.as_str() {
         _ if !info.is_resource_request => None,
         "list" | "watch" if !metrics.has_object_counts() => Some("sizes"),
@@ -122,6 +125,7 @@ fn classify_and_estimate_seats(
         }
         _ => None,
     };
+
     Placement {
         schema: placed.schema_name().to_owned(),
         level: placed.level_name().to_owned(),

@@ -46,6 +46,7 @@ pub(super) fn unmatchable_resources(rule: &ResourcePolicyRule) -> Vec<Impossible
     if !rule.api_groups.iter().all(is_built_in) {
         return Vec::new();
     }
+
     let groups: BTreeSet<_> = rule.api_groups.iter().map(String::as_str).collect();
     let reads_collections =
         is_all(&rule.verbs) || rule.verbs.iter().any(|verb| verb == "list" || verb == "watch");
@@ -53,6 +54,7 @@ pub(super) fn unmatchable_resources(rule: &ResourcePolicyRule) -> Vec<Impossible
         let name = value.split('/').next()?;
         let candidates = KNOWN.get(name)?;
         let known = candidates.iter().find(|it| groups.contains(it.group)).or(candidates.first())?;
+
         let (why, fix) = if known.plural != name {
             (
                 "a resource is named by its plural",
@@ -70,8 +72,10 @@ pub(super) fn unmatchable_resources(rule: &ResourcePolicyRule) -> Vec<Impossible
         } else {
             return None;
         };
+
         let message = format!("{value:?} never matches: {why}");
         Some(Impossible { field: format!("resources[{index}]"), message, fix })
     };
+
     rule.resources.iter().enumerate().filter_map(check).collect()
 }

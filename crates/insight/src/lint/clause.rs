@@ -168,6 +168,7 @@ pub(super) fn resource_request<'v>(
     let (resource, subresource) = resource.split_once('/').unwrap_or((resource, ""));
     let mut uri = if group.is_empty() { "/api/v1".to_owned() } else { format!("/apis/{group}/v1") };
     let has_name = !subresource.is_empty() || matches!(verb, "get" | "update" | "patch" | "delete");
+
     // For a Namespace object, the request's namespace is the object's own name, as in
     // `/api/v1/namespaces/default`.
     let segments = match (resource, namespace) {
@@ -182,6 +183,7 @@ pub(super) fn resource_request<'v>(
         ],
     };
     uri.extend(segments.into_iter().filter(|it| !it.is_empty()).flat_map(|it| ["/", it]));
+
     if verb == "watch" {
         uri.push_str("?watch=true");
     }

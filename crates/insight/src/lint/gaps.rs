@@ -52,6 +52,7 @@ pub(super) fn check_coverage(
             ]);
         }
     }
+
     // Report each kind of finding in `found` only once per FlowSchema.
     let mut seen = BTreeSet::new();
     findings.extend(found.into_iter().flatten().filter(|finding| seen.insert(finding.rule)));

@@ -15,6 +15,7 @@ use crate::objects::autoupdate_annotation;
 pub(super) fn check_objects(prober: &Prober<'_>, release: Release) -> Vec<Finding> {
     let objects = &prober.configuration.objects;
     let mut findings = Vec::new();
+
     for (name, entry) in &objects.schemas {
         let about = LintedObject { kind: SCHEMA, name, origin: entry.origin.as_ref() };
         let FlowSchema { metadata, spec, .. } = &*entry.object;
@@ -25,6 +26,7 @@ pub(super) fn check_objects(prober: &Prober<'_>, release: Release) -> Vec<Findin
         findings
             .push(check_missing_level(prober, about, &entry.object).filter(|_| !entry.is_built_in));
     }
+
     for (name, entry) in &objects.levels {
         let about = LintedObject { kind: LEVEL, name, origin: entry.origin.as_ref() };
         let object = (&entry.object.metadata, &entry.object.spec);
@@ -36,6 +38,7 @@ pub(super) fn check_objects(prober: &Prober<'_>, release: Release) -> Vec<Findin
             bootstrap::priority_levels(),
         ));
     }
+
     findings.into_iter().flatten().collect()
 }
 
@@ -80,6 +83,7 @@ fn check_reverted_by_autoupdate<T, Spec: BootstrapSpec>(
     if entry.is_built_in || original.as_ref().is_some_and(|it| it.spec.is_current(name, spec)) {
         return None;
     }
+
     // The server reverts the spec only if the autoupdate annotation is true. If the manifest omits
     // the annotation, applying it keeps the built-in object's annotation. A value that is not a
     // boolean counts as false.
@@ -87,6 +91,7 @@ fn check_reverted_by_autoupdate<T, Spec: BootstrapSpec>(
     if !autoupdate_annotation(metadata).unwrap_or(entry.replaces_built_in && is_inherited) {
         return None;
     }
+
     let (field, fate, fix) = if original.is_some() || entry.replaces_built_in {
         (
             "metadata",
@@ -100,6 +105,7 @@ fn check_reverted_by_autoupdate<T, Spec: BootstrapSpec>(
             format!("remove the annotation {AUTOUPDATE_ANNOTATION}"),
         )
     };
+
     let message = format!("{kind} {name} has autoupdate on: kube-apiserver {fate} within a minute");
     Some(about.finding(Rule::Reverted, field, message, &fix))
 }
@@ -114,11 +120,13 @@ fn check_missing_level(
     if prober.configuration.seating.levels().contains_key(level) {
         return None;
     }
+
     let witness = schema.spec.rules.iter().find_map(|rule| {
         let users = identity::sample_users_for_rule(rule, &prober.unnamed);
         clause::clauses_of_rule(rule)
             .find_map(|(_, clause)| Some(prober.probe_clause(&users, &clause).next()?.witness()))
     });
+
     let (why, fix) = match prober.configuration.objects.levels.contains_key(level) {
         true => ("is not usable", "give the exempt level its field exempt; no other may be Exempt"),
         false => (
@@ -126,6 +134,7 @@ fn check_missing_level(
             "create the level or correct its name; if the cluster has it, give --base",
         ),
     };
+
     let message = format!("schema {name} is ignored: its level {level} {why}");
     let field = "spec.priorityLevelConfiguration.name";
     Some(about.finding(Rule::Dangling, field, message, fix).with_witness(witness))

@@ -35,6 +35,7 @@ pub(super) fn check_reachable(
             is_reached = true;
             continue;
         }
+
         let users = identity::sample_users_for_rule(rule, &prober.unnamed);
         let mut by = BTreeSet::new();
         let mut witness = None;
@@ -50,6 +51,7 @@ pub(super) fn check_reachable(
         }
         shadowed.extend(witness.map(|witness| ShadowedRule { number, by, witness }));
     }
+
     if is_reached {
         findings.extend(shadowed.into_iter().map(|ShadowedRule { number, by, witness }| {
             let what = format!("rules[{number}] of schema {}", schema.name());
@@ -62,6 +64,7 @@ pub(super) fn check_reachable(
         let finding = shadowed_finding(prober, schema, "spec.matchingPrecedence", &what, &by);
         findings.push(finding.with_witness(first.witness.clone()));
     }
+
     is_reached
 }
 
@@ -79,6 +82,7 @@ fn shadowed_finding(
     if by.len() > LISTED_SCHEMAS_MAX {
         names += &format!(" and {} more", by.len() - LISTED_SCHEMAS_MAX);
     }
+
     if earlier().all(|it| has_equivalent_level_and_flows(prober, it, schema)) {
         let message =
             format!("{what} is redundant: its requests reach level {} by {names}", schema.level());
@@ -86,6 +90,7 @@ fn shadowed_finding(
             schema.linted_object().finding(Rule::Shadowed, field, message, "none is needed");
         return Finding { severity: Severity::Note, ..finding };
     }
+
     let fix = match earlier().next().map(|first| first.spec.matching_precedence) {
         Some(precedence @ 3..) => {
             format!("set matchingPrecedence below {precedence}, or remove it")

@@ -24,6 +24,7 @@ pub fn lint_in(
     let mut findings = objects::check_objects(&prober, release);
     let mut ties = ties::PrecedenceTieFinder::new(&prober);
     let mut used_levels = BTreeSet::new();
+
     for schema in prober.schemas() {
         let is_reached =
             schema.is_built_in() || reach::check_reachable(&prober, schema, &mut findings);
@@ -39,6 +40,7 @@ pub fn lint_in(
             return Err(TooLarge(schema.name().to_owned()));
         }
     }
+
     findings.extend(levels::check_levels(configuration, before, &used_levels));
     findings.retain_mut(|finding| {
         policy
@@ -47,5 +49,6 @@ pub fn lint_in(
             .is_some()
     });
     findings.sort_by(|a, b| (&a.file, a.line, a.rule).cmp(&(&b.file, b.line, b.rule)));
+
     Ok(Report { findings, levels: levels::seats_per_level(configuration, before) })
 }

@@ -80,10 +80,12 @@ impl<'c> PrecedenceTieFinder<'c> {
         let mut others = others.filter(|(other, _)| {
             other.level() != schema.level() && !(other.is_built_in() && schema.is_built_in())
         });
+
         others.find_map(|(other, other_clause)| {
             let mut pair = [schema, *other];
             pair.sort_by_key(|schema| schema.position);
             let [winner, loser] = pair;
+
             let both = clause.intersection(other_clause)?;
             let probe =
                 self.prober.probe_clause(std::slice::from_ref(user), &both).find(|probe| {
@@ -92,6 +94,7 @@ impl<'c> PrecedenceTieFinder<'c> {
                         && clause.matches(&target)
                         && other_clause.matches(&target)
                 })?;
+
             let finding = tie_finding(winner, loser).with_witness(probe.witness());
             Some(((winner.position, loser.position), finding))
         })

@@ -142,26 +142,31 @@ pub(super) fn check_unmatchable_values(
         let finding = schema.linted_object().finding(Rule::NeverMatches, &field, message, fix);
         findings.push(finding.with_witness(witness));
     };
+
     if schema.object.spec.rules.is_empty() {
         report("spec".into(), "without rules it matches nothing".into(), "add rules", None);
     }
+
     for (number, rule) in schema.object.spec.rules.iter().enumerate() {
         let users = identity::sample_users_for_rule(rule, &prober.unnamed);
         for Impossible { field, message, fix } in values_no_client_sends(rule) {
             report(format!("spec.rules[{number}].{field}"), message, &fix, None);
         }
+
         for (path, clause) in clause::clauses_of_rule(rule) {
             let field = format!("spec.rules[{number}].{path}");
             let mistakes = match &clause {
                 RuleClause::Resource(rule) => mistakes_with_corrected_rules(rule),
                 RuleClause::Path(_) => Vec::new(),
             };
+
             let anybody = [User::default()];
             if mistakes.is_empty() && prober.probe_clause(&anybody, &clause).next().is_none() {
                 let (why, fix, witness) = why_clause_matches_nothing(prober, &users, &clause);
                 report(field, format!("rules[{number}].{path} never matches: {why}"), fix, witness);
                 continue;
             }
+
             for (Impossible { field: place, message, fix }, mended) in mistakes {
                 let mut probes = prober.probe_clause(&users, &mended);
                 let witness =
@@ -201,6 +206,7 @@ fn why_clause_matches_nothing(
     let meant =
         users.first().zip(candidate).and_then(|(user, it)| prober.classify_sample(user, it));
     let info = meant.as_ref().map(|probe| &probe.info);
+
     let (why, fix) = match clause {
         _ if info.is_some_and(|info| !info.is_subject_to_flow_control()) => {
             ("long-running requests other than watches bypass flow control", "remove it")
@@ -221,5 +227,6 @@ fn why_clause_matches_nothing(
         }
         _ => ("no request has these verbs for these resources", "correct the verbs, or remove it"),
     };
+
     (why, fix, meant.map(|probe| probe.witness()))
 }

@@ -72,6 +72,7 @@ impl FlowSamples {
                 flow.mean_waiting += load.waiting as f64 / samples;
             }
         }
+
         // Rank by average load plus current load, so that a flow that has just become busy can
         // outrank flows that were busy minutes ago.
         let weight = |flow: &FlowUsage<'_>| {

@@ -153,6 +153,7 @@ impl Monitor {
     pub fn sample(&mut self, now: u64, Sample { levels, queues, requests, senders }: Sample) {
         let was_unreachable = self.problems.remove(&Source::Dumps).is_some();
         let elapsed = self.sampled.replace(now).map_or(1, |before| now.saturating_sub(before));
+
         let mut before = std::mem::take(&mut self.levels);
         let mut rejections = Vec::new();
         for row in levels {
@@ -168,6 +169,7 @@ impl Monitor {
                 LevelState { row, history: history.unwrap_or_default(), ..LevelState::default() };
             self.levels.insert(level.row.level.clone(), level);
         }
+
         self.record_seats_and_waits(queues, &requests);
         for (name, rejected) in rejections {
             let limit = self.limits(&name).map_or(0.0, |limits| limits.current);
@@ -180,11 +182,14 @@ impl Monitor {
                 Point { limit, seats, waiting, rejected, mean_wait: 0.0 },
             );
         }
+
         if !self.has_reliable_rejection_counts(now) {
             self.clear_rejection_counts();
         }
+
         let flow = |it: &RequestRow| [&it.level, &it.schema, &it.distinguisher].map(String::clone);
         self.flows.add(now, requests.iter().map(|request| (flow(request), request)));
+
         let senders = senders.iter().filter(|it| !it.target.starts_with(DUMPS));
         self.users.add(
             now,

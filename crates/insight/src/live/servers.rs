@@ -48,6 +48,7 @@ impl ScrapedServers {
         let position = self.known.iter().position(|server| server.started == metrics.started);
         let before = position.and_then(|position| self.known.remove(position));
         self.seen += u64::from(before.is_none());
+
         let mut rejected = before.as_ref().map_or(0, |server| server.rejected);
         let mut changes = BTreeMap::new();
         if let Some(server) = before {
@@ -59,6 +60,7 @@ impl ScrapedServers {
                 changes.extend((seconds < WINDOW as u64).then(|| (name.clone(), change)));
             }
         }
+
         if self.known.len() == SERVERS_MAX {
             self.known.pop_front();
         }

@@ -101,14 +101,17 @@ fn rejections_are_counted_per_server_behind_a_load_balancer() {
         monitor.scrape(now, Metrics::parse(&text).unwrap());
         monitor.levels["tight"].history.rejected()
     };
+
     for now in [100, 102, 104] {
         assert_eq!([rejected_after(now, 1.25, 0), rejected_after(now + 1, 1.5, 140)], [0, 0]);
     }
     assert_eq!(rejected_after(110, 1.25, 7), 7);
     assert_eq!(rejected_after(111, 1.5, 145), 12);
+
     // These 429s may be older than the window, so they are not counted.
     assert_eq!(rejected_after(900, 1.5, 500), 0);
     assert!(content(&monitor, "", "", 900).contains("2 API servers seen"));
+
     assert!(!monitor.wants_scrape());
     monitor.sample(901, dumps_with_rejections(501));
     assert!(monitor.wants_scrape());

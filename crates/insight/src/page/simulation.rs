@@ -165,6 +165,7 @@ fn comparison_css_class(base: f64, new: f64) -> &'static str {
 fn render_totals(forecast: &Forecast) -> String {
     let FlowRow { base, new, logged_rejected, .. } = &forecast.report.total;
     let has_jail = forecast.changes.iter().any(|change| change.verdict == Verdict::Jailed);
+
     let figure = |name: &str, value: fn(&Outcomes) -> f64, text: fn(f64) -> String| {
         let after = new.iter().map(|new| {
             format!(
@@ -180,8 +181,10 @@ fn render_totals(forecast: &Forecast) -> String {
             text(value(base))
         )
     };
+
     let logged = logged_rejected
         .map(|it| format!("<div><dt>429s <small>logged</small></dt><dd>{it}</dd></div>\n"));
+
     // A level that throttles a user on purpose (a "jail") can raise the total of 429s, so only the
     // other users are counted.
     if let Some(others) = forecast.outside_jail() {
@@ -194,6 +197,7 @@ fn render_totals(forecast: &Forecast) -> String {
             comparison_css_class(before as f64, after as f64),
         );
     }
+
     format!(
         "<dl>\n{}{}{}{}</dl>\n",
         logged.unwrap_or_default(),
@@ -207,14 +211,17 @@ fn render_level(report: &Report, row: &LevelRow) -> String {
     let timelines = &report.timelines;
     let start = report.start.as_ref().and_then(|start| start.parse::<jiff::Timestamp>().ok());
     let start = start.map(|start| start.as_second().rem_euclid(86_400).cast_unsigned());
+
     let new = timelines.new.as_ref().map(|timelines| ("new", row.new, timelines));
     let sides: Vec<_> = [("base", row.base, &timelines.base)].into_iter().chain(new).collect();
     let drawn = sides.iter().filter(|(_, outcomes, _)| outcomes.is_some());
     let drawn: Vec<&LevelTimeline> = drawn
         .filter_map(|(.., all)| all.iter().find(|timeline| timeline.level == row.level))
         .collect();
+
     let time = TimeAxis { step_seconds: timelines.step_seconds, start };
     let mut charts = level_charts(&drawn, time).into_iter();
+
     let columns = sides.iter().map(|(name, outcomes, _)| match outcomes {
         None => format!("<div><h4>{name}<span>no requests</span></h4></div>\n"),
         Some(outcomes) => format!(
@@ -226,6 +233,7 @@ fn render_level(report: &Report, row: &LevelRow) -> String {
         ),
     });
     let columns: String = columns.collect();
+
     let layout = if sides.len() == 1 { "single" } else { "sides" };
     format!(
         "<section><h3>{}</h3><div class=\"{layout}\">\n{columns}</div></section>\n",
@@ -239,12 +247,14 @@ fn render_flows(forecast: &Forecast) -> String {
     // The levels whose rows are not coloured as better or worse, because they throttle a user on
     // purpose. The empty name stands for the row of totals, which includes those users.
     let jails: BTreeSet<&str> = jailed.flat_map(|change| [change.level.as_str(), ""]).collect();
+
     let columns = forecast.flow_columns();
     let groups = columns.chunk_by(|a, b| a.0 == b.0);
     let groups: String =
         groups.map(|it| format!("<th colspan=\"{}\">{}</th>", it.len(), it[0].0)).collect();
     let names: String =
         columns.iter().map(|(_, name)| format!("<th>{}</th>", name.to_lowercase())).collect();
+
     let row = |flow: &FlowRow| {
         let cells = forecast.flow_cells(flow).into_iter().zip(&columns).map(|(cell, column)| {
             let base = flow.base;
@@ -264,6 +274,7 @@ fn render_flows(forecast: &Forecast) -> String {
         });
         format!("<tr>{}</tr>\n", cells.collect::<String>())
     };
+
     format!(
         "<section class=\"table\"><table>\n<thead><tr class=\"groups\">{groups}</tr><tr>{names}</tr></thead>\n\
          <tbody>\n{}</tbody>\n<tfoot>{}</tfoot></table></section>\n",

@@ -41,6 +41,7 @@ pub(super) fn replay_mismatch_warnings(
             None => Doubt::new(cause, CHECK_BASE),
         }
     });
+
     let requests = trace.servers.iter().flat_map(|server| &server.requests);
     let mut others = requests.filter_map(|request| {
         let logged = trace.logged_schemas.get(usize::from(request.schema).checked_sub(1)?)?;
@@ -55,6 +56,7 @@ pub(super) fn replay_mismatch_warnings(
         );
         Doubt::new(cause, "Check --base.")
     });
+
     rejections.into_iter().chain(schemas).collect()
 }
 
@@ -115,6 +117,7 @@ pub(super) fn missing_watches_warning(runs: &ComparedRuns<'_>) -> Option<Doubt> 
     let shape = |class: &usize| &plan.classes[*class].shape;
     let resources =
         group_classes_by(plan, |it| (&plan.classes[it].user.name, &shape(&it).resource));
+
     let informers = resources.values().filter(|classes| {
         let outcomes = |run: &RunResults, verb: &str| {
             run.outcomes(&Vec::from_iter(
@@ -132,6 +135,7 @@ pub(super) fn missing_watches_warning(runs: &ComparedRuns<'_>) -> Option<Doubt> 
                     + watches.saturating_sub(watched)
                     + REJECTION_TOLERANCE.max(new.requests as u64 / 10)
     });
+
     let users = user_names(plan, informers.flatten().copied());
     (!users.is_empty()).then(|| {
         let cause = format!(
@@ -194,15 +198,18 @@ pub(super) fn log_replay_caveats(
             join_first_names(&loops)
         )
     });
+
     let means = (service_times.from_metrics > 0).then(|| {
         "Requests without a duration take their FlowSchema's mean execution time.".to_owned()
     });
+
     let always = [
         "Except for worker pools and informers, requests start as logged. A client that repeats its 429s sooner than Retry-After may get more than the range.",
         "Service times follow the number of executing requests as they did in the log. The low end of the range allows for another cause, such as a slow webhook.",
         "What the audit policy drops is missing; compare with apiserver_flowcontrol_dispatched_requests_total.",
         BORROWING,
     ];
+
     let particular =
         [loops, unknown_object_sizes_caveat(base, base.classes), means].into_iter().flatten();
     particular.chain(always.map(str::to_owned)).collect()

@@ -73,6 +73,7 @@ pub(super) fn simulate_server(
     let levels = seating.levels().iter().map(|_| None).collect();
     run.timeline.start_server(seating.levels().values().map(|level| level.current));
     let backoffs = vec![backoff; seating.levels().len()];
+
     let events = BinaryHeap::new();
     let mut engine = ServerSimulator {
         plan,
@@ -85,6 +86,7 @@ pub(super) fn simulate_server(
         now: 0,
         run,
     };
+
     let mut adjustment = FIRST_ADJUSTMENT;
     while !engine.run.exceeded_request_limit() {
         let event = engine.events.peek().map(|Reverse((at, _))| *at);
@@ -93,6 +95,7 @@ pub(super) fn simulate_server(
         else {
             break;
         };
+
         engine.now = next.min(adjustment);
         engine.processor.advance(engine.now, &mut engine.run.usage);
         if adjustment < next {
@@ -110,6 +113,7 @@ pub(super) fn simulate_server(
             engine.handle_next_arrival();
         }
     }
+
     engine.run.timeline.end_server();
 }
 
@@ -120,6 +124,7 @@ impl ServerSimulator<'_, '_> {
         let route = self.plan.route(job.class);
         let index = route.placed.level_index;
         let now = moment_from_micros(self.now);
+
         let level = self.levels[index].get_or_insert_with(|| {
             // Levels are created lazily. Backdate this level to the last adjustment of the seat
             // limits, so that its idle time since then counts as zero demand.
@@ -127,6 +132,7 @@ impl ServerSimulator<'_, '_> {
             let configuration = self.seating.levels()[route.placed.level_name()].configuration();
             Level::new(moment_from_micros(adjusted), configuration)
         });
+
         let work = self.plan.work_estimate(&job);
         let hash = route.placed.route.flow_hash;
         let data = InFlightRequest { job, worker, arrived: self.now };
@@ -140,6 +146,7 @@ impl ServerSimulator<'_, '_> {
             }
             Arrived::Rejected(reason, _) => self.reject(index, data, reason),
         }
+
         self.start_dispatched_requests(index, &effects);
     }
 
@@ -149,6 +156,7 @@ impl ServerSimulator<'_, '_> {
         let Some(level) = &mut self.levels[index] else { return };
         let now = moment_from_micros(self.now);
         let mut effects = Effects::new();
+
         match event {
             Event::Finish(_, id) => {
                 if let Some(active) = level.data_mut(id) {
@@ -166,6 +174,7 @@ impl ServerSimulator<'_, '_> {
                 None => return,
             },
         }
+
         self.start_dispatched_requests(index, &effects);
     }
 

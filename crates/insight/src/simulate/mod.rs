@@ -125,6 +125,7 @@ fn run_workload<T>(
     let (base, new) = simulation.routing_plans(&metrics, &workload.classes);
     let factors =
         selector::scale_factors_by_class(simulation.scales, new.as_ref().unwrap_or(&base))?;
+
     let runs = run_base_and_new(&base, new.as_ref(), |plan, estimate| {
         let clients = workload.clients(&metrics, factors.as_deref(), simulation.seed)?;
         let slowdown = SlowdownModel::default();
@@ -137,6 +138,7 @@ fn run_workload<T>(
         );
         if run.exceeded_request_limit() { Err(Error::TooMany) } else { Ok(run) }
     })?;
+
     let mut report = runs.report(None, simulation.expectations)?;
     report.limits = caveats::workload_caveats(&base);
     Ok(finish(report, &runs))

@@ -42,6 +42,7 @@ impl<'p> ComparedRuns<'p> {
         let all: Vec<usize> = (0..plan.classes.len()).collect();
         let start = trace.and_then(|trace| jiff::Timestamp::from_microsecond(trace.start).ok());
         let expectations = expectations.iter().map(|expectation| expectation.evaluate(plan, run));
+
         Ok(Report {
             distrust: Vec::new(),
             servers: trace.map_or(1, |trace| trace.servers.len()),

@@ -89,6 +89,7 @@ impl RunResults {
         let immediate: usize = tallies().map(|tally| tally.immediate).sum();
         let mut waits: Vec<u32> = tallies().flat_map(|tally| &tally.waits).copied().collect();
         let served = immediate + waits.len();
+
         let mut percentile = |percent: usize| match (served * percent / 100).checked_sub(immediate)
         {
             Some(rank) if rank < waits.len() => {
@@ -96,10 +97,12 @@ impl RunResults {
             }
             _ => 0.0,
         };
+
         let rejected =
             |reason: RejectReason| tallies().map(|it| it.rejected[reason as usize]).sum();
         let [queue_full, concurrency_limit, time_out]: [u64; 3] = RejectReason::ALL.map(rejected);
         let rejected = queue_full + concurrency_limit + time_out;
+
         Outcomes {
             requests: served as u64 + rejected,
             rejected,

@@ -46,10 +46,12 @@ pub(super) fn choose_name_and_precedences<'a>(
         SubjectMatcher::Group(group) if !knows_groups && !group.starts_with("system:") => true,
         _ => subject.matches(user, &groups),
     };
+
     let name = choose_object_name(goal, user, before);
     let own = [name.clone(), lease_schema_name(&name)];
     let others =
         || before.objects.schemas.values().filter(|it| !own.contains(&it.object.metadata.name));
+
     let first = others()
         .filter(|it| {
             let keeps_requests = it.is_built_in || goal == Goal::Protect;
@@ -60,6 +62,7 @@ pub(super) fn choose_name_and_precedences<'a>(
         .min_by_key(|schema| schema.spec.matching_precedence);
     let limit =
         first.map_or(PRECEDENCE_LIMIT, |it| it.spec.matching_precedence.min(PRECEDENCE_LIMIT));
+
     let taken: BTreeSet<_> = others().map(|it| it.object.spec.matching_precedence).collect();
     let mut free = (2..limit).rev().filter(|precedence| !taken.contains(precedence));
     let mut next = || {
@@ -67,6 +70,7 @@ pub(super) fn choose_name_and_precedences<'a>(
         free.next().ok_or_else(|| Error::NoPrecedence(blocker()))
     };
     let precedence = next()?;
+
     let lease_precedence = if !before.objects.levels.contains_key(LEADER_ELECTION) {
         notes.push(format!("Leases are not kept apart: there is no level {LEADER_ELECTION}."));
         None
@@ -78,6 +82,7 @@ pub(super) fn choose_name_and_precedences<'a>(
     } else {
         Some(next()?)
     };
+
     Ok(SuggestionDraft {
         goal,
         user,

@@ -86,13 +86,16 @@ pub fn log(
     if window.is_empty() {
         return Err(QueryError::Backwards);
     }
+
     let plan = RoutingPlan::new(configuration, metrics, &trace.classes);
     let mut top = aggregate_requests(trace, &plan, &simulate::execution_times(trace, &plan), query);
+
     if let Some(cause) = trace.untimed_streaming_lists_warning(configuration, &window) {
         top.limits.insert(0, format!("The shares may be wrong: {cause}"));
         top.has_unknown_seat_time = true;
     }
     top.limits.extend(trace.watch_caveats(configuration, &window));
+
     match top.total.requests {
         0 => Err(QueryError::Empty(
             timestamp_at_offset(trace, 0),
@@ -122,6 +125,7 @@ pub(crate) fn aggregate_requests(
     });
     let row_of: Vec<usize> = row_of.collect();
     let mut sums: Vec<_> = numbers.iter().map(|_| RowTotals::default()).collect();
+
     let window = query.time_window(trace);
     let mut total = RowTotals::default();
     let mut span = (u64::MAX, 0);
@@ -140,11 +144,13 @@ pub(crate) fn aggregate_requests(
             sum.waits.extend(served.map(|duration| duration.saturating_sub(service)));
         }
     }
+
     let is_timed = requests().any(|request| request.duration.is_some());
     let rows = numbers.into_iter().map(|(names, number)| sums[number].row(names, is_timed));
     let mut rows: Vec<_> = rows.filter(|row| row.requests > 0).collect();
     let measure = |row: &Row| query.order.sort_value(row);
     rows.sort_by(|a, b| measure(b).total_cmp(&measure(a)).then(b.requests.cmp(&a.requests)));
+
     let counted = trace.requests_in(&window).map(|request| &trace.classes[request.class as usize]);
     Top {
         by: query.by.clone(),

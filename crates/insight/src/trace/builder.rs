@@ -160,8 +160,10 @@ impl Builder {
             shape: Arc::clone(&self.shapes[*shape]),
         });
         let classes: Vec<RequestClass> = classes.collect();
+
         let mut servers = servers::group_by_server(self.servers.into_iter().collect(), servers)?;
         servers.iter_mut().for_each(|server| merge_events_per_request(&mut server.requests));
+
         let all = || servers.iter().flat_map(|server| &server.requests);
         // If only a watch's final event is logged, the watch began before the log did. Ignore it
         // when looking for the log's start time.
@@ -175,17 +177,20 @@ impl Builder {
         if span > SPAN_DAYS_MAX * 86_400 * SECOND {
             return Err(TraceError::TooLong(span.div_ceil(86_400 * SECOND)));
         }
+
         for server in &mut servers {
             watchers::count_watchers_per_write(&mut server.requests, &classes, metrics);
             server.requests.retain(|request| request.arrival >= start);
             server.requests.iter_mut().for_each(|request| request.arrival -= start);
         }
+
         let logged_schemas = match self.server_log {
             Some(log) => log
                 .annotate_requests(&mut servers, &classes)
                 .ok_or(TraceError::UnrelatedServerLog)?,
             None => Vec::new(),
         };
+
         let start = start.cast_signed();
         let reading = self.reading;
         Ok(Trace { classes, servers, start, span, logged_schemas, reading })
@@ -235,6 +240,7 @@ impl Sink for Builder {
         if record.stage == Stage::RequestReceived {
             return Ok(());
         }
+
         let arrival = u64::try_from(record.received)
             .map_err(|_| RecordError::Invalid("requestReceivedTimestamp", "before 1970".into()))?;
         let is_turned_away =
@@ -246,9 +252,11 @@ impl Sink for Builder {
             self.reading.bypassed += 1;
             return Ok(());
         };
+
         let name = if info.name.is_empty() { 0 } else { stable_hash(&info.name) as u32 | 1 };
         let shape = RequestShape::new(info, query);
         let is_rejected = record.code == 429 && !record.has_reason && !record.reached_authorization;
+
         let elapsed = record.stage_time.map(|end| end.saturating_sub(record.received).max(0));
         let small = |number: i64| u32::try_from(number).unwrap_or(u32::MAX);
         let (duration, watch) = match (record.stage, elapsed) {
@@ -256,6 +264,7 @@ impl Sink for Builder {
             (Stage::ResponseStarted, _) | (_, None) => (elapsed.map(small), u32::MAX),
             (_, Some(elapsed)) => (None, small(elapsed / 1000)),
         };
+
         let waited = duration.zip(record.queue_wait).filter(|_| !is_rejected);
         let service = waited.map(|(all, wait)| u64::from(all).saturating_sub(wait) as u32);
         let request = LoggedRequest {
@@ -276,6 +285,7 @@ impl Sink for Builder {
             seats: 0,
             outcome: if is_rejected { Outcome::Rejected } else { Outcome::Served },
         };
+
         // Records without groups come from GKE, whose file names say nothing about the server.
         let unnamed = if record.groups.is_none() { "" } else { &self.server_of_file };
         // In the output of `grep`, each line is prefixed with its file's name. Derive the server
@@ -286,6 +296,7 @@ impl Sink for Builder {
         let index = self.servers.get_index_of(name).unwrap_or_else(|| {
             self.servers.insert_full(name.to_owned(), LogSource::new(record.server.is_some())).0
         });
+
         self.servers[index].add(request, record.stage_time.unwrap_or(record.received));
         self.requests += 1;
         Ok(())

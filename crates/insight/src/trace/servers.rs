@@ -131,6 +131,7 @@ fn merge_overlapping_files(mut all: Vec<(String, LogSource)>) -> impl Iterator<I
         }
     }
     requests.sort_unstable();
+
     // Union-find: each file points to an earlier file of the same log.
     let mut parents: Vec<usize> = (0..all.len()).collect();
     for pair in requests.windows(2).filter(|pair| pair[0].0 == pair[1].0) {
@@ -138,6 +139,7 @@ fn merge_overlapping_files(mut all: Vec<(String, LogSource)>) -> impl Iterator<I
         let other = union_find_root(&mut parents, pair[1].1);
         parents[one.max(other)] = one.min(other);
     }
+
     for index in 0..all.len() {
         if let Ok([(_, first), (_, file)]) =
             all.get_disjoint_mut([union_find_root(&mut parents, index), index])
@@ -145,6 +147,7 @@ fn merge_overlapping_files(mut all: Vec<(String, LogSource)>) -> impl Iterator<I
             first.requests.append(&mut file.requests);
         }
     }
+
     all.into_iter().map(|(name, source)| ServerTrace { name, requests: source.requests })
 }
 

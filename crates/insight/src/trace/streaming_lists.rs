@@ -41,6 +41,7 @@ impl Trace {
             Some((placed.schema_name(), placed.level_name()))
         });
         let watch_routes: Vec<_> = watch_routes.collect();
+
         let servers = self.servers.len();
         let mut by_route = BTreeMap::<_, LoggedWatches<'_>>::new();
         for request in self.servers.iter_mut().flat_map(|server| &mut server.requests) {
@@ -56,6 +57,7 @@ impl Trace {
                 watches.untimed.push(request);
             }
         }
+
         for ((schema, level), watches) in by_route {
             if let Some(measured) = metrics.watch_execution_time(schema, level) {
                 watches.distribute_seat_time(measured, servers);

@@ -18,14 +18,17 @@ pub(super) fn count_watchers_per_write(
     let logged = watches_open_at_log_end(requests, classes);
     let tracker = Arc::new(WatchTracker::default());
     let mut open = BTreeMap::new();
+
     for (number, request) in requests.iter_mut().enumerate() {
         let shape = &*classes[request.class as usize].shape;
         if !shape.is_watch() && !shape.is_write() {
             continue;
         }
+
         while let Some(ended) = open.first_entry().filter(|it| *it.key() <= (request.arrival, 0)) {
             drop(ended.remove());
         }
+
         let name = if request.name == 0 { String::new() } else { request.name.to_string() };
         let target = shape.resource_target(&name);
         if shape.is_write() {

@@ -32,9 +32,11 @@ fn predict(loads: &str) -> Shortfalls {
         });
         let ((base, metrics), log, _) = runs.next().unwrap();
         let trace = trace(log, &metrics);
+
         for ((new, _), log, name) in runs {
             let forecast =
                 Forecast::of_log(&simulation(&base, Some(&new), &metrics), &trace).unwrap();
+
             let requests = log.lines().filter(|line| line.contains("ResponseComplete"));
             let (rejected, served): (Vec<_>, Vec<_>) =
                 requests.partition(|line| line.contains(r#""code":429"#));
@@ -43,10 +45,12 @@ fn predict(loads: &str) -> Shortfalls {
             let total = forecast.report.total.new.unwrap();
             let range = forecast.range.unwrap();
             let distrust = &forecast.report.distrust;
+
             println!(
                 "{name}: {} predicted, {recorded} recorded, {range:?} {distrust:?}",
                 total.rejected
             );
+
             for pool in json!(forecast)["workerPools"].as_array().unwrap() {
                 let count =
                     served.iter().filter(|line| line.contains(&pool["user"].to_string())).count();
@@ -58,6 +62,7 @@ fn predict(loads: &str) -> Shortfalls {
                     shortfalls.outside_throughput_range.push(name.clone());
                 }
             }
+
             let predicted_served = (total.requests - total.rejected) as usize;
             if predicted_served.abs_diff(served.len()) > served.len() / 4 {
                 shortfalls.wrong_throughput.push(name.clone());
@@ -92,6 +97,7 @@ fn the_development_loads_are_predicted() {
             "mixture-jail"
         ]
     );
+
     // On the busy machine, a client outside the jail got 40 of the 130 recorded 429s.
     assert_eq!(shortfalls.outside_range, ["retries-jail"]);
     assert_eq!(shortfalls.outside_throughput_range, ["script-queue"]);

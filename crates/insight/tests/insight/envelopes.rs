@@ -41,6 +41,7 @@ fn every_envelope_gives_the_same_report() {
     let batches =
         messages.chunks(50).map(|it| json!({ "logStream": "a", "logEvents": it }).to_string());
     let aks = each(|event| json!({ "properties": { "log": event.to_string(), "pod": "a" } }));
+
     let texts = [
         ("EventList", json!({ "kind": "EventList", "items": events }).to_string()),
         ("indented EventList", format!("{:#}", json!({ "items": events, "kind": "EventList" }))),
@@ -67,11 +68,13 @@ fn every_envelope_gives_the_same_report() {
         ("codes as decimals", log.replace("\"code\":429", "\"code\":429.0")),
         ("twice", log.repeat(2)),
     ];
+
     let (first, second) = log.as_bytes().split_at(1000);
     let binary = [
         ("gzip in two members", [gzip(first), gzip(second)].concat()),
         ("UTF-16", format!("\u{feff}{log}").encode_utf16().flat_map(u16::to_le_bytes).collect()),
     ];
+
     let expected = report(&log);
     assert_eq!(expected.total.base.requests, 200);
     for (name, bytes) in

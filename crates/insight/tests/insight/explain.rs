@@ -18,6 +18,7 @@ fn random_requests_get_the_recorded_schema_level_and_seats() {
         for recorded in state["requests"].as_array().unwrap() {
             let explanation = explain::request(&configuration, &metrics, &request(recorded));
             let mut placement = json!(explanation.placement);
+
             // 1.37 charges these watches as lists (`apf/tests/data/work-estimator.json`), 1.34 not.
             let uri = recorded["uri"].as_str().unwrap();
             if uri.ends_with("?watch=true") || uri.ends_with("?watch=true&resourceVersion=0") {
@@ -27,14 +28,17 @@ fn random_requests_get_the_recorded_schema_level_and_seats() {
             for field in ["schema", "level", "seats"] {
                 assert_eq!(placement[field], recorded[field], "{}: {recorded}", state["name"]);
             }
+
             // The reasons agree with the decision: the first schema without a failing field won.
             let mut attempts = explanation.attempts.iter();
             let first = attempts.find(|it| matches!(it.verdict, Verdict::Match | Verdict::Later));
             assert_eq!(json!(first.map(|it| &it.schema)), recorded["schema"], "{recorded}");
+
             requests += 1;
             wide += u32::from(recorded["seats"].as_u64() > Some(1));
         }
     }
+
     assert_eq!((requests, newer_seats), (10_000, 114));
     assert!(wide > 100, "{wide}");
 }

@@ -93,6 +93,7 @@ fn every_export_gives_the_report_of_the_plain_log() {
     let columns: Vec<_> =
         first.as_object().unwrap().keys().map(|name| json!({ "name": name })).collect();
     let rows = each(|it| Value::from_iter(aks_row(it).as_object().unwrap().values().cloned()));
+
     let documents = [
         ("get-query-results", json!({ "results": cells, "status": "Complete" })),
         ("Logs Insights", json!(insights)),
@@ -103,6 +104,7 @@ fn every_export_gives_the_report_of_the_plain_log() {
         ("Splunk", json!({ "fields": [{ "name": "requestURI" }], "results": splunk })),
         ("Elasticsearch", json!({ "took": 1, "hits": { "total": { "value": 3 }, "hits": hits } })),
     ];
+
     let texts = [
         ("Logs Insights CSV", csv(",", &insights)),
         ("CSV from a spreadsheet", format!("\u{feff}sep=;\r\n{};\r\n", csv(";", &insights))),
@@ -125,12 +127,14 @@ fn every_export_gives_the_report_of_the_plain_log() {
         ),
         ("YAML", lines(each(|it| format!("- message: '{it}'\n  timestamp: 1")))),
     ];
+
     let documents = documents
         .iter()
         .flat_map(|(name, it)| [(*name, it.to_string()), (*name, format!("{it:#}"))]);
     let report = |log: String| {
         read(&[("log", log)], None).map(|it| replay(&it)).map_err(|it| it.to_string())
     };
+
     let expected = report(lines(events())).unwrap();
     assert_eq!((expected.total.base.requests, expected.total.logged_rejected), (3, Some(1)));
     let wrong = documents.chain(texts).map(|(name, log)| (name, report(log)));
@@ -178,6 +182,7 @@ fn only_requests_to_kubernetes_and_429s_of_flow_control_count() {
         ("k8s.io", "io.k8s.core.v1.pods.watch", "{}", "last"),
         ("compute.googleapis.com", "v1.compute.instances.insert", "{code: 8}", "first"),
     ];
+
     let yaml = entries.iter().enumerate().map(|(number, (service, method, status, part))| {
         format!(
             "---\noperation: {{{part}: true}}\nprotoPayload:\n  methodName: {method}\n  \
@@ -186,6 +191,7 @@ fn only_requests_to_kubernetes_and_429s_of_flow_control_count() {
         )
     });
     assert_eq!(counts(lines(yaml)), [3, 1, 0]);
+
     let mut events = [1.0, 2.0, 3.0].map(|at| rejected("dev", at));
     events[0]["responseStatus"]["message"] = "storage is (re)initializing".into();
     events[1]["annotations"] = json!({ "authorization_k8s_io/decision": "allow" });
@@ -223,6 +229,7 @@ fn parts_of_a_log_are_one_server() {
     let interleaved = [2.0, 4.0];
     let later = [5.0, 6.0];
     let overlapping = [3.0, 2.0];
+
     for (names, second, expected) in [
         (["s/000000.gz", "s/000001.gz"], interleaved, 1),
         (["s/000000.gz", "t/000000.gz"], interleaved, 2),
@@ -236,6 +243,7 @@ fn parts_of_a_log_are_one_server() {
     ] {
         assert_eq!(servers(names, second, None), expected, "{names:?}");
     }
+
     assert_eq!(servers(["a", "b"], interleaved, Some(1)), 1);
     assert_eq!(servers(["a", "b"], later, Some(2)), 2);
 }

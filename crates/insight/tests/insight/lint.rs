@@ -30,6 +30,7 @@ fn each_witness_goes_where_lint_says() {
             rules.insert(rule.id());
         }
     }
+
     let about_matching = [
         "dangling",
         "discovery-gap",

@@ -18,6 +18,7 @@ fn with_a_queue(senders: u32, scale: &str, next: impl Fn(u32, &mut Rng) -> u32) 
     let mut random = Rng::with_seed(1);
     let mut due: BinaryHeap<_> = (0..senders).map(|_| Reverse(random.u32(..500))).collect();
     let mut ends = Vec::new();
+
     let events = (0..2000).map(|number| {
         let Reverse(now) = due.pop().unwrap();
         ends.retain(|end| *end > now);
@@ -25,6 +26,7 @@ fn with_a_queue(senders: u32, scale: &str, next: impl Fn(u32, &mut Rng) -> u32) 
         let millis = if ends.len() < 3 { random.u32(150..250) } else { 0 };
         ends.push(now + millis);
         due.push(Reverse(now + next(millis, &mut random)));
+
         let mut event = match millis {
             0 => rejected("ann", start),
             _ => event("ann", start, f64::from(millis) / 1e3),
@@ -32,6 +34,7 @@ fn with_a_queue(senders: u32, scale: &str, next: impl Fn(u32, &mut Rng) -> u32) 
         event["auditID"] = number.to_string().into();
         event
     });
+
     let queuing = json!({ "queues": 1, "handSize": 1, "queueLengthLimit": 100 });
     let [base, new] = [json!({ "type": "Reject" }), json!({ "type": "Queue", "queuing": queuing })]
         .map(|response| {
@@ -39,6 +42,7 @@ fn with_a_queue(senders: u32, scale: &str, next: impl Fn(u32, &mut Rng) -> u32) 
             level["spec"]["limited"]["limitResponse"] = response;
             on_bootstrap(&[level, schema("tight", "tight", "*")], SMALL)
         });
+
     let metrics = Metrics::default();
     let scales = &[scale.parse().unwrap()];
     let simulation = Simulation { scales, ..simulation(&base, Some(&new), &metrics) };

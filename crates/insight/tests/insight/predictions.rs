@@ -58,12 +58,14 @@ fn predict(scenario: &str) -> Vec<String> {
             serde_json::from_str(&recording(&format!("{scenario}-{variant}.json"))).unwrap();
         (recording(&format!("{scenario}-{variant}.audit.jsonl")), state)
     };
+
     for (from, to) in [("a", "b"), ("b", "a")] {
         let ((log, state), (other_log, other_state)) = (load(from), load(to));
         let ((base, metrics), (new, _)) = (cluster(&state), cluster(&other_state));
         let report =
             simulate::log(&simulation(&base, Some(&new), &metrics), &trace(log, &metrics)).unwrap();
         assert_close(&format!("{scenario}, {from} to {to}"), &report, rejections(&other_log));
+
         for (user, recorded) in other_state["medianWaitSeconds"].as_object().unwrap() {
             let flow = report.flows.iter().find(|flow| flow.distinguisher == *user).unwrap();
             let predicted = flow.new.unwrap().median_wait_seconds;
@@ -75,6 +77,7 @@ fn predict(scenario: &str) -> Vec<String> {
         }
         misses.extend(report.distrust.iter().map(|_| format!("{from}: distrusted")));
     }
+
     misses
 }
 

@@ -68,6 +68,7 @@ fn every_range_and_every_trusted_prediction_is_near_the_recording() {
             let predicted = forecast.report.total.new.unwrap().rejected;
             let range = forecast.range.unwrap();
             let distrust = &forecast.report.distrust;
+
             println!(
                 "{name}-{change_name}: {predicted} predicted, {recorded} recorded, {range:?} {distrust:?}"
             );
@@ -81,6 +82,7 @@ fn every_range_and_every_trusted_prediction_is_near_the_recording() {
             }
         }
     }
+
     for name in ["kubectl-queue", "stream-jail", "tenants-jail"] {
         assert!(trusted.contains(&name.to_owned()), "{name} is not in {trusted:?}");
     }

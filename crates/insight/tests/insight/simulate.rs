@@ -61,6 +61,7 @@ fn scales_multiply_traffic_and_expectations_judge_the_result() {
     let metrics = Metrics::default();
     let trace = trace(recording("one-level-p3.audit.jsonl"), &metrics);
     let base = one_level(3);
+
     let with = |scale: &str, expectation: &str| {
         let scales = &[scale.parse().unwrap()];
         let expectations = &[expectation.parse().unwrap()];
@@ -72,10 +73,12 @@ fn scales_multiply_traffic_and_expectations_judge_the_result() {
     let bob = |report: &Report| {
         report.flows.iter().find(|it| it.name() == "tight/bob").unwrap().base.requests
     };
+
     let plain = with("1", "user=bob,rejected<=0,median<1s").unwrap();
     let scaled = with("user=bob:3", "level=tight,rejected<20%").unwrap();
     assert_eq!(bob(&scaled), 3 * bob(&plain));
     assert_eq!((plain.passes(), scaled.passes(), scaled.distrust.len()), (true, false, 0));
+
     assert_eq!(
         with("1", "level=tihgt,rejected<1"),
         Err(Error::SelectsNothing("level=tihgt,rejected<1".into()))

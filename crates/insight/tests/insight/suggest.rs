@@ -22,10 +22,12 @@ fn all_but_leases_goes_to_the_new_level_and_lint_finds_nothing() {
         "OIDC:dev@example.com",
         "名前",
     ];
+
     for (user, goal) in users.into_iter().flat_map(|it| [(it, Goal::Jail), (it, Goal::Protect)]) {
         let objects = suggested(goal, user, &[]).unwrap();
         let [base, new] = [&[][..], &objects].map(|it| on_bootstrap(it, Server::default()));
         assert_eq!(lint(&new, &base, &Policy::default()).unwrap().findings, [], "{user}");
+
         let level = |user, method, uri| {
             let request = Request::new(user, &[], method, uri).unwrap();
             explain::request(&new, &Metrics::default(), &request).placement.unwrap().level
@@ -34,6 +36,7 @@ fn all_but_leases_goes_to_the_new_level_and_lint_finds_nothing() {
             assert_eq!(objects[0]["metadata"]["name"], level(user, "GET", uri), "{user}");
             assert_eq!(level("other", "GET", uri), "global-default");
         }
+
         if !user.contains("node") {
             let lease = "/apis/coordination.k8s.io/v1/namespaces/a/leases/a";
             assert_eq!(level(user, "PUT", lease), "leader-election", "{user}");

@@ -66,6 +66,7 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
     let bounds = RolloutLimits::of(deployment);
     let mut sizes: Vec<ReplicaCounts> = sets.all().map(|set| replica_counts(pass, set)).collect();
     let is_paused = deployment.spec().flag("paused");
+
     let mut creates = false;
     if !deployment.is_deleted {
         if !scale(deployment, &bounds, &sets, &mut sizes) && !is_paused {
@@ -79,6 +80,7 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
             create_set(pass, &sets, sizes[sets.old.len()].replicas);
         }
     }
+
     let status = status::of(pass, &sets, sizes.iter().map(|size| size.replicas).sum(), creates);
     if pass.plan.writes.is_empty()
         && !deployment.is_deleted
@@ -86,6 +88,7 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
     {
         trim_history(pass, &sets);
     }
+
     let revision = sets.next_revision().to_string();
     if (creates || sets.new.is_some()) && deployment.annotation(REVISION) != Some(&revision) {
         // Write the annotation through `status`, because an ordinary update would raise the
@@ -130,6 +133,7 @@ fn scale(
     if !is_scaled && !deployment.spec().flag("paused") {
         return false;
     }
+
     if active.len() > 1 && desired > 0 {
         if sets.new.is_some_and(|new| is_saturated(new, desired)) {
             sizes[..sets.old.len()].iter_mut().for_each(|old| old.replicas = 0);
@@ -140,6 +144,7 @@ fn scale(
         }
         return true;
     }
+
     active.iter_mut().for_each(|(_, size)| size.replicas = desired);
     if active.is_empty()
         && let Some(latest) = sizes.last_mut()

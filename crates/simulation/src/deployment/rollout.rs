@@ -50,6 +50,7 @@ impl RolloutLimits {
         let room = self.most - sum(|size| size.replicas.max(size.active));
         let spare = sum(|size| size.available) - self.least_available;
         let [old @ .., new] = sizes else { return false };
+
         if self.recreates {
             let are_gone = old.iter().all(|old| old.replicas == 0 && !old.has_pods && !old.is_busy);
             old.iter_mut().for_each(|old| old.replicas = 0);
@@ -61,6 +62,7 @@ impl RolloutLimits {
         if old.iter().any(|old| old.is_busy) {
             return true;
         }
+
         let grown = (new.replicas + room.max(0)).min(self.desired);
         if grown != new.replicas {
             new.replicas = grown;

@@ -27,6 +27,7 @@ pub(super) fn of(
     let now = pass.timestamp();
     let sum = |field| sets.all().map(|set| number(set.status(), field)).sum::<i64>();
     let available = sum("availableReplicas");
+
     let mut status = json!({
         "observedGeneration": deployment.generation(),
         "replicas": sum("replicas"),
@@ -37,9 +38,11 @@ pub(super) fn of(
         "terminatingReplicas": sum("terminatingReplicas"),
         "conditions": deployment.status().items("conditions"),
     });
+
     if let Some(condition) = start_or_pause_condition(pass, sets, creates) {
         set_condition(&mut status, condition, &now);
     }
+
     let availability = match available >= RolloutLimits::of(deployment).least_available {
         true => conditions::new(
             "Available",
@@ -55,6 +58,7 @@ pub(super) fn of(
         ),
     };
     set_condition(&mut status, availability, &now);
+
     if deployment.spec()["progressDeadlineSeconds"] == i32::MAX {
         conditions::remove(&mut status, PROGRESSING);
     } else if !deployment.spec().flag("paused")
@@ -63,11 +67,13 @@ pub(super) fn of(
     {
         set_condition(&mut status, condition, &now);
     }
+
     let failures = sets.all().map(|set| conditions::find(set.status(), REPLICA_FAILURE));
     match failures.filter(|failure| !failure.is_null()).last() {
         Some(failure) => set_condition(&mut status, failure.clone(), &now),
         None => drop(conditions::remove(&mut status, REPLICA_FAILURE)),
     }
+
     status
 }
 
@@ -107,6 +113,7 @@ fn start_or_pause_condition(
         }
         _ => return None,
     };
+
     Some(json!({ "type": PROGRESSING, "status": status, "reason": reason, "message": message }))
 }
 
@@ -120,9 +127,11 @@ fn progress_condition(pass: &mut ReconcilePass<'_>, name: &str, status: &Value) 
         || ["updatedReplicas", "readyReplicas", "availableReplicas"]
             .into_iter()
             .any(|field| growth(field) > 0);
+
     let was_complete = current.text("reason") == COMPLETE;
     let deadline =
         time::after(&current["lastUpdateTime"], deployment.spec().int("progressDeadlineSeconds"));
+
     let (reason, verb) = if was_complete && status["replicas"] == status["updatedReplicas"] {
         return None;
     } else if is_complete(deployment, status) {
@@ -136,6 +145,7 @@ fn progress_condition(pass: &mut ReconcilePass<'_>, name: &str, status: &Value) 
     } else {
         return None;
     };
+
     Some(conditions::new(
         PROGRESSING,
         reason != TIMED_OUT,

@@ -27,6 +27,7 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
     if !is_managed(job) || finished_condition(job).is_some() {
         return;
     }
+
     let Some(pods) = pass.claim_children(Resource::Pod, |_| true) else { return };
     let mut status = job.status().clone();
     let tally = JobPodCounts::update(job, &pods, &mut status);
@@ -35,16 +36,19 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
     status.set("active", active.len());
     status.set("ready", count(&active, |pod| pod.is_ready()));
     status.set("terminating", terminating);
+
     if job.is_deleted {
         pass.set_status(status);
         return;
     }
+
     // Reset `startTime` on resume, because `activeDeadlineSeconds` counts from the latest start.
     if !spec.flag("suspend")
         && (!status.has("startTime") || (conditions::is_true(&status, "Suspended")))
     {
         status.set("startTime", pass.timestamp());
     }
+
     let verdict = success_or_failure_condition(pass, &status, &tally, &pods);
     let mut event = None;
     if verdict.is_none() || !spec.flag("suspend") {
@@ -55,6 +59,7 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
         let is_settled = is_all_counted && active.is_empty() && terminating == 0;
         event = finish(pass, &mut status, verdict, is_settled);
     }
+
     // Write the status before removing finalizers, so that no pod can disappear before it is
     // counted.
     if pass.set_status(status)
@@ -63,6 +68,7 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
         pass.event(reason, message);
     }
     tally.counted.iter().for_each(|pod| remove_job_finalizer(pass, pod));
+
     let Some(verdict) = verdict else { return reconcile_active_pods(pass, &tally, &pods, active) };
     // Under `TerminatingOrFailed`, a terminating pod has already been counted as failed.
     if verdict["type"] == SUCCEEDING && spec["podReplacementPolicy"] == "Failed" {
@@ -72,6 +78,7 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
             remove_job_finalizer(pass, pod);
         }
     }
+
     for pod in active {
         // Pods that still run when the Job succeeds do not count as failed.
         if verdict["type"] == SUCCEEDING {
@@ -98,6 +105,7 @@ fn success_or_failure_condition(
     if let Some(verdict) = existing_outcome_condition(status) {
         return Some(verdict.clone());
     }
+
     let spec = pass.object.spec();
     let limit = number(spec, "backoffLimit");
     let failed_indexes = tally.failed_indexes.count();
@@ -110,6 +118,7 @@ fn success_or_failure_condition(
     let counts_restarts = spec["template"]["spec"]["restartPolicy"] == "OnFailure";
     let deadline = time::after(&status["startTime"], spec.int("activeDeadlineSeconds"))
         .filter(|_| !spec.flag("suspend"));
+
     let (kind, reason, message) = if let Some(message) = &tally.fatal {
         (FAILING, "PodFailurePolicy", message.as_str())
     } else if tally.failed > limit || (counts_restarts && restarts >= limit.max(1)) {
@@ -129,6 +138,7 @@ fn success_or_failure_condition(
     } else {
         return None;
     };
+
     Some(conditions::new(kind, true, reason, message))
 }
 
@@ -149,6 +159,7 @@ fn finish(
     if !is_settled {
         return None;
     }
+
     let succeeds = verdict["type"] == SUCCEEDING;
     let reason = verdict.text("reason");
     let message = verdict.text("message");
@@ -161,6 +172,7 @@ fn finish(
         status.set("completionTime", now);
         return Some(("Completed", "Job completed"));
     }
+
     let known =
         ["DeadlineExceeded", "PodFailurePolicy", "MaxFailedIndexesExceeded", "FailedIndexes"];
     pass.warn(
@@ -211,6 +223,7 @@ fn reconcile_active_pods(
         None => i64::MAX,
     };
     let wanted = usize::try_from(remaining.min(number(spec, "parallelism"))).unwrap_or(0);
+
     sort_for_deletion(&mut active);
     let ended = tally.ended_indexes();
     let mut taken = BTreeSet::new();
@@ -231,6 +244,7 @@ fn reconcile_active_pods(
             pass.delete_pod(pod);
         }
     }
+
     for pod in pods
         .iter()
         .filter(|pod| pod.is_deleted && !pod.has_ended && spec["podReplacementPolicy"] == "Failed")
@@ -238,6 +252,7 @@ fn reconcile_active_pods(
         kept += 1;
         taken.extend(indexes::of(job, pod));
     }
+
     if kept < wanted {
         let free = ended.missing().filter(|index| !taken.contains(index));
         create_pods(pass, tally, pods, free.take(wanted - kept));
@@ -257,6 +272,7 @@ fn create_pods(
     if !retries::has_backoff_limit_per_index(job) && is_backing_off(pass, pods) {
         return;
     }
+
     // Kubernetes keeps a Job's ended pods, and tests read them. Delete them only if the Job's pods
     // would exceed the limit.
     let successes = spec.int("completions").unwrap_or(number(spec, "parallelism"));
@@ -266,6 +282,7 @@ fn create_pods(
     if !pass.has_room_for(successes + failures, pods) {
         pass.delete_excess_ended_pods(pods);
     }
+
     for index in free {
         let predecessor = tally.predecessors.get(&index).copied();
         if predecessor.is_some_and(|pod| retries::is_backing_off(pass, pod)) {
@@ -274,6 +291,7 @@ fn create_pods(
         if !pass.may_create(Resource::Pod) {
             break;
         }
+
         let mut pod = pass.new_pod(spec.member("template"));
         pod["metadata"].push_item("finalizers", FINALIZER.into());
         if indexes::is_indexed_job(job) {

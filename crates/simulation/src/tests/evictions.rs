@@ -174,6 +174,7 @@ fn gt_and_lt_compare_the_value_of_a_taint_as_a_number() {
         let mut model = ClusterModel::new(0);
         model.cluster.features =
             Features::of(Release::LATEST).with(Gate::TaintTolerationComparisonOperators, is_on);
+
         for (name, tolerations) in [
             ("above", &[("Gt", "9", None)][..]),
             ("below", &[("Lt", "11", None)]),
@@ -188,6 +189,7 @@ fn gt_and_lt_compare_the_value_of_a_taint_as_a_number() {
             spec["tolerations"] = Value::from_iter(tolerations);
             model.add(Resource::Pod, name, &spec);
         }
+
         let taints = json!([{ "key": "a", "value": value, "effect": "NoExecute" }]);
         let node = Resource::Node.id("", "node-0");
         model.edit(&node, |node| node.ensure("spec").set("taints", taints));

@@ -194,6 +194,7 @@ fn a_pod_stays_in_the_zone_and_region_of_its_volume() {
     let zone = "topology.kubernetes.io/zone";
     let region = "topology.kubernetes.io/region";
     let old_zone = "failure-domain.beta.kubernetes.io/zone";
+
     for (node_key, key, value, fits) in [
         (zone, zone, "a", true),
         (zone, zone, "b", false),
@@ -208,11 +209,13 @@ fn a_pod_stays_in_the_zone_and_region_of_its_volume() {
         let mut model = ClusterModel::new(0);
         let node = Resource::Node.id("", "node-0");
         model.edit(&node, |it| it["metadata"]["labels"].set(node_key, "a"));
+
         let metadata = json!({ "name": "v", "labels": { key: value } });
         let spec = json!({ "claimRef": { "namespace": "n", "name": "data" } });
         model.create(Resource::Volume, json!({ "metadata": metadata, "spec": spec }));
         model.add(Resource::Claim, "data", &json!({ "volumeName": "v" }));
         model.settle(&|_| ());
+
         let volumes = json!([{ "name": "v", "persistentVolumeClaim": { "claimName": "data" } }]);
         let pod =
             model.add_pod("a", json!({ "nodeSelector": { HOST: "node-0" }, "volumes": volumes }));
@@ -231,6 +234,7 @@ fn pods_on_the_same_node_can_share_a_disk_only_if_it_is_read_only() {
     let iscsi = |name: &str| json!({ "iscsi": { "iqn": name } });
     let rbd = |monitors: &[&str]| json!({ "rbd": { "image": "a", "monitors": monitors } });
     let on_node = |disk: &Value| json!({ "nodeSelector": { HOST: "node-0" }, "volumes": [disk] });
+
     for (held, wanted, fits) in [
         (gce(true), gce(true), true),
         (gce(true), gce(false), false),
@@ -245,6 +249,7 @@ fn pods_on_the_same_node_can_share_a_disk_only_if_it_is_read_only() {
         let mut model = ClusterModel::new(0);
         let first = model.add_pod("first", on_node(&held));
         model.settle(&|_| ());
+
         let second = model.add_pod("second", on_node(&wanted));
         if !fits {
             model.assert_unschedulable(&second, "1 node(s) had no available disk");

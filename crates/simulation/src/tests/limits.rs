@@ -133,16 +133,19 @@ impl ClusterModel {
             "podManagementPolicy": rng.choice(["OrderedReady", "Parallel"]),
             "template": { "spec": { "containers": [{ "name": "c", "args": [padding] }] } },
         });
+
         if resource == Resource::Job {
             spec.set("parallelism", parallelism);
             spec.set("completions", replicas);
             spec.set("completionMode", rng.choice(["Indexed", "NonIndexed"]));
             spec["template"]["spec"].set("restartPolicy", "Never");
         }
+
         let template =
             |index| json!({ "metadata": { "name": format!("d{index}") }, "spec": claim() });
         let templates = (0..rng.choice([0, 1, 3, 200]).unwrap()).map(template);
         spec.set("volumeClaimTemplates", Value::from_iter(templates));
+
         let label = rng.choice(CONTROLLER_LABELS).unwrap();
         match rng.u8(..10) {
             0 => spec["selector"]["matchLabels"][label] = "x".into(),
@@ -162,6 +165,7 @@ impl ClusterModel {
             }
             _ => {}
         }
+
         let mode = rng.choice(["Immediate", "WaitForFirstConsumer"]).unwrap();
         self.add_class("example.com", mode);
         self.add(Resource::Claim, "shared", &claim());
@@ -224,6 +228,7 @@ fn any_workload_stays_within_the_bounds_and_comes_to_rest() {
     if !rerun_with_memory_limit("any_workload_stays_within_the_bounds_and_comes_to_rest") {
         return;
     }
+
     let rounds = std::env::var("SIMULATION_ROUNDS").map_or(1, |rounds| rounds.parse().unwrap());
     let pairs = WORKLOADS.iter().flat_map(|kind| ADMISSIONS.iter().map(move |row| (*kind, row)));
     for ((resource, (name, admission)), seed) in (0..rounds).flat_map(|_| pairs.clone()).zip(0..) {
@@ -231,6 +236,7 @@ fn any_workload_stays_within_the_bounds_and_comes_to_rest() {
         let mut model = ClusterModel::new(seed);
         model.admission = *admission;
         model.add_random_workload(resource);
+
         let room = max_units_per_owner(&model.cluster);
         let start = model.now;
         // Allow for overshoot: the largest pod here has 16 size units, and admission may orphan up
@@ -242,6 +248,7 @@ fn any_workload_stays_within_the_bounds_and_comes_to_rest() {
             let seconds = usize::try_from(model.now - start).unwrap() / 1000 + 1;
             assert!(model.created <= 2 * (room + slack) + CREATED_PER_SECOND * seconds);
         };
+
         for _ in 0..2 {
             model.run_for(3000, &check);
             if !model.has_endless_job() {

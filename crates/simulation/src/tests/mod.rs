@@ -99,6 +99,7 @@ impl ClusterModel {
             events: BTreeMap::new(),
             journal: None,
         };
+
         for index in 0..4 {
             model.create(Resource::Node, new_node(index, "v1", model.now));
             // Create each node's Lease too, so that `created` counts only what a test causes.
@@ -238,6 +239,7 @@ impl ClusterModel {
         let verb = write.verb;
         let resource = write.resource;
         let mut object = write.object.take();
+
         let stamp = self.revision;
         let pods = self.cluster.list(Resource::Pod, "").count();
         let mut request =
@@ -245,6 +247,7 @@ impl ClusterModel {
         if !(self.admission)(&mut request) {
             return Err(Refusal::Rejected("denied".to_owned()));
         }
+
         if verb == Verb::Create {
             let id = self.fill_server_fields(resource, &mut object);
             if self.cluster.value(&id).is_some() {
@@ -256,6 +259,7 @@ impl ClusterModel {
             }
             return Ok(object);
         }
+
         let sent = object.member("metadata");
         let id = resource.id(sent.text("namespace"), sent.text("name"));
         let agrees = |live: &Object| {
@@ -266,6 +270,7 @@ impl ClusterModel {
         if !self.cluster.object(&id).is_some_and(agrees) {
             return Err(Refusal::Outdated);
         }
+
         match verb {
             Verb::Bind => {
                 self.edit(&id, |pod| pod["spec"]["nodeName"] = object["target"]["name"].clone());
@@ -283,6 +288,7 @@ impl ClusterModel {
             self.retry_waiting_pods();
             return true;
         }
+
         let choices = self.due.len() + self.running.len();
         if choices == 0 {
             let Some(time) = self.timers.values().min() else { return false };
@@ -291,16 +297,19 @@ impl ClusterModel {
             self.due.extend(due.map(|(key, _)| key));
             return true;
         }
+
         let mut keys = self.due.iter().chain(self.running.keys());
         let key = keys.nth(self.rng.usize(..choices)).unwrap().clone();
         let Some(mut run) = self.running.remove(&key) else {
             self.begin_run(key);
             return true;
         };
+
         let Some(mut step) = run.next_step() else {
             self.finish(key, run);
             return true;
         };
+
         let may_conflict = match step.write.verb {
             // A delete never conflicts with an update, because its only precondition is the uid.
             Verb::Delete => false,
@@ -314,6 +323,7 @@ impl ClusterModel {
         if matches!(response, Err(Refusal::Outdated)) {
             self.due.insert(key.clone());
         }
+
         run.record(step, response, self.now);
         self.running.insert(key, run);
         true

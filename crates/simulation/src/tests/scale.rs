@@ -44,10 +44,12 @@ fn reconciling_a_workload_does_not_parse_its_pods() {
         model.add_service();
         model.settle(&|_| ());
         assert!(model.ready_pods() >= 4);
+
         // Parse all other objects now, so that any parse counted below must be of a pod.
         for resource in Resource::all().filter(|it| *it != Resource::Pod) {
             assert!(model.cluster.list(resource, "").all(|it| it.value().is_object()));
         }
+
         let before = PARSED.get();
         for controller in CONTROLLERS.iter().filter(|it| it.resource != Resource::Pod) {
             for id in model.cluster.ids(controller.resource) {
@@ -55,6 +57,7 @@ fn reconciling_a_workload_does_not_parse_its_pods() {
             }
         }
         assert_eq!(PARSED.get(), before, "{resource:?}");
+
         assert_eq!(model.count_pods(|pod| pod.value().is_object()), model.ready_pods());
         assert!(PARSED.get() > before, "the pods of a {resource:?} were not dropped");
     }

@@ -87,10 +87,12 @@ fn scaling_during_a_rollout_keeps_the_proportions_and_the_surge() {
         let counts = |model: &ClusterModel| {
             ["0", "bad"].map(|it| model.count_pods(|pod| image_of(pod) == it))
         };
+
         model.settle(&|_| ());
         model.set_image(&id, "bad");
         model.settle(&|_| ());
         assert_eq!(counts(&model), [8, 5]);
+
         model.edit(&id, |it| {
             it["spec"].set("replicas", replicas);
             it["spec"].set("paused", is_paused);
@@ -137,10 +139,12 @@ fn a_surging_daemon_set_keeps_each_pod_until_its_successor_is_available() {
         let spec = json!({ "minReadySeconds": seed % 2, "updateStrategy": strategy });
         let id = model.add_workload(Resource::DaemonSet, spec);
         model.settle(&|_| ());
+
         let check = |model: &ClusterModel| {
             assert!(model.ready_pods() >= 4, "seed {seed}");
             assert!(model.count_pods(Object::is_active) <= 4 + extra, "seed {seed}");
         };
+
         for image in ["bad", "bad-too"] {
             model.set_image(&id, image);
             model.settle(&check);
@@ -148,6 +152,7 @@ fn a_surging_daemon_set_keeps_each_pod_until_its_successor_is_available() {
             let counts = ["currentNumberScheduled", "numberAvailable", "updatedNumberScheduled"];
             assert_eq!(counts.map(|it| number(model.status(&id), it)), [4, 4, 0], "seed {seed}");
         }
+
         model.set_image(&id, "0");
         model.settle(&check);
         assert_eq!(model.count_pods(|_| true), 4, "seed {seed}");
@@ -253,6 +258,7 @@ fn a_job_counts_each_pod_once_although_ended_pods_are_deleted() {
                 "template": { "spec": { "restartPolicy": "Never" } },
             }),
         );
+
         let mut seen = BTreeSet::new();
         while model.step() {
             assert!(model.count_pods(Object::is_active) <= 2, "seed {seed}");
@@ -266,6 +272,7 @@ fn a_job_counts_each_pod_once_although_ended_pods_are_deleted() {
                 model.delete(&pod, true);
             }
         }
+
         let status = model.status(&id);
         assert_eq!(
             (seen.len(), number(status, "succeeded"), number(status, "failed")),
@@ -304,6 +311,7 @@ fn per_index_retry_counts_survive_pod_deletions_and_server_restarts() {
             "template": { "spec": { "restartPolicy": "Never" } },
         });
         let id = model.add_workload(Resource::Job, spec);
+
         while model.step() {
             let ended =
                 model.cluster.list(Resource::Pod, "").find(|it| it.has_ended && !it.is_deleted);
@@ -313,6 +321,7 @@ fn per_index_retry_counts_survive_pod_deletions_and_server_restarts() {
                 _ => {}
             }
         }
+
         let status = model.status(&id);
         assert_eq!((model.created, number(status, "failed")), (7, 6), "seed {seed}");
         assert_eq!([&status["failedIndexes"], &status["completedIndexes"]], ["0,2", "1"]);

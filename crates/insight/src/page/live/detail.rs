@@ -19,6 +19,7 @@ pub(super) fn render_level_detail(monitor: &Monitor, level: &LevelState) -> Stri
     let exempt = levels::is_exempt(monitor, level) || monitor.limits(name).is_none();
     let charts =
         level_charts(&[&LevelTimeline { level: name.clone(), exempt, points }], time).concat();
+
     let (response, length_limit) = match monitor.level_kind(name) {
         Some(LevelKind::Limited { response: LimitResponse::Queue(queuing), .. }) => {
             let queues = count_with_noun(level.queues.len() as u64, "queue");
@@ -36,10 +37,12 @@ pub(super) fn render_level_detail(monitor: &Monitor, level: &LevelState) -> Stri
         Some(LevelKind::Exempt) => ("Its requests never wait. ".to_owned(), None),
         None => (String::new(), None),
     };
+
     let limits = monitor.limits(name).filter(|_| !exempt).map(|limits| {
         let most = limits.most.map(|most| format!(", at most {most}")).unwrap_or_default();
         format!("Seats: nominal {}, at least {}{most}.", limits.nominal, limits.least)
     });
+
     format!(
         "<h2>Level {}</h2><section id=\"detail\"><p class=\"about\">{response}{}</p><div class=\"sides\">{charts}</div>{}</section>",
         escape(name),
@@ -52,6 +55,7 @@ fn render_queues(queues: &[QueueRow], length_limit: Option<u64>) -> String {
     if queues.is_empty() {
         return String::new();
     }
+
     let cell = |(index, QueueRow { waiting, seats, .. }): (usize, &QueueRow)| {
         let class = match (*waiting, *seats) {
             (0, 0) => "",
@@ -66,6 +70,7 @@ fn render_queues(queues: &[QueueRow], length_limit: Option<u64>) -> String {
         )
     };
     let cells: String = queues.iter().take(QUEUES_SHOWN).enumerate().map(cell).collect();
+
     let heading = match queues.len() > QUEUES_SHOWN {
         true => format!("Requests in the first {QUEUES_SHOWN} queues"),
         false => "Requests in each queue".to_owned(),

@@ -47,6 +47,7 @@ fn render_row(monitor: &Monitor, level: &LevelState, is_shown: bool) -> String {
     let waiting = level.row.waiting;
     let is_exempt = is_exempt(monitor, level);
     let limits = monitor.limits(&level.row.level).filter(|_| !is_exempt);
+
     let (bar, limit, borrowing) = match limits {
         Some(limits) => (
             render_seat_bar(level, limits),
@@ -56,10 +57,12 @@ fn render_row(monitor: &Monitor, level: &LevelState, is_shown: bool) -> String {
         None if is_exempt => ("<small>no limit</small>".to_owned(), String::new(), String::new()),
         None => ("<small>limit unknown</small>".to_owned(), String::new(), String::new()),
     };
+
     let cell = |label: &str, class: &str, count: u64, text: String| {
         let class = if count > 0 { class } else { "zero" };
         format!("<td class=\"{class}\" data-label=\"{label}\">{text}</td>")
     };
+
     let longest = level.longest_wait_seconds;
     let rejected = level.history.rejected();
     format!(

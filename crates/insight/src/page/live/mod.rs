@@ -39,10 +39,12 @@ pub fn content(monitor: &Monitor, cluster: &str, chosen: &str, now: u64) -> Stri
         ),
         None => ("stale", "nothing read yet".to_owned()),
     };
+
     let servers = match monitor.can_identify_servers() {
         true => format!(", {} seen", count_with_noun(monitor.servers.seen, "API server")),
         false => String::new(),
     };
+
     let numbers = match levels::selected_level(monitor, chosen) {
         None => String::new(),
         Some(level) => [
@@ -56,6 +58,7 @@ pub fn content(monitor: &Monitor, cluster: &str, chosen: &str, now: u64) -> Stri
         ]
         .concat(),
     };
+
     format!(
         "<p class=\"scope\"><b>{}</b> <span class=\"state {class}\">{state}{servers}</span></p>\
          <div role=\"alert\">{}</div><div class=\"numbers {class}\">{numbers}</div><div>{}</div>",
@@ -72,6 +75,7 @@ fn format_time_of_day(time: u64) -> String {
 fn render_alerts(monitor: &Monitor, now: u64) -> String {
     let notice =
         |what: &str, why: &str| format!("<p class=\"alert\"><b>{what}</b> {}</p>", escape(why));
+
     // A lost connection gives every source the same error, which is shown only once.
     let of_dumps = monitor.problems.get(&Source::Dumps);
     let problems = monitor
@@ -91,6 +95,7 @@ fn render_alerts(monitor: &Monitor, now: u64) -> String {
         ),
         Source::Objects => notice("FlowSchemas and priority levels cannot be read.", why),
     });
+
     let changed = monitor.server_changed.filter(|time| now < time + SERVER_CHANGE_SHOWN_SECONDS);
     let changed = changed.map(|time| {
         let counts = match monitor.can_identify_servers() {
@@ -100,6 +105,7 @@ fn render_alerts(monitor: &Monitor, now: u64) -> String {
         let what = format!("Another API server responded at {}.", format_time_of_day(time));
         notice(&what, &format!("Seats, limits and queues are of one server at a time; {counts}"))
     });
+
     problems.chain(changed).collect()
 }
 
@@ -110,12 +116,14 @@ fn render_totals(monitor: &Monitor) -> String {
     let waiting: u64 = levels().map(|level| level.row.waiting).sum();
     let longest = levels().map(|level| level.longest_wait_seconds).fold(0.0, f64::max);
     let rejected: u64 = levels().map(|level| level.history.rejected()).sum();
+
     let total =
         monitor.seats().map(|total| format!(" <small>of {total}</small>")).unwrap_or_default();
     let tile = |name: &str, class: &str, value: String| {
         format!("<div><dt>{name}</dt><dd class=\"{class}\">{value}</dd></div>")
     };
     let waits = if waiting > 0 { "waiting" } else { "" };
+
     format!(
         "<dl>{}{}{}{}</dl>",
         tile("Seats in use", "", format!("{seats}{total}")),

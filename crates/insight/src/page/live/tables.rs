@@ -63,11 +63,13 @@ pub(super) fn render_flows(monitor: &Monitor) -> String {
             };
             hand.sort_unstable();
             let hand: Vec<_> = hand.iter().map(u32::to_string).collect();
+
             let flow = if distinguisher.is_empty() {
                 "<span class=\"zero\">all users of this FlowSchema</span>".to_owned()
             } else {
                 escape(distinguisher)
             };
+
             format!(
                 "<tr><td>{flow}</td><td>{}</td><td>{}</td><td>{}</td><td class=\"{}\">{}</td>\
              <td>{mean_seats:.1}</td><td>{mean_waiting:.1}</td><td class=\"zero\">{}</td></tr>",
@@ -79,6 +81,7 @@ pub(super) fn render_flows(monitor: &Monitor) -> String {
                 hand.join(" "),
             )
         };
+
     format!(
         "<h2>Heaviest flows</h2><section class=\"table\"><table class=\"flows\"><thead>\
          <tr class=\"groups\"><th colspan=\"3\"></th><th colspan=\"2\">now</th><th colspan=\"2\">mean of {}</th><th></th></tr>\
@@ -123,6 +126,7 @@ pub(super) fn render_findings(monitor: &Monitor) -> String {
             escape(&finding.fix),
         )
     };
+
     let body = match monitor.linted.as_ref().map(|linted| &linted.findings) {
         None => return String::new(),
         Some(Err(why)) => format!("<p>{}</p>", escape(why)),

@@ -121,6 +121,7 @@ fn with_dedicated_level(
         "nominalConcurrencyShares": shares, "lendablePercent": 0, "borrowingLimitPercent": 0,
         "limitResponse": { "type": "Queue", "queuing": queuing },
     } } });
+
     let all = ["*"];
     let schema = json!({ "metadata": { "name": NAME }, "spec": {
         "matchingPrecedence": 2,
@@ -134,6 +135,7 @@ fn with_dedicated_level(
             "nonResourceRules": [{ "verbs": all, "nonResourceURLs": all }],
         }],
     } });
+
     let mut objects = Objects::default();
     objects.add_level(serde_json::from_value(level)?, None);
     objects.add_schema(serde_json::from_value(schema)?, None);

@@ -59,6 +59,7 @@ pub(super) fn rows_by_user(
             users.entry(&runs.base.0.classes[*class].user.name).or_default().push(pool);
         }
     }
+
     let rows = users.into_iter().filter_map(|(user, pools)| {
         let largest = pools.iter().max_by_key(|pool| pool.workers)?;
         let classes = pools.iter().flat_map(|pool| &pool.classes).copied().collect();
@@ -72,6 +73,7 @@ pub(super) fn rows_by_user(
                 .chain([&runs.new_or_base().1])
                 .map(|run| progress(run).served_per_second)
         };
+
         Some(PoolRow {
             user: user.to_owned(),
             workers: pools.iter().map(|pool| pool.workers).sum(),
@@ -85,6 +87,7 @@ pub(super) fn rows_by_user(
             }),
         })
     });
+
     let mut rows: Vec<_> = rows.collect();
     rows.sort_by_key(|row| std::cmp::Reverse(row.workers));
     rows

@@ -257,6 +257,7 @@ impl ServerClients {
             if is_informer {
                 informers::set_deadlines_to_process_stop(trace, &requests, &mut attempts);
             }
+
             let mut joined = retries::merge_retries(&requests, attempts, rejections, is_informer);
             if requests.len() - joined.calls.len() > most_retries {
                 (backoff, most_retries) = (joined.backoff, requests.len() - joined.calls.len());
@@ -264,6 +265,7 @@ impl ServerClients {
             if is_informer {
                 informers::attach_watches_to_lists(trace, &mut joined.calls);
             }
+
             let is_timed = requests.iter().any(|(request, _)| request.duration.is_some());
             let mut by_source = BTreeMap::<_, Vec<ClientCall>>::new();
             for call in joined.calls {
@@ -271,6 +273,7 @@ impl ServerClients {
                     is_timed && !is_watch_or_lease(&trace.classes[call.job.class as usize]);
                 by_source.entry(may_wait.then_some(call.source)).or_default().push(call);
             }
+
             logged_clients.extend(by_source.into_iter().map(|(source, calls)| {
                 let kind = match source {
                     None => LoggedClientKind::Background,
@@ -280,6 +283,7 @@ impl ServerClients {
                 LoggedClient::new(trace, calls, kind, joined.retries)
             }));
         }
+
         Self { logged_clients, backoff }
     }
 }

@@ -133,6 +133,7 @@ fn detect_pool_from_pauses(calls: &[ClientCall], peak: usize) -> Option<PaceCand
         [(millis * 1000, 0), (0, millis * 1000)]
             .map(|(served, rejected)| ExtraPause { served, rejected })
     });
+
     let fits = [ExtraPause::default()].into_iter().chain(sleeps).filter_map(|extra| {
         let timing = CallTimes::new(calls, extra);
         let least = timing.in_flight_percentile(95);
@@ -145,11 +146,13 @@ fn detect_pool_from_pauses(calls: &[ClientCall], peak: usize) -> Option<PaceCand
         Some((pauses.spread * bonus, extra, workers, pauses, timing.start_interval_stats(workers)))
     });
     let (_, extra, workers, pauses, periods) = fits.min_by(|a, b| a.0.total_cmp(&b.0))?;
+
     let spacing = periods.median.max(1.0) / workers as f64;
     let idle = pauses.median / spacing;
     let is_constant = pauses.dispersion(spacing) < CONSTANT_DISPERSION_MAX;
     let follows_ends = pauses.spread < BETTER_FIT_RATIO * periods.spread;
     let is_mostly_busy = idle < workers as f64 / 2.0;
+
     // A full queue keeps the number of calls in flight constant, just as a pool does. So if there
     // are many 429s, also require constant pauses.
     let is_pool = match is_rejected {
@@ -165,6 +168,7 @@ fn detect_pool_from_pauses(calls: &[ClientCall], peak: usize) -> Option<PaceCand
                 && pauses.dispersion(spacing) < STEADY_DISPERSION_MAX / 2.0
         }
     };
+
     // If pauses vary, the workers are never all in flight at once, so `workers` is an
     // underestimate. Allow for the idle workers.
     let idle_workers = if is_constant { 0 } else { idle.round() as usize };
@@ -184,12 +188,14 @@ fn detect_periodic_starts(
         let bound = spread(*size) / BETTER_FIT_RATIO;
         bound < spread(size / 2) && bound < spread(size + size / 2)
     })?;
+
     let best = |spread: &dyn Fn(usize) -> f64| {
         let fits = (first..=first + first / 3).map(|size| (size, spread(size)));
         fits.min_by(|a, b| a.1.total_cmp(&b.1))
     };
     let (round, of_periods) = best(&spread)?;
     let (workers, of_pauses) = best(&|size| timing.pause_stats(size).spread)?;
+
     // A timer returns to its schedule after a delay, but a worker's delays accumulate. So more
     // variation over four rounds than over one indicates workers.
     let drifts = timing.count() >= 8 * round && of_periods < BETTER_FIT_RATIO * spread(4 * round);
@@ -225,6 +231,7 @@ fn detect_pool_from_steady_rate(timing: &CallTimes, peak: usize) -> Option<PaceC
     if least > STEADY_DISPERSION_MAX {
         return None;
     }
+
     // `middle` is halfway between the dispersion of long and of short windows. In theory the latter
     // is 1, but it is measured because a busy server accepts requests in batches, which raises it.
     let middle = least.midpoint(timing.dispersion(4).clamp(1.0, 1.5));
@@ -232,6 +239,7 @@ fn detect_pool_from_steady_rate(timing: &CallTimes, peak: usize) -> Option<PaceC
     let workers = peak.max(2 * halfway + timing.in_flight_percentile(50));
     let [short, long, longer] =
         [halfway, many, 3 * many].map(|calls| timing.start_interval_stats(calls).spread);
+
     Some(
         match short < DRIFT_SPREAD_RATIO * long.max(longer)
             && timing.dispersion(1) > CONSTANT_DISPERSION_MAX

@@ -72,10 +72,12 @@ impl ClientBehaviour {
                 }
             });
         }
+
         if self.retry_window != other.retry_window || self.retry_window != likely.retry_window {
             phrases
                 .push(if self.retry_window > 0 { "retries" } else { "does not retry" }.to_owned());
         }
+
         if self.timeout != other.timeout {
             phrases.push(match self.timeout {
                 Some(micros) => {
@@ -84,6 +86,7 @@ impl ClientBehaviour {
                 None => "waits as long as it takes".to_owned(),
             });
         }
+
         phrases.join(" and ")
     }
 }

@@ -77,10 +77,12 @@ impl<'a> RetryAfterHistories<'a> {
             .map(|it| (base.route(it.class).placed.level_index, response_sent_at(it)))
             .collect();
         times.sort_unstable();
+
         let phase = trace.start.unsigned_abs() % SECOND;
         let overloads = (0..=GROWTH_SECONDS).map(|seconds| RetryAfterState::new(phase, seconds));
         let phases = (0..CLOCK_OFFSET_COUNT)
             .map(|step| RetryAfterState::new(step * SECOND / CLOCK_OFFSET_COUNT, 0));
+
         let histories = overloads.chain(phases).map(|start| {
             let mut seconds = BTreeMap::new();
             for level in times.chunk_by(|a, b| a.0 == b.0) {
@@ -91,6 +93,7 @@ impl<'a> RetryAfterHistories<'a> {
             }
             RetryAfterHistory { start, seconds }
         });
+
         Self { base, histories: histories.collect() }
     }
 
@@ -231,6 +234,7 @@ impl RetryDetector<'_> {
         let next: BTreeMap<_, _> = pair_retries_with_arrivals(&expected, &self.arrivals)
             .map(|(from, to)| (from.2, to.2))
             .collect();
+
         let mut attempts: Vec<_> = self.attempts.iter().copied().map(Some).collect();
         // `calls` collects (merged call, time at which its next retry would be due). `ages`
         // collects the time from the first attempt to each retry.
@@ -250,10 +254,12 @@ impl RetryDetector<'_> {
                 self.rejections.expected_retry_time(history, self.requests[number].0),
             ));
         }
+
         ages.sort_unstable();
         let gives_up = (next.len() as f64) < EVIDENCE_RATIO * expected.len() as f64;
         let retry_window =
             if gives_up { ages[ages.len() * 2 / 3] + RETRY_LATENESS_MAX } else { u64::MAX };
+
         let calls = calls.into_iter().map(|(mut call, due)| {
             if call.is_rejected
                 && due + RETRY_LATENESS_MAX > self.last
@@ -263,6 +269,7 @@ impl RetryDetector<'_> {
             }
             call
         });
+
         let backoff = self.rejections.initial_state(history);
         MergedCalls { calls: calls.collect(), retries: RetryPolicy::Within(retry_window), backoff }
     }

@@ -54,6 +54,7 @@ impl PoolReplayScript {
             links.push(previous.map(|Reverse((at, it))| (it, call.start.saturating_sub(at))));
             free.push(Reverse((ready(call), number)));
         }
+
         let pause = median(links.iter().flatten().map(|(_, pause)| *pause as f64)) as u64;
         let mut script = Self { busy_periods: Vec::new(), all_steps: Vec::new(), pause, span };
         let mut period_of: Vec<usize> = Vec::new();
@@ -71,6 +72,7 @@ impl PoolReplayScript {
                     (script.busy_periods.len() - 1, pause)
                 }
             };
+
             // An immediate 429 takes a short time on a real server, but none in the simulation. Add
             // its logged duration to the pause to compensate.
             let rejection_duration =
@@ -80,6 +82,7 @@ impl PoolReplayScript {
             period.end = ready(call);
             period_of.push(index);
         }
+
         script.all_steps =
             script.busy_periods.iter().flat_map(|period| &period.steps).copied().collect();
         script

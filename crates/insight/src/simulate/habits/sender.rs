@@ -75,17 +75,20 @@ impl LoggedClient {
             }
             LoggedClientKind::Foreground => pace::infer_pace_candidates(&calls),
         };
+
         let scripts = paces.map(|pace| match pace {
             Pace::Pool(workers, extra) => {
                 Some(PoolReplayScript::new(&calls, workers, extra, trace.span))
             }
             _ => None,
         });
+
         retries::link_repeated_calls(&mut calls);
         let rejected = || calls.iter().filter(|call| call.is_rejected);
         let repeated = rejected().filter(|call| call.work_item.is_some()).count();
         let resends_rejected_calls =
             retries == RetryPolicy::Never && 2 * repeated > rejected().count();
+
         let is_foreground = kind == LoggedClientKind::Foreground;
         let logged_work = match (paces[0], &scripts[0]) {
             (Pace::Pool(workers, extra), Some(script)) => {
@@ -96,6 +99,7 @@ impl LoggedClient {
             _ if is_foreground => pace::pace_with_least_load(&calls),
             _ => Pace::Open,
         };
+
         Self {
             classes: calls.iter().map(|call| call.job.class as usize).collect(),
             waits_between_bursts: scripts[0].is_none() && pace::waits_between_bursts(&calls),
@@ -193,10 +197,12 @@ impl LoggedClient {
                 (self.scaled_worker_count(workers), extra)
             }
         };
+
         let script = self.scripts.get(assumptions.pace).and_then(Option::as_ref);
         if script.is_some() && self.retries == RetryPolicy::Unknown && retry_window == 0 {
             extra_pause.rejected += ASSUMED_BACKOFF;
         }
+
         let skips_repeats = matches!(pace, Pace::LoggedWork(..));
         let tasks: Box<dyn Iterator<Item = WorkerTask<'_>>> = match script {
             Some(script) => Box::new(script.tasks(self.factor)),
@@ -209,6 +215,7 @@ impl LoggedClient {
                 ..WorkerTask::single(call.start, call.job)
             })),
         };
+
         Client {
             tasks,
             workers,

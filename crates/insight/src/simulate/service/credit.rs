@@ -78,6 +78,7 @@ pub(super) fn estimate_execution_times(
         adjustment: FIRST_ADJUSTMENT,
         estimates: vec![ExecutionEstimate::default(); logged.len()],
     };
+
     for (number, (request, (now, job))) in logged.iter().zip(arrivals).enumerate() {
         if let (Outcome::Served, Some(duration)) = (request.outcome, request.duration) {
             replay.advance(Some(*now));
@@ -88,6 +89,7 @@ pub(super) fn estimate_execution_times(
             replay.events.push(Reverse((now + u64::from(duration), Event::End(number))));
         }
     }
+
     replay.advance(None);
     replay.estimates
 }

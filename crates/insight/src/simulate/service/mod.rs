@@ -90,6 +90,7 @@ fn service_times_of_served_requests(
         let mut arrivals: Vec<Arrival> =
             server.requests.iter().map(|it| (it.arrival, base.simulated_request(it))).collect();
         let mut estimates = credit::estimate_execution_times(base, &server.requests, &arrivals);
+
         let mut groups = vec![SimilarRequests::default(); count];
         for (number, (request, estimate)) in server.requests.iter().zip(&mut estimates).enumerate()
         {
@@ -99,6 +100,7 @@ fn service_times_of_served_requests(
             }
         }
         groups.iter().for_each(|group| group.assign_mean_service_time(&mut arrivals));
+
         let executed =
             estimates.iter().zip(&arrivals).map(|(it, (_, job))| it.micros.unwrap_or(job.service));
         inferred.executed.push(executed.collect());
@@ -148,6 +150,7 @@ impl SimilarRequests {
         if !has_service_time(request) {
             return None;
         }
+
         let duration = request.duration.unwrap_or(request.service);
         let (known, count) = match request.basis {
             ServiceTimeSource::ServerLog => (Some(request.service), &mut sources.server_log),
@@ -159,6 +162,7 @@ impl SimilarRequests {
             ServiceTimeSource::Unknown => (None, &mut sources.inferred),
         };
         *count += 1;
+
         if let (None, Some(micros)) = (known, estimate.micros) {
             (self.estimate_sum, self.estimate_count) =
                 (self.estimate_sum + f64::from(micros), self.estimate_count + 1.0);

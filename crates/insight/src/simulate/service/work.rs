@@ -45,6 +45,7 @@ pub(super) fn fit_and_remove_slowdown(
 ) -> SlowdownModel {
     let of = |server| executions(trace, executed, server);
     let mut slowdown = assign_slowdown_curves((0..servers.len()).flat_map(of), group_of);
+
     for index in 0..=slowdown.curve_of.iter().max().map_or(0, |last| usize::from(*last)) {
         let own = |server| of(server).filter(|it| slowdown.curve_of(it.class) == index);
         let crowd =
@@ -52,6 +53,7 @@ pub(super) fn fit_and_remove_slowdown(
         let concurrencies: Vec<_> = (0..servers.len())
             .map(|server| ConcurrencyTimeline::new(crowd(server).map(|it| it.time)))
             .collect();
+
         let mut samples = Vec::new();
         for (server, concurrency) in concurrencies.iter().enumerate() {
             let share = concurrency.integral(f64::recip);
@@ -66,6 +68,7 @@ pub(super) fn fit_and_remove_slowdown(
                 }
             }));
         }
+
         let curve = SlowdownCurve::fit(samples);
         for (server, concurrency) in concurrencies.iter().enumerate().filter(|_| !curve.is_flat()) {
             let work = concurrency
@@ -76,6 +79,7 @@ pub(super) fn fit_and_remove_slowdown(
         }
         slowdown.curves[index] = curve;
     }
+
     slowdown
 }
 
@@ -89,16 +93,19 @@ fn assign_slowdown_curves(
     for Execution { class, time, .. } in executions {
         times[group_of[class as usize]].push((time.end - time.start) as u32);
     }
+
     let mut heaviest: Vec<_> =
         (0..times.len()).filter(|it| times[*it].len() >= CURVE_SAMPLES_MIN).collect();
     heaviest
         .sort_by_cached_key(|it| Reverse(times[*it].iter().copied().map(u64::from).sum::<u64>()));
     heaviest.truncate(CURVES - 1);
+
     let weights = times.iter_mut().map(|times| match times.len() {
         0 => u32::MAX,
         count => *times.select_nth_unstable(count / 10).1,
     });
     let weights: Vec<u32> = weights.collect();
+
     let curve = |group| heaviest.iter().position(|it| it == group).map_or(0, |rank| rank as u8 + 1);
     let mut slowdown = SlowdownModel {
         curve_of: group_of.iter().map(curve).collect(),

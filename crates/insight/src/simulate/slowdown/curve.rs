@@ -150,6 +150,7 @@ impl SlowdownCurve {
         let (least, most) = self.observed_concurrency_range().unwrap_or((concurrency, concurrency));
         let edge = concurrency.clamp(least, most);
         let (factor, error) = self.interpolate_factor_and_error(edge);
+
         let inner = if concurrency < edge { most.min(edge * 2.0) } else { least.max(edge / 2.0) };
         let trend = match inner == edge {
             true => 0.0,
@@ -158,6 +159,7 @@ impl SlowdownCurve {
                 .clamp(0.0, 1.0),
         };
         let followed = |to: f64| factor * (to / edge).powf(trend);
+
         // Outside the trusted range, the truth lies between two extremes. Either the service time
         // stays constant, or the server is saturated and the service time is proportional to the
         // concurrency.
@@ -165,6 +167,7 @@ impl SlowdownCurve {
             .trusted_concurrency_range()
             .map_or(edge, |(least, most)| concurrency.clamp(least, most));
         let beyond = concurrency / known;
+
         // Far above the trusted range, use the geometric mean of these two extremes, unless the log
         // shows that concurrency causes no slowdown.
         let middle =
@@ -172,6 +175,7 @@ impl SlowdownCurve {
         let only_waits = self.is_flat() && most - least >= FLAT_SPAN_MIN;
         let extra_slowdown = if only_waits { 1.0 } else { middle.max(1.0) };
         let likely = followed(concurrency) * extra_slowdown;
+
         let margin = 1.0
             + (MARGIN_IN_STANDARD_ERRORS * error)
                 .hypot(self.speed_variation.max(SPEED_VARIATION_MIN));

@@ -26,6 +26,7 @@ impl Workload {
         let mut random = Rng::with_seed(seed);
         let mut least_requests = 0.0;
         let mut clients = Vec::new();
+
         for (number, (client, class)) in self.clients.iter().zip(&self.classes).enumerate() {
             let factor = factors.map_or(1.0, |factors| factors[number]);
             let watches =
@@ -35,6 +36,7 @@ impl Workload {
             let retry_window = if client.retries { u64::MAX } else { 0 };
             let job =
                 SimulatedRequest { class: number as u32, service: 0, watchers, logged_seats: 0 };
+
             let tasks: Box<dyn Iterator<Item = WorkerTask<'_>>> = match client.pace {
                 Pace::Rate(rate) => {
                     let seconds = (client.end - client.start) as f64 / SECOND as f64;
@@ -47,6 +49,7 @@ impl Workload {
                     Box::new(client.closed_loop_tasks(job, random.fork()).take(workers as usize))
                 }
             };
+
             clients.push(clients::Client {
                 tasks,
                 workers: UNLIMITED,
@@ -56,6 +59,7 @@ impl Workload {
                 end: client.end,
             });
         }
+
         if least_requests > REQUESTS_MAX as f64 {
             return Err(Error::TooMany);
         }

@@ -165,6 +165,7 @@ fn parse_client(
 ) -> Result<(RequestClass, Client), WorkloadError> {
     let known = ["as", "groups", "request", "service", "rate", "workers", "retry", "start", "end"];
     let fields = FieldReader::new(format!("clients[{number}]"), value, &known)?;
+
     let pace = match (fields.optional::<f64>("rate")?, fields.optional("workers")?) {
         (Some(rate), None) if rate > 0.0 => Pace::Rate(rate),
         (None, Some(workers @ 1..)) => Pace::Workers(workers),
@@ -175,6 +176,7 @@ fn parse_client(
         Some("client-go") => true,
         Some(_) => return Err(fields.error("retry", &"must be none or client-go")),
     };
+
     let time = |name, default| match fields.optional::<String>(name)? {
         Some(text) => fields.parse_duration_micros(name, &text, duration),
         None => Ok(default),
@@ -184,6 +186,7 @@ fn parse_client(
     if start >= end {
         return Err(fields.error("start", &"must be before the end"));
     }
+
     Ok((
         parse_request_class(&fields)?,
         Client { service: parse_service_time(&fields)?, pace, retries, start, end },
