@@ -46,7 +46,9 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
         pass.warn("FailedGetScale", why);
         vec![conditions::new(ABLE, false, "FailedGetScale", &message)]
     };
-    found.into_iter().for_each(|condition| conditions::set(&mut status, condition, &now));
+    for condition in found {
+        conditions::set(&mut status, condition, &now);
+    }
 
     // Put `AbleToScale` first, whatever the stored order is: tools derive the autoscaler's health
     // from the first condition that they recognize.

@@ -90,7 +90,9 @@ fn start_job(pass: &mut ReconcilePass<'_>, time: Millis, active: &[&Object]) -> 
     }
 
     if policy == "Replace" {
-        active.iter().for_each(|job| delete(pass, job));
+        for job in active {
+            delete(pass, job);
+        }
     }
     if !may_start_job(pass) {
         return false;

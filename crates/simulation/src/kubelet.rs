@@ -187,14 +187,16 @@ fn desired_outcome(pass: &mut ReconcilePass<'_>) -> Option<PodOutcome> {
         ("namespace", rules.parse().map(choose))
     };
 
-    state
-        .map_err(|why| {
+    match state {
+        Ok(outcome) => Some(outcome),
+        Err(why) => {
             pass.warn(
                 "InvalidSimulationState",
                 format!("annotation {ANNOTATION} of the {place}: {why}"),
             );
-        })
-        .ok()
+            None
+        }
+    }
 }
 
 /// Returns the state that the pod should be in now. For `A for 5s then B`, it depends on the time.

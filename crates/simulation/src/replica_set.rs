@@ -36,7 +36,9 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
 
     if pods.len() > wanted {
         sort_for_deletion(&mut pods);
-        pods.iter().take(pods.len() - wanted).for_each(|pod| pass.delete_pod(pod));
+        for pod in pods.iter().take(pods.len() - wanted) {
+            pass.delete_pod(pod);
+        }
     }
 
     let labeled = count(&pods, |pod| {
@@ -60,7 +62,9 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
     match pass.failure.filter(|failure| {
         pods.len() != wanted && matches!(failure.verb, Verb::Create | Verb::Delete)
     }) {
-        None => drop(conditions::remove(&mut status, REPLICA_FAILURE)),
+        None => {
+            conditions::remove(&mut status, REPLICA_FAILURE);
+        }
         // Keep the first error message. Each retry's error has a different generated pod name, so
         // updating the message would cause a status write per retry.
         Some(_) if conditions::is_true(&status, REPLICA_FAILURE) => {}

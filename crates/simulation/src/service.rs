@@ -28,7 +28,9 @@ pub(crate) fn sync_slices(pass: &mut ReconcilePass<'_>) {
         !slice.is_deleted && slice.labels().text(SLICE_MANAGER.0) == SLICE_MANAGER.1
     });
     let present: Vec<_> = present.collect();
-    cluster.owned(Resource::EndpointSlice, service).for_each(|slice| pass.count_as_owned(slice));
+    for slice in cluster.owned(Resource::EndpointSlice, service) {
+        pass.count_as_owned(slice);
+    }
 
     let families = families(service);
     pass.warn_not_simulated_if(
@@ -78,7 +80,9 @@ fn sync_family<'a>(pass: &mut ReconcilePass<'a>, family: &str, present: Vec<&'a 
             slice["metadata"].set("labels", labels.clone());
             slice.set("endpoints", endpoints);
             slice.set("ports", ports);
-            slice.items_mut("ports").for_each(|port| port.set_absent("name", ""));
+            for port in slice.items_mut("ports") {
+                port.set_absent("name", "");
+            }
         };
 
         if let Some(slice) = slice.or_else(|| unused.next()) {
@@ -123,7 +127,8 @@ fn assign_pods_to_slices<'a>(
     let mut parts = Vec::new();
     let mut taken = BTreeSet::new();
     for (numbers, pods) in groups {
-        let (mut staying, mut new) = (BTreeMap::<_, Vec<_>>::new(), Vec::new());
+        let mut staying = BTreeMap::<_, Vec<_>>::new();
+        let mut new = Vec::new();
         for &pod in pods {
             match position_of.get(pod.name()).filter(|position| !taken.contains(*position)) {
                 Some(&position) => staying.entry(position).or_default().push(pod),
@@ -199,7 +204,8 @@ pub(crate) fn sync_endpoints(pass: &mut ReconcilePass<'_>) {
         }
         subset
     });
-    let (subsets, labels): (Vec<_>, _) = (subsets.collect(), labels(service, ENDPOINTS_MANAGER));
+    let subsets: Vec<_> = subsets.collect();
+    let labels = labels(service, ENDPOINTS_MANAGER);
 
     if let Some(endpoints) = pass.get_in_namespace(Resource::Endpoints, service.name()) {
         pass.update(endpoints, |endpoints| {

@@ -177,9 +177,9 @@ impl StatefulSetPods<'_> {
 
     fn create(&self, pass: &mut ReconcilePass<'_>, ordinal: i64) {
         for (_, name) in self.claims(ordinal) {
-            pass.get_in_namespace(Resource::Claim, &name)
-                .into_iter()
-                .for_each(|claim| pass.count_as_owned(claim));
+            if let Some(claim) = pass.get_in_namespace(Resource::Claim, &name) {
+                pass.count_as_owned(claim);
+            }
         }
         if !self.create_claims(pass, ordinal) || !pass.may_create(Resource::Pod) {
             return;

@@ -43,10 +43,9 @@ pub fn lint_in(
 
     findings.extend(levels::check_levels(configuration, before, &used_levels));
     findings.retain_mut(|finding| {
-        policy
-            .severity(finding.rule, finding.severity)
-            .map(|severity| finding.severity = severity)
-            .is_some()
+        let Some(severity) = policy.severity(finding.rule, finding.severity) else { return false };
+        finding.severity = severity;
+        true
     });
     findings.sort_by(|a, b| (&a.file, a.line, a.rule).cmp(&(&b.file, b.line, b.rule)));
 

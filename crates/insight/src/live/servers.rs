@@ -57,7 +57,9 @@ impl ScrapedServers {
                 let before = server.levels.get(name).copied().unwrap_or_default();
                 let change = ScrapeDelta::between(&before, after, seconds);
                 rejected = rejected.saturating_add(change.rejected);
-                changes.extend((seconds < WINDOW as u64).then(|| (name.clone(), change)));
+                if seconds < WINDOW as u64 {
+                    changes.insert(name.clone(), change);
+                }
             }
         }
 

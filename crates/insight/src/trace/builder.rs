@@ -162,7 +162,9 @@ impl Builder {
         let classes: Vec<RequestClass> = classes.collect();
 
         let mut servers = servers::group_by_server(self.servers.into_iter().collect(), servers)?;
-        servers.iter_mut().for_each(|server| merge_events_per_request(&mut server.requests));
+        for server in &mut servers {
+            merge_events_per_request(&mut server.requests);
+        }
 
         let all = || servers.iter().flat_map(|server| &server.requests);
         // If only a watch's final event is logged, the watch began before the log did. Ignore it
@@ -181,7 +183,9 @@ impl Builder {
         for server in &mut servers {
             watchers::count_watchers_per_write(&mut server.requests, &classes, metrics);
             server.requests.retain(|request| request.arrival >= start);
-            server.requests.iter_mut().for_each(|request| request.arrival -= start);
+            for request in &mut server.requests {
+                request.arrival -= start;
+            }
         }
 
         let logged_schemas = match self.server_log {

@@ -35,7 +35,8 @@ fn aks_row(event: &Value) -> Value {
 
 #[test]
 fn every_envelope_gives_the_same_report() {
-    let (log, events) = (log(), json_lines(&log()));
+    let log = log();
+    let events = json_lines(&log);
     let each = |wrap: fn(&Value) -> Value| events.iter().map(wrap).collect::<Vec<_>>();
     let messages = each(|event| json!({ "id": "1", "timestamp": 1, "message": event.to_string() }));
     let batches =

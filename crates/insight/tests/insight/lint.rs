@@ -24,7 +24,9 @@ fn each_witness_goes_where_lint_says() {
         let witnesses =
             report.findings.iter().filter_map(|it| Some((it.rule, it.witness.as_ref()?)));
         let mut sent = state["witnesses"].as_array().unwrap().clone();
-        sent.iter_mut().for_each(|it| drop(it.as_object_mut().unwrap().remove("seats")));
+        for witness in &mut sent {
+            witness.as_object_mut().unwrap().remove("seats");
+        }
         for (rule, witness) in witnesses {
             assert!(sent.contains(&json!(witness)), "{}: {witness:?}", state["name"]);
             rules.insert(rule.id());

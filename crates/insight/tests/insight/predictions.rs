@@ -60,8 +60,10 @@ fn predict(scenario: &str) -> Vec<String> {
     };
 
     for (from, to) in [("a", "b"), ("b", "a")] {
-        let ((log, state), (other_log, other_state)) = (load(from), load(to));
-        let ((base, metrics), (new, _)) = (cluster(&state), cluster(&other_state));
+        let (log, state) = load(from);
+        let (other_log, other_state) = load(to);
+        let (base, metrics) = cluster(&state);
+        let (new, _) = cluster(&other_state);
         let report =
             simulate::log(&simulation(&base, Some(&new), &metrics), &trace(log, &metrics)).unwrap();
         assert_close(&format!("{scenario}, {from} to {to}"), &report, rejections(&other_log));

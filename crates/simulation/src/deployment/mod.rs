@@ -136,7 +136,9 @@ fn scale(
 
     if active.len() > 1 && desired > 0 {
         if sets.new.is_some_and(|new| is_saturated(new, desired)) {
-            sizes[..sets.old.len()].iter_mut().for_each(|old| old.replicas = 0);
+            for old in &mut sizes[..sets.old.len()] {
+                old.replicas = 0;
+            }
         } else if bounds.recreates {
             return false;
         } else {
@@ -145,7 +147,9 @@ fn scale(
         return true;
     }
 
-    active.iter_mut().for_each(|(_, size)| size.replicas = desired);
+    for (_, size) in &mut active {
+        size.replicas = desired;
+    }
     if active.is_empty()
         && let Some(latest) = sizes.last_mut()
     {

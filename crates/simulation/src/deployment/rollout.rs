@@ -53,7 +53,9 @@ impl RolloutLimits {
 
         if self.recreates {
             let are_gone = old.iter().all(|old| old.replicas == 0 && !old.has_pods && !old.is_busy);
-            old.iter_mut().for_each(|old| old.replicas = 0);
+            for size in old.iter_mut() {
+                size.replicas = 0;
+            }
             if are_gone {
                 new.replicas = self.desired;
             }

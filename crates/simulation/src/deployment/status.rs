@@ -71,7 +71,9 @@ pub(super) fn of(
     let failures = sets.all().map(|set| conditions::find(set.status(), REPLICA_FAILURE));
     match failures.filter(|failure| !failure.is_null()).last() {
         Some(failure) => set_condition(&mut status, failure.clone(), &now),
-        None => drop(conditions::remove(&mut status, REPLICA_FAILURE)),
+        None => {
+            conditions::remove(&mut status, REPLICA_FAILURE);
+        }
     }
 
     status

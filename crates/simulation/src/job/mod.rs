@@ -67,7 +67,9 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
     {
         pass.event(reason, message);
     }
-    tally.counted.iter().for_each(|pod| remove_job_finalizer(pass, pod));
+    for pod in &tally.counted {
+        remove_job_finalizer(pass, pod);
+    }
 
     let Some(verdict) = verdict else { return reconcile_active_pods(pass, &tally, &pods, active) };
     // Under `TerminatingOrFailed`, a terminating pod has already been counted as failed.

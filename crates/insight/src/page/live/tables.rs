@@ -53,42 +53,47 @@ pub(super) fn render_servers(monitor: &Monitor) -> String {
 }
 
 pub(super) fn render_flows(monitor: &Monitor) -> String {
-    let row =
-        |FlowUsage { key: [level, schema, distinguisher], now, mean_seats, mean_waiting }: FlowUsage<'_>| {
-            let mut hand = match monitor.level_kind(level) {
-                Some(LevelKind::Limited { response: LimitResponse::Queue(queuing), .. }) => {
-                    queuing.dealer.deal(flow_hash(schema, distinguisher)).cards().to_vec()
-                }
-                _ => Vec::new(),
-            };
-            hand.sort_unstable();
-            let hand: Vec<_> = hand.iter().map(u32::to_string).collect();
-
-            let flow = if distinguisher.is_empty() {
-                "<span class=\"zero\">all users of this FlowSchema</span>".to_owned()
-            } else {
-                escape(distinguisher)
-            };
-
-            format!(
-                "<tr><td>{flow}</td><td>{}</td><td>{}</td><td>{}</td><td class=\"{}\">{}</td>\
-             <td>{mean_seats:.1}</td><td>{mean_waiting:.1}</td><td class=\"zero\">{}</td></tr>",
-                escape(schema),
-                escape(level),
-                now.seats,
-                if now.waiting > 0 { "waiting" } else { "zero" },
-                now.waiting,
-                hand.join(" "),
-            )
-        };
-
     format!(
         "<h2>Heaviest flows</h2><section class=\"table\"><table class=\"flows\"><thead>\
          <tr class=\"groups\"><th colspan=\"3\"></th><th colspan=\"2\">now</th><th colspan=\"2\">mean of {}</th><th></th></tr>\
          <tr><th>User or namespace</th><th>FlowSchema</th><th>Level</th><th>Seats</th><th>Waiting</th>\
          <th>Seats</th><th>Waiting</th><th>Its queues</th></tr></thead><tbody>{}</tbody></table></section>",
         format_history_length(monitor),
-        monitor.heaviest_flows(FLOWS).into_iter().map(row).collect::<String>(),
+        monitor
+            .heaviest_flows(FLOWS)
+            .iter()
+            .map(|usage| render_flow_row(monitor, usage))
+            .collect::<String>(),
+    )
+}
+
+fn render_flow_row(monitor: &Monitor, usage: &FlowUsage<'_>) -> String {
+    let FlowUsage { key: [level, schema, distinguisher], now, mean_seats, mean_waiting } = usage;
+
+    let mut hand = match monitor.level_kind(level) {
+        Some(LevelKind::Limited { response: LimitResponse::Queue(queuing), .. }) => {
+            queuing.dealer.deal(flow_hash(schema, distinguisher)).cards().to_vec()
+        }
+        _ => Vec::new(),
+    };
+    hand.sort_unstable();
+    let hand: Vec<_> = hand.iter().map(u32::to_string).collect();
+
+    let flow = if distinguisher.is_empty() {
+        "<span class=\"zero\">all users of this FlowSchema</span>".to_owned()
+    } else {
+        escape(distinguisher)
+    };
+
+    format!(
+        "<tr><td>{flow}</td><td>{}</td><td>{}</td><td>{}</td><td class=\"{}\">{}</td>\
+         <td>{mean_seats:.1}</td><td>{mean_waiting:.1}</td><td class=\"zero\">{}</td></tr>",
+        escape(schema),
+        escape(level),
+        now.seats,
+        if now.waiting > 0 { "waiting" } else { "zero" },
+        now.waiting,
+        hand.join(" "),
     )
 }
 
@@ -111,22 +116,6 @@ pub(super) fn render_faults(monitor: &Monitor) -> String {
 }
 
 pub(super) fn render_findings(monitor: &Monitor) -> String {
-    let item = |finding: &&Finding| {
-        let (class, severity) = match finding.severity {
-            Severity::Error => ("rejected", "error"),
-            Severity::Warning => ("waiting", "warning"),
-            Severity::Note => ("zero", "note"),
-        };
-        format!(
-            "<p><b class=\"{class}\">{severity}</b> <code>{}</code> {}<br><small>{} {}. Fix: {}</small></p>",
-            finding.rule.id(),
-            escape(&finding.message),
-            finding.kind,
-            escape(&finding.name),
-            escape(&finding.fix),
-        )
-    };
-
     let body = match monitor.linted.as_ref().map(|linted| &linted.findings) {
         None => return String::new(),
         Some(Err(why)) => format!("<p>{}</p>", escape(why)),
@@ -139,8 +128,24 @@ pub(super) fn render_findings(monitor: &Monitor) -> String {
             let more = findings.len().checked_sub(FINDINGS).filter(|more| *more > 0);
             let more = more
                 .map(|more| format!("<p><code>apiserver apf lint</code> lists {more} more.</p>"));
-            findings.iter().take(FINDINGS).map(item).chain(more).collect()
+            findings.into_iter().take(FINDINGS).map(render_finding).chain(more).collect()
         }
     };
     format!("<h2>Lint</h2><section class=\"findings\">{body}</section>")
+}
+
+fn render_finding(finding: &Finding) -> String {
+    let (class, severity) = match finding.severity {
+        Severity::Error => ("rejected", "error"),
+        Severity::Warning => ("waiting", "warning"),
+        Severity::Note => ("zero", "note"),
+    };
+    format!(
+        "<p><b class=\"{class}\">{severity}</b> <code>{}</code> {}<br><small>{} {}. Fix: {}</small></p>",
+        finding.rule.id(),
+        escape(&finding.message),
+        finding.kind,
+        escape(&finding.name),
+        escape(&finding.fix),
+    )
 }

@@ -259,8 +259,10 @@ impl ServerClients {
             }
 
             let mut joined = retries::merge_retries(&requests, attempts, rejections, is_informer);
-            if requests.len() - joined.calls.len() > most_retries {
-                (backoff, most_retries) = (joined.backoff, requests.len() - joined.calls.len());
+            let merged_retries = requests.len() - joined.calls.len();
+            if merged_retries > most_retries {
+                backoff = joined.backoff;
+                most_retries = merged_retries;
             }
             if is_informer {
                 informers::attach_watches_to_lists(trace, &mut joined.calls);

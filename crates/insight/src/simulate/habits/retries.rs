@@ -247,7 +247,8 @@ impl RetryDetector<'_> {
                 let Some(&retry) = next.get(&number) else { break };
                 let Some(attempt) = attempts[retry].take() else { break };
                 ages.push(attempt.start - call.start);
-                (call, number) = (ClientCall { start: call.start, ..attempt }, retry);
+                call = ClientCall { start: call.start, ..attempt };
+                number = retry;
             }
             calls.push((
                 call,
@@ -265,7 +266,8 @@ impl RetryDetector<'_> {
                 && due + RETRY_LATENESS_MAX > self.last
                 && due - call.start <= retry_window
             {
-                (call.end, call.is_rejected) = (due.max(self.last + 1), false);
+                call.end = due.max(self.last + 1);
+                call.is_rejected = false;
             }
             call
         });

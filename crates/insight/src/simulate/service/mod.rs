@@ -96,10 +96,13 @@ fn service_times_of_served_requests(
         {
             let group = &mut groups[group_of[request.class as usize]];
             if let Some(service) = group.add(number, request, *estimate, &mut inferred.sources) {
-                (arrivals[number].1.service, estimate.micros) = (service, Some(service));
+                arrivals[number].1.service = service;
+                estimate.micros = Some(service);
             }
         }
-        groups.iter().for_each(|group| group.assign_mean_service_time(&mut arrivals));
+        for group in &groups {
+            group.assign_mean_service_time(&mut arrivals);
+        }
 
         let executed =
             estimates.iter().zip(&arrivals).map(|(it, (_, job))| it.micros.unwrap_or(job.service));
@@ -163,11 +166,13 @@ impl SimilarRequests {
         };
         *count += 1;
 
-        if let (None, Some(micros)) = (known, estimate.micros) {
-            (self.estimate_sum, self.estimate_count) =
-                (self.estimate_sum + f64::from(micros), self.estimate_count + 1.0);
+        if known.is_none() {
+            if let Some(micros) = estimate.micros {
+                self.estimate_sum += f64::from(micros);
+                self.estimate_count += 1.0;
+            }
+            self.unknown.push((number, duration));
         }
-        self.unknown.extend(known.is_none().then_some((number, duration)));
         known
     }
 
