@@ -58,16 +58,19 @@ impl Kinds {
     /// other group versions are skipped, since the document cannot refer to them.
     pub(crate) fn new(groups: &[Group], covered: &[GroupVersion]) -> Self {
         let mut kinds = Self::default();
+
         let core = GroupVersion::new("", "v1");
         kinds.add_described::<discovery::ApiVersions>(&core);
         kinds.add_described::<discovery::ApiGroupList>(&core);
         kinds.add_described::<discovery::ApiGroup>(&core);
         kinds.add_described::<discovery::ApiResourceList>(&core);
         kinds.add_described::<Status>(&core);
+
         for group_version in std::iter::once(&core).chain(covered) {
             kinds.add_described::<DeleteOptions>(group_version);
             kinds.add_described::<WatchEvent>(group_version);
         }
+
         let described: BTreeSet<_> = covered.iter().map(|key| (&key.group, &key.version)).collect();
         for group in groups {
             for version in &group.versions {
@@ -80,6 +83,7 @@ impl Kinds {
                 }
             }
         }
+
         kinds
     }
 
@@ -199,6 +203,7 @@ impl<'a> Definitions<'a> {
     fn struct_schema(&mut self, type_def: &TypeDef) -> Value {
         let mut schema = Map::new();
         describe(&mut schema, &type_def.description);
+
         let properties: BTreeMap<&str, Value> = type_def
             .fields
             .iter()
@@ -207,6 +212,7 @@ impl<'a> Definitions<'a> {
         if !properties.is_empty() {
             schema.insert("properties".to_owned(), json!(properties));
         }
+
         let required: Vec<&str> = type_def
             .fields
             .iter()
@@ -216,6 +222,7 @@ impl<'a> Definitions<'a> {
         if !required.is_empty() {
             schema.insert("required".to_owned(), json!(required));
         }
+
         schema.insert("type".to_owned(), json!("object"));
         if let Some(kinds) = self.kinds.of_types.get(&type_def.openapi_name) {
             schema.insert("x-kubernetes-group-version-kind".to_owned(), json!(kinds));
@@ -243,6 +250,7 @@ impl<'a> Definitions<'a> {
             list_extensions(&mut extras, list);
         }
         marked_extensions(&mut extras, type_name, field);
+
         let mut schema = self.shape(&field.shape);
         // Use kube-apiserver's `allOf` form for each field that it describes, even if we do not.
         let has_extras = !extras.is_empty() || recorded::is_described(type_name, &field.name);

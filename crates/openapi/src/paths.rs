@@ -324,6 +324,7 @@ impl<'a> ResourcePaths<'a> {
             let below = path.strip_prefix(&root).unwrap_or(path);
             format!("/{root}/watch{below}")
         };
+
         let prefix = &self.prefix;
         let kind = &self.resource.kind;
         let scope = self.scope();
@@ -331,6 +332,7 @@ impl<'a> ResourcePaths<'a> {
             watch_root(collection),
             vec![self.watch("watchlist", format!("watch{prefix}{scope}{kind}List"))],
         ));
+
         if self.resource.namespaced {
             let mut operation =
                 self.watch("watchlist", format!("watch{prefix}{kind}ListForAllNamespaces"));
@@ -338,6 +340,7 @@ impl<'a> ResourcePaths<'a> {
             let path = format!("/{root}/watch/{}", self.resource.plural);
             paths.push(PathItem::new(path, vec![operation]));
         }
+
         if self.resource.offers(Verb::Get) {
             let mut operation = self.watch("watch", format!("watch{prefix}{scope}{kind}"));
             operation.parameters.push(parameter::name(kind));

@@ -197,6 +197,7 @@ impl Resource {
         let item = Shape::Struct(TypeRef::Owned(Arc::clone(&self.type_def)));
         let items =
             Shape::List(Box::new(List { item, list_type: ListType::Unset, patch_merge: None }));
+
         TypeDef {
             name: self.list_kind.clone(),
             openapi_name: self.list_openapi_name(),

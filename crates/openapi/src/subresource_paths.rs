@@ -59,12 +59,14 @@ fn object_operations(
             Verb::Delete | Verb::DeleteCollection | Verb::List | Verb::Watch => None,
         })
         .collect();
+
     // The scale of a custom resource is published under the resource's own kind.
     for operation in operations.iter_mut().filter(|_| !resource.is_custom()) {
         if let Some(subject) = &mut operation.subject {
             name_kind(subject, subresource);
         }
     }
+
     operations
 }
 
@@ -146,6 +148,7 @@ impl Connection<'_> {
             "Connects a {verb} request to {} of the {}.",
             self.subresource.name, resource.kind
         );
+
         let mut operation = self.resource.operation(method, "connect", id, description);
         operation.parameters = self.resource.object_parameters();
         operation.parameters.retain(|parameter| *parameter != parameter::PRETTY);

@@ -72,6 +72,7 @@ impl Writer<'_> {
         value.extend(consumes.map(|types| ("consumes".to_owned(), json!(types))));
         value.insert("produces".to_owned(), json!(operation.response.media_types));
         value.insert("schemes".to_owned(), json!(["https"]));
+
         let body = operation.request.as_ref();
         let body = body.map(|body| self.body(body, operation.request_optional));
         let parameters: Vec<Value> =
@@ -79,6 +80,7 @@ impl Writer<'_> {
         if !parameters.is_empty() {
             value.insert("parameters".to_owned(), json!(parameters));
         }
+
         value.insert("responses".to_owned(), self.responses(operation));
         value.extend(operation.extensions());
         Value::Object(value)

@@ -80,6 +80,7 @@ pub fn document(groups: &[Group], key: &Key) -> Option<Value> {
         Key::OpenIdKeys => Vec::from_iter(nonresource_paths::openid_keys()),
         Key::Version => Vec::from_iter(nonresource_paths::version()),
     };
+
     let covered = match key {
         Key::GroupVersion(group_version) => std::slice::from_ref(group_version),
         Key::OpenIdConfiguration
@@ -115,11 +116,13 @@ fn render(paths: &[PathItem], kinds: &Kinds) -> Value {
     let mut definitions = Definitions::new(Dialect::V3, kinds);
     let paths: BTreeMap<&str, Value> =
         paths.iter().map(|item| (item.path.as_str(), path_item(item, &mut definitions))).collect();
+
     let mut components = Map::new();
     if let Some(schemas) = definitions.into_value() {
         components.insert("schemas".to_owned(), schemas);
     }
     components.insert("securitySchemes".to_owned(), document::security_schemes());
+
     let paths = paths.into_iter().map(|(path, item)| (path.to_owned(), item));
     document::object([
         ("openapi", json!("3.0.0")),
@@ -145,6 +148,7 @@ fn render_operation(operation: &Operation, definitions: &mut Definitions<'_>) ->
     value.insert("description".to_owned(), json!(operation.description));
     value.insert("operationId".to_owned(), json!(operation.id));
     add_parameters(&mut value, &operation.parameters);
+
     if let Some(body) = &operation.request {
         let mut request = Map::new();
         request.insert("content".to_owned(), content(body, definitions));
@@ -153,6 +157,7 @@ fn render_operation(operation: &Operation, definitions: &mut Definitions<'_>) ->
         }
         value.insert("requestBody".to_owned(), Value::Object(request));
     }
+
     value.insert("responses".to_owned(), responses(operation, definitions));
     value.extend(operation.extensions());
     Value::Object(value)

@@ -106,11 +106,13 @@ pub fn warn_of_unmet_dependencies(config: &Config) {
              which conflicts with --enable-priority-and-fairness=true"
         );
     }
+
     if !config.runtime_config.serves("", "v1", true) {
         tracing::warn!(
             "kube-apiserver would not start: --runtime-config disables the core group; add api/v1=true"
         );
     }
+
     let uid_headers = config.front_proxy.as_ref().map(|flags| &flags.proxy.uid_headers);
     let is_standard = |header: &String| header.eq_ignore_ascii_case("X-Remote-Uid");
     if uid_headers.is_some_and(|headers| !headers.is_empty() && !headers.iter().any(is_standard)) {
@@ -118,11 +120,13 @@ pub fn warn_of_unmet_dependencies(config: &Config) {
             "kube-apiserver would not start: --requestheader-uid-headers lacks X-Remote-Uid"
         );
     }
+
     for (gate, needed) in unmet_dependencies(config.features()) {
         tracing::warn!(
             "kube-apiserver would not start: the feature gate {gate} is on and needs {needed}, which is off"
         );
     }
+
     warn_of_unserved_mutating_policies(config);
 }
 
@@ -136,10 +140,12 @@ fn warn_of_unserved_mutating_policies(config: &Config) {
         release if release.includes("1.34") => "v1beta1",
         _ => "v1alpha1",
     };
+
     let is_enabled_by_name = || {
         let resources = Resources::for_features(features, enabled);
         resources.find(GROUP, version, "mutatingadmissionpolicies").is_some()
     };
+
     if features.on(Gate::MutatingAdmissionPolicy)
         && config.admission.plugins.has("MutatingAdmissionPolicy")
         && !enabled.serves(GROUP, version, version == "v1")
@@ -170,6 +176,7 @@ fn check_gates(config: &Config) -> Result<(), String> {
     if let Some(key) = config.runtime_config.unsupported() {
         return Err(format!("--runtime-config {key}=false: it cannot be disabled here"));
     }
+
     let has_uid_headers =
         config.front_proxy.as_ref().is_some_and(|flags| !flags.proxy.uid_headers.is_empty());
     for (flag, is_set, gate) in [

@@ -70,6 +70,7 @@ fn write_through(path: &Path, content: &[u8], mode: u32) -> io::Result<()> {
         // Only its owner may, and others may still write it.
         drop(file.set_permissions(Permissions::from_mode(mode)));
     }
+
     file.write_all(content)
 }
 

@@ -44,6 +44,7 @@ pub(super) fn seeds(repository: &Path, seeds: &mut Seeds) -> io::Result<()> {
             seeds.insert(("audit_policy", texts(&[policy, method, path, "alice,dev"])));
         }
     }
+
     let path = "/api/v1/namespaces/a%0ab/configmaps/x";
     let object = r#"{ "metadata": {"name": "x", "managedFields": [{}]}, "items": [
         {"metadata": {"managedFields": null}}] }"#;
@@ -51,9 +52,11 @@ pub(super) fn seeds(repository: &Path, seeds: &mut Seeds) -> io::Result<()> {
         let parts = ["PUT", path, "al\nice", "curl/8, 10.0.0.1", object, "no \"x\"\n"];
         seeds.insert(("audit_event", choice_and_texts(mode, &parts)));
     }
+
     for configuration in CONFIGURATIONS {
         seeds.insert(("authentication_config", texts(&[configuration])));
     }
+
     for version in ["v1", "v1beta1"] {
         let review = json!({
             "apiVersion": format!("admission.k8s.io/{version}"), "kind": "AdmissionReview",
@@ -66,5 +69,6 @@ pub(super) fn seeds(repository: &Path, seeds: &mut Seeds) -> io::Result<()> {
             seeds.insert(("admission_review", input));
         }
     }
+
     Ok(())
 }

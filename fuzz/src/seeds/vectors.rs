@@ -53,6 +53,7 @@ fn custom(folder: &Path, seeds: &mut Seeds) -> io::Result<()> {
         let rule = case["rule"].as_str().unwrap_or_default();
         seeds.insert(("cel", texts(&[rule, &subject.to_string()])));
     }
+
     for case in lines(&folder.join("objects.jsonl"))? {
         let schema = serde_json::json!({"type": "object", "properties": {"spec": case["schema"]}});
         for object in case["cases"].as_array().into_iter().flatten() {
@@ -60,10 +61,12 @@ fn custom(folder: &Path, seeds: &mut Seeds) -> io::Result<()> {
             seeds.insert(("schema", texts(&[&schema.to_string(), &object, &object])));
         }
     }
+
     for case in lines(&folder.join("definitions.jsonl"))? {
         let schema = &case["crd"]["spec"]["versions"][0]["schema"]["openAPIV3Schema"];
         seeds.insert(("schema", texts(&[&schema.to_string(), "{}", "{}"])));
     }
+
     let object = r#"{"a":{"d":[1,2,{"e":"x"}]},"status":{"conditions":[{"type":"Ready","n":2}]}}"#;
     for path in [
         ".a.d[1:2]",

@@ -24,11 +24,14 @@ pub(super) fn run(data: &[u8]) {
             };
             assert!(offered, "{header:?} {accepted:?}");
         }
+
         if let Some(accepted) = negotiate_aggregated(header) {
             assert!(MediaType::ALL.contains(&accepted.media_type));
         }
+
         let route = check_route(header, &["application/json"]);
         assert!(route.is_ok() || !header.split(',').any(|clause| clause == "*/*"));
+
         if let Some(found) = MediaType::parse(header) {
             assert_eq!(MediaType::parse(found.name()), Some(found));
         }

@@ -14,12 +14,14 @@ pub(super) fn run(data: &[u8]) {
     let Some(review) = json(text) else { return };
     let version = if mode & 1 == 0 { Version::V1 } else { Version::V1Beta1 };
     let mutating = mode & 2 != 0;
+
     bounded(|| {
         let said = review["response"].clone();
         let answer = match read(review, version, UID, mutating) {
             Ok(answer) => answer,
             Err(why) => return assert!(!why.is_empty()),
         };
+
         assert_eq!(answer.allowed, said["allowed"] == true);
         assert!(mutating || answer.patch.is_none());
         if version == Version::V1 {
@@ -28,6 +30,7 @@ pub(super) fn run(data: &[u8]) {
             let has_type = said["patchType"].as_str().is_some_and(|name| !name.is_empty());
             assert!(answer.patch.is_none() || has_type);
         }
+
         let refusal = refusal("w.example.com", &answer.result);
         // kube-apiserver relays any code from 400 on that HTTP can carry.
         assert!((400..1000).contains(&refusal.code), "{refusal:?}");

@@ -20,11 +20,13 @@ pub(super) fn run(data: &[u8]) {
     let Some((mode, texts)) = choice_and_texts::<6>(data) else { return };
     let [method, path, name, agent, object, message] = texts;
     let Ok(info) = RequestInfo::resolve(method, path, None) else { return };
+
     bounded(|| {
         let event = event(mode, texts, &info);
         let written = line::json(&event);
         assert!(is_line(&written), "{written:?}");
         let read = json(&written).unwrap_or_else(|| panic!("no JSON: {written}"));
+
         assert_eq!(read["user"]["username"].as_str().unwrap_or_default(), name);
         assert_eq!(read["requestURI"], path);
         let said = &read["responseStatus"]["message"];
@@ -34,8 +36,10 @@ pub(super) fn run(data: &[u8]) {
         if event.request_object.is_some() && !event.omits_managed_fields {
             assert_eq!(Some(&read["requestObject"]), json(object).as_ref());
         }
+
         let legacy = line::legacy(&event);
         assert!(is_line(&legacy), "{legacy:?}");
+
         for bytes_max in [0, written.len() / 2, written.len()] {
             if let Ok(event) = line::truncated(&event, bytes_max) {
                 assert!(line::json(&event).len() <= bytes_max);
@@ -55,6 +59,7 @@ fn event(mode: u8, texts: [&str; 6], info: &RequestInfo) -> Event {
     // The object must also parse one level deeper, as it is nested in an event.
     let deeper = json(&format!("[{object}]"));
     let sent = json(object).and(deeper).map(|_| object.to_owned().into_bytes().into());
+
     let facts = Facts {
         audit_id: name.to_owned(),
         request_uri: path.to_owned(),
@@ -64,10 +69,12 @@ fn event(mode: u8, texts: [&str; 6], info: &RequestInfo) -> Event {
         user_agent: Facts::told_user_agent(agent),
         received: at,
     };
+
     let mut object_ref = ObjectRef::of_request(info);
     if let Some((named, value)) = object_ref.as_mut().zip(json(object)) {
         named.fill_in(&value);
     }
+
     Event {
         level: LEVELS[usize::from(mode) % LEVELS.len()],
         stage: Stage::ResponseComplete,

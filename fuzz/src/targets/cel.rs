@@ -20,6 +20,7 @@ pub(super) fn run(data: &[u8]) {
     let variables = variables();
     bounded(|| {
         let Ok(program) = Program::compile(expression, &variables) else { return };
+
         let run = |cost_max| {
             let values = [&object].map(|object| Value::of_json(object, &variables[0].value_type));
             let [Ok(object)] = values else { return None };
@@ -30,6 +31,7 @@ pub(super) fn run(data: &[u8]) {
         if error == Some(EvalError::TooCostly) {
             return assert_eq!(outcome(COST_MAX), Some((error, cost)));
         }
+
         // The reported cost is exactly the budget needed. Estimates are no bound (`cel::cost`).
         assert!(cost <= COST_MAX, "{cost}");
         assert_eq!(outcome(cost), Some((error, cost)));

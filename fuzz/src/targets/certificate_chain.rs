@@ -29,6 +29,7 @@ pub(super) fn run(data: &[u8]) {
         chain.push(signed_again(der).unwrap_or_else(|| der.to_vec()).into());
     }
     let [leaf, intermediates @ .., root] = chain.as_slice() else { return };
+
     let host = ServerName::try_from("a.example").expect("it is a host name");
     let usage = if choice & 1 == 0 { Usage::ClientAuth } else { Usage::ServerAuth(&host) };
     let verify = |root: &CertificateDer<'static>, intermediates: &[CertificateDer<'_>]| {

@@ -73,6 +73,7 @@ static KNOWN: LazyLock<Known> = LazyLock::new(|| {
 pub(super) fn run(data: &[u8]) {
     let Some((mode, [header, claims])) = choice_and_texts(data) else { return };
     let known = &*KNOWN;
+
     bounded(|| {
         let encode = |text: &str| URL_SAFE_NO_PAD.encode(text);
         let signed = format!("{}.{}", encode(header), encode(claims));
@@ -86,8 +87,10 @@ pub(super) fn run(data: &[u8]) {
             2 => format!("{signed}.{}", encode(header)),
             _ => format!("{header}.{claims}"),
         };
+
         drop(KeySet::from_json(claims.as_bytes()));
         drop(known.external.issuer_to_ask(&token));
+
         let external = known.external.authenticate_token(&token, &[], NOW_UNIX_SECONDS);
         let account = known.accounts.authenticate_token(&token, &[], NOW_UNIX_SECONDS);
         for user in [external, account].into_iter().flatten().flatten() {

@@ -22,6 +22,7 @@ const VERBS: [&str; 10] = [
 pub(super) fn run(data: &[u8]) {
     let Some([method, path, query]) = texts(data) else { return };
     let Ok(info) = bounded(|| RequestInfo::resolve(method, path, Some(query))) else { return };
+
     if !path.contains('%') {
         assert_eq!(info.path, path);
     }
@@ -30,9 +31,11 @@ pub(super) fn run(data: &[u8]) {
         assert!(info.resource.is_empty() && info.name.is_empty() && info.namespace.is_empty());
         return;
     }
+
     assert!(VERBS.contains(&info.verb.as_str()), "{info:?}");
     // The version is empty only if the path has an empty segment.
     assert!(!info.api_version.is_empty() || info.path.contains("//"), "{info:?}");
+
     // The namespace and subresource to authorize must come from the path.
     assert!(info.path.contains(&info.namespace) && info.path.contains(&info.subresource));
     // A list or watch has a name only if the request selects one object.

@@ -46,10 +46,12 @@ fn check(schema: &Schema, mut object: Value, old: Option<&Value>) {
     let pruned = object.clone();
     assert!(schema.prune(&mut object).is_empty());
     assert_eq!(object, pruned);
+
     schema.apply_defaults(&mut object);
     let filled = object.clone();
     schema.apply_defaults(&mut object);
     assert_eq!(object, filled);
+
     let texts = |errors: ErrorList| errors.iter().map(ToString::to_string).collect::<Vec<_>>();
     let errors = texts(schema.validate(&object, None));
     assert_eq!(texts(schema.validate(&object, None)), errors);

@@ -23,6 +23,7 @@ fn labels(selector: &str, value: &str) {
     let twice = format!("{selector},{selector}");
     let twice = if parsed.is_empty() { Ok(parsed.clone()) } else { LabelSelector::parse(&twice) };
     let twice = twice.expect("two requirements are requirements");
+
     let labels = |pairs: &[(&str, &str)]| -> BTreeMap<String, String> {
         pairs.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect()
     };

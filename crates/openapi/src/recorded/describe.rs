@@ -33,10 +33,12 @@ fn short_name(openapi_name: &str) -> &str {
 pub(super) fn describe(type_def: &mut TypeDef) {
     let name = short_name(&type_def.openapi_name);
     let written = |field: &str| DESCRIPTIONS.get(&(name, field)).copied();
+
     let is_kind =
         ["apiVersion", "kind", "metadata"].iter().all(|name| type_def.field(name).is_some());
     let of_type = written(OF_TYPE).or_else(|| find(TYPES, &type_def.name));
     type_def.description = of_type.unwrap_or_default().to_owned();
+
     for field in &mut type_def.fields {
         let common = || find(FIELDS_OF_KINDS, &field.name).filter(|_| is_kind);
         let text = written(&field.name).or_else(common).map(str::to_owned);

@@ -145,6 +145,7 @@ fn declare_on_field(field: &mut Field, mut tag: Tag) {
     if innermost.name != "enum" {
         return field.rules.push(tag);
     }
+
     let text =
         |value: Literal| if let Literal::Text(text) = value { text } else { value.to_string() };
     let mut constants: Vec<_> =
@@ -153,6 +154,7 @@ fn declare_on_field(field: &mut Field, mut tag: Tag) {
     if let (true, Shape::String(values)) = (constants.is_empty(), shape) {
         constants.extend(values.iter().map(|value| (*value).to_owned()));
     }
+
     field.value_type = Some(ValueType { rules: vec![tag], constants });
 }
 

@@ -186,6 +186,7 @@ fn types_described_in_rust_have_the_recorded_order_and_presence() {
     ] {
         collect(type_def.expect("a struct"), &mut ours);
     }
+
     let recorded = testing::recorded("presence-of-rust-types.json");
     let recorded = recorded.as_object().expect("types");
     let mut mismatches = Vec::new();
@@ -211,6 +212,7 @@ fn types_described_in_rust_have_the_recorded_order_and_presence() {
             mismatches.push(format!("{name}:\n{:#?}", testing::differences(&ours, fields)));
         }
     }
+
     assert_eq!(recorded.len(), 39);
     assert!(mismatches.is_empty(), "{}", mismatches.join("\n"));
 }
@@ -271,6 +273,7 @@ fn decode_errors_match_kube_apiserver() {
              parse \"Z\" as \".000000\"",
         ),
     ];
+
     for (kind, text, message) in cases {
         let type_def = types::required(&format!("io.k8s.api.core.v1.{kind}"), Release::LATEST);
         let tree = api::decode::parse_json(text.as_bytes()).expect("JSON");

@@ -224,14 +224,17 @@ fn parse(entry: &Entry) -> Parsed {
             line.fields.push(field);
         }
     }
+
     if let Scope::Of(release) = entry.scope {
         line.fields.retain(|field| release.has_field(line.name, field.name));
     }
+
     let (package, name) = line.name.rsplit_once('.').unwrap_or(("", line.name));
     let wire_paths = line.fields.iter().filter(|field| !field.wire_path.is_empty());
     let wire_paths = wire_paths.map(|field| (field.name, field.wire_path.clone())).collect();
     let undescribed = line.fields.iter().filter(|field| field.undescribed);
     let undescribed = undescribed.map(|field| field.name).collect();
+
     let mut type_def = TypeDef {
         name: name.to_owned(),
         openapi_name: line.name.to_owned(),
@@ -246,6 +249,7 @@ fn parse(entry: &Entry) -> Parsed {
         unions: line.unions.into_iter().map(Union::from).collect(),
         rules: Vec::new(),
     };
+
     if let Scope::Of(release) = entry.scope {
         tags::declare(&mut type_def, release);
     }
@@ -271,11 +275,13 @@ impl FieldLine {
             }
             _ => self.presence.into(),
         };
+
         let map_type = marks::map_type(type_name, self.name);
         let shape = match self.shape(package, scope) {
             Shape::Struct(type_def) if map_type == Some(MapType::Granular) => granular(&type_def),
             shape => shape,
         };
+
         let zero = (presence == Presence::Always).then(|| shape.openapi_zero()).flatten();
         let openapi_default = self.openapi_default.or_else(|| self.default.clone()).or(zero);
         Field {

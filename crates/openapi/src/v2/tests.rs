@@ -53,6 +53,7 @@ fn the_operations_are_those_of_the_recorded_paths() {
             for same in ["operationId", "tags", "x-kubernetes-action"] {
                 assert_eq!(ours.get(same), operation.get(same), "{method} {path}");
             }
+
             let codes = |operation: &Value| -> Vec<String> {
                 operation["responses"].as_object().expect("responses").keys().cloned().collect()
             };
@@ -64,6 +65,7 @@ fn the_operations_are_those_of_the_recorded_paths() {
             assert_eq!(names(&document, &ours["parameters"]), expected, "{method} {path}");
         }
     }
+
     let others = document["paths"].as_object().expect("paths").len() - theirs.len();
     assert_eq!(others, 6);
 }

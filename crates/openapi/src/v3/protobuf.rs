@@ -95,6 +95,7 @@ fn schema(message: &mut Message, value: &Value) {
     }
     message.string(9, value.get("title"));
     bounds(message, value);
+
     message.string(25, value.get("type"));
     for (number, key) in (26..).zip(["allOf", "oneOf", "anyOf"]) {
         message.messages(number, value.get(key), or_reference(schema));
@@ -103,11 +104,13 @@ fn schema(message: &mut Message, value: &Value) {
     message.message(30, value.get("items"), |items, value| {
         items.message(1, Some(value), or_reference(schema));
     });
+
     message.message(31, value.get("properties"), map_of(or_reference(schema)));
     message.message(32, value.get("additionalProperties"), |either, value| match value {
         Value::Bool(_) => either.boolean(2, Some(value)),
         _ => either.message(1, Some(value), or_reference(schema)),
     });
+
     // The protobuf message can hold only scalar defaults; lists and objects are dropped.
     message.message(33, value.get("default"), |either, value| {
         either.double(1, Some(value));

@@ -42,6 +42,7 @@ fn assert_described(document: &Value) {
         let description = value.get("description").and_then(Value::as_str).unwrap_or_default();
         assert!(!description.is_empty(), "{what} has no description: {value}");
     };
+
     let empty = Map::new();
     let schemas = document.pointer("/components/schemas").and_then(Value::as_object);
     for (name, schema) in schemas.unwrap_or(&empty) {
@@ -51,6 +52,7 @@ fn assert_described(document: &Value) {
             described(property, &format!("{name}.{field}"));
         }
     }
+
     for (path, item) in document.get("paths").and_then(Value::as_object).expect("paths") {
         for (method, operation) in item.as_object().expect("a path") {
             let parameters = if method == "parameters" {

@@ -67,6 +67,7 @@ impl Lag {
             }
             Some(_) => return Err(LagError::Name),
         };
+
         let nanos = api::time::parse_go_duration(duration)
             .map_err(|error| LagError::Duration(error.to_string()))?;
         let delay = u64::try_from(nanos).ok().map(Duration::from_nanos);

@@ -141,6 +141,7 @@ fn tree_of_kind(text: &[u8], expected: Expected) -> Result<Tree, String> {
         return Err("empty config data".to_owned());
     }
     let tree = parse_yaml_file(text)?;
+
     let member = |name: &str| tree.text_member(name).unwrap_or_default();
     let found = member("kind");
     let api_version = member("apiVersion");
@@ -149,6 +150,7 @@ fn tree_of_kind(text: &[u8], expected: Expected) -> Result<Tree, String> {
             return Err(format!("Object '{name}' is missing"));
         }
     }
+
     let former = FORMER.into_iter().filter(|(kind, _)| *kind == expected.kind).map(|(_, it)| it);
     if !former.chain([expected]).any(|header| header.matches(api_version, found)) {
         let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));

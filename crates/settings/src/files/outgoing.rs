@@ -72,6 +72,7 @@ pub fn etcd(flags: &EtcdFlags) -> Result<Settings, Error> {
         (None, None) => None,
         _ => return Err(Error::HalfIdentity),
     };
+
     let roots = flags.ca_file.as_ref().map_or(Ok(Roots::System), |it| roots("etcd-cafile", it))?;
     let scheme = if identity.is_some() || flags.ca_file.is_some() { "https" } else { "http" };
     let members = members(&flags.servers, scheme)?;
@@ -97,6 +98,7 @@ fn member(server: &str, scheme: &str) -> Option<Uri> {
         let is_tls = kind == "unixs" || scheme == "https";
         return socket_member(path, is_tls);
     }
+
     let (scheme, rest) = server.split_once("://").unwrap_or((scheme, server));
     let url: Uri = format!("{scheme}://{}", rest.rsplit('@').next()?).parse().ok()?;
     let has_valid_port = url.port().is_some() || url.authority()?.as_str() == url.host()?;

@@ -276,6 +276,7 @@ fn batch(reader: &mut Reader<'_>, backend: &str) -> BatchFlags {
         }
         u32::try_from(number.max(1)).unwrap_or(u32::MAX)
     };
+
     let buffer_size = positive(reader, "buffer size", "buffer-size") as usize;
     let max_size = positive(reader, "max batch size", "max-size") as usize;
     let max_wait = reader.duration(&flag("max-wait"));
@@ -294,6 +295,7 @@ fn truncation(reader: &mut Reader<'_>, backend: &str) -> Option<Truncation> {
     let enabled = reader.boolean(&flag("enabled"));
     let event = reader.integer(&flag("max-event-size"));
     let batch = reader.integer(&flag("max-batch-size"));
+
     if event <= 0 {
         reader.refuse(format!(
             "invalid audit truncate {backend} max event size {event}, must be a positive number"
@@ -304,6 +306,7 @@ fn truncation(reader: &mut Reader<'_>, backend: &str) -> Option<Truncation> {
              size ({event})"
         ));
     }
+
     enabled.then_some(Truncation {
         event_bytes_max: event.try_into().ok()?,
         batch_bytes_max: batch.try_into().ok()?,
@@ -338,12 +341,14 @@ fn rotation(reader: &mut Reader<'_>, release: Release) -> Option<Rotation> {
         }
         number.max(0)
     };
+
     // Before 1.36, kube-apiserver deletes rotated files only if a flag asks for it.
     let mut limit = |flag: &str| {
         if release.includes("1.36") || reader.is_set(flag) { natural(reader, flag) } else { 0 }
     };
     let age_days_max = limit("audit-log-maxage").min(36_500);
     let backups_max = usize::try_from(limit("audit-log-maxbackup")).unwrap_or(usize::MAX);
+
     let megabytes = natural(reader, "audit-log-maxsize").unsigned_abs();
     let compress = reader.boolean("audit-log-compress");
     let bytes_max = megabytes.saturating_mul(MEGABYTE);

@@ -18,6 +18,7 @@ pub(super) fn settings(reader: &mut Reader<'_>, mut config: Config) -> Settings 
     if !matches!(reader.text("endpoint-reconciler-type"), "lease" | "master-count" | "none" | "") {
         config.without_effect.push("endpoint-reconciler-type");
     }
+
     let beyond_config = beyond_config(reader, &config);
     // Not in `read`, or a `Config` would list the flag as one without effect.
     let splits_required_claim =
@@ -28,6 +29,7 @@ pub(super) fn settings(reader: &mut Reader<'_>, mut config: Config) -> Settings 
         .map(|flag| flag.name)
         .filter(|name| values::looks_octal(reader.text(name)))
         .collect();
+
     Settings {
         beyond_config,
         splits_required_claim,

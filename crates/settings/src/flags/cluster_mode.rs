@@ -78,11 +78,13 @@ pub(super) fn complete(reader: &mut Reader<'_>, config: &mut Config) -> Option<C
     if reader.mode != Mode::Cluster {
         return None;
     }
+
     for (flag, error) in REQUIRED {
         if reader.optional(flag).is_none() {
             reader.refuse(error);
         }
     }
+
     let backend = reader.text("storage-backend");
     let only_etcd = "objects are stored in --etcd-servers";
     for (flag, is_set, why) in [
@@ -98,11 +100,13 @@ pub(super) fn complete(reader: &mut Reader<'_>, config: &mut Config) -> Option<C
             ));
         }
     }
+
     // To kube-apiserver 0.0.0.0 includes IPv6, and kubeadm relies on that.
     if config.bind_address == IpAddr::V4(Ipv4Addr::UNSPECIFIED)
         && config.advertise_address.is_some_and(|address| address.is_ipv6())
     {
         config.bind_address = Ipv6Addr::UNSPECIFIED.into();
     }
+
     Some(ClusterMode { names_release: !reader.given("emulated-version").is_empty() })
 }

@@ -166,22 +166,26 @@ fn oidc(reader: &mut Reader<'_>) -> OidcFlags {
         ca_file: reader.path("oidc-ca-file"),
         ..OidcFlags::default()
     };
+
     if flags.issuer_url.is_empty() || flags.client_id.is_empty() {
         reader.refuse(
             "oidc-issuer-url and oidc-client-id must be specified together when any oidc-* flags \
              are set",
         );
     }
+
     // Quotes are part of a claim's name or value here, unlike in a list.
     let claims = reader.given("oidc-required-claim").into_iter().flat_map(|text| text.split(','));
     let claims = claims.map(str::trim).filter(|claim| !claim.is_empty()).collect();
     flags.required_claims = pairs(reader, "oidc-required-claim", claims);
+
     for name in reader.list("oidc-signing-algs") {
         match name.parse::<SigningAlgorithm>() {
             Ok(algorithm) => flags.signing_algorithms.push(algorithm),
             Err(unknown) => reader.refuse(unknown.to_string()),
         }
     }
+
     flags
 }
 

@@ -41,6 +41,7 @@ pub(super) fn interpret(sources: &[&ArgMatches], mode: Mode) -> Result<Settings,
     let mut reader = Reader::new(sources, mode);
     let mut config = config(&mut reader);
     let cluster_mode = cluster_mode::complete(&mut reader, &mut config);
+
     if config.storage_backend != BackendKind::Memory && !reader.writes_to("data-dir") {
         reader.refuse("a temporary server needs --data-dir to store objects on disk");
     }
@@ -51,6 +52,7 @@ pub(super) fn interpret(sources: &[&ArgMatches], mode: Mode) -> Result<Settings,
              they must add up to something positive",
         );
     }
+
     let settings = Settings { cluster_mode, ..beyond_config::settings(&mut reader, config) };
     if reader.errors.is_empty() { Ok(settings) } else { Err(reader.errors) }
 }
@@ -63,9 +65,11 @@ fn config(reader: &mut Reader<'_>) -> Config {
     let modes = authorization_modes(reader);
     let admission = admission(reader);
     let service_networks = service_networks(reader);
+
     let bare = !admission.plugins.has("ServiceAccount");
     let feature_gates = feature_gates(reader);
     let release = feature_gates.features.release();
+
     Config {
         storage_backend: storage_backend(reader),
         etcd: etcd_flags::etcd(reader),
@@ -309,6 +313,7 @@ fn simulation(reader: &mut Reader<'_>) -> (u32, SimulationOptions) {
         reader
             .refuse(format!("--simulate-nodes is {count}, but --simulate-node-names has {named}"));
     }
+
     for (index, name) in names.iter().enumerate() {
         // The name is also the value of the label kubernetes.io/hostname.
         let mut faults = validation::format::dns_subdomain(name, validation::format::Unit::Bytes);
@@ -318,6 +323,7 @@ fn simulation(reader: &mut Reader<'_>) -> (u32, SimulationOptions) {
             reader.wrong("simulate-node-names", name, why);
         }
     }
+
     let options = SimulationOptions {
         node_names: names.into_iter().map(str::to_owned).collect(),
         rules: reader.array("simulate-state").join(";"),
@@ -328,6 +334,7 @@ fn simulation(reader: &mut Reader<'_>) -> (u32, SimulationOptions) {
     if let Err(why) = options.rules.parse::<simulation::internal::Rules>() {
         reader.refuse(format!("--simulate-state: {why}"));
     }
+
     let nodes = named.max(count);
     if nodes == 0 && options.has_pod_events {
         reader.refuse("--simulate-pod-events needs --simulate-nodes");
@@ -369,6 +376,7 @@ fn authorization_modes(reader: &mut Reader<'_>) -> Vec<AuthorizationMode> {
     if names.is_empty() {
         reader.refuse("at least one authorization-mode must be passed");
     }
+
     let mut modes = Vec::new();
     let mut repeated = false;
     for name in &names {
@@ -386,6 +394,7 @@ fn authorization_modes(reader: &mut Reader<'_>) -> Vec<AuthorizationMode> {
             Err(unknown) => reader.refuse(unknown.to_string()),
         }
     }
+
     if repeated {
         let names: Vec<_> = names.iter().map(|name| go_quote(name)).collect();
         let names = names.join(" ");

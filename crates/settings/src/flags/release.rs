@@ -18,9 +18,11 @@ pub fn write(file: &Path, release: Option<Release>) -> io::Result<()> {
             "holds no Kubernetes version and is not replaced: remove it, or name another folder";
         return Err(io::Error::other(why));
     }
+
     let Some(release) = release else {
         return if file.exists() { fs::remove_file(file) } else { Ok(()) };
     };
+
     // A server that starts meanwhile must not read an empty file.
     let draft = file.with_extension(format!("{}.draft", std::process::id()));
     fs::write(&draft, format!("{release}\n"))?;
@@ -39,6 +41,7 @@ pub fn beside(program: Option<&OsString>) -> Result<Option<Release>, Exit> {
         0 | 1 => system::shell::on_path(program),
         _ => Some(program.to_owned()),
     });
+
     let file = program.map(|program| program.with_file_name(FILE));
     let Some(file) = file.filter(|file| file.exists()) else { return Ok(None) };
     let failed =

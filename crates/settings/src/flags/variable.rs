@@ -27,12 +27,14 @@ pub fn interpret(
     let Some(value) = variable.filter(|_| mode != Mode::Program(Persona::Own)) else {
         return interpret::interpret(&[command_line], mode);
     };
+
     let added = parse(value).map_err(|why| vec![format!("{NAME}: {why}")])?;
     let is_replaced = |flag: &&str| command_line.contains_id(flag) && added.contains_id(flag);
     if let Some(flag) = OF_ENVTEST.into_iter().find(is_replaced).filter(|_| mode != Mode::Temporary)
     {
         return Err(vec![format!("{NAME}: --{flag} is set by the test, which relies on it")]);
     }
+
     interpret::interpret(&[command_line, &added], mode)
         .map_err(|errors| blame(NAME, errors, command_line, mode))
 }

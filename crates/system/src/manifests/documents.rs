@@ -140,10 +140,12 @@ fn chunks(text: &str) -> Vec<Result<(usize, &str), Remark>> {
 fn documents(first_line: usize, chunk: &str) -> Vec<Document<'_>> {
     // Files that were joined keep their byte order marks.
     let chunk = chunk.trim_start_matches('\u{feff}');
+
     let is_blank = |line: &&str| matches!(line.trim_start().chars().next(), None | Some('#'));
     let skipped: usize = chunk.split_inclusive('\n').take_while(is_blank).map(str::len).sum();
     let line = first_line + newlines(&chunk[..skipped]);
     let source = &chunk[skipped..];
+
     if source.is_empty() {
         return Vec::new();
     }
@@ -185,6 +187,7 @@ fn json_documents(first_line: usize, text: &str) -> Option<Vec<Document<'_>>> {
     let mut start = 0;
     let mut counted = 0;
     let mut line = first_line;
+
     loop {
         start = text.len() - text[start..].trim_start().len();
         line += newlines(&text[counted..start]);

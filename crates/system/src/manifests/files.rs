@@ -23,9 +23,11 @@ pub fn list(
     if path == STDIN || !path.is_dir() {
         return Ok(vec![path.to_owned()]);
     }
+
     let mut entries =
         path.read_dir()?.map(|entry| Ok(entry?.path())).collect::<io::Result<Vec<_>>>()?;
     entries.sort();
+
     let mut files = Vec::new();
     for entry in entries.into_iter().filter(|entry| !is_hidden(entry) && !is_excluded(entry)) {
         if !entry.is_dir() {

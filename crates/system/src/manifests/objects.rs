@@ -57,6 +57,7 @@ fn add(mut tree: Tree, path: &[usize], objects: &mut Vec<Object>) {
     let Some(item_kind) = item_kind else {
         return objects.push(Object { items: path.to_vec(), fault: check(&tree).err(), tree });
     };
+
     let items = match take(&mut tree, "items") {
         Tree::List(items) => items,
         Tree::Null => Vec::new(),
@@ -65,6 +66,7 @@ fn add(mut tree: Tree, path: &[usize], objects: &mut Vec<Object>) {
             return objects.push(Object { items: path.to_vec(), tree, fault });
         }
     };
+
     // The items of a typed list, as the server returns it, do not repeat their kind.
     let defaults =
         [("apiVersion", take(&mut tree, "apiVersion")), ("kind", Tree::String(item_kind.clone()))];

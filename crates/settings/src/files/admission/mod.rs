@@ -86,12 +86,14 @@ pub fn complete(
     let mut admission = config.admission.clone();
     let mut restrictions = Restrictions::default();
     let mut credentials = WebhookCredentials::default();
+
     admission.plugins.set("NodeRestriction", config.restricts_nodes);
     restrictions.denies_privileged = !settings.allows_privileged;
     if let Some(path) = &config.admission_config {
         apply_file(path, &mut admission, &mut restrictions, &mut credentials)
             .map_err(|why| format!("--admission-control-config-file {why}"))?;
     }
+
     Ok((admission, restrictions, credentials))
 }
 
@@ -104,6 +106,7 @@ fn apply_file(
     let text = files::read(path).map_err(|error| error.to_string())?;
     let AdmissionConfiguration { plugins, .. } = files::object(&text, FILE)
         .map_err(|why| format!("{}: failed to read plugin config: {why}", path.display()))?;
+
     let mut seen = std::collections::BTreeSet::new();
     for plugin in &plugins {
         let name = plugin.name.as_str();
@@ -114,6 +117,7 @@ fn apply_file(
             );
             continue;
         }
+
         let Some(text) = text_of(plugin, path)? else { continue };
         let dynamic = || read_dynamic(name, &text).map_err(|why| unusable(name, &why));
         match name {
@@ -128,6 +132,7 @@ fn apply_file(
             _ => tracing::warn!("the admission plugin {name} takes no configuration"),
         }
     }
+
     Ok(())
 }
 

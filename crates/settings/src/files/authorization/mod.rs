@@ -115,10 +115,12 @@ fn check(
     let mut modes = Vec::new();
     let mut types = BTreeSet::new();
     let mut names = BTreeSet::new();
+
     if authorizers.is_empty() {
         let detail = "at least one authorization mode must be defined";
         errors.push(Error::required(&root, detail));
     }
+
     for (index, AuthorizerConfiguration { kind, name, webhook }) in authorizers.iter().enumerate() {
         let path = root.index(index);
         let at = path.child("type");
@@ -134,6 +136,7 @@ fn check(
             errors.push(Error::duplicate(&at, kind));
             continue;
         }
+
         check_name(name, &mut names, &path.child("name"), &mut errors);
         match (kind.parse(), webhook) {
             (Ok(mode), _) => modes.push(Configured::Mode(mode)),
@@ -150,11 +153,13 @@ fn check(
                     .map(Configured::Webhook),
             ),
         }
+
         if webhook.is_some() && kind != WEBHOOK {
             let detail = "may only be specified when type=Webhook";
             errors.push(Error::invalid(&path.child("webhook"), "non-null", detail));
         }
     }
+
     (modes, errors)
 }
 
@@ -257,11 +262,13 @@ mod tests {
                 "subjectAccessReviewVersion": "v1", "matchConditionSubjectAccessReviewVersion": "v1",
                 "failurePolicy": "NoOpinion", "matchConditions": [{"expression": condition}],
                 "connectionInfo": {"type": "KubeConfigFile", "kubeConfigFile": file.path()}}}]);
+
             let found = read(&authorizers.to_string()).unwrap_or_default().pop();
             let Some(Configured::Webhook(webhook)) = found else {
                 assert_eq!(expected, None, "{user} {condition}");
                 continue;
             };
+
             let sender = auth::User::default();
             let target = Target::NonResource { path: "/" };
             let attributes = Attributes { user: &sender, verb: "get", target };

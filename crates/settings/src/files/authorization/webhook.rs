@@ -94,6 +94,7 @@ impl WebhookConfiguration {
             )),
             _ => {}
         }
+
         let mut ttl = |text, member, is_kept: Option<bool>, default| {
             let given =
                 duration(text, &path.child(member), errors).filter(|given| !given.is_zero());
@@ -111,6 +112,7 @@ impl WebhookConfiguration {
             self.cache_unauthorized_requests,
             UNAUTHORIZED_TTL,
         );
+
         one_of(
             &self.subject_access_review_version,
             &["v1", "v1beta1"],
@@ -130,6 +132,7 @@ impl WebhookConfiguration {
         let on_failure =
             if self.failure_policy == "NoOpinion" { Decision::NoOpinion } else { Decision::Deny };
         let version = Version::named(&self.subject_access_review_version).unwrap_or(Version::V1);
+
         let mut own = ErrorList::default();
         let endpoint = self.connection_info.read(
             version,
@@ -141,10 +144,12 @@ impl WebhookConfiguration {
         );
         let conditions =
             self.conditions(features, &path.child("matchConditions"), errors, &mut own);
+
         let policy = Policy { authorized_ttl, unauthorized_ttl, on_failure, conditions };
         if own.is_empty() {
             return Some(AccessWebhook::new(endpoint?, policy));
         }
+
         restrictions.extend(own);
         Some(denying_webhook(
             format!("{path}: the webhook is not supported by this server"),
@@ -163,6 +168,7 @@ impl WebhookConfiguration {
             errors.push(Error::too_many(path, self.match_conditions.len(), CONDITIONS_MAX));
             return Vec::new();
         }
+
         let mut seen = BTreeSet::new();
         let mut compiled = Vec::new();
         for (index, WebhookMatchCondition { expression }) in
@@ -196,6 +202,7 @@ impl WebhookConnectionInfo {
         if !one_of(&self.kind, &["KubeConfigFile"], &path.child("type"), errors) {
             return None;
         }
+
         let file = FilePath::new(&self.kube_config_file);
         let path = path.child("kubeConfigFile");
         let invalid = |why: String| Error::invalid(&path, &*self.kube_config_file, why);
@@ -203,6 +210,7 @@ impl WebhookConnectionInfo {
             errors.push(invalid("must be an absolute path".to_owned()));
             return None;
         }
+
         match read_endpoint(file, version, timeout, reloads_ca) {
             Ok(endpoint) => Some(endpoint),
             Err(why) => {
