@@ -8,18 +8,18 @@ use api::time::Timestamp;
 use openapi::recorded;
 use serde_json::Value;
 
-/// A kind.
+/// A built-in kind whose objects are stored.
 #[derive(Debug)]
 pub struct Kind {
-    /// Its group; empty for the core group.
+    /// The API group; empty for the core group.
     pub group: String,
-    /// Its version.
+    /// The API version, such as `v1`.
     pub version: String,
-    /// Its name.
+    /// The kind's name, such as `Pod`.
     pub name: String,
-    /// Its plural.
+    /// The resource's plural name, such as `pods`.
     pub plural: String,
-    /// Its type.
+    /// The type of the kind's objects.
     pub type_def: Arc<TypeDef>,
 }
 
@@ -40,13 +40,13 @@ static KINDS: LazyLock<Vec<Kind>> = LazyLock::new(|| {
         .collect()
 });
 
-/// The kind that a byte chooses.
+/// Returns the kind that a selector byte of the fuzz input chooses.
 #[must_use]
 pub fn chosen(choice: u8) -> &'static Kind {
     &KINDS[usize::from(choice) % KINDS.len()]
 }
 
-/// The byte that chooses a kind.
+/// Returns the selector byte for a kind. This is the inverse of `chosen`.
 #[must_use]
 pub fn choice_of(group: &str, version: &str, plural: &str) -> Option<u8> {
     let is_wanted = |kind: &Kind| {

@@ -20,7 +20,8 @@ impl RecordedVersion {
     }
 }
 
-/// The built-in groups with the resources that the default release serves by default, in discovery order.
+/// The built-in groups, in discovery order, with the resources that the default release serves by
+/// default.
 #[must_use]
 #[deprecated(
     since = "0.1.5",
@@ -47,7 +48,7 @@ pub fn groups() -> Vec<Group> {
     groups
 }
 
-/// [`tag_options_for`] the default feature gates.
+/// Calls [`tag_options_for`] with the default feature gates.
 #[must_use]
 #[deprecated(
     since = "0.1.5",

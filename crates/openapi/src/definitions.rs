@@ -121,7 +121,8 @@ pub(crate) fn group_version_kind(group_version: &GroupVersion, kind: &str) -> Va
     json!({ "group": group_version.group, "kind": kind, "version": group_version.version })
 }
 
-/// Collects the schemas of one document: those of its bodies and all that they refer to.
+/// Collects the schemas of one document: the types of its request and response bodies, and every
+/// type that these refer to.
 pub(crate) struct Definitions<'a> {
     dialect: Dialect,
     kinds: &'a Kinds,
@@ -150,7 +151,8 @@ impl<'a> Definitions<'a> {
     fn struct_reference(&mut self, type_def: &TypeDef) -> Value {
         let name = &type_def.openapi_name;
         if !self.schemas.contains_key(name) {
-            // A field may hold a granular copy of an atomic type; publish the original.
+            // A field marked `granular` holds a non-atomic copy of an atomic type. Publish the
+            // atomic original.
             let original =
                 recorded::type_def(name).filter(|original| original.atomic && !type_def.atomic);
             let type_def = original.map_or(type_def, |recorded| &**recorded);
@@ -169,7 +171,8 @@ impl<'a> Definitions<'a> {
         self.dialect.reference(name)
     }
 
-    /// The list of a custom resource repeats its selectable fields, and has no defaults.
+    /// Adjusts the schema of a custom resource's list type: its `metadata` has no default, and it
+    /// repeats the selectable fields of its items. Other types are left unchanged.
     fn adapt_custom_list(&self, type_def: &TypeDef, schema: &mut Value) {
         const SELECTABLE: &str = "x-kubernetes-selectable-fields";
         if let Some(Shape::List(list)) = type_def.field("items").map(|field| &field.shape)
@@ -252,7 +255,8 @@ impl<'a> Definitions<'a> {
         marked_extensions(&mut extras, type_name, field);
 
         let mut schema = self.shape(&field.shape);
-        // Use kube-apiserver's `allOf` form for each field that it describes, even if we do not.
+        // kube-apiserver wraps a `$ref` in `allOf` if the field has a description. Use the same
+        // form for such a field, even where this server has no description for it.
         let has_extras = !extras.is_empty() || recorded::is_described(type_name, &field.name);
         if self.dialect == Dialect::V3 && schema.get("$ref").is_some() && has_extras {
             // OpenAPI 3.0 ignores siblings of `$ref`.

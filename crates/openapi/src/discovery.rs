@@ -120,6 +120,7 @@ fn resource_and_subresources(resource: &Resource) -> impl Iterator<Item = ApiRes
         storage_version_hash: resource.storage_version_hash().unwrap_or_default(),
         ..ApiResource::default()
     };
+
     let subresources = resource.subresources.iter().map(|subresource| {
         let foreign = foreign(subresource);
         ApiResource {
@@ -192,7 +193,8 @@ fn aggregated_subresource(subresource: &Subresource) -> ApiSubresourceDiscovery 
     }
 }
 
-/// Builds a `responseKind`. An empty group and version mean those of the enclosing entry.
+/// Builds a `responseKind`. An empty group and version stand for the group and version under which
+/// the resource is listed.
 fn response_kind(group_version: GroupVersion, kind: &str) -> GroupVersionKind {
     let GroupVersion { group, version } = group_version;
     GroupVersionKind { group, version, kind: kind.to_owned() }

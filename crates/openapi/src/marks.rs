@@ -1,4 +1,4 @@
-//! The few `x-kubernetes-*` extensions of built-in fields that `data/types.jsonl` does not hold.
+//! The few `x-kubernetes-*` extensions of built-in fields that are missing from `data/types.jsonl`.
 
 /// A field's `x-kubernetes-map-type`, which controls how server-side apply merges its value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -3,7 +3,7 @@
 use api::protobuf::{put_bytes, put_double, put_integer};
 use serde_json::{Map, Value};
 
-/// A protobuf message being encoded. Its methods take a field number and skip a `None` value.
+/// A protobuf message being encoded. Its methods take a field number, and write nothing for `None`.
 #[derive(Default)]
 pub(crate) struct Message(pub(crate) Vec<u8>);
 
@@ -20,6 +20,7 @@ impl Message {
         }
     }
 
+    /// Writes a boolean only if it is `true`, because protobuf omits default values.
     pub(crate) fn flag(&mut self, number: u32, value: Option<&Value>) {
         self.boolean(number, value.filter(|value| **value == true));
     }
@@ -87,7 +88,7 @@ impl Message {
         }
     }
 
-    /// Writes a value as an `Any` message, which holds YAML and so accepts JSON.
+    /// Writes a value as an `Any` message. Its text field holds YAML, and JSON is valid YAML.
     pub(crate) fn any(&mut self, number: u32, value: &Value) {
         let mut any = Self::default();
         any.bytes(2, value.to_string().as_bytes());

@@ -1,4 +1,4 @@
-//! Spells API groups and versions for OpenAPI operation IDs and tags.
+//! Formats the names of API groups and versions for OpenAPI operation IDs and tags.
 
 use crate::resource::GroupVersion;
 

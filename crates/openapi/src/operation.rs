@@ -9,7 +9,7 @@ use crate::definitions::group_version_kind;
 use crate::parameter::Parameter;
 use crate::resource::GroupVersion;
 
-/// An HTTP method, by its name in OpenAPI documents.
+/// The HTTP method of an operation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Method {
     Delete,
@@ -104,7 +104,7 @@ impl Operation {
         match (&self.request, &self.subject, &self.response.content) {
             (Some(body), ..) => Some(body.media_types),
             (None, Some(_), _) if produces != media::CUSTOM => Some(media::ANY),
-            // The paths of OpenID Connect discovery.
+            // The OpenID Connect discovery paths have no `consumes`.
             (None, None, Content::Text) => None,
             _ => Some(produces),
         }
@@ -125,7 +125,7 @@ impl Operation {
     }
 }
 
-/// A path with its operations. `parameters` holds those that all the operations share.
+/// A path with its operations. `parameters` holds the parameters that all its operations share.
 #[derive(Debug, Clone)]
 pub(crate) struct PathItem {
     pub(crate) path: String,
@@ -134,7 +134,8 @@ pub(crate) struct PathItem {
 }
 
 impl PathItem {
-    /// Builds a path item and moves the shared parameters up to it; `None` without operations.
+    /// Builds a path item, and moves the parameters that all operations share from the operations
+    /// to the item. Returns `None` if there are no operations.
     pub(crate) fn new(path: String, mut operations: Vec<Operation>) -> Option<Self> {
         let first = operations.first()?;
         let mut common = first.parameters.clone();

@@ -13,10 +13,13 @@ use crate::parameter::{self, Parameter};
 use crate::resource::{GroupVersion, Resource, Verb, Version};
 use crate::subresource_paths;
 
-/// Returns all paths of a group version, including the discovery path of a built-in one.
+/// Returns all paths of a group version. Its discovery path is included only if it has a built-in
+/// resource.
 pub(crate) fn of_group_version(group_version: &GroupVersion, version: &Version) -> Vec<PathItem> {
-    let mut paths = vec![nonresource_paths::resource_list(group_version)];
-    paths.retain(|_| !version.resources.iter().all(|resource| resource.published.is_some()));
+    let mut paths = Vec::new();
+    if version.resources.iter().any(|resource| resource.published.is_none()) {
+        paths.push(nonresource_paths::resource_list(group_version));
+    }
     for resource in &version.resources {
         ResourcePaths::new(group_version, resource).add_to(&mut paths);
     }
@@ -163,7 +166,8 @@ impl<'a> ResourcePaths<'a> {
         namespace.into_iter().chain([parameter::PRETTY]).collect()
     }
 
-    /// A base operation to extend: no parameters or request body, and the kind as its response.
+    /// Builds an operation for callers to extend. It has no parameters and no request body, and
+    /// responds with an object of the resource.
     pub(crate) fn operation(
         &self,
         method: Method,
@@ -257,7 +261,8 @@ impl<'a> ResourcePaths<'a> {
         let kind = &self.resource.kind;
         let mut parameters = self.collection_parameters();
         parameters.extend(parameter::SELECT);
-        // For custom resources kube-apiserver publishes the options of a list, and no others.
+        // For a custom resource, kube-apiserver publishes only the list options here, and no
+        // delete options.
         let others: &[_] = if self.is_custom() { &parameter::WATCH } else { &parameter::DELETE };
         parameters.extend_from_slice(others);
         Operation {

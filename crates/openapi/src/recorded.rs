@@ -1,8 +1,8 @@
 //! The resources and types of the built-in kinds, recorded from kube-apiserver.
 //!
-//! `data/` holds one JSON line for each group version and each type; `recorder/` writes those
-//! of the types. A line is parsed on first use. Types that are defined in Rust
-//! (flowcontrol, ObjectMeta and others) resolve to those definitions instead.
+//! `data/` holds one JSON line for each group version and each type. The Go program in `recorder/`
+//! writes the lines of the types. A line is parsed on first use. A type that is defined in Rust
+//! (flowcontrol, ObjectMeta and others) resolves to its Rust definition instead.
 
 mod describe;
 mod resources;
@@ -37,7 +37,7 @@ impl RecordedVersion {
         &self.group_version
     }
 
-    /// Parses the resources of this group version, with the [`TypeDef`]s that a release has.
+    /// Parses the resources of this group version, with the [`TypeDef`]s of a Kubernetes release.
     #[must_use]
     pub fn resources_in(&self, release: Release) -> Vec<Resource> {
         resources::parse(self.line, release)
@@ -61,7 +61,7 @@ pub fn type_def(openapi_name: &str) -> Option<&'static Arc<TypeDef>> {
     type_in(openapi_name, Release::default())
 }
 
-/// A built-in type with the fields and validation tags of a release.
+/// Looks up a built-in type, with the fields and validation tags of a Kubernetes release.
 #[doc(hidden)]
 pub fn type_in(openapi_name: &str, release: Release) -> Option<&'static Arc<TypeDef>> {
     types::find(openapi_name, types::Scope::Of(release))

@@ -116,7 +116,7 @@ impl Verb {
     }
 }
 
-/// A resource that is served.
+/// A served resource, as discovery and the OpenAPI documents describe it.
 #[derive(Debug, Clone)]
 pub struct Resource {
     /// The plural in URLs, such as `flowschemas`.

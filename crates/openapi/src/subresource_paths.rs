@@ -60,10 +60,12 @@ fn object_operations(
         })
         .collect();
 
-    // The scale of a custom resource is published under the resource's own kind.
-    for operation in operations.iter_mut().filter(|_| !resource.is_custom()) {
-        if let Some(subject) = &mut operation.subject {
-            name_kind(subject, subresource);
+    // A custom resource's subresources, including `scale`, are published under the resource's kind.
+    if !resource.is_custom() {
+        for operation in &mut operations {
+            if let Some(subject) = &mut operation.subject {
+                name_kind(subject, subresource);
+            }
         }
     }
 

@@ -15,7 +15,8 @@ use crate::resource::{Group, GroupVersion};
 
 pub use protobuf::encode;
 
-/// Older versions of kubectl look for these parameters by name, and follow no `$ref`.
+/// Parameters that are never shared through a `$ref`. Older versions of kubectl look for them by
+/// name, and do not follow references.
 const INLINED: [&str; 2] = ["dryRun", "fieldValidation"];
 
 /// Builds the OpenAPI v2 document for these groups.
@@ -45,7 +46,7 @@ pub fn document(groups: &[Group]) -> Value {
 struct Writer<'a> {
     definitions: Definitions<'a>,
     /// The document's shared `parameters`. Most are used by hundreds of operations, so inlining
-    /// them would double its size.
+    /// them would double the size of the document.
     parameters: BTreeMap<String, Value>,
 }
 
@@ -109,8 +110,8 @@ impl Writer<'_> {
         parameters.iter().map(|parameter| self.parameter(parameter)).collect()
     }
 
-    /// Returns a `$ref` to the shared parameter, or inlines the parameter if kubectl needs that, or
-    /// if a different one with the same name and location is already shared.
+    /// Returns a `$ref` to the shared parameter. Returns the parameter itself if it is in
+    /// `INLINED`, or if a different parameter with the same name and location is already shared.
     fn parameter(&mut self, parameter: &Parameter) -> Value {
         let key = format!("{}-{}", parameter.name, parameter.location.as_str());
         let value = parameter_value(parameter);

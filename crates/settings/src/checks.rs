@@ -1,5 +1,5 @@
-//! Checks of settings that fail startup. They are not parse errors, because released command lines
-//! must keep parsing.
+//! Checks of the settings at startup, which give an error or a warning. They are separate from flag
+//! parsing, because a command line that a released version parses must keep parsing.
 
 use std::path::Path;
 
@@ -14,7 +14,8 @@ use crate::config::{Config, IssuerFlags, Settings};
 use crate::files;
 use crate::flags;
 
-/// All checks of this module.
+/// Returns an error for settings that the server must not start with, and logs warnings about flags
+/// that are ignored or that kube-apiserver reads differently.
 pub fn check_flags(settings: &Settings) -> Result<(), String> {
     check_without_effect(settings)?;
     check_gates(&settings.config)?;
@@ -30,7 +31,8 @@ pub fn check_flags(settings: &Settings) -> Result<(), String> {
     Ok(())
 }
 
-/// Only a warning, because the released flag takes a comma-separated list.
+/// Warns about a comma in `--oidc-required-claim`. It is not an error, because released versions
+/// accept a comma-separated list.
 fn warn_of_split_claim(settings: &Settings) {
     if settings.splits_required_claim {
         tracing::warn!(
@@ -40,7 +42,7 @@ fn warn_of_split_claim(settings: &Settings) {
     }
 }
 
-/// Rejects unsupported flags that must not be ignored, and warns about the others.
+/// Rejects unsupported flags that must not be ignored, and warns about the flags that are ignored.
 fn check_without_effect(settings: &Settings) -> Result<(), String> {
     for flag in &settings.config.without_effect {
         match cause(flag, settings) {
@@ -68,8 +70,9 @@ pub fn refused_flag(settings: &Settings) -> Option<&'static str> {
     settings.config.without_effect.iter().copied().find(|flag| cause(flag, settings).is_some())
 }
 
-/// Why a flag of `without_effect` ends the start: ignoring it would change who gets in, what is
-/// recorded or where traffic goes.
+/// Returns why a flag in `Config::without_effect` fails startup, or `None` if it can be ignored. A
+/// flag fails startup if ignoring it would change who gets access, what is recorded or where
+/// traffic goes.
 pub fn cause(flag: &str, settings: &Settings) -> Option<&'static str> {
     Some(match flag {
         _ if flags::restricts(flag) => {
@@ -96,7 +99,8 @@ pub fn cause(flag: &str, settings: &Settings) -> Option<&'static str> {
     })
 }
 
-/// Only a warning, because released command lines have such pairs of settings.
+/// Warns about combinations of settings with which kube-apiserver would not start. They are not
+/// errors, because released versions accept them.
 pub fn warn_of_unmet_dependencies(config: &Config) {
     if config.priority_and_fairness
         && !config.runtime_config.serves(api::flowcontrol::GROUP, "v1", true)
@@ -130,7 +134,8 @@ pub fn warn_of_unmet_dependencies(config: &Config) {
     warn_of_unserved_mutating_policies(config);
 }
 
-/// kube-apiserver's plugin then waits for ever for its list of policies.
+/// Warns if the MutatingAdmissionPolicy plugin is enabled but its API version is not served. In
+/// kube-apiserver, the plugin would wait forever for its list of policies.
 fn warn_of_unserved_mutating_policies(config: &Config) {
     const GROUP: &str = "admissionregistration.k8s.io";
     let features = config.features();
@@ -167,7 +172,8 @@ fn is_direct(path: &Path) -> bool {
         && selections.all(|each| each.member("connection").text("proxyProtocol") == "Direct")
 }
 
-/// Checks feature gates and API versions in the same way, and rejects the flags whose gate is off.
+/// Checks that this server supports the given `--feature-gates` and `--runtime-config`, and rejects
+/// flags whose feature gate is off.
 fn check_gates(config: &Config) -> Result<(), String> {
     let features = config.features();
     for gate in features.without_effect().map_err(|error| error.to_string())? {
@@ -194,8 +200,9 @@ fn check_gates(config: &Config) -> Result<(), String> {
     Ok(())
 }
 
-/// Pods could not reach the server through a Service of another IP family. An address that never
-/// becomes an endpoint, such as a loopback address, does no harm.
+/// Rejects an advertised address whose IP family differs from that of the first Service CIDR,
+/// because pods could not reach the server through the Service `kubernetes`. An address that never
+/// becomes an endpoint, such as a loopback address, is accepted.
 fn check_address_family(settings: &Settings) -> Result<(), String> {
     let config = &settings.config;
     let bound = settings.cluster_mode.is_some().then_some(config.bind_address);
@@ -210,7 +217,8 @@ fn check_address_family(settings: &Settings) -> Result<(), String> {
     }
 }
 
-/// The value of the header `Strict-Transport-Security`.
+/// Validates the directives and builds the `Strict-Transport-Security` header; `None` if there are
+/// no directives.
 pub fn strict_transport_security(settings: &Settings) -> Result<Option<HeaderValue>, String> {
     let directives = &settings.strict_transport_security;
     let is_known = |directive: &String| {

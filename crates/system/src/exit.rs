@@ -54,7 +54,8 @@ pub fn describe(error: &clap::Error) -> String {
     }
 }
 
-/// One detail of an error. Of several suggestions the last is the closest.
+/// Returns one detail of a clap error. If there are several suggestions, returns the last one,
+/// which is the closest match.
 fn context(error: &clap::Error, kind: ContextKind) -> Option<&str> {
     match error.get(kind)? {
         ContextValue::String(text) => Some(text),
@@ -68,7 +69,7 @@ fn without_trailing_blanks(text: &str) -> String {
     text.lines().map(|line| format!("{}\n", line.trim_end())).collect()
 }
 
-/// The argument at fault, without its value.
+/// Returns the argument that caused the error, without its value.
 fn argument(error: &clap::Error) -> &str {
     let kinds = [ContextKind::InvalidArg, ContextKind::InvalidSubcommand];
     let text = kinds.into_iter().find_map(|kind| context(error, kind)).unwrap_or_default();

@@ -1,4 +1,4 @@
-//! Files, processes and the terminal.
+//! Operating system helpers: files, manifests, processes, signals and the terminal.
 
 pub mod exit;
 pub mod lossy;

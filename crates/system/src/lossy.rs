@@ -1,7 +1,7 @@
-//! Writes to a log whose reader may stop reading. That costs lines, and blocks no thread.
+//! Writes to a log whose reader may stop reading. Lines are then dropped, so that no thread blocks.
 //!
-//! Contention: a writer waits for one line. A reader that stops costs 100 ms once, and later lines
-//! are dropped.
+//! Contention: a writer waits for the lock while another writes one line. If the reader stops, one
+//! write waits 100 ms, and later lines are dropped without waiting.
 
 use std::io::{self, Write};
 use std::os::fd::AsFd;
@@ -15,13 +15,14 @@ use crate::os;
 /// How long a line waits for a reader that is behind.
 const WRITE_TIMEOUT: Duration = Duration::from_millis(100);
 
-/// One for all logs: two may be the same pipe, and one must not take the room that the other saw.
+/// One lock for all logs, because two logs may be the same pipe. Without it, one writer could fill
+/// the space that the other has just found free, and the other would block.
 static WRITE_LOCK: Mutex<()> = Mutex::new(());
 
 /// The state of one log.
 #[derive(Default)]
 pub struct Lossy {
-    /// The reader has stopped reading, so lines do not wait for it.
+    /// Whether the reader has stopped reading. If so, writes do not wait for it.
     is_stalled: AtomicBool,
 }
 
@@ -31,7 +32,8 @@ impl Lossy {
         Self { is_stalled: AtomicBool::new(false) }
     }
 
-    /// Writes no more than a pipe has room for. A plain file always has room.
+    /// Writes a line, or fails with `WouldBlock` if a pipe stays full. A regular file is always
+    /// writable.
     pub fn write_line(&self, mut to: impl Write + AsFd, text: &str) -> io::Result<()> {
         let _guard = WRITE_LOCK.lock();
         for piece in format!("{text}\n").as_bytes().chunks(os::PIPE_BYTES) {

@@ -1,4 +1,5 @@
-//! System calls that the standard library lacks, and everything that differs between Linux and macOS.
+//! System calls that the standard library lacks, and everything that differs between Linux and
+//! macOS.
 
 use std::fs::{File, Metadata};
 use std::io::{self, IsTerminal as _};
@@ -30,10 +31,11 @@ const MACOS_OPEN_MAX: u64 = 10_240;
 const TICKS_PER_SECOND: f64 = 100.0;
 const KILOBYTE: f64 = 1024.0;
 
-/// How much a pipe that reports room takes without blocking.
+/// The number of bytes that can be written without blocking once `poll` reports a pipe as writable.
 pub const PIPE_BYTES: usize = if cfg!(target_os = "linux") { 4096 } else { 512 };
 
-/// Whether a write would return at once, now or within a time. It may return an error.
+/// Waits up to `within` until a write would not block, and returns whether that is so. The write
+/// may still fail.
 pub fn becomes_writable(file: &impl AsFd, within: Duration) -> bool {
     let timeout = Timespec::try_from(within).unwrap_or_default();
     poll(&mut [PollFd::new(file, PollFlags::OUT)], Some(&timeout)) != Ok(0)
@@ -44,7 +46,7 @@ pub fn is_pipe(path: &Path) -> bool {
     path.metadata().is_ok_and(|found| found.file_type().is_fifo())
 }
 
-/// Opens a named pipe for writes that never wait; `None` if it has no reader.
+/// Opens a named pipe for non-blocking writes; `None` if it has no reader.
 pub fn open_pipe(path: &Path) -> io::Result<Option<File>> {
     match open(path, OFlags::WRONLY | OFlags::NONBLOCK | OFlags::CLOEXEC, Mode::empty()) {
         Err(rustix::io::Errno::NXIO) => Ok(None),
@@ -52,19 +54,21 @@ pub fn open_pipe(path: &Path) -> io::Result<Option<File>> {
     }
 }
 
-/// Like [`open_pipe`], but as a reader too, so that it needs no other.
+/// Like [`open_pipe`], but also opens the pipe for reading, so it succeeds without another reader.
 pub fn open_both_ends(path: &Path) -> io::Result<File> {
     Ok(open(path, OFlags::RDWR | OFlags::NONBLOCK | OFlags::CLOEXEC, Mode::empty())?.into())
 }
 
-/// Whether a path exists and is not to be written. Root could write despite its mode.
+/// Whether a path exists and is read-only. A read-only mode counts even for root, who could write
+/// anyway.
 pub fn is_read_only(path: &Path) -> bool {
     path.metadata().is_ok_and(|metadata| {
         metadata.permissions().readonly() || access(path, Access::WRITE_OK).is_err()
     })
 }
 
-/// Whether a file is itself mounted, as into a container. Only Linux reports it.
+/// Whether a path is a mount point, such as a file that is mounted into a container. Only Linux
+/// reports it.
 pub fn is_mount_point(path: &Path) -> bool {
     #[cfg(target_os = "linux")]
     {
@@ -86,13 +90,15 @@ pub fn set_process_name(name: &std::ffi::OsStr) {
     }
 }
 
-/// The address of a socket that the processes of one container share. It is no file, so it needs no
-/// writable directory and ends with its process. Only Linux has such sockets.
+/// The address of an abstract Unix socket that is shared by the processes of one container. The
+/// socket has no file, so it needs no writable directory and disappears when its process exits.
+/// Only Linux has such sockets.
 pub fn container_socket(name: &str) -> io::Result<std::os::unix::net::SocketAddr> {
     #[cfg(target_os = "linux")]
     {
         use std::os::linux::net::SocketAddrExt as _;
-        // Containers can share a network, and with it these names, but each has its own mounts.
+        // Containers that share a network namespace also share abstract socket names. Each has its
+        // own mount namespace, so add that to the name.
         let container = std::fs::read_link("/proc/self/ns/mnt").unwrap_or_default();
         let name = format!("{name} {}", container.display());
         std::os::unix::net::SocketAddr::from_abstract_name(name)
@@ -125,20 +131,20 @@ pub fn raise_open_files_limit() -> io::Result<()> {
     }
 }
 
-/// Sends a signal to a child that was not waited for yet.
+/// Sends a signal to a child process that has not been reaped yet.
 pub fn send_signal(child: &Child, signal: i32) -> io::Result<()> {
     let signal = Signal::from_named_raw(signal).ok_or(io::ErrorKind::InvalidInput)?;
     Ok(kill_process(Pid::from_child(child), signal)?)
 }
 
-/// Sends a signal to all that is left of the process group that a child has founded.
+/// Sends a signal to all remaining processes in the process group that `leader` created.
 pub fn signal_group(leader: &Child, signal: i32) {
     if let Some(signal) = Signal::from_named_raw(signal) {
         let _sent = kill_process_group(Pid::from_child(leader), signal);
     }
 }
 
-/// Whether a process is left in that group.
+/// Whether any process remains in the process group that `leader` created.
 pub fn has_group(leader: &Child) -> bool {
     test_kill_process_group(Pid::from_child(leader)).is_ok()
 }
@@ -151,8 +157,8 @@ pub fn waits_for_terminal(child: &Child) -> bool {
     matches!(signal.and_then(Signal::from_named_raw), Some(Signal::TTIN | Signal::TTOU))
 }
 
-/// Those of the signals that this process does not ignore. Catch no others: a handler would undo
-/// `nohup`, for this process and for the programs that it starts.
+/// Filters out the signals that this process ignores. Install handlers only for the remaining ones,
+/// because a handler would undo `nohup` for this process and for the programs that it starts.
 pub fn not_ignored(signals: impl IntoIterator<Item = i32>) -> impl Iterator<Item = i32> {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
@@ -163,7 +169,8 @@ pub fn not_ignored(signals: impl IntoIterator<Item = i32>) -> impl Iterator<Item
     })
 }
 
-/// For systems without `/proc`. A shell inherits the ignored signals, and cannot trap them.
+/// Tests whether a signal is ignored, on systems without `/proc`. A shell inherits ignored signals
+/// and cannot trap them, so the script succeeds only if the signal is ignored.
 fn is_ignored_by(shell: &mut Command, signal: i32) -> bool {
     let script = format!("trap 'exit 1' {signal}; kill -{signal} $$; exit 0");
     shell.args(["-c", &script]).env_clear().stdin(Stdio::null());
@@ -186,56 +193,59 @@ pub fn is_own(file: &Metadata) -> bool {
     file.uid() == geteuid().as_raw()
 }
 
-/// Gives a file the access control list of another, or none if that has none. Without its list,
-/// a file's mode would give the group what the list gave to others. No effect on macOS.
+/// Copies the POSIX ACL of `from` to `to`, or removes the ACL of `to` if `from` has none. With an
+/// ACL, a mode's group bits are the ACL's mask, so copying only the mode would give the owning
+/// group the permissions that the ACL gave to others. Has no effect on macOS.
 pub fn copy_access_list(from: &Path, to: &File) -> io::Result<()> {
     const NAME: &str = "system.posix_acl_access";
     let mut list = vec![0_u8; 1 << 16];
     match getxattr(from, NAME, &mut list[..]) {
         Ok(length) => fsetxattr(to, NAME, &list[..length], XattrFlags::empty())?,
         Err(_) => {
-            // A new file may have its directory's default list.
+            // A new file may have inherited the default ACL of its directory.
             let _removed = fremovexattr(to, NAME);
         }
     }
     Ok(())
 }
 
-/// Leaves the terminal and the process group of the parent.
+/// Starts a new session, which detaches this process from its parent's terminal and process group.
 pub fn start_session() -> io::Result<()> {
     Ok(setsid().map(drop)?)
 }
 
-/// Keeps every descriptor but these and the three standard ones from the programs started later.
+/// Sets close-on-exec on every file descriptor except `descriptors` and the three standard ones, so
+/// that programs started later do not inherit it.
 pub fn inherit_only(descriptors: &[RawFd]) {
     close_fds::set_fds_cloexec(3, descriptors);
 }
 
-/// Locks an existing file so that others can ask for the holder. The lock ends when this process
-/// closes any descriptor of the file.
+/// Takes an `fcntl` lock on an existing file, so that other processes can look up the holder. The
+/// lock is released when this process closes any descriptor of the file.
 pub fn hold_lock(path: &Path) -> io::Result<File> {
     let file = File::options().write(true).open(path)?;
     fcntl_lock(&file, FlockOperation::NonBlockingLockExclusive)?;
     Ok(file)
 }
 
-/// The process that has called [`hold_lock`]. One of another PID namespace has no ID here.
+/// The process that has called [`hold_lock`]. Its ID is unknown if it is in another PID namespace.
 pub struct LockHolder(Option<Pid>);
 
 /// Who holds the lock of [`hold_lock`], if anybody does.
 pub fn lock_holder(file: &File) -> io::Result<Option<LockHolder>> {
     let lock = fcntl_getlk(file, &FlockType::WriteLock.into())?;
-    // A holder on another machine has a negative ID, which as a target would be a process group.
+    // A holder on another machine has a negative ID, which `kill` would take for a process group.
     Ok(lock.map(|lock| LockHolder(lock.pid.filter(|id| id.as_raw_nonzero().is_positive()))))
 }
 
 impl LockHolder {
-    /// Its process ID, if it is visible from here.
+    /// The holder's process ID, if it is visible from this process.
     pub fn id(&self) -> Option<i32> {
         self.0.map(|id| id.as_raw_nonzero().get())
     }
 
-    /// Only the lock tells whether the signal had its effect.
+    /// Sends a signal to the holder, and ignores errors. To see whether it has exited, check the
+    /// lock again.
     pub fn signal(&self, signal: i32) {
         if let Some((id, signal)) = self.0.zip(Signal::from_named_raw(signal)) {
             let _sent = kill_process(id, signal);
@@ -243,14 +253,14 @@ impl LockHolder {
     }
 }
 
-/// Whether what is written to a file is discarded.
+/// Whether a file is `/dev/null`.
 pub fn is_null_device(file: &impl AsFd) -> bool {
     let (Ok(file), Ok(null)) = (fstat(file), stat("/dev/null")) else { return false };
     (file.st_mode, file.st_rdev) == (null.st_mode, null.st_rdev)
 }
 
-/// This process's parent, that one's parent and so on. Only Linux reports them, through `/proc`,
-/// whose process IDs may be those of another PID namespace.
+/// The IDs of this process's ancestors, starting with its parent. Only Linux reports them, through
+/// `/proc`, whose process IDs may belong to another PID namespace.
 pub fn ancestors() -> impl Iterator<Item = u32> {
     let parent_of = |process: &str| {
         let status = std::fs::read_to_string(format!("/proc/{process}/status")).ok()?;
@@ -275,8 +285,8 @@ pub fn terminal() -> Option<File> {
     open_console("/dev/tty")
 }
 
-/// Opens a pipe or terminal so that a write never waits. A plain file is left alone: opened again,
-/// it would be written at two offsets.
+/// Opens a pipe or terminal for non-blocking writes. Returns `None` for a regular file, because a
+/// second descriptor would have its own offset, and the writers would overwrite each other.
 fn open_console(path: &str) -> Option<File> {
     let kind = std::fs::metadata(path).ok()?.file_type();
     if !kind.is_fifo() && !kind.is_char_device() {
@@ -289,7 +299,7 @@ fn open_console(path: &str) -> Option<File> {
     (kind.is_fifo() || (file.is_terminal() && !stops)).then_some(file)
 }
 
-/// What this process uses. Only Linux reports it, through `/proc`.
+/// The resource usage of this process. Only Linux reports it, through `/proc`.
 #[derive(Debug)]
 pub struct ProcessUsage {
     /// Resident memory.
@@ -298,7 +308,7 @@ pub struct ProcessUsage {
     pub virtual_bytes: Option<f64>,
     /// Open files and sockets.
     pub open_files: Option<usize>,
-    /// User and system time.
+    /// User and system CPU time.
     pub cpu_seconds: Option<f64>,
 }
 
@@ -306,7 +316,7 @@ pub struct ProcessUsage {
 pub fn process_usage() -> ProcessUsage {
     let read = |path| std::fs::read_to_string(path).unwrap_or_default();
     let status = read("/proc/self/status");
-    // One descriptor is that of the listing itself.
+    // Do not count the descriptor that `read_dir` itself opens.
     let open_files = std::fs::read_dir("/proc/self/fd").map(|open| open.skip(1).count()).ok();
     ProcessUsage {
         resident_bytes: bytes(&status, "VmRSS:"),
@@ -321,15 +331,16 @@ fn bytes(status: &str, name: &str) -> Option<f64> {
     Some(line.trim().strip_suffix("kB")?.trim().parse::<f64>().ok()? * KILOBYTE)
 }
 
-/// The program's name may contain anything, so fields are counted from its closing bracket.
+/// Parses the CPU time from `/proc/self/stat`. The program's name in it may contain spaces and
+/// parentheses, so fields are counted from the last closing parenthesis.
 fn cpu_seconds(stat: &str) -> Option<f64> {
     let (_, numbers) = stat.rsplit_once(") ")?;
     let mut times = numbers.split(' ').skip(11).map_while(|number| number.parse::<f64>().ok());
     Some((times.next()? + times.next()?) / TICKS_PER_SECOND)
 }
 
-/// Raises the limit as far as allowed, as Go programs do: shells often start with 1,024, and each
-/// connection uses a descriptor. Returns the resulting limit, or `None` if unlimited.
+/// Raises the limit on open files as far as allowed, as Go programs do. Shells often start with
+/// 1,024, and each connection uses a descriptor. Returns the new limit, or `None` if unlimited.
 pub fn raise_limit() -> Option<u64> {
     if let Err(error) = raise_open_files_limit() {
         tracing::warn!(%error, "the limit of open files stays as it is");

@@ -1,4 +1,4 @@
-//! Writes a file that a flag names, without destroying what the path stands for.
+//! Writes an output file that a flag names. If the path is a link, device or pipe, it stays one.
 
 use std::fs::{self, File, Metadata, Permissions};
 use std::io::{self, Write as _};
@@ -6,10 +6,11 @@ use std::os::fd::AsFd as _;
 use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _};
 use std::path::Path;
 
-/// Writes a file with that mode, and its directories.
+/// Writes a file with the given mode, and creates its parent directories.
 ///
-/// A plain file is replaced in one step, so that readers never see half of it. A link, a device or
-/// a pipe is written through, and so is a file that cannot be replaced, such as a mounted one.
+/// A regular file is replaced atomically, so that readers never see a partial file. A link, a
+/// device or a pipe is written in place, and so is a file that cannot be replaced, such as a
+/// mounted one.
 pub fn write(path: &Path, content: &[u8], mode: u32) -> io::Result<()> {
     let directory = path.parent().filter(|parent| !parent.as_os_str().is_empty());
     let directory = directory.unwrap_or_else(|| Path::new("."));
@@ -17,7 +18,7 @@ pub fn write(path: &Path, content: &[u8], mode: u32) -> io::Result<()> {
     let is_plain = |found: Metadata| found.is_file() && found.nlink() == 1 && !is_stdout(&found);
     if fs::symlink_metadata(path).map_or(true, is_plain) {
         match replace(directory, path, content, mode) {
-            // Writing through would leave half a file.
+            // On a full disk, writing in place would leave a partial file.
             Err(error) if error.kind() == io::ErrorKind::StorageFull => return Err(error),
             Err(_) => {}
             Ok(()) => return Ok(()),
@@ -26,16 +27,18 @@ pub fn write(path: &Path, content: &[u8], mode: u32) -> io::Result<()> {
     write_through(path, content, mode)
 }
 
-/// A temporary directory that only its owner can enter. By default `tempfile` leaves that to the umask.
+/// Creates a temporary directory that only its owner can enter. By default, `tempfile` leaves the
+/// mode to the umask.
 pub fn private_directory(prefix: &str) -> io::Result<tempfile::TempDir> {
     tempfile::Builder::new().prefix(prefix).permissions(Permissions::from_mode(0o700)).tempdir()
 }
 
-/// Fails if the file cannot be written or created, as far as that shows without changing anything.
+/// Checks that the file can be written or created, as far as is possible without changing it.
 pub fn check(path: &Path) -> io::Result<()> {
     match fs::metadata(path) {
         Ok(found) if found.is_dir() => Err(io::ErrorKind::IsADirectory.into()),
-        // Opening a pipe would wait for its reader, and closing it would end that.
+        // Do not open a pipe: that would wait for a reader, and closing it would send the reader
+        // an end of file.
         Ok(found) if !found.is_file() || is_stdout(&found) => Ok(()),
         Ok(_) => File::options().append(true).open(path).map(drop).or_else(|_| check_beside(path)),
         Err(error) if error.kind() == io::ErrorKind::NotFound => match fs::read_link(path) {
@@ -46,7 +49,8 @@ pub fn check(path: &Path) -> io::Result<()> {
     }
 }
 
-/// Writes a file without a name in the nearest directory above `path` that exists.
+/// Checks that an unnamed temporary file can be written in the nearest existing directory above
+/// `path`.
 fn check_beside(path: &Path) -> io::Result<()> {
     let nearest = path.ancestors().skip(1).find(|above| above.symlink_metadata().is_ok());
     tempfile::tempfile_in(nearest.unwrap_or_else(|| Path::new(".")))?.write_all(b" ")
@@ -62,12 +66,14 @@ fn replace(directory: &Path, path: &Path, content: &[u8], mode: u32) -> io::Resu
 
 fn write_through(path: &Path, content: &[u8], mode: u32) -> io::Result<()> {
     if fs::metadata(path).is_ok_and(|found| is_stdout(&found)) {
-        // Opened again, a redirected standard output would be cut and written at two offsets.
+        // If standard output is redirected to a file, opening the file again would truncate it,
+        // and the two descriptors would write at different offsets.
         return io::stdout().write_all(content);
     }
     let mut file = File::options().write(true).create(true).truncate(true).mode(mode).open(path)?;
     if file.metadata()?.is_file() {
-        // Only its owner may, and others may still write it.
+        // Ignore a failure: only the owner may change the mode, but other users may be allowed to
+        // write the file.
         drop(file.set_permissions(Permissions::from_mode(mode)));
     }
 

@@ -1,9 +1,9 @@
-//! Paths in commands that people paste into a shell.
+//! Quotes paths for shell commands, and finds programs in `PATH`.
 
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
-/// A path as one word of a POSIX shell.
+/// Quotes a path if needed, so that a POSIX shell reads it as one word.
 pub fn quoted(path: &Path) -> String {
     let text = path.display().to_string();
     let is_plain =

@@ -12,13 +12,15 @@ pub struct Shutdown {
     pub initiated: CancellationToken,
     /// New requests are rejected.
     pub refusing: CancellationToken,
-    /// No new connections; open ones get `limits::DRAIN_MAX` after the last response.
+    /// No new connections are accepted. Open connections are closed at the latest
+    /// `limits::DRAIN_MAX` after the last response.
     pub graceful: CancellationToken,
     /// Everything ends at once.
     pub immediate: CancellationToken,
 }
 
-/// Stops the server at SIGTERM or SIGINT: the first ends it gracefully, the second at once.
+/// Handles SIGTERM and SIGINT: the first signal starts a graceful shutdown, and the second an
+/// immediate one.
 ///
 /// # Errors
 ///

@@ -1,4 +1,4 @@
-//! The requests of the recorded cases.
+//! Reads the requests of the recorded cases in `e2e/cases*`.
 
 use std::path::Path;
 use std::{fs, io};
@@ -16,7 +16,7 @@ pub(super) struct Request {
     pub(super) body: String,
 }
 
-/// All requests, case by case.
+/// Reads all requests, grouped by case.
 pub(super) fn read(repository: &Path) -> io::Result<Vec<Vec<Request>>> {
     let mut cases = Vec::new();
     for folder in fs::read_dir(repository.join("e2e"))? {

@@ -1,4 +1,4 @@
-//! The chains whose verdicts the verifier's tests compare with Go's.
+//! Seeds from the certificate chains with which the `https` crate compares its verifier to Go's.
 
 use std::io;
 use std::path::Path;

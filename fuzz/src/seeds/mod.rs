@@ -52,7 +52,7 @@ fn choice_and_texts(choice: u8, parts: &[&str]) -> Vec<u8> {
     input
 }
 
-/// A CRD whose version has this schema.
+/// Builds a CRD with one version, which has this schema.
 #[must_use]
 pub fn definition(schema: &Value) -> Value {
     json!({

@@ -48,7 +48,7 @@ fn of_url(request: &Request, seeds: &mut Seeds) {
     }
 }
 
-/// The byte that chooses the kind that a request is for.
+/// Returns the selector byte for the kind that a request addresses.
 fn choice(request: &Request) -> Option<u8> {
     let info = RequestInfo::resolve(&request.method, &request.path, None).ok()?;
     kinds::choice_of(&info.api_group, &info.api_version, &info.resource)

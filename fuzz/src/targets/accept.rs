@@ -1,4 +1,4 @@
-//! `Accept` and `Content-Type`: the value of the header.
+//! Parsing of the `Accept` and `Content-Type` headers. The input is the header's value.
 //!
 //! What must hold: the chosen media type was offered.
 

@@ -1,7 +1,8 @@
 //! Admission webhook responses: `MODE RESPONSE`. The first byte selects the AdmissionReview
 //! version, and whether the webhook is mutating.
 //!
-//! What must hold: it changes only what its version allows; denials are errors.
+//! What must hold: only a mutating webhook's response has a patch; a `v1` response has the
+//! request's UID; a denial becomes an error status.
 
 use apiserver::dynamic::review::{Version, read, refusal};
 
@@ -32,7 +33,7 @@ pub(super) fn run(data: &[u8]) {
         }
 
         let refusal = refusal("w.example.com", &answer.result);
-        // kube-apiserver relays any code from 400 on that HTTP can carry.
+        // kube-apiserver relays any status code from 400 to 999.
         assert!((400..1000).contains(&refusal.code), "{refusal:?}");
         assert!(refusal.message.starts_with("admission webhook \"w.example.com\" denied"));
     });

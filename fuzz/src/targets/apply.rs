@@ -1,5 +1,5 @@
-//! Server-side apply: `KIND OBJECT \0 APPLIED`. The first byte chooses the kind; the object may
-//! bring `managedFields` of its own.
+//! Server-side apply: `KIND OBJECT \0 APPLIED`. The first byte chooses the kind. The object may
+//! already have `managedFields`.
 //!
 //! What must hold: a manager never conflicts with itself; apply is idempotent; `managedFields`
 //! round-trip.

@@ -56,7 +56,7 @@ fn is_line(text: &str) -> bool {
 fn event(mode: u8, texts: [&str; 6], info: &RequestInfo) -> Event {
     let [method, path, name, agent, object, message] = texts;
     let at: MicroTime = "2026-11-30T05:27:51.5Z".parse().expect("a time");
-    // The object must also parse one level deeper, as it is nested in an event.
+    // The event nests the object, so the object must stay within the depth limit one level deeper.
     let deeper = json(&format!("[{object}]"));
     let sent = json(object).and(deeper).map(|_| object.to_owned().into_bytes().into());
 

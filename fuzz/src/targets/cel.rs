@@ -32,7 +32,8 @@ pub(super) fn run(data: &[u8]) {
             return assert_eq!(outcome(COST_MAX), Some((error, cost)));
         }
 
-        // The reported cost is exactly the budget needed. Estimates are no bound (`cel::cost`).
+        // The reported cost is exactly the budget needed. It is not compared with the estimate,
+        // which is not an upper bound (see `cel::cost`).
         assert!(cost <= COST_MAX, "{cost}");
         assert_eq!(outcome(cost), Some((error, cost)));
         if let Some((error, _)) = cost.checked_sub(1).and_then(outcome) {

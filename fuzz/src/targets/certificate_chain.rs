@@ -1,9 +1,10 @@
-//! Chains of certificates, as a client or a webhook sends them.
+//! Verification of certificate chains, as a client or a webhook sends them.
 //!
 //! An input is a selector byte, then certificates with two-byte length prefixes, the root last.
 //!
-//! What must hold: a verdict takes at most half a second, also with up to 128 copies of each
-//! intermediate; order and copies do not change it; a root with a different key verifies nothing.
+//! What must hold: verification takes at most half a second, even with up to 128 copies of each
+//! intermediate; the order and copies of intermediates do not change the result; a root with a
+//! different key verifies nothing.
 
 use std::time::Duration;
 
@@ -13,9 +14,9 @@ use ring::digest::{SHA256, digest};
 use ring::signature::Ed25519KeyPair;
 use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
 
-/// 2030-01-01, when the seeds are valid.
+/// The current time for verification: 2030-01-01, when the seed certificates are valid.
 const NOW: u64 = 1_893_456_000;
-/// How many bytes follow the signed part of a certificate that Ed25519 signed.
+/// The size of the signature algorithm and signature at the end of an Ed25519-signed certificate.
 const TRAILER_BYTES: usize = 74;
 const SIGNATURE_BYTES: usize = 64;
 
@@ -40,7 +41,7 @@ pub(super) fn run(data: &[u8]) {
     let verdict = verify(root, intermediates);
     assert!(verdict.as_ref().map_or(true, |end| *end >= NOW.cast_signed()));
 
-    // Repeat the intermediates up to a handshake's size. The only new error may be a limit.
+    // Reverse and repeat the intermediates. That may change the result only by exceeding a limit.
     let count = intermediates.len() * (1 + usize::from(choice >> 1));
     let copies: Vec<_> = intermediates.iter().rev().cycle().take(count).cloned().collect();
     let verdicts = [verdict, verify(root, &copies)];
@@ -54,8 +55,8 @@ pub(super) fn run(data: &[u8]) {
     }
 }
 
-/// Re-signs a mutated certificate, which would otherwise fail the signature check and reach no
-/// other. The keys of the generated seeds are derived from their common names.
+/// Re-signs a mutated certificate, which would otherwise fail the signature check and never reach
+/// the later checks. The keys of the generated seeds are derived from their common names.
 fn signed_again(der: &[u8]) -> Option<Vec<u8>> {
     let issuer = Certificate::parse(der).ok()?.issuer;
     let seed = digest(&SHA256, issuer.common_name().as_bytes());
@@ -68,7 +69,7 @@ fn signed_again(der: &[u8]) -> Option<Vec<u8>> {
         .then(|| [unsigned, key.sign(message).as_ref()].concat())
 }
 
-/// The same certificate with an Ed25519 key that has signed nothing.
+/// Copies a certificate, and replaces its Ed25519 key with a key that has signed nothing.
 fn with_another_key(der: &[u8]) -> Option<CertificateDer<'static>> {
     let auth::pkix::Key::Ed25519(key) = Certificate::parse(der).ok()?.key_info.key else {
         return None;

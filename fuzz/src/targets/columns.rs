@@ -32,7 +32,8 @@ pub(super) fn run(data: &[u8]) {
     });
 }
 
-/// `None` for an invalid JSONPath, which produces no column.
+/// Computes an object's cell in a printer column. Returns `None` for an invalid JSONPath, which
+/// produces no column.
 fn cell(path: &str, column_type: &str, object: &Value) -> Option<Cell> {
     let mut definition = definition(&json!({"type": "object"}));
     definition["spec"]["versions"][0]["additionalPrinterColumns"] =

@@ -1,6 +1,6 @@
 //! Continue tokens: `MODE TOKEN`. The first byte selects whether to base64-encode the token first.
 //!
-//! What must hold: it names no key outside the resource, and round-trips.
+//! What must hold: a decoded token names no key outside the resource, and round-trips.
 
 use apiserver::codec::continue_token::ContinueToken;
 use base64::Engine as _;

@@ -1,6 +1,6 @@
 //! JSON patches: `DOCUMENT \0 PATCH`.
 //!
-//! What must hold: the result is JSON and within the limit on copies.
+//! What must hold: the result is valid JSON, and `copy` operations do not grow it beyond the limit.
 
 use api::decode::{Tree, parse_json};
 use patch::{Patched, json_patch};
@@ -8,7 +8,7 @@ use serde_json::json;
 
 use crate::{assert_is_json, bounded, json, texts};
 
-/// How much a patch may add to a document by copying what is in it.
+/// The number of bytes that a patch may add to a document with `copy` operations.
 const GROWTH_MAX: usize = 4 << 20;
 
 pub(super) fn run(data: &[u8]) {

@@ -1,7 +1,7 @@
 //! JWTs: `MODE HEADER \0 CLAIMS`. The first byte selects whether header and claims are JSON to sign
 //! with a trusted key, or raw token parts.
 //!
-//! What must hold: only a signed, current token for this server authenticates.
+//! What must hold: only a signed, unexpired token for this server authenticates.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock};
@@ -28,7 +28,7 @@ struct Known {
     accounts: ServiceAccountTokens,
 }
 
-/// Every object that a token names exists and has no uid.
+/// An object lookup in which every object that a token names exists, with an empty UID.
 struct Everything;
 
 impl ObjectLookup for Everything {
@@ -99,7 +99,8 @@ pub(super) fn run(data: &[u8]) {
     });
 }
 
-/// Asserts that an accepted token was signed here, and has a valid issuer, audience and lifetime.
+/// Asserts that an accepted token was signed with the trusted key and has the trusted issuer. For
+/// an external token, also checks the expiry, the required claim and the mapped user and groups.
 fn check(mode: u8, header: &str, claims: &str, user: &TokenUser) {
     assert_eq!(mode % 4, 0, "nobody signed {header} {claims}");
     // As in Go, an unused claim may hold a number that is out of range.

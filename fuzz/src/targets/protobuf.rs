@@ -1,6 +1,6 @@
-//! Objects in protobuf: the bytes of a body.
+//! Decoding and encoding of objects in protobuf. The input is a request body.
 //!
-//! What must hold: encoding and decoding it again gives the same value.
+//! What must hold: encoding a decoded object and decoding it again gives the same value.
 
 use apiserver::codec::protobuf::known;
 

@@ -1,6 +1,6 @@
 //! CRD schemas and custom resources: `SCHEMA \0 OBJECT \0 OLD`.
 //!
-//! What must hold: an object that passes validation can be served; pruning and defaulting are
+//! What must hold: a CRD that passes validation can be served; pruning and defaulting are
 //! idempotent.
 
 use custom::schema::{KindName, Schema};

@@ -1,4 +1,5 @@
-//! SPDY frames from a kubelet. The first byte says into which parts the rest is cut.
+//! SPDY frames from a kubelet. The first byte sets the size of the chunks in which the remaining
+//! bytes are passed to the decoder.
 //!
 //! What must hold: the result does not depend on how the bytes are split, and no frame is buffered
 //! whole.
@@ -7,7 +8,8 @@ use relay::internal::{Decoder, Event};
 
 use crate::bounded;
 
-/// The events with their data byte by byte, and whether the frames were well formed.
+/// Decodes the frames in chunks of `step` bytes. Returns the events, with one data event for each
+/// byte of data, and whether the frames were well formed.
 fn decoded(frames: &[u8], step: usize) -> (Vec<Event>, bool) {
     let mut decoder = Decoder::default();
     let mut input = bytes::BytesMut::new();

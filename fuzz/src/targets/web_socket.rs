@@ -1,4 +1,5 @@
-//! WebSocket frames from a client. The first byte says into which parts the rest is cut.
+//! WebSocket frames from a client. The first byte sets the size of the chunks in which the
+//! remaining bytes are passed to the decoder.
 //!
 //! What must hold: the result does not depend on how the bytes are split, and no frame is buffered
 //! whole.
@@ -7,7 +8,8 @@ use relay::internal::{Heard, Messages, Part};
 
 use crate::bounded;
 
-/// What was heard, with messages byte by byte, and whether the frames were well formed.
+/// Decodes the frames in chunks of `step` bytes. Returns the decoder's output, with one part for
+/// each byte of a message, and whether the frames were well formed.
 fn decoded(frames: &[u8], step: usize) -> (Vec<Heard>, bool) {
     let mut decoder = Messages::default();
     let mut input = bytes::BytesMut::new();

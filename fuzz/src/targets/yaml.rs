@@ -1,6 +1,6 @@
 //! YAML round trips.
 //!
-//! What must hold: encoding and decoding it again gives the same value.
+//! What must hold: encoding a parsed document and parsing it again gives the same value.
 
 use apiserver::codec::yaml;
 

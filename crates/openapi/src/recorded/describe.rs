@@ -1,5 +1,6 @@
-//! Builds our own descriptions of recorded types and fields: the entry in `data/descriptions.txt`,
-//! then the field's enum values, default and bounds. A field with none of these has no description.
+//! Builds this server's own descriptions of the recorded types and fields. A field's description is
+//! its entry in `data/descriptions.txt`, followed by its enum values, default and bounds. A field
+//! with none of these has no description.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -56,7 +57,7 @@ fn find(table: &[(&str, &'static str)], name: &str) -> Option<&'static str> {
     table.get(index).map(|(_, description)| *description)
 }
 
-/// One sentence each for a field's enum values, default and bounds.
+/// Describes a field's enum values, default and bounds, with one sentence for each.
 fn facts(field: &Field) -> impl Iterator<Item = String> {
     let shape = if let Shape::List(list) = &field.shape { &list.item } else { &field.shape };
     let values = match shape {
@@ -74,7 +75,8 @@ fn facts(field: &Field) -> impl Iterator<Item = String> {
     values.into_iter().chain(default).chain(field.rules.iter().filter_map(bound))
 }
 
-/// A sentence for the constraint of a validation tag; `None` for conditional and unlisted tags.
+/// Describes the constraint of a validation tag in a sentence. Returns `None` for conditional tags,
+/// and for tags other than `immutable` that are not in `BOUNDS`.
 fn bound(tag: &Tag) -> Option<String> {
     match (&*tag.name, &tag.payload) {
         ("alpha" | "beta", Payload::Tag(inner)) => bound(inner),

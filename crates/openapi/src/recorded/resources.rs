@@ -81,7 +81,7 @@ pub(super) fn key(line: &str) -> GroupVersion {
     GroupVersion::new(line.group, line.version)
 }
 
-/// Returns the resources of a line, except those whose type was first recorded for a later release.
+/// Returns the resources of a line, except resources whose type exists only in later releases.
 pub(super) fn parse(line: &str, release: Release) -> Vec<Resource> {
     let mut lines = version_line(line).resources;
     lines.retain(|line| types::find(&line.type_name, types::Scope::Of(release)).is_some());

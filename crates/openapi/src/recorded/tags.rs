@@ -1,8 +1,9 @@
 //! Loads the validation tags of each release from `data/tags`.
 //!
 //! A line names a type or field and lists its tags in Kubernetes' notation:
-//! `core.v1.Probe.periodSeconds +k8s:minimum=0`. Below a heading such as `[1.36]`, it replaces the
-//! earlier line of that name from that release on.
+//! `core.v1.Probe.periodSeconds +k8s:minimum=0`. A line below a heading such as `[1.36]` replaces
+//! any earlier line with the same name, from that release on. A line with only a name removes the
+//! earlier line.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock};
@@ -15,14 +16,20 @@ const RECORDED: &str = include_str!("../../data/tags/recorded.txt");
 const OWN: &str = include_str!("../../data/tags/own.txt");
 const CONTRADICTED: &str = include_str!("../../data/tags/contradicted.txt");
 
-/// The rest of each line, by its first word.
+/// Maps the first word of each line, which names a type or field, to the rest of the line.
 type Lines = BTreeMap<&'static str, &'static str>;
 
+/// The validation tags of one Kubernetes release.
 struct Tags {
+    /// The tags that were recorded from Kubernetes.
     recorded: Lines,
+    /// This server's own tags, for checks that are handwritten in kube-apiserver.
     own: Lines,
+    /// Fields whose recorded tags are not enforced, because a recorded response has the error of
+    /// the handwritten rule.
     contradicted: Lines,
-    /// Stages came with the gate `DeclarativeValidationBeta`. Until then every tag was shadowed.
+    /// Whether a tag's stage (alpha, beta or stable) decides if it is enforced. Stages came with
+    /// the gate `DeclarativeValidationBeta`. Earlier releases treat every tag as alpha.
     has_stages: bool,
 }
 
@@ -61,7 +68,8 @@ fn parse(lines: &Lines, name: &str) -> impl Iterator<Item = Tag> {
     texts.map(move |text| format!("+{}", text.trim_start_matches('+')).parse().expect(name))
 }
 
-/// The tag at the stage alpha, where it is only compared with the handwritten rule.
+/// Moves a tag to the alpha stage, where it is not enforced: its errors are only compared with the
+/// errors of the handwritten rule.
 fn shadowed(tag: Tag) -> Tag {
     let payload = match tag.name.as_str() {
         "isSubresource" | "supportsSubresource" => return tag,
@@ -71,14 +79,15 @@ fn shadowed(tag: Tag) -> Tag {
     Tag { name: "alpha".to_owned(), arguments: Vec::new(), payload }
 }
 
-/// Whether a release has tags on a field such as `core.v1.NodeSpec.providerID`. When Kubernetes adds
-/// them, it changes the handwritten rule to give errors of the same types and paths.
+/// Whether a release has validation tags on a field such as `core.v1.NodeSpec.providerID`. When
+/// Kubernetes adds tags to a field, it also changes the field's handwritten rule, so that both give
+/// errors with the same types and paths.
 #[must_use]
 pub fn is_tagged(name: &str, release: Release) -> bool {
     TAGS.get(release).recorded.contains_key(name)
 }
 
-/// The values of the feature gates that `ifEnabled` and `ifDisabled` tags name.
+/// Returns the value of each feature gate that is named in an `ifEnabled` or `ifDisabled` tag.
 #[must_use]
 pub fn tag_options_for(features: &Features) -> BTreeMap<String, bool> {
     static GATES: LazyLock<BTreeMap<&str, Gate>> = LazyLock::new(|| {
@@ -89,8 +98,8 @@ pub fn tag_options_for(features: &Features) -> BTreeMap<String, bool> {
     GATES.values().map(|gate| (gate.to_string(), features.on(*gate))).collect()
 }
 
-/// Gives a type and its fields the validation tags of a release. They keep their `apf:` tags, which
-/// hold in every release.
+/// Replaces the validation tags of a type and its fields with the tags of a release. `apf:` tags
+/// are kept, because they apply in every release.
 pub(super) fn declare(type_def: &mut TypeDef, release: Release) {
     let tags = TAGS.get(release);
     let name = short_name(&type_def.openapi_name);
@@ -107,7 +116,8 @@ pub(super) fn declare(type_def: &mut TypeDef, release: Release) {
     }
 }
 
-/// Copies a type that is defined in Rust, and those in it, with the tags of a release.
+/// Copies a type that is defined in Rust, and all types nested in it, with the validation tags of a
+/// release.
 pub(super) fn redeclared(type_def: &TypeDef, release: Release) -> Arc<TypeDef> {
     let mut copy = type_def.clone();
     declare(&mut copy, release);
@@ -143,7 +153,8 @@ fn innermost(tag: &mut Tag) -> &mut Tag {
 fn declare_on_field(field: &mut Field, mut tag: Tag) {
     let innermost = innermost(&mut tag);
     if innermost.name != "enum" {
-        return field.rules.push(tag);
+        field.rules.push(tag);
+        return;
     }
 
     let text =
@@ -151,7 +162,9 @@ fn declare_on_field(field: &mut Field, mut tag: Tag) {
     let mut constants: Vec<_> =
         innermost.arguments.drain(..).map(|each| text(each.value)).collect();
     let shape = if let Shape::List(list) = &field.shape { &list.item } else { &field.shape };
-    if let (true, Shape::String(values)) = (constants.is_empty(), shape) {
+    if constants.is_empty()
+        && let Shape::String(values) = shape
+    {
         constants.extend(values.iter().map(|value| (*value).to_owned()));
     }
 

@@ -83,7 +83,8 @@ fn field_names_and_protobuf_numbers_are_unique_in_every_type() {
     assert_eq!(types::names().count(), 534);
 }
 
-/// Protobuf writes such a field even when it is unset, which would change other releases' responses.
+/// A field that the default release lacks must be optional, a list or a map. Protobuf writes any
+/// other field even when it is unset, which would change the responses of releases without it.
 #[test]
 fn no_field_of_another_release_is_a_plain_value() {
     for any in types::of_any_release() {
@@ -158,7 +159,9 @@ fn unknown_types_are_not_found() {
 /// Adds a struct and all structs reachable from it to `found`.
 fn collect(type_def: &TypeDef, found: &mut BTreeMap<String, TypeDef>) {
     if found.insert(type_def.openapi_name.clone(), type_def.clone()).is_none() {
-        type_def.fields.iter().for_each(|field| collect_shape(&field.shape, found));
+        for field in &type_def.fields {
+            collect_shape(&field.shape, found);
+        }
     }
 }
 

@@ -18,14 +18,15 @@ use serde_json::Value;
 use super::{describe, tags};
 use crate::marks::{self, MapType};
 
-/// The recorder's files of the releases after the default one, oldest first.
+/// The recorded type files of the releases that are newer than the default release, oldest first.
 const LATER: [(&str, &str); 1] = [("1.38", include_str!("../../data/types-1.38.jsonl"))];
 
-/// Which fields the types have.
+/// Selects the Kubernetes releases whose fields a type has.
 #[derive(Clone, Copy)]
 pub(super) enum Scope {
     Of(Release),
-    /// Those of all releases. Protobuf needs no more, because a field's number is never reused.
+    /// The fields of all releases. Protobuf can use one such type for every release, because a
+    /// field number is never reused.
     AnyRelease,
 }
 
@@ -41,7 +42,7 @@ impl Scope {
 /// A type's line, parsed on first use.
 struct Entry {
     line: &'static str,
-    /// Its lines of earlier releases, for the fields that `line` no longer has.
+    /// The type's lines from earlier releases. They supply the fields that `line` no longer has.
     earlier: Vec<&'static str>,
     scope: Scope,
     parsed: OnceLock<Parsed>,
@@ -96,7 +97,8 @@ pub(super) fn find(openapi_name: &str, scope: Scope) -> Option<&'static Arc<Type
     in_rust(openapi_name, scope).or_else(|| Some(&entry(openapi_name, scope)?.parsed().type_def))
 }
 
-/// The field numbers that lead to each field of an embedded struct.
+/// Returns the protobuf field numbers that lead to each field of a type's inlined structs, by field
+/// name.
 #[must_use]
 pub fn wire_paths(openapi_name: &str) -> Option<&'static BTreeMap<&'static str, Vec<u32>>> {
     Some(&entry(openapi_name, Scope::AnyRelease)?.parsed().wire_paths)
@@ -132,7 +134,8 @@ pub(super) fn required(openapi_name: &str, release: Release) -> &'static Arc<Typ
     find(openapi_name, Scope::Of(release)).expect("a recorded type")
 }
 
-/// A lazy reference to a field's type: most are never used, and `JSONSchemaProps` is recursive.
+/// Returns a reference to a field's type. A recorded type is parsed only when it is used, because
+/// most types are never used and `JSONSchemaProps` is recursive.
 #[expect(clippy::expect_used, reason = "a test resolves every name in the committed lines")]
 fn reference(openapi_name: &str, scope: Scope) -> TypeRef {
     if let Some(type_def) = in_rust(openapi_name, scope) {
@@ -332,7 +335,8 @@ fn shape(text: &'static str, package: &str, values: &[&'static str], scope: Scop
         return Shape::Map(Box::new(shape(value, package, values, scope)));
     }
     match text {
-        // The leak is bounded: each type is parsed once and lives as long as the process.
+        // The leak is bounded: each type is parsed at most once for each scope, and lives as long
+        // as the process.
         "string" => Shape::String(values.to_vec().leak()),
         "bool" => Shape::Bool,
         "int32" => Shape::Int32,

@@ -104,7 +104,8 @@ fn body_parameter(message: &mut Message, value: &Value) {
     message.message(5, value.get("schema"), schema);
 }
 
-/// Writes a path or query parameter; the field numbers of `type` and `uniqueItems` depend on which.
+/// Writes a path or query parameter. The two differ in the field numbers of `type` and
+/// `uniqueItems`.
 fn value_parameter(message: &mut Message, value: &Value, type_number: u32, unique_number: u32) {
     message.flag(1, value.get("required"));
     message.string(2, value.get("in"));

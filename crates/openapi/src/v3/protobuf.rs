@@ -1,5 +1,6 @@
-//! Encodes an OpenAPI v3 document in protobuf. Field numbers are those of the protobuf package
-//! `openapi.v3`; `e2e/clients/specs` decodes the JSON and protobuf forms with it and compares them.
+//! Encodes an OpenAPI v3 document in protobuf, with the field numbers of the protobuf package
+//! `openapi.v3`. `e2e/clients/specs` decodes the JSON and protobuf forms with that package, and
+//! compares them.
 
 use serde_json::Value;
 

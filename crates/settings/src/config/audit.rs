@@ -6,13 +6,13 @@ use std::time::Duration;
 /// The audit flags.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct AuditFlags {
-    /// The file with the policy.
+    /// The audit policy file.
     pub policy_file: Option<PathBuf>,
     /// The log backend, if enabled.
     pub log: Option<AuditLogFlags>,
 }
 
-/// How the log is written.
+/// The settings of the audit log (`--audit-log-*`).
 #[derive(Debug, Clone, PartialEq)]
 pub struct AuditLogFlags {
     /// The destination.
@@ -27,29 +27,29 @@ pub struct AuditLogFlags {
     pub event_bytes_max: Option<usize>,
 }
 
-/// `--audit-webhook-*`
+/// The settings of the audit webhook (`--audit-webhook-*`).
 #[derive(Debug, Clone, PartialEq)]
 pub struct AuditWebhookFlags {
-    /// Its kubeconfig.
+    /// The webhook's kubeconfig.
     pub file: PathBuf,
     /// `--audit-webhook-mode`
     pub mode: AuditMode,
     /// The pause after the first failed call.
     pub initial_backoff: Duration,
-    /// `--audit-webhook-truncate-enabled`
+    /// The size limits; `None` without `--audit-webhook-truncate-enabled`.
     pub truncation: Option<Truncation>,
 }
 
 /// The limits of `--audit-*-truncate-*`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Truncation {
-    /// The largest event.
+    /// The maximum size of an event.
     pub event_bytes_max: usize,
-    /// The largest batch.
+    /// The maximum size of a batch.
     pub batch_bytes_max: usize,
 }
 
-/// Where a log is written to.
+/// The destination of the audit log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum LogPath {
     /// To standard output.
@@ -58,12 +58,12 @@ pub enum LogPath {
     File(PathBuf),
 }
 
-/// How events are written.
+/// The format of the audit log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum AuditFormat {
     /// As JSON.
     Json,
-    /// As text.
+    /// In kube-apiserver's legacy text format.
     Legacy,
 }
 
@@ -72,7 +72,7 @@ pub enum AuditFormat {
 pub enum AuditMode {
     /// Events are buffered and written in the background.
     Batch(BatchFlags),
-    /// The request waits.
+    /// The request waits until its event is written.
     Blocking,
     /// The request waits, and is rejected if its event cannot be written.
     BlockingStrict,
@@ -85,7 +85,7 @@ pub struct BatchFlags {
     pub buffer_size: usize,
     /// The maximum number of events in a batch.
     pub max_size: usize,
-    /// How long a batch may wait until it is full.
+    /// How long to wait for a batch to fill before it is written.
     pub max_wait: Duration,
     /// The rate limit: batches per second, and burst.
     pub throttle: Option<(f64, u32)>,
@@ -100,6 +100,6 @@ pub struct Rotation {
     pub backups_max: usize,
     /// The number of days to keep rotated files; 0 is unlimited.
     pub age_days_max: i64,
-    /// Whether older files are compressed.
+    /// Whether rotated files are compressed.
     pub compress: bool,
 }

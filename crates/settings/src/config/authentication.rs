@@ -8,7 +8,7 @@ use auth::authenticate::jwt::SigningAlgorithm;
 /// The source of the JWT issuer configuration.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum IssuerFlags {
-    /// There are none.
+    /// No JWT issuer is configured.
     None,
     /// `--oidc-*`
     Oidc(Box<OidcFlags>),
@@ -42,7 +42,7 @@ pub struct OidcFlags {
 /// The settings for authenticating front proxies (`--requestheader-*`).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FrontProxyFlags {
-    /// The CA of their client certificates.
+    /// The CA of the proxies' client certificates.
     pub client_ca_file: PathBuf,
     /// The allowed proxies and their headers.
     pub proxy: FrontProxy,

@@ -2,7 +2,7 @@
 
 use features::{Features, Release};
 
-/// Which release is served, and which of its gates are on.
+/// The Kubernetes release that is served, and which of its feature gates are on.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct FeatureGates {
     pub(crate) features: Features,

@@ -40,7 +40,8 @@ pub const VERSION: &str = env!("CARGO_PKG_VERSION");
 pub const OBJECTS: &str = "objects";
 
 /// The server's configuration.
-// Released, so it gains no field: new settings go into `Settings`.
+// This struct is part of the released API, so it must gain no field. New settings go into
+// `Settings`.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Config {
     /// The data directory.
@@ -51,7 +52,7 @@ pub struct Config {
     pub etcd: Option<EtcdFlags>,
     /// How long old revisions stay readable.
     pub compaction_interval: Duration,
-    /// How often stored objects are counted; never, if it is zero.
+    /// How often stored objects are counted. Zero disables counting.
     pub count_objects_period: Duration,
     /// The address to listen on.
     pub bind_address: IpAddr,
@@ -71,7 +72,7 @@ pub struct Config {
     pub advertise_address: Option<IpAddr>,
     /// A host name for the generated serving certificate.
     pub external_hostname: Option<String>,
-    /// The first service IP, which is the server's own.
+    /// The cluster IP of the Service `kubernetes`: the first address of the primary service CIDR.
     pub service_address: Option<IpAddr>,
     /// The service CIDRs; the first is the primary one.
     pub service_networks: Vec<Network>,
@@ -81,21 +82,22 @@ pub struct Config {
     pub request_timeout: Duration,
     /// The minimum timeout of a watch that sets none.
     pub min_request_timeout: Duration,
-    /// Seats for requests.
+    /// `--max-requests-inflight`: APF seats, or without APF the limit on read-only requests.
     pub max_requests_inflight: u32,
-    /// Seats for requests that write.
+    /// `--max-mutating-requests-inflight`: further APF seats, or without APF the limit on mutating
+    /// requests.
     pub max_mutating_requests_inflight: u32,
     /// Whether API Priority and Fairness is on.
     pub priority_and_fairness: bool,
-    /// The release and its feature gates.
+    /// The Kubernetes release and its feature gates.
     pub feature_gates: FeatureGates,
-    /// API versions to serve or not.
+    /// The API versions and resources that `--runtime-config` enables or disables.
     pub runtime_config: RuntimeConfig,
-    /// The chance that a request ends its HTTP/2 connection.
+    /// The probability that the server sends GOAWAY on a request's HTTP/2 connection.
     pub goaway_chance: f64,
-    /// Whether the kind Fault is served.
+    /// Whether the kind Fault, which injects faults into requests, is served.
     pub rehearsal: bool,
-    /// Whether paths below `/debug` are served.
+    /// `--profiling`. It has no effect: the flow control dumps under `/debug` are always served.
     pub profiling: bool,
     /// Whether anonymous requests are allowed.
     pub anonymous_auth: bool,
@@ -103,7 +105,7 @@ pub struct Config {
     pub anonymous_auth_given: bool,
     /// The source of the JWT issuer configuration.
     pub issuers: IssuerFlags,
-    /// Files with the keys of issuers.
+    /// `--oidc-jwks-file`: pairs of a JWT issuer's URL and the file with its keys.
     pub issuer_key_files: Vec<(String, PathBuf)>,
     /// Authenticating front proxies.
     pub front_proxy: Option<FrontProxyFlags>,
@@ -117,11 +119,11 @@ pub struct Config {
     pub service_account_key_files: Vec<PathBuf>,
     /// The signing key for service account tokens, instead of a generated one.
     pub service_account_signing_key_file: Option<PathBuf>,
-    /// The issuers of service account tokens; the first signs.
+    /// The accepted issuers of service account tokens. New tokens name the first one.
     pub service_account_issuers: Vec<String>,
-    /// How long a requested token lasts at most.
+    /// The maximum lifetime of a requested service account token; `None` is unlimited.
     pub token_seconds_max: Option<i64>,
-    /// The audiences of tokens.
+    /// The audiences of which a token must have at least one.
     pub api_audiences: Vec<String>,
     /// Whether a Secret-based token is valid only while its Secret exists.
     pub service_account_lookup: bool,
@@ -133,7 +135,7 @@ pub struct Config {
     pub access_webhook: Option<AccessWebhookFlags>,
     /// How aggregated API servers are called.
     pub aggregation: AggregationFlags,
-    /// The admission settings, apart from those in `admission_config`.
+    /// The admission settings from flags. The file `admission_config` adds to them.
     pub admission: admission::Config,
     /// A file with an `AdmissionConfiguration`.
     pub admission_config: Option<PathBuf>,
@@ -159,7 +161,7 @@ pub struct Config {
     pub logging_format: LoggingFormat,
     /// How much to log.
     pub verbosity: u8,
-    /// Flags that were given and do nothing.
+    /// Flags that were given but have no effect. Startup warns about them or fails.
     pub without_effect: Vec<&'static str>,
 }
 
@@ -169,7 +171,7 @@ impl Config {
         self.feature_gates.features
     }
 
-    /// The total number of seats.
+    /// The total number of APF seats.
     #[must_use]
     pub fn server_concurrency(&self) -> u32 {
         self.max_requests_inflight.saturating_add(self.max_mutating_requests_inflight)
@@ -181,9 +183,10 @@ impl Config {
 pub struct ShutdownFlags {
     /// How long the server keeps serving normally while `/readyz` fails.
     pub delay: Duration,
-    /// Whether it keeps listening and rejects new requests with `Retry-After`.
+    /// Whether the server keeps listening after `delay`, and rejects new requests with
+    /// `Retry-After`.
     pub send_retry_after: bool,
-    /// The grace period for watches after that.
+    /// The period after `delay` over which watches are closed.
     pub watch_grace: Duration,
 }
 

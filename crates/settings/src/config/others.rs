@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use delegation::Version;
 
-/// `--etcd-*`, with `--storage-backend=etcd`.
+/// The `--etcd-*` flags, which apply with `--storage-backend=etcd`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct EtcdFlags {
-    /// The client URLs of its members.
+    /// The client URLs of etcd's members.
     pub servers: Vec<String>,
     /// The prefix of all keys.
     pub prefix: String,
@@ -16,7 +16,7 @@ pub struct EtcdFlags {
     pub ca_file: Option<PathBuf>,
     /// This server's client certificate.
     pub cert_file: Option<PathBuf>,
-    /// Its key.
+    /// The private key of the client certificate.
     pub key_file: Option<PathBuf>,
 }
 
@@ -26,7 +26,7 @@ impl EtcdFlags {
     pub const PREFIX: &str = "/registry";
 }
 
-/// `--authentication-token-webhook-*`
+/// The settings of the token authentication webhook (`--authentication-token-webhook-*`).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TokenWebhookFlags {
     /// The webhook's kubeconfig.
@@ -37,7 +37,7 @@ pub struct TokenWebhookFlags {
     pub ttl: Duration,
 }
 
-/// `--authorization-webhook-*`, with the mode `Webhook`.
+/// The `--authorization-webhook-*` flags, which apply with the authorization mode `Webhook`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AccessWebhookFlags {
     /// The number of authorization modes before the webhook.
@@ -55,8 +55,8 @@ pub struct AccessWebhookFlags {
 /// How aggregated API servers are called.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AggregationFlags {
-    /// The client certificate and key files that this server presents to them.
+    /// The client certificate and key files that this server presents to aggregated API servers.
     pub proxy_client: Option<(PathBuf, PathBuf)>,
-    /// Whether their redirects become a 502.
+    /// Whether a redirect from an aggregated API server is replaced with a 502.
     pub rejects_redirects: bool,
 }

@@ -12,15 +12,17 @@ pub struct ClusterMode {
     pub names_release: bool,
 }
 
-/// The released [`Config`], which can gain no field, and every setting added since.
-/// The defaults are in the flag tables of `settings::flags`.
+/// All settings of a server: [`Config`], which is released API and so can gain no field, and the
+/// settings that it lacks. The defaults are in the flag tables of `settings::flags`.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Settings {
     /// The settings that are released as Rust API.
     pub config: Config,
-    /// The flags that set the fields below, and so are lost if only `config` is kept.
+    /// The flags that changed a field below from its default. Their effect is lost if only `config`
+    /// is kept.
     pub beyond_config: Vec<&'static str>,
-    /// Set if this is the API server of a real cluster, which has only the credentials of its flags.
+    /// Set if this is the API server of a real cluster. Such a server generates no credentials, and
+    /// uses only those that its flags name.
     pub cluster_mode: Option<ClusterMode>,
     /// Whether privileged containers and Windows host processes are allowed.
     pub allows_privileged: bool,
@@ -36,11 +38,13 @@ pub struct Settings {
     pub pod_deletion_pause: Duration,
     /// `--write-response-pause`
     pub write_response_pause: Duration,
-    /// Without it, no kubelet, pod or Service is dialled for a client.
+    /// The `--kubelet-*` flags. If `None`, the server does not connect to a kubelet, pod or Service
+    /// on behalf of a client.
     pub kubelet: Option<KubeletFlags>,
     /// `--watch-lag`
     pub watch_lag: Lags,
-    /// Whether the user has chosen the kubeconfig's path, and so allows a file there to be replaced.
+    /// Whether the user has chosen the kubeconfig's path, which allows an existing file there to be
+    /// replaced.
     pub names_kubeconfig: bool,
     /// `--log-creates`
     pub create_log: Option<PathBuf>,
@@ -52,7 +56,7 @@ pub struct Settings {
     pub collects_garbage: bool,
     /// Whether an admission webhook behind simulated pods allows every request.
     pub simulates_webhooks: bool,
-    /// Whether the identity Lease is written more than once.
+    /// Whether the server keeps renewing its identity Lease after creating it.
     pub renews_identity: bool,
     /// The directives of the header `Strict-Transport-Security`; without any it is not sent.
     pub strict_transport_security: Vec<String>,
@@ -68,24 +72,26 @@ pub struct Settings {
     pub extends_tokens: bool,
     /// Whether a value of `--oidc-required-claim` has a comma, at which only this server splits.
     pub splits_required_claim: bool,
-    /// The flags whose number is decimal here and octal in kube-apiserver.
+    /// The integer flags whose value has a leading zero, which makes it octal in kube-apiserver.
+    /// This server reads it as decimal.
     pub with_leading_zero: Vec<&'static str>,
     /// A file with an `EgressSelectorConfiguration`.
     pub egress_selectors: Option<PathBuf>,
 }
 
-/// The `--etcd-*` flags of a server under envtest, which usually lead to the stand-in for etcd.
+/// The `--etcd-*` flags of a server under envtest. They usually point to this program's etcd stub.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct EtcdStubFlags {
     /// The first item of `--etcd-servers`.
     pub server: String,
     /// `--etcd-prefix`
     pub prefix: String,
-    /// Whether the objects belong in the stand-in's data directory. Flags can choose another place.
+    /// Whether objects are stored in the etcd stub's data directory. `--storage-backend` and
+    /// `--data-dir` can choose another place.
     pub keeps_objects: bool,
 }
 
-/// `--kubelet-*`
+/// The settings of connections to kubelets (`--kubelet-*`).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct KubeletFlags {
     /// `--kubelet-client-certificate`
@@ -94,18 +100,18 @@ pub struct KubeletFlags {
     pub key: Option<PathBuf>,
     /// `--kubelet-certificate-authority`
     pub authority: Option<PathBuf>,
-    /// In order of preference.
+    /// `--kubelet-preferred-address-types`, in order of preference.
     pub address_types: Vec<String>,
     /// `--kubelet-port`
     pub port: i64,
-    /// `--kubelet-timeout`
+    /// `--kubelet-timeout`; `None` if it is zero or negative.
     pub timeout: Option<Duration>,
 }
 
-/// `--encryption-provider-config*`
+/// The settings of encryption at rest (`--encryption-provider-config*`).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct EncryptionFlags {
-    /// The EncryptionConfiguration.
+    /// The file with the EncryptionConfiguration.
     pub file: PathBuf,
     /// Whether the file is reloaded when it changes.
     pub reloads: bool,

@@ -4,8 +4,8 @@ use rustls::crypto::{CryptoProvider, aws_lc_rs};
 use rustls::version::{TLS12, TLS13};
 use rustls::{SupportedCipherSuite, SupportedProtocolVersion};
 
-/// Suites that kube-apiserver knows but that are too weak to support. Their names are accepted and
-/// ignored.
+/// Cipher suites that kube-apiserver knows, but that are too weak for this server to support. Their
+/// names are accepted and ignored.
 const UNSUPPORTED: [&str; 16] = [
     "TLS_ECDHE_ECDSA_WITH_3DES_EDE_CBC_SHA",
     "TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA",
@@ -28,10 +28,10 @@ const UNSUPPORTED: [&str; 16] = [
 /// The minimum TLS version.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum MinVersion {
-    /// 1.2
+    /// TLS 1.2.
     #[default]
     Tls12,
-    /// 1.3
+    /// TLS 1.3.
     Tls13,
 }
 
@@ -43,7 +43,7 @@ pub struct CipherSuites(Option<Vec<String>>);
 /// The TLS protocol settings.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Protocol {
-    /// The oldest version.
+    /// The oldest accepted TLS version.
     pub min_version: MinVersion,
     /// The cipher suites of TLS 1.2.
     pub cipher_suites: CipherSuites,
@@ -88,7 +88,7 @@ impl Protocol {
         }
     }
 
-    /// Narrows a provider to these cipher suites.
+    /// Removes the cipher suites that are not enabled from a crypto provider.
     #[doc(hidden)]
     pub fn restrict(&self, mut provider: CryptoProvider) -> CryptoProvider {
         provider.cipher_suites.retain(|suite| self.cipher_suites.has(suite));

@@ -7,29 +7,30 @@ use std::time::Duration;
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Lags(pub Vec<Lag>);
 
-/// One item, such as `pods=1s`.
+/// One item of `--watch-lag`, such as `pods=1s`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Lag {
-    /// Whose events are held back.
+    /// The resources whose watch events are delayed.
     pub resources: Lagging,
-    /// For how long.
+    /// How long the events are delayed.
     pub delay: Duration,
 }
 
-/// The resources that an item is about.
+/// The resources that an item of `--watch-lag` applies to.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Lagging {
     /// Every resource.
     All,
-    /// All but custom resources.
+    /// Every resource except custom resources.
     BuiltIn,
-    /// Each from its first object with a controller owner on.
+    /// Every resource that has had an object with a controller owner reference.
     Owned,
-    /// In lower case, as kubectl takes it: `deploy`, `deployments.apps` or `deployment.v1.apps`.
+    /// One resource, by a lower-case name in any form that kubectl accepts: `deploy`,
+    /// `deployments.apps` or `deployment.v1.apps`.
     Named(String),
 }
 
-/// What is wrong with an item.
+/// Why an item of `--watch-lag` is invalid.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub enum LagError {
     #[error("{0}; write DURATION or RESOURCE=DURATION, such as 300ms, owned=300ms or pods=1s")]

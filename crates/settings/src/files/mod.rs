@@ -39,7 +39,8 @@ impl Expected {
     }
 }
 
-/// The former headers that kube-apiserver still reads, by the present kind.
+/// Older combinations of `apiVersion` and `kind` that kube-apiserver still accepts, each with the
+/// current kind that it stands for.
 const FORMER: [(&str, Expected); 2] = [
     (
         "EncryptionConfiguration",
@@ -76,7 +77,7 @@ pub enum ConfigFileError {
     },
 }
 
-/// The text of a file, in UTF-8.
+/// Reads a text file, and returns its content as UTF-8.
 ///
 /// # Errors
 ///
@@ -87,7 +88,7 @@ pub fn read(path: &Path) -> Result<Vec<u8>, ConfigFileError> {
         .map_err(|source| ConfigFileError::Unreadable { path: path.to_owned(), source })
 }
 
-/// Whether a file is beyond a limit that kube-apiserver does not have.
+/// Whether a file exceeds a size or YAML limit that this server has and kube-apiserver does not.
 pub fn exceeds_own_limit(content: Result<&[u8], &io::Error>) -> bool {
     content.map_or_else(|why| why.kind() == io::ErrorKind::FileTooLarge, exceeds_strict_yaml_limit)
 }
@@ -177,7 +178,7 @@ mod tests {
         api_version: String,
     }
 
-    /// As kube-apiserver 1.34.3 takes them.
+    /// The expected results are those of kube-apiserver 1.34.3.
     #[test]
     fn older_headers_are_read() {
         for (kind, api_version, is_read) in [

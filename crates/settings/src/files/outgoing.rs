@@ -1,4 +1,5 @@
-//! Sets up the connections to etcd, kubelets and aggregated API servers, and reads the files that they need.
+//! Sets up the connections to etcd, kubelets and aggregated API servers, and reads the certificate
+//! and key files for them.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -12,7 +13,7 @@ use storage::etcd::{Settings, socket_member};
 
 use crate::config::{AggregationFlags, EtcdFlags, KubeletFlags};
 
-/// Why the flags of a client cannot be used.
+/// Why the flags of an outgoing connection cannot be used.
 #[derive(Debug, thiserror::Error)]
 #[expect(missing_docs, reason = "the messages describe the variants")]
 pub enum Error {
@@ -80,7 +81,8 @@ pub fn etcd(flags: &EtcdFlags) -> Result<Settings, Error> {
 }
 
 fn members(servers: &[String], scheme: &str) -> Result<Vec<Uri>, Error> {
-    // A comma in a password splits it over several entries.
+    // The flag is split at commas, so a password with a comma spans several entries. If any entry
+    // has credentials, hide every entry without an `@` in error messages.
     let has_password = servers.iter().any(|server| server.contains('@'));
     let invalid = |server: &String| match server.rsplit_once('@') {
         Some((_, host)) => Error::Server(format!("***@{host}")),
@@ -90,10 +92,11 @@ fn members(servers: &[String], scheme: &str) -> Result<Vec<Uri>, Error> {
     servers.iter().map(|server| member(server, scheme).ok_or_else(|| invalid(server))).collect()
 }
 
-/// `scheme` is for a bare `host:port`. A user and password are dropped.
+/// Parses an item of `--etcd-servers`. `scheme` is the default for a bare `host:port`. A user name
+/// and password in the URL are dropped.
 fn member(server: &str, scheme: &str) -> Option<Uri> {
     if let Some((kind @ ("unix" | "unixs"), path)) = server.split_once(':') {
-        // As for etcd's own client, `unix` means TLS if a file for that is given.
+        // As in etcd's own client, `unix` uses TLS too if a CA or client certificate is given.
         let path = path.strip_prefix("//").unwrap_or(path);
         let is_tls = kind == "unixs" || scheme == "https";
         return socket_member(path, is_tls);
@@ -106,7 +109,7 @@ fn member(server: &str, scheme: &str) -> Option<Uri> {
         .then_some(url)
 }
 
-/// The client of aggregated API servers.
+/// Builds the client for calls to aggregated API servers.
 pub fn aggregator(flags: &AggregationFlags) -> Result<Aggregator, Error> {
     let files = flags.proxy_client.as_ref();
     let identity = files.map(|(chain, key)| {

@@ -1,4 +1,4 @@
-//! The flags about the audit log and the audit webhook, and what they mean.
+//! Defines and reads the flags of the audit log and the audit webhook.
 
 use features::Release;
 
@@ -209,8 +209,8 @@ pub(super) static AUDIT_FLAGS: &[Flag] = &[
     ),
 ];
 
-/// The audit log that the flags ask for. What they say of a log that nobody asks for is not looked
-/// at, as in kube-apiserver.
+/// Reads the audit policy and audit log flags. As in kube-apiserver, the other `--audit-log-*`
+/// flags are not validated unless `--audit-log-path` is set.
 pub(super) fn audit(reader: &mut Reader<'_>, release: Release) -> AuditFlags {
     let policy_file = reader.path("audit-policy-file");
     let log = reader.path("audit-log-path").map(|path| {
@@ -240,7 +240,7 @@ pub(super) fn webhook(reader: &mut Reader<'_>) -> Option<AuditWebhookFlags> {
     })
 }
 
-/// The webhook's flags that were given without a webhook.
+/// The `--audit-webhook-*` flags that were given without `--audit-webhook-config-file`.
 pub(super) fn without_effect(reader: &Reader<'_>) -> impl Iterator<Item = &'static str> {
     let is_off = reader.path("audit-webhook-config-file").is_none();
     let names = AUDIT_FLAGS.iter().map(|flag| flag.name);
@@ -249,7 +249,7 @@ pub(super) fn without_effect(reader: &Reader<'_>) -> impl Iterator<Item = &'stat
     })
 }
 
-/// Here and below, `backend` is `log` or `webhook`.
+/// Reads `--audit-<backend>-mode`. In this module, `backend` is `log` or `webhook`.
 fn mode(reader: &mut Reader<'_>, backend: &str) -> AuditMode {
     match reader.text(&format!("audit-{backend}-mode")) {
         "batch" => AuditMode::Batch(batch(reader, backend)),

@@ -1,4 +1,4 @@
-//! Reads the flags whose meaning a [`Config`] cannot hold.
+//! Reads the flags for the settings that have no field in [`Config`].
 
 use super::flag::Kind;
 use super::reader::Reader;
@@ -11,7 +11,7 @@ const RELOAD: &str = "encryption-provider-config-automatic-reload";
 pub(super) fn settings(reader: &mut Reader<'_>, mut config: Config) -> Settings {
     config.without_effect.extend(audit_flags::without_effect(reader));
     config.without_effect.extend(kubelet_flags::without_effect(reader));
-    // `read` reports a value that is no boolean.
+    // `only` discards errors, because `read` reports an invalid boolean below.
     if reader.only(RELOAD).boolean(RELOAD) && reader.path(ENCRYPTION).is_none() {
         config.without_effect.push(RELOAD);
     }
@@ -20,10 +20,11 @@ pub(super) fn settings(reader: &mut Reader<'_>, mut config: Config) -> Settings 
     }
 
     let beyond_config = beyond_config(reader, &config);
-    // Not in `read`, or a `Config` would list the flag as one without effect.
+    // If `read` set this field, `beyond_config` would list `--oidc-required-claim`, and
+    // `into_config` would report it as a flag without effect.
     let splits_required_claim =
         reader.given("oidc-required-claim").iter().any(|claim| claim.contains(','));
-    // `-v` is decimal in kube-apiserver too.
+    // `-v` is skipped, because kube-apiserver also reads it as decimal.
     let integers = table::ours().filter(|flag| flag.kind == Kind::Integer && flag.name != "v");
     let with_leading_zero = integers
         .map(|flag| flag.name)
@@ -43,6 +44,7 @@ pub(super) fn settings(reader: &mut Reader<'_>, mut config: Config) -> Settings 
 fn read(reader: &mut Reader<'_>, config: Config) -> Settings {
     let reloads = reader.boolean(RELOAD);
     let directives = reader.list("strict-transport-security-directives");
+
     Settings {
         names_kubeconfig: config.kubeconfig_out != config.data_dir.join("kubeconfig"),
         config,
@@ -77,14 +79,15 @@ fn read(reader: &mut Reader<'_>, config: Config) -> Settings {
 
 fn watch_lag(reader: &mut Reader<'_>) -> Lags {
     const FLAG: &str = "watch-lag";
-    // An empty item is an error too: most likely it is a shell variable that is not set.
+    // An empty item is an error, because it most likely comes from an unset shell variable.
     let items = reader.given(FLAG).into_iter().flat_map(|value| value.split(',')).map(str::trim);
     let read = |item| Lag::parse(item).map_err(|why| reader.wrong(FLAG, item, &why.to_string()));
     Lags(items.map(read).filter_map(Result::ok).collect())
 }
 
-/// The flags that each move a setting from its default. They are found by reading each alone, so
-/// that a new one needs no list, and `--event-ttl=60m` counts as the default.
+/// Returns the flags that change a setting outside `Config` from its default. Each flag is read
+/// alone and the result is compared with the defaults. That way a new flag need not be listed
+/// anywhere, and `--event-ttl=60m` counts as the default.
 fn beyond_config(reader: &Reader<'_>, config: &Config) -> Vec<&'static str> {
     let defaults = Settings::from(config.clone());
     let set = table::ours().map(|flag| flag.name).filter(|name| reader.is_set(name));
@@ -92,14 +95,14 @@ fn beyond_config(reader: &Reader<'_>, config: &Config) -> Vec<&'static str> {
 }
 
 impl From<Config> for Settings {
-    /// Takes all that `Config` lacks from the defaults of the flags.
+    /// Uses the flags' defaults for all settings that `Config` lacks.
     fn from(config: Config) -> Self {
         read(&mut Reader::without_flags(), config)
     }
 }
 
-/// The `Config` alone. The other settings that were given become flags without effect, and those
-/// that restrict or record then end the start.
+/// Reduces the settings to their `Config`. The flags that it cannot hold are added to
+/// `without_effect`. If such a flag restricts or records something, startup then fails.
 pub fn into_config(settings: Settings) -> Config {
     let Settings { mut config, beyond_config, .. } = settings;
     config.without_effect.extend(beyond_config);

@@ -1,6 +1,7 @@
-//! Cluster mode: whether the program is the API server of a real cluster, and what its flags mean then.
+//! Decides whether the program is the API server of a real cluster (cluster mode), and applies the
+//! defaults and checks of that mode.
 //!
-//! In cluster mode, a start generates no CA, keys, users or roles for them.
+//! In cluster mode, the server generates no CA, keys or users, and no roles for such users.
 
 use std::ffi::OsString;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
@@ -11,10 +12,10 @@ use super::persona::Persona;
 use super::reader::{Mode, Reader};
 use crate::config::{ClusterMode, Config, Settings};
 
-/// kubeadm passes it, and test frameworks do not.
+/// The flag that indicates cluster mode: kubeadm passes it, and test frameworks do not.
 const SWITCH: &str = "kubelet-client-certificate";
 
-/// The flags that kube-apiserver requires besides `--etcd-servers`, with its errors.
+/// The flags that kube-apiserver requires besides `--etcd-servers`, each with its error message.
 const REQUIRED: [(&str, &str); 3] = [
     ("service-account-issuer", "service-account-issuer is a required flag"),
     (
@@ -27,9 +28,10 @@ const REQUIRED: [(&str, &str); 3] = [
     ),
 ];
 
-/// The only place that decides on cluster mode. It reads the command line alone, because
-/// `APISERVER_FLAGS` reaches every test's server. `is_stub` says whether an item of
-/// `--etcd-servers` is this program's stand-in for etcd.
+/// Decides whether the program runs in cluster mode. No other code makes this decision.
+///
+/// Only the command line counts, because `APISERVER_FLAGS` also applies to every test's server.
+/// `is_stub` tells whether an item of `--etcd-servers` points to this program's etcd stub.
 pub fn mode_of_program(
     persona: Persona,
     command_line: &ArgMatches,
@@ -40,14 +42,16 @@ pub fn mode_of_program(
     let reader = Reader::new(&sources, usual);
     let is_cluster = persona == Persona::KubeApiserver
         && reader.optional(SWITCH).is_some()
-        // Test frameworks pass `--cert-dir` instead, and a suite may add the switch.
+        // A test suite may add `--kubelet-client-certificate`, but test frameworks pass
+        // `--cert-dir` instead of `--tls-cert-file`.
         && reader.optional("tls-cert-file").is_some()
         && !matches!(reader.given("storage-backend").last(), Some(&("memory" | "sled")))
         && reader.list("etcd-servers").into_iter().next().is_some_and(|first| !is_stub(first));
     if is_cluster { Mode::Cluster } else { usual }
 }
 
-/// Reads the flags that kubeadm would give the server, on a machine where it does not run.
+/// Reads the flags that kubeadm would pass to a real cluster's server, so that they can be checked
+/// on another machine.
 pub fn parse_real_cluster(flags: Vec<OsString>) -> Result<Settings, Vec<String>> {
     let matches =
         super::parser().no_binary_name(true).try_get_matches_from(super::canonical(flags));
@@ -61,7 +65,7 @@ pub fn parse_real_cluster(flags: Vec<OsString>) -> Result<Settings, Vec<String>>
     }
 }
 
-/// The default of a flag, where kube-apiserver's differs from the usual one.
+/// The default of a flag in cluster mode; `None` if it is the usual default.
 pub fn default(flag: &str) -> Option<&'static str> {
     match flag {
         "bind-address" => Some("0.0.0.0"),
@@ -101,7 +105,7 @@ pub(super) fn complete(reader: &mut Reader<'_>, config: &mut Config) -> Option<C
         }
     }
 
-    // To kube-apiserver 0.0.0.0 includes IPv6, and kubeadm relies on that.
+    // kube-apiserver also listens on IPv6 if it binds to 0.0.0.0, and kubeadm relies on that.
     if config.bind_address == IpAddr::V4(Ipv4Addr::UNSPECIFIED)
         && config.advertise_address.is_some_and(|address| address.is_ipv6())
     {

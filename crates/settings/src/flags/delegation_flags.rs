@@ -99,7 +99,8 @@ fn webhook_position(reader: &Reader<'_>) -> Option<usize> {
     reader.list("authorization-mode").iter().position(|mode| *mode == "Webhook")
 }
 
-/// The flags that were given without the one that enables them.
+/// The flags that were given but have no effect: `--authorization-webhook-*` without the mode
+/// `Webhook`, and only one of the two `--proxy-client-*` flags.
 pub(super) fn without_effect(reader: &Reader<'_>) -> impl Iterator<Item = &'static str> {
     let is_off = |name: &str| {
         (name.starts_with("authorization-webhook-") && webhook_position(reader).is_none())

@@ -28,7 +28,8 @@ pub(super) fn uses_etcd(reader: &Reader<'_>) -> bool {
     reader.mode == Mode::Cluster || reader.text("storage-backend") == "etcd"
 }
 
-/// The flags that were given without `--storage-backend=etcd`, as envtest gives `--etcd-servers`.
+/// The `--etcd-*` flags that were given although etcd is not used. envtest, for example, always
+/// passes `--etcd-servers`.
 pub(super) fn without_effect(reader: &Reader<'_>) -> impl Iterator<Item = &'static str> {
     let names = ETCD_FLAGS.iter().map(|flag| flag.name);
     names.filter(|name| !uses_etcd(reader) && reader.asks_for_something(name))
@@ -51,7 +52,8 @@ pub(super) fn etcd(reader: &mut Reader<'_>) -> Option<EtcdFlags> {
     })
 }
 
-/// `None` outside envtest, and without `--etcd-servers`.
+/// Reads the flags that lead to the etcd stub. Returns `None` outside envtest, or if
+/// `--etcd-servers` is not given.
 pub(super) fn stub(reader: &Reader<'_>) -> Option<EtcdStubFlags> {
     let keeps_objects = match reader.given("storage-backend").last().copied() {
         None => true,

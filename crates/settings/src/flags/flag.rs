@@ -1,4 +1,5 @@
-//! A row of the flag tables, the sections of `--help`, and the flags without effect.
+//! The definition of a flag, the sections of `--help`, and the flags that are accepted without
+//! effect.
 
 use super::persona::Persona;
 
@@ -7,7 +8,8 @@ use super::persona::Persona;
 pub enum Kind {
     /// `--flag`, `--flag=true`, `--flag=false`
     Bool,
-    /// `--flag=text`; the last one counts, as for the next four.
+    /// `--flag=text`. If the flag is repeated, the last value counts. The same holds for `Integer`,
+    /// `Float`, `Duration` and `Address`.
     Text,
     /// `--flag=12`
     Integer,
@@ -17,9 +19,9 @@ pub enum Kind {
     Duration,
     /// `--flag=192.0.2.1`
     Address,
-    /// `--flag=a,b --flag=c`
+    /// `--flag=a,b --flag=c`: repeatable, and split at commas.
     List,
-    /// `--flag=a --flag=b,which-is-one`
+    /// `--flag=a --flag=b`: repeatable, and not split at commas.
     Array,
 }
 
@@ -55,34 +57,35 @@ impl Kind {
 
 /// A flag that has an effect.
 pub struct Flag {
-    /// Its heading in `--help`.
+    /// The heading under which `--help` lists the flag.
     pub section: &'static str,
-    /// Without the dashes.
+    /// The name, without the leading dashes.
     pub name: &'static str,
-    /// The type of its value.
+    /// The type of the flag's value.
     pub kind: Kind,
-    /// As it would be typed.
+    /// The default value, as it would be written on the command line.
     pub default: &'static str,
-    /// Its text in `--help`.
+    /// The description in `--help`.
     pub help: &'static str,
     pub(super) summary: Option<&'static str>,
     pub(super) restricts: bool,
 }
 
 impl Flag {
-    /// Lists the flag in `-h`, with a text that fits its line.
+    /// Lists the flag in `-h`, with a summary that fits on one line.
     pub(super) const fn common(self, summary: &'static str) -> Self {
         Self { summary: Some(summary), ..self }
     }
 
-    /// Marks a flag that `Config` cannot hold, and that restricts or records. A server that is
-    /// started from a `Config` then fails instead of ignoring it.
+    /// Marks a flag that restricts or records something, and that `Config` cannot hold. A server
+    /// that is started from a `Config` fails instead of ignoring such a flag.
     pub(super) const fn restricting(self) -> Self {
         Self { restricts: true, ..self }
     }
 
-    /// What replaces the row's default under envtest. Where the row has none, its help explains.
-    /// So does that of `--storage-backend`, which is `memory` only if the etcd stub cannot be used.
+    /// The different default under envtest, for `--help` to show. Returns `None` for flags whose
+    /// help text explains their default: flags with an empty default, and `--storage-backend`,
+    /// which is `memory` under envtest only if the etcd stub cannot be used.
     pub fn envtest_default(&self) -> Option<&'static str> {
         let is_explained = self.default.is_empty() || self.name == "storage-backend";
         Persona::KubeApiserver.default(self.name).filter(|_| !is_explained)
@@ -120,7 +123,8 @@ pub fn accepted() -> impl Iterator<Item = (&'static str, Kind)> {
     lines.map(|(name, kind)| (name, Kind::named(kind)))
 }
 
-/// The defaults that differ for a temporary server: that of `apiserver run` or a `TestServer`.
+/// The default of a flag for a temporary server (`apiserver run` or a `TestServer`); `None` if it
+/// is the usual default.
 pub fn temporary_default(name: &str) -> Option<&'static str> {
     match name {
         "data-dir" => Some(""),

@@ -13,9 +13,10 @@ fn help() -> Arg {
 
 /// Replaces clap's own `-h`.
 pub fn with_help(parser: Command) -> Command {
-    let help = match parser.get_arguments().any(Arg::is_hide_short_help_set) {
-        true => help().help("Print this; --help lists all flags").long_help(ABOUT_HELP),
-        false => help(),
+    let help = if parser.get_arguments().any(Arg::is_hide_short_help_set) {
+        help().help("Print this; --help lists all flags").long_help(ABOUT_HELP)
+    } else {
+        help()
     };
     parser.disable_help_flag(true).arg(help)
 }

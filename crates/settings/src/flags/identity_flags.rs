@@ -1,4 +1,5 @@
-//! The flags about others who vouch for users, and about who decides, and what they mean.
+//! Defines and reads the flags of JWT issuers, bootstrap tokens, front proxies and the
+//! authorization configuration file.
 
 use std::path::PathBuf;
 
@@ -127,7 +128,7 @@ pub(super) static IDENTITY_FLAGS: &[Flag] = &[
     ),
 ];
 
-/// The flags that make an issuer.
+/// The flags that configure an OIDC issuer.
 const OIDC: [&str; 9] = [
     "oidc-issuer-url",
     "oidc-client-id",
@@ -174,7 +175,7 @@ fn oidc(reader: &mut Reader<'_>) -> OidcFlags {
         );
     }
 
-    // Quotes are part of a claim's name or value here, unlike in a list.
+    // `Reader::list` would remove quotes, but here they are part of a claim's name or value.
     let claims = reader.given("oidc-required-claim").into_iter().flat_map(|text| text.split(','));
     let claims = claims.map(str::trim).filter(|claim| !claim.is_empty()).collect();
     flags.required_claims = pairs(reader, "oidc-required-claim", claims);
@@ -189,14 +190,14 @@ fn oidc(reader: &mut Reader<'_>) -> OidcFlags {
     flags
 }
 
-/// Key sets in files, by issuer.
+/// Reads `--oidc-jwks-file`: pairs of an issuer and the file with its key set.
 pub(super) fn key_files(reader: &mut Reader<'_>) -> Vec<(String, PathBuf)> {
     let given = reader.given("oidc-jwks-file");
     let pairs = pairs(reader, "oidc-jwks-file", given);
     pairs.into_iter().map(|(issuer, path)| (issuer, PathBuf::from(path))).collect()
 }
 
-/// `name=value`; of several values for a name the last counts.
+/// Parses `name=value` pairs. If a name is repeated, its last value counts.
 fn pairs(reader: &mut Reader<'_>, flag: &str, given: Vec<&str>) -> Vec<(String, String)> {
     let mut pairs: Vec<(String, String)> = Vec::new();
     for text in given {
@@ -231,7 +232,7 @@ pub(super) fn front_proxy(reader: &mut Reader<'_>) -> Option<FrontProxyFlags> {
     Some(FrontProxyFlags { client_ca_file, proxy })
 }
 
-/// Flags that say what a file with an AuthorizationConfiguration says.
+/// The flags that `--authorization-config` replaces, and so cannot be combined with.
 const AUTHORIZATION_FLAGS: [&str; 5] = [
     "authorization-mode",
     "authorization-webhook-config-file",

@@ -1,4 +1,4 @@
-//! From flags to what they mean.
+//! Turns the parsed flags into settings.
 
 use std::net::{IpAddr, Ipv4Addr};
 use std::path::PathBuf;
@@ -29,14 +29,15 @@ use crate::config::{Config, FeatureGates, ManifestSource, Settings};
 /// The issuer of service account tokens if no flag names one.
 const ISSUER: &str = "https://kubernetes.default.svc";
 
-/// The most that `--goaway-chance` may be.
+/// The maximum of `--goaway-chance`.
 const GOAWAY_CHANCE_MAX: f64 = 0.02;
 
-/// Reads the flags.
+/// Builds the settings from the flags of all sources. Later sources override or add to earlier
+/// ones.
 ///
 /// # Errors
 ///
-/// Everything that is wrong, a line each.
+/// One message for each invalid flag or combination of flags.
 pub(super) fn interpret(sources: &[&ArgMatches], mode: Mode) -> Result<Settings, Vec<String>> {
     let mut reader = Reader::new(sources, mode);
     let mut config = config(&mut reader);
@@ -95,7 +96,7 @@ fn config(reader: &mut Reader<'_>) -> Config {
         goaway_chance: goaway_chance(reader),
         rehearsal: reader.boolean("enable-rehearsal"),
         profiling: reader.boolean("profiling"),
-        // kube-apiserver turns it off where everybody may do everything.
+        // Like kube-apiserver, disable anonymous requests with the AlwaysAllow authorizer.
         anonymous_auth: reader.boolean("anonymous-auth")
             && !modes.contains(&AuthorizationMode::AlwaysAllow),
         anonymous_auth_given: !reader.given("anonymous-auth").is_empty(),
@@ -144,7 +145,7 @@ fn config(reader: &mut Reader<'_>) -> Config {
 
 fn load(reader: &mut Reader<'_>) -> Vec<ManifestSource> {
     let paths = reader.given("load");
-    // Most likely a shell variable that is not set.
+    // An empty path most likely comes from an unset shell variable.
     if paths.contains(&"") {
         reader.wrong("load", "", "must name a file or directory");
     }
@@ -160,7 +161,8 @@ fn token_seconds_max(reader: &mut Reader<'_>) -> Option<i64> {
     Some(given.as_secs().cast_signed())
 }
 
-/// A test that starts the server by another's name expects nothing in its own folder.
+/// Returns the data directory. Under envtest it defaults to `--cert-dir`, because a test does not
+/// expect kube-apiserver to write into the working directory.
 fn data_dir(reader: &Reader<'_>) -> PathBuf {
     cert_dir_as_data_dir(reader).unwrap_or_else(|| PathBuf::from(reader.text("data-dir")))
 }
@@ -171,7 +173,8 @@ fn cert_dir_as_data_dir(reader: &Reader<'_>) -> Option<PathBuf> {
     })
 }
 
-/// kube-apiserver starts with a read-only `--cert-dir`, and writes no kubeconfig at all.
+/// Whether the server writes a kubeconfig. It does not write one into a read-only `--cert-dir`,
+/// because kube-apiserver, which writes no kubeconfig, starts with such a directory.
 fn writes_kubeconfig(reader: &Reader<'_>) -> bool {
     let is_read_only = cert_dir_as_data_dir(reader).is_some_and(|it| system::os::is_read_only(&it));
     reader.path("kubeconfig-out").is_some() || reader.writes_to("kubeconfig-out") && !is_read_only
@@ -193,7 +196,7 @@ fn secure_port(reader: &mut Reader<'_>) -> u16 {
     })
 }
 
-/// The networks of services, of which the first has the server's address.
+/// Reads the service CIDRs. The first one contains the address of the Service `kubernetes`.
 fn service_networks(reader: &mut Reader<'_>) -> Vec<Network> {
     const FLAG: &str = "service-cluster-ip-range";
     let mut networks = Vec::new();
@@ -239,9 +242,9 @@ fn tls(reader: &mut Reader<'_>) -> Option<(PathBuf, PathBuf)> {
 
 fn storage_backend(reader: &mut Reader<'_>) -> BackendKind {
     match reader.text("storage-backend") {
-        // Nothing is on this server's disk then.
+        // With etcd, this server stores nothing on its own disk.
         _ if etcd_flags::uses_etcd(reader) => BackendKind::Memory,
-        // kube-apiserver's, for which ours on disk stands in.
+        // These are kube-apiserver's values for its own backend, which sled replaces here.
         "etcd3" | "" => BackendKind::Sled,
         name => BackendKind::from_name(name).unwrap_or_else(|| {
             reader.wrong("storage-backend", name, "must be sled, memory or etcd");
@@ -265,7 +268,9 @@ fn feature_gates(reader: &mut Reader<'_>) -> FeatureGates {
 
 fn runtime_config(reader: &mut Reader<'_>) -> RuntimeConfig {
     let config = RuntimeConfig::parse(reader.list("runtime-config")).unwrap_or_else(|errors| {
-        errors.into_iter().for_each(|error| reader.refuse(error));
+        for error in errors {
+            reader.refuse(error);
+        }
         RuntimeConfig::default()
     });
     let of_beta = reader.boolean("emulation-forward-compatible");
@@ -299,7 +304,9 @@ fn admission_plugins(reader: &mut Reader<'_>) -> AdmissionPlugins {
         Err(vec![why.to_owned()])
     };
     parsed.unwrap_or_else(|errors| {
-        errors.into_iter().for_each(|error| reader.refuse(error));
+        for error in errors {
+            reader.refuse(error);
+        }
         AdmissionPlugins::default()
     })
 }
@@ -318,7 +325,9 @@ fn simulation(reader: &mut Reader<'_>) -> (u32, SimulationOptions) {
         // The name is also the value of the label kubernetes.io/hostname.
         let mut faults = validation::format::dns_subdomain(name, validation::format::Unit::Bytes);
         faults.extend(validation::format::label_value(name));
-        faults.extend(names[..index].contains(name).then(|| "it is given twice".to_owned()));
+        if names[..index].contains(name) {
+            faults.push("it is given twice".to_owned());
+        }
         if let Some(why) = faults.first() {
             reader.wrong("simulate-node-names", name, why);
         }
@@ -347,18 +356,22 @@ fn simulation(reader: &mut Reader<'_>) -> (u32, SimulationOptions) {
 fn controllers(reader: &mut Reader<'_>, bare: bool) -> Controllers {
     let (nodes, options) = simulation(reader);
     let parsed = match nodes {
-        // Leaving one out of none is none.
+        // `--controllers=""` means no controllers. An empty list would select the default ones, so
+        // pass a list that only excludes a controller.
         0 if reader.given("controllers") == [""] => Controllers::parse(&["-namespace"], bare),
         0 => Controllers::parse(&reader.list("controllers"), bare),
         nodes if nodes > simulation::NODES_MAX => {
             Err(vec![format!("--simulate-nodes must be at most {}", simulation::NODES_MAX)])
         }
-        // The default under envtest, which is no controller, would leave claims and namespaces undeletable.
+        // Ignore the default of `--controllers`. Under envtest it runs no controller, so PVCs and
+        // namespaces could not be deleted.
         nodes if reader.given("controllers").is_empty() => Controllers::simulating(nodes, &[]),
         nodes => Controllers::simulating(nodes, &reader.list("controllers")),
     };
     parsed.map(|controllers| options.apply_to(controllers)).unwrap_or_else(|errors| {
-        errors.into_iter().for_each(|error| reader.refuse(error));
+        for error in errors {
+            reader.refuse(error);
+        }
         Controllers::usual(bare)
     })
 }

@@ -49,13 +49,14 @@ pub(super) static KUBELET_FLAGS: &[Flag] = &[
     ),
 ];
 
-/// The flags that were given without the one that enables them.
+/// The `--kubelet-*` flags that were given without `--kubelet-client-certificate`.
 pub(super) fn without_effect(reader: &Reader<'_>) -> impl Iterator<Item = &'static str> {
     let names = KUBELET_FLAGS.iter().map(|flag| flag.name);
     names.filter(move |name| reader.path(SWITCH).is_none() && reader.asks_for_something(name))
 }
 
-/// Released versions took any number and duration, so one that is out of range ends no start.
+/// Reads the `--kubelet-*` flags. A port or timeout that is out of range does not fail startup,
+/// because released versions accept any number and duration.
 pub(super) fn kubelet(reader: &mut Reader<'_>) -> Option<KubeletFlags> {
     let port = reader.integer("kubelet-port");
     let text = reader.text("kubelet-timeout");

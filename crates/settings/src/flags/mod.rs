@@ -1,6 +1,6 @@
 //! The server's flags, with kube-apiserver's names.
 //!
-//! `table` joins the tables of flags into the parser and `--help`. `interpret` turns the given flags
+//! `table` builds the parser and `--help` from the flag tables. `interpret` turns the given flags
 //! into settings, and reports all errors at once.
 
 mod audit_flags;
@@ -39,13 +39,13 @@ pub use self::table::{arguments, is_flag, one_value_each, ours, restricts, summa
 pub use self::unknown::{describe_error, equivalent_flag};
 use crate::config::Settings;
 
-/// The parser of the server's flags alone.
+/// Builds a parser for the server's flags, without subcommands, `--help` or `--version`.
 pub fn parser() -> Command {
     let parser = Command::new("apiserver").disable_help_flag(true).disable_version_flag(true);
     parser.args(arguments(|_| None))
 }
 
-/// Reads the flags of a temporary server; the error has a message for each that is wrong.
+/// Reads the flags of a temporary server. The error has one message for each invalid flag.
 pub fn parse_temporary(flags: Vec<OsString>) -> Result<Settings, Vec<String>> {
     let flags = canonical(flags);
     let matches = parser().no_binary_name(true).try_get_matches_from(flags);
@@ -55,14 +55,15 @@ pub fn parse_temporary(flags: Vec<OsString>) -> Result<Settings, Vec<String>> {
     )
 }
 
-/// Reads the flags of a temporary server that has only `added`, a value of `APISERVER_FLAGS`.
+/// Reads `added`, a value of `APISERVER_FLAGS`, as the only flags of a temporary server.
 pub fn parse_added(added: &OsStr) -> Result<Settings, Vec<String>> {
     let none = parser().no_binary_name(true).try_get_matches_from::<_, OsString>([]);
     let none = none.map_err(|error| vec![describe_error(&error)])?;
     variable::interpret(&none, Some(added), Mode::Temporary)
 }
 
-/// Reads the flags of a cluster's server, and `added`, the value of `APISERVER_FLAGS`.
+/// Reads the flags of a server that `cluster create` or `kind` starts, followed by `added`, the
+/// value of `APISERVER_FLAGS`.
 pub fn parse_cluster(flags: &[OsString], added: &OsStr) -> Result<Settings, Vec<String>> {
     let names_nodes = variable::sets("simulate-node-names")
         || flags.iter().any(|it| it.as_encoded_bytes().starts_with(b"--simulate-node-names="));
@@ -71,7 +72,8 @@ pub fn parse_cluster(flags: &[OsString], added: &OsStr) -> Result<Settings, Vec<
     let matches = parser.try_get_matches_from(one_node.iter().chain(flags));
     let matches = matches.map_err(|error| vec![describe_error(&error)])?;
     let settings = variable::interpret(&matches, Some(added), Mode::Temporary)?;
-    // A cluster may be forgotten for days, and should write nothing meanwhile.
+    // A cluster may be left running for days, and should write nothing while it is idle. So renew
+    // the identity Lease only with `--simulate-heartbeats`.
     let renews_identity = controllers::internal::has_heartbeats(&settings.config.controllers);
     Ok(Settings { renews_identity, ..settings })
 }

@@ -28,14 +28,15 @@ impl Persona {
         found.map_or(Self::Own, |(_, persona)| persona)
     }
 
-    /// The default of a flag, where it differs from the usual one.
+    /// The default of a flag for this persona; `None` if it is the usual default.
     #[must_use]
     pub fn default(self, flag: &str) -> Option<&'static str> {
         match (self, flag) {
             (Self::KubeApiserver, "storage-backend") => Some("memory"),
             (Self::KubeApiserver, "pod-deletion-pause") => Some("10ms"),
             (Self::KubeApiserver, "write-response-pause") => Some("1ms"),
-            // A bare kube-apiserver has no controllers, and tests do that work themselves.
+            // kube-apiserver runs no controllers, and tests do their work themselves. A list that
+            // only excludes a controller enables none.
             (Self::KubeApiserver, "controllers") => Some("-namespace-controller"),
             _ => None,
         }

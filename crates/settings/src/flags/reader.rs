@@ -1,4 +1,4 @@
-//! Reads single flags, and collects what is wrong with them.
+//! Reads the values of single flags, and collects their errors.
 
 use std::net::IpAddr;
 use std::path::PathBuf;
@@ -15,20 +15,21 @@ use super::{cluster_mode, table, values};
 /// How a server was started, which decides the defaults of some flags.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Mode {
-    /// As a program, under one of its names.
+    /// As an executable, with the persona that its name selects.
     Program(Persona),
-    /// By `apiserver run` or as a `TestServer`: it writes only the files that flags name.
+    /// By `apiserver run` or as a `TestServer`. The server writes only the files that flags name.
     Temporary,
-    /// As the API server of a real cluster: it generates nothing, and writes only to etcd and logs.
+    /// As the API server of a real cluster. The server generates no credentials, and writes only to
+    /// etcd and logs.
     Cluster,
 }
 
-/// The flags as they were given. What is wrong is noted and read as something harmless, so that
-/// everything is said at once.
+/// Reads typed values from the parsed flags. An invalid value is recorded in `errors` and read as a
+/// harmless one, so that all errors can be reported at once.
 pub(super) struct Reader<'a> {
-    /// The command line, and what applies after it.
+    /// The parsed command line and environment variables, in the order in which they apply.
     sources: &'a [&'a ArgMatches],
-    /// If set, every other flag reads as the default in its row.
+    /// If set, only this flag is read. Every other flag has the default from its flag table.
     only: Option<&'static str>,
     pub(super) mode: Mode,
     pub(super) errors: Vec<String>,
@@ -43,7 +44,7 @@ impl<'a> Reader<'a> {
         Self::new(&[], Mode::Program(Persona::Own))
     }
 
-    /// A reader that sees this flag alone, and keeps its errors to itself.
+    /// Returns a reader that reads only this flag. Its errors are not added to this reader's.
     pub(super) fn only(&self, name: &'static str) -> Self {
         Self { only: Some(name), ..Self::new(self.sources, self.mode) }
     }
@@ -52,7 +53,7 @@ impl<'a> Reader<'a> {
         self.only.is_none_or(|only| only == name)
     }
 
-    /// Whether a flag was given, or has another default in this mode.
+    /// Whether a flag was given, or has a special default in this mode.
     pub(super) fn is_set(&self, name: &str) -> bool {
         !self.given(name).is_empty() || self.default_of_mode(name).is_some()
     }
@@ -82,7 +83,7 @@ impl<'a> Reader<'a> {
             _ if !self.sees(name) => None,
             Mode::Program(persona) => persona.default(name),
             Mode::Cluster => cluster_mode::default(name),
-            // Whoever names a data directory expects the objects there.
+            // A user who passes `--data-dir` expects the objects to be stored there, not in memory.
             Mode::Temporary if name == "storage-backend" && self.path("data-dir").is_some() => None,
             Mode::Temporary => flag::temporary_default(name),
         }
@@ -101,7 +102,8 @@ impl<'a> Reader<'a> {
         self.optional(name).map(PathBuf::from)
     }
 
-    /// Whether the server may write where this flag, or else `--data-dir`, says.
+    /// Whether the server may write the files that this flag is for. A temporary server may do so
+    /// only if this flag or `--data-dir` is given.
     pub(super) fn writes_to(&self, name: &str) -> bool {
         match self.mode {
             Mode::Program(_) => true,
@@ -110,13 +112,15 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Every value of every occurrence, split at commas.
+    /// The items of a list flag: every occurrence, or else the default, split at commas. Items are
+    /// trimmed, and empty items are dropped.
     pub(super) fn list(&self, name: &str) -> Vec<&'a str> {
         let items = self.exact_list(name).into_iter().map(str::trim);
         items.filter(|item| !item.is_empty()).collect()
     }
 
-    /// A list whose items keep their spaces, as in kube-apiserver, for names that let someone in.
+    /// Like `list`, but items are not trimmed, as in kube-apiserver. It is for names that grant
+    /// access, such as audiences.
     pub(super) fn exact_list(&self, name: &str) -> Vec<&'a str> {
         let given = self.given(name);
         let given = if given.is_empty() { vec![self.default(name)] } else { given };
@@ -124,20 +128,20 @@ impl<'a> Reader<'a> {
         items.filter(|item| !item.is_empty()).collect()
     }
 
-    /// The value of every occurrence.
+    /// The non-empty value of every occurrence, not split at commas.
     pub(super) fn array(&self, name: &str) -> Vec<String> {
         let given = self.given(name).into_iter().filter(|value| !value.is_empty());
         given.map(str::to_owned).collect()
     }
 
-    /// Notes that a value is not one of its flag.
+    /// Records an "invalid argument" error for a flag's value, in kube-apiserver's format.
     pub(super) fn wrong(&mut self, name: &str, value: &str, why: &str) {
         let flag = if name == "v" { "-v, --v".to_owned() } else { format!("--{name}") };
         self.errors
             .push(format!("invalid argument {} for \"{flag}\" flag: {why}", go_quote(value)));
     }
 
-    /// Notes a value that is one of its flag but out of bounds.
+    /// Records an error with exactly this message, such as for a value that is out of range.
     pub(super) fn refuse(&mut self, why: impl Into<String>) {
         self.errors.push(why.into());
     }
@@ -159,12 +163,12 @@ impl<'a> Reader<'a> {
         self.parsed(name, values::float).unwrap_or_default()
     }
 
-    /// An address; none if the flag is empty.
+    /// Reads an IP address; `None` if the flag is empty or invalid.
     pub(super) fn address(&mut self, name: &str) -> Option<IpAddr> {
         if self.text(name).is_empty() { None } else { self.parsed(name, values::address) }
     }
 
-    /// An integer from 0 on.
+    /// Reads a non-negative integer.
     pub(super) fn count<N: TryFrom<i64> + Default>(&mut self, name: &str) -> N {
         let number = self.integer(name);
         if number < 0 {
@@ -177,7 +181,7 @@ impl<'a> Reader<'a> {
         })
     }
 
-    /// A duration from 0 on.
+    /// Reads a non-negative duration.
     pub(super) fn duration(&mut self, name: &str) -> Duration {
         let Some(parsed) = self.parsed(name, parse_duration) else { return Duration::ZERO };
         if parsed.negative {
@@ -186,7 +190,8 @@ impl<'a> Reader<'a> {
         parsed.length
     }
 
-    /// The flags without effect that ask for something. Their values have to be values all the same.
+    /// Returns the flags that are accepted without effect and were given a meaningful value. Their
+    /// values are validated even though they are not used.
     pub(super) fn without_effect(&mut self) -> Vec<&'static str> {
         let given = flag::accepted().filter(|(name, _)| !self.given(name).is_empty());
         let given: Vec<_> = given.collect();
@@ -200,7 +205,8 @@ impl<'a> Reader<'a> {
             .collect()
     }
 
-    /// Whether a flag was given with another value than an empty one, or 0 for a node port.
+    /// Whether a flag was given a meaningful value. An empty value is not meaningful, and neither
+    /// is 0 for `--kubernetes-service-node-port`.
     pub(super) fn asks_for_something(&self, name: &str) -> bool {
         let is_nothing = |value: &&str| {
             value.is_empty()

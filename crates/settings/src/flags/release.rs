@@ -1,4 +1,5 @@
-//! The file in an assets directory that names the release to serve, because envtest passes no such flag.
+//! The file in an envtest assets directory that names the Kubernetes release to serve. It is needed
+//! because envtest does not pass `--emulated-version`.
 
 use std::ffi::OsString;
 use std::path::Path;
@@ -11,7 +12,8 @@ use system::exit::Exit;
 pub const FILE: &str = "emulated-version";
 const FLAG: &str = "--emulated-version";
 
-/// Writes the file, or removes that of an earlier call if no release is named.
+/// Writes the release to the file, or removes the file if `release` is `None`. Fails if an existing
+/// file holds anything other than a Kubernetes version.
 pub fn write(file: &Path, release: Option<Release>) -> io::Result<()> {
     if file.is_file() && !is_replaceable(&api::text::read(file)?) {
         let why =
@@ -23,19 +25,20 @@ pub fn write(file: &Path, release: Option<Release>) -> io::Result<()> {
         return if file.exists() { fs::remove_file(file) } else { Ok(()) };
     };
 
-    // A server that starts meanwhile must not read an empty file.
+    // Write to a temporary file and rename it, so that a starting server never reads an empty file.
     let draft = file.with_extension(format!("{}.draft", std::process::id()));
     fs::write(&draft, format!("{release}\n"))?;
     fs::rename(draft, file)
 }
 
-/// Another version of this program may have written a release that this one does not serve.
+/// Whether the text is empty or a Kubernetes version. An unsupported version counts too, because
+/// another version of this program may have written it.
 fn is_replaceable(text: &str) -> bool {
     text.trim().is_empty()
         || matches!(Release::containing(text), Ok(_) | Err(FlagError::UnsupportedVersion(_)))
 }
 
-/// The release that the file beside the program names, if there is one.
+/// Reads the release from the file in the executable's directory; `None` if there is no such file.
 pub fn beside(program: Option<&OsString>) -> Result<Option<Release>, Exit> {
     let program = program.map(Path::new).and_then(|program| match program.components().count() {
         0 | 1 => system::shell::on_path(program),
@@ -50,7 +53,8 @@ pub fn beside(program: Option<&OsString>) -> Result<Option<Release>, Exit> {
     Release::containing(&text).map(Some).map_err(|error| failed(&error))
 }
 
-/// Adds the release of the file beside the program to a command line that names none.
+/// Adds `--emulated-version` from the file in the executable's directory, unless the command line
+/// already has that flag.
 pub fn add_flag(arguments: &mut Vec<OsString>) -> Result<(), Exit> {
     let is_flag = |argument: &OsString| argument.to_string_lossy().split('=').next() == Some(FLAG);
     if !arguments.iter().any(is_flag)

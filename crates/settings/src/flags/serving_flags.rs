@@ -1,4 +1,4 @@
-//! The flags about connections: how many, and how they are encrypted.
+//! Defines and reads the flags of connection limits and TLS.
 
 use super::flag::{Flag, Kind, SERVING, flag};
 use super::reader::Reader;

@@ -1,4 +1,4 @@
-//! The flags about how the server ends and what it says, and what they mean.
+//! Defines and reads the flags of graceful shutdown and the log format.
 
 use super::flag::{Flag, GENERIC, Kind, OUTPUT, flag};
 use super::reader::Reader;

@@ -1,4 +1,5 @@
-//! The other spellings of flags that kube-apiserver takes, rewritten to those that the parser knows.
+//! Rewrites the alternative flag spellings that kube-apiserver accepts, such as underscores and
+//! deprecated names, to the spellings that the parser knows.
 
 use std::ffi::OsString;
 
@@ -11,7 +12,8 @@ use super::table;
 pub const FORMER_NAMES: [(&str, &str); 1] =
     [("audit-webhook-batch-initial-backoff", "audit-webhook-initial-backoff")];
 
-/// Rewrites the flags before `--`, but no argument that is a flag's value.
+/// Rewrites each flag to its canonical spelling. The values of flags and the arguments after `--`
+/// are left unchanged.
 pub fn canonical(arguments: Vec<OsString>) -> Vec<OsString> {
     let mut rest = arguments.into_iter();
     let mut canonical = Vec::new();
@@ -31,7 +33,8 @@ pub fn canonical(arguments: Vec<OsString>) -> Vec<OsString> {
     canonical
 }
 
-/// `None` for a flag that asks for nothing.
+/// Rewrites one flag, given without its dashes. Returns `None` for `--help=false` and
+/// `--version=false`, which are dropped.
 fn rewritten(flag: &str) -> Option<String> {
     let (written, value) = flag.split_at(flag.find('=').unwrap_or(flag.len()));
     match (written, value.strip_prefix('=').map(parse_bool)) {

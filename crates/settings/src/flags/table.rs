@@ -14,7 +14,8 @@ use super::kubelet_flags::KUBELET_FLAGS;
 use super::serving_flags::SERVING_FLAGS;
 use super::shutdown_flags::SHUTDOWN_FLAGS;
 
-/// An empty default is derived from other flags, or means that the feature is off.
+/// The general flags. An empty default means that the value is derived from other flags, or that
+/// the feature is off.
 static FLAGS: &[Flag] = &[
     flag(
         STORAGE,
@@ -453,7 +454,8 @@ pub fn arguments(other_default: fn(&str) -> Option<&'static str>) -> impl Iterat
     ours.chain(accepted().map(|(name, kind)| argument(name, kind).help_heading(ACCEPTED)))
 }
 
-/// The common flags for `-h`. clap would give each of them the heading of its topic.
+/// Formats the list of common flags for `-h`. It is built by hand, because clap would put each flag
+/// under the heading of its section.
 pub fn summary(other_default: fn(&str) -> Option<&'static str>) -> String {
     let lines = ours().filter_map(|flag| {
         let text = with_default(flag.summary?, other_default(flag.name).unwrap_or(flag.default));
@@ -488,8 +490,8 @@ pub(super) fn default(name: &str) -> &'static str {
     ours().find(|flag| flag.name == name).map_or("", |flag| flag.default)
 }
 
-/// The given flags, each with one value that means as much as all of its values. The error names a
-/// flag that has no such value.
+/// Returns each given flag with a single value that is equivalent to all its occurrences. The error
+/// is the name of a repeated array flag, whose values cannot be joined.
 pub fn one_value_each(matches: &ArgMatches) -> Result<Vec<(String, String)>, String> {
     let given = matches.ids().filter_map(|id| Some((id.as_str(), kind(id.as_str())?)));
     let joined = given.map(|(name, kind)| {
@@ -509,7 +511,8 @@ pub fn is_flag(name: &str) -> bool {
     kind(name).is_some()
 }
 
-/// Whether the flag restricts or records, and so must not be ignored.
+/// Whether the flag restricts or records something that `Config` cannot hold, and so must not be
+/// ignored.
 pub fn restricts(name: &str) -> bool {
     ours().any(|row| row.name == name && row.restricts)
 }

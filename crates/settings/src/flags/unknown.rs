@@ -1,4 +1,5 @@
-//! The error for an unknown flag that other servers have. clap suggests only similar spellings.
+//! Suggests this server's equivalent for an unknown flag that other servers have, such as `--port`.
+//! clap suggests only flags with a similar spelling.
 
 use clap::error::{ContextKind, ErrorKind};
 

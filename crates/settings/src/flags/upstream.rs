@@ -1,17 +1,18 @@
-//! Tells kube-apiserver's flags from those that only this server has.
+//! Distinguishes kube-apiserver's flags from the flags that only this server has.
 
 use super::flag;
 use super::spelling::FORMER_NAMES;
 
-/// The flags that kube-apiserver 1.33 and 1.34 log at `-v=1`, which includes the hidden ones: name,
-/// type and default.
+/// The name, type and default of each flag that kube-apiserver 1.33 and 1.34 log at `-v=1`. That
+/// includes their hidden flags.
 pub const UPSTREAM_FLAGS: &str = include_str!("upstream-flags.txt");
 
-/// The present name of a flag of kube-apiserver, in any spelling that it takes.
+/// Returns the current name of a kube-apiserver flag, given any spelling that kube-apiserver
+/// accepts. Returns `None` if kube-apiserver has no such flag.
 pub fn name(written: &str) -> Option<&'static str> {
     let written = written.replace('_', "-");
     let name = FORMER_NAMES.iter().find(|it| it.0 == written).map_or(&*written, |it| it.1);
     let logged = UPSTREAM_FLAGS.lines().filter_map(|line| line.split(' ').next());
-    // Those of later releases are all without effect.
+    // The flags that later releases added have no effect here, so `accepted` lists them.
     logged.chain(flag::accepted().map(|(name, _)| name)).find(|known| *known == name)
 }

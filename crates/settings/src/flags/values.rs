@@ -1,12 +1,12 @@
-//! Values of flags: what kube-apiserver's flag library takes, and what it says of the rest.
+//! Parses flag values, with the syntax and error messages of kube-apiserver's flag library.
 
 use std::net::IpAddr;
 
 use api::strconv::parse_int;
 use validation::text::go_quote;
 
-/// An integer in Go's syntax: `0x10`, `0o20`, `0b1`, `1_000`. But `020` is decimal, not octal,
-/// because it is in released versions.
+/// Parses an integer in Go's syntax: `0x10`, `0o20`, `0b1`, `1_000`. Unlike in Go, `020` is decimal
+/// and not octal, because released versions of this server read it that way.
 pub(super) fn integer(text: &str) -> Result<i64, String> {
     let unsigned = text.strip_prefix(['+', '-']).unwrap_or(text).to_ascii_lowercase();
     let (digits, radix) = [("0x", 16), ("0o", 8), ("0b", 2)]
@@ -20,15 +20,16 @@ pub(super) fn integer(text: &str) -> Result<i64, String> {
     number.filter(|_| digits.split('_').all(is_digits)).map_or_else(|| parse_int(text), Ok)
 }
 
-/// Whether Go reads an integer as another number than [`integer`] does, or rejects it.
+/// Whether a leading zero makes Go reject an integer, or read another value than [`integer`] does.
 pub(super) fn looks_octal(text: &str) -> bool {
     let unsigned = text.trim_start_matches(['+', '-']).replace('_', "");
     unsigned.starts_with('0') && unsigned.parse::<u64>().is_ok_and(|number| number > 7)
 }
 
-/// The items of a list. One in double quotes may contain commas.
+/// Splits a list at commas. An item in double quotes may contain commas, and loses its quotes.
 ///
-/// `""` keeps its quotes. Blank items are dropped later, and an empty list may allow everything.
+/// A blank quoted item such as `""` keeps its quotes. Without them it would be dropped later, and
+/// the resulting empty list might allow everything.
 pub(super) fn items(text: &str) -> impl Iterator<Item = &str> {
     let mut rest = Some(text);
     std::iter::from_fn(move || {

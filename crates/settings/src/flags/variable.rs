@@ -1,5 +1,8 @@
-//! `APISERVER_FLAGS`: flags for a server whose command line a test framework writes.
-//! `APISERVER_DEFAULT_FLAGS`: other defaults for the plain server, which the container image sets.
+//! Reads flags from environment variables.
+//!
+//! - `APISERVER_FLAGS` adds flags to a server whose command line a test framework writes.
+//! - `APISERVER_DEFAULT_FLAGS` changes the defaults of the ordinary `apiserver`. The container
+//!   image sets it.
 
 use std::ffi::OsStr;
 
@@ -15,10 +18,12 @@ pub const NAME: &str = "APISERVER_FLAGS";
 /// The variable whose flags the command line overrides.
 pub const DEFAULTS: &str = "APISERVER_DEFAULT_FLAGS";
 
-/// If these changed, envtest would wait for a server at the old place until it times out.
+/// The flags that `APISERVER_FLAGS` must not override. envtest would look for the server at the
+/// port or directory that it passed, until it times out.
 const OF_ENVTEST: [&str; 2] = ["secure-port", "cert-dir"];
 
-/// Reads the flags of the command line and then, for a test's server, those of the variable.
+/// Reads the flags of the command line, and then those of `APISERVER_FLAGS`. The ordinary
+/// `apiserver` ignores the variable.
 pub fn interpret(
     command_line: &ArgMatches,
     variable: Option<&OsStr>,
@@ -39,7 +44,8 @@ pub fn interpret(
         .map_err(|errors| blame(NAME, errors, command_line, mode))
 }
 
-/// Reads `defaults`, the value of [`DEFAULTS`], and then the plain server's command line.
+/// Reads `defaults`, the value of [`DEFAULTS`], and then the command line of the ordinary
+/// `apiserver`.
 pub fn interpret_over(
     defaults: &OsStr,
     command_line: &ArgMatches,
@@ -53,31 +59,33 @@ pub fn interpret_over(
         .map_err(|errors| blame(DEFAULTS, errors, command_line, mode))
 }
 
-/// Names the variable in each error that the command line alone does not have. Whoever has
-/// forgotten the variable would look for the flag in vain.
+/// Prefixes the variable's name to each error that the command line alone does not cause. Otherwise
+/// a user who has forgotten the variable would search the command line for the flag.
 fn blame(name: &str, errors: Vec<String>, command_line: &ArgMatches, mode: Mode) -> Vec<String> {
     let own = interpret::interpret(&[command_line], mode).err().unwrap_or_default();
     let blame = |error| if own.contains(&error) { error } else { format!("{name}: {error}") };
     errors.into_iter().map(blame).collect()
 }
 
-/// Whether this process's variable has a flag.
+/// Whether `APISERVER_FLAGS` sets a flag in this process's environment.
 pub fn sets(flag: &str) -> bool {
     values(flag).is_some()
 }
 
-/// The values of a flag in this process's variable.
+/// The values that `APISERVER_FLAGS` gives a flag in this process's environment.
 pub fn values(flag: &str) -> Option<Vec<String>> {
     let added = parse(&std::env::var_os(NAME)?).ok()?;
     Some(added.try_get_many::<String>(flag).ok()??.cloned().collect())
 }
 
-/// The flags that `stale-check` has put into this process's variable; none outside that command.
+/// The flags that `stale-check` has added to `APISERVER_FLAGS`; empty if this process does not run
+/// under that command.
 pub fn of_stale_check() -> Vec<String> {
     let given = |flag| values(flag).into_iter().flatten().map(move |it| format!("--{flag}={it}"));
-    match sets("record-writes") {
-        true => given("record-writes").chain(given("watch-lag")).collect(),
-        false => Vec::new(),
+    if sets("record-writes") {
+        given("record-writes").chain(given("watch-lag")).collect()
+    } else {
+        Vec::new()
     }
 }
 

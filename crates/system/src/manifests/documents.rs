@@ -1,4 +1,4 @@
-//! From a file to its documents: YAML between `---`, or JSON values one after another.
+//! Splits a file into documents: YAML separated by `---`, or a sequence of JSON values.
 
 use std::borrow::Cow;
 
@@ -10,29 +10,29 @@ use codec::yaml::{self, Outline};
 /// A file's text.
 pub struct Text<'b> {
     text: Cow<'b, str>,
-    /// Bytes were no text. In a comment that does no harm.
+    /// Set if some bytes could not be decoded. That is harmless if they are only in comments.
     encoding_error: Option<EncodingError>,
 }
 
 /// A document of a file.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Document<'t> {
-    /// The line where it starts, from 1.
+    /// The line of the file where the document starts, counted from 1.
     pub line: usize,
-    /// Its text from that line on.
+    /// The document's text, starting at that line.
     pub source: &'t str,
-    /// What it says, or why it cannot be read.
+    /// The parsed document, or its parse error.
     pub content: Result<Tree, Remark>,
-    /// The keys that stand twice in YAML. In JSON they are still in the tree.
+    /// The duplicate keys of a YAML document. For JSON, duplicate keys stay in the tree instead.
     pub repeated_keys: Vec<Remark>,
 }
 
-/// Something that is wrong on a line of the file.
+/// An error message with its line in the file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Remark {
-    /// From 1.
+    /// The line number, counted from 1.
     pub line: usize,
-    /// What is wrong there.
+    /// The error message.
     pub message: String,
 }
 
@@ -41,7 +41,8 @@ impl<'t> Document<'t> {
         Self { line, source, content, repeated_keys: Vec::new() }
     }
 
-    /// A function for the lines of its fields, counted from its own. It parses the text again.
+    /// Returns a function that finds the line of each field, relative to the document's first line.
+    /// The function parses the text again.
     pub fn outline(&self) -> impl FnOnce() -> Option<Outline> + use<'t> {
         let source = self.source;
         move || Outline::of(source)
@@ -56,25 +57,26 @@ impl<'b> Text<'b> {
             Err(error) => (text::decode_lossy(bytes), Some(error)),
         };
         let mut text = text::with_line_feeds(text);
-        // kubectl ends the last line too, so a block scalar there has its line break.
+        // Like kubectl, add a final newline, so that a block scalar at the end keeps its newline.
         if !text.ends_with('\n') {
             text.to_mut().push('\n');
         }
         Self { text, encoding_error }
     }
 
-    /// Whether the word occurs anywhere.
+    /// Whether the file's text contains `word`.
     pub fn contains(&self, word: &str) -> bool {
         self.text.contains(word)
     }
 
-    /// The documents. Empty ones are left out, and so is `null`, which a template renders when it
-    /// is switched off.
+    /// Parses the documents. Empty documents are skipped, and so is `null`, which a disabled
+    /// template renders.
     pub fn documents(&self) -> impl Iterator<Item = Document<'_>> {
         self.documents_with(None)
     }
 
-    /// The same without parsing those that lack a word, if one is given.
+    /// Like `documents`, but if `word` is given, skips the documents that do not contain it without
+    /// parsing them.
     pub fn documents_with(&self, word: Option<&str>) -> impl Iterator<Item = Document<'_>> {
         let documents = chunks(&self.text).into_iter().flat_map(move |chunk| match chunk {
             Ok((_, chunk)) if word.is_some_and(|word| !chunk.contains(word)) => Vec::new(),
@@ -84,7 +86,8 @@ impl<'b> Text<'b> {
         documents.filter(|it| it.content != Ok(Tree::Null)).map(|it| self.with_values_intact(it))
     }
 
-    /// kubectl would put U+FFFD into a value where a byte is no text.
+    /// Turns a document into an error if a key or value has bytes that could not be decoded.
+    /// kubectl would silently replace them with U+FFFD.
     fn with_values_intact<'t>(&self, mut document: Document<'t>) -> Document<'t> {
         if let Some(error) = &self.encoding_error
             && let Some(at) = document.source.find(char::REPLACEMENT_CHARACTER)
@@ -114,8 +117,9 @@ fn newlines(text: &str) -> usize {
     text.bytes().filter(|byte| *byte == b'\n').count()
 }
 
-/// The texts between separators, with the numbers of their first lines. As for kubectl, every line
-/// that begins with `---` is one, and only a comment may follow on it.
+/// Splits the text at document separators, and returns each chunk with the number of its first
+/// line. As in kubectl, every line that begins with `---` is a separator, and only a comment may
+/// follow on that line.
 fn chunks(text: &str) -> Vec<Result<(usize, &str), Remark>> {
     let mut chunks = Vec::new();
     let mut start = 0;
@@ -128,7 +132,8 @@ fn chunks(text: &str) -> Vec<Result<(usize, &str), Remark>> {
                 let message = format!("invalid Yaml document separator: {rest}");
                 chunks.push(Err(Remark { line: number, message }));
             }
-            (start, start_line) = (at + line.len(), number + 1);
+            start = at + line.len();
+            start_line = number + 1;
         }
         at += line.len();
     }
@@ -136,9 +141,9 @@ fn chunks(text: &str) -> Vec<Result<(usize, &str), Remark>> {
     chunks
 }
 
-/// The documents of a chunk: one, or several of JSON.
+/// Parses a chunk, which holds one YAML document or a sequence of JSON values.
 fn documents(first_line: usize, chunk: &str) -> Vec<Document<'_>> {
-    // Files that were joined keep their byte order marks.
+    // In concatenated files, a byte order mark can appear at the start of any chunk.
     let chunk = chunk.trim_start_matches('\u{feff}');
 
     let is_blank = |line: &&str| matches!(line.trim_start().chars().next(), None | Some('#'));
@@ -171,7 +176,8 @@ fn yaml_document(line: usize, source: &str) -> Document<'_> {
             }
         }
         Err(error) => {
-            // What is never closed shows behind the last line.
+            // An unclosed bracket or quote is reported after the last line, so limit the line
+            // number to the document.
             let within = error.line.min(newlines(source.trim_end()));
             let message = codec::internal::describe_yaml_error(&error, source, line);
             let remark = Remark { line: line + within, message };
@@ -180,7 +186,8 @@ fn yaml_document(line: usize, source: &str) -> Document<'_> {
     }
 }
 
-/// JSON values one after another; `None` if the first is none, for then it may be YAML.
+/// Parses a sequence of JSON values. Returns `None` if the text may be YAML instead, as when the
+/// first value is not valid JSON.
 fn json_documents(first_line: usize, text: &str) -> Option<Vec<Document<'_>>> {
     let mut documents = Vec::new();
     let mut values = serde_json::Deserializer::from_str(text).into_iter::<Tree>();
@@ -197,7 +204,7 @@ fn json_documents(first_line: usize, text: &str) -> Option<Vec<Document<'_>>> {
             Some(Ok(tree)) => {
                 documents.push(Document::new(line, &text[start..values.byte_offset()], Ok(tree)));
             }
-            // One value with a comment behind it is YAML.
+            // A single value that is followed by a comment is valid YAML.
             Some(Err(_)) if documents.len() <= 1 && !text[start..].starts_with('{') => return None,
             Some(Err(_)) if documents.is_empty() => return None,
             Some(Err(error)) => {

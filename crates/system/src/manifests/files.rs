@@ -1,20 +1,21 @@
-//! From paths to the contents of files.
+//! Finds and reads the manifest files at a path.
 
 use std::fs::File;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
-/// What standard input is called.
+/// The path that stands for standard input.
 pub const STDIN: &str = "-";
 
 const EXTENSIONS: [&str; 3] = ["yaml", "yml", "json"];
 
-/// The largest manifest file.
+/// The maximum size of a manifest file.
 const BYTES_MAX: u64 = 256 << 20;
 
-/// The path itself, or the manifests of a directory by name; a directory may have none.
+/// Returns the manifest files of a directory, sorted by name, or else the path itself. The list can
+/// be empty.
 ///
-/// Links to directories are not followed, as by kubectl, so no loop is possible.
+/// As in kubectl, symbolic links to directories are not followed, so no loop is possible.
 pub fn list(
     path: &Path,
     recursive: bool,
@@ -31,7 +32,9 @@ pub fn list(
     let mut files = Vec::new();
     for entry in entries.into_iter().filter(|entry| !is_hidden(entry) && !is_excluded(entry)) {
         if !entry.is_dir() {
-            files.extend(has_extension(&entry).then_some(entry));
+            if has_extension(&entry) {
+                files.push(entry);
+            }
         } else if recursive && !entry.is_symlink() {
             let named =
                 |why: io::Error| io::Error::new(why.kind(), format!("{}: {why}", entry.display()));
@@ -41,7 +44,7 @@ pub fn list(
     Ok(files)
 }
 
-/// Editors, git and macOS put their own files beside manifests.
+/// Hidden files are skipped, because editors, git and macOS put such files beside manifests.
 fn is_hidden(path: &Path) -> bool {
     path.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b"."))
 }
@@ -54,10 +57,11 @@ fn has_extension(file: &Path) -> bool {
 /// The bytes of a file, or of `stdin`.
 pub fn read(file: &Path, stdin: &mut dyn Read) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
-    match file == STDIN {
-        true => stdin.take(BYTES_MAX + 1).read_to_end(&mut bytes)?,
-        false => File::open(file)?.take(BYTES_MAX + 1).read_to_end(&mut bytes)?,
-    };
+    if file == STDIN {
+        stdin.take(BYTES_MAX + 1).read_to_end(&mut bytes)?;
+    } else {
+        File::open(file)?.take(BYTES_MAX + 1).read_to_end(&mut bytes)?;
+    }
     if bytes.len() as u64 > BYTES_MAX {
         let why = format!("the file is larger than the limit of {} MiB", BYTES_MAX >> 20);
         return Err(io::Error::new(io::ErrorKind::FileTooLarge, why));

@@ -1,19 +1,19 @@
-//! From a document to its objects: itself, or the items of a List.
+//! Extracts the objects of a document: the document itself, or the items of a List.
 
 use api::decode::Tree;
 
 /// One object of a document.
 #[derive(Clone)]
 pub struct Object {
-    /// Its index in each List around it, the outermost first.
+    /// The object's index in each enclosing List, the outermost first.
     pub items: Vec<usize>,
-    /// It has an `apiVersion` and a `kind` unless there is a fault.
+    /// The object's content. It has an `apiVersion` and a `kind` unless `fault` is set.
     pub tree: Tree,
-    /// Why it is no Kubernetes object.
+    /// Why the value is not a Kubernetes object, if it is not.
     pub fault: Option<ObjectFault>,
 }
 
-/// Why a value is no Kubernetes object.
+/// Why a value is not a Kubernetes object.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[expect(missing_docs, reason = "the messages describe the variants")]
 pub enum ObjectFault {
@@ -28,17 +28,17 @@ pub enum ObjectFault {
 }
 
 impl Object {
-    /// Its `apiVersion`, or an empty string.
+    /// The object's `apiVersion`, or an empty string.
     pub fn api_version(&self) -> &str {
         self.tree.text_member("apiVersion").unwrap_or_default()
     }
 
-    /// Its `kind`, or an empty string.
+    /// The object's `kind`, or an empty string.
     pub fn kind(&self) -> &str {
         self.tree.text_member("kind").unwrap_or_default()
     }
 
-    /// Empty for the core group.
+    /// The object's API group; empty for the core group.
     pub fn group(&self) -> &str {
         self.api_version().split_once('/').map_or("", |(group, _)| group)
     }
@@ -55,7 +55,8 @@ fn add(mut tree: Tree, path: &[usize], objects: &mut Vec<Object>) {
     let item_kind = tree.text_member("kind").and_then(|kind| kind.strip_suffix("List"));
     let item_kind = item_kind.filter(|_| tree.member("items").is_some()).map(str::to_owned);
     let Some(item_kind) = item_kind else {
-        return objects.push(Object { items: path.to_vec(), fault: check(&tree).err(), tree });
+        objects.push(Object { items: path.to_vec(), fault: check(&tree).err(), tree });
+        return;
     };
 
     let items = match take(&mut tree, "items") {
@@ -63,7 +64,8 @@ fn add(mut tree: Tree, path: &[usize], objects: &mut Vec<Object>) {
         Tree::Null => Vec::new(),
         other => {
             let fault = Some(ObjectFault::Items(other.kind()));
-            return objects.push(Object { items: path.to_vec(), tree, fault });
+            objects.push(Object { items: path.to_vec(), tree, fault });
+            return;
         }
     };
 

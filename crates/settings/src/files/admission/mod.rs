@@ -20,7 +20,7 @@ use crate::files::{self, Expected};
 
 const FILE: Expected =
     Expected { versions: &["v1", "v1alpha1"], ..Expected::of_server("AdmissionConfiguration") };
-/// This plugin does nothing in kube-apiserver either.
+/// The unimplemented plugin that may be enabled, because it does nothing in kube-apiserver either.
 const HARMLESS: &str = "AlwaysAdmit";
 
 /// The contents of `--admission-control-config-file`.
@@ -67,7 +67,7 @@ struct DynamicConfiguration {
     static_manifests_dir: String,
 }
 
-/// Rejects an enabled plugin that is not implemented, unless it would do nothing.
+/// Rejects an enabled plugin that is not implemented. AlwaysAdmit only causes a warning.
 pub fn check_plugins(config: &admission::Config) -> Result<(), String> {
     for plugin in admission::without_effect(config) {
         if plugin != HARMLESS {
@@ -110,7 +110,7 @@ fn apply_file(
     let mut seen = std::collections::BTreeSet::new();
     for plugin in &plugins {
         let name = plugin.name.as_str();
-        // kube-apiserver reads the first entry of each enabled plugin.
+        // Like kube-apiserver, use only the first entry of each enabled plugin.
         if !admission.plugins.has(name) || !seen.insert(name) {
             tracing::warn!(
                 "an entry for {name:?} is not used: it is repeated, or names no enabled admission plugin"

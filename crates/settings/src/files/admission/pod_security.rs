@@ -1,4 +1,4 @@
-//! The configuration of PodSecurity.
+//! Parses the configuration of the PodSecurity admission plugin.
 
 use std::collections::BTreeSet;
 

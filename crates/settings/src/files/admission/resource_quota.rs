@@ -1,4 +1,4 @@
-//! The configuration of ResourceQuota.
+//! Parses the configuration of the ResourceQuota admission plugin.
 
 use admission::LimitedResource;
 use api::Schema;
@@ -15,7 +15,7 @@ const OLDER_FILE: Expected = Expected {
     versions: &["v1beta1", "v1alpha1"],
     kind: "Configuration",
 };
-/// The scopes that quotas are matched by.
+/// The quota scopes that are supported in `matchScopes`.
 const SCOPES: [&str; 6] = [
     "BestEffort",
     "CrossNamespacePodAffinity",
@@ -77,19 +77,27 @@ struct Scope {
 pub(super) fn parse(text: &[u8]) -> Result<Vec<LimitedResource>, String> {
     let ResourceQuotaConfiguration { limited_resources, .. } =
         files::object(text, OLDER_FILE).or_else(|_| files::object(text, FILE))?;
-    let checked = |(index, given): (usize, Limited)| {
-        if given.resource.is_empty() {
-            return Err(format!("limitedResources[{index}].resource: Required value"));
-        }
-        let mut names = given.match_scopes.iter().map(|scope| scope.scope_name.as_str());
-        if let Some(name) = names.find(|name| !SCOPES.contains(name)) {
-            return Err(format!("limitedResources[{index}]: the scope {name:?} is not supported"));
-        }
-        let mut limited = LimitedResource::default();
-        (limited.group, limited.resource) = (given.api_group, given.resource);
-        limited.match_contains = given.match_contains;
-        limited.match_scopes = given.match_scopes.iter().map(|scope| json!(scope)).collect();
-        Ok(limited)
-    };
-    limited_resources.into_iter().enumerate().map(checked).collect()
+    limited_resources
+        .into_iter()
+        .enumerate()
+        .map(|(index, given)| check_limited_resource(index, given))
+        .collect()
+}
+
+/// Validates and converts the entry of `limitedResources` at `index`.
+fn check_limited_resource(index: usize, given: Limited) -> Result<LimitedResource, String> {
+    if given.resource.is_empty() {
+        return Err(format!("limitedResources[{index}].resource: Required value"));
+    }
+    let mut names = given.match_scopes.iter().map(|scope| scope.scope_name.as_str());
+    if let Some(name) = names.find(|name| !SCOPES.contains(name)) {
+        return Err(format!("limitedResources[{index}]: the scope {name:?} is not supported"));
+    }
+
+    let mut limited = LimitedResource::default();
+    limited.group = given.api_group;
+    limited.resource = given.resource;
+    limited.match_contains = given.match_contains;
+    limited.match_scopes = given.match_scopes.iter().map(|scope| json!(scope)).collect();
+    Ok(limited)
 }

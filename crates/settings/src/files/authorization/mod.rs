@@ -1,5 +1,5 @@
-//! `AuthorizationConfiguration` of `apiserver.config.k8s.io`: the modes of
-//! `--authorization-mode`, in a file.
+//! Reads the `AuthorizationConfiguration` of `--authorization-config`, which lists the authorizers
+//! in place of `--authorization-mode`.
 
 mod webhook;
 
@@ -54,7 +54,7 @@ struct AuthorizerConfiguration {
     webhook: Option<WebhookConfiguration>,
 }
 
-/// One authorizer.
+/// An authorizer that was built from the configuration file.
 pub enum Configured {
     /// A built-in authorizer.
     Mode(AuthorizationMode),
@@ -62,17 +62,18 @@ pub enum Configured {
     Webhook(Box<AccessWebhook>),
 }
 
-/// A valid file.
+/// The result of loading a valid `AuthorizationConfiguration`.
 pub struct Loaded {
-    /// In the file's order.
+    /// The authorizers, in the file's order.
     pub authorizers: Vec<Configured>,
-    /// The same, as the file declares them.
+    /// The authorizers as the file declares them, to detect changes on reload.
     pub declared: Declared,
-    /// What only this server rejects. The webhooks that it names deny.
+    /// The errors for webhook settings that kube-apiserver may accept but this server does not
+    /// support. Each affected webhook denies every request that it is asked about.
     pub restriction: Option<ConfigFileError>,
 }
 
-/// What a file says, whatever its layout and comments.
+/// The parsed authorizers of a file. Files that differ only in layout and comments compare equal.
 #[derive(Default, PartialEq)]
 pub struct Declared(Vec<AuthorizerConfiguration>);
 

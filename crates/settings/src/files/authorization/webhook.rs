@@ -76,7 +76,8 @@ struct WebhookMatchCondition {
 
 impl WebhookConfiguration {
     /// Validates the settings and builds the webhook. Returns `None` only after adding an error.
-    /// What only this server rejects goes to `restrictions`, and the webhook then denies.
+    /// Errors that kube-apiserver may not have go to `restrictions` instead. If there are any, the
+    /// returned webhook denies every request that it is asked about.
     pub(super) fn build(
         &self,
         features: Features,
@@ -226,7 +227,9 @@ impl WebhookConnectionInfo {
 fn duration(text: &str, path: &Path, errors: &mut ErrorList) -> Option<Duration> {
     let nanos = if text.is_empty() { Some(0) } else { api::time::parse_go_duration(text).ok() };
     let duration = nanos.and_then(|nanos| nanos.try_into().ok()).map(Duration::from_nanos);
-    errors.extend(duration.is_none().then(|| Error::invalid(path, text, "must be > 0s")));
+    if duration.is_none() {
+        errors.push(Error::invalid(path, text, "must be > 0s"));
+    }
     duration
 }
 
