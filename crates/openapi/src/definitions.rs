@@ -43,7 +43,7 @@ impl Dialect {
 
 /// Schema data that a [`TypeDef`] lacks: the kinds of each type, and the schemas from CRDs.
 #[derive(Debug, Default)]
-pub(crate) struct Kinds {
+pub(crate) struct KindIndex {
     /// The `x-kubernetes-group-version-kind` entries, by type name.
     of_types: BTreeMap<String, Vec<Value>>,
     /// The entries already in `of_types`, to skip duplicates.
@@ -52,7 +52,7 @@ pub(crate) struct Kinds {
     published: BTreeMap<String, Arc<dyn Published>>,
 }
 
-impl Kinds {
+impl KindIndex {
     /// Collects the kinds that a document can refer to. `covered` lists the group versions that
     /// the document covers: each gets the kinds DeleteOptions and WatchEvent. Custom resources of
     /// other group versions are skipped, since the document cannot refer to them.
@@ -125,12 +125,12 @@ pub(crate) fn group_version_kind(group_version: &GroupVersion, kind: &str) -> Va
 /// type that these refer to.
 pub(crate) struct Definitions<'a> {
     dialect: Dialect,
-    kinds: &'a Kinds,
+    kinds: &'a KindIndex,
     schemas: BTreeMap<String, Value>,
 }
 
 impl<'a> Definitions<'a> {
-    pub(crate) fn new(dialect: Dialect, kinds: &'a Kinds) -> Self {
+    pub(crate) fn new(dialect: Dialect, kinds: &'a KindIndex) -> Self {
         Self { dialect, kinds, schemas: BTreeMap::new() }
     }
 

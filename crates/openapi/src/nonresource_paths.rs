@@ -4,7 +4,7 @@ use api::meta::discovery::{ApiGroup, ApiGroupList, ApiResourceList, ApiVersions}
 use api::meta::version::Info;
 
 use crate::naming;
-use crate::operation::{Body, Content, Method, Operation, PathItem, Success, media};
+use crate::operation::{Body, Content, Method, Operation, PathItem, SuccessCodes, media};
 use crate::paths::{object_of, of_group_version};
 use crate::resource::{Group, GroupVersion};
 
@@ -38,7 +38,7 @@ fn get_path(
         parameters: Vec::new(),
         request: None,
         request_optional: false,
-        success: Success::Ok,
+        success: SuccessCodes::Ok,
         response,
     };
     PathItem::new(path, vec![operation])

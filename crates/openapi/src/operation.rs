@@ -55,7 +55,7 @@ pub(crate) struct Body {
 
 /// An operation's `x-kubernetes-action` and `x-kubernetes-group-version-kind`.
 #[derive(Debug, Clone)]
-pub(crate) struct Subject {
+pub(crate) struct OperationSubject {
     pub(crate) action: &'static str,
     pub(crate) group_version: GroupVersion,
     pub(crate) kind: String,
@@ -63,14 +63,14 @@ pub(crate) struct Subject {
 
 /// The success status codes of an operation. All of them have the same response body.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Success {
+pub(crate) enum SuccessCodes {
     Ok,
     OkOrCreated,
     OkOrAccepted,
     OkCreatedOrAccepted,
 }
 
-impl Success {
+impl SuccessCodes {
     /// The status codes, each with its reason phrase.
     pub(crate) fn codes(self) -> &'static [(&'static str, &'static str)] {
         match self {
@@ -89,11 +89,11 @@ pub(crate) struct Operation {
     pub(crate) id: String,
     pub(crate) tag: String,
     pub(crate) description: String,
-    pub(crate) subject: Option<Subject>,
+    pub(crate) subject: Option<OperationSubject>,
     pub(crate) parameters: Vec<Parameter>,
     pub(crate) request: Option<Body>,
     pub(crate) request_optional: bool,
-    pub(crate) success: Success,
+    pub(crate) success: SuccessCodes,
     pub(crate) response: Body,
 }
 
@@ -113,7 +113,7 @@ impl Operation {
     /// The operation's `x-kubernetes-*` extensions, which are the same in v2 and v3.
     pub(crate) fn extensions(&self) -> impl Iterator<Item = (String, Value)> {
         let subject = self.subject.iter();
-        subject.flat_map(|Subject { action, group_version, kind }| {
+        subject.flat_map(|OperationSubject { action, group_version, kind }| {
             [
                 ("x-kubernetes-action".to_owned(), json!(action)),
                 (

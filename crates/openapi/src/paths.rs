@@ -8,7 +8,9 @@ use api::schema::{Described, TypeDef};
 
 use crate::naming;
 use crate::nonresource_paths;
-use crate::operation::{Body, Content, Method, Operation, PathItem, Subject, Success, media};
+use crate::operation::{
+    Body, Content, Method, Operation, OperationSubject, PathItem, SuccessCodes, media,
+};
 use crate::parameter::{self, Parameter};
 use crate::resource::{GroupVersion, Resource, Verb, Version};
 use crate::subresource_paths;
@@ -180,7 +182,7 @@ impl<'a> ResourcePaths<'a> {
             id,
             tag: self.tag.clone(),
             description,
-            subject: Some(Subject {
+            subject: Some(OperationSubject {
                 action,
                 group_version: self.group_version.clone(),
                 kind: self.resource.kind.clone(),
@@ -188,7 +190,7 @@ impl<'a> ResourcePaths<'a> {
             parameters: Vec::new(),
             request: None,
             request_optional: false,
-            success: Success::Ok,
+            success: SuccessCodes::Ok,
             response: object(&self.resource.type_def, self.media().object),
         }
     }
@@ -213,7 +215,7 @@ impl<'a> ResourcePaths<'a> {
         Operation {
             parameters,
             request: Some(object(type_def, self.media().body)),
-            success: Success::OkOrCreated,
+            success: SuccessCodes::OkOrCreated,
             response: object(type_def, self.media().object),
             ..self.operation(Method::Put, "put", id, format!("Replaces the {what}."))
         }
@@ -227,7 +229,7 @@ impl<'a> ResourcePaths<'a> {
         Operation {
             parameters,
             request: Some(Body { media_types: self.media().patch, content: Content::Patch }),
-            success: if self.is_custom() { Success::Ok } else { Success::OkOrCreated },
+            success: if self.is_custom() { SuccessCodes::Ok } else { SuccessCodes::OkOrCreated },
             response: object(type_def, self.media().object),
             ..self.operation(Method::Patch, "patch", id, format!("Changes parts of the {what}."))
         }
@@ -246,7 +248,7 @@ impl<'a> ResourcePaths<'a> {
             parameters,
             request: Some(object_of::<DeleteOptions>(self.media().body)),
             request_optional: true,
-            success: Success::OkOrAccepted,
+            success: SuccessCodes::OkOrAccepted,
             response,
             ..self.operation(
                 Method::Delete,
@@ -286,7 +288,7 @@ impl<'a> ResourcePaths<'a> {
         Operation {
             parameters,
             request: Some(object(type_def, self.media().body)),
-            success: Success::OkCreatedOrAccepted,
+            success: SuccessCodes::OkCreatedOrAccepted,
             ..self.operation(
                 Method::Post,
                 "post",

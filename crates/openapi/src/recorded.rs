@@ -64,11 +64,11 @@ pub fn type_def(openapi_name: &str) -> Option<&'static Arc<TypeDef>> {
 /// Looks up a built-in type, with the fields and validation tags of a Kubernetes release.
 #[doc(hidden)]
 pub fn type_in(openapi_name: &str, release: Release) -> Option<&'static Arc<TypeDef>> {
-    types::find(openapi_name, types::Scope::Of(release))
+    types::find(openapi_name, types::ReleaseScope::Of(release))
 }
 
 pub(crate) fn type_of_any_release(openapi_name: &str) -> Option<&'static Arc<TypeDef>> {
-    types::find(openapi_name, types::Scope::AnyRelease)
+    types::find(openapi_name, types::ReleaseScope::AnyRelease)
 }
 
 /// For a field of a struct that is inlined in JSON but nested in protobuf, returns the protobuf

@@ -5,7 +5,9 @@ use std::sync::Arc;
 use api::schema::TypeDef;
 
 use crate::naming;
-use crate::operation::{Body, Content, Method, Operation, PathItem, Subject, Success, media};
+use crate::operation::{
+    Body, Content, Method, Operation, OperationSubject, PathItem, SuccessCodes, media,
+};
 use crate::parameter::{self, Parameter};
 use crate::paths::{self, ResourcePaths};
 use crate::resource::{QueryParameter, Serves, Subresource, Verb};
@@ -64,7 +66,7 @@ fn object_operations(
     if !resource.is_custom() {
         for operation in &mut operations {
             if let Some(subject) = &mut operation.subject {
-                name_kind(subject, subresource);
+                use_subresource_kind(subject, subresource);
             }
         }
     }
@@ -72,7 +74,7 @@ fn object_operations(
     operations
 }
 
-fn name_kind(subject: &mut Subject, subresource: &Subresource) {
+fn use_subresource_kind(subject: &mut OperationSubject, subresource: &Subresource) {
     subject.kind.clone_from(&subresource.kind);
     if let Some(foreign) = &subresource.foreign {
         subject.group_version = foreign.clone();
@@ -90,7 +92,7 @@ fn create(
     Operation {
         parameters,
         request: Some(paths::object(type_def, resource.media().body)),
-        success: Success::OkCreatedOrAccepted,
+        success: SuccessCodes::OkCreatedOrAccepted,
         response: paths::object(type_def, resource.media().object),
         ..resource.operation(
             Method::Post,
@@ -157,7 +159,7 @@ impl Connection<'_> {
         operation.parameters.extend(self.options.iter().map(Parameter::from));
         operation.response = Body { media_types: media::ANY, content: Content::Text };
         if let Some(subject) = &mut operation.subject {
-            name_kind(subject, self.subresource);
+            use_subresource_kind(subject, self.subresource);
         }
         operation
     }

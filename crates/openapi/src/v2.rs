@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use serde_json::{Map, Value, json};
 
-use crate::definitions::{Definitions, Dialect, Kinds};
+use crate::definitions::{Definitions, Dialect, KindIndex};
 use crate::document;
 use crate::nonresource_paths;
 use crate::operation::{Body, Operation, PathItem};
@@ -24,9 +24,11 @@ const INLINED: [&str; 2] = ["dryRun", "fieldValidation"];
 pub fn document(groups: &[Group]) -> Value {
     let served: Vec<GroupVersion> =
         groups.iter().flat_map(Group::group_versions).map(|(key, _)| key).collect();
-    let kinds = Kinds::new(groups, &served);
-    let mut writer =
-        Writer { definitions: Definitions::new(Dialect::V2, &kinds), parameters: BTreeMap::new() };
+    let kinds = KindIndex::new(groups, &served);
+    let mut writer = DocumentWriter {
+        definitions: Definitions::new(Dialect::V2, &kinds),
+        parameters: BTreeMap::new(),
+    };
     let items = nonresource_paths::all(groups);
     let paths: BTreeMap<&str, Value> =
         items.iter().map(|item| (item.path.as_str(), writer.path_item(item))).collect();
@@ -43,14 +45,14 @@ pub fn document(groups: &[Group]) -> Value {
 }
 
 /// Renders paths, and collects the schemas and parameters that they refer to.
-struct Writer<'a> {
+struct DocumentWriter<'a> {
     definitions: Definitions<'a>,
     /// The document's shared `parameters`. Most are used by hundreds of operations, so inlining
     /// them would double the size of the document.
     parameters: BTreeMap<String, Value>,
 }
 
-impl Writer<'_> {
+impl DocumentWriter<'_> {
     fn path_item(&mut self, item: &PathItem) -> Value {
         let mut value = Map::new();
         for operation in &item.operations {

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use serde_json::{Map, Value, json};
 
-use crate::definitions::{Definitions, Dialect, Kinds};
+use crate::definitions::{Definitions, Dialect, KindIndex};
 use crate::document;
 use crate::nonresource_paths;
 use crate::operation::{Body, Operation, PathItem};
@@ -90,7 +90,7 @@ pub fn document(groups: &[Group], key: &Key) -> Option<Value> {
         | Key::OpenIdKeys
         | Key::Version => &[],
     };
-    Some(render(&paths, &Kinds::new(groups, covered)))
+    Some(render(&paths, &KindIndex::new(groups, covered)))
 }
 
 fn version<'a>(groups: &'a [Group], key: &GroupVersion) -> Option<&'a Version> {
@@ -112,7 +112,7 @@ pub fn index<'a>(hashes: impl IntoIterator<Item = (&'a Key, &'a str)>) -> Value 
     json!({ "paths": paths })
 }
 
-fn render(paths: &[PathItem], kinds: &Kinds) -> Value {
+fn render(paths: &[PathItem], kinds: &KindIndex) -> Value {
     let mut definitions = Definitions::new(Dialect::V3, kinds);
     let paths: BTreeMap<&str, Value> =
         paths.iter().map(|item| (item.path.as_str(), path_item(item, &mut definitions))).collect();

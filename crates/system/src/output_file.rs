@@ -24,7 +24,7 @@ pub fn write(path: &Path, content: &[u8], mode: u32) -> io::Result<()> {
             Ok(()) => return Ok(()),
         }
     }
-    write_through(path, content, mode)
+    write_in_place(path, content, mode)
 }
 
 /// Creates a temporary directory that only its owner can enter. By default, `tempfile` leaves the
@@ -40,10 +40,14 @@ pub fn check(path: &Path) -> io::Result<()> {
         // Do not open a pipe: that would wait for a reader, and closing it would send the reader
         // an end of file.
         Ok(found) if !found.is_file() || is_stdout(&found) => Ok(()),
-        Ok(_) => File::options().append(true).open(path).map(drop).or_else(|_| check_beside(path)),
+        Ok(_) => File::options()
+            .append(true)
+            .open(path)
+            .map(drop)
+            .or_else(|_| check_parent_is_writable(path)),
         Err(error) if error.kind() == io::ErrorKind::NotFound => match fs::read_link(path) {
-            Ok(target) => check_beside(&path.with_file_name(target)),
-            Err(_) => check_beside(path),
+            Ok(target) => check_parent_is_writable(&path.with_file_name(target)),
+            Err(_) => check_parent_is_writable(path),
         },
         Err(error) => Err(error),
     }
@@ -51,7 +55,7 @@ pub fn check(path: &Path) -> io::Result<()> {
 
 /// Checks that an unnamed temporary file can be written in the nearest existing directory above
 /// `path`.
-fn check_beside(path: &Path) -> io::Result<()> {
+fn check_parent_is_writable(path: &Path) -> io::Result<()> {
     let nearest = path.ancestors().skip(1).find(|above| above.symlink_metadata().is_ok());
     tempfile::tempfile_in(nearest.unwrap_or_else(|| Path::new(".")))?.write_all(b" ")
 }
@@ -64,7 +68,7 @@ fn replace(directory: &Path, path: &Path, content: &[u8], mode: u32) -> io::Resu
     draft.persist(path).map(drop).map_err(|failed| failed.error)
 }
 
-fn write_through(path: &Path, content: &[u8], mode: u32) -> io::Result<()> {
+fn write_in_place(path: &Path, content: &[u8], mode: u32) -> io::Result<()> {
     if fs::metadata(path).is_ok_and(|found| is_stdout(&found)) {
         // If standard output is redirected to a file, opening the file again would truncate it,
         // and the two descriptors would write at different offsets.
@@ -111,7 +115,7 @@ mod tests {
     }
 
     #[test]
-    fn a_check_foresees_failures_and_writes_nothing() {
+    fn check_predicts_write_failures_and_writes_nothing() {
         let directory = tempfile::tempdir().unwrap();
         let at = |name: &str| directory.path().join(name);
         fs::write(at("file"), "text").unwrap();

@@ -43,7 +43,8 @@ pub(super) fn describe(type_def: &mut TypeDef) {
     for field in &mut type_def.fields {
         let common = || find(FIELDS_OF_KINDS, &field.name).filter(|_| is_kind);
         let text = written(&field.name).or_else(common).map(str::to_owned);
-        field.description = Vec::from_iter(text.into_iter().chain(facts(field))).join(" ");
+        field.description =
+            Vec::from_iter(text.into_iter().chain(constraint_sentences(field))).join(" ");
     }
 }
 
@@ -58,7 +59,7 @@ fn find(table: &[(&str, &'static str)], name: &str) -> Option<&'static str> {
 }
 
 /// Describes a field's enum values, default and bounds, with one sentence for each.
-fn facts(field: &Field) -> impl Iterator<Item = String> {
+fn constraint_sentences(field: &Field) -> impl Iterator<Item = String> {
     let shape = if let Shape::List(list) = &field.shape { &list.item } else { &field.shape };
     let values = match shape {
         Shape::String(values) if !values.is_empty() => {
@@ -72,14 +73,14 @@ fn facts(field: &Field) -> impl Iterator<Item = String> {
         Value::Number(_) | Value::Bool(_) => Some(format!("Default: {default}.")),
         _ => None,
     });
-    values.into_iter().chain(default).chain(field.rules.iter().filter_map(bound))
+    values.into_iter().chain(default).chain(field.rules.iter().filter_map(describe_bound))
 }
 
 /// Describes the constraint of a validation tag in a sentence. Returns `None` for conditional tags,
 /// and for tags other than `immutable` that are not in `BOUNDS`.
-fn bound(tag: &Tag) -> Option<String> {
+fn describe_bound(tag: &Tag) -> Option<String> {
     match (&*tag.name, &tag.payload) {
-        ("alpha" | "beta", Payload::Tag(inner)) => bound(inner),
+        ("alpha" | "beta", Payload::Tag(inner)) => describe_bound(inner),
         ("immutable", _) => Some("Immutable.".to_owned()),
         (name, Payload::Literal(value)) => Some(format!("{}: {value}.", find(BOUNDS, name)?)),
         _ => None,

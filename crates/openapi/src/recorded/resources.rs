@@ -84,7 +84,7 @@ pub(super) fn key(line: &str) -> GroupVersion {
 /// Returns the resources of a line, except resources whose type exists only in later releases.
 pub(super) fn parse(line: &str, release: Release) -> Vec<Resource> {
     let mut lines = version_line(line).resources;
-    lines.retain(|line| types::find(&line.type_name, types::Scope::Of(release)).is_some());
+    lines.retain(|line| types::find(&line.type_name, types::ReleaseScope::Of(release)).is_some());
     lines.into_iter().map(|line| resource(line, release)).collect()
 }
 

@@ -17,33 +17,33 @@ const OWN: &str = include_str!("../../data/tags/own.txt");
 const CONTRADICTED: &str = include_str!("../../data/tags/contradicted.txt");
 
 /// Maps the first word of each line, which names a type or field, to the rest of the line.
-type Lines = BTreeMap<&'static str, &'static str>;
+type LinesByName = BTreeMap<&'static str, &'static str>;
 
 /// The validation tags of one Kubernetes release.
-struct Tags {
+struct ReleaseTags {
     /// The tags that were recorded from Kubernetes.
-    recorded: Lines,
+    recorded: LinesByName,
     /// This server's own tags, for checks that are handwritten in kube-apiserver.
-    own: Lines,
+    own: LinesByName,
     /// Fields whose recorded tags are not enforced, because a recorded response has the error of
     /// the handwritten rule.
-    contradicted: Lines,
+    contradicted: LinesByName,
     /// Whether a tag's stage (alpha, beta or stable) decides if it is enforced. Stages came with
     /// the gate `DeclarativeValidationBeta`. Earlier releases treat every tag as alpha.
     has_stages: bool,
 }
 
-static TAGS: PerRelease<Tags> = PerRelease::new(|release| Tags {
+static TAGS: PerRelease<ReleaseTags> = PerRelease::new(|release| ReleaseTags {
     recorded: lines_in(RECORDED, release),
     own: lines_in(OWN, release),
     contradicted: lines_in(CONTRADICTED, release),
     has_stages: Features::of(release).on(Gate::DeclarativeValidationBeta),
 });
 
-fn lines_in(file: &'static str, release: Release) -> Lines {
+fn lines_in(file: &'static str, release: Release) -> LinesByName {
     let is_later =
         |line: &str| line.starts_with('[') && !release.includes(line.trim_matches(['[', ']']));
-    let mut lines = Lines::new();
+    let mut lines = LinesByName::new();
     for line in file.lines().take_while(|line| !is_later(line)) {
         match line.split_once(' ') {
             Some(("#", _)) => None,
@@ -54,23 +54,23 @@ fn lines_in(file: &'static str, release: Release) -> Lines {
     lines
 }
 
-impl Tags {
+impl ReleaseTags {
     fn of(&self, name: &str) -> Vec<Tag> {
         let is_shadowed = !self.has_stages || self.contradicted.contains_key(name);
-        let staged = |tag| if is_shadowed { shadowed(tag) } else { tag };
+        let staged = |tag| if is_shadowed { to_alpha_stage(tag) } else { tag };
         parse(&self.recorded, name).map(staged).chain(parse(&self.own, name)).collect()
     }
 }
 
 #[expect(clippy::expect_used, reason = "a test parses every committed line")]
-fn parse(lines: &Lines, name: &str) -> impl Iterator<Item = Tag> {
+fn parse(lines: &LinesByName, name: &str) -> impl Iterator<Item = Tag> {
     let texts = lines.get(name).into_iter().flat_map(|line| line.split(" +"));
     texts.map(move |text| format!("+{}", text.trim_start_matches('+')).parse().expect(name))
 }
 
 /// Moves a tag to the alpha stage, where it is not enforced: its errors are only compared with the
 /// errors of the handwritten rule.
-fn shadowed(tag: Tag) -> Tag {
+fn to_alpha_stage(tag: Tag) -> Tag {
     let payload = match tag.name.as_str() {
         "isSubresource" | "supportsSubresource" => return tag,
         "alpha" | "beta" => tag.payload,
@@ -100,7 +100,7 @@ pub fn tag_options_for(features: &Features) -> BTreeMap<String, bool> {
 
 /// Replaces the validation tags of a type and its fields with the tags of a release. `apf:` tags
 /// are kept, because they apply in every release.
-pub(super) fn declare(type_def: &mut TypeDef, release: Release) {
+pub(super) fn attach_tags(type_def: &mut TypeDef, release: Release) {
     let tags = TAGS.get(release);
     let name = short_name(&type_def.openapi_name);
     type_def.rules.retain(Tag::is_apf);
@@ -110,7 +110,7 @@ pub(super) fn declare(type_def: &mut TypeDef, release: Release) {
         let attributes = std::mem::take(&mut field.rules);
         field.value_type = None;
         for tag in tags.of(&[name, ".", &field.name].concat()) {
-            declare_on_field(field, tag);
+            attach_tag_to_field(field, tag);
         }
         field.rules.extend(attributes.into_iter().filter(Tag::is_apf));
     }
@@ -118,9 +118,9 @@ pub(super) fn declare(type_def: &mut TypeDef, release: Release) {
 
 /// Copies a type that is defined in Rust, and all types nested in it, with the validation tags of a
 /// release.
-pub(super) fn redeclared(type_def: &TypeDef, release: Release) -> Arc<TypeDef> {
+pub(super) fn copy_with_tags(type_def: &TypeDef, release: Release) -> Arc<TypeDef> {
     let mut copy = type_def.clone();
-    declare(&mut copy, release);
+    attach_tags(&mut copy, release);
     for field in &mut copy.fields {
         let shape = match &mut field.shape {
             Shape::List(list) => &mut list.item,
@@ -128,7 +128,7 @@ pub(super) fn redeclared(type_def: &TypeDef, release: Release) -> Arc<TypeDef> {
             shape => shape,
         };
         if let Shape::Struct(inner) = shape {
-            *inner = TypeRef::Owned(redeclared(inner, release));
+            *inner = TypeRef::Owned(copy_with_tags(inner, release));
         }
     }
     Arc::new(copy)
@@ -150,7 +150,7 @@ fn innermost(tag: &mut Tag) -> &mut Tag {
 /// Attaches a tag to a field. Kubernetes puts `enum` on the field's named string type, which is not
 /// recorded, so that tag gets a [`ValueType`]. Its constants are the tag's arguments, or else the
 /// field's OpenAPI enum values.
-fn declare_on_field(field: &mut Field, mut tag: Tag) {
+fn attach_tag_to_field(field: &mut Field, mut tag: Tag) {
     let innermost = innermost(&mut tag);
     if innermost.name != "enum" {
         field.rules.push(tag);
@@ -188,10 +188,11 @@ mod tests {
 
     #[test]
     fn every_own_line_names_a_field_and_every_enum_has_constants() {
-        let mut unknown: Lines = Release::all().flat_map(|each| lines_in(OWN, each)).collect();
+        let mut unknown: LinesByName =
+            Release::all().flat_map(|each| lines_in(OWN, each)).collect();
         for type_def in types::of_any_release() {
             let mut type_def = TypeDef::clone(type_def);
-            declare(&mut type_def, Release::LATEST);
+            attach_tags(&mut type_def, Release::LATEST);
             for field in &type_def.fields {
                 let name = format!("{}.{}", short_name(&type_def.openapi_name), field.name);
                 assert!(field.value_type.iter().all(|each| !each.constants.is_empty()), "{name}");

@@ -86,7 +86,7 @@ fn field_names_and_protobuf_numbers_are_unique_in_every_type() {
 /// A field that the default release lacks must be optional, a list or a map. Protobuf writes any
 /// other field even when it is unset, which would change the responses of releases without it.
 #[test]
-fn no_field_of_another_release_is_a_plain_value() {
+fn fields_missing_from_the_default_release_are_omitted_when_unset() {
     for any in types::of_any_release() {
         let Some(default) = type_def(&any.openapi_name) else { continue };
         for field in &any.fields {

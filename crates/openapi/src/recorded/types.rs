@@ -23,14 +23,14 @@ const LATER: [(&str, &str); 1] = [("1.38", include_str!("../../data/types-1.38.j
 
 /// Selects the Kubernetes releases whose fields a type has.
 #[derive(Clone, Copy)]
-pub(super) enum Scope {
+pub(super) enum ReleaseScope {
     Of(Release),
     /// The fields of all releases. Protobuf can use one such type for every release, because a
     /// field number is never reused.
     AnyRelease,
 }
 
-impl Scope {
+impl ReleaseScope {
     fn release(self) -> Release {
         match self {
             Self::Of(release) => release,
@@ -40,60 +40,61 @@ impl Scope {
 }
 
 /// A type's line, parsed on first use.
-struct Entry {
+struct TypeEntry {
     line: &'static str,
     /// The type's lines from earlier releases. They supply the fields that `line` no longer has.
     earlier: Vec<&'static str>,
-    scope: Scope,
-    parsed: OnceLock<Parsed>,
+    scope: ReleaseScope,
+    parsed: OnceLock<ParsedType>,
 }
 
-struct Parsed {
+struct ParsedType {
     type_def: Arc<TypeDef>,
     wire_paths: BTreeMap<&'static str, Vec<u32>>,
     /// The fields that have no description in kube-apiserver.
     undescribed: Vec<&'static str>,
 }
 
-impl Entry {
-    fn parsed(&self) -> &Parsed {
+impl TypeEntry {
+    fn parsed(&self) -> &ParsedType {
         self.parsed.get_or_init(|| parse(self))
     }
 }
 
-impl RecordedType for Entry {
+impl RecordedType for TypeEntry {
     fn type_def(&self) -> &Arc<TypeDef> {
         &self.parsed().type_def
     }
 }
 
-fn entries(scope: Scope) -> BTreeMap<&'static str, Entry> {
+fn entries(scope: ReleaseScope) -> BTreeMap<&'static str, TypeEntry> {
     let files =
         [include_str!("../../data/removed-types.jsonl"), include_str!("../../data/types.jsonl")];
     let later = LATER.into_iter().filter(|(since, _)| scope.release().includes(since));
-    let mut types = BTreeMap::<_, Entry>::new();
+    let mut types = BTreeMap::<_, TypeEntry>::new();
     for line in files.into_iter().chain(later.map(|(_, file)| file)).flat_map(str::lines) {
         // Cut the name out of the line; deserializing would parse every type up front.
         let name = line.split('"').nth(3).unwrap_or_default();
         types
             .entry(name)
             .and_modify(|entry| entry.earlier.push(std::mem::replace(&mut entry.line, line)))
-            .or_insert(Entry { line, earlier: Vec::new(), scope, parsed: OnceLock::new() });
+            .or_insert(TypeEntry { line, earlier: Vec::new(), scope, parsed: OnceLock::new() });
     }
     types
 }
 
-fn entry(openapi_name: &str, scope: Scope) -> Option<&'static Entry> {
-    static OF_EACH: PerRelease<BTreeMap<&str, Entry>> =
-        PerRelease::new(|release| entries(Scope::Of(release)));
-    static OF_ANY: LazyLock<BTreeMap<&str, Entry>> = LazyLock::new(|| entries(Scope::AnyRelease));
+fn entry(openapi_name: &str, scope: ReleaseScope) -> Option<&'static TypeEntry> {
+    static OF_EACH: PerRelease<BTreeMap<&str, TypeEntry>> =
+        PerRelease::new(|release| entries(ReleaseScope::Of(release)));
+    static OF_ANY: LazyLock<BTreeMap<&str, TypeEntry>> =
+        LazyLock::new(|| entries(ReleaseScope::AnyRelease));
     match scope {
-        Scope::Of(release) => OF_EACH.get(release).get(openapi_name),
-        Scope::AnyRelease => OF_ANY.get(openapi_name),
+        ReleaseScope::Of(release) => OF_EACH.get(release).get(openapi_name),
+        ReleaseScope::AnyRelease => OF_ANY.get(openapi_name),
     }
 }
 
-pub(super) fn find(openapi_name: &str, scope: Scope) -> Option<&'static Arc<TypeDef>> {
+pub(super) fn find(openapi_name: &str, scope: ReleaseScope) -> Option<&'static Arc<TypeDef>> {
     in_rust(openapi_name, scope).or_else(|| Some(&entry(openapi_name, scope)?.parsed().type_def))
 }
 
@@ -101,17 +102,17 @@ pub(super) fn find(openapi_name: &str, scope: Scope) -> Option<&'static Arc<Type
 /// name.
 #[must_use]
 pub fn wire_paths(openapi_name: &str) -> Option<&'static BTreeMap<&'static str, Vec<u32>>> {
-    Some(&entry(openapi_name, Scope::AnyRelease)?.parsed().wire_paths)
+    Some(&entry(openapi_name, ReleaseScope::AnyRelease)?.parsed().wire_paths)
 }
 
 pub(super) fn is_described(openapi_name: &str, field: &str) -> bool {
-    entry(openapi_name, Scope::Of(Release::default()))
-        .or_else(|| entry(openapi_name, Scope::Of(Release::LATEST)))
+    entry(openapi_name, ReleaseScope::Of(Release::default()))
+        .or_else(|| entry(openapi_name, ReleaseScope::Of(Release::LATEST)))
         .is_some_and(|entry| !entry.parsed().undescribed.contains(&field))
 }
 
 /// Looks up a type that is defined in Rust and so has no line.
-fn in_rust(openapi_name: &str, scope: Scope) -> Option<&'static Arc<TypeDef>> {
+fn in_rust(openapi_name: &str, scope: ReleaseScope) -> Option<&'static Arc<TypeDef>> {
     const COUNT: usize = 5;
     static TAGGED: PerRelease<[OnceLock<Arc<TypeDef>>; COUNT]> =
         PerRelease::new(|_| Default::default());
@@ -124,20 +125,20 @@ fn in_rust(openapi_name: &str, scope: Scope) -> Option<&'static Arc<TypeDef>> {
     ];
     let mut known = known.into_iter().flatten().enumerate();
     let (index, type_def) = known.find(|(_, type_def)| type_def.openapi_name == openapi_name)?;
-    let Scope::Of(release) = scope else { return Some(type_def) };
-    Some(TAGGED.get(release)[index].get_or_init(|| tags::redeclared(type_def, release)))
+    let ReleaseScope::Of(release) = scope else { return Some(type_def) };
+    Some(TAGGED.get(release)[index].get_or_init(|| tags::copy_with_tags(type_def, release)))
 }
 
 /// Looks up a type that `resources.jsonl` refers to; panics if it is unknown.
 #[expect(clippy::expect_used, reason = "a test resolves every name in the committed lines")]
 pub(super) fn required(openapi_name: &str, release: Release) -> &'static Arc<TypeDef> {
-    find(openapi_name, Scope::Of(release)).expect("a recorded type")
+    find(openapi_name, ReleaseScope::Of(release)).expect("a recorded type")
 }
 
 /// Returns a reference to a field's type. A recorded type is parsed only when it is used, because
 /// most types are never used and `JSONSchemaProps` is recursive.
 #[expect(clippy::expect_used, reason = "a test resolves every name in the committed lines")]
-fn reference(openapi_name: &str, scope: Scope) -> TypeRef {
+fn reference(openapi_name: &str, scope: ReleaseScope) -> TypeRef {
     if let Some(type_def) = in_rust(openapi_name, scope) {
         let mut type_def = Arc::clone(type_def);
         if !scope.release().has(Change::OmittedCreationTimestamp)
@@ -219,7 +220,7 @@ impl From<PresenceLine> for Presence {
 }
 
 #[expect(clippy::expect_used, reason = "a test parses every committed line")]
-fn parse(entry: &Entry) -> Parsed {
+fn parse(entry: &TypeEntry) -> ParsedType {
     let read = |line| serde_json::from_str::<TypeLine>(line).expect("a type");
     let mut line = read(entry.line);
     for field in entry.earlier.iter().rev().copied().flat_map(|earlier| read(earlier).fields) {
@@ -228,7 +229,7 @@ fn parse(entry: &Entry) -> Parsed {
         }
     }
 
-    if let Scope::Of(release) = entry.scope {
+    if let ReleaseScope::Of(release) = entry.scope {
         line.fields.retain(|field| release.has_field(line.name, field.name));
     }
 
@@ -253,11 +254,11 @@ fn parse(entry: &Entry) -> Parsed {
         rules: Vec::new(),
     };
 
-    if let Scope::Of(release) = entry.scope {
-        tags::declare(&mut type_def, release);
+    if let ReleaseScope::Of(release) = entry.scope {
+        tags::attach_tags(&mut type_def, release);
     }
     describe::describe(&mut type_def);
-    Parsed { type_def: Arc::new(type_def), wire_paths, undescribed }
+    ParsedType { type_def: Arc::new(type_def), wire_paths, undescribed }
 }
 
 impl From<UnionLine> for Union {
@@ -267,7 +268,7 @@ impl From<UnionLine> for Union {
 }
 
 impl FieldLine {
-    fn into_field(mut self, type_name: &str, package: &str, scope: Scope) -> Field {
+    fn into_field(mut self, type_name: &str, package: &str, scope: ReleaseScope) -> Field {
         let release = scope.release();
         self.values.retain(|value| release.has_enum_value(type_name, self.name, value));
         let presence = match (type_name, self.name) {
@@ -302,7 +303,7 @@ impl FieldLine {
         }
     }
 
-    fn shape(&self, package: &str, scope: Scope) -> Shape {
+    fn shape(&self, package: &str, scope: ReleaseScope) -> Shape {
         let mut shape = shape(self.shape, package, &self.values, scope);
         if let Shape::List(list) = &mut shape {
             list.list_type = match (&self.list_map_keys, self.list_type) {
@@ -326,7 +327,7 @@ fn granular(type_def: &TypeDef) -> Shape {
 }
 
 /// Parses a shape such as `[]string`. `values` are the enum values of the strings in it.
-fn shape(text: &'static str, package: &str, values: &[&'static str], scope: Scope) -> Shape {
+fn shape(text: &'static str, package: &str, values: &[&'static str], scope: ReleaseScope) -> Shape {
     if let Some(item) = text.strip_prefix("[]") {
         let item = shape(item, package, values, scope);
         return Shape::List(Box::new(List { item, list_type: ListType::Unset, patch_merge: None }));
@@ -353,7 +354,7 @@ fn shape(text: &'static str, package: &str, values: &[&'static str], scope: Scop
 
 /// Parses a named shape: `json:<name>` is arbitrary JSON, `.Volume` a struct in the same package,
 /// and anything else the full name of a struct.
-fn named_shape(text: &'static str, package: &str, scope: Scope) -> Shape {
+fn named_shape(text: &'static str, package: &str, scope: ReleaseScope) -> Shape {
     if let Some(name) = text.strip_prefix("json:") {
         return Shape::Json(name);
     }
@@ -374,5 +375,7 @@ pub(super) fn names() -> impl Iterator<Item = &'static str> {
 /// All types, with the fields of all releases.
 #[cfg(test)]
 pub(super) fn of_any_release() -> impl Iterator<Item = &'static Arc<TypeDef>> {
-    entries(Scope::AnyRelease).into_keys().filter_map(|name| find(name, Scope::AnyRelease))
+    entries(ReleaseScope::AnyRelease)
+        .into_keys()
+        .filter_map(|name| find(name, ReleaseScope::AnyRelease))
 }

@@ -41,7 +41,7 @@ impl Expected {
 
 /// Older combinations of `apiVersion` and `kind` that kube-apiserver still accepts, each with the
 /// current kind that it stands for.
-const FORMER: [(&str, Expected); 2] = [
+const LEGACY_HEADERS: [(&str, Expected); 2] = [
     (
         "EncryptionConfiguration",
         Expected { group: "", versions: &["v1"], kind: "EncryptionConfig" },
@@ -152,7 +152,8 @@ fn tree_of_kind(text: &[u8], expected: Expected) -> Result<Tree, String> {
         }
     }
 
-    let former = FORMER.into_iter().filter(|(kind, _)| *kind == expected.kind).map(|(_, it)| it);
+    let former =
+        LEGACY_HEADERS.into_iter().filter(|(kind, _)| *kind == expected.kind).map(|(_, it)| it);
     if !former.chain([expected]).any(|header| header.matches(api_version, found)) {
         let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
         return Err(no_kind(&GroupVersionKind::new(group, version, found)));

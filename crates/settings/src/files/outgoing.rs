@@ -29,25 +29,27 @@ pub enum Error {
     Tls(#[from] rustls::Error),
 }
 
-fn in_file(flag: &'static str, path: &Path, why: &impl ToString) -> Error {
+fn file_error(flag: &'static str, path: &Path, why: &impl ToString) -> Error {
     Error::File(flag, path.display().to_string(), why.to_string())
 }
 
 fn pem(flag: &'static str, path: &Path) -> Result<String, Error> {
-    let bytes = api::text::read_bytes(path).map_err(|why| in_file(flag, path, &why))?;
+    let bytes = api::text::read_bytes(path).map_err(|why| file_error(flag, path, &why))?;
     Ok(auth::pem::text_of_file(&bytes))
 }
 
 fn identity(
     [(flag, chain), (key_flag, key)]: [(&'static str, &Path); 2],
 ) -> Result<Identity, Error> {
-    let open = |flag, path: &Path| WatchedFile::open(path).map_err(|why| in_file(flag, path, &why));
+    let open =
+        |flag, path: &Path| WatchedFile::open(path).map_err(|why| file_error(flag, path, &why));
     Identity::from_files(open(flag, chain)?, open(key_flag, key)?)
-        .map_err(|why| in_file(flag, chain, &why))
+        .map_err(|why| file_error(flag, chain, &why))
 }
 
 fn roots(flag: &'static str, path: &Path) -> Result<Roots, Error> {
-    Roots::from_pem(&pem(flag, path)?).ok_or_else(|| in_file(flag, path, &"it has no certificate"))
+    Roots::from_pem(&pem(flag, path)?)
+        .ok_or_else(|| file_error(flag, path, &"it has no certificate"))
 }
 
 /// The TLS settings for calls to kubelets.

@@ -245,7 +245,7 @@ pub(super) fn without_effect(reader: &Reader<'_>) -> impl Iterator<Item = &'stat
     let is_off = reader.path("audit-webhook-config-file").is_none();
     let names = AUDIT_FLAGS.iter().map(|flag| flag.name);
     names.filter(move |name| {
-        is_off && name.starts_with("audit-webhook-") && reader.asks_for_something(name)
+        is_off && name.starts_with("audit-webhook-") && reader.has_meaningful_value(name)
     })
 }
 
@@ -256,7 +256,7 @@ fn mode(reader: &mut Reader<'_>, backend: &str) -> AuditMode {
         "blocking" => AuditMode::Blocking,
         "blocking-strict" => AuditMode::BlockingStrict,
         other => {
-            reader.refuse(format!(
+            reader.add_error(format!(
                 "invalid audit {backend} mode {other}, allowed modes are \"batch,blocking,blocking-strict\""
             ));
             AuditMode::Blocking
@@ -272,7 +272,7 @@ fn batch(reader: &mut Reader<'_>, backend: &str) -> BatchFlags {
     let positive = |reader: &mut Reader<'_>, what: &str, name: &str| {
         let number = reader.integer(&flag(name));
         if number <= 0 {
-            reader.refuse(not_positive(what, &number));
+            reader.add_error(not_positive(what, &number));
         }
         u32::try_from(number.max(1)).unwrap_or(u32::MAX)
     };
@@ -283,7 +283,7 @@ fn batch(reader: &mut Reader<'_>, backend: &str) -> BatchFlags {
     let throttle = reader.boolean(&flag("throttle-enable")).then(|| {
         let per_second = reader.float(&flag("throttle-qps"));
         if per_second <= 0.0 || !per_second.is_finite() {
-            reader.refuse(not_positive("throttle QPS", &per_second));
+            reader.add_error(not_positive("throttle QPS", &per_second));
         }
         (per_second, positive(reader, "throttle burst", "throttle-burst"))
     });
@@ -297,11 +297,11 @@ fn truncation(reader: &mut Reader<'_>, backend: &str) -> Option<Truncation> {
     let batch = reader.integer(&flag("max-batch-size"));
 
     if event <= 0 {
-        reader.refuse(format!(
+        reader.add_error(format!(
             "invalid audit truncate {backend} max event size {event}, must be a positive number"
         ));
     } else if batch < event {
-        reader.refuse(format!(
+        reader.add_error(format!(
             "invalid audit truncate {backend} max batch size {batch}, must be greater than max event \
              size ({event})"
         ));
@@ -315,7 +315,7 @@ fn truncation(reader: &mut Reader<'_>, backend: &str) -> Option<Truncation> {
 
 fn check_version(reader: &mut Reader<'_>, backend: &str) {
     if reader.text(&format!("audit-{backend}-version")) != VERSION {
-        reader.refuse("invalid group version, allowed versions are [\"audit.k8s.io/v1\"]");
+        reader.add_error("invalid group version, allowed versions are [\"audit.k8s.io/v1\"]");
     }
 }
 
@@ -325,7 +325,7 @@ fn format(reader: &mut Reader<'_>) -> AuditFormat {
         "json" => AuditFormat::Json,
         "legacy" => AuditFormat::Legacy,
         other => {
-            reader.refuse(format!(
+            reader.add_error(format!(
                 "invalid audit log format {other}, allowed formats are \"legacy,json\""
             ));
             AuditFormat::Json
@@ -337,7 +337,7 @@ fn rotation(reader: &mut Reader<'_>, release: Release) -> Option<Rotation> {
     let natural = |reader: &mut Reader<'_>, flag: &str| {
         let number = reader.integer(flag);
         if number < 0 {
-            reader.refuse(format!("--{flag} {number} can't be a negative number"));
+            reader.add_error(format!("--{flag} {number} can't be a negative number"));
         }
         number.max(0)
     };

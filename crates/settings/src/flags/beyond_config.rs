@@ -81,7 +81,8 @@ fn watch_lag(reader: &mut Reader<'_>) -> Lags {
     const FLAG: &str = "watch-lag";
     // An empty item is an error, because it most likely comes from an unset shell variable.
     let items = reader.given(FLAG).into_iter().flat_map(|value| value.split(',')).map(str::trim);
-    let read = |item| Lag::parse(item).map_err(|why| reader.wrong(FLAG, item, &why.to_string()));
+    let read =
+        |item| Lag::parse(item).map_err(|why| reader.reject_value(FLAG, item, &why.to_string()));
     Lags(items.map(read).filter_map(Result::ok).collect())
 }
 

@@ -85,7 +85,7 @@ pub(super) fn complete(reader: &mut Reader<'_>, config: &mut Config) -> Option<C
 
     for (flag, error) in REQUIRED {
         if reader.optional(flag).is_none() {
-            reader.refuse(error);
+            reader.add_error(error);
         }
     }
 
@@ -98,7 +98,7 @@ pub(super) fn complete(reader: &mut Reader<'_>, config: &mut Config) -> Option<C
         ("simulate-nodes", config.controllers.simulates(), "the nodes are real"),
     ] {
         if is_set {
-            reader.refuse(format!(
+            reader.add_error(format!(
                 "--{flag}: with --{SWITCH} this is a real cluster, where {why}; \
                  for a test, put --storage-backend=memory on the command line"
             ));

@@ -109,7 +109,7 @@ pub(super) fn without_effect(reader: &Reader<'_>) -> impl Iterator<Item = &'stat
     DELEGATION_FLAGS
         .iter()
         .map(|flag| flag.name)
-        .filter(move |name| is_off(name) && reader.asks_for_something(name))
+        .filter(move |name| is_off(name) && reader.has_meaningful_value(name))
 }
 
 pub(super) fn token_webhook(reader: &mut Reader<'_>) -> Option<TokenWebhookFlags> {
@@ -128,7 +128,7 @@ pub(super) fn access_webhook(reader: &mut Reader<'_>) -> Option<AccessWebhookFla
     let position = webhook_position(reader)?;
     let file = reader.path("authorization-webhook-config-file");
     if file.is_none() {
-        reader.refuse("authorization-mode Webhook's authorization config file not passed");
+        reader.add_error("authorization-mode Webhook's authorization config file not passed");
     }
     let version = version(reader, "authorization-webhook-version")?;
     Some(AccessWebhookFlags { position, file: file?, version, authorized_ttl, unauthorized_ttl })
@@ -138,7 +138,7 @@ fn version(reader: &mut Reader<'_>, flag: &str) -> Option<Version> {
     let name = reader.text(flag);
     let version = Version::named(name);
     if version.is_none() {
-        reader.wrong(flag, name, "must be v1 or v1beta1");
+        reader.reject_value(flag, name, "must be v1 or v1beta1");
     }
     version
 }

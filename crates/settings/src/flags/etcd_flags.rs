@@ -32,7 +32,7 @@ pub(super) fn uses_etcd(reader: &Reader<'_>) -> bool {
 /// passes `--etcd-servers`.
 pub(super) fn without_effect(reader: &Reader<'_>) -> impl Iterator<Item = &'static str> {
     let names = ETCD_FLAGS.iter().map(|flag| flag.name);
-    names.filter(|name| !uses_etcd(reader) && reader.asks_for_something(name))
+    names.filter(|name| !uses_etcd(reader) && reader.has_meaningful_value(name))
 }
 
 pub(super) fn etcd(reader: &mut Reader<'_>) -> Option<EtcdFlags> {
@@ -41,7 +41,7 @@ pub(super) fn etcd(reader: &mut Reader<'_>) -> Option<EtcdFlags> {
     }
     let servers: Vec<_> = reader.list("etcd-servers").into_iter().map(str::to_owned).collect();
     if servers.is_empty() {
-        reader.refuse("--etcd-servers must be specified");
+        reader.add_error("--etcd-servers must be specified");
     }
     Some(EtcdFlags {
         servers,

@@ -146,7 +146,9 @@ pub(super) fn issuers(reader: &mut Reader<'_>) -> IssuerFlags {
     match reader.path("authentication-config") {
         Some(path) => {
             if given {
-                reader.refuse("authentication-config file and oidc-* flags are mutually exclusive");
+                reader.add_error(
+                    "authentication-config file and oidc-* flags are mutually exclusive",
+                );
             }
             IssuerFlags::File(path)
         }
@@ -169,7 +171,7 @@ fn oidc(reader: &mut Reader<'_>) -> OidcFlags {
     };
 
     if flags.issuer_url.is_empty() || flags.client_id.is_empty() {
-        reader.refuse(
+        reader.add_error(
             "oidc-issuer-url and oidc-client-id must be specified together when any oidc-* flags \
              are set",
         );
@@ -183,7 +185,7 @@ fn oidc(reader: &mut Reader<'_>) -> OidcFlags {
     for name in reader.list("oidc-signing-algs") {
         match name.parse::<SigningAlgorithm>() {
             Ok(algorithm) => flags.signing_algorithms.push(algorithm),
-            Err(unknown) => reader.refuse(unknown.to_string()),
+            Err(unknown) => reader.add_error(unknown.to_string()),
         }
     }
 
@@ -202,7 +204,7 @@ fn pairs(reader: &mut Reader<'_>, flag: &str, given: Vec<&str>) -> Vec<(String, 
     let mut pairs: Vec<(String, String)> = Vec::new();
     for text in given {
         let Some((name, value)) = text.split_once('=') else {
-            reader.wrong(flag, text, "malformed pair, expect string=string");
+            reader.reject_value(flag, text, "malformed pair, expect string=string");
             continue;
         };
         let name = name.trim();
@@ -217,7 +219,7 @@ pub(super) fn front_proxy(reader: &mut Reader<'_>) -> Option<FrontProxyFlags> {
     let mut list = |name: &str| -> Vec<String> {
         let blank = |value: &&str| value.split(',').any(|item| item.trim().is_empty());
         if reader.given(name).iter().any(|value| !value.is_empty() && blank(value)) {
-            reader.refuse(format!("empty value in \"{name}\""));
+            reader.add_error(format!("empty value in \"{name}\""));
         }
         reader.exact_list(name).into_iter().map(str::to_owned).collect()
     };
@@ -244,7 +246,7 @@ const AUTHORIZATION_FLAGS: [&str; 5] = [
 pub(super) fn authorization_config(reader: &mut Reader<'_>) -> Option<PathBuf> {
     let path = reader.path("authorization-config")?;
     if AUTHORIZATION_FLAGS.into_iter().any(|name| !reader.given(name).is_empty()) {
-        reader.refuse(
+        reader.add_error(
             "--authorization-config can not be specified when --authorization-mode or \
              --authorization-webhook-* flags are defined",
         );

@@ -44,11 +44,11 @@ pub(super) fn interpret(sources: &[&ArgMatches], mode: Mode) -> Result<Settings,
     let cluster_mode = cluster_mode::complete(&mut reader, &mut config);
 
     if config.storage_backend != BackendKind::Memory && !reader.writes_to("data-dir") {
-        reader.refuse("a temporary server needs --data-dir to store objects on disk");
+        reader.add_error("a temporary server needs --data-dir to store objects on disk");
     }
     if config.priority_and_fairness && config.server_concurrency() == 0 && reader.errors.is_empty()
     {
-        reader.refuse(
+        reader.add_error(
             "invalid configuration: MaxRequestsInFlight=0 and MaxMutatingRequestsInFlight=0; \
              they must add up to something positive",
         );
@@ -60,7 +60,7 @@ pub(super) fn interpret(sources: &[&ArgMatches], mode: Mode) -> Result<Settings,
 
 fn config(reader: &mut Reader<'_>) -> Config {
     let data_dir = data_dir(reader);
-    let issuers = or(reader.array("service-account-issuer"), ISSUER);
+    let issuers = list_or_default(reader.array("service-account-issuer"), ISSUER);
     let audiences: Vec<_> =
         reader.exact_list("api-audiences").into_iter().map(str::to_owned).collect();
     let modes = authorization_modes(reader);
@@ -147,7 +147,7 @@ fn load(reader: &mut Reader<'_>) -> Vec<ManifestSource> {
     let paths = reader.given("load");
     // An empty path most likely comes from an unset shell variable.
     if paths.contains(&"") {
-        reader.wrong("load", "", "must name a file or directory");
+        reader.reject_value("load", "", "must name a file or directory");
     }
     paths.into_iter().map(|path| ManifestSource::Path(path.into())).collect()
 }
@@ -156,7 +156,7 @@ fn token_seconds_max(reader: &mut Reader<'_>) -> Option<i64> {
     let name = "service-account-max-token-expiration";
     let given = Some(reader.duration(name)).filter(|given| !given.is_zero())?;
     if !(3600..=1 << 32).contains(&given.as_secs()) {
-        reader.refuse(format!("the {name} must be between 1 hour and 2^32 seconds"));
+        reader.add_error(format!("the {name} must be between 1 hour and 2^32 seconds"));
     }
     Some(given.as_secs().cast_signed())
 }
@@ -180,7 +180,7 @@ fn writes_kubeconfig(reader: &Reader<'_>) -> bool {
     reader.path("kubeconfig-out").is_some() || reader.writes_to("kubeconfig-out") && !is_read_only
 }
 
-fn or(list: Vec<String>, default: &str) -> Vec<String> {
+fn list_or_default(list: Vec<String>, default: &str) -> Vec<String> {
     if list.is_empty() { vec![default.to_owned()] } else { list }
 }
 
@@ -191,7 +191,7 @@ fn paths(list: Vec<String>) -> Vec<PathBuf> {
 fn secure_port(reader: &mut Reader<'_>) -> u16 {
     let port = reader.integer("secure-port");
     u16::try_from(port).unwrap_or_else(|_| {
-        reader.refuse(format!("--secure-port {port} must be between 0 and 65535, inclusive"));
+        reader.add_error(format!("--secure-port {port} must be between 0 and 65535, inclusive"));
         0
     })
 }
@@ -203,7 +203,7 @@ fn service_networks(reader: &mut Reader<'_>) -> Vec<Network> {
     for text in reader.text(FLAG).split(',').map(str::trim).filter(|text| !text.is_empty()) {
         match text.parse::<Network>() {
             Ok(network) => networks.push(network),
-            Err(why) => reader.wrong(FLAG, text, &why.to_string()),
+            Err(why) => reader.reject_value(FLAG, text, &why.to_string()),
         }
     }
     let why = match networks[..] {
@@ -213,7 +213,7 @@ fn service_networks(reader: &mut Reader<'_>) -> Vec<Network> {
         [_, _, _, ..] => format!("--{FLAG} must not contain more than two entries"),
         _ => return networks,
     };
-    reader.refuse(why);
+    reader.add_error(why);
     networks
 }
 
@@ -224,7 +224,7 @@ fn service_node_ports(reader: &mut Reader<'_>) -> NodePorts {
         return NodePorts::default();
     }
     text.parse().unwrap_or_else(|why: RangeError| {
-        reader.wrong(FLAG, text, &why.to_string());
+        reader.reject_value(FLAG, text, &why.to_string());
         NodePorts::default()
     })
 }
@@ -234,7 +234,7 @@ fn tls(reader: &mut Reader<'_>) -> Option<(PathBuf, PathBuf)> {
         (Some(certificate), Some(key)) => Some((certificate, key)),
         (None, None) => None,
         _ => {
-            reader.refuse("--tls-cert-file and --tls-private-key-file go together");
+            reader.add_error("--tls-cert-file and --tls-private-key-file go together");
             None
         }
     }
@@ -247,7 +247,7 @@ fn storage_backend(reader: &mut Reader<'_>) -> BackendKind {
         // These are kube-apiserver's values for its own backend, which sled replaces here.
         "etcd3" | "" => BackendKind::Sled,
         name => BackendKind::from_name(name).unwrap_or_else(|| {
-            reader.wrong("storage-backend", name, "must be sled, memory or etcd");
+            reader.reject_value("storage-backend", name, "must be sled, memory or etcd");
             BackendKind::Memory
         }),
     }
@@ -261,7 +261,7 @@ fn feature_gates(reader: &mut Reader<'_>) -> FeatureGates {
     });
     FeatureGates {
         features: features
-            .inspect_err(|error| reader.refuse(error.to_string()))
+            .inspect_err(|error| reader.add_error(error.to_string()))
             .unwrap_or_default(),
     }
 }
@@ -269,7 +269,7 @@ fn feature_gates(reader: &mut Reader<'_>) -> FeatureGates {
 fn runtime_config(reader: &mut Reader<'_>) -> RuntimeConfig {
     let config = RuntimeConfig::parse(reader.list("runtime-config")).unwrap_or_else(|errors| {
         for error in errors {
-            reader.refuse(error);
+            reader.add_error(error);
         }
         RuntimeConfig::default()
     });
@@ -305,7 +305,7 @@ fn admission_plugins(reader: &mut Reader<'_>) -> AdmissionPlugins {
     };
     parsed.unwrap_or_else(|errors| {
         for error in errors {
-            reader.refuse(error);
+            reader.add_error(error);
         }
         AdmissionPlugins::default()
     })
@@ -317,8 +317,9 @@ fn simulation(reader: &mut Reader<'_>) -> (u32, SimulationOptions) {
     let names = reader.list("simulate-node-names");
     let named = u32::try_from(names.len()).unwrap_or(u32::MAX);
     if count > 0 && named > 0 && count != named {
-        reader
-            .refuse(format!("--simulate-nodes is {count}, but --simulate-node-names has {named}"));
+        reader.add_error(format!(
+            "--simulate-nodes is {count}, but --simulate-node-names has {named}"
+        ));
     }
 
     for (index, name) in names.iter().enumerate() {
@@ -329,7 +330,7 @@ fn simulation(reader: &mut Reader<'_>) -> (u32, SimulationOptions) {
             faults.push("it is given twice".to_owned());
         }
         if let Some(why) = faults.first() {
-            reader.wrong("simulate-node-names", name, why);
+            reader.reject_value("simulate-node-names", name, why);
         }
     }
 
@@ -341,14 +342,14 @@ fn simulation(reader: &mut Reader<'_>) -> (u32, SimulationOptions) {
         has_local_paths: false,
     };
     if let Err(why) = options.rules.parse::<simulation::internal::Rules>() {
-        reader.refuse(format!("--simulate-state: {why}"));
+        reader.add_error(format!("--simulate-state: {why}"));
     }
 
     let nodes = named.max(count);
     if nodes == 0 && options.has_pod_events {
-        reader.refuse("--simulate-pod-events needs --simulate-nodes");
+        reader.add_error("--simulate-pod-events needs --simulate-nodes");
     } else if nodes == 0 && options != SimulationOptions::default() {
-        reader.refuse("--simulate-state and --simulate-heartbeats need --simulate-nodes");
+        reader.add_error("--simulate-state and --simulate-heartbeats need --simulate-nodes");
     }
     (nodes, options)
 }
@@ -370,7 +371,7 @@ fn controllers(reader: &mut Reader<'_>, bare: bool) -> Controllers {
     };
     parsed.map(|controllers| options.apply_to(controllers)).unwrap_or_else(|errors| {
         for error in errors {
-            reader.refuse(error);
+            reader.add_error(error);
         }
         Controllers::usual(bare)
     })
@@ -379,7 +380,7 @@ fn controllers(reader: &mut Reader<'_>, bare: bool) -> Controllers {
 fn goaway_chance(reader: &mut Reader<'_>) -> f64 {
     let chance = reader.float("goaway-chance");
     if !(0.0..=GOAWAY_CHANCE_MAX).contains(&chance) {
-        reader.refuse("--goaway-chance can not be less than 0 or greater than 0.02");
+        reader.add_error("--goaway-chance can not be less than 0 or greater than 0.02");
     }
     chance
 }
@@ -387,7 +388,7 @@ fn goaway_chance(reader: &mut Reader<'_>) -> f64 {
 fn authorization_modes(reader: &mut Reader<'_>) -> Vec<AuthorizationMode> {
     let names = reader.list("authorization-mode");
     if names.is_empty() {
-        reader.refuse("at least one authorization-mode must be passed");
+        reader.add_error("at least one authorization-mode must be passed");
     }
 
     let mut modes = Vec::new();
@@ -402,16 +403,18 @@ fn authorization_modes(reader: &mut Reader<'_>) -> Vec<AuthorizationMode> {
                 repeated |= names.iter().filter(|other| *other == name).count() > 1;
             }
             Err(_) if *name == "ABAC" => {
-                reader.refuse(format!("authorization-mode {name} is not supported by this server"));
+                reader.add_error(format!(
+                    "authorization-mode {name} is not supported by this server"
+                ));
             }
-            Err(unknown) => reader.refuse(unknown.to_string()),
+            Err(unknown) => reader.add_error(unknown.to_string()),
         }
     }
 
     if repeated {
         let names: Vec<_> = names.iter().map(|name| go_quote(name)).collect();
         let names = names.join(" ");
-        reader.refuse(format!("authorization-mode [{names}] has mode specified more than once"));
+        reader.add_error(format!("authorization-mode [{names}] has mode specified more than once"));
     }
     modes
 }

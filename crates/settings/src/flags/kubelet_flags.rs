@@ -7,12 +7,12 @@ use super::reader::Reader;
 use crate::config::KubeletFlags;
 
 const KUBELETS: &str = "Kubelets";
-const SWITCH: &str = "kubelet-client-certificate";
+const CLIENT_CERTIFICATE: &str = "kubelet-client-certificate";
 
 pub(super) static KUBELET_FLAGS: &[Flag] = &[
     flag(
         KUBELETS,
-        SWITCH,
+        CLIENT_CERTIFICATE,
         Kind::Text,
         "",
         "The client certificate for kubelets. Without it, log, exec, attach, portforward and proxy \
@@ -52,7 +52,9 @@ pub(super) static KUBELET_FLAGS: &[Flag] = &[
 /// The `--kubelet-*` flags that were given without `--kubelet-client-certificate`.
 pub(super) fn without_effect(reader: &Reader<'_>) -> impl Iterator<Item = &'static str> {
     let names = KUBELET_FLAGS.iter().map(|flag| flag.name);
-    names.filter(move |name| reader.path(SWITCH).is_none() && reader.asks_for_something(name))
+    names.filter(move |name| {
+        reader.path(CLIENT_CERTIFICATE).is_none() && reader.has_meaningful_value(name)
+    })
 }
 
 /// Reads the `--kubelet-*` flags. A port or timeout that is out of range does not fail startup,
@@ -60,10 +62,11 @@ pub(super) fn without_effect(reader: &Reader<'_>) -> impl Iterator<Item = &'stat
 pub(super) fn kubelet(reader: &mut Reader<'_>) -> Option<KubeletFlags> {
     let port = reader.integer("kubelet-port");
     let text = reader.text("kubelet-timeout");
-    let timeout = parse_duration(text).map_err(|why| reader.wrong("kubelet-timeout", text, &why));
+    let timeout =
+        parse_duration(text).map_err(|why| reader.reject_value("kubelet-timeout", text, &why));
     let address_types = reader.list("kubelet-preferred-address-types");
     Some(KubeletFlags {
-        certificate: reader.path(SWITCH)?,
+        certificate: reader.path(CLIENT_CERTIFICATE)?,
         key: reader.path("kubelet-client-key"),
         authority: reader.path("kubelet-certificate-authority"),
         address_types: address_types.into_iter().map(str::to_owned).collect(),

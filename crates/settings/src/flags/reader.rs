@@ -135,20 +135,20 @@ impl<'a> Reader<'a> {
     }
 
     /// Records an "invalid argument" error for a flag's value, in kube-apiserver's format.
-    pub(super) fn wrong(&mut self, name: &str, value: &str, why: &str) {
+    pub(super) fn reject_value(&mut self, name: &str, value: &str, why: &str) {
         let flag = if name == "v" { "-v, --v".to_owned() } else { format!("--{name}") };
         self.errors
             .push(format!("invalid argument {} for \"{flag}\" flag: {why}", go_quote(value)));
     }
 
     /// Records an error with exactly this message, such as for a value that is out of range.
-    pub(super) fn refuse(&mut self, why: impl Into<String>) {
+    pub(super) fn add_error(&mut self, why: impl Into<String>) {
         self.errors.push(why.into());
     }
 
     fn parsed<T>(&mut self, name: &str, parse: impl Fn(&str) -> Result<T, String>) -> Option<T> {
         let text = self.text(name);
-        parse(text).map_err(|why| self.wrong(name, text, &why)).ok()
+        parse(text).map_err(|why| self.reject_value(name, text, &why)).ok()
     }
 
     pub(super) fn boolean(&mut self, name: &str) -> bool {
@@ -172,11 +172,11 @@ impl<'a> Reader<'a> {
     pub(super) fn count<N: TryFrom<i64> + Default>(&mut self, name: &str) -> N {
         let number = self.integer(name);
         if number < 0 {
-            self.refuse(format!("--{name} can not be negative value"));
+            self.add_error(format!("--{name} can not be negative value"));
             return N::default();
         }
         N::try_from(number).unwrap_or_else(|_| {
-            self.refuse(format!("--{name} {number} is too large"));
+            self.add_error(format!("--{name} {number} is too large"));
             N::default()
         })
     }
@@ -185,7 +185,7 @@ impl<'a> Reader<'a> {
     pub(super) fn duration(&mut self, name: &str) -> Duration {
         let Some(parsed) = self.parsed(name, parse_duration) else { return Duration::ZERO };
         if parsed.negative {
-            self.refuse(format!("--{name} can not be negative value"));
+            self.add_error(format!("--{name} can not be negative value"));
         }
         parsed.length
     }
@@ -201,13 +201,13 @@ impl<'a> Reader<'a> {
         given
             .into_iter()
             .map(|(name, _)| name)
-            .filter(|name| self.asks_for_something(name))
+            .filter(|name| self.has_meaningful_value(name))
             .collect()
     }
 
     /// Whether a flag was given a meaningful value. An empty value is not meaningful, and neither
     /// is 0 for `--kubernetes-service-node-port`.
-    pub(super) fn asks_for_something(&self, name: &str) -> bool {
+    pub(super) fn has_meaningful_value(&self, name: &str) -> bool {
         let is_nothing = |value: &&str| {
             value.is_empty()
                 || (name == "kubernetes-service-node-port" && values::integer(value) == Ok(0))
@@ -226,7 +226,7 @@ impl<'a> Reader<'a> {
                 Kind::Text | Kind::List | Kind::Array => Ok(()),
             };
             if let Err(why) = checked {
-                self.wrong(name, value, &why);
+                self.reject_value(name, value, &why);
             }
         }
     }

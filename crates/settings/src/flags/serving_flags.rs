@@ -69,13 +69,13 @@ pub(super) fn protocol(reader: &mut Reader<'_>) -> Protocol {
         "VersionTLS13" => MinVersion::Tls13,
         other => {
             let other = validation::text::go_quote(other);
-            reader.refuse(format!("unknown tls version {other}"));
+            reader.add_error(format!("unknown tls version {other}"));
             MinVersion::Tls12
         }
     };
     let names = reader.list("tls-cipher-suites");
     let cipher_suites = CipherSuites::named(&names).unwrap_or_else(|unknown| {
-        reader.refuse(format!("Cipher suite {unknown} not supported or doesn't exist"));
+        reader.add_error(format!("Cipher suite {unknown} not supported or doesn't exist"));
         CipherSuites::default()
     });
     Protocol { min_version, cipher_suites }

@@ -43,7 +43,7 @@ pub(super) fn logging_format(reader: &mut Reader<'_>) -> LoggingFormat {
         "json" => LoggingFormat::Json,
         other => {
             let quoted = validation::text::go_quote(other);
-            reader.refuse(format!("format: Invalid value: {quoted}: Unsupported log format"));
+            reader.add_error(format!("format: Invalid value: {quoted}: Unsupported log format"));
             LoggingFormat::Text
         }
     }

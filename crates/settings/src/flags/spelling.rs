@@ -22,7 +22,7 @@ pub fn canonical(arguments: Vec<OsString>) -> Vec<OsString> {
             None => canonical.push(argument),
             Some("") => canonical.extend(std::iter::once(argument).chain(&mut rest)),
             Some(flag) => {
-                let Some(flag) = rewritten(flag) else { continue };
+                let Some(flag) = canonical_flag(flag) else { continue };
                 canonical.push(format!("--{flag}").into());
                 if table::kind(&flag).is_some_and(|kind| kind != Kind::Bool) {
                     canonical.extend(rest.next());
@@ -35,7 +35,7 @@ pub fn canonical(arguments: Vec<OsString>) -> Vec<OsString> {
 
 /// Rewrites one flag, given without its dashes. Returns `None` for `--help=false` and
 /// `--version=false`, which are dropped.
-fn rewritten(flag: &str) -> Option<String> {
+fn canonical_flag(flag: &str) -> Option<String> {
     let (written, value) = flag.split_at(flag.find('=').unwrap_or(flag.len()));
     match (written, value.strip_prefix('=').map(parse_bool)) {
         ("help" | "version", Some(Ok(is_set))) => return is_set.then(|| written.to_owned()),

@@ -20,7 +20,7 @@ pub const DEFAULTS: &str = "APISERVER_DEFAULT_FLAGS";
 
 /// The flags that `APISERVER_FLAGS` must not override. envtest would look for the server at the
 /// port or directory that it passed, until it times out.
-const OF_ENVTEST: [&str; 2] = ["secure-port", "cert-dir"];
+const FIXED_BY_ENVTEST: [&str; 2] = ["secure-port", "cert-dir"];
 
 /// Reads the flags of the command line, and then those of `APISERVER_FLAGS`. The ordinary
 /// `apiserver` ignores the variable.
@@ -35,13 +35,14 @@ pub fn interpret(
 
     let added = parse(value).map_err(|why| vec![format!("{NAME}: {why}")])?;
     let is_replaced = |flag: &&str| command_line.contains_id(flag) && added.contains_id(flag);
-    if let Some(flag) = OF_ENVTEST.into_iter().find(is_replaced).filter(|_| mode != Mode::Temporary)
+    if let Some(flag) =
+        FIXED_BY_ENVTEST.into_iter().find(is_replaced).filter(|_| mode != Mode::Temporary)
     {
         return Err(vec![format!("{NAME}: --{flag} is set by the test, which relies on it")]);
     }
 
     interpret::interpret(&[command_line, &added], mode)
-        .map_err(|errors| blame(NAME, errors, command_line, mode))
+        .map_err(|errors| attribute_to_variable(NAME, errors, command_line, mode))
 }
 
 /// Reads `defaults`, the value of [`DEFAULTS`], and then the command line of the ordinary
@@ -56,12 +57,17 @@ pub fn interpret_over(
     }
     let defaults = parse(defaults).map_err(|why| vec![format!("{DEFAULTS}: {why}")])?;
     interpret::interpret(&[&defaults, command_line], mode)
-        .map_err(|errors| blame(DEFAULTS, errors, command_line, mode))
+        .map_err(|errors| attribute_to_variable(DEFAULTS, errors, command_line, mode))
 }
 
 /// Prefixes the variable's name to each error that the command line alone does not cause. Otherwise
 /// a user who has forgotten the variable would search the command line for the flag.
-fn blame(name: &str, errors: Vec<String>, command_line: &ArgMatches, mode: Mode) -> Vec<String> {
+fn attribute_to_variable(
+    name: &str,
+    errors: Vec<String>,
+    command_line: &ArgMatches,
+    mode: Mode,
+) -> Vec<String> {
     let own = interpret::interpret(&[command_line], mode).err().unwrap_or_default();
     let blame = |error| if own.contains(&error) { error } else { format!("{name}: {error}") };
     errors.into_iter().map(blame).collect()

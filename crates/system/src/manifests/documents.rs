@@ -83,15 +83,17 @@ impl<'b> Text<'b> {
             Ok((line, chunk)) => documents(line, chunk),
             Err(separator) => vec![Document::new(separator.line, "", Err(separator))],
         });
-        documents.filter(|it| it.content != Ok(Tree::Null)).map(|it| self.with_values_intact(it))
+        documents
+            .filter(|it| it.content != Ok(Tree::Null))
+            .map(|it| self.reject_undecodable_values(it))
     }
 
     /// Turns a document into an error if a key or value has bytes that could not be decoded.
     /// kubectl would silently replace them with U+FFFD.
-    fn with_values_intact<'t>(&self, mut document: Document<'t>) -> Document<'t> {
+    fn reject_undecodable_values<'t>(&self, mut document: Document<'t>) -> Document<'t> {
         if let Some(error) = &self.encoding_error
             && let Some(at) = document.source.find(char::REPLACEMENT_CHARACTER)
-            && document.content.as_ref().map_or(true, has_replacement)
+            && document.content.as_ref().map_or(true, has_replacement_character)
         {
             let line = document.line + newlines(&document.source[..at]);
             let message = format!("invalid {}: save the file as UTF-8", error.encoding);
@@ -101,13 +103,13 @@ impl<'b> Text<'b> {
     }
 }
 
-fn has_replacement(tree: &Tree) -> bool {
+fn has_replacement_character(tree: &Tree) -> bool {
     let has = |text: &str| text.contains(char::REPLACEMENT_CHARACTER);
     match tree {
         Tree::String(text) => has(text),
-        Tree::List(items) => items.iter().any(has_replacement),
+        Tree::List(items) => items.iter().any(has_replacement_character),
         Tree::Object(fields) => {
-            fields.iter().any(|(name, value)| has(name) || has_replacement(value))
+            fields.iter().any(|(name, value)| has(name) || has_replacement_character(value))
         }
         Tree::Null | Tree::Bool(_) | Tree::Number(_) => false,
     }
@@ -257,7 +259,7 @@ mod tests {
     }
 
     #[test]
-    fn what_kubectl_would_drop_behind_a_document_is_an_error() {
+    fn text_after_the_end_of_a_document_is_an_error() {
         let lost =
             "yaml: text follows the end of the document, and would be lost: put --- before it";
         assert_eq!(read("a: 1\n...\nb: 2\n"), [(3, json!(lost))]);
@@ -307,14 +309,14 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_no_document() {
+    fn empty_input_has_no_documents() {
         for text in ["", "\n\n", "---\n---\n# only this\n", "null\n"] {
             assert_eq!(read(text), [], "{text:?}");
         }
     }
 
     #[test]
-    fn what_cannot_be_read_is_named_with_its_line_and_the_rest_is_read() {
+    fn parse_errors_have_a_line_and_other_documents_are_still_read() {
         let unclosed = json!("yaml: did not find expected ',' or ']'");
         assert_eq!(
             read("a: 1\n---\nb: [1\nc: 2\n---\nd: 4\n"),
@@ -325,7 +327,7 @@ mod tests {
     }
 
     #[test]
-    fn a_key_may_override_a_merged_one_but_not_stand_twice() {
+    fn a_key_may_override_a_merged_key_but_not_be_duplicated() {
         let text = Text::new(b"a: &a {x: 1}\nb:\n  <<: *a\n  x: 2\n  z: 3\n  z: 4\n");
         let message = "key \"z\" already set in map".to_owned();
         assert_eq!(text.documents().next().unwrap().repeated_keys, [Remark { line: 6, message }]);

@@ -21,7 +21,7 @@ use crate::files::{self, Expected};
 const FILE: Expected =
     Expected { versions: &["v1", "v1alpha1"], ..Expected::of_server("AdmissionConfiguration") };
 /// The unimplemented plugin that may be enabled, because it does nothing in kube-apiserver either.
-const HARMLESS: &str = "AlwaysAdmit";
+const NO_OP_PLUGIN: &str = "AlwaysAdmit";
 
 /// The contents of `--admission-control-config-file`.
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize, Schema)]
@@ -70,7 +70,7 @@ struct DynamicConfiguration {
 /// Rejects an enabled plugin that is not implemented. AlwaysAdmit only causes a warning.
 pub fn check_plugins(config: &admission::Config) -> Result<(), String> {
     for plugin in admission::without_effect(config) {
-        if plugin != HARMLESS {
+        if plugin != NO_OP_PLUGIN {
             return Err(format!("the admission plugin {plugin} is not supported"));
         }
         tracing::warn!("the admission plugin {plugin} is not implemented and does nothing");
@@ -118,13 +118,13 @@ fn apply_file(
             continue;
         }
 
-        let Some(text) = text_of(plugin, path)? else { continue };
-        let dynamic = || read_dynamic(name, &text).map_err(|why| unusable(name, &why));
+        let Some(text) = plugin_configuration(plugin, path)? else { continue };
+        let dynamic = || read_dynamic(name, &text).map_err(|why| plugin_init_error(name, &why));
         match name {
             "PodSecurity" => admission.pod_security = pod_security::parse(&text)?,
             "ResourceQuota" => {
                 restrictions.limited_resources =
-                    resource_quota::parse(&text).map_err(|why| unusable(name, &why))?;
+                    resource_quota::parse(&text).map_err(|why| plugin_init_error(name, &why))?;
             }
             "MutatingAdmissionWebhook" => credentials.mutating = dynamic()?,
             "ValidatingAdmissionWebhook" => credentials.validating = dynamic()?,
@@ -137,7 +137,10 @@ fn apply_file(
 }
 
 /// Returns a plugin's configuration, inline or from a file relative to `path`.
-fn text_of(plugin: &PluginConfiguration, path: &Path) -> Result<Option<Vec<u8>>, String> {
+fn plugin_configuration(
+    plugin: &PluginConfiguration,
+    path: &Path,
+) -> Result<Option<Vec<u8>>, String> {
     match (&plugin.configuration, plugin.path.as_str()) {
         (Some(configuration), _) => Ok(Some(json::to_vec(&configuration.0))),
         (None, "") => Ok(None),
@@ -147,7 +150,7 @@ fn text_of(plugin: &PluginConfiguration, path: &Path) -> Result<Option<Vec<u8>>,
     }
 }
 
-fn unusable(plugin: &str, why: &str) -> String {
+fn plugin_init_error(plugin: &str, why: &str) -> String {
     format!("couldn't init admission plugin {plugin:?}: {why}")
 }
 

@@ -76,13 +76,13 @@ struct PodSecurityExemptions {
 
 pub(super) fn parse(text: &[u8]) -> Result<PodSecurity, String> {
     let configuration: PodSecurityConfiguration = files::object(text, POD_SECURITY_FILE)
-        .map_err(|why| super::unusable(POD_SECURITY, &why))?;
-    checked(configuration).map_err(|why| {
+        .map_err(|why| super::plugin_init_error(POD_SECURITY, &why))?;
+    validate_and_convert(configuration).map_err(|why| {
         format!("failed to initialize admission plugin \"{POD_SECURITY}\": {POD_SECURITY} {why}")
     })
 }
 
-fn checked(configuration: PodSecurityConfiguration) -> Result<PodSecurity, String> {
+fn validate_and_convert(configuration: PodSecurityConfiguration) -> Result<PodSecurity, String> {
     let PodSecurityConfiguration { defaults, exemptions, .. } = configuration;
     let defaults = policy(&defaults).map_err(|why| format!("configuration error: {why}"))?;
     if let Some(errors) = check_exemptions(&exemptions).aggregate() {

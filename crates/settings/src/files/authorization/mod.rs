@@ -84,8 +84,8 @@ pub struct Declared(Vec<AuthorizerConfiguration>);
 /// One line with all errors.
 pub fn load(file: &WatchedFile, features: Features) -> Result<Loaded, ConfigFileError> {
     let path = file.path();
-    let bytes = file.content().map_err(|why| unusable(path, why))?;
-    let text = api::text::decode(bytes).map_err(|why| unusable(path, &why))?;
+    let bytes = file.content().map_err(|why| content_error(path, why))?;
+    let text = api::text::decode(bytes).map_err(|why| content_error(path, &why))?;
     parse(text.as_bytes(), path, features)
 }
 
@@ -93,16 +93,16 @@ fn parse(text: &[u8], path: &Path, features: Features) -> Result<Loaded, ConfigF
     let configuration: AuthorizationConfiguration = files::parse(text, path, KIND)?;
     let mut restrictions = ErrorList::default();
     let (authorizers, errors) = check(&configuration.authorizers, features, &mut restrictions);
-    let restriction = restrictions.aggregate().map(|why| unusable(path, &why));
+    let restriction = restrictions.aggregate().map(|why| content_error(path, &why));
     match errors.aggregate() {
         None => {
             Ok(Loaded { authorizers, declared: Declared(configuration.authorizers), restriction })
         }
-        Some(errors) => Err(unusable(path, &errors)),
+        Some(errors) => Err(content_error(path, &errors)),
     }
 }
 
-fn unusable(path: &Path, why: &impl ToString) -> ConfigFileError {
+fn content_error(path: &Path, why: &impl ToString) -> ConfigFileError {
     ConfigFileError::Content { path: path.to_owned(), why: why.to_string() }
 }
 
