@@ -239,6 +239,7 @@ mod tests {
         ] {
             assert_eq!(of_claims(text).texts(&claims()).unwrap(), texts, "{text}");
         }
+
         let wrong = "expression must return a string or a list of strings";
         assert_eq!(of_claims("claims.n").texts(&claims()).unwrap_err(), wrong);
         assert_eq!(of_claims("[claims.n]").texts(&claims()).unwrap_err(), wrong);
@@ -291,6 +292,7 @@ mod tests {
             "c__foo__d": 1, "n": 0, "l": [{ "k-1": 1 }],
             "m": { "k-1": 1, "lit__dash__x": 1, "c__foo__d": 1, "in": { "d.e": 1 } },
         }));
+
         let yes = Some(true);
         let no = Some(false);
         for (text, now, before) in [
@@ -392,6 +394,7 @@ mod tests {
             let error = Expression::compile(text, Subject::Claims, Wanted::Texts).unwrap_err();
             assert!(error.contains(problem), "{text}: {error}");
         }
+
         for text in [
             "claims.a.b.map(t, t)",
             "claims.a[0].map(t, t)",

@@ -18,6 +18,7 @@ fn request_type(has_selectors: bool) -> Type {
     let texts = |names: &'static [&'static str]| names.iter().map(|name| (*name, text()));
     let resource =
         texts(&["namespace", "verb", "group", "version", "resource", "subresource", "name"]);
+
     let values = ("values", list(text()));
     let requirement =
         object("kubernetes.SelectorRequirement", texts(&["key", "operator"]).chain([values]));
@@ -28,6 +29,7 @@ fn request_type(has_selectors: bool) -> Type {
         ("labelSelector", selector("kubernetes.LabelSelectorAttributes")),
     ];
     let resource = resource.chain(selectors.into_iter().filter(|_| has_selectors));
+
     let fields = [
         ("resourceAttributes", object("kubernetes.ResourceAttributes", resource)),
         (

@@ -373,6 +373,7 @@ mod tests {
             assert!(checked.holds(good), "{format} {good}");
             assert!(!checked.holds(bad), "{format} {bad}");
         }
+
         assert!(Format::of_text("int32").is_none() && Format::of_text("").is_none());
         for good in ["378282246310005", "30569309025904", "3530111333300000", "2223003122003222"] {
             assert!(is_credit_card(good), "{good}");

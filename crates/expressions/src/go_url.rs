@@ -138,6 +138,7 @@ fn split(text: &str, is_reference: bool) -> Result<UrlParts<'_>, Problem> {
         "*" => return Ok(UrlParts { path: text, ..UrlParts::default() }),
         _ => {}
     }
+
     let is_scheme = |scheme: &str| {
         scheme.starts_with(|first: char| first.is_ascii_alphabetic())
             && scheme.chars().all(|each| each.is_ascii_alphanumeric() || "+-.".contains(each))
@@ -146,6 +147,7 @@ fn split(text: &str, is_reference: bool) -> Result<UrlParts<'_>, Problem> {
         text.split_once(':').filter(|(scheme, _)| is_scheme(scheme)).unwrap_or(("", text));
     let (rest, query) = rest.split_once('?').unwrap_or((rest, ""));
     let mut parts = UrlParts { scheme, query, ..UrlParts::default() };
+
     if !rest.starts_with('/') {
         if !scheme.is_empty() {
             // An opaque URL, such as `mailto:a`, has neither host nor path.
@@ -158,6 +160,7 @@ fn split(text: &str, is_reference: bool) -> Result<UrlParts<'_>, Problem> {
             return Err(Problem::ColonInFirstSegment);
         }
     }
+
     parts.path = rest;
     let may_have_host = !scheme.is_empty() || (is_reference && !rest.starts_with("///"));
     if may_have_host && let Some(rest) = rest.strip_prefix("//") {
@@ -174,6 +177,7 @@ fn split(text: &str, is_reference: bool) -> Result<UrlParts<'_>, Problem> {
         parts.host = host;
         parts.path = path;
     }
+
     decode(parts.path)?;
     Ok(parts)
 }
@@ -194,6 +198,7 @@ fn check_host(host: &str) -> Result<(), Problem> {
     if !port.is_empty() && !port.strip_prefix(':').is_some_and(is_number) {
         return Err(Problem::Port(port.to_owned()));
     }
+
     let zone_start = literal.and_then(|_| host.find("%25")).unwrap_or(host.len());
     for (at, character) in host.char_indices() {
         if character == '%' {
@@ -211,6 +216,7 @@ fn check_host(host: &str) -> Result<(), Problem> {
             return Err(Problem::HostCharacter(character.into()));
         }
     }
+
     let address = literal.and_then(|(address, _)| address.split("%25").next());
     match address.map(str::parse::<Ipv6Addr>) {
         Some(Err(_)) => Err(Problem::IpLiteral),

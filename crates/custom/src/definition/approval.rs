@@ -39,6 +39,7 @@ pub fn approval_state(definition: &Value) -> Option<(ApprovalState, String)> {
     if !is_protected {
         return None;
     }
+
     let annotation = annotation(definition);
     let rule = format!("protected groups must have approval annotation \"{APPROVAL}\"");
     let see = "see https://github.com/kubernetes/enhancements/pull/1111";

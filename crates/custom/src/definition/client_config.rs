@@ -35,6 +35,7 @@ fn validate_url(errors: &mut ErrorList, text: &str, path: &Path, release: Releas
             return;
         }
     };
+
     let mut fail =
         |part: &str, detail: &str| errors.push(Error::invalid(path, part, detail.to_owned()));
     let scheme = url.scheme.to_ascii_lowercase();
@@ -87,6 +88,7 @@ fn validate_path(errors: &mut ErrorList, text: &str, path: &Path) {
     if !text.starts_with('/') {
         fail("must start with a '/'".to_owned());
     }
+
     // The first byte is skipped even if it is not a slash.
     let to_check = String::from_utf8_lossy(&text.as_bytes()[1..]);
     let to_check = to_check.strip_suffix('/').unwrap_or(&to_check);

@@ -20,6 +20,7 @@ pub(super) fn columns(errors: &mut ErrorList, columns: &[Value], path: &Path) {
         if column.text("name").is_empty() {
             errors.push(Error::required(&path.child("name"), ""));
         }
+
         let kind = column.text("type");
         let format = column.text("format");
         let detail = format!("must be one of {}", TYPES.join(","));
@@ -32,6 +33,7 @@ pub(super) fn columns(errors: &mut ErrorList, columns: &[Value], path: &Path) {
             let detail = format!("must be one of {}", FORMATS.join(","));
             errors.push(Error::invalid(&path.child("format"), format, detail));
         }
+
         let json_path = column.text("jsonPath");
         if json_path.is_empty() {
             errors.push(Error::required(&path.child("JSONPath"), ""));
@@ -66,6 +68,7 @@ pub(super) fn subresources(errors: &mut ErrorList, subresources: &Value, path: &
             errors.push(Error::invalid(&path, text, detail));
         }
     }
+
     let text = scale.text("labelSelectorPath");
     let path = path.child("scale.labelSelectorPath");
     let is_below = |parent| text.starts_with(parent);
@@ -88,6 +91,7 @@ pub(super) fn selectable(errors: &mut ErrorList, fields: &[Value], schema: &Valu
             errors.push(Error::required(&path, ""));
             continue;
         }
+
         let (found, target) = match field_path::resolve(text, schema, false) {
             Ok(resolved) => resolved,
             Err(problem) => {
@@ -95,6 +99,7 @@ pub(super) fn selectable(errors: &mut ErrorList, fields: &[Value], schema: &Valu
                 continue;
             }
         };
+
         if found == "metadata" || found.starts_with("metadata.") {
             errors.push(Error::invalid(&path, text, "must not point to fields in metadata"));
         }
@@ -107,6 +112,7 @@ pub(super) fn selectable(errors: &mut ErrorList, fields: &[Value], schema: &Valu
             errors.push(Error::duplicate(&path, text));
         }
     }
+
     if seen.len() > SELECTABLE_MAX {
         errors.push(Error::too_many(path, seen.len(), SELECTABLE_MAX));
     }

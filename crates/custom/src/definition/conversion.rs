@@ -16,12 +16,14 @@ pub(super) fn validate(errors: &mut ErrorList, conversion: &Value, path: &Path, 
     if !conversion.is_object() {
         return;
     }
+
     let (strategy, strategy_path) = (conversion.text("strategy"), path.child("strategy"));
     if strategy.is_empty() {
         errors.push(Error::required(&strategy_path, ""));
     } else if !STRATEGIES.contains(&strategy) {
         errors.push(Error::not_supported(&strategy_path, strategy, &STRATEGIES));
     }
+
     let webhook = conversion.member("webhook");
     let client = webhook.member("clientConfig");
     let client_path = path.child("webhookClientConfig");
@@ -37,6 +39,7 @@ pub(super) fn validate(errors: &mut ErrorList, conversion: &Value, path: &Path, 
         }
         return;
     }
+
     if client.is_object() {
         validate_client_config(errors, client, &client_path, release);
     } else {

@@ -99,6 +99,7 @@ fn check(errors: &mut ErrorList, node: &Node, default: &Value, path: &Path, is_r
     if !equal(&pruned, &decoded) {
         errors.push(Error::invalid(path, Shown::json(&decoded), "must not have unknown fields"));
     }
+
     if let Err(error) = embedded::read(node, &mut default.clone(), path, is_resource) {
         return errors.push(error);
     }

@@ -46,6 +46,7 @@ pub(crate) fn resolve<'s>(
             "." => tokens.next().ok_or(FieldPathError::End)?.to_owned(),
             other => return Err(FieldPathError::NoStep(other.to_owned())),
         };
+
         schema = step(&mut path, schema, &name)?;
     }
     Ok((path, schema))
@@ -60,6 +61,7 @@ fn step<'s>(path: &mut String, schema: &'s Value, name: &str) -> Result<&'s Valu
         let property = schema.member("properties").member(name);
         return if property.is_object() { Ok(property) } else { Err(FieldPathError::NoField) };
     }
+
     let additional = schema.member("additionalProperties");
     if !additional.is_object() {
         return Err(FieldPathError::NoField);

@@ -100,6 +100,7 @@ impl Search {
 
     fn step<'v>(&mut self, step: &'v Step, values: &[&'v Value]) -> Option<Vec<&'v Value>> {
         self.visit(1 + values.len())?;
+
         let mut found = Vec::new();
         match step {
             Step::Field(name) => found.extend(values.iter().filter_map(|value| value.get(name))),
@@ -230,6 +231,7 @@ fn compare(left: &Value, comparison: Comparison, right: &Value) -> Option<bool> 
         }
         _ => return None,
     };
+
     let holds: fn(Ordering) -> bool = match comparison {
         Comparison::Equal => Ordering::is_eq,
         Comparison::NotEqual => Ordering::is_ne,

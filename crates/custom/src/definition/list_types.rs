@@ -47,6 +47,7 @@ fn list_type(errors: &mut ErrorList, schema: &Value, path: &Path) {
     if !schema.has(LIST_TYPE) {
         return;
     }
+
     let list_type = schema.text(LIST_TYPE);
     let known = ["atomic", "set", "map"];
     let items = schema.member("items");
@@ -65,6 +66,7 @@ fn list_type(errors: &mut ErrorList, schema: &Value, path: &Path) {
             errors.push(Error::invalid(&path.child("items").child(key), bad_value, detail));
         }
     }
+
     if !known.contains(&list_type) {
         errors.push(Error::not_supported(&path.child(LIST_TYPE), list_type, &known));
     }
@@ -84,6 +86,7 @@ fn keys(errors: &mut ErrorList, schema: &Value, path: &Path) {
     if schema.text(LIST_TYPE) != "map" {
         return;
     }
+
     let (items, items_path) = (schema.member("items"), path.child("items"));
     if keys.is_empty() {
         let detail = format!("must not be empty if {LIST_TYPE} is map");
@@ -99,6 +102,7 @@ fn keys(errors: &mut ErrorList, schema: &Value, path: &Path) {
     if items.text("type") != "object" {
         return;
     }
+
     let mut seen = BTreeSet::new();
     for key in &keys {
         // Each error repeats all keys.
@@ -130,6 +134,7 @@ fn items(errors: &mut ErrorList, schema: &Value, path: &Path) {
     if !items.is_object() || !matches!(list_type, "set" | "map") {
         return;
     }
+
     if items.flag("nullable") {
         let detail = format!("cannot be nullable when {LIST_TYPE} is {list_type}");
         errors.push(Error::forbidden(&path.child("nullable"), detail));
@@ -137,6 +142,7 @@ fn items(errors: &mut ErrorList, schema: &Value, path: &Path) {
     if list_type != "map" {
         return;
     }
+
     let required = BTreeSet::from_iter(items.texts("required"));
     for key in schema.texts(KEYS) {
         let property = items.member("properties").member(&key);

@@ -42,6 +42,7 @@ pub(super) fn validate(errors: &mut ErrorList, names: &Value, path: &Path) {
             caseless_label(errors, names.text(key), &path.child(key));
         }
     }
+
     let list = |errors: &mut ErrorList, key: &str| {
         for (index, name) in names.items(key).iter().enumerate() {
             label(errors, name.as_str().unwrap_or_default(), &path.child(key).index(index));

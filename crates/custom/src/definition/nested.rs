@@ -94,6 +94,7 @@ fn walk(schema: &mut Value, props: &TypeDef, is_decoded: bool) -> Result<(), Str
     if !is_decoded {
         decode_keywords(keywords, props)?;
     }
+
     if keywords.get("items").is_some_and(|items| !items.is_object() && !items.is_array()) {
         keywords.shift_remove("items");
     }
@@ -140,8 +141,10 @@ fn decode_keywords(keywords: &mut Map<String, Value>, props: &TypeDef) -> Result
             set_aside.push((keyword.clone(), schemas));
         }
     }
+
     let tree = Tree::from(Value::Object(std::mem::take(keywords)));
     let mut decoded = decode(props, tree).map_err(|mismatch| mismatch.to_string())?.value;
+
     for (keyword, schemas) in set_aside {
         let Some(value) = decoded.get_mut(&keyword) else { continue };
         for (slot, schema) in subschemas(&keyword, value).into_iter().zip(schemas) {

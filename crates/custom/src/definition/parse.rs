@@ -20,6 +20,7 @@ pub(super) fn definition(
     if !spec.is_object() {
         return Err(DefinitionError::Missing("spec"));
     }
+
     let names = Names::parse(spec.member("names"));
     let group = spec.text("group").to_owned();
     let mut schemas = SchemaReader::new(release);
@@ -29,6 +30,7 @@ pub(super) fn definition(
     let versions = versions
         .map(|each| version(&group, &names.kind, each, newest, &mut schemas))
         .collect::<Result<_, _>>()?;
+
     Ok(Definition {
         namespaced: spec.text("scope") == "Namespaced",
         conversion: conversion(spec.member("conversion")),
@@ -79,6 +81,7 @@ fn version(
     let schema = schemas
         .read(kind_name, schema)
         .map_err(|source| DefinitionError::Schema { version: name.clone(), source })?;
+
     let paths = version.items("selectableFields").iter();
     let paths = paths.filter_map(|field| FieldPath::parse(field.text("jsonPath")));
     Ok(Version {
@@ -127,6 +130,7 @@ fn columns(columns: &[Value]) -> Vec<Column> {
             path: JsonPath::parse(".metadata.creationTimestamp"),
         }];
     }
+
     let column = |column: &Value| {
         let text = |key| column.text(key).to_owned();
         let described = Some(text("description")).filter(|text| !text.is_empty());
@@ -142,6 +146,7 @@ fn columns(columns: &[Value]) -> Vec<Column> {
             path: JsonPath::parse(path),
         }
     };
+
     // Like kube-apiserver, drop the first column with an invalid JSONPath and all that follow it.
     columns.iter().map(column).take_while(|column| column.path.is_valid()).collect()
 }

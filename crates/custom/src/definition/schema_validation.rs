@@ -118,12 +118,14 @@ impl Walker<'_> {
         if !schema.is_object() {
             return found;
         }
+
         unsupported(&mut found.schema, schema, path, scope);
         if schema.flag("uniqueItems") {
             let detail = "uniqueItems cannot be set to true since the runtime complexity becomes \
                           quadratic";
             found.schema.push(Error::forbidden(&path.child("uniqueItems"), detail));
         }
+
         self.walk_properties(&mut found, schema, path, scope);
         found.merge(self.walk(schema.member("not"), &path.child("not"), &scope.nested()));
         for junctor in ["allOf", "oneOf", "anyOf"] {
@@ -139,6 +141,7 @@ impl Walker<'_> {
         for (index, nested) in schema.items("items").iter().enumerate() {
             found.merge(self.walk(nested, &path.child("items").index(index), &scope.nested()));
         }
+
         let items = schema.member("items");
         if items.is_object() {
             let mut below = scope.below(scope.node.and_then(|node| node.items.as_deref()));
@@ -147,6 +150,7 @@ impl Walker<'_> {
             }
             found.merge(self.walk(items, &path.child("items"), &below));
         }
+
         list_types::validate(&mut found.schema, schema, path);
         self.rules(&mut found, schema, path, scope);
         found
@@ -174,6 +178,7 @@ impl Walker<'_> {
             }
             found.merge(self.walk(additional, &path, &below));
         }
+
         for (name, property) in properties {
             let mut below = scope.below(scope.node.and_then(|node| node.property(name)));
             if !matches!(
@@ -199,6 +204,7 @@ impl Walker<'_> {
         for (index, rule) in rules.iter().enumerate() {
             validate_rule_fields(&mut found.schema, rule, schema, &path.index(index));
         }
+
         let Some(node) = scope.node else { return };
         if rules.is_empty() || !found.schema.is_empty() {
             return;
@@ -229,6 +235,7 @@ impl Walker<'_> {
         if let Some(problem) = &checked.problem {
             errors.push(Error::invalid(&rule_path, bad_value(), problem.clone()));
         }
+
         let message_path = path.child("messageExpression");
         match &checked.message {
             None => {}
@@ -239,6 +246,7 @@ impl Walker<'_> {
                 self.add_cost(errors, *cost, "estimated messageExpression cost", &message_path);
             }
         }
+
         if checked.uses_old_self {
             if let Some(uncorrelatable) = &scope.uncorrelatable {
                 let detail = format!(
@@ -302,6 +310,7 @@ fn unsupported(errors: &mut ErrorList, schema: &Value, path: &Path, scope: &Scop
     if let Some(reason) = scope.no_defaults.as_ref().filter(|_| schema.has("default")) {
         errors.push(Error::forbidden(&path.child("default"), format!("must not be set {reason}")));
     }
+
     for name in
         ["id", "additionalItems", "patternProperties", "definitions", "dependencies", "$ref"]
     {
@@ -317,6 +326,7 @@ fn unsupported(errors: &mut ErrorList, schema: &Value, path: &Path, scope: &Scop
             errors.push(Error::forbidden(&path.child(name), format!("{name} is not supported")));
         }
     }
+
     if kind == "null" {
         let detail = "type cannot be set to null, use nullable as an alternative";
         errors.push(Error::forbidden(&path.child("type"), detail));
@@ -356,11 +366,13 @@ fn validate_rule_fields(errors: &mut ErrorList, rule: &Value, schema: &Value, pa
         let detail = "messageExpression must be non-empty if specified";
         errors.push(Error::required(&path.child("messageExpression"), detail));
     }
+
     let reason = rule.text("reason");
     if rule.has("reason") && !REASONS.contains(&reason) {
         let bad_reason = Shown::json(&reason);
         errors.push(Error::not_supported(&path.child("reason"), bad_reason, &REASONS));
     }
+
     let field = rule.text("fieldPath");
     let field_error = |detail| Error::invalid(&path.child("fieldPath"), field, detail);
     if field.is_empty() {

@@ -54,9 +54,11 @@ fn walk(errors: &mut ErrorList, schema: &Value, level: Level, path: &Path) {
     if !schema.is_object() {
         return;
     }
+
     if schema.text("type") == "array" && !schema.has("items") {
         errors.push(Error::required(&path.child("items"), "must be specified"));
     }
+
     walk(errors, schema.member("items"), Level::Item, &path.child("items"));
     for (name, property) in schema.sorted("properties") {
         walk(errors, property, Level::Field, &path.child("properties").key(name));
@@ -68,10 +70,12 @@ fn walk(errors: &mut ErrorList, schema: &Value, level: Level, path: &Path) {
         }
         walk(errors, schema.member("additionalProperties"), Level::Field, &path);
     }
+
     extensions(errors, schema, path);
     values(errors, schema, path);
     types(errors, schema, level, path);
     metadata(errors, schema, level, path);
+
     if schema.flag("x-kubernetes-embedded-resource")
         && !schema.flag("x-kubernetes-preserve-unknown-fields")
         && schema.sorted("properties").is_empty()
@@ -114,6 +118,7 @@ fn types(errors: &mut ErrorList, schema: &Value, level: Level, path: &Path) {
         };
         errors.push(Error::required(&type_path, detail));
     }
+
     if embedded && schema.has("additionalProperties") {
         let detail = "must not be used if x-kubernetes-embedded-resource is set";
         errors.push(Error::forbidden(&path.child("additionalProperties"), detail));
@@ -135,6 +140,7 @@ fn metadata(errors: &mut ErrorList, schema: &Value, level: Level, path: &Path) {
             errors.push(Error::invalid(&path, property.text("type"), "must be string"));
         }
     }
+
     let metadata = schema.member("properties").member("metadata");
     if !metadata.is_object() {
         return;
@@ -196,6 +202,7 @@ fn value_validation(
         nested(errors, each, &path.child("oneOf").index(index), false);
     }
     nested(errors, schema.member("not"), &path.child("not"), false);
+
     let pattern = schema.text("pattern");
     if !pattern.is_empty()
         && let Err(error) = Pattern::compile(pattern)
@@ -225,11 +232,13 @@ fn nested(errors: &mut ErrorList, schema: &Value, path: &Path, skips_any: bool) 
     if !schema.is_object() {
         return;
     }
+
     value_validation(errors, schema, path, skips_any, false);
     nested(errors, schema.member("items"), &path.child("items"), false);
     for (name, property) in schema.sorted("properties") {
         nested(errors, property, &path.child("properties").key(name), false);
     }
+
     for (name, detail) in FORBIDDEN {
         let is_set = match schema.member(name) {
             Value::Null | Value::Bool(false) => false,
@@ -241,6 +250,7 @@ fn nested(errors: &mut ErrorList, schema: &Value, path: &Path, skips_any: bool) 
             errors.push(Error::forbidden(&path.child(name), detail));
         }
     }
+
     if !schema.items("x-kubernetes-validations").is_empty() {
         let detail = "must be empty to be structural";
         errors.push(Error::forbidden(&path.child("x-kubernetes-validations"), detail));
@@ -285,11 +295,13 @@ fn nested_completeness(
         errors.push(Error::required(path, detail));
         return;
     };
+
     completeness(errors, constraint, Some(schema), path, constraint_path);
     let items = Some(schema.member("items")).filter(|items| items.is_object());
     let items_path = path.child("items");
     let constraint_items = constraint_path.child("items");
     nested_completeness(errors, constraint.member("items"), items, &items_path, &constraint_items);
+
     for (name, constraint) in constraint.sorted("properties") {
         let property = Some(schema.member("properties").member(name));
         let property = property.filter(|property| property.is_object());

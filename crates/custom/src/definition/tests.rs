@@ -58,6 +58,7 @@ fn invalid_crds_get_the_recorded_errors() {
             "{ROOT}.properties[spec].properties[size].type: Required value: must not be empty for specified object fields"
         )]
     );
+
     let spec = json!({"type": "object", "properties": {
         "color": {"type": "string", "enum": ["red", "blue"], "default": "green"}}});
     assert_eq!(
@@ -66,12 +67,14 @@ fn invalid_crds_get_the_recorded_errors() {
             "{ROOT}.properties[spec].properties[color].default: Unsupported value: \"green\": supported values: \"red\", \"blue\""
         )]
     );
+
     assert_eq!(
         errors_of(&definition(&json!({"scope": "Galaxy"}))),
         [
             "spec.scope: Unsupported value: \"Galaxy\": supported values: \"Cluster\", \"Namespaced\""
         ]
     );
+
     let mut invalid = definition(&json!({}));
     invalid["metadata"]["name"] = json!("wrong.example.com");
     assert_eq!(
@@ -80,6 +83,7 @@ fn invalid_crds_get_the_recorded_errors() {
             "metadata.name: Invalid value: \"wrong.example.com\": must be spec.names.plural+\".\"+spec.group"
         ]
     );
+
     let mut invalid = definition(&json!({}));
     invalid["spec"]["versions"][0]["storage"] = json!(false);
     invalid["status"] = json!({"storedVersions": []});
@@ -90,9 +94,11 @@ fn invalid_crds_get_the_recorded_errors() {
             "status.storedVersions: Invalid value: null: must have at least one stored version",
         ]
     );
+
     let mut invalid = definition(&json!({}));
     invalid["spec"]["versions"][0]["schema"] = json!(null);
     assert_eq!(errors_of(&invalid), ["spec.versions[0].schema.openAPIV3Schema: Required value"]);
+
     let mut invalid = definition(&json!({"group": "k8s.io"}));
     invalid["metadata"]["name"] = json!("widgets.k8s.io");
     assert_eq!(
@@ -269,6 +275,7 @@ fn non_structural_schemas_are_rejected() {
         "e": {"type": "text"},
         "f": {"type": "string", "anyOf": [{"type": "string", "default": "x"}], "pattern": "("},
     }}));
+
     let of = |path: &str| format!("{ROOT}.properties[spec].properties{path}");
     assert_eq!(
         found,
@@ -295,6 +302,7 @@ fn the_root_schema_and_its_metadata_are_restricted() {
         found,
         [format!("{ROOT}.additionalProperties: Forbidden: must not be used at the root")]
     );
+
     let found = of_schema(&json!({"type": "object", "properties": {
         "metadata": {"type": "object", "properties": {"labels": {"type": "object"}}}}}));
     assert_eq!(
@@ -303,9 +311,11 @@ fn the_root_schema_and_its_metadata_are_restricted() {
             "{ROOT}.properties[metadata]: Forbidden: must not specify anything other than name and generateName, but metadata is implicitly specified"
         )]
     );
+
     let found = of_schema(&json!({"type": "object", "properties": {
         "metadata": {"type": "object", "properties": {"name": {"type": "string", "maxLength": 5}}}}}));
     assert_eq!(found, Vec::<String>::new());
+
     let found =
         of_schema(&json!({"type": "object", "allOf": [{"properties": {"x": {"minimum": 1}}}]}));
     assert_eq!(
@@ -325,6 +335,7 @@ fn unsupported_keywords_are_rejected() {
         "d": {"type": "string", "x-kubernetes-list-type": "bag"},
         "e": {"type": "array", "x-kubernetes-list-type": "map", "items": {"type": "object", "nullable": true, "properties": {"k": {"type": "string"}}}, "x-kubernetes-list-map-keys": ["k", "z"]},
     }}));
+
     let of = |path: &str| format!("{ROOT}.properties[spec].properties{path}");
     assert_eq!(
         found,
@@ -372,6 +383,7 @@ fn defaults_must_be_valid_and_have_no_unknown_fields() {
             ),
         ]
     );
+
     let found = of_schema(
         &json!({"type": "object", "properties": {"kind": {"type": "string", "default": "X"}}}),
     );
@@ -394,6 +406,7 @@ fn columns_paths_and_selectable_fields_are_checked() {
     version["schema"]["openAPIV3Schema"] = json!({"type": "object", "properties": {
         "metadata": {"type": "object", "properties": {"name": {"type": "string"}}},
         "spec": {"type": "object", "properties": {"a": {"type": "string"}}}}});
+
     assert_eq!(
         errors_of(&invalid),
         [
@@ -450,20 +463,24 @@ fn parses_columns_selectable_fields_and_subresources() {
         {"name": "When", "type": "date", "jsonPath": ".spec.when"},
     ]);
     version["selectableFields"] = json!([{"jsonPath": ".spec.color"}]);
+
     let parsed = Definition::parse(&value).unwrap();
     let version = parsed.storage_version().unwrap();
     assert_eq!(version.deprecation_warning.as_deref(), Some("example.com/v1 Widget is deprecated"));
     assert!(version.status && parsed.namespaced && parsed.conversion == Conversion::None);
+
     let object = json!({"spec": {"size": 3.0, "when": "2024-01-01T00:00:00Z", "color": "red"}});
     assert_eq!(version.columns[0].cell(&object), Cell::Value(json!(3)));
     let when = Timestamp::from_unix_seconds(1_704_067_200).unwrap();
     assert_eq!(version.columns[1].cell(&object), Cell::Since(when));
     assert_eq!(version.columns[1].cell(&json!({})), Cell::Value(json!(null)));
+
     let field = &version.selectable_fields[0];
     assert_eq!(
         (field.selector(), field.selected(&object)),
         ("spec.color".to_owned(), "red".to_owned())
     );
+
     let mut scaled = json!({});
     assert!(version.scale.as_ref().unwrap().spec_replicas.set(&mut scaled, json!(2)));
     assert_eq!(scaled, json!({"spec": {"n": 2}}));
@@ -504,6 +521,7 @@ fn invalid_or_too_costly_cel_rules_are_rejected() {
             "{{\"Rule\":\"{rule}\",\"Message\":\"\",\"MessageExpression\":\"\",\"Reason\":null,\"FieldPath\":\"\",\"OptionalOldSelf\":null}}"
         )
     };
+
     assert_eq!(
         of_spec(&spec(json!([{"rule": "self.z"}]))),
         [format!(
@@ -511,6 +529,7 @@ fn invalid_or_too_costly_cel_rules_are_rejected() {
             bad_value("self.z")
         )]
     );
+
     assert_eq!(
         of_spec(&spec(json!([{"rule": "self.a"}]))),
         [format!(
@@ -518,11 +537,13 @@ fn invalid_or_too_costly_cel_rules_are_rejected() {
             bad_value("self.a")
         )]
     );
+
     assert_eq!(
         of_spec(&spec(json!([{"rule": " "}]))),
         [format!("{path}.rule: Required value: rule is not specified")]
     );
     assert!(of_spec(&spec(json!([{"rule": "self.a ="}])))[0].contains("Syntax error"));
+
     assert_eq!(
         of_spec(&spec(
             json!([{"rule": "self.a > 0", "fieldPath": ".z", "reason": "No", "messageExpression": "1"}])
@@ -534,6 +555,7 @@ fn invalid_or_too_costly_cel_rules_are_rejected() {
             format!("{path}.fieldPath: Invalid value: \".z\": must be a valid path"),
         ]
     );
+
     let found = of_spec(&spec(json!([{"rule": "self.list.all(a, self.list.all(b, a == b))"}])));
     assert_eq!(
         found,
@@ -549,6 +571,7 @@ fn invalid_or_too_costly_cel_rules_are_rejected() {
             ),
         ]
     );
+
     let items = json!({"type": "object", "properties": {"list": {"type": "array", "items": {"type": "string",
         "maxLength": 5, "x-kubernetes-validations": [{"rule": "self == oldSelf"}]}, "maxItems": 5}}});
     assert_eq!(

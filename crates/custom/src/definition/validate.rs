@@ -90,6 +90,7 @@ pub fn validate_update_in(
 ) {
     let (spec, before, path) = (definition.member("spec"), old.member("spec"), Path::new("spec"));
     validate_spec(errors, spec, &path, &Context::new(before, release));
+
     let conditions = old.member("status").items("conditions");
     let established = conditions
         .iter()
@@ -108,6 +109,7 @@ pub fn validate_update_in(
     }
     immutable(spec, before, &path, "group");
     immutable(names, names_before, &names_path, "plural");
+
     validate_status(errors, definition);
     let state_of = |crd: &Value| approval::approval_state(crd).map(|(state, _)| state);
     if state_of(definition) != state_of(old) {
@@ -155,6 +157,7 @@ impl<'d> Shared<'d> {
 
 fn validate_spec(errors: &mut ErrorList, spec: &Value, path: &Path, context: &Context<'_>) {
     validate_group(errors, spec.text("group"), &path.child("group"));
+
     let (scope, scope_path) = (spec.text("scope"), path.child("scope"));
     if scope.is_empty() {
         errors.push(Error::required(&scope_path, ""));
@@ -166,6 +169,7 @@ fn validate_spec(errors: &mut ErrorList, spec: &Value, path: &Path, context: &Co
         let detail = "must be false in order to use defaults in the schema";
         errors.push(Error::invalid(&path.child("preserveUnknownFields"), true, detail));
     }
+
     validate_versions(errors, spec, &path.child("versions"), context);
     // kube-apiserver validates the first version's name again as the legacy `spec.version`.
     if let Some(first) =
@@ -173,10 +177,12 @@ fn validate_spec(errors: &mut ErrorList, spec: &Value, path: &Path, context: &Co
     {
         names::label(errors, first.text("name"), &path.child("version"));
     }
+
     let names = spec.member("names");
     names::require(errors, names, &path.child("names"));
     names::validate(errors, names, &path.child("names"));
     validate_shared(errors, spec.items("versions"), path, context);
+
     let strategy = spec.member("conversion").text("strategy");
     if preserves && spec.has("conversion") && strategy != "None" {
         let detail = "must be None if spec.preserveUnknownFields is true";
@@ -213,6 +219,7 @@ fn validate_versions(errors: &mut ErrorList, spec: &Value, path: &Path, context:
             errors.push(Error::required(&path, ""));
         }
     }
+
     let shared = Shared::of(versions);
     let status = shared.get("subresources");
     let mut unique = true;
@@ -231,6 +238,7 @@ fn validate_versions(errors: &mut ErrorList, spec: &Value, path: &Path, context:
         }
         validate_unshared(errors, version, &shared, &path);
     }
+
     let bad_value = || {
         let internal =
             |version| internal_schema::version(version, |name| shared.get(name).is_some());
@@ -277,12 +285,14 @@ fn validate_shared(errors: &mut ErrorList, versions: &[Value], path: &Path, cont
             versions.iter().any(|version| version.member("subresources").has("status"));
         validate_schema(errors, first, has_status, &path.child("validation"), context);
     }
+
     if let Some(subresources) = shared.get("subresources") {
         columns::subresources(errors, subresources, &path.child("subresources"));
     }
     if let Some(Value::Array(columns)) = shared.get("additionalPrinterColumns") {
         columns::columns(errors, columns, &path.child("additionalPrinterColumns"));
     }
+
     if let (Some(Value::Array(fields)), Some(first)) =
         (shared.get("selectableFields"), versions.first())
     {
@@ -303,6 +313,7 @@ fn validate_warning(errors: &mut ErrorList, version: &Value, path: &Path) {
     if !version.has("deprecationWarning") {
         return;
     }
+
     let warning = version.text("deprecationWarning");
     let mut fail = |detail: String| {
         let path = path.child("deprecationWarning");
@@ -312,6 +323,7 @@ fn validate_warning(errors: &mut ErrorList, version: &Value, path: &Path) {
         fail("can only be set for deprecated versions".to_owned());
         return;
     }
+
     if warning.len() > WARNING_BYTES_MAX {
         fail("must be <= 256 characters long".to_owned());
     }
@@ -338,6 +350,7 @@ fn validate_schema(
     if !schema.is_object() {
         return;
     }
+
     if has_status {
         validate_root(errors, schema, path);
     }
@@ -345,6 +358,7 @@ fn validate_schema(
         let path = path.child("openAPIV3Schema.nullable");
         errors.push(Error::forbidden(&path, "nullable cannot be true at the root"));
     }
+
     let path = path.child("openAPIV3Schema");
     if let Some(problem) = structural::unconvertible(schema) {
         // Most such keywords get a more specific error from `schema_validation`; prefer that one.
@@ -354,12 +368,15 @@ fn validate_schema(
         errors.extend(found);
         return;
     }
+
     let found = structural::validate(schema, &path);
     let node = if found.is_empty() { Node::parse(schema, context.release).ok() } else { None };
     errors.extend(found);
+
     let found = node.as_ref().map(|node| defaults::validate(node, &path)).unwrap_or_default();
     let node = node.filter(|_| found.is_empty());
     errors.extend(found);
+
     errors.extend(schema_validation::validate(
         schema,
         node.as_ref(),
@@ -403,6 +420,7 @@ fn validate_status(errors: &mut ErrorList, definition: &Value) {
     let status = definition.member("status");
     let path = Path::new("status");
     validate_status_update(definition, errors);
+
     let stored = status.texts("storedVersions");
     let path = path.child("storedVersions");
     if stored.is_empty() {
@@ -410,6 +428,7 @@ fn validate_status(errors: &mut ErrorList, definition: &Value) {
         errors.push(Error::invalid(&path, Shown::null(), detail));
         return;
     }
+
     let versions = definition.member("spec").items("versions");
     // Each stored version accounts for one version of its name.
     let mut unmatched: BTreeSet<_> = stored.iter().map(String::as_str).collect();
@@ -424,6 +443,7 @@ fn validate_status(errors: &mut ErrorList, definition: &Value) {
             errors.push(Error::invalid(&path, Shown::json(&stored), detail));
         }
     }
+
     let names: BTreeSet<_> = versions.iter().map(|version| version.text("name")).collect();
     for (index, name) in stored.iter().enumerate() {
         if !names.contains(name.as_str()) {

@@ -94,6 +94,7 @@ impl Evaluation {
         if value.is_null() || self.budget.is_none() {
             return;
         }
+
         if let Some(value_type) = &rules.value_type {
             let binds_old_self = rules.rules.iter().any(|rule| rule.program.uses(OLD_SELF));
             let declared = Declared { value_type, binds_old_self };
@@ -104,6 +105,7 @@ impl Evaluation {
                 }
             }
         }
+
         if !value.is_array() && !value.is_object() {
             return;
         }
@@ -154,6 +156,7 @@ impl Evaluation {
         if uses_old_self && old.is_none() && !rule.spec.optional_old_self {
             return;
         }
+
         let kind = node.kind.map_or("", |kind| kind.name());
         let fail = |detail: String| Error::invalid(path, kind, detail);
         let (this, old) = match values(declared.value_type, value, old) {
@@ -168,6 +171,7 @@ impl Evaluation {
         } else {
             old.clone().unwrap_or(Value::Null)
         };
+
         let (outcome, cost) =
             rule.program.evaluate_without(vec![this.clone(), old_self], None, RULE_COST_MAX);
         if !self.charge(cost) {
@@ -176,6 +180,7 @@ impl Evaluation {
             self.errors.push(fail(detail.to_owned()));
             return;
         }
+
         let detail = match outcome {
             Ok(Value::Bool(true)) => return,
             Ok(_) => None,
@@ -188,6 +193,7 @@ impl Evaluation {
             }
             return;
         }
+
         let error = match self.message(rule, this, old.filter(|_| declared.binds_old_self)) {
             Ok(message) => rule_error(rule, node, value, message, path),
             Err(detail) => Error::invalid(&reported_path(rule, path), kind, detail),
@@ -237,6 +243,7 @@ impl Evaluation {
                 _ => {}
             }
         }
+
         Ok(match rule.spec.message.trim() {
             "" => format!("failed rule: {}", rule.spec.rule.trim()),
             message => message.to_owned(),

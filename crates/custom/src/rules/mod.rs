@@ -118,6 +118,7 @@ impl RuleNode {
             return Ok(None);
         }
         let compiler = (!node.rules.is_empty()).then(|| Compiler::new(node, is_resource)).flatten();
+
         let below = |node: &Node| Self::compile(node, node.embedded);
         let boxed = |node: Option<&Node>| -> Result<Option<Box<Self>>, SchemaError> {
             Ok(node.map(below).transpose()?.flatten().map(Box::new))
@@ -128,11 +129,13 @@ impl RuleNode {
                 properties.insert(name.clone(), rule_node);
             }
         }
+
         let timer = compiler.as_ref().and_then(|_| timing::start(RuleWork::Compilation));
         let rules = node.rules.iter().filter(|spec| Part::Rule.is_in(spec));
         let rules = rules.filter_map(|spec| Some(Rule::compile(spec, compiler.as_ref()?)));
         let rules = rules.collect::<Result<_, _>>()?;
         drop(timer);
+
         let value_type = compiler.map(|compiler| compiler.value_type);
         let older = value_type.as_ref().filter(|_| !node.release.has(Change::CelStandardBase64));
         let value_type = older.and_then(with_url_alphabet).or(value_type);

@@ -130,6 +130,7 @@ fn object(type_name: &str, node: &Node, is_resource: bool) -> (Type, u64) {
         }
         add(&mut fields, name, value_type);
     }
+
     if is_resource && !declares_resource_fields(node) {
         let text = || Type::Text(REQUEST_BYTES_MAX - 2);
         let mut metadata = BTreeMap::new();
@@ -143,6 +144,7 @@ fn object(type_name: &str, node: &Node, is_resource: bool) -> (Type, u64) {
                 if node.release.has(Change::CelNameLength) { bounded } else { text() },
             );
         }
+
         add(&mut fields, "apiVersion", text());
         add(&mut fields, "kind", text());
         add(
@@ -154,6 +156,7 @@ fn object(type_name: &str, node: &Node, is_resource: bool) -> (Type, u64) {
             })),
         );
     }
+
     (Type::Object(Arc::new(ObjectType { name: type_name.into(), fields })), bytes_min)
 }
 

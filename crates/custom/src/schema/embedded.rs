@@ -173,6 +173,7 @@ fn check(errors: &mut ErrorList, object: &Value, path: &Path, release: Release) 
             errors.push(Error::required(&path.child(name), detail));
         }
     }
+
     for name in ["apiVersion", "kind"] {
         let Some(value) = object.get(name) else { continue };
         let path = path.child(name);
@@ -182,6 +183,7 @@ fn check(errors: &mut ErrorList, object: &Value, path: &Path, release: Release) 
             Some(text) => check_name(errors, name, text, &path),
         }
     }
+
     if let Some(metadata) = object.get(METADATA).filter(|metadata| !metadata.is_null()) {
         let mut found = ErrorList::default();
         check_metadata(&mut found, metadata, path);
@@ -213,18 +215,21 @@ fn check_metadata(errors: &mut ErrorList, metadata: &Value, path: &Path) {
         errors.push(Error::invalid(&path.child(METADATA), Shown::json(metadata), detail));
         return;
     }
+
     // An apply has not decoded the metadata yet.
     if let Err(error) =
         read_metadata(&mut Map::from_iter([(METADATA.to_owned(), metadata.clone())]), path)
     {
         return errors.push(error);
     }
+
     let namespace = metadata.get("namespace").and_then(Value::as_str).unwrap_or_default();
     if !namespace.is_empty() {
         let path = path.child(METADATA).child("namespace");
         let invalid = format::dns_label(namespace, Unit::Characters).into_iter();
         errors.extend(invalid.map(|problem| Error::invalid(&path, namespace, problem)));
     }
+
     let mut named = serde_json::json!({ "metadata": metadata });
     let has_name =
         metadata.get("name").and_then(Value::as_str).is_some_and(|name| !name.is_empty());
@@ -232,6 +237,7 @@ fn check_metadata(errors: &mut ErrorList, metadata: &Value, path: &Path) {
         // Embedded resources need no name, but ObjectMeta validation requires one.
         fields.insert("name".to_owned(), "fakename".into());
     }
+
     let found = object_meta::validate(&Metadata::of(&named), NameRule::PathSegment);
     errors.extend(found.into_iter().map(|mut error| {
         let nil = Path::nil();

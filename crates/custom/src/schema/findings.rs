@@ -45,6 +45,7 @@ fn finish(schema: &Schema, mut errors: ErrorList, object: &Value, old: Option<&V
     if !in_lists.is_empty() && !was_invalid() {
         errors.extend(in_lists);
     }
+
     let mut tolerated = ErrorList::default();
     match schema.source.rules() {
         Ok(None) => {}

@@ -55,6 +55,7 @@ fn list_map(errors: &mut ErrorList, keys: &[String], items: &[Value], path: &Pat
         errors.push(Error::invalid(&path.index(index), bad_value(&items[index]), detail));
         return;
     }
+
     let key_fields = |item: &Value| {
         let present = keys.iter().filter_map(|key| Some((key.clone(), item.get(key)?.clone())));
         let mut fields: Vec<(String, Value)> = present.collect();

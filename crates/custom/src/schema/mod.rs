@@ -97,6 +97,7 @@ impl SchemaReader {
                 read
             }
         };
+
         Ok(Schema {
             group: kind.group.to_owned(),
             version: kind.version.to_owned(),

@@ -144,11 +144,13 @@ impl Node {
                 Some(Kind::parse(text).ok_or_else(|| SchemaError::UnknownType(text.to_owned()))?)
             }
         };
+
         let properties = schema.sorted("properties").into_iter();
         let properties = properties
             .map(|(name, schema)| Ok((name.clone(), Box::new(Self::parse(schema, release)?))));
         let properties: BTreeMap<_, _> = properties.collect::<Result<_, SchemaError>>()?;
         let defaulted = properties.iter().filter(|(_, property)| property.default.is_some());
+
         let mut node = Self {
             release,
             kind,
@@ -172,6 +174,7 @@ impl Node {
             rules: RuleSpec::all(schema),
             contains: Contains::default(),
         };
+
         node.contains = Contains {
             embedded: node.embedded || node.children().any(|child| child.contains.embedded),
             unique_list: node.list != ListKind::Atomic
@@ -249,12 +252,14 @@ impl Constraints {
             }
             Ok::<_, SchemaError>(nodes)
         };
+
         let pattern = match schema.text("pattern") {
             "" => None,
             text => Some(
                 Pattern::compile(text).map_err(|error| SchemaError::Pattern(error.to_string()))?,
             ),
         };
+
         Ok(Self {
             maximum: float("maximum"),
             exclusive_maximum: schema.flag("exclusiveMaximum"),

@@ -79,6 +79,7 @@ fn add_properties(schema: &mut Value, references: &str, is_v2: bool) {
     );
     properties
         .insert("kind".to_owned(), text("The kind of object this is, as discovery names it."));
+
     let reference = json!({ "$ref": format!("{references}{OBJECT_META}") });
     // OpenAPI v3 ignores siblings of `$ref`, so the description needs an `allOf` wrapper.
     let mut metadata = if is_v2 { reference } else { json!({ "allOf": [reference] }) };
@@ -94,6 +95,7 @@ fn expand_embedded(schema: &mut Value, references: &str, is_v2: bool) {
     if !schema.flag("x-kubernetes-embedded-resource") || (open && is_v2) {
         return;
     }
+
     add_properties(schema, references, is_v2);
     let mut required = schema.texts("required");
     for name in ["kind", "apiVersion"] {
@@ -129,6 +131,7 @@ fn restrict_to_v2(schema: &mut Value) {
     let mut required = schema.texts("required");
     required.retain(|name| is_open || !is_nullable(name));
     let requires = !required.is_empty() && !schema.member("additionalProperties").flag("nullable");
+
     let Some(fields) = schema.as_object_mut() else { return };
     for name in JUNCTORS.into_iter().chain(["default", "nullable"]) {
         fields.shift_remove(name);
@@ -141,6 +144,7 @@ fn restrict_to_v2(schema: &mut Value) {
     {
         fields.shift_remove("type");
     }
+
     if requires {
         fields.insert("required".to_owned(), json!(required));
     } else {

@@ -76,6 +76,7 @@ impl Pruner {
             if scope.is_resource && META.contains(&name.as_str()) {
                 continue;
             }
+
             let length = self.path.len();
             self.push_field(name);
             match (
@@ -95,6 +96,7 @@ impl Pruner {
             }
             self.path.truncate(length);
         }
+
         if !unknown.is_empty() {
             fields.retain(|name, _| !unknown.contains(name));
         }

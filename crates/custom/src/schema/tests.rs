@@ -123,21 +123,25 @@ fn invalid_values_give_the_recorded_messages() {
         of(json!({"size": 0})),
         ["spec.size: Invalid value: 0: spec.size in body should be greater than or equal to 1"]
     );
+
     assert_eq!(
         of(json!({"size": "x"})),
         [
             "spec.size: Invalid value: \"string\": spec.size in body must be of type integer: \"string\""
         ]
     );
+
     assert_eq!(of(json!({})), ["spec.size: Required value"]);
     assert_eq!(
         of(json!({"size": 2, "tags": ["a", "a", "a"]})),
         ["spec.tags[1]: Duplicate value: \"a\""]
     );
+
     assert_eq!(
         of(json!({"size": 2, "color": "green"})),
         ["spec.color: Unsupported value: \"green\": supported values: \"red\", \"blue\""]
     );
+
     assert_eq!(of(json!({"size": 2, "port": "http", "free": {"a": [1]}})), Vec::<String>::new());
     assert_eq!(
         of(json!({"size": 2, "port": true})),
@@ -223,6 +227,7 @@ fn each_constraint_has_its_own_message() {
     ] {
         assert_eq!(spec_errors(&schema, &value), [format!("spec: {expected}")], "{schema}");
     }
+
     let whole = json!({"type": "integer"});
     assert_eq!(
         spec_errors(&whole, &json!(1.5)),
@@ -231,6 +236,7 @@ fn each_constraint_has_its_own_message() {
             "<nil>: Invalid value: \"\": Checked value must be of type integer (default format) in spec",
         ]
     );
+
     let nullable = json!({"type": "string", "nullable": true});
     assert_eq!(spec_errors(&nullable, &json!(null)), Vec::<String>::new());
     assert_eq!(spec_errors(&json!({"type": "integer"}), &json!(2.0)), Vec::<String>::new());
@@ -268,6 +274,7 @@ fn failed_junctors_report_the_closest_match() {
             "<nil>: Invalid value: \"\": \"spec\" must validate one and only one schema (oneOf). Found 2 valid alternatives"
         ]
     );
+
     let rest = json!({"type": "integer", "not": {"enum": [5]},
         "anyOf": [{"minimum": 10}, {"maximum": 6}], "allOf": [{"maximum": 20}]});
     assert_eq!(

@@ -41,6 +41,7 @@ struct Scope {
 fn structure(name: &str, openapi_name: &str, node: &Node, scope: Scope) -> TypeDef {
     let Scope { is_resource, open } = scope;
     let open = open || node.preserves_unknown;
+
     let mut fields =
         Vec::with_capacity(node.properties.len() + if is_resource { META.len() } else { 0 });
     let required = node.required();
@@ -49,6 +50,7 @@ fn structure(name: &str, openapi_name: &str, node: &Node, scope: Scope) -> TypeD
         fields.push(field("kind", Shape::String(&[]), None));
         fields.push(field("metadata", ObjectMeta::shape(), None));
     }
+
     for (name, property) in &node.properties {
         if is_resource && META.contains(&name.as_str()) {
             continue;
@@ -60,6 +62,7 @@ fn structure(name: &str, openapi_name: &str, node: &Node, scope: Scope) -> TypeD
         field.required = required.contains(name.as_str());
         fields.push(field);
     }
+
     TypeDef {
         name: name.to_owned(),
         openapi_name: openapi_name.to_owned(),
@@ -92,6 +95,7 @@ fn shape(name: &str, openapi_name: &str, node: &Node, open: bool) -> Shape {
         return Shape::IntOrString;
     }
     let open = open || node.preserves_unknown;
+
     let below = |node: &Node| {
         let openapi_name = format!("{openapi_name}.item");
         if node.atomic_map && node.additional_schema().is_some() {
@@ -103,6 +107,7 @@ fn shape(name: &str, openapi_name: &str, node: &Node, open: bool) -> Shape {
         }
         shape(name, &openapi_name, node, open)
     };
+
     match node.kind {
         // For server-side apply, kube-apiserver treats a formatted string as an untyped scalar.
         Some(Kind::String) if node.format.as_ref().is_some_and(|format| format.name != "byte") => {

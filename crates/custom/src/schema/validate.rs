@@ -113,12 +113,14 @@ fn check_unratcheted(node: &Node, value: &Value, old: Old<'_>, at: &ValuePath<'_
         outcome.extend(check_enum(node, value, at));
         return outcome;
     }
+
     if node.kind.is_some() || node.int_or_string || node.format.is_some() {
         let error = check_type(node, value, at);
         outcome.matches += usize::from(error.is_none());
         outcome.check(error);
     }
     outcome.merge(check_junctors(node, value, at));
+
     match value {
         Value::String(text) => {
             outcome.check(check_string(node, text, at));
@@ -133,10 +135,12 @@ fn check_unratcheted(node: &Node, value: &Value, old: Old<'_>, at: &ValuePath<'_
         Value::Array(items) => outcome.merge(check_items(node, items, old, at)),
         _ => {}
     }
+
     outcome.check(check_enum(node, value, at));
     if let Value::Object(fields) = value {
         outcome.merge(check_properties(node, fields, old, at));
     }
+
     outcome.matches += 1;
     outcome
 }
@@ -171,10 +175,12 @@ fn check_type(node: &Node, value: &Value, at: &ValuePath<'_>) -> Option<Error> {
         (false, Some(kind)) => kind.name(),
         (false, None) => "",
     };
+
     if value.is_null() {
         let is_invalid = !expected.is_empty() && !node.nullable;
         return is_invalid.then(|| at.wrong_type(expected, "null"));
     }
+
     let fits = if node.int_or_string {
         has_type(Kind::Integer, value, node.release) || value.is_string()
     } else {
@@ -197,6 +203,7 @@ fn check_type(node: &Node, value: &Value, at: &ValuePath<'_>) -> Option<Error> {
             return None;
         }
     }
+
     (!fits).then(|| at.wrong_type(expected, type_name(value)))
 }
 
@@ -256,6 +263,7 @@ fn check_items(node: &Node, items: &[Value], old: Old<'_>, at: &ValuePath<'_>) -
             outcome.merge(check(schema, item, old_items.of(item), &at.item(index)));
         }
     }
+
     let size = items.len();
     if let Some(min) = node.constraints.min_items.filter(|min| count(size) < *min) {
         outcome.extend(Some(at.too_few(size, min, "items", node.release)));
@@ -283,6 +291,7 @@ fn check_properties(
         let max = usize::try_from(max).unwrap_or(0);
         outcome.extend(Some(Error::too_many(&at.field(), size, max)));
     }
+
     let in_order = sorted(fields);
     for &(name, child) in &in_order {
         if node.additional.is_none() || node.is_declared(name) || outcome.is_full() {
@@ -300,6 +309,7 @@ fn check_properties(
             _ => {}
         }
     }
+
     for (name, child) in in_order {
         let Some(schema) = node.property(name) else { continue };
         let is_type =
@@ -307,9 +317,11 @@ fn check_properties(
         let old = if is_type { Old::Unknown } else { old.field(name) };
         outcome.merge(check(schema, child, old, &at.child(name)));
     }
+
     for name in node.constraints.required.iter().filter(|name| find(fields, name).is_none()) {
         outcome.extend(Some(Error::required(&at.child(name).field(), "")));
     }
+
     outcome.matches += 1;
     outcome
 }
@@ -326,6 +338,7 @@ fn check_junctors(node: &Node, value: &Value, at: &ValuePath<'_>) -> Outcome {
         let subject = go_quote(&at.text());
         outcome.extend(Some(Error::invalid(&"<nil>", "", format!("{subject} {what}"))));
     };
+
     if !constraints.any_of.is_empty() {
         let outcomes = run(&constraints.any_of);
         match outcomes.iter().position(Outcome::is_valid) {
@@ -336,6 +349,7 @@ fn check_junctors(node: &Node, value: &Value, at: &ValuePath<'_>) -> Outcome {
             }
         }
     }
+
     if !constraints.one_of.is_empty() {
         let outcomes = run(&constraints.one_of);
         let what = "must validate one and only one schema (oneOf).";
@@ -351,6 +365,7 @@ fn check_junctors(node: &Node, value: &Value, at: &ValuePath<'_>) -> Outcome {
             valid => fail(&mut outcome, format!("{what} Found {valid} valid alternatives")),
         }
     }
+
     if !constraints.all_of.is_empty() {
         let outcomes = run(&constraints.all_of);
         let valid = outcomes.iter().filter(|outcome| outcome.is_valid()).count();
@@ -361,11 +376,13 @@ fn check_junctors(node: &Node, value: &Value, at: &ValuePath<'_>) -> Outcome {
             fail(&mut outcome, format!("must validate all the schemas (allOf){none}"));
         }
     }
+
     if let Some(node) = &constraints.not
         && check_unratcheted(node, value, Old::Unknown, at).is_valid()
     {
         fail(&mut outcome, "must not validate the schema (not)".to_owned());
     }
+
     outcome.matches += 2;
     outcome
 }

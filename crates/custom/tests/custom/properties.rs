@@ -75,6 +75,7 @@ fn leaf() -> impl Strategy<Value = Value> {
         json!({"format": "duration"}),
         json!({"x-kubernetes-validations": [{"rule": "string(self) == 'a'"}]}),
     ]);
+
     let kinds = select(vec![
         json!({"type": "string"}),
         json!({"type": "integer"}),
@@ -83,6 +84,7 @@ fn leaf() -> impl Strategy<Value = Value> {
         json!({"x-kubernetes-int-or-string": true}),
         json!({"x-kubernetes-preserve-unknown-fields": true}),
     ]);
+
     let default = prop_oneof![
         2 => Just(json!({})),
         1 => value().prop_map(|default| json!({"default": default})),
@@ -102,6 +104,7 @@ fn schema() -> impl Strategy<Value = Value> {
                 {"rule": "self.all(x, self.exists_one(y, x == y))"}]}),
         ]);
         let items = inner.clone().prop_map(|items| json!({"items": items}));
+
         let object = select(vec![
             json!({"type": "object"}),
             json!({"type": "object", "required": ["a"], "default": {}}),
@@ -112,6 +115,7 @@ fn schema() -> impl Strategy<Value = Value> {
             json!({"type": "object", "x-kubernetes-validations": [
                 {"rule": "self == oldSelf", "messageExpression": "'was ' + string(oldSelf)"}]}),
         ]);
+
         let map = inner.clone().prop_map(|values| json!({"additionalProperties": values}));
         let properties =
             object_of(name(), inner).prop_map(|properties| json!({"properties": properties}));
@@ -179,6 +183,7 @@ fn expression() -> impl Strategy<Value = String> {
         ".?a",
         "[?0]",
     ];
+
     prop::collection::vec(select(pieces), 0..12).prop_map(|pieces| pieces.concat())
 }
 

@@ -164,10 +164,12 @@ fn objects_are_pruned_defaulted_and_validated_as_recorded() {
             if case.get("completed").is_some_and(Value::is_null) {
                 expected.as_object_mut().unwrap().remove("spec");
             }
+
             // The recorded paths are compared as a set. The tests of `schema` hold their order.
             let mut pruned = schema.prune(&mut object);
             pruned.sort();
             schema.apply_defaults(&mut object);
+
             let old = case.get("old").map(widget);
             let mut ours = messages(&schema.validate(&object, old.as_ref()));
             if pruned != strings(&case["pruned"]) {
@@ -176,6 +178,7 @@ fn objects_are_pruned_defaulted_and_validated_as_recorded() {
             if !same(&object, &expected) {
                 ours.push(format!("completed: {object}"));
             }
+
             let name = format!("{} {}", group["name"], case["spec"]);
             diff.compare(&name, &ours, &strings(&case["errors"]));
         }

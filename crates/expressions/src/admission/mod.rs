@@ -199,6 +199,7 @@ impl Conditions {
                 Err(failure) => failures.push(failure),
             }
         }
+
         match &failures[..] {
             [] => Ok(true),
             [one] => Err(one.clone()),

@@ -155,10 +155,12 @@ fn operation(value: &Value<'_>) -> Result<Json, String> {
                 .to_owned(),
         );
     };
+
     let text = |name: &str| match made.field(name) {
         Some(Value::Text(text)) => text.to_string(),
         _ => String::new(),
     };
+
     let mut operation = Map::new();
     operation.insert("op".to_owned(), text("op").into());
     operation.insert("path".to_owned(), text("path").into());
@@ -166,6 +168,7 @@ fn operation(value: &Value<'_>) -> Result<Json, String> {
     if !from.is_empty() {
         operation.insert("from".to_owned(), from.into());
     }
+
     if let Some(value) = made.field("value") {
         check_places(&value)?;
         let json = value.to_json().map_err(|why| {
@@ -266,6 +269,7 @@ mod tests {
             { "patchType": "ApplyConfiguration",
                 "applyConfiguration": { "expression": "true ? Object{} : Object.spec{}" } },
         ] }));
+
         let problems: Vec<_> = mutations.problems().iter().map(|(_, _, why)| *why).collect();
         let starts = [
             "must evaluate to Object but got dyn",

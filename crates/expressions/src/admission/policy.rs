@@ -154,6 +154,7 @@ impl Policy {
                 return Outcome { decisions, ..Outcome::default() };
             }
         }
+
         let mut budget = Budget::new(POLICY_COST_MAX);
         let mut values = self.frame.variables.values(subject);
         let mut decisions = Vec::new();
@@ -168,6 +169,7 @@ impl Policy {
                 }
             });
         }
+
         // Audit annotations have a cost budget of their own.
         let mut budget =
             Budget { hit_own_limit: budget.hit_own_limit, ..Budget::new(POLICY_COST_MAX) };

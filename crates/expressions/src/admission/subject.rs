@@ -199,6 +199,7 @@ fn namespace() -> Type {
             ("finalizers", list(text())),
         ],
     );
+
     let condition = object(
         "kubernetes.NamespaceCondition",
         [
@@ -209,6 +210,7 @@ fn namespace() -> Type {
             ("reason", text()),
         ],
     );
+
     object(
         "kubernetes.Namespace",
         [

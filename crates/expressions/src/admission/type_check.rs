@@ -47,6 +47,7 @@ pub fn type_warnings(
             (kind.name.as_str(), Variables::compile_over(spec, base).scope())
         })
         .collect();
+
     let mut warnings = Vec::new();
     for (index, validation) in spec.items("validations").iter().enumerate() {
         for member in ["expression", "messageExpression"] {
@@ -82,6 +83,7 @@ fn object(type_def: &TypeDef, within: &mut Vec<String>) -> Type {
     if type_def.open || within.contains(&type_def.openapi_name) {
         return Type::anything();
     }
+
     within.push(type_def.openapi_name.clone());
     let fields = type_def.fields.iter().filter_map(|field| {
         let value_type = shaped(&field.shape, within);
@@ -89,6 +91,7 @@ fn object(type_def: &TypeDef, within: &mut Vec<String>) -> Type {
     });
     let mut fields: BTreeMap<String, FieldType> = fields.collect();
     within.pop();
+
     if within.is_empty() {
         for name in ["apiVersion", "kind"] {
             let field = FieldType { json_name: name.to_owned(), value_type: text_type() };
@@ -138,6 +141,7 @@ mod tests {
                     && object.kind == oldObject.kind && has(object.status)" },
             ],
         }));
+
         let start = "flowcontrol.apiserver.k8s.io/v1, Kind=FlowSchema: ERROR: <input>:1:";
         assert_eq!(found.len(), 2, "{found:?}");
         assert_eq!(found[0].field_ref, "spec.validations[0].expression");

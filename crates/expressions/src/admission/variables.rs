@@ -58,6 +58,7 @@ impl Variables {
             // The exact type may refer to `types`, which `make_mut` would then have to copy.
             program.result_type = value_type.clone();
         }
+
         // A variable without an expression is not declared.
         if !variable.is_blank("expression") {
             let field = FieldType { json_name: name.to_owned(), value_type };
@@ -170,6 +171,7 @@ impl<'v> Values<'v> {
             |how: &str, why: &str| format!("composited variable {name:?} fails to {how}: {why}");
         budget.hit_own_limit |= variable.problem().is_some_and(is_about_pattern);
         let program = variable.program.as_ref().map_err(|why| failed("compile", why))?;
+
         let mut values = self.subject.clone();
         let mut computed = Arc::clone(&self.computed);
         if program.uses_whole(self.subject.len()) {
@@ -181,6 +183,7 @@ impl<'v> Values<'v> {
             }
         }
         values.push(Value::Computed(computed));
+
         let left_upstream = budget.left_upstream;
         let value = budget.spend(program, values);
         // kube-apiserver may never reach this variable, so its cost must not skip the policy.

@@ -49,6 +49,7 @@ pub fn with_url_alphabet(ty: &Type) -> Option<Type> {
             if changed.iter().all(Option::is_none) {
                 return None;
             }
+
             let fields = object.fields.iter().zip(changed).map(|((name, field), changed)| {
                 let value_type = changed.unwrap_or_else(|| field.value_type.clone());
                 (name.clone(), FieldType { json_name: field.json_name.clone(), value_type })

@@ -81,6 +81,7 @@ impl<'p> Checker<'p> {
     ) -> Self {
         let scope = variables.iter().map(|each| (each.name.clone(), each.value_type.clone()));
         let used = vec![Usage::default(); variables.len()];
+
         Self {
             text,
             places,
@@ -251,6 +252,7 @@ impl<'p> Checker<'p> {
             Type::Optional(inner) => ((**inner).clone(), true),
             other => (other.clone(), false),
         };
+
         let found = match &of {
             Type::Object(object) => {
                 let name = field_name(object, field);
@@ -271,16 +273,19 @@ impl<'p> Checker<'p> {
         let Some(found) = found else {
             return self.fail(id, format!("undefined field '{field}'"));
         };
+
         let ty = match access {
             Access::Has => Type::Bool,
             Access::Optional => Type::Optional(found.into()),
             Access::Get if was_optional => Type::Optional(found.into()),
             Access::Get => found,
         };
+
         let is_uncounted =
             (was_optional || of.is_open()) && !self.release.has(Change::CelRevisedEstimates);
         let is_free = access == Access::Has || (is_uncounted && access == Access::Get);
         let cost = operand.cost.saturating_add(u64::from(!is_free));
+
         let name = match &of {
             Type::Object(object) => field_name(object, field),
             _ => field.into(),
@@ -301,6 +306,7 @@ impl<'p> Checker<'p> {
         let mut written = Agreed::Unknown;
         let mut types = Vec::new();
         let mut cost = cost::LIST;
+
         for (index, parsed) in list.elements.iter().enumerate() {
             let is_optional = list.optional_indices.contains(&index);
             let item = self.or_error(parsed);
@@ -311,6 +317,7 @@ impl<'p> Checker<'p> {
             cost = cost.saturating_add(item.cost);
             items.push((item.expr, is_optional));
         }
+
         self.formatted = types;
         let max = u64::try_from(items.len()).unwrap_or(UNKNOWN);
         let ty = match item_type {
@@ -326,6 +333,7 @@ impl<'p> Checker<'p> {
         let mut written_keys = Agreed::Unknown;
         let mut written_values = Agreed::Unknown;
         let mut cost = cost::MAP;
+
         for entry in &map.entries {
             let EntryExpr::MapEntry(entry) = &entry.expr else {
                 return self.fail(entry.id, "unsupported expression");
@@ -341,6 +349,7 @@ impl<'p> Checker<'p> {
             cost = cost.saturating_add(key.cost).saturating_add(value.cost);
             entries.push((key.expr, value.expr, entry.optional));
         }
+
         let max = u64::try_from(entries.len()).unwrap_or(UNKNOWN);
         let ty = match keys.zip(values) {
             Some((keys, values)) => Type::map(keys, values, max),
@@ -373,6 +382,7 @@ impl<'p> Checker<'p> {
             let operand = self.or_error(operand);
             return self.member(id, operand, field.inner(), Access::Optional);
         }
+
         let (name, target) = self.callee(call);
         let is_member = target.is_some();
         let is_logical = matches!(&*name, operators::LOGICAL_AND | operators::LOGICAL_OR);
@@ -435,6 +445,7 @@ impl<'p> Checker<'p> {
             .filter(|overload| overload.is_member == is_member)
             .filter_map(|overload| Some((overload, overload.result(&types)?)))
             .collect();
+
         let Some((first, result)) = matching.first() else {
             let shown: Vec<String> = types.iter().map(ToString::to_string).collect();
             let applied = match (is_member, shown.split_first()) {
@@ -444,8 +455,10 @@ impl<'p> Checker<'p> {
             let problem = format!("found no matching overload for '{name}' applied to '{applied}'");
             return self.fail(id, problem);
         };
+
         let differs = |(_, other): &(&Overload, Type)| !other.accepts(result, &mut []);
         let ty = if matching.iter().any(differs) { Type::anything() } else { result.clone() };
+
         let model = first.model;
         let own = matching
             .iter()
@@ -455,6 +468,7 @@ impl<'p> Checker<'p> {
         let native = first.native;
         let ty = self.resized(name, call, sized(ty, model, name, &args), &args);
         let cost = args.iter().fold(own.unwrap_or(1), |sum, arg| sum.saturating_add(arg.cost));
+
         match (name, args.len()) {
             (operators::LOGICAL_AND, 2) => Some(both(args, Expr::And)),
             (operators::LOGICAL_OR, 2) => Some(both(args, Expr::Or)),

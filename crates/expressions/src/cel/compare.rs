@@ -17,6 +17,7 @@ impl Value<'_> {
             // The step limit is exceeded, so the result is discarded. `true` ends every search.
             return true;
         }
+
         match (self, other) {
             // An evaluation has only one `variables`.
             (Value::Null, Value::Null) | (Value::Computed(_), Value::Computed(_)) => true,
@@ -67,6 +68,7 @@ impl Value<'_> {
         if left.len() != right.len() {
             return false;
         }
+
         // The left operand alone decides how the two are compared.
         let in_any_order = in_any_order(self);
         let is_elsewhere = |item| in_any_order && left.iter().any(|each| each.equals(item));

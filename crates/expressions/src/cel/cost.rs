@@ -87,6 +87,7 @@ pub(super) fn of_call(model: Model, sizes: &[u64]) -> u64 {
     let making = |work: u64| work.saturating_add(LIST + 1);
     let squared = size(0).saturating_mul(size(0));
     let pairs = size(0).saturating_mul(size(1));
+
     match model {
         Model::Free => 0,
         Model::One => 1,

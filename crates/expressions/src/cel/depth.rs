@@ -75,6 +75,7 @@ impl Scan<'_> {
         if character == '_' || character.is_alphanumeric() {
             return self.word(character);
         }
+
         match character {
             '"' | '\'' => return self.quoted(character, false),
             '/' if self.rest.peek() == Some(&'/') => {
@@ -84,6 +85,7 @@ impl Scan<'_> {
             ')' | ']' | '}' => return self.close(),
             _ => {}
         }
+
         let Some(level) = self.open.last_mut() else { return };
         match character {
             '(' | '{' => self.open.push(Bracketed::default()),

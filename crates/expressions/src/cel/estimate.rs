@@ -31,6 +31,7 @@ impl Checker<'_> {
             }
             _ => 0,
         };
+
         match (name, args.first().map(|first| &first.ty)) {
             ("matches", _)
                 if call.target.is_none() && !self.release.has(Change::CelMatchesCost) =>

@@ -189,6 +189,7 @@ impl<'v> Evaluator<'v> {
     ) -> Evaluated<'v> {
         let operand = self.value(operand)?;
         self.spend(u64::from(access != Access::Has))?;
+
         let (operand, was_optional) = match operand {
             Value::Optional(None) => {
                 let absent = access == Access::Has;
@@ -197,6 +198,7 @@ impl<'v> Evaluator<'v> {
             Value::Optional(Some(inner)) => ((*inner).clone(), true),
             other => (other, false),
         };
+
         let found = operand.selected(name)?;
         match (access, found) {
             (Access::Has, found) => Ok(Value::Bool(found.is_some())),
@@ -292,6 +294,7 @@ impl<'v> Evaluator<'v> {
         let mut holding = 0_usize;
         let (around, result) = quantifier.costs();
         self.spend(result)?;
+
         for bound in self.each(fold)? {
             let holds = match self.with(bound, &fold.body) {
                 Ok(Value::Bool(holds)) => Ok(holds),
@@ -310,6 +313,7 @@ impl<'v> Evaluator<'v> {
                 (_, Ok(holds)) => holding += usize::from(holds),
             }
         }
+
         match failure {
             Some(error) => Err(error),
             None => Ok(Value::Bool(match quantifier {
@@ -358,6 +362,7 @@ impl<'v> Evaluator<'v> {
             let key = bound.first().cloned().ok_or(EvalError::NoSuchOverload)?;
             let value = self.with(bound, &fold.body)?;
             let added = if whole { pairs(&value)? } else { vec![(key, value)] };
+
             for (key, value) in added {
                 // The duplicate check scans all existing entries.
                 effort::take(entries.len())?;

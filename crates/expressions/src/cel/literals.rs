@@ -116,6 +116,7 @@ impl Checker<'_> {
                 }
             }
         }
+
         if model == Model::Regex
             && let Some(Expr::Constant(constant)) = args.get_mut(1)
             && let Value::Text(text) = &*constant
@@ -127,16 +128,19 @@ impl Checker<'_> {
                 }
             }
         }
+
         // kube-apiserver turns `in` on a constant into a set lookup, which is free.
         if let (Model::Among, [_, Expr::Constant(_)]) = (model, args.as_slice()) {
             return Expr::Call(native, args, Model::Free);
         }
+
         if matches!(name, "or" | "orValue") {
             match args.try_into() {
                 Ok(pair) => return Expr::Otherwise(native, pair),
                 Err(others) => args = others,
             }
         }
+
         Expr::Call(native, args, model)
     }
 }

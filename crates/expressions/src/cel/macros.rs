@@ -47,6 +47,7 @@ impl Checker<'_> {
         if fold.iter_var == ACCUMULATOR && !self.calls(id, EXISTS_ONE) {
             return self.note_first(Stage::Macros, id, OVERWRITING);
         }
+
         let range = &fold.iter_range;
         let each = Each { range, names: vec![&fold.iter_var], place: range.id };
         match (&fold.accu_init.expr, &fold.loop_step.expr) {
@@ -200,6 +201,7 @@ impl Checker<'_> {
                 (Type::Error, Type::Error)
             }
         };
+
         let size = range.ty.size_max();
         let variables = [(first, Step::Key), (second, Step::Item)]
             .map(|(ty, step)| (ty, self.below(each.range, step)));
@@ -288,6 +290,7 @@ impl Checker<'_> {
         };
         let Passing { range, size, first, filter, body: item, step } =
             self.passing(id, each, filter, body, made);
+
         let ty = match (whole, &item.ty) {
             (false, _) => Type::map(first, item.ty, size),
             (true, Type::Map(_) | Type::Dyn(_)) => sizes::with_size(item.ty, size),
@@ -301,6 +304,7 @@ impl Checker<'_> {
                 Type::map(Type::anything(), Type::anything(), size)
             }
         };
+
         let step = step.saturating_add(cost::inserting(whole));
         let cost = folded(range.cost, size, step, 1).saturating_add(cost::MAP);
         let fold = Fold { range: range.expr, two: true, body: item.expr };
@@ -332,12 +336,14 @@ impl Checker<'_> {
                            or select expression";
             return self.note(Stage::Macros, target.id, problem);
         }
+
         let names = vec![self.bound(name, "argument is not an identifier")?];
         let each = Each { range: target, names, place: id };
         let depth = self.scope.len();
         let (range, size) = self.range(&each);
         let key = self.or_error(key);
         self.scope.truncate(depth);
+
         let (
             Type::List(_) | Type::Dyn(_) | Type::Error,
             Type::Dyn(_)
@@ -359,6 +365,7 @@ impl Checker<'_> {
             );
             return self.fail(id, problem);
         };
+
         // `sortBy` binds the list to a name, collects the keys and compares them pairwise.
         let are_texts = matches!(key.ty, Type::Text(_) | Type::Bytes(_) | Type::Dyn(_));
         let step = key.cost.saturating_add(cost::APPENDING);
@@ -394,10 +401,12 @@ impl Checker<'_> {
                 Type::Error
             }
         };
+
         let is_known = !matches!(inner, Type::Error);
         self.bind(name, super::estimate::unwrapped(inner), Origin::Computed);
         let checked = self.or_error(body);
         self.scope.pop();
+
         let ty = match (&checked.ty, flat) {
             (Type::Optional(_), true) => checked.ty,
             (open, true) if open.is_open() => Type::anything(),
@@ -411,6 +420,7 @@ impl Checker<'_> {
                 return self.fail(id, problem);
             }
         };
+
         let cost = target
             .cost
             .saturating_mul(2)

@@ -72,6 +72,7 @@ impl Checker<'_> {
         if self.dialect != Dialect::Mutations || !is_made(name) {
             return self.undeclared(id, &made.type_name);
         }
+
         let mut fields = Vec::new();
         let mut cost = cost::OBJECT;
         let mut failed = false;
@@ -87,6 +88,7 @@ impl Checker<'_> {
                 None => failed = true,
             }
         }
+
         let type_name: Arc<str> = name.into();
         let expr = Expr::Make(Arc::clone(&type_name), fields);
         (!failed).then_some(Checked { expr, ty: Type::Made(type_name), cost })

@@ -169,10 +169,12 @@ impl Program {
     ) -> Result<Self, CompileError> {
         let (parsed, places) = source::parse(text)
             .map_err(|problems| CompileError(CompileFailure::Check(problems)))?;
+
         let mut checker = Checker::new(text, &places, variables, language);
         let checked = checker.check(&parsed);
         let problems = checker.problems().map(CompileFailure::Check);
         let broken = checker.broken().map(CompileFailure::Instantiation);
+
         match (checked, problems.or(broken)) {
             (Some(checked), None) => {
                 let (used, members) = checker.into_used();

@@ -52,6 +52,7 @@ impl HeldQuantity {
         if !(value.minus(addend).equals(self.value) && value.minus(self.value).equals(addend)) {
             return Err(EvalError::TooCostly);
         }
+
         let fit = match (self.digits(), other.digits()) {
             (None, _) | (_, None) => false,
             (Some((0, _)), _) | (_, Some((0, _))) => true,

@@ -50,11 +50,13 @@ impl ShardSelector {
                 "all shard ranges must use the same field, got {field:?} and {other:?}"
             ));
         }
+
         let mut ranges: Vec<_> = shards.into_iter().map(|shard| shard.hashes).collect();
         let calls = ranges.iter().map(|Range { start, end }| {
             format!("shardRange({field}, '{start:#018x}', '{end:#018x}')")
         });
         let text = calls.collect::<Vec<_>>().join(" || ");
+
         ranges.sort_by_key(|range| range.start);
         ranges.dedup_by(|next, kept| {
             let overlaps = next.start <= kept.end;
@@ -98,7 +100,9 @@ fn parse_shards(text: &str) -> Result<Vec<Shard>, String> {
             "CEL parse error: expression code point size exceeds limit: size: {size}, limit {CHARACTERS_MAX}"
         ));
     }
+
     let root = source::parse_plain(text).map_err(|why| format!("CEL parse error: {why}"))?;
+
     let mut shards = Vec::new();
     let mut pending = vec![&root.expr];
     while let Some(expression) = pending.pop() {

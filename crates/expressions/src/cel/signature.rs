@@ -102,6 +102,7 @@ fn read_type(text: &str) -> Option<Type> {
             _ => None,
         };
     }
+
     Some(match text {
         "A" => Type::Param(0),
         "B" => Type::Param(1),

@@ -35,6 +35,7 @@ pub(super) fn sized(ty: Type, model: Model, name: &str, args: &[Checked]) -> Typ
     let sizes = sizes_of(model, args);
     let size = |index: usize| sizes.get(index).copied().unwrap_or(UNKNOWN);
     let sum = size(0).saturating_add(size(1));
+
     match (ty, model) {
         (Type::Text(_), _) if name == "replace" => Type::Text(replaced(args)),
         (Type::Text(_), _) if name == "strings.quote" => {

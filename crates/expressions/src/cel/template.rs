@@ -19,6 +19,7 @@ pub(super) fn problem(template: &str, values: &[Type]) -> Option<Problem> {
         if rest.as_str().is_empty() {
             return Some((None, "unexpected end of string".to_owned()));
         }
+
         let Some(ty) = values.get(used) else {
             return Some((None, format!("index {used} out of range")));
         };
@@ -35,6 +36,7 @@ pub(super) fn problem(template: &str, values: &[Type]) -> Option<Problem> {
         }
         used += 1;
     }
+
     let expected = used;
     let given = values.len();
     (given > expected).then(|| {

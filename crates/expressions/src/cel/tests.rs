@@ -101,6 +101,7 @@ fn a_quantity_is_an_integer_by_its_spelling() {
             check(&[(format!("quantity('{text}').isInteger()").as_str(), expected)]);
         }
     }
+
     check(&[
         ("quantity('1000m').asInteger()", "error: cannot convert value to integer"),
         ("quantity('500m').add(quantity('500m')).isInteger()", "false"),

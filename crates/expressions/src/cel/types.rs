@@ -414,6 +414,7 @@ pub(super) fn unescaped(name: &str) -> Option<Cow<'_, str>> {
     if !name.contains("__") {
         return Some(name.into());
     }
+
     let mut plain = String::new();
     let mut rest = name;
     while let Some((before, after)) = rest.split_once("__") {

@@ -115,6 +115,7 @@ fn unexpected(expected: &Type, found: &Json) -> EvalError {
         }
         _ => "string",
     };
+
     let found = match found {
         Json::Null => "nil",
         Json::Bool(_) => "bool",

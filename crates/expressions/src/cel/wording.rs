@@ -40,6 +40,7 @@ pub(super) fn reworded(text: &str, errors: &[ParseError]) -> Vec<Problem> {
         {
             blank(&mut read, offset, skipped.strip_suffix('\'').unwrap_or(skipped));
         }
+
         let before = read.get(..offset).unwrap_or_default();
         let column = match error.msg.as_str() {
             NAMELESS => column + nameless_width(text.get(offset..).unwrap_or_default()),
@@ -52,12 +53,14 @@ pub(super) fn reworded(text: &str, errors: &[ParseError]) -> Vec<Problem> {
             is_of_tree: !error.msg.starts_with(SYNTAX),
             text: worded(before, &error.msg).unwrap_or_else(|| error.msg.clone()),
         });
+
         if error.msg.starts_with("Syntax error: missing ")
             && let Some((open, _)) = innermost(before)
         {
             read.replace_range(open..=open, " ");
         }
     }
+
     problems.sort_by_key(|problem| (problem.line, problem.column, problem.is_of_tree));
     problems
 }

@@ -23,6 +23,7 @@ impl Alphabet {
         let hir = regex_syntax::parse(pattern).ok()?;
         let mut sets = Vec::new();
         collect(&hir, &mut sets)?;
+
         // Each bound of a range flips the bit of its set.
         let mut flips = BTreeMap::from([(FIRST_NON_ASCII, 0_u64)]);
         for (bit, set) in sets.iter().enumerate() {
@@ -33,6 +34,7 @@ impl Alphabet {
                 }
             }
         }
+
         let mut signature = 0;
         let mut by_signature = BTreeMap::new();
         let runs = flips.into_iter().map(|(start, flipped)| {
@@ -40,6 +42,7 @@ impl Alphabet {
             (start, *by_signature.entry(signature).or_insert(start))
         });
         let alphabet = Self(runs.collect());
+
         let mut kept = ClassUnicode::new(by_signature.into_values().map(single));
         kept.push(ClassUnicodeRange::new('\0', '\x7f'));
         Some((alphabet, restricted(&hir, &kept).to_string()))

@@ -114,6 +114,7 @@ impl<'t> Parser<'t> {
     fn term(&mut self) -> Parsed<()> {
         let start = self.rest;
         let flags = self.group.flags;
+
         match self.next().unwrap_or_default() {
             '(' => self.open(start)?,
             ')' => {
@@ -167,6 +168,7 @@ impl<'t> Parser<'t> {
         if min > count || count > REPEAT_MAX {
             return self.error(BAD_COUNT, start);
         }
+
         let is_lazy = self.eat("?") != self.group.flags.ungreedy;
         if let Some(previous) = previous {
             return self.error("invalid nested repetition operator", previous);
@@ -174,10 +176,12 @@ impl<'t> Parser<'t> {
         let Some(nested) = self.group.last else {
             return self.error("missing argument to repetition operator", start);
         };
+
         let product = nested * count.max(1);
         if product > REPEAT_MAX {
             return self.error(BAD_COUNT, start);
         }
+
         self.group.last = Some(product);
         self.group.highest = self.group.highest.max(product);
         let max = max.map(|max| max.to_string()).unwrap_or_default();
@@ -249,6 +253,7 @@ impl<'t> Parser<'t> {
         if !self.eat("\\") {
             return Ok(self.next().unwrap_or_default().into());
         }
+
         let is_octal = |text: &str| text.starts_with(|next: char| next.is_digit(8));
         let code = match self.next() {
             None => return Err(PatternError::new("trailing backslash at end of expression", "")),
@@ -294,6 +299,7 @@ impl<'t> Parser<'t> {
         let start = self.rest;
         let &[b'\\', letter, ..] = start.as_bytes() else { return Ok(None) };
         let mut negated = letter.is_ascii_uppercase();
+
         let perl = match letter.to_ascii_lowercase() {
             b'd' => Some("0-9"),
             b'w' => Some("0-9A-Za-z_"),
@@ -302,6 +308,7 @@ impl<'t> Parser<'t> {
             _ => return Ok(None),
         };
         self.rest = &start[2..];
+
         let members = if let Some(members) = perl {
             members.to_owned()
         } else {
@@ -410,6 +417,7 @@ fn unicode_class(name: &str) -> Option<String> {
     ];
     const SHORT_SCRIPTS: [&str; 9] =
         ["ahom", "cham", "kawi", "lisu", "miao", "modi", "newa", "thai", "toto"];
+
     let name = name.replace(['_', '-', ' '], "").to_ascii_lowercase();
     let is_category =
         (name.len() <= 2 && name != "yi") || CATEGORY_ENDS.iter().any(|end| name.ends_with(end));

@@ -107,6 +107,7 @@ fn bracket(text: &str) -> Option<Step> {
     if let Some(name) = text.strip_prefix('\'').and_then(|text| text.strip_suffix('\'')) {
         return steps(&format!(".{name}"), true).filter(|_| !name.contains('\'')).map(Step::Path);
     }
+
     let bound = |bound: &str| match bound {
         "" => Some(None),
         _ if bound.starts_with('+') => None,
@@ -151,6 +152,7 @@ fn filter<'t>(text: &'t str, found: &mut Vec<Step>) -> Option<&'t str> {
         ">=" => Some(Comparison::GreaterOrEqual),
         _ => Some(Comparison::Unknown),
     };
+
     found.push(Step::Filter(steps(left, true)?, comparison.zip(Some(steps(right, true)?))));
     rest.strip_prefix(")]")
 }

@@ -35,6 +35,7 @@ pub(super) fn check(node: &Node, number: &Number, at: &ValuePath<'_>) -> Vec<Err
     if !fits {
         errors.push(range.error("Checked", at));
     }
+
     let mut bound =
         |bound: Option<f64>, name: &str, check: &dyn Fn(Value, f64) -> Option<Error>| {
             let Some(bound) = bound else { return };
@@ -49,6 +50,7 @@ pub(super) fn check(node: &Node, number: &Number, at: &ValuePath<'_>) -> Vec<Err
             };
             errors.extend(check(value, bound));
         };
+
     let Constraints { multiple_of, minimum, maximum, .. } = node.constraints;
     bound(multiple_of, "MultipleOf", &|value, factor| multiple(value, factor, node.release, at));
     let exclusive = node.constraints.exclusive_minimum;
@@ -162,6 +164,7 @@ fn multiple(value: Value, factor: f64, release: Release, at: &ValuePath<'_>) -> 
     if positive {
         return (!holds).then(|| value.error("a multiple of", factor, at));
     }
+
     let bad_value = match value {
         Value::Integer(_) => truncate(factor).to_string(),
         Value::Float(_) => go_float(factor),

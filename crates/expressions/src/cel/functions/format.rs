@@ -75,6 +75,7 @@ pub(super) fn validate<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
         None => (*name, Cow::Borrowed(&**text)),
     };
     let text: &str = &text;
+
     let problems = match name {
         "dns1123Label" => rules::dns_label(text, Unit::Characters),
         "dns1123Subdomain" => rules::dns_subdomain(text, Unit::Characters),
@@ -97,6 +98,7 @@ pub(super) fn validate<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
             if holds { Vec::new() } else { vec![problem] }
         }
     };
+
     if problems.is_empty() {
         return Ok(Value::none());
     }

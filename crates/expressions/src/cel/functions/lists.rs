@@ -168,6 +168,7 @@ pub(super) fn flatten<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
         [_, Value::Int(depth)] => *depth,
         _ => return mismatch(),
     };
+
     let mut flat = Vec::new();
     let mut open = vec![(items(args)?.into_iter(), depth)];
     while let Some((rest, depth)) = open.last_mut() {

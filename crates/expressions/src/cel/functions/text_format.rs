@@ -63,6 +63,7 @@ fn formatted(value: &Value<'_>, verb: char, precision: Option<usize>) -> Result<
             value.type_name()
         ))
     };
+
     Ok(match (verb, value) {
         ('s', value) => plain(value)?,
         ('d', Value::Int(number)) => number.to_string(),
@@ -121,10 +122,12 @@ fn inner(value: &Value<'_>) -> Result<String, EvalError> {
 
 pub(super) fn plain(value: &Value<'_>) -> Result<String, EvalError> {
     effort::copy_shallow(value)?;
+
     let list = |items: Vec<Value<'_>>| -> Result<String, EvalError> {
         let items: Vec<String> = items.iter().map(inner).collect::<Result<_, _>>()?;
         Ok(format!("[{}]", items.join(", ")))
     };
+
     match value {
         Value::Null => Ok("null".to_owned()),
         Value::Type(name) => Ok((*name).to_owned()),
