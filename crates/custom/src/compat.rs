@@ -1,4 +1,5 @@
-//! Paths of release 0.1.0 whose items now live in `expressions`, and deprecated functions.
+//! Keeps the API of earlier releases: paths of items that have moved to `expressions`, and
+//! deprecated functions.
 
 use std::collections::BTreeSet;
 

@@ -7,7 +7,8 @@ pub(crate) fn truncate(number: f64) -> i64 {
     if number.abs() < i64::MAX as f64 { number as i64 } else { i64::MIN }
 }
 
-/// Go writes `3.0` and `1e3` without a fraction, so they are integers once they are stored.
+/// Converts whole floats such as `3.0` and `1e3` to integers, at any depth. Go writes them without
+/// a fraction, so kube-apiserver reads them back from storage as integers.
 pub fn whole_floats_to_integers(value: &mut Value) {
     match value {
         Value::Object(fields) => fields.values_mut().for_each(whole_floats_to_integers),
@@ -22,7 +23,7 @@ pub fn whole_floats_to_integers(value: &mut Value) {
     }
 }
 
-/// A value of a schema, as kube-apiserver reads it from the stored CRD.
+/// Copies a value from a schema, in the form in which kube-apiserver reads it from the stored CRD.
 pub(crate) fn as_stored(value: &Value) -> Value {
     let mut value = value.clone();
     whole_floats_to_integers(&mut value);

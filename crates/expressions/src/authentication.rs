@@ -51,7 +51,7 @@ pub struct Expression {
     text: String,
     subject: Subject,
     program: Arc<Program>,
-    /// Whether `claims.a__dash__b` is the claim `a-b`.
+    /// Whether claim names are unescaped, so that `claims.a__dash__b` selects the claim `a-b`.
     unescapes: bool,
 }
 
@@ -114,7 +114,7 @@ impl Expression {
         Self::compile_as(text, subject, wanted, Release::default())
     }
 
-    /// Like [`Self::compile`], for the JWT authenticators of a release.
+    /// Like [`Self::compile`], with the behaviour of the given Kubernetes release.
     #[doc(hidden)]
     pub fn compile_as(
         text: &str,
@@ -284,7 +284,7 @@ mod tests {
         assert!(!of_claims("claims['email']").names("email"));
     }
 
-    /// The verdicts are those of kube-apiserver 1.34.3 and 1.33.4; `None` is an error.
+    /// The expected results come from kube-apiserver 1.34.3 and 1.33.4; `None` is an error.
     #[test]
     fn claims_are_found_by_their_escaped_names_since_1_34() {
         let token = Seen::claims(json!({

@@ -62,7 +62,8 @@ impl MatchCondition {
     /// Like [`Self::compile`], for a release and its feature gates.
     #[doc(hidden)]
     pub fn compile_as(text: &str, features: Features) -> Result<Self, String> {
-        // Without the gate no request has selectors, so a condition on them would skip its webhook.
+        // Without the feature gate no request has selectors. They are then not declared, because a
+        // condition that tests them would always skip its webhook.
         let value_type = request_type(features.on(Gate::AuthorizeWithSelectors));
         let variable = Variable { name: "request".to_owned(), value_type };
         let program = Program::compile_as(text, &[variable], Dialect::Plain, features.release())
@@ -73,7 +74,8 @@ impl MatchCondition {
         Ok(Self { text: text.to_owned(), program })
     }
 
-    /// Whether it holds for a spec, in which empty texts are present.
+    /// Whether the condition is true for a SubjectAccessReview spec. Empty strings must be present
+    /// in `spec`, not omitted.
     ///
     /// # Errors
     ///
@@ -84,7 +86,8 @@ impl MatchCondition {
         };
         let request = Value::of_json(spec, &REQUEST).map_err(|error| failed(&error))?;
         let (value, spent) = self.program.measure(vec![request], None, COST_MAX);
-        // kube-apiserver has the cost limit too.
+        // kube-apiserver has the same limit on the CEL cost. The error is specific to this server
+        // only if the evaluation was stopped below that cost.
         let is_own = matches!(value, Err(EvalError::TooCostly)) && spent.cost <= COST_MAX;
         let value = value.map_err(|error| marked_if(is_own, failed(&error)))?;
         Ok(matches!(value, Value::Bool(true)))

@@ -16,7 +16,7 @@ pub(crate) fn map(value: Type) -> Type {
     Type::map(text(), value, UNKNOWN)
 }
 
-/// An object type. Unlike those of a CRD, its field names are not escaped, not even `namespace`.
+/// An object type. Unlike in a CRD, field names are not escaped, not even the reserved `namespace`.
 pub(crate) fn object(
     name: &'static str,
     fields: impl IntoIterator<Item = (&'static str, Type)>,

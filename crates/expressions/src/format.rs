@@ -25,7 +25,7 @@ impl Format {
         Self { name: name.to_owned(), check: |_| true }
     }
 
-    /// Like [`Self::of_text`], with the rules of a release.
+    /// Like [`Self::of_text`], with the behaviour of the given Kubernetes release.
     #[doc(hidden)]
     pub fn of_text_in(name: &str, release: Release) -> Option<Self> {
         let mut format = Self::of_text(name)?;
@@ -131,7 +131,7 @@ expressions! {
     LABEL = r"^[a-zA-Z0-9\p{S}\p{L}]([-a-zA-Z0-9\p{S}\p{L}]*[a-zA-Z0-9\p{S}\p{L}])?$";
 }
 
-/// One label, or several of which the last has letters only.
+/// A host name is one label, or several labels of which the last has only letters.
 fn is_hostname(text: &str) -> bool {
     let is_name = match text.rsplit_once('.') {
         None => SINGLE_LABEL.is_match(text),
@@ -233,7 +233,7 @@ fn is_credit_card(text: &str) -> bool {
     CARDS.iter().any(is_issued) && sum.is_multiple_of(10)
 }
 
-/// Three numbers from 0 to 255, with optional whitespace around them.
+/// `rgb(r, g, b)` with three numbers from 0 to 255, each with optional whitespace around it.
 fn is_rgb_color(text: &str) -> bool {
     const BLANKS: [char; 5] = ['\t', '\n', '\u{c}', '\r', ' '];
     let numbers = text.strip_prefix("rgb(").and_then(|rest| rest.strip_suffix(')'));
@@ -245,7 +245,7 @@ fn is_rgb_color(text: &str) -> bool {
         .is_some_and(|numbers| numbers.split(',').count() == 3 && numbers.split(',').all(is_number))
 }
 
-/// Groups of four characters; the last may end in one or two `=`.
+/// Padded base64: groups of four characters, the last of which may end in one or two `=`.
 fn is_base64(text: &str) -> bool {
     let bare = text.strip_suffix("==").or_else(|| text.strip_suffix('=')).unwrap_or(text);
     let is_whole = !text.is_empty() && text.len().is_multiple_of(4);
@@ -257,7 +257,8 @@ fn is_date(text: &str) -> bool {
     has_dashes && text.parse::<jiff::civil::Date>().is_ok()
 }
 
-/// kube-apiserver takes any character before the fraction, and ignores what follows a second `T`.
+/// Like kube-apiserver, accepts any character before the fraction of a second, and ignores what
+/// follows a second `T`.
 fn is_date_time(text: &str) -> bool {
     let mut parts = text.split(['T', 't']);
     parts.next().is_some_and(is_date) && parts.next().is_some_and(|time| TIME.is_match(time))

@@ -5,14 +5,14 @@ use std::net::Ipv6Addr;
 use api::quote::go_quote;
 use features::{Change, Release};
 
-/// The punctuation that each part may hold unescaped, beside `-_.~`.
+/// The punctuation that each part of a URL may contain unescaped, in addition to `-_.~`.
 const IN_HOST: &str = "!$&'()*+,;=:[]<>\"";
 const IN_USER: &str = "!$&'()*+,;=:%@";
 const IN_ESCAPED_USER: &str = "$&+,;=";
 const IN_WRITTEN_PATH: &str = "!$&'()*+,;=:@[]%/";
 const IN_ESCAPED_PATH: &str = "$&+,/:;=@";
 
-/// Why a string is no URL.
+/// Why a string is not a valid URL.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 enum Problem {
     #[error("net/url: invalid control character in URL")]
@@ -39,7 +39,7 @@ enum Problem {
     Escape(String),
 }
 
-/// A string that is no URL.
+/// The error for a string that is not a valid URL.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 #[error("parse {}: {problem}", go_quote(.text))]
 pub struct UrlError {
@@ -100,7 +100,7 @@ pub fn parse_url(text: &str) -> Result<UrlParts<'_>, UrlError> {
     Ok(UrlParts { fragment, ..parts })
 }
 
-/// Reads an absolute or relative URL as the Go version of a release does.
+/// Like `parse_url`, with the behaviour of the Go version that a Kubernetes release is built with.
 ///
 /// # Errors
 ///
@@ -118,7 +118,8 @@ pub fn url_problem(text: &str) -> Option<String> {
     parse_url(text).err().map(|error| error.to_string())
 }
 
-/// The further rule of the Go versions since [`Change::OnePortInUrls`].
+/// Rejects an HTTP or HTTPS URL with more than one port, such as `https://a:1:2/`, as Go does since
+/// [`Change::OnePortInUrls`].
 pub(crate) fn check_one_port(text: &str) -> Result<(), UrlError> {
     let UrlParts { scheme, host, .. } = parse_request_uri(text).unwrap_or_default();
     let is_web = ["http", "https"].iter().any(|web| scheme.eq_ignore_ascii_case(web));
@@ -202,7 +203,7 @@ fn check_host(host: &str) -> Result<(), Problem> {
     let zone_start = literal.and_then(|_| host.find("%25")).unwrap_or(host.len());
     for (at, character) in host.char_indices() {
         if character == '%' {
-            // Of ASCII only the percent sign itself may be escaped, except in an IPv6 zone.
+            // The only ASCII character that may be escaped is `%` itself, except in an IPv6 zone.
             let may_be_escaped = |byte: u8| match byte {
                 b'%' => true,
                 _ if at > zone_start => byte == b' ' || is_plain(byte.into(), IN_HOST),
@@ -253,7 +254,7 @@ pub(crate) fn unescaped(text: &str) -> Option<String> {
     decode(text).ok().map(|bytes| String::from_utf8_lossy(&bytes).into_owned())
 }
 
-/// A path as it was written if that is a valid encoding, and else encoded anew.
+/// The path as written if it is validly encoded, and otherwise decoded and encoded again.
 pub(crate) fn escaped_path(path: &str) -> String {
     if path.chars().all(|each| is_plain(each, IN_WRITTEN_PATH)) {
         return path.to_owned();

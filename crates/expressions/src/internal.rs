@@ -11,7 +11,7 @@ use crate::cel::{CompileError, Dialect, Language, Program, Variable};
 pub use crate::go_url::{UrlError, UrlParts, parse_request_uri, parse_url, parse_url_in};
 pub use crate::own_limit::{is_compile_limit, is_own_limit};
 
-/// Like [`Program::compile_as`], for an expression about a device, which may use `cel.bind`.
+/// Like [`Program::compile_as`], for a DRA device selector, which may use `cel.bind`.
 ///
 /// # Errors
 ///

@@ -65,7 +65,7 @@ fn quoted(text: &str) -> Option<&str> {
     }
 }
 
-/// Any blanks and comments, which may nest; `None` if a comment is not closed.
+/// Skips whitespace and comments, which may be nested; `None` if a comment is not closed.
 fn comments(text: &str) -> Option<&str> {
     let mut depth = 0_usize;
     let mut characters = text.chars();

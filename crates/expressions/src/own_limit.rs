@@ -1,8 +1,9 @@
-//! Failures at a limit that kube-apiserver lacks. It might have reached a denial, so no
-//! `failurePolicy` may ignore them.
+//! Marks errors from limits that this server has and kube-apiserver does not. kube-apiserver would
+//! have finished the evaluation and might have denied the request, so no `failurePolicy` may ignore
+//! such an error.
 //!
-//! The public errors are strings, so the mark is part of the message. A client that gets the same
-//! words into another error only has its own request denied.
+//! The public errors are strings, so the mark is part of the message. A client that gets the mark's
+//! text into another error only causes its own request to be denied.
 
 use crate::pattern::{TOO_DEEP, TOO_LARGE};
 
@@ -12,8 +13,8 @@ pub(crate) fn marked_if(is_own: bool, message: String) -> String {
     if is_own { message + MARK } else { message }
 }
 
-/// Whether the compile error of a stored expression is about a pattern. The pattern was valid when
-/// it was stored, so it now hits a limit, such as the number of large patterns.
+/// Whether the compile error of a stored expression is about a regex. The regex was valid when it
+/// was stored, so the error must come from a limit, such as that on the number of large patterns.
 pub(crate) fn is_about_pattern(problem: &str) -> bool {
     problem.contains("invalid matches argument") || is_compile_limit(problem)
 }
@@ -24,7 +25,8 @@ pub fn is_compile_limit(problem: &str) -> bool {
     [TOO_LARGE, TOO_DEEP].iter().any(|text| problem.contains(text))
 }
 
-/// Whether an error message, or one of several joined ones, is about such a limit.
+/// Whether an error message, or one of several joined messages, is marked as coming from a limit
+/// that kube-apiserver does not have.
 #[must_use]
 pub fn is_own_limit(message: &str) -> bool {
     message.contains(MARK)

@@ -17,8 +17,9 @@ use regex::{Regex, RegexBuilder};
 
 use alphabet::Alphabet;
 
-/// Size limits for a compiled pattern: the normal one, and a higher one for a few large patterns.
+/// The normal size limit for a compiled pattern.
 pub(crate) const COMPILED_BYTES_MAX: usize = 1 << 20;
+/// A higher size limit, which at most `LARGE_COUNT_MAX` patterns may use at a time.
 const LARGE_BYTES_MAX: usize = 16 << 20;
 const LARGE_COUNT_MAX: usize = 16;
 pub(crate) const TOO_LARGE: &str = "expression too large";
@@ -27,12 +28,13 @@ pub(crate) const TOO_DEEP: &str = "expression nests too deeply";
 /// The large patterns in use in this process.
 static LARGE: Large = Large(Mutex::new(Vec::new()));
 
-/// All patterns in use in this process. CRDs repeat a few of them in thousands of places.
+/// All patterns in use in this process. They are shared because CRDs repeat a few patterns in
+/// thousands of places.
 static SHARED: Mutex<Shared> = Mutex::new(Shared { by_source: BTreeMap::new(), sweep_at: 0 });
 
 struct Shared {
     by_source: BTreeMap<String, Weak<Matcher>>,
-    /// The size at which the entries of dropped patterns are removed.
+    /// The number of entries at which those of dropped patterns are next removed.
     sweep_at: usize,
 }
 
@@ -41,7 +43,7 @@ impl Shared {
         Some(Pattern { regex: self.by_source.get(text)?.upgrade()?, text: text.to_owned() })
     }
 
-    /// Returns the equal pattern that another thread added meanwhile, if there is one.
+    /// Adds a pattern and returns it. If another thread added an equal one meanwhile, returns that.
     fn add(&mut self, pattern: Pattern) -> Pattern {
         if let Some(known) = self.find(&pattern.text) {
             return known;
@@ -59,7 +61,7 @@ impl Shared {
 struct Large(Mutex<Vec<(String, Weak<Matcher>)>>);
 
 impl Large {
-    /// `None` if the pattern is too large even for this, or all slots are taken.
+    /// Returns `None` if the pattern exceeds even `LARGE_BYTES_MAX`, or if all slots are taken.
     fn compile(&self, text: &str) -> Option<Pattern> {
         let mut all = self.0.lock();
         all.retain(|(_, regex)| regex.strong_count() > 0);
@@ -88,7 +90,7 @@ pub struct Pattern {
 #[derive(Debug)]
 struct Matcher {
     regex: Regex,
-    /// Set if the regex searches a translation of the text.
+    /// If set, `regex` uses this reduced alphabet, and text must be translated before matching.
     alphabet: Option<Alphabet>,
 }
 
@@ -143,7 +145,8 @@ impl Pattern {
         Ok(Self { text: text.to_owned(), regex: Arc::new(Matcher { regex, alphabet: None }) })
     }
 
-    /// Compiles a valid pattern over its own alphabet; `None` if that does not make it fit.
+    /// Compiles a valid pattern with a reduced alphabet (see `alphabet`). Returns `None` if it
+    /// still exceeds `bytes_max`.
     pub(crate) fn reduced(text: &str, bytes_max: usize) -> Option<Self> {
         let (alphabet, reduced) = Alphabet::reduce(&syntax::rewrite(text).ok()?.text)?;
         let regex = RegexBuilder::new(&reduced).size_limit(bytes_max).build().ok()?;
@@ -168,7 +171,7 @@ impl Pattern {
             return regex.find_iter(text).take(count).map(|found| found.as_str()).collect();
         };
         let translated = alphabet.translate(text);
-        // A character and the one that stands for it may differ in length.
+        // A character and its representative may differ in byte length, so map the offsets back.
         let starts = |text: &str| Vec::from_iter(text.char_indices().map(|(at, _)| at));
         let from = starts(&translated);
         let to = starts(text);

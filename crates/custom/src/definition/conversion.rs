@@ -17,7 +17,8 @@ pub(super) fn validate(errors: &mut ErrorList, conversion: &Value, path: &Path, 
         return;
     }
 
-    let (strategy, strategy_path) = (conversion.text("strategy"), path.child("strategy"));
+    let strategy = conversion.text("strategy");
+    let strategy_path = path.child("strategy");
     if strategy.is_empty() {
         errors.push(Error::required(&strategy_path, ""));
     } else if !STRATEGIES.contains(&strategy) {

@@ -91,7 +91,7 @@ fn walk_properties(
 }
 
 fn check(errors: &mut ErrorList, node: &Node, default: &Value, path: &Path, is_resource: bool) {
-    // What embedded metadata loses when it is decoded counts as no unknown field.
+    // Fields that decoding drops from embedded metadata are not reported as unknown fields.
     let mut decoded = default.clone();
     embedded::for_each(node, &mut decoded, is_resource, embedded::repair);
     let mut pruned = decoded.clone();

@@ -22,7 +22,8 @@ pub(crate) enum FieldPathError {
     Escape(String),
 }
 
-/// Returns the path as errors print it and the field's schema (Kubernetes' `ValidFieldPath`).
+/// Returns the path in the form that error messages use, and the field's schema. `brackets` allows
+/// the notation `['name']`. Upstream: `ValidFieldPath`.
 pub(crate) fn resolve<'s>(
     text: &str,
     mut schema: &'s Value,

@@ -80,7 +80,7 @@ pub(super) fn schema(value: &Value) -> Value {
     Value::Object(fields.collect())
 }
 
-/// The keywords of a schema whose fields do not have Go's zero value.
+/// The keywords that a schema sets to something other than the zero value of their Go field.
 pub(super) fn set_keywords(schema: &Value) -> impl Iterator<Item = &'static str> {
     FIELDS.into_iter().filter_map(move |(_, name, form)| {
         let value = schema.member(name);

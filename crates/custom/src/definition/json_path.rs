@@ -1,7 +1,7 @@
 //! JSONPath for printer columns, such as `.status.conditions[?(@.type=="Ready")].status`.
 //!
-//! As in client-go, a missing field is skipped, but any other mismatch, such as an index beyond a list or a
-//! comparison of a string with a number, fails the whole path. The cell is then empty.
+//! As in client-go, a missing field is skipped, but any other mismatch, such as an index out of
+//! range or a comparison of a string with a number, fails the whole path. The cell is then empty.
 
 pub(crate) mod syntax;
 
@@ -13,8 +13,8 @@ use serde_json::Value;
 const VALUES_MAX: usize = 1000;
 /// The maximum depth of the recursive descent `..`.
 const DEPTH_MAX: usize = 64;
-/// The maximum number of values that one evaluation visits. Unions and `..` visit values repeatedly, so
-/// the object's size does not bound the work.
+/// The maximum number of values that one evaluation visits. Unions and `..` visit values
+/// repeatedly, so the object's size does not bound the work.
 const VISITS_MAX: usize = 50_000;
 
 /// A parsed JSONPath. `steps` is `None` after a syntax error; such a path matches nothing.
@@ -63,7 +63,7 @@ impl JsonPath {
         self.steps.is_some()
     }
 
-    /// The field names that the path starts with. It reads nothing outside the value that they name.
+    /// The field names that the path starts with. The path reads nothing outside that nested field.
     pub(super) fn leading_fields(&self) -> Vec<&str> {
         let names = self.steps.iter().flatten().map_while(|step| match step {
             Step::Field(name) => Some(name.as_str()),
@@ -78,7 +78,8 @@ impl JsonPath {
     }
 }
 
-/// One evaluation. Its functions give `None` if the path fails, or has visited too many values.
+/// The state of one evaluation of a path. Its methods return `None` if the path fails, or if the
+/// evaluation has visited too many values.
 struct Search {
     visits_left: usize,
 }
@@ -153,7 +154,7 @@ impl Search {
             let from = position(from.unwrap_or(0), items.len())?;
             let to = to.map_or(Some(items.len()), |to| position(to, items.len()))?;
             if from == to {
-                // client-go does not look at the lists after an empty one.
+                // client-go skips the remaining lists once a slice is empty.
                 break;
             }
             let by = usize::try_from(by).ok().filter(|by| *by > 0)?;
@@ -176,7 +177,7 @@ impl Search {
         Some(children)
     }
 
-    /// Adds a value and the values inside it, if they have children.
+    /// Adds `value` and its descendants to `found`, except for values without children.
     fn descendants<'v>(
         &mut self,
         value: &'v Value,
@@ -187,7 +188,9 @@ impl Search {
             return Some(());
         }
         let children = self.children(value)?;
-        found.extend((!children.is_empty()).then_some(value));
+        if !children.is_empty() {
+            found.push(value);
+        }
         children.into_iter().try_for_each(|child| self.descendants(child, found, depth + 1))
     }
 
@@ -215,7 +218,8 @@ fn position(index: i64, length: usize) -> Option<usize> {
     usize::try_from(if index < 0 { index + length } else { index }).ok()
 }
 
-/// `None` unless both are scalars of one type. Integers and floats are different types.
+/// Returns `None` unless both operands are scalars of the same type that support the comparison.
+/// Integers and floats count as different types.
 fn compare(left: &Value, comparison: Comparison, right: &Value) -> Option<bool> {
     let order = match (left, right) {
         (Value::Number(left), Value::Number(right)) => match (left.as_i64(), right.as_i64()) {
@@ -281,7 +285,7 @@ mod tests {
         }
     }
 
-    /// The cells are those of kube-apiserver 1.34.3.
+    /// The expected cells come from kube-apiserver 1.34.3.
     #[test]
     fn a_mismatch_anywhere_empties_the_cell() {
         let object = json!({"m": {"a": 1}, "a b": 2, "s": "text",

@@ -87,7 +87,8 @@ fn keys(errors: &mut ErrorList, schema: &Value, path: &Path) {
         return;
     }
 
-    let (items, items_path) = (schema.member("items"), path.child("items"));
+    let items = schema.member("items");
+    let items_path = path.child("items");
     if keys.is_empty() {
         let detail = format!("must not be empty if {LIST_TYPE} is map");
         errors.push(Error::required(&path.child(KEYS), detail));
@@ -105,7 +106,7 @@ fn keys(errors: &mut ErrorList, schema: &Value, path: &Path) {
 
     let mut seen = BTreeSet::new();
     for key in &keys {
-        // Each error repeats all keys.
+        // Each error contains all keys, so stop once the error list is full.
         if errors.is_truncated() {
             break;
         }

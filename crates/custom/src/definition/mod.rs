@@ -214,7 +214,8 @@ pub enum Cell {
 }
 
 impl Column {
-    /// The path of the field below which a printer column reads; empty if it can read any.
+    /// The path of the field that contains everything the column reads. It is empty if the column
+    /// can read any field.
     #[doc(hidden)]
     pub fn leading_fields(&self) -> Vec<&str> {
         self.path.leading_fields()

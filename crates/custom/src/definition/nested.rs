@@ -1,5 +1,6 @@
-//! Decodes and prunes a CRD's subschemas under `items`, `additionalProperties` and `additionalItems`.
-//! `JSONSchemaProps` types these as arbitrary JSON, so the regular decoder skips them.
+//! Decodes and prunes a CRD's subschemas under `items`, `additionalProperties` and
+//! `additionalItems`. `JSONSchemaProps` types these keywords as arbitrary JSON, so the regular
+//! decoder skips them.
 
 use api::decode::{Tree, decode};
 use api::json::Fields;
@@ -8,8 +9,9 @@ use serde_json::{Map, Value};
 
 /// Keywords whose subschemas the regular decoder skips.
 const UNTYPED: [&str; 3] = ["items", "additionalProperties", "additionalItems"];
-/// `JUNCTORS` hold a subschema or a list of them; `MAPS` hold subschemas by name.
+/// Keywords that hold a subschema or a list of subschemas.
 const JUNCTORS: [&str; 4] = ["allOf", "oneOf", "anyOf", "not"];
+/// Keywords that hold a map of subschemas.
 const MAPS: [&str; 3] = ["properties", "patternProperties", "definitions"];
 
 /// Decodes in place the subschemas of a CRD that the regular decoder left as arbitrary JSON.
@@ -23,9 +25,12 @@ pub fn decode_nested_schemas(crd: &mut Value, props: &TypeDef) -> Result<(), Str
     roots(crd).try_for_each(|schema| walk(schema, props, true))
 }
 
-/// Drops the empty keywords from the subschemas that pruning by the CRD's type does not reach.
+/// Drops empty keywords from the subschemas that are typed as arbitrary JSON, which the regular
+/// pruning of a CRD skips.
 pub fn prune_nested_schemas(crd: &mut Value, props: &TypeDef) {
-    roots(crd).for_each(|schema| prune(schema, props));
+    for schema in roots(crd) {
+        prune(schema, props);
+    }
 }
 
 /// Whether [`prune_nested_schemas`] would change the CRD.

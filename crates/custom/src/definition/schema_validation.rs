@@ -105,7 +105,8 @@ impl Errors {
 
 /// Walks a schema and sums the estimated cost of its CEL rules.
 struct Walker<'s> {
-    /// As in kube-apiserver, an unchanged schema has no limit for single rules, but keeps that on the total.
+    /// Whether an update leaves the schema unchanged. As in kube-apiserver, the cost limit per rule
+    /// then does not apply, but the limit on the total does.
     is_stored: bool,
     expressions: &'s StoredExpressions<'s>,
     total: u64,

@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::nested::all_schemas;
 
-/// Returns those of `array` and `object` that are the item type of a set, in any version.
+/// Returns which of the types `array` and `object` occur as the item type of a set, in any version.
 #[must_use]
 pub fn composite_set_items(definition: &Value) -> BTreeSet<&str> {
     all_schemas(definition.member("spec"))

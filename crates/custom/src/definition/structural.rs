@@ -156,7 +156,8 @@ fn metadata(errors: &mut ErrorList, schema: &Value, level: Level, path: &Path) {
     }
 }
 
-/// The keywords that kube-apiserver's structural form of a schema has. Some are unset if empty.
+/// The keywords that a schema sets. As in kube-apiserver, some keywords count as unset if their
+/// value is empty.
 fn keywords(schema: &Value) -> impl Iterator<Item = &str> {
     const UNSET_IF_EMPTY: [&str; 7] =
         ["allOf", "anyOf", "definitions", "dependencies", "enum", "oneOf", "patternProperties"];
@@ -176,8 +177,9 @@ fn only_names(metadata: &Value) -> bool {
         && keywords(metadata).all(|name| matches!(name, "type" | "properties" | "default"))
 }
 
-/// Checks a schema's junctors and `pattern`. Junctors must not set `type`, except in the
-/// int-or-string form `anyOf: [{type: integer}, {type: string}]`.
+/// Checks a schema's `pattern` and its junctors (`allOf`, `anyOf`, `oneOf` and `not`). Junctors
+/// must not set `type`, except in the int-or-string form
+/// `anyOf: [{type: integer}, {type: string}]`.
 fn values(errors: &mut ErrorList, schema: &Value, path: &Path) {
     let skips_first = schema.items("allOf").first().is_some_and(is_int_or_string);
     value_validation(errors, schema, path, is_int_or_string(schema), skips_first);

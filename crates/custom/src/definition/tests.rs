@@ -159,7 +159,7 @@ fn only_an_unchanged_schema_may_exceed_the_cost_limit_of_a_rule_but_not_the_tota
     let stored = version("v1", "self.a.matches('a')");
     let other = "self.a.matches('b')";
     let old = definition(&json!({"versions": [stored]}));
-    // The rule's cost, its share of the total, and the total.
+    // The errors: the rule exceeds its limit, it contributes to the total, the total is too high.
     assert_eq!(errors_of(&old).len(), 3);
     for (versions, count) in [
         (json!([stored]), 2),
@@ -173,7 +173,7 @@ fn only_an_unchanged_schema_may_exceed_the_cost_limit_of_a_rule_but_not_the_tota
     }
 }
 
-/// A CRD with one rule, and two fields that have this schema.
+/// A CRD whose `spec` has one rule, and the fields `a` and `b`, both with the schema `field`.
 fn with_two_fields(field: &Value, rule: &Value) -> Value {
     let spec = json!({"type": "object", "properties": {"a": field, "b": field},
         "x-kubernetes-validations": [rule]});

@@ -45,7 +45,7 @@ const ALLOWED_AT_ROOT: [(&str, &str); 22] = [
     ("x-kubernetes-validations", "XValidations"),
 ];
 
-/// What the validity of a schema depends on.
+/// The inputs of schema validation other than the schema itself.
 struct Context<'d> {
     release: Release,
     /// The schemas before an update, by the name of their version.
@@ -88,7 +88,9 @@ pub fn validate_update_in(
     old: &Value,
     release: Release,
 ) {
-    let (spec, before, path) = (definition.member("spec"), old.member("spec"), Path::new("spec"));
+    let spec = definition.member("spec");
+    let before = old.member("spec");
+    let path = Path::new("spec");
     validate_spec(errors, spec, &path, &Context::new(before, release));
 
     let conditions = old.member("status").items("conditions");
@@ -101,8 +103,9 @@ pub fn validate_update_in(
             errors.push(Error::invalid(&path.child(key), bad_value, "field is immutable"));
         }
     };
-    let (names, names_before, names_path) =
-        (spec.member("names"), before.member("names"), path.child("names"));
+    let names = spec.member("names");
+    let names_before = before.member("names");
+    let names_path = path.child("names");
     if established {
         immutable(spec, before, &path, "scope");
         immutable(names, names_before, &names_path, "kind");
@@ -158,7 +161,8 @@ impl<'d> Shared<'d> {
 fn validate_spec(errors: &mut ErrorList, spec: &Value, path: &Path, context: &Context<'_>) {
     validate_group(errors, spec.text("group"), &path.child("group"));
 
-    let (scope, scope_path) = (spec.text("scope"), path.child("scope"));
+    let scope = spec.text("scope");
+    let scope_path = path.child("scope");
     if scope.is_empty() {
         errors.push(Error::required(&scope_path, ""));
     } else if !SCOPES.contains(&scope) {
@@ -254,7 +258,8 @@ fn validate_versions(errors: &mut ErrorList, spec: &Value, path: &Path, context:
     }
 }
 
-/// Validates a version's subresources, printer columns and selectable fields where not shared.
+/// Validates a version's subresources, printer columns and selectable fields, if they differ
+/// between versions.
 fn validate_unshared(errors: &mut ErrorList, version: &Value, shared: &Shared<'_>, path: &Path) {
     if shared.get("subresources").is_none() {
         let path = path.child("subresources");
@@ -361,10 +366,13 @@ fn validate_schema(
 
     let path = path.child("openAPIV3Schema");
     if let Some(problem) = structural::unconvertible(schema) {
-        // Most such keywords get a more specific error from `schema_validation`; prefer that one.
+        // Most unconvertible keywords get a more specific error from `schema_validation`, which is
+        // preferred.
         let found =
             schema_validation::validate(schema, None, &path, is_stored, &context.expressions);
-        errors.extend(found.is_empty().then(|| Error::invalid(&path, "", problem)));
+        if found.is_empty() {
+            errors.push(Error::invalid(&path, "", problem));
+        }
         errors.extend(found);
         return;
     }
@@ -430,10 +438,10 @@ fn validate_status(errors: &mut ErrorList, definition: &Value) {
     }
 
     let versions = definition.member("spec").items("versions");
-    // Each stored version accounts for one version of its name.
+    // If two versions have the same name, only the first matches an entry of `storedVersions`.
     let mut unmatched: BTreeSet<_> = stored.iter().map(String::as_str).collect();
     for version in versions {
-        // Each error repeats all stored versions.
+        // Each error contains all stored versions, so stop once the error list is full.
         if errors.is_truncated() {
             break;
         }

@@ -56,8 +56,8 @@ impl<'n> Compiler<'n> {
         self.compile_with(&self.value_type, spec, part)
     }
 
-    /// Like [`Self::compile`], but objects with the same fields have one type. Releases up to 0.1.9
-    /// stored expressions that compile only in this way.
+    /// Like [`Self::compile`], but objects with the same field names count as the same type.
+    /// Releases up to 0.1.9 of this server stored expressions that compile only in this way.
     pub(super) fn compile_loosely(&self, spec: &RuleSpec, part: Part) -> Option<Program> {
         let unnamed = self.unnamed_type.get_or_init(|| types::unnamed(self.node, self.is_resource));
         self.compile_with(unnamed.as_ref()?, spec, part).ok()

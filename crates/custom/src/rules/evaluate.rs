@@ -20,7 +20,8 @@ const OBJECT_COST_MAX: u64 = 10_000_000;
 const MESSAGE_BYTES_MAX: usize = 5 * 1024;
 
 impl Rules {
-    /// Runs the rules on an object. With `old`, transition rules run too and errors are ratcheted.
+    /// Runs the rules on an object. With `old`, transition rules run too, and failures on unchanged
+    /// values are tolerated (ratcheting).
     pub(crate) fn validate(&self, node: &Node, object: &Json, old: Option<&Json>) -> Findings {
         let run = self.run(node, object, old.map_or(Old::Unknown, Old::Known), &Path::nil());
         Findings { errors: run.errors, tolerated: run.ratcheted }
@@ -52,8 +53,8 @@ impl Rules {
 #[derive(Clone, Copy)]
 struct Before<'v> {
     old: Old<'v>,
-    /// Whether the nearest ancestor that has a correlated old value is unchanged. Only a failed
-    /// rule asks.
+    /// Whether the nearest ancestor that has a correlated old value is unchanged. It is a function
+    /// so that the values are compared only after a rule has failed.
     unchanged: &'v dyn Fn() -> bool,
 }
 
@@ -65,12 +66,13 @@ impl Before<'_> {
     }
 }
 
-/// What the rules of one schema node share.
+/// How `self` and `oldSelf` are bound for all rules of one schema node.
 #[derive(Clone, Copy)]
 struct Declared<'r> {
     /// The type of `self`.
     value_type: &'r Type,
-    /// Whether any of the rules reads `oldSelf`. If none does, no `messageExpression` can.
+    /// Whether any of the rules reads `oldSelf`. Otherwise it is unbound in every
+    /// `messageExpression`.
     binds_old_self: bool,
 }
 
@@ -204,14 +206,14 @@ impl Evaluation {
         errors.push(error);
     }
 
-    /// Deducts `cost` from the budget; returns `false` if that exceeds it.
+    /// Deducts `cost` from the budget. Returns `false` if the budget is exceeded.
     fn charge(&mut self, cost: u64) -> bool {
         self.budget = self.budget.and_then(|budget| budget.checked_sub(cost));
         self.budget.is_some()
     }
 
-    /// A failed rule's message: from `messageExpression`, else `message`, else the rule itself. The error
-    /// says which cost limit the expression has exceeded.
+    /// A failed rule's message: from `messageExpression`, else `message`, else the rule itself.
+    /// Fails with the text to report if `messageExpression` exceeds a cost limit.
     fn message<'v>(
         &mut self,
         rule: &'v Rule,
@@ -219,7 +221,8 @@ impl Evaluation {
         old: Option<Value<'v>>,
     ) -> Result<String, String> {
         if let Some(program) = &rule.message {
-            // As in kube-apiserver, `oldSelf` is never an optional here, even with `optionalOldSelf`.
+            // As in kube-apiserver, `oldSelf` is never an optional here, even with
+            // `optionalOldSelf`.
             let unbound = old.is_none().then_some(OLD_SELF);
             let variables = vec![this, old.unwrap_or(Value::Null)];
             let (message, cost) = program.evaluate_without(variables, unbound, RULE_COST_MAX);
@@ -263,7 +266,7 @@ fn name(rule: &Rule) -> &str {
     }
 }
 
-/// The new and the old value in CEL.
+/// Converts the new and the old value from JSON to CEL values.
 fn values<'v>(
     value_type: &'v Type,
     value: &'v Json,

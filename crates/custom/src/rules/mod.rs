@@ -57,6 +57,7 @@ pub(crate) struct Checked {
     pub(crate) message: Option<Result<u64, String>>,
 }
 
+/// The index of `oldSelf` among a program's variables.
 const OLD_SELF: usize = 1;
 
 /// Compiles the rules of one schema node for CRD validation; returns one result per rule.

@@ -1,5 +1,6 @@
-//! The expressions that a CRD has before an update. As in Kubernetes, they are recognised by their
-//! text, in any place of any version, and need not meet the restrictions on new expressions.
+//! The CEL expressions that a CRD has before an update. As in Kubernetes, an expression counts as
+//! stored if its text occurs anywhere in any version. A stored expression is exempt from the
+//! restrictions on new ones.
 
 use std::cell::OnceCell;
 use std::collections::BTreeSet;
@@ -38,7 +39,8 @@ impl<'d> StoredExpressions<'d> {
         self.texts.contains(&(part, text))
     }
 
-    /// Whether the expression already mixed objects from different places before the update.
+    /// Whether, before the update, the expression already treated objects from different places of
+    /// the schema as the same type.
     pub(super) fn mixes_objects(&self, part: Part, text: &str) -> bool {
         let mixing = self.mixing.get_or_init(|| {
             let mut found = BTreeSet::new();

@@ -1,4 +1,5 @@
-//! Lets the program time the work on rules, because this crate has no clock.
+//! A hook that lets the server time the compilation and evaluation of CEL rules. This crate has no
+//! clock of its own.
 
 use std::any::Any;
 use std::sync::OnceLock;
@@ -12,12 +13,12 @@ pub enum RuleWork {
     Evaluation,
 }
 
-/// Is called when work begins. Its result is dropped when the work ends.
+/// Starts a timer when work begins. The returned guard is dropped when the work ends.
 type StartTimer = fn(RuleWork) -> Box<dyn Any>;
 
 static START_TIMER: OnceLock<StartTimer> = OnceLock::new();
 
-/// Sets the timer of this process. The first one stays.
+/// Sets the function that starts timers, for the whole process. Only the first call has an effect.
 pub fn time_rules_with(start: StartTimer) {
     START_TIMER.get_or_init(|| start);
 }

@@ -23,18 +23,19 @@ const DATE_TIME_BYTES_MIN: u64 = 21;
 /// Returns a schema's CEL type and the minimum JSON size of its values, like Kubernetes'
 /// `SchemaDeclType`; `None` if the values are not accessible from CEL.
 pub(super) fn of(node: &Node, is_resource: bool) -> Option<(Type, u64)> {
-    // Each object's type is named after its place in the schema. kube-apiserver also adds a number.
+    // An object type is named after its place in the schema. As in kube-apiserver, the name of the
+    // root type contains a unique number.
     static NEXT: AtomicU32 = AtomicU32::new(1);
     let number = NEXT.fetch_add(1, Ordering::Relaxed);
     named(&format!("selfType{number}"), node, is_resource)
 }
 
-/// Like [`of`], but without names, so that objects with the same fields have one type.
+/// Like [`of`], but object types have no names, so objects with the same fields are the same type.
 pub(super) fn unnamed(node: &Node, is_resource: bool) -> Option<Type> {
     named("", node, is_resource).map(|(value_type, _)| value_type)
 }
 
-/// The name of a type inside the type `name`.
+/// The name of the type of a field or element `step` of the type `name`; empty if `name` is empty.
 fn inner_name(name: &str, step: &str) -> String {
     if name.is_empty() { String::new() } else { format!("{name}.{step}") }
 }

@@ -33,8 +33,8 @@ impl<'v> Old<'v> {
         field.map_or(Self::Unknown, Self::Known)
     }
 
-    /// Indexes the old items of a map list by key. Items that lack a key, and those of other lists,
-    /// cannot be correlated.
+    /// Indexes the old items of a map list by key. Items that lack a key field cannot be
+    /// correlated, nor can the items of a set or an atomic list.
     pub(crate) fn items<'k>(self, list: &'k ListKind) -> OldItems<'k, 'v> {
         let (Self::Known(Value::Array(items)), ListKind::Map(keys)) = (self, list) else {
             return OldItems { keys: &[], items: BTreeMap::new() };

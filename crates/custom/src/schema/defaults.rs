@@ -11,7 +11,7 @@ use super::node::Node;
 const ADDED_BYTES_MAX: usize = 8 << 20;
 
 /// Drops disallowed `null` fields, like Kubernetes' `PruneNonNullableNullsWithoutDefaults`.
-/// Returns whether there were any.
+/// Returns whether it dropped any field.
 pub(super) fn drop_nulls(node: &Node, value: &mut Value) -> bool {
     let mut has_dropped = false;
     match (value, &node.items) {
@@ -22,14 +22,16 @@ pub(super) fn drop_nulls(node: &Node, value: &mut Value) -> bool {
             is_kept
         }),
         (Value::Array(items), Some(node)) => {
-            items.iter_mut().for_each(|item| has_dropped |= drop_nulls(node, item));
+            for item in items {
+                has_dropped |= drop_nulls(node, item);
+            }
         }
         _ => {}
     }
     has_dropped
 }
 
-/// The schema of a field, unless its value is one that defaulting never changes.
+/// The schema of a field. `None` for a boolean, number or string, which defaulting never changes.
 fn schema_of<'n>(node: &'n Node, name: &str, value: &Value) -> Option<&'n Node> {
     match value {
         Value::Null | Value::Array(_) | Value::Object(_) => node.field(name),
@@ -38,7 +40,7 @@ fn schema_of<'n>(node: &'n Node, name: &str, value: &Value) -> Option<&'n Node> 
 }
 
 /// Sets defaults for missing fields and non-nullable nulls, like Kubernetes' `defaulting.Default`.
-/// Stops once the value is too large to store. Returns whether it has set any.
+/// Stops once the value is too large to store. Returns whether it set any default.
 pub(super) fn apply(node: &Node, value: &mut Value) -> bool {
     let mut defaulter = Defaulter { added_bytes: 0 };
     defaulter.apply(node, value);
@@ -60,7 +62,9 @@ impl Defaulter {
         match (value, &node.items) {
             (Value::Object(fields), _) => self.apply_to_fields(node, fields),
             (Value::Array(items), Some(node)) => {
-                items.iter_mut().for_each(|item| self.apply(node, item));
+                for item in items {
+                    self.apply(node, item);
+                }
             }
             _ => {}
         }

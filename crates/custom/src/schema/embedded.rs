@@ -15,7 +15,7 @@ use super::node::Node;
 
 const METADATA: &str = "metadata";
 
-/// The origin of errors in the metadata of an embedded resource.
+/// The `origin` that marks validation errors in the metadata of an embedded resource.
 pub const EMBEDDED_METADATA: &str = "embedded metadata";
 
 /// Decodes and normalizes the metadata of the embedded resources in a value, like Kubernetes'
@@ -70,7 +70,9 @@ pub(crate) fn for_each(
             }
         }
         (Value::Array(items), Some(schema)) => {
-            items.iter_mut().for_each(|item| for_each(schema, item, schema.embedded, visit));
+            for item in items {
+                for_each(schema, item, schema.embedded, visit);
+            }
         }
         _ => {}
     }
@@ -95,8 +97,8 @@ pub(crate) fn repair(fields: &mut Map<String, Value>) {
     }
 }
 
-/// A cheap test for metadata that no write can have stored, but an edited export may hold: unknown
-/// fields, nulls, and labels or annotations that are not strings.
+/// A cheap check for unknown fields, nulls, and labels or annotations that are not strings. No API
+/// write stores such metadata, but an edited export can contain it.
 pub(super) fn may_be_malformed(metadata: &Value) -> bool {
     let are_strings =
         |map: &Value| map.as_object().is_some_and(|map| map.values().all(Value::is_string));
@@ -216,7 +218,7 @@ fn check_metadata(errors: &mut ErrorList, metadata: &Value, path: &Path) {
         return;
     }
 
-    // An apply has not decoded the metadata yet.
+    // With server-side apply, the metadata has not been decoded yet.
     if let Err(error) =
         read_metadata(&mut Map::from_iter([(METADATA.to_owned(), metadata.clone())]), path)
     {

@@ -13,7 +13,7 @@ pub(crate) struct Enumeration {
     pub(crate) values: Vec<Value>,
     strings: BTreeSet<String>,
     integers: BTreeSet<i64>,
-    /// The indexes in `values` of those that are neither strings nor integers.
+    /// The indexes of the entries of `values` that are neither strings nor integers.
     others: Vec<usize>,
 }
 
@@ -22,10 +22,12 @@ impl Enumeration {
         let values: Vec<_> = values.iter().map(as_stored).collect();
         let mut enumeration = Self::default();
         for (index, value) in values.iter().enumerate() {
-            match (value.as_str(), value.as_i64()) {
-                (Some(text), _) => drop(enumeration.strings.insert(text.to_owned())),
-                (_, Some(integer)) => drop(enumeration.integers.insert(integer)),
-                (None, None) => enumeration.others.push(index),
+            if let Some(text) = value.as_str() {
+                enumeration.strings.insert(text.to_owned());
+            } else if let Some(integer) = value.as_i64() {
+                enumeration.integers.insert(integer);
+            } else {
+                enumeration.others.push(index);
             }
         }
         Self { values, ..enumeration }

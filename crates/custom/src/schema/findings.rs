@@ -14,7 +14,8 @@ pub struct Findings {
     pub tolerated: ErrorList,
 }
 
-/// [`Schema::validate_after`] and [`Schema::tolerated`], from one run of the CEL rules.
+/// Returns the results of both [`Schema::validate_after`] and [`Schema::tolerated`], running the
+/// CEL rules only once.
 #[must_use]
 pub fn check_object(
     schema: &Schema,
@@ -27,7 +28,8 @@ pub fn check_object(
     finish(schema, errors, object, old)
 }
 
-/// [`Schema::validate_status`] and [`Schema::tolerated`], from one run of the CEL rules.
+/// Returns the results of both [`Schema::validate_status`] and [`Schema::tolerated`], running the
+/// CEL rules only once.
 #[must_use]
 pub fn check_status(schema: &Schema, object: &Value, old: &Value) -> Findings {
     let status = schema.root().property("status").zip(object.get("status"));

@@ -83,7 +83,7 @@ fn unique<'v, K: Ord>(
     }
 }
 
-/// A value that identifies an item. Most are strings, which need no copy.
+/// A value that identifies a list item. Strings, the most common keys, are borrowed.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Key<'v> {
     Missing,

@@ -172,7 +172,8 @@ impl Schema {
     }
 
     /// Removes `null` fields that are not nullable and have no default. Conversion for a response
-    /// uses it alone, because stored objects get only the defaults of their storage version.
+    /// calls this without defaulting, because stored objects get only the defaults of their storage
+    /// version.
     pub fn drop_nulls(&self, object: &mut Value) {
         defaults::drop_nulls(self.root(), object);
     }
@@ -183,8 +184,8 @@ impl Schema {
         defaults::apply(self.root(), object);
     }
 
-    /// Decodes `apiVersion`, `kind` and `metadata` of each embedded resource in the same way as
-    /// those of a top-level object.
+    /// Decodes `apiVersion`, `kind` and `metadata` of each embedded resource in the same way as for
+    /// a top-level object.
     ///
     /// # Errors
     ///
@@ -194,15 +195,15 @@ impl Schema {
     }
 
     /// Fits a converted object to the schema: prunes it, drops its nulls and normalizes embedded
-    /// metadata. Malformed metadata stays, so that a write of it is rejected and nothing is lost.
+    /// metadata. Malformed metadata is kept, so that a write is rejected instead of losing data.
     pub fn coerce(&self, object: &mut Value) {
         self.prune(object);
         self.drop_nulls(object);
         embedded::for_each(self.root(), object, false, embedded::normalize);
     }
 
-    /// Prunes and defaults an object that is stored in this version, and drops the malformed fields
-    /// of its own and of embedded metadata.
+    /// Prunes and defaults an object that is stored in this version, and drops malformed fields
+    /// from the metadata of the object and of its embedded resources.
     pub fn read_stored(&self, object: &mut Value) {
         self.read_in_place(object);
     }

@@ -94,7 +94,8 @@ pub(crate) struct Node {
     pub(crate) list: ListKind,
     pub(crate) atomic_map: bool,
     pub(crate) items: Option<Box<Self>>,
-    /// Boxed, because a `BTreeMap` node has room for eleven entries and most schemas have few.
+    /// The schemas are boxed, because a `BTreeMap` node allocates room for eleven entries and most
+    /// schemas have only a few properties.
     pub(crate) properties: BTreeMap<String, Box<Self>>,
     /// The names of the properties that have a default.
     pub(crate) defaulted: Vec<String>,
@@ -104,7 +105,8 @@ pub(crate) struct Node {
     pub(crate) contains: Contains,
 }
 
-/// What a schema or any of its descendants has. A walk skips the values in which it has no work.
+/// The features that a schema or any of its descendants uses. They let a traversal skip the values
+/// that it has nothing to check in.
 #[derive(Debug, Default)]
 pub(crate) struct Contains {
     pub(crate) embedded: bool,
@@ -244,7 +246,8 @@ impl Constraints {
     fn parse(schema: &Value, release: Release) -> Result<Self, SchemaError> {
         let float = |name| schema.member(name).as_f64();
         let whole = |name| schema.member(name).as_i64();
-        // A loop, because iterator adapters would add a dozen stack frames to each level of a schema.
+        // This is a loop because iterator adapters would add a dozen stack frames for each nesting
+        // level of a schema.
         let nodes = |name| {
             let mut nodes = Vec::new();
             for item in schema.items(name) {

@@ -51,7 +51,7 @@ fn published(kind: KindName<'_>, mut schema: Value, references: &str, is_v2: boo
     sorted(with_kind(kind, schema))
 }
 
-/// Removes the keywords that a structural schema does not keep before 1.36.
+/// Removes `example` and `externalDocs`, which Kubernetes does not publish before 1.36.
 pub(super) fn drop_unpublished(schema: &mut Value) {
     schema.take_member("example");
     schema.take_member("externalDocs");
@@ -83,7 +83,7 @@ fn add_properties(schema: &mut Value, references: &str, is_v2: bool) {
     let reference = json!({ "$ref": format!("{references}{OBJECT_META}") });
     // OpenAPI v3 ignores siblings of `$ref`, so the description needs an `allOf` wrapper.
     let mut metadata = if is_v2 { reference } else { json!({ "allOf": [reference] }) };
-    // A conformance spec looks for the first words of this text, and of that of `apiVersion`.
+    // A conformance test matches the first words of this description and of that of `apiVersion`.
     metadata["description"] = json!("Standard object's metadata, such as its name and labels.");
     properties.insert("metadata".to_owned(), metadata);
 }
@@ -163,7 +163,7 @@ fn sorted(mut value: Value) -> Value {
 mod tests {
     use super::*;
 
-    /// A property as `publish` shows it.
+    /// The schema of a property after `publish` has converted it.
     fn shown(publish: fn(KindName<'_>, Value) -> Value, property: &Value) -> Value {
         let kind = KindName { group: "a.b", version: "v1", kind: "Foo" };
         publish(kind, json!({ "type": "object", "properties": { "a": property } }))["properties"]["a"].take()

@@ -15,9 +15,10 @@ pub(crate) const META: [&str; 3] = ["apiVersion", "kind", "metadata"];
 /// The maximum number of pruned paths that are reported.
 const REPORTED_MAX: usize = 1_000;
 
-/// Prunes a value and returns the paths of the removed fields: first, sorted, those that the schema
-/// lacks, then, sorted, those in the metadata of embedded resources. If `is_resource` is set, the
-/// value's own `apiVersion`, `kind` and `metadata` are kept.
+/// Prunes a value and returns the paths of the removed fields in two sorted groups: first the
+/// fields that the schema does not declare, then unknown fields in the metadata of embedded
+/// resources. If `is_resource` is set, the value's own `apiVersion`, `kind` and `metadata` are
+/// kept.
 pub(crate) fn prune(node: &Node, value: &mut Value, is_resource: bool) -> Vec<String> {
     let mut pruner = Pruner { path: String::new(), pruned: Vec::new() };
     pruner.value(Some(node), value, Scope { preserve: false, is_resource });
@@ -102,8 +103,8 @@ impl Pruner {
         }
     }
 
-    /// Prunes the metadata of embedded resources. Unlike other pruned fields, kube-apiserver reports
-    /// these with the keys of maps in brackets.
+    /// Prunes the metadata of embedded resources. In the paths of these fields, unlike those of
+    /// other pruned fields, kube-apiserver puts map keys in brackets.
     fn embedded(&mut self, node: &Node, value: &mut Value, is_resource: bool) {
         let length = self.path.len();
         match (value, &node.items) {

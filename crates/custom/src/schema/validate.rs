@@ -45,7 +45,7 @@ pub(crate) fn validate_subschema(
 }
 
 /// The path of the value being validated, in the notation of kube-openapi's messages.
-/// It becomes text only for an error.
+/// It is formatted only when an error is reported.
 enum ValuePath<'a> {
     Root,
     Field(&'a Self, &'a str),
@@ -215,7 +215,7 @@ fn check_enum(node: &Node, value: &Value, at: &ValuePath<'_>) -> Option<Error> {
     let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
     let texts: Vec<String> = allowed.values.iter().map(text).collect();
     let texts: Vec<&str> = texts.iter().map(String::as_str).collect();
-    // Go writes `[3.0]` as `[3]`.
+    // Go prints whole floats inside a list or an object without a fraction: `[3.0]` as `[3]`.
     let shown = if value.is_number() {
         bad_value(value)
     } else {
@@ -370,7 +370,9 @@ fn check_junctors(node: &Node, value: &Value, at: &ValuePath<'_>) -> Outcome {
         let outcomes = run(&constraints.all_of);
         let valid = outcomes.iter().filter(|outcome| outcome.is_valid()).count();
         let all = outcomes.len();
-        outcomes.into_iter().for_each(|each| outcome.merge(each));
+        for each in outcomes {
+            outcome.merge(each);
+        }
         if valid != all {
             let none = if valid == 0 { ". None validated" } else { "" };
             fail(&mut outcome, format!("must validate all the schemas (allOf){none}"));

@@ -165,7 +165,7 @@ fn objects_are_pruned_defaulted_and_validated_as_recorded() {
                 expected.as_object_mut().unwrap().remove("spec");
             }
 
-            // The recorded paths are compared as a set. The tests of `schema` hold their order.
+            // The order of the paths is ignored here. The unit tests of `schema` check it.
             let mut pruned = schema.prune(&mut object);
             pruned.sort();
             schema.apply_defaults(&mut object);
@@ -218,7 +218,8 @@ fn without_type_numbers(error: &str) -> String {
 /// These cases are recorded from Kubernetes 1.34.3.
 #[test]
 fn each_place_in_a_schema_has_its_own_type() {
-    // We find no type error in these, because the empty or dynamic operand makes the result `dyn`.
+    // Unlike kube-apiserver, we accept these rules, because the empty or dynamic operand makes the
+    // result `dyn`.
     let known = [
         "(self.ok ? optional.none() : self.?a) == self.?b",
         "(self.la + []) == self.lb",
@@ -294,8 +295,8 @@ fn costs_are_estimated_as_recorded() {
 fn runtime_costs_are_as_recorded() {
     let text = cel::Value::Text("a.b-c/1:d?".into());
     let list = cel::Value::List(Arc::new((0..8).map(cel::Value::Int).collect()));
-    // We charge more for the first rule, because it copies the lists. The others differ by at most
-    // 4, from how kube-apiserver expands macros, rounds, or charges for a variable.
+    // We charge more for the first rule, because it copies the lists. The other rules differ by at
+    // most 4, because of how kube-apiserver expands macros, rounds, or charges for a variable.
     let known = [
         "list + list",
         "lists.range(-1)",

@@ -22,9 +22,11 @@ use subject::Scope;
 pub use subject::Subject;
 pub use type_check::{CheckedKind, TypeWarning, type_warnings};
 
-/// Cost limits: for one expression, for one policy, and for one list of match conditions.
+/// The cost limit of one expression.
 const CALL_COST_MAX: u64 = 1_000_000;
+/// The cost limit of one policy.
 const POLICY_COST_MAX: u64 = 10_000_000;
+/// The cost limit of one list of match conditions.
 const CONDITIONS_COST_MAX: u64 = 2_500_000;
 
 /// The result type that an expression must have.
@@ -79,10 +81,11 @@ struct Expression {
 #[derive(Debug)]
 struct Budget {
     left: u64,
-    /// What kube-apiserver would have left: it does not charge for real work.
+    /// The budget that kube-apiserver would have left. It deducts only the CEL cost, whereas `left`
+    /// also accounts for the real work (see `cel::effort`).
     left_upstream: u64,
-    /// Whether an evaluation was stopped where kube-apiserver goes on. It stays set, because
-    /// another error can hide that of a variable.
+    /// Whether a limit that kube-apiserver does not have stopped an evaluation. The flag is never
+    /// cleared, because another error in an expression can hide the error of a variable.
     hit_own_limit: bool,
 }
 
@@ -160,7 +163,7 @@ impl Conditions {
         Self::compile_as(list, params, Release::default())
     }
 
-    /// Like [`Self::compile`], to be evaluated as in a release.
+    /// Like [`Self::compile`], with the behaviour of the given Kubernetes release.
     #[doc(hidden)]
     pub fn compile_as(list: &Json, params: bool, release: Release) -> Self {
         let scope = Scope::new(params, release);
@@ -304,7 +307,8 @@ mod tests {
         let plain = &compiled.0[1];
         for (spender, is_own) in [(laborious, true), (plain, false)] {
             let mut budget = Budget::new(1000);
-            // After one success, only `plain` runs, which hits no limit by itself.
+            // After `spender` has run once, `plain` uses up the budget. On its own, `plain` never
+            // hits a limit that only this server has.
             assert!(spender.evaluate(Vec::new(), &mut budget).is_ok());
             assert!(!budget.hit_own_limit);
             let why = (0..1000).find_map(|_| plain.evaluate(Vec::new(), &mut budget).err());

@@ -45,7 +45,7 @@ impl Mutations {
         Self::compile_as(spec, Release::default())
     }
 
-    /// Like [`Self::compile`], to be evaluated as in a release.
+    /// Like [`Self::compile`], with the behaviour of the given Kubernetes release.
     #[doc(hidden)]
     pub fn compile_as(spec: &Json, release: Release) -> Self {
         let frame = Frame::compile(spec, release);

@@ -92,7 +92,7 @@ impl Policy {
         Self::compile_as(spec, Release::default())
     }
 
-    /// Like [`Self::compile`], to be evaluated as in a release.
+    /// Like [`Self::compile`], with the behaviour of the given Kubernetes release.
     #[doc(hidden)]
     pub fn compile_as(spec: &Json, release: Release) -> Self {
         let frame = Frame::compile(spec, release);
@@ -180,6 +180,8 @@ impl Policy {
         Outcome { decisions, annotations }
     }
 
+    /// Whether an error fails the validation. `failurePolicy: Ignore` does not cover the limits
+    /// that only this server has.
     fn counts(&self, failure: &str) -> bool {
         self.frame.fails || is_own_limit(failure)
     }
@@ -200,7 +202,8 @@ impl Policy {
             Ok(_) => return None,
             Err(failure) if self.frame.fails => Err(failure),
             Err(failure) => {
-                // Unlike a failed annotation, a decision follows `validationActions`.
+                // If the error is not ignored, it becomes a decision. Unlike a failed annotation, a
+                // decision is subject to `validationActions`.
                 decisions.extend(self.failed(0, failure));
                 return None;
             }
@@ -209,7 +212,8 @@ impl Policy {
     }
 }
 
-/// [`Policy::decide`], and the errors of validations that `failurePolicy: Ignore` left out.
+/// Like [`Policy::decide`], but also returns the errors of validations that were ignored because
+/// of `failurePolicy: Ignore`.
 #[must_use]
 pub fn decide_with_ignored(policy: &Policy, subject: &Subject<'_>) -> (Outcome, Vec<String>) {
     let mut ignored = Vec::new();

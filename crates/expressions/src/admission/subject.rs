@@ -16,7 +16,7 @@ static ANYTHING: Type = Type::Dyn(UNKNOWN);
 static REQUEST: LazyLock<Type> = LazyLock::new(request);
 static NAMESPACE: LazyLock<Type> = LazyLock::new(namespace);
 
-/// The declared variables.
+/// The variables that an admission expression can refer to, with their types.
 #[derive(Debug, Clone)]
 pub(super) struct Scope {
     variables: Vec<Variable>,

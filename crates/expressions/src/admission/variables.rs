@@ -55,7 +55,8 @@ impl Variables {
         let mut value_type = Type::anything();
         if let Ok(program) = &mut expression.program {
             value_type = known(&program.result_type);
-            // The exact type may refer to `types`, which `make_mut` would then have to copy.
+            // The exact type may hold a reference to `self.types`, which would force the
+            // `Arc::make_mut` below to copy it.
             program.result_type = value_type.clone();
         }
 
@@ -140,8 +141,8 @@ impl<'v> Values<'v> {
         }
     }
 
-    /// The variables that an expression refers to. If it uses `variables` as a whole, those
-    /// include the first `visible` ones.
+    /// The names of the variables that an expression refers to. If the expression uses `variables`
+    /// as a whole, the result includes the first `visible` variables.
     fn needed_by(
         &self,
         expression: &'v Expression,
@@ -175,7 +176,8 @@ impl<'v> Values<'v> {
         let mut values = self.subject.clone();
         let mut computed = Arc::clone(&self.computed);
         if program.uses_whole(self.subject.len()) {
-            // kube-apiserver finds later variables this way too, so they must not look absent.
+            // In kube-apiserver, `variables` as a whole also contains the variables that are
+            // declared later. Here they must give an error instead of looking absent.
             budget.hit_own_limit = true;
             for (later, _) in &self.variables.list {
                 let unknown = || Err(format!("variable {later:?} is declared later"));
@@ -186,7 +188,8 @@ impl<'v> Values<'v> {
 
         let left_upstream = budget.left_upstream;
         let value = budget.spend(program, values);
-        // kube-apiserver may never reach this variable, so its cost must not skip the policy.
+        // kube-apiserver may never evaluate this variable, so its cost must not count as
+        // exhausting the budget, an error that `failurePolicy: Ignore` would ignore.
         if self.variables.ignores_failures {
             budget.left_upstream = left_upstream;
         }

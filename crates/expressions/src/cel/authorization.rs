@@ -29,19 +29,19 @@ pub enum Access<'q> {
 /// Resource attributes; unset ones are empty.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ResourceAccess {
-    /// API group.
+    /// The API group.
     pub group: String,
-    /// Plural.
+    /// The plural name of the resource.
     pub resource: String,
-    /// Subresource.
+    /// The subresource.
     pub subresource: String,
-    /// Namespace.
+    /// The namespace.
     pub namespace: String,
-    /// Name of an object.
+    /// The name of the object.
     pub name: String,
-    /// Field selector as written.
+    /// The unparsed field selector.
     pub field_selector: String,
-    /// Label selector as written.
+    /// The unparsed label selector.
     pub label_selector: String,
 }
 

@@ -10,7 +10,7 @@ use super::eval::EvalError;
 use super::types::{FieldType, ListType, ObjectType, Type};
 use super::value::Value;
 
-/// Stands for bytes in the base64 alphabet of URLs, in a type by which JSON is read.
+/// The name of an opaque type that tells `Value::of_json` to decode a string as URL-safe base64.
 pub(super) const IN_URL_ALPHABET: &str = "bytes";
 
 const AS_GO: GeneralPurposeConfig =
@@ -31,8 +31,8 @@ pub(super) fn decode<'v>(text: &str, engine: &GeneralPurpose) -> Result<Value<'v
     })
 }
 
-/// The type for [`Value::of_json`] that decodes bytes with the alphabet of URLs, as rules do before
-/// 1.38. It is not for compiling. `None` if the type holds no bytes.
+/// Changes a type so that [`Value::of_json`] decodes its bytes as URL-safe base64, as CRD rules do
+/// before Kubernetes 1.38. Do not compile with the result. `None` if the type holds no bytes.
 #[must_use]
 pub fn with_url_alphabet(ty: &Type) -> Option<Type> {
     Some(match ty {

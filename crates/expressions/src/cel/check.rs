@@ -153,7 +153,7 @@ impl<'p> Checker<'p> {
         None
     }
 
-    /// Whether the source spells this call with that function name.
+    /// Whether the source text of the call `id` uses the function name `name`.
     pub(super) fn calls(&self, id: u64, name: &str) -> bool {
         let before = usize::try_from(self.place(id)).ok().and_then(|place| self.text.get(..place));
         before.is_some_and(|before| before.trim_end().ends_with(name))
@@ -179,7 +179,8 @@ impl<'p> Checker<'p> {
         self.check(parsed).unwrap_or_else(Checked::error)
     }
 
-    /// Like `or_error`, for an argument that macro expansion duplicates: so are its errors.
+    /// Like `or_error`, but reports each error twice, for an argument that macro expansion
+    /// duplicates.
     pub(super) fn twice(&mut self, parsed: &IdedExpr) -> Checked {
         let before = self.problems.len();
         let checked = self.or_error(parsed);
@@ -214,7 +215,7 @@ impl<'p> Checker<'p> {
         self.member(id, operand, &select.field, access)
     }
 
-    /// A variable or a type with a dot in its name.
+    /// Resolves a selection such as `a.b` as a variable or a type whose name contains a dot.
     fn qualified(&mut self, select: &SelectExpr) -> Option<Checked> {
         if let Some(named) = self.qualified_type(select) {
             return Some(named);
@@ -329,7 +330,8 @@ impl<'p> Checker<'p> {
 
     fn map(&mut self, map: &MapExpr) -> Option<Checked> {
         let mut entries = Vec::new();
-        let (mut keys, mut values): (Option<Type>, Option<Type>) = (None, None);
+        let mut keys: Option<Type> = None;
+        let mut values: Option<Type> = None;
         let mut written_keys = Agreed::Unknown;
         let mut written_values = Agreed::Unknown;
         let mut cost = cost::MAP;
@@ -413,7 +415,8 @@ impl<'p> Checker<'p> {
         self.fail(id, undeclared(name, self.release))
     }
 
-    /// The function name and the receiver of a call. `ip.isCanonical` is a name without receiver.
+    /// The function name and the receiver of a call. A namespaced function such as `ip.isCanonical`
+    /// has no receiver.
     fn callee<'c>(&self, call: &'c CallExpr) -> (String, Option<&'c IdedExpr>) {
         if let Some(target) = call.target.as_deref()
             && let Parsed::Ident(space) = &target.expr
@@ -494,7 +497,7 @@ impl<'p> Checker<'p> {
 }
 
 pub(super) fn undeclared(name: &str, release: Release) -> String {
-    // The version of CEL that revised the estimates also omits an empty container.
+    // The cel-go version that revised the cost estimates also dropped this suffix.
     let container =
         if release.has(Change::CelRevisedEstimates) { "" } else { " (in container '')" };
     format!("undeclared reference to '{name}'{container}")

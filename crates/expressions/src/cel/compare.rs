@@ -19,7 +19,7 @@ impl Value<'_> {
         }
 
         match (self, other) {
-            // An evaluation has only one `variables`.
+            // `Computed` is the `variables` object, of which an evaluation has only one.
             (Value::Null, Value::Null) | (Value::Computed(_), Value::Computed(_)) => true,
             (Value::Bool(left), Value::Bool(right)) => left == right,
             (Value::Text(left), Value::Text(right)) => left == right,
@@ -69,7 +69,7 @@ impl Value<'_> {
             return false;
         }
 
-        // The left operand alone decides how the two are compared.
+        // Order is ignored only if the left operand is a set or a map list.
         let in_any_order = in_any_order(self);
         let is_elsewhere = |item| in_any_order && left.iter().any(|each| each.equals(item));
         left.iter()
@@ -85,7 +85,8 @@ impl Value<'_> {
         if other.keys().is_none_or(|others| others.len() != keys.len()) {
             return false;
         }
-        // A claim on the right unescapes the key, so one with a key like `a__dash__b` differs from itself.
+        // If `other` is a map from a token's claims, the lookup unescapes the key. Such a map with
+        // a key like `a__dash__b` is therefore not equal to itself.
         keys.iter().all(|key| match (self.entry(key), other.selected(key)) {
             (Ok(Some(left)), Ok(Some(right))) => left.equals(&right),
             _ => false,

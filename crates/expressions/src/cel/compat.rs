@@ -1,5 +1,5 @@
-//! `Value` and `Program` as release 0.1.0 has them in `custom::cel`. Its timestamps are
-//! `jiff::Timestamp`s, which have no UTC offset and end before the year 9999 does.
+//! `Value` and `Program` with the API that release 0.1.0 published in `custom::cel`. Timestamps are
+//! `jiff::Timestamp`s there, which have no UTC offset and do not reach the end of the year 9999.
 
 use std::net::IpAddr;
 use std::sync::Arc;

@@ -1,9 +1,9 @@
 //! The cost model, for both the estimate at compile time and the actual cost at run time. The
 //! formulas are the same; only the sizes differ.
 //!
-//! Estimates match kube-apiserver's so that the same rules are rejected. Like those, they are not
-//! upper bounds: `''.split(',')` is estimated to have no items but has one. Only the runtime cost
-//! limit protects the server.
+//! Estimates match kube-apiserver's so that the same rules are rejected. As in kube-apiserver, they
+//! are not upper bounds: `''.split(',')` is estimated to have no items but has one. Only the
+//! runtime cost limit protects the server.
 
 /// The size of a value with no known bound.
 pub const UNKNOWN: u64 = u64::MAX;
@@ -14,7 +14,7 @@ pub(super) const OBJECT: u64 = 40;
 /// The cost of appending in a comprehension: the accumulator, a one-item list and the
 /// concatenation.
 pub(super) const APPENDING: u64 = LIST + 2;
-/// The cost of an authorization check, which allows at most two in an expression.
+/// The cost of an authorization check. At most two checks fit in the cost limit of an expression.
 const AUTHORIZATION: u64 = 350_000;
 
 /// The cost formula of a function, in terms of the sizes of its arguments.
@@ -26,7 +26,7 @@ pub(super) enum Model {
     One,
     /// Reading the first argument.
     Read,
-    /// Reading the first argument and writing as much.
+    /// Reading the first argument and writing a result of the same size.
     ReadTwice,
     /// Reading the second argument.
     ReadSecond,
@@ -52,7 +52,7 @@ pub(super) enum Model {
     Make,
     /// Building a list of the items between two indexes.
     Slice,
-    /// Building a list, with as many passes as the second argument says.
+    /// Flattening a list: its length times the depth in the second argument.
     Flatten,
     /// Looking for each item of one list in the other.
     Pairs,
@@ -70,7 +70,7 @@ impl Model {
         if are_texts { Self::SquaredTexts } else { Self::Squared }
     }
 
-    /// Whether an integer argument counts with its value as its size.
+    /// Whether the size of an integer argument is its value, as in `lists.range(n)`.
     pub(super) fn counts_numbers(self) -> bool {
         matches!(self, Self::Make | Self::Slice | Self::Flatten)
     }
@@ -115,8 +115,8 @@ pub(super) fn of_call(model: Model, sizes: &[u64]) -> u64 {
     }
 }
 
-/// The cost of inserting in a map comprehension: the accumulator, the call, and a key unless whole
-/// maps are merged.
+/// The cost of inserting in a map comprehension: 1 each for the accumulator and the call, and 1
+/// for the key unless `whole` maps are merged.
 pub(super) fn inserting(whole: bool) -> u64 {
     2 + u64::from(!whole)
 }

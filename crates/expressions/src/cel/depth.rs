@@ -30,7 +30,8 @@ impl Bracketed {
     fn finish_operand(&mut self) {
         let right = self.operand + usize::from(self.chain > 0);
         self.tallest = self.tallest.max(self.chain).max(right);
-        (self.chain, self.operand) = (0, 0);
+        self.chain = 0;
+        self.operand = 0;
     }
 
     fn finish_argument(&mut self) {

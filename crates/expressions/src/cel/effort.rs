@@ -30,7 +30,7 @@ impl Allowance {
         Self { steps, before: STEPS_LEFT.replace(steps) }
     }
 
-    /// The steps so far, as a cost.
+    /// The steps taken so far, converted to units of CEL cost.
     pub(super) fn used(&self) -> u64 {
         (self.steps - STEPS_LEFT.get()) / STEPS_PER_COST
     }
@@ -49,7 +49,7 @@ pub(super) fn take(steps: usize) -> Result<(), EvalError> {
     if left == 0 { Err(EvalError::TooCostly) } else { Ok(()) }
 }
 
-/// Counts a copy of so many bytes.
+/// Counts the steps for copying `bytes` bytes.
 pub(super) fn copy(bytes: usize) -> Result<(), EvalError> {
     take(1 + bytes / STEP_BYTES)
 }

@@ -1,4 +1,5 @@
-//! Where kube-apiserver's estimate of a call departs from the formulas of the actual cost.
+//! The cost estimate of a call, with the cases in which kube-apiserver's estimate differs from the
+//! formulas for the runtime cost.
 
 use ::cel::IdedExpr;
 use ::cel::common::ast::{CallExpr, operators};
@@ -10,14 +11,15 @@ use super::expr::Checked;
 use super::sizes::{sizes_of, with_size};
 use super::types::{self, Type};
 
-/// The cost of comparing two IPv6 addresses, and of masking one first.
+/// The cost of comparing two IPv6 addresses.
 const ADDRESSES: u64 = 4;
+/// The cost of masking an IPv6 address before a comparison.
 const MASKING: u64 = 3;
 /// The size of a named format in a comparison.
 const FORMAT_BYTES: u64 = 64;
 
 impl Checker<'_> {
-    /// The estimated cost of a call without that of its arguments.
+    /// The estimated cost of a call, excluding the cost of evaluating its arguments.
     pub(super) fn estimate(
         &self,
         name: &str,
@@ -49,7 +51,7 @@ impl Checker<'_> {
             ("includes", Some(Type::Bool | Type::Int | Type::Double | Type::Object(_))) => {
                 call.target.as_deref().and_then(|target| self.declared_size(target)).unwrap_or(1)
             }
-            // The libraries estimate `==` for their types, but not `!=`.
+            // Kubernetes' CEL libraries have an estimate for `==` on their types, but not for `!=`.
             (operators::EQUALS, Some(Type::Opaque(name))) => {
                 let size = match *name {
                     types::FORMAT => Some(FORMAT_BYTES),
@@ -81,7 +83,8 @@ impl Checker<'_> {
         self.url_lengths.get(&parsed.id).copied()
     }
 
-    /// Notes the length of a call's result if that is a URL, whose type has no size.
+    /// Records the maximum length of a call's result if it is a URL, because the URL type carries
+    /// no size.
     pub(super) fn note_url_length(&mut self, id: u64, call: &CallExpr, args: &[Checked]) {
         let length = match (call.func_name.as_str(), call.args.as_slice()) {
             ("url", _) => args.first().map(|text| text.ty.size_max()),
@@ -93,7 +96,7 @@ impl Checker<'_> {
         self.url_lengths.extend(length.map(|length| (id, length)));
     }
 
-    /// The result type of a call, with the size that kube-apiserver takes it to have.
+    /// The result type of a call, with the maximum size that kube-apiserver assumes for it.
     pub(super) fn resized(&self, name: &str, call: &CallExpr, ty: Type, args: &[Checked]) -> Type {
         let Some(first) = args.first() else { return ty };
         match (name, &first.ty) {
@@ -120,7 +123,7 @@ fn is_scalar(ty: &Type) -> bool {
     )
 }
 
-/// The type of what is taken out of an optional: its size is lost.
+/// The type of a value that is taken out of an optional. Its size becomes unknown.
 pub(super) fn unwrapped(ty: Type) -> Type {
     match ty {
         Type::List(list) => Type::list(list.item.clone(), UNKNOWN),

@@ -41,11 +41,11 @@ impl EvalError {
     }
 }
 
-/// What an evaluation used.
+/// The cost of an evaluation.
 pub(crate) struct Spent {
     /// The cost as kube-apiserver counts it.
     pub(crate) cost: u64,
-    /// The cost, or the real work if that is more.
+    /// The larger of `cost` and the real work, which `effort` measures.
     pub(crate) charged: u64,
 }
 
@@ -98,7 +98,8 @@ impl<'v> Evaluator<'v> {
     }
 
     fn value(&mut self, expression: &'v Expr) -> Evaluated<'v> {
-        // Free operations take a step too: an expression may have tens of thousands.
+        // Operations that cost nothing take a step too, because an expression can contain tens of
+        // thousands of them.
         effort::take(1)?;
         match expression {
             Expr::Constant(value) => Ok(value.clone()),
@@ -163,7 +164,7 @@ impl<'v> Evaluator<'v> {
 
     fn call(&mut self, native: Native, model: Model, values: &[Value<'v>]) -> Evaluated<'v> {
         if model == Model::Join {
-            // Charged afterwards by the size of the result, which is bounded.
+            // `join` is charged after the call, by the size of its result, which is bounded.
             let joined = native(values)?;
             self.spend(cost::of_call(Model::ReadTwice, &[joined.size()]))?;
             return Ok(joined);

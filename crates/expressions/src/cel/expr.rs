@@ -24,10 +24,11 @@ pub(super) enum Expr {
     /// A list literal; the flag marks optional items.
     List(Vec<(Self, bool)>),
     Map(Vec<(Self, Self, bool)>),
+    /// `all`, `exists` and `exists_one`.
     Quantify(Quantifier, Box<Fold>),
     /// `map`, `filter` and `transformList`, with an optional filter.
     Gather(Box<Fold>, Option<Box<Self>>),
-    /// `transformMap` and `transformMapEntry`, with an optional filter.
+    /// `transformMap`, or `transformMapEntry` if the flag is set, with an optional filter.
     GatherMap(Box<Fold>, Option<Box<Self>>, bool),
     /// `sortBy`.
     Sort(Box<Fold>),
@@ -64,7 +65,7 @@ pub(super) enum Quantifier {
 }
 
 impl Quantifier {
-    /// The cost for each item on top of the body, and the cost of the result.
+    /// The cost per item in addition to that of the body, and the cost of the result.
     pub(super) fn costs(self) -> (u64, u64) {
         match self {
             Self::All => (3, 1),

@@ -5,7 +5,8 @@ use super::eval::{EvalError, bounded};
 use super::types::ListType;
 use super::value::Value;
 
-/// Concatenates two lists. A set skips items that it already has; a map list replaces them.
+/// Concatenates two lists. If the left one is a set or a map list, an item on the right replaces an
+/// item that is equal or has the same keys.
 pub(super) fn concatenated<'v>(
     left: &Value<'v>,
     right: &Value<'v>,

@@ -252,8 +252,8 @@ impl Checker<'_> {
         Some(Checked { expr: Expr::Gather(Box::new(fold), filter), ty, cost })
     }
 
-    /// Checks the range, the filter and the body. `made` derives the result type from the types of
-    /// the key and the body.
+    /// Checks the range, the filter and the body. `made` derives the accumulator's type, for error
+    /// messages, from the types of the first loop variable and of the body.
     fn passing(
         &mut self,
         id: u64,

@@ -21,7 +21,7 @@ pub(crate) const JSON_PATCH: &str = "JSONPatch";
 /// The object literals that an expression may use.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Dialect {
-    /// None.
+    /// No object literals.
     Plain,
     /// `Object` and `JSONPatch`, for mutating admission policies.
     Mutations,
@@ -126,9 +126,13 @@ pub(super) fn made<'v>(
     let mut present = BTreeMap::new();
     for (name, value, is_optional) in fields {
         match (value, is_optional) {
-            (value, false) => drop(present.insert(name, value)),
+            (value, false) => {
+                present.insert(name, value);
+            }
             (Value::Optional(None), true) => {}
-            (Value::Optional(Some(value)), true) => drop(present.insert(name, (*value).clone())),
+            (Value::Optional(Some(value)), true) => {
+                present.insert(name, (*value).clone());
+            }
             (_, true) => return Err(EvalError::NoSuchOverload),
         }
     }
@@ -158,9 +162,15 @@ fn look(value: &Value<'_>, place: &str, problems: &mut Vec<String>) {
                 look(value, &format!("{place}.{name}"), problems);
             }
         }
-        Value::List(items) => items.iter().for_each(|item| look(item, place, problems)),
+        Value::List(items) => {
+            for item in items.iter() {
+                look(item, place, problems);
+            }
+        }
         Value::Map(entries) => {
-            entries.iter().for_each(|(_, value)| look(value, place, problems));
+            for (_, value) in entries.iter() {
+                look(value, place, problems);
+            }
         }
         _ => {}
     }

@@ -63,12 +63,12 @@ pub(crate) use value::Computed;
 /// The length limit of an expression, in code points.
 const CHARACTERS_MAX: usize = 100_000;
 
-/// What an expression may use.
+/// The language features that an expression may use.
 #[derive(Clone, Copy)]
 pub(crate) struct Language {
     pub(crate) dialect: Dialect,
     pub(crate) release: Release,
-    /// Whether the macro `cel.bind` exists, as it does in the expressions about devices.
+    /// Whether the macro `cel.bind` exists, as it does in DRA device selectors.
     pub(crate) has_bind: bool,
 }
 
@@ -132,7 +132,8 @@ impl Program {
         Self::compile_as(text, variables, dialect, Release::default())
     }
 
-    /// Like [`Self::compile`], with the estimates and the functions' behaviour of a release.
+    /// Like [`Self::compile`], with the cost estimates and function behaviour of the given
+    /// Kubernetes release.
     #[doc(hidden)]
     pub fn compile_as(
         text: &str,
@@ -213,7 +214,7 @@ impl Program {
         of.map(|(_, name)| name.as_str())
     }
 
-    /// Like [`Self::evaluate`], with the evaluator's own values.
+    /// Like [`Self::evaluate`], but with the evaluator's internal `Value` type.
     pub(crate) fn run<'v>(
         &'v self,
         variables: Vec<value::Value<'v>>,
@@ -234,7 +235,8 @@ impl Program {
         (value, spent.charged)
     }
 
-    /// Like [`Self::evaluate_without`], but tells the cost from the real work.
+    /// Like [`Self::evaluate_without`], but returns the CEL cost separately from the charged cost,
+    /// which also covers the real work.
     pub(crate) fn measure<'v>(
         &'v self,
         mut variables: Vec<value::Value<'v>>,

@@ -6,16 +6,16 @@ use api::time::UtcTime;
 use jiff::SignedDuration;
 use jiff::fmt::temporal::Pieces;
 
-/// A point in time. As in Go, the offset that it was written with shows only in its text.
+/// A point in time. As in Go, its UTC offset affects only how it is printed.
 #[derive(Debug, Clone, Copy)]
 pub struct Moment {
-    /// What is compared and calculated with.
+    /// The instant, which comparisons and arithmetic use.
     pub utc: UtcTime,
     pub(super) offset_seconds: i32,
 }
 
 impl Moment {
-    /// Reads RFC 3339.
+    /// Parses an RFC 3339 timestamp.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         let offset_seconds = Pieces::parse(text).ok()?.to_numeric_offset()?.seconds();

@@ -1,7 +1,8 @@
-//! Where in a CRD's schema kube-apiserver looks up the size of an expression.
+//! Finds the place in a CRD's schema from which kube-apiserver takes the size of an expression.
 //!
-//! It follows fields and indexes, and takes the first step of that path for `self` without looking
-//! at it. So an item of a computed list has the size of `self`, and its fields those of `self`'s.
+//! kube-apiserver builds a path from an expression's field selections and indexes, and assumes that
+//! the first step of the path is `self`, whatever it really is. So an item of a computed list gets
+//! the size of `self`, and a field of that item gets the size of the same field of `self`.
 
 use ::cel::IdedExpr;
 use ::cel::common::ast::{Expr as Parsed, operators};
@@ -12,18 +13,18 @@ use super::cost::UNKNOWN;
 use super::sizes::with_size;
 use super::types::Type;
 
-/// The first variable of a CRD rule, and of no other expression.
+/// The name of the first variable of a CRD rule. No other kind of expression declares it first.
 const SCHEMA_ROOT: &str = "self";
-/// The longest timestamp or duration in JSON.
+/// The maximum size of a timestamp or a duration in JSON.
 const TIME_BYTES_MAX: u64 = 32;
 
 #[derive(Clone)]
 pub(super) enum Origin {
     /// The expression has no path.
     Computed,
-    /// Its path leads to a schema of this type.
+    /// The expression's path leads to a schema of this type.
     Schema(Type),
-    /// Its path leaves the schema.
+    /// The expression's path does not exist in the schema.
     Outside,
 }
 
@@ -61,7 +62,7 @@ impl Checker<'_> {
             Parsed::Ident(name) => {
                 let index = self.scope.iter().rposition(|(known, _)| known == name);
                 let bound = index.and_then(|index| self.origins.get(&index));
-                // The name of a type is looked up like `self`.
+                // Every name that no macro binds, even that of a type, is looked up as `self`.
                 bound.cloned().unwrap_or_else(|| self.root())
             }
             _ => last_step(parsed).map_or(Origin::Computed, |(of, step)| self.below(of, step)),
@@ -85,12 +86,13 @@ impl Checker<'_> {
         found.map_or(Origin::Outside, Origin::Schema)
     }
 
-    /// The size that the schema gives an expression, unless the expression itself shows one.
+    /// The size that the schema gives an expression. `None` for an item of a literal or a
+    /// comprehension, which has the size of its own expression.
     pub(super) fn declared_size(&self, parsed: &IdedExpr) -> Option<u64> {
         self.origin(parsed).size().filter(|_| !is_spelled_item(parsed))
     }
 
-    /// The type of an expression, with the size that is found at its path.
+    /// The type of an expression, with the size that the schema has at the expression's path.
     pub(super) fn looked_up(&self, parsed: &IdedExpr, ty: Type) -> Type {
         let has_path = matches!(parsed.expr, Parsed::Ident(_)) || last_step(parsed).is_some();
         if self.schema_root().is_none() || !has_path || is_spelled_item(parsed) {
@@ -122,7 +124,8 @@ fn is_spelled_item(parsed: &IdedExpr) -> bool {
     matches!(last_step(parsed), Some((list, Step::Item)) if spells_items(list))
 }
 
-/// Whether each item of a list or map has an expression, whose size is then the item's.
+/// Whether a list or map is built from expressions for its items, as a literal or a comprehension
+/// is. The size of an item then comes from its expression, not from the schema.
 fn spells_items(parsed: &IdedExpr) -> bool {
     match &parsed.expr {
         Parsed::List(_) | Parsed::Map(_) | Parsed::Comprehension(_) => true,

@@ -1,7 +1,7 @@
-//! A quantity, with the form in which kube-apiserver holds it.
+//! A quantity, together with the internal representation that it would have in kube-apiserver.
 //!
-//! That is a 64-bit integer with a power of ten, or else a big decimal. A big decimal is never
-//! `isInteger()`, whatever its value, so rules can see the difference.
+//! That representation is a 64-bit integer with a power of ten, or else a big decimal. A big
+//! decimal is never `isInteger()`, whatever its value, so rules can see the difference.
 
 use std::cmp::Ordering;
 use std::sync::Arc;
@@ -13,7 +13,8 @@ use api::quantity::Quantity;
 
 use super::eval::EvalError;
 
-/// A quantity. All uses of a variable share one, because a comparison can change its form.
+/// A quantity. All uses of a variable share one instance, because a comparison can change its
+/// representation.
 #[derive(Debug)]
 pub struct HeldQuantity {
     pub(super) value: Quantity,
@@ -34,13 +35,14 @@ impl HeldQuantity {
         self.digits().and(quantity_as_integer(self.value))
     }
 
-    /// Comparing with a big decimal turns this quantity into one, but not the other way round.
+    /// As in kube-apiserver, `self` becomes a big decimal if `other` is one. `other` never changes.
     pub(super) fn compare(&self, other: &Self) -> Ordering {
         self.has_become_big.fetch_or(other.digits().is_none(), Relaxed);
         self.value.partial_cmp(&other.value).unwrap_or(Ordering::Equal)
     }
 
-    /// The sum or difference. It is a big decimal unless both operands fit 64 bits at one power of ten.
+    /// The sum or difference. It is a big decimal unless both operands fit in 64 bits when they are
+    /// scaled to the same power of ten.
     pub(super) fn combine(
         &self,
         other: &Self,
@@ -48,7 +50,8 @@ impl HeldQuantity {
     ) -> Result<Arc<Self>, EvalError> {
         let value = operation(self.value, other.value);
         let addend = operation(Quantity::ZERO, other.value);
-        // kube-apiserver never rounds a sum. A rounded one does not give both operands back.
+        // kube-apiserver never rounds a sum, so fail if this one was rounded. That shows when
+        // subtracting one operand from the sum does not give the other.
         if !(value.minus(addend).equals(self.value) && value.minus(self.value).equals(addend)) {
             return Err(EvalError::TooCostly);
         }

@@ -1,5 +1,5 @@
-//! Rejects the syntax and functions that a new expression cannot use in an earlier release. Stored
-//! expressions always compile with everything.
+//! Rejects syntax and functions that an older Kubernetes release does not allow in a new
+//! expression. Stored expressions are not checked, and may use everything.
 
 use ::cel::IdedExpr;
 use ::cel::common::ast::{EntryExpr, Expr, MapExpr, StructExpr};
@@ -7,7 +7,8 @@ use features::{Change, Features, Gate, Release};
 
 use super::{CHARACTERS_MAX, CompileError, CompileFailure, source};
 
-/// Checks that a release has all that an expression uses. Other faults are left to the compiler.
+/// Checks that a release supports all syntax and functions of an expression. Other errors are left
+/// to the compiler.
 ///
 /// # Errors
 ///

@@ -1,5 +1,6 @@
-//! The public `Value`, which can gain no variant. The evaluator has its own, and the two public
-//! functions that take or return values convert them here.
+//! The public `Value`, to which no variant can be added without breaking the released API. The
+//! evaluator has its own `Value`, and the two public functions that take or return values convert
+//! between the two here.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -154,7 +155,7 @@ fn to_inner<'v>(value: &Value<'v>) -> Inner<'v> {
 fn to_released<'v>(value: &Inner<'v>) -> Value<'v> {
     convert!(value: Inner => Value, to_released, {
         Inner::Quantity(held) => Value::Quantity(held.value),
-        // No public function can be given a token.
+        // These variants occur only in JWT authenticators, whose values never reach the public API.
         Inner::TokenList(_) | Inner::TokenMap(..) => Value::Null,
     })
 }

@@ -76,7 +76,7 @@ impl ShardSelector {
         self.ranges.get(index).is_some_and(|range| range.contains(&hash))
     }
 
-    /// The canonical spelling, for a list's `shardInfo`.
+    /// The selector in canonical form, for a list's `shardInfo`.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.text
@@ -155,7 +155,7 @@ fn field_path(expression: &Expr) -> Result<String, String> {
     }
 }
 
-/// Reads a bound of a range. An error's text follows the name of the argument.
+/// Parses a bound of a range. The caller prefixes an error with the name of the argument.
 fn bound(expression: &Expr) -> Result<u128, String> {
     let text = string_literal(expression)?;
     let quoted = go_quote(text);

@@ -69,7 +69,7 @@ fn read(line: &str, native: Native, model: Model) -> Option<(String, Overload)> 
     Some((name.to_owned(), overload))
 }
 
-/// Arguments are separated by commas outside of brackets.
+/// Splits arguments at the commas outside of angle brackets.
 fn split(args: &str) -> Vec<&str> {
     let mut parts = Vec::new();
     let mut depth = 0_usize;

@@ -17,8 +17,6 @@ pub(super) fn parse(text: &str) -> Result<(IdedExpr, SourceInfo), String> {
     if let Some(problem) = depth::problem(text) {
         return Err(format!("ERROR: <input>:-1:0: {problem}"));
     }
-    // The depth was checked above.
-
     let errors = match parser().enable_ident_escape_syntax(true).parse_with_source_info(text) {
         Ok(parsed) => return Ok(parsed),
         Err(errors) => errors.errors,
@@ -29,7 +27,8 @@ pub(super) fn parse(text: &str) -> Result<(IdedExpr, SourceInfo), String> {
     Err(problems.collect::<Vec<_>>().join("\n"))
 }
 
-/// Parses an expression without optional syntax. The error is the first problem, without its place.
+/// Parses an expression without the syntax for optionals. The error is the message of the first
+/// problem, without its location.
 pub(super) fn parse_plain(text: &str) -> Result<IdedExpr, String> {
     if let Some(problem) = depth::problem(text) {
         return Err(problem.to_string());
@@ -60,7 +59,7 @@ pub(super) fn located(text: &str, offset: usize, problem: &str) -> String {
     at(text, line, column, problem)
 }
 
-/// Whether the number at that offset has a sign: a minus that no operand precedes.
+/// Whether the number at `offset` is negative: it follows a minus that is not a subtraction.
 pub(super) fn is_negative(text: &str, offset: usize) -> bool {
     let Some((before, after)) = text.split_at_checked(offset) else { return false };
     let signed = before.strip_suffix('-').map(str::trim_end);
@@ -90,6 +89,7 @@ fn wide(narrow: char, wide: char, below: char) -> char {
     if below.len_utf8() > 1 { wide } else { narrow }
 }
 
+/// A parser with practically no depth limit, because `depth::problem` is checked before parsing.
 fn parser() -> Parser {
     Parser::new().enable_optional_syntax(true).max_recursion_depth(u16::MAX - 1)
 }
@@ -101,7 +101,7 @@ pub(super) fn escape_error(text: &str) -> Option<String> {
     Some(at(
         text,
         line.max(1).unsigned_abs(),
-        // The parser points at the dot before it.
+        // The parser reports the position of the dot before the name.
         column.max(1).unsigned_abs() + 1,
         "unsupported syntax: '`'",
     ))

@@ -55,7 +55,7 @@ fn skip_percent(character: char, mut rest: Chars<'_>) -> Chars<'_> {
     rest
 }
 
-/// A kind of clause, by its letter.
+/// A kind of formatting clause, such as `%d`.
 struct Clause {
     letters: &'static str,
     /// The error message for an argument of the wrong type.

@@ -106,7 +106,8 @@ fn a_quantity_is_an_integer_by_its_spelling() {
         ("quantity('1000m').asInteger()", "error: cannot convert value to integer"),
         ("quantity('500m').add(quantity('500m')).isInteger()", "false"),
         ("quantity('1m').sub(quantity('1m')).add(1).isInteger()", "true"),
-        // After an overflow, or a comparison with a big decimal, kube-apiserver holds a big decimal.
+        // After an overflow, or a comparison with a big decimal, kube-apiserver switches to a big
+        // decimal.
         ("quantity('1').add(9223372036854775807).sub(5).isInteger()", "false"),
         ("quantity('10E').sub(9000000000000000000).isInteger()", "false"),
         ("quantity('10E').sub(quantity('9E')).isInteger()", "true"),

@@ -1,8 +1,9 @@
-//! The variables `claims` and `user` of JWT authenticators, whose members are found by escaped names:
-//! `claims.is__dash__admin` is the claim `is-admin`.
+//! The variables `claims` and `user` of JWT authenticators, whose fields are selected by escaped
+//! names: `claims.is__dash__admin` is the claim `is-admin`.
 //!
-//! kube-apiserver unescapes a name in `a.b` and `a['b']`, but not in `'b' in a`, and not below the
-//! variable of most loops. Rules let tokens in by these details, so they are the same here.
+//! kube-apiserver unescapes a name in `a.b` and `a['b']`, but not in `'b' in a`, and not inside the
+//! loop variable of most comprehensions. These details decide which tokens a rule accepts, so they
+//! are reproduced here.
 
 use std::borrow::Cow;
 
@@ -16,9 +17,9 @@ use super::value::Value;
 /// Where a map is in a token.
 #[derive(Debug, Clone, Copy)]
 pub enum Level {
-    /// It is `claims` or `user` itself.
+    /// The map is `claims` or `user` itself.
     Variable,
-    /// It is below that variable.
+    /// The map is nested inside `claims` or `user`.
     Inside,
 }
 
@@ -31,7 +32,7 @@ impl<'v> Value<'v> {
         }
     }
 
-    /// A value inside such a variable.
+    /// A value nested inside `claims` or `user`.
     pub(super) fn in_token(json: &'v Json) -> Result<Self, EvalError> {
         match json {
             Json::Object(members) => Ok(Self::TokenMap(members, Level::Inside)),
@@ -40,12 +41,12 @@ impl<'v> Value<'v> {
         }
     }
 
-    /// Whether this is the variable itself, which supports neither `in` nor `size`.
+    /// Whether this is `claims` or `user` itself, which supports neither `in` nor `size`.
     pub(super) fn is_token(&self) -> bool {
         matches!(self, Self::TokenMap(_, Level::Variable))
     }
 
-    /// What `a.b` and `a['b']` find.
+    /// The result of `a.b` or `a['b']`. Inside `claims` and `user`, the name is unescaped first.
     pub(super) fn selected(&self, key: &Value<'_>) -> Result<Option<Self>, EvalError> {
         let (Self::TokenMap(members, level), Value::Text(name)) = (self, key) else {
             return self.entry(key);
@@ -57,10 +58,10 @@ impl<'v> Value<'v> {
         name.and_then(|name| members.get(&*name)).map(Self::in_token).transpose()
     }
 
-    /// What a loop runs over. `with_index` says that it has two variables.
+    /// The values that a comprehension iterates over. `with_index` is set if it has two variables.
     pub(super) fn iterated(&self, with_index: bool) -> Result<Vec<Self>, EvalError> {
         match self {
-            // Unlike a map, the variable yields its values.
+            // Unlike a map, `claims` or `user` yields its values instead of its keys.
             Self::TokenMap(members, Level::Variable) => {
                 effort::copy_shallow(self)?;
                 members.values().map(Self::in_token).collect()
@@ -69,7 +70,8 @@ impl<'v> Value<'v> {
                 effort::copy_shallow(self)?;
                 items.iter().map(Self::in_token).collect()
             }
-            // kube-apiserver yields the values in the order of their declaration, which is not kept.
+            // kube-apiserver iterates over a policy's `variables` in declaration order. That order
+            // is not kept here, so fail as if a limit were hit.
             Self::Computed(_) => Err(EvalError::TooCostly),
             _ => self.elements(),
         }

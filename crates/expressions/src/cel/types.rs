@@ -94,7 +94,8 @@ pub struct FieldType {
     pub value_type: Type,
 }
 
-/// The type of a claim. It matches every type as `dyn` does, but no macro loops over it.
+/// The type of a JWT claim. Like `dyn` it matches every type, but it cannot be the range of a
+/// comprehension.
 pub(crate) const ANY: &str = "any";
 /// The prefix of the names of Kubernetes' own types.
 pub(super) const KUBERNETES: &str = "kubernetes.";
@@ -110,9 +111,9 @@ pub(super) const GROUP_CHECK: &str = "kubernetes.authorization.GroupCheck";
 pub(crate) const RESOURCE_CHECK: &str = "kubernetes.authorization.ResourceCheck";
 pub(super) const DECISION: &str = "kubernetes.authorization.Decision";
 
-// `optional.none()`, `[]` and `{}` take the type of their content from the other operand. They are
-// shown as containers of `dyn`, but they do not turn that operand's type into `dyn`. So their types
-// are told apart by address.
+// `optional.none()`, `[]` and `{}` take their content type from the other operand. They are printed
+// as containers of `dyn`, but unlike a real container of `dyn` they must not turn that operand's
+// type into `dyn`. They are therefore shared statics, which `Arc::ptr_eq` recognizes.
 
 /// The type inside `optional.none()`.
 pub(super) static NOTHING: LazyLock<Arc<Type>> = LazyLock::new(|| Arc::new(Type::anything()));
@@ -200,7 +201,7 @@ impl Type {
         }
     }
 
-    /// Whether it is the type of `[]` or `{}`, or of a list of such.
+    /// Whether this is a list or map of maximum size 0, such as `[]` or `{}`, or a list of them.
     pub(super) fn is_empty_literal(&self) -> bool {
         match self {
             Self::List(list) => list.max == 0 || list.item.is_empty_literal(),
@@ -271,7 +272,7 @@ impl Type {
     }
 }
 
-/// The common type of the items so far and one more.
+/// The common type of a literal's items so far, `before`, and of the next item.
 pub(super) fn joined(before: Option<Type>, ty: Type) -> Type {
     match before {
         None => ty,
@@ -286,8 +287,8 @@ pub(super) fn joined(before: Option<Type>, ty: Type) -> Type {
     }
 }
 
-/// The common type of two matching types, if it loses the object type that one of them has. Such a
-/// value can then be compared with any object.
+/// If one of two compatible types has `dyn` where the other has an object, returns the type with
+/// `dyn`, with the larger of the two sizes. Such a value can be compared with any object.
 fn without_object(first: &Type, second: &Type) -> Option<Type> {
     let mut orders = [(first, second), (second, first)].into_iter();
     let (general, _) = orders.find(|(one, other)| one.hides_object_of(other))?;

@@ -192,7 +192,7 @@ impl<'v> Value<'v> {
     }
 
     pub(super) fn text(text: &str) -> Self {
-        // If this exceeds the step limit, the next step fails.
+        // The error can be ignored: once the step limit is exceeded, the next step fails too.
         let _counted = effort::copy(text.len());
         Self::Text(text.into())
     }

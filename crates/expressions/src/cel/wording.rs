@@ -8,7 +8,8 @@ use ::cel::ParseError;
 pub(super) struct Problem {
     pub(super) line: usize,
     pub(super) column: usize,
-    /// Whether the error comes from building the tree. These sort after syntax errors.
+    /// Whether the error comes from building the syntax tree. At the same position, such an error
+    /// sorts after a syntax error.
     is_of_tree: bool,
     pub(super) text: String,
 }
@@ -81,7 +82,8 @@ fn worded(before: &str, problem: &str) -> Option<String> {
         .or_else(|| unreadable(problem))
 }
 
-/// After a complete operand, expect only the token that continues the rule.
+/// Rewrites an error after a complete operand, so that it expects only the token that continues
+/// the grammar rule.
 fn expected_next(before: &str, problem: &str) -> Option<String> {
     let (what, expected) = problem.split_once(" expecting {")?;
     if !what.starts_with("Syntax error: mismatched input ") || !expected.contains("'=='") {
@@ -125,12 +127,16 @@ fn innermost(text: &str) -> Option<(usize, char)> {
     let mut characters = text.char_indices();
     while let Some((at, character)) = characters.next() {
         match (quote, character) {
-            (Some(_), '\\') => drop(characters.next()),
+            (Some(_), '\\') => {
+                characters.next();
+            }
             (Some(began), _) if began == character => quote = None,
             (Some(_), _) => {}
             (None, '"' | '\'') => quote = Some(character),
             (None, '(' | '[' | '{') => open.push((at, character)),
-            (None, ')' | ']' | '}') => drop(open.pop()),
+            (None, ')' | ']' | '}') => {
+                open.pop();
+            }
             _ => {}
         }
     }

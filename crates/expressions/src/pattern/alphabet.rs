@@ -1,7 +1,7 @@
 //! Shrinks patterns such as `\p{L}{1,512}`, whose automaton would hold a large class many times.
 //!
-//! Non-ASCII characters that no class or literal of a pattern tells apart are interchangeable. One
-//! of them stands for all, in the pattern and in the text that is searched.
+//! Non-ASCII characters that no class or literal of a pattern distinguishes are interchangeable.
+//! They are all replaced by one representative, both in the pattern and in the text to search.
 
 use std::collections::BTreeMap;
 
@@ -9,16 +9,18 @@ use regex_syntax::hir::{
     Capture, Class, ClassUnicode, ClassUnicodeRange, Hir, HirKind, Repetition,
 };
 
-/// The most distinct sets of non-ASCII characters in a pattern: one for each bit of a signature.
+/// The maximum number of distinct sets of non-ASCII characters in a pattern. Each set takes one bit
+/// of a character's signature, a `u64` that says which sets contain the character.
 const SETS_MAX: usize = 64;
 const FIRST_NON_ASCII: char = '\u{80}';
 
-/// The first character of each run of interchangeable ones, and the one that stands for them.
+/// For each range of interchangeable characters, its first character and its representative.
 #[derive(Debug)]
 pub(super) struct Alphabet(Vec<(char, char)>);
 
 impl Alphabet {
-    /// The alphabet of a pattern and the pattern over it; `None` if it has too many sets.
+    /// Returns a pattern's reduced alphabet, and the pattern rewritten to use it. Returns `None` if
+    /// the pattern has more than `SETS_MAX` sets.
     pub(super) fn reduce(pattern: &str) -> Option<(Self, String)> {
         let hir = regex_syntax::parse(pattern).ok()?;
         let mut sets = Vec::new();
@@ -48,7 +50,7 @@ impl Alphabet {
         Some((alphabet, restricted(&hir, &kept).to_string()))
     }
 
-    /// The text in this alphabet, character for character.
+    /// Replaces each character of the text with its representative.
     pub(super) fn translate(&self, text: &str) -> String {
         let translate = |character| {
             let after = self.0.partition_point(|(start, _)| *start <= character);

@@ -1,15 +1,16 @@
 //! Checks a pattern by the grammar of Go's `regexp`, and rewrites it for the `regex` crate.
 //!
-//! The output has no capture groups and no open flags: each atom carries its own.
+//! The output has no capture groups and no flag groups such as `(?i)`: each atom carries its own
+//! flags.
 
 use super::PatternError;
 
-/// The highest count of a repetition, and of nested ones multiplied.
+/// The limit on a repetition count, and on the product of nested counts.
 const REPEAT_MAX: u32 = 1_000;
 const BAD_ESCAPE: &str = "invalid escape sequence";
 const BAD_RANGE: &str = "invalid character class range";
 const BAD_COUNT: &str = "invalid repeat count";
-/// A class without members. Surrogates become this, because no string holds one.
+/// A class that matches nothing. It replaces surrogate code points, which no string can contain.
 const NOTHING: &str = r"[^\x00-\x{10FFFF}]";
 const POSIX_CLASSES: [&str; 14] = [
     "alnum", "alpha", "ascii", "blank", "cntrl", "digit", "graph", "lower", "print", "punct",
@@ -21,7 +22,8 @@ type Parsed<T> = Result<T, PatternError>;
 /// A pattern in the syntax of the `regex` crate.
 pub(super) struct Rewritten<'t> {
     pub(super) text: String,
-    /// The Unicode classes, as rewritten and as written. Only the `regex` crate knows all names.
+    /// The Unicode classes, each as rewritten and as written. Their names are checked later,
+    /// because only the `regex` crate knows all of them.
     classes: Vec<(String, &'t str)>,
 }
 
@@ -45,9 +47,9 @@ struct Flags {
 #[derive(Clone, Copy, Default)]
 struct Group {
     flags: Flags,
-    /// The product of the counts nested in the last atom; `None` if there is none to repeat.
+    /// The product of the repetition counts in the last atom; `None` if there is no atom to repeat.
     last: Option<u32>,
-    /// The highest such product so far.
+    /// The highest product of repetition counts in this group so far.
     highest: u32,
 }
 
@@ -89,10 +91,12 @@ impl<'t> Parser<'t> {
     }
 
     fn eat(&mut self, prefix: &str) -> bool {
-        self.rest.strip_prefix(prefix).map(|rest| self.rest = rest).is_some()
+        let Some(rest) = self.rest.strip_prefix(prefix) else { return false };
+        self.rest = rest;
+        true
     }
 
-    /// What was read since `start` was the rest.
+    /// The text that was consumed since `self.rest` was equal to `start`.
     fn since(&self, start: &'t str) -> &'t str {
         &start[..start.len() - self.rest.len()]
     }
@@ -142,7 +146,8 @@ impl<'t> Parser<'t> {
         Ok(())
     }
 
-    /// Reads a repetition operator. A brace that begins none is a literal.
+    /// Reads a repetition operator, and returns its minimum and maximum count. A `{` that does not
+    /// start a valid operator is left unread, and becomes a literal.
     fn counts(&mut self) -> Option<(u32, Option<u32>)> {
         for (operator, counts) in [("*", (0, None)), ("+", (1, None)), ("?", (0, Some(1)))] {
             if self.eat(operator) {
@@ -189,7 +194,7 @@ impl<'t> Parser<'t> {
         Ok(())
     }
 
-    /// Reads what follows `(`: a group, or flags for the rest of the open one.
+    /// Reads what follows `(`: the start of a group, or flags for the rest of the current group.
     fn open(&mut self, start: &'t str) -> Parsed<()> {
         let mut flags = self.group.flags;
         if self.eat("?P<") || self.eat("?<") {
@@ -234,7 +239,9 @@ impl<'t> Parser<'t> {
         } else if self.eat("Q") {
             let (literal, rest) = self.rest.split_once(r"\E").unwrap_or((self.rest, ""));
             self.rest = rest;
-            literal.chars().for_each(|character| self.literal(character.into()));
+            for character in literal.chars() {
+                self.literal(character.into());
+            }
         } else {
             self.rest = start;
             if let Some(class) = self.escaped_class()? {
@@ -277,7 +284,7 @@ impl<'t> Parser<'t> {
         code.map_or_else(|| self.error(BAD_ESCAPE, start), Ok)
     }
 
-    /// Reads two digits, or any number of them in braces.
+    /// Reads what follows `\x`: two hexadecimal digits, or any number of them in braces.
     fn hexadecimal(&mut self) -> Option<u32> {
         if !self.eat("{") {
             let high = self.next()?;
@@ -323,7 +330,8 @@ impl<'t> Parser<'t> {
         Ok(Some(format!("[{}{members}]", if negated { "^" } else { "" })))
     }
 
-    /// Reads one letter, or a name in braces; empty if they are not closed.
+    /// Reads the name of a Unicode class: one letter, or a name in braces. The name is empty if the
+    /// braces are not closed.
     fn class_name(&mut self) -> &'t str {
         let start = self.rest;
         if self.next() != Some('{') {
@@ -397,7 +405,8 @@ fn number(text: &str) -> Option<(u32, &str)> {
     is_number.then(|| (digits.parse().unwrap_or(u32::MAX), rest))
 }
 
-/// Go knows general categories and scripts by their full names, but no other properties.
+/// Rewrites the name of a Unicode class; `None` if Go rejects it. Go knows general categories, and
+/// scripts by their full names, but no other properties.
 fn unicode_class(name: &str) -> Option<String> {
     const CATEGORY_ENDS: [&str; 14] = [
         "letter",
@@ -426,7 +435,8 @@ fn unicode_class(name: &str) -> Option<String> {
         "cs" | "surrogate" => Some(NOTHING.to_owned()),
         "any" | "ascii" | "assigned" => Some(format!(r"\p{{{name}}}")),
         _ if is_category => Some(format!(r"\p{{gc={name}}}")),
-        // Four letters are a script's code, which only the `regex` crate knows.
+        // Any other four-letter name is a script code, which the `regex` crate knows and Go does
+        // not.
         _ if name.len() == 4 && !SHORT_SCRIPTS.contains(&&*name) => None,
         _ => Some(format!(r"\p{{sc={name}}}")),
     }

@@ -1,4 +1,4 @@
-//! Reads a JSONPath in the dialect of client-go. Each function gives `None` for a syntax error.
+//! Parses a JSONPath in client-go's dialect. A function returns `None` for a syntax error.
 
 use serde_json::Value;
 
@@ -8,7 +8,7 @@ use super::{Comparison, Step};
 const TERMINATORS: [char; 12] = [' ', '\t', '\r', '\n', '.', ',', '[', ']', '$', '@', '{', '}'];
 const OPERATORS: [char; 4] = ['!', '<', '>', '='];
 
-/// The steps up to the end of the text, or up to a `}`. Filters do not nest.
+/// Parses the steps up to the end of the text, or up to a `}`. Filters cannot be nested.
 pub(super) fn steps(text: &str, is_in_filter: bool) -> Option<Vec<Step>> {
     let mut steps = Vec::new();
     let mut rest = text;
@@ -52,7 +52,7 @@ fn is_in_word(character: char) -> bool {
     character == '_' || character.is_alphanumeric()
 }
 
-/// The offset of the first character that `ends` and that no backslash escapes.
+/// The offset of the first character for which `ends` is true and that no backslash escapes.
 fn unescaped_end(text: &str, ends: impl Fn(char) -> bool) -> Option<usize> {
     let mut is_escaped = false;
     text.find(|character: char| {
@@ -98,7 +98,7 @@ fn number<'t>(text: &'t str, steps: &mut Vec<Step>) -> Option<&'t str> {
     Some(rest)
 }
 
-/// What stands between `[` and `]`, unless that is a filter.
+/// Parses the text between `[` and `]`: a union, a quoted name, an index or a slice.
 fn bracket(text: &str) -> Option<Step> {
     if text.contains(',') {
         let parts = text.split(',').map(|part| bracket(part.trim_matches(' ')));
@@ -128,7 +128,7 @@ pub fn filter_end(text: &str) -> Option<usize> {
     let mut end = text.find([')', '"', '\''])?;
     let first = text[end..].chars().next()?;
     if first != ')' {
-        // Only the first string can hide a parenthesis.
+        // A parenthesis is skipped only inside the filter's first quoted string.
         end += 1 + unescaped_end(&text[end + 1..], |character| character == first)?;
         end += text[end..].find(')')?;
     }

@@ -18,7 +18,7 @@ const EXACT_MAX: f64 = 9_007_199_254_740_991.0;
 pub(super) fn is_integer(number: f64, release: Release) -> bool {
     let (whole, scale) = match release.has(Change::RoundedIntegers) {
         true => (number.round(), number.round().abs()),
-        // Only a positive number just above an integer is close enough.
+        // In older releases, the tolerance applies only to a positive number just above an integer.
         false => (number.trunc(), number + number.trunc()),
     };
     (-EXACT_MAX - 1.0..=EXACT_MAX).contains(&number)

@@ -12,7 +12,7 @@ pub(super) fn same<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
 
 pub(super) fn type_of<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     match args {
-        // Only the type checker tells objects from maps.
+        // At run time an object has the type `map`. Only the type checker distinguishes them.
         [Value::Object(..)] => Ok(Value::Type("map")),
         // No expression can name the type of `claims` or `user`, so one name serves for both.
         [value] if value.is_token() => Ok(Value::Type("kubernetes.claims")),

@@ -15,7 +15,8 @@ fn items<'v>(args: &[Value<'v>]) -> Result<Vec<Value<'v>>, EvalError> {
     }
 }
 
-/// The items for a function whose overload is chosen by the first, which fails if that is null.
+/// The items of a list, for a function whose overload depends on the type of the first item. Fails
+/// if that item is null.
 fn typed_items<'v>(args: &[Value<'v>], call: &'static str) -> Result<Vec<Value<'v>>, EvalError> {
     let items = items(args)?;
     match items.first() {
@@ -92,7 +93,7 @@ fn has(list: &[Value<'_>], item: &Value<'_>) -> bool {
     list.iter().any(|each| each.equals(item))
 }
 
-/// Whether a list has the item, or any other value is it.
+/// `includes`: whether a list contains the item, or whether a value that is not a list equals it.
 pub(super) fn includes<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     match args {
         [Value::List(_) | Value::JsonList(..) | Value::TokenList(_), item] => {
@@ -128,7 +129,7 @@ pub(super) fn last<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     end(args, |size| size - 1)
 }
 
-/// The item at the index that follows from the list's size, as an optional.
+/// The item at `index(size)` of a list, as an optional.
 fn end<'v>(args: &[Value<'v>], index: fn(i64) -> i64) -> Evaluated<'v> {
     let [list] = args else { return mismatch() };
     let item = crate::cel::list::item(list, index(i64::try_from(list.size()).unwrap_or(0)))?;

@@ -63,7 +63,7 @@ fn parse_prefix(text: &str) -> Result<(IpAddr, u8), String> {
 }
 
 fn parse_cidr(text: &str) -> Result<(IpAddr, u8), EvalError> {
-    // kube-apiserver says this twice about a syntax error.
+    // For a syntax error, kube-apiserver's message contains this prefix twice.
     const FAILED: &str = "network address parse error during conversion from string";
     parse_prefix(text)
         .map_err(|problem| format!("{FAILED}: netip.ParsePrefix({text:?}): {problem}"))

@@ -33,8 +33,9 @@ pub(super) fn not_equal<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     }
 }
 
-/// The error for bad operands. It differs by whether the operator is undefined for this operand's
-/// type, or only the other operand is wrong.
+/// The error for operands of the wrong type. The message names the operator only if it is not
+/// defined for the type of `operand`; `knows` says that it is defined. For strings, durations and
+/// timestamps the message never names it.
 fn refused<'v>(operator: &'static str, operand: &Value<'_>, knows: bool) -> Evaluated<'v> {
     let calls = matches!(operand, Value::Text(_) | Value::Duration(_) | Value::Timestamp(_));
     if knows || calls { mismatch() } else { Err(EvalError::NotApplicable(operator)) }
@@ -229,7 +230,8 @@ fn position(index: &Value<'_>) -> Option<i64> {
 }
 
 fn found<'v>(range: &Value<'v>, index: &Value<'v>) -> Result<Option<Value<'v>>, EvalError> {
-    // Only a computed list takes other numbers.
+    // Only a list that the expression builds accepts a `uint` or a `double` as an index. A list
+    // from an object does not.
     if let (Value::JsonList(..), Value::Uint(_) | Value::Double(_), Some(at)) =
         (range, index, position(index))
     {

@@ -15,7 +15,8 @@ pub(super) fn none<'v>(_: &[Value<'v>]) -> Evaluated<'v> {
 
 fn is_zero(value: &Value<'_>) -> bool {
     match value {
-        // In kube-apiserver these are never zero, even when empty.
+        // In kube-apiserver, lists and maps inside `claims` or `user` are never zero, even if
+        // empty.
         Value::TokenList(_) | Value::TokenMap(_, Level::Inside) => false,
         Value::Null => true,
         Value::Bool(flag) => !flag,
@@ -75,12 +76,12 @@ pub(super) fn or<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     }
 }
 
-/// [`or`] in releases where a receiver that is not optional is the result.
+/// [`or`] as in older Kubernetes releases, which return a receiver that is not an optional.
 pub(in crate::cel) fn lenient_or<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     not_optional(args).map_or_else(|| or(args), Ok)
 }
 
-/// [`or_value`] in those releases.
+/// [`or_value`] as in older Kubernetes releases, which return a receiver that is not an optional.
 pub(in crate::cel) fn lenient_or_value<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     not_optional(args).map_or_else(|| or_value(args), Ok)
 }

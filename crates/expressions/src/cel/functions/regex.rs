@@ -10,7 +10,8 @@ use crate::cel::eval::EvalError;
 use crate::cel::value::Value;
 use crate::pattern::{COMPILED_BYTES_MAX, Pattern};
 
-/// The size limits tried in turn when a pattern is compiled on evaluation. Each try is charged.
+/// The limits on the compiled size that are tried in turn when a pattern is compiled during
+/// evaluation. Each attempt is charged by its limit.
 const TRIES_BYTES: [usize; 3] =
     [COMPILED_BYTES_MAX / 64, COMPILED_BYTES_MAX / 8, COMPILED_BYTES_MAX];
 /// The steps charged for parsing one byte of a pattern.
@@ -47,7 +48,8 @@ fn compile(text: &str, tries_bytes: &[usize]) -> Result<Arc<Pattern>, EvalError>
     charge(*bytes_max)?;
     match Pattern::compile_within(text, *bytes_max) {
         Err(error) if error.is_of_size() => compile(text, further),
-        // Go nests deeper, so the pattern may be valid.
+        // Go allows deeper nesting, so the pattern may be valid. Report a limit, not a syntax
+        // error.
         Err(error) if error.is_of_depth() => Err(EvalError::TooCostly),
         compiled => compiled.map(Arc::new).map_err(|error| EvalError::message(error.to_string())),
     }

@@ -42,7 +42,7 @@ fn has_leading_zeros(text: &str) -> bool {
     text.len() > 1 && text.starts_with('0')
 }
 
-/// Reads digits.
+/// Parses a string of digits, with the error message of Go's `strconv.ParseUint`.
 fn digits(text: &str) -> Result<u64, String> {
     text.parse().map_err(|_| {
         let problem = if text.is_empty() { "invalid syntax" } else { "value out of range" };
@@ -95,7 +95,7 @@ fn check_build(build: &str) -> Result<(), String> {
     Ok(())
 }
 
-/// The text before and after the first such character.
+/// Splits the text at the first occurrence of `at`, if there is one.
 fn cut(text: &str, at: char) -> (&str, Option<&str>) {
     text.split_once(at).map_or((text, None), |(before, after)| (before, Some(after)))
 }

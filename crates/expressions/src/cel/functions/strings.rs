@@ -151,7 +151,9 @@ pub(super) fn split<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
         let mut parts: Vec<String> =
             characters.by_ref().take(times - 1).map(String::from).collect();
         let rest: String = characters.collect();
-        parts.extend(Some(rest).filter(|rest| !rest.is_empty()));
+        if !rest.is_empty() {
+            parts.push(rest);
+        }
         parts
     } else {
         text.splitn(times, &**separator).map(str::to_owned).collect()

@@ -35,7 +35,7 @@ pub(super) fn format<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     Ok(Value::text(&out))
 }
 
-/// The letter of a clause such as `%.3f`, and its precision.
+/// Parses a clause such as `%.3f` after its `%`, and returns the verb and the precision.
 fn clause(rest: &mut std::str::Chars<'_>) -> Result<(char, Option<usize>), EvalError> {
     let unfinished = || EvalError::message("format: unexpected end of format string");
     let mut precision = None;
@@ -95,7 +95,7 @@ fn formatted(value: &Value<'_>, verb: char, precision: Option<usize>) -> Result<
     })
 }
 
-/// Such as `1.500000×10⁰³`.
+/// Formats a number in scientific notation, such as `1.500000×10⁰³`.
 fn scientific(number: f64, precision: usize) -> String {
     let text = format!("{number:.precision$e}");
     let (digits, exponent) = text.split_once('e').unwrap_or((&text, "0"));

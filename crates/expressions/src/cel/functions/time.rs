@@ -53,7 +53,8 @@ fn shown(args: &[Value<'_>]) -> Result<DateTime, EvalError> {
     match args {
         [Value::Timestamp(moment)] => Ok(moment.utc.civil()),
         [Value::Timestamp(moment), Value::Text(zone)] => {
-            // jiff's timestamps end shortly before the year 9999 does; use the last known offset.
+            // jiff's timestamps do not reach the end of the year 9999. Beyond their range, use the
+            // zone's last known offset.
             let known = Timestamp::from_second(moment.utc.unix_seconds()).unwrap_or(Timestamp::MAX);
             let offset = time_zone(zone)?.to_offset(known).seconds();
             let local = moment.utc.checked_add(SignedDuration::from_secs(offset.into()));
@@ -63,7 +64,7 @@ fn shown(args: &[Value<'_>]) -> Result<DateTime, EvalError> {
     }
 }
 
-/// Such as `Europe/Berlin` or `+01:00`.
+/// Parses a time zone name such as `Europe/Berlin`, or an offset such as `+01:00`.
 fn time_zone(name: &str) -> Result<TimeZone, EvalError> {
     let unknown = || EvalError::message(format!("unknown time zone {name}"));
     let Some((hours, minutes)) = name.split_once(':') else {
@@ -88,7 +89,7 @@ pub(super) fn full_year<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     part(args, |shown| shown.year().into())
 }
 
-/// Zero-based.
+/// The month, zero-based.
 pub(super) fn month<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     part(args, |shown| i64::from(shown.month()) - 1)
 }
@@ -98,17 +99,17 @@ pub(super) fn date<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     part(args, |shown| shown.day().into())
 }
 
-/// Zero-based.
+/// The day of the month, zero-based.
 pub(super) fn day_of_month<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     part(args, |shown| i64::from(shown.day()) - 1)
 }
 
-/// Zero-based.
+/// The day of the year, zero-based.
 pub(super) fn day_of_year<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     part(args, |shown| i64::from(shown.day_of_year()) - 1)
 }
 
-/// Zero-based, starting on Sunday.
+/// The day of the week, where Sunday is 0.
 pub(super) fn day_of_week<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     part(args, |shown| shown.weekday().to_sunday_zero_offset().into())
 }

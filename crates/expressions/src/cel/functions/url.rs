@@ -80,7 +80,7 @@ pub(super) fn path<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     part(args, |url| &url.path)
 }
 
-/// Pairs with a semicolon or an invalid escape are skipped, as in Go.
+/// `getQuery`. As in Go, pairs with a semicolon or an invalid escape are skipped.
 pub(super) fn query<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     let [Value::Url(url)] = args else { return mismatch() };
     let mut entries: BTreeMap<String, Vec<Value<'v>>> = BTreeMap::new();
