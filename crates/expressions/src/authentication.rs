@@ -262,7 +262,7 @@ mod tests {
     }
 
     #[test]
-    fn conditions_are_known_to_be_some_beforehand() {
+    fn conditions_are_type_checked_at_compile_time() {
         let compile = |text, subject| Expression::compile(text, subject, Wanted::Condition);
         assert_eq!(compile("claims.sub", Subject::Claims).unwrap_err(), "must evaluate to bool");
         let rule = compile("user.groups.exists(g, g == 'dev')", Subject::User).unwrap();
@@ -276,7 +276,7 @@ mod tests {
     }
 
     #[test]
-    fn it_is_known_which_claims_are_named() {
+    fn directly_selected_claims_are_detected() {
         for text in ["claims.email", "claims.?email.orValue('')", "has(claims.email) ? 'a' : 'b'"] {
             assert!(of_claims(text).names("email"), "{text}");
         }

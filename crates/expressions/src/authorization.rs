@@ -112,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn a_limit_is_told_from_other_errors() {
+    fn only_errors_from_own_limits_are_marked() {
         let condition = MatchCondition::compile("''.matches(request.user)").unwrap();
         for (user, is_own) in [("a".repeat(200_000), true), ("(".to_owned(), false)] {
             let why = condition.holds(&serde_json::json!({ "user": user })).unwrap_err();

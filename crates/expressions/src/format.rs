@@ -338,7 +338,7 @@ mod tests {
     }
 
     #[test]
-    fn each_format_takes_what_it_should() {
+    fn each_format_accepts_valid_and_rejects_invalid_strings() {
         for (format, good, bad) in [
             ("date-time", "2024-02-29T01:02:03.5Z", "2023-02-29T01:02:03Z"),
             ("datetime", "2024-02-29T01:02:03+01:00", "2024-02-29"),

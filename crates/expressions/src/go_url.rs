@@ -14,7 +14,7 @@ const IN_ESCAPED_PATH: &str = "$&+,/:;=@";
 
 /// Why a string is not a valid URL.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
-enum Problem {
+enum UrlProblem {
     #[error("net/url: invalid control character in URL")]
     Control,
     #[error("empty url")]
@@ -44,7 +44,7 @@ enum Problem {
 #[error("parse {}: {problem}", go_quote(.text))]
 pub struct UrlError {
     text: String,
-    problem: Problem,
+    problem: UrlProblem,
 }
 
 /// The parts of a URL, as written.
@@ -125,17 +125,17 @@ pub(crate) fn check_one_port(text: &str) -> Result<(), UrlError> {
     let is_web = ["http", "https"].iter().any(|web| scheme.eq_ignore_ascii_case(web));
     match host.split_once(':') {
         Some((_, port)) if is_web && port.contains(':') && !host.starts_with('[') => {
-            Err(UrlError { text: text.to_owned(), problem: Problem::Port(format!(":{port}")) })
+            Err(UrlError { text: text.to_owned(), problem: UrlProblem::Port(format!(":{port}")) })
         }
         _ => Ok(()),
     }
 }
 
-fn split(text: &str, is_reference: bool) -> Result<UrlParts<'_>, Problem> {
+fn split(text: &str, is_reference: bool) -> Result<UrlParts<'_>, UrlProblem> {
     match text {
-        _ if text.bytes().any(|byte| byte.is_ascii_control()) => return Err(Problem::Control),
-        _ if text.starts_with(':') => return Err(Problem::NoScheme),
-        "" if !is_reference => return Err(Problem::Empty),
+        _ if text.bytes().any(|byte| byte.is_ascii_control()) => return Err(UrlProblem::Control),
+        _ if text.starts_with(':') => return Err(UrlProblem::NoScheme),
+        "" if !is_reference => return Err(UrlProblem::Empty),
         "*" => return Ok(UrlParts { path: text, ..UrlParts::default() }),
         _ => {}
     }
@@ -155,10 +155,10 @@ fn split(text: &str, is_reference: bool) -> Result<UrlParts<'_>, Problem> {
             return Ok(parts);
         }
         if !is_reference {
-            return Err(Problem::Relative);
+            return Err(UrlProblem::Relative);
         }
         if rest.split('/').next().is_some_and(|segment| segment.contains(':')) {
-            return Err(Problem::ColonInFirstSegment);
+            return Err(UrlProblem::ColonInFirstSegment);
         }
     }
 
@@ -169,7 +169,7 @@ fn split(text: &str, is_reference: bool) -> Result<UrlParts<'_>, Problem> {
         let (user, host) = authority.rsplit_once('@').unwrap_or(("", authority));
         check_host(host)?;
         if !user.chars().all(|each| is_plain(each, IN_USER)) {
-            return Err(Problem::User);
+            return Err(UrlProblem::User);
         }
         for part in user.splitn(2, ':') {
             decode(part)?;
@@ -189,15 +189,15 @@ fn is_plain(character: char, punctuation: &str) -> bool {
         || punctuation.contains(character)
 }
 
-fn check_host(host: &str) -> Result<(), Problem> {
+fn check_host(host: &str) -> Result<(), UrlProblem> {
     let literal = host.strip_prefix('[');
     let literal =
-        literal.map(|rest| rest.rsplit_once(']').ok_or(Problem::OpenBracket)).transpose()?;
+        literal.map(|rest| rest.rsplit_once(']').ok_or(UrlProblem::OpenBracket)).transpose()?;
     let port =
         literal.map_or_else(|| host.rfind(':').map_or("", |at| &host[at..]), |(_, port)| port);
     let is_number = |digits: &str| digits.bytes().all(|byte| byte.is_ascii_digit());
     if !port.is_empty() && !port.strip_prefix(':').is_some_and(is_number) {
-        return Err(Problem::Port(port.to_owned()));
+        return Err(UrlProblem::Port(port.to_owned()));
     }
 
     let zone_start = literal.and_then(|_| host.find("%25")).unwrap_or(host.len());
@@ -214,13 +214,13 @@ fn check_host(host: &str) -> Result<(), Problem> {
                 return Err(bad_escape(rest));
             }
         } else if character.is_ascii() && !is_plain(character, IN_HOST) {
-            return Err(Problem::HostCharacter(character.into()));
+            return Err(UrlProblem::HostCharacter(character.into()));
         }
     }
 
     let address = literal.and_then(|(address, _)| address.split("%25").next());
     match address.map(str::parse::<Ipv6Addr>) {
-        Some(Err(_)) => Err(Problem::IpLiteral),
+        Some(Err(_)) => Err(UrlProblem::IpLiteral),
         _ => Ok(()),
     }
 }
@@ -231,11 +231,11 @@ fn escaped_byte(text: &[u8]) -> Option<u8> {
     u8::try_from(digit(1)? * 16 + digit(2)?).ok()
 }
 
-fn bad_escape(text: &[u8]) -> Problem {
-    Problem::Escape(String::from_utf8_lossy(text.get(..3).unwrap_or(text)).into_owned())
+fn bad_escape(text: &[u8]) -> UrlProblem {
+    UrlProblem::Escape(String::from_utf8_lossy(text.get(..3).unwrap_or(text)).into_owned())
 }
 
-fn decode(text: &str) -> Result<Vec<u8>, Problem> {
+fn decode(text: &str) -> Result<Vec<u8>, UrlProblem> {
     let mut bytes = Vec::with_capacity(text.len());
     let mut rest = text.as_bytes();
     while let Some(&first) = rest.first() {

@@ -26,19 +26,20 @@ pub(crate) const TOO_LARGE: &str = "expression too large";
 pub(crate) const TOO_DEEP: &str = "expression nests too deeply";
 
 /// The large patterns in use in this process.
-static LARGE: Large = Large(Mutex::new(Vec::new()));
+static LARGE: LargePatterns = LargePatterns(Mutex::new(Vec::new()));
 
 /// All patterns in use in this process. They are shared because CRDs repeat a few patterns in
 /// thousands of places.
-static SHARED: Mutex<Shared> = Mutex::new(Shared { by_source: BTreeMap::new(), sweep_at: 0 });
+static SHARED: Mutex<PatternCache> =
+    Mutex::new(PatternCache { by_source: BTreeMap::new(), sweep_at: 0 });
 
-struct Shared {
+struct PatternCache {
     by_source: BTreeMap<String, Weak<Matcher>>,
     /// The number of entries at which those of dropped patterns are next removed.
     sweep_at: usize,
 }
 
-impl Shared {
+impl PatternCache {
     fn find(&self, text: &str) -> Option<Pattern> {
         Some(Pattern { regex: self.by_source.get(text)?.upgrade()?, text: text.to_owned() })
     }
@@ -58,9 +59,9 @@ impl Shared {
 }
 
 /// Large patterns by source. They are shared and limited in number, to bound memory.
-struct Large(Mutex<Vec<(String, Weak<Matcher>)>>);
+struct LargePatterns(Mutex<Vec<(String, Weak<Matcher>)>>);
 
-impl Large {
+impl LargePatterns {
     /// Returns `None` if the pattern exceeds even `LARGE_BYTES_MAX`, or if all slots are taken.
     fn compile(&self, text: &str) -> Option<Pattern> {
         let mut all = self.0.lock();
@@ -107,11 +108,11 @@ impl PatternError {
         Self { reason, part: part.to_owned() }
     }
 
-    pub(crate) fn is_of_size(&self) -> bool {
+    pub(crate) fn is_too_large(&self) -> bool {
         self.reason == TOO_LARGE
     }
 
-    pub(crate) fn is_of_depth(&self) -> bool {
+    pub(crate) fn is_too_deep(&self) -> bool {
         self.reason == TOO_DEEP
     }
 }
@@ -127,7 +128,7 @@ impl Pattern {
             return Ok(known);
         }
         let compiled = match Self::compile_within(text, COMPILED_BYTES_MAX) {
-            Err(error) if error.is_of_size() => {
+            Err(error) if error.is_too_large() => {
                 Self::reduced(text, COMPILED_BYTES_MAX).or_else(|| LARGE.compile(text)).ok_or(error)
             }
             compiled => compiled,
@@ -198,14 +199,14 @@ mod tests {
     }
 
     #[test]
-    fn brackets_hold_what_stands_in_them() {
+    fn special_characters_in_classes_and_quotes_are_literal() {
         assert!(matches(r"^[[a]+$", "[a[") && matches("^[]a]+$", "]a"));
         assert!(matches(r"^[[:alpha:]&&b-]+$", "x&-") && matches(r"^[+--]$", ","));
         assert!(matches(r"^\Qa.b\E$", "a.b") && !matches(r"^\Qa.b\E$", "axb"));
     }
 
     #[test]
-    fn what_is_wrong_is_said_in_kube_apiservers_words() {
+    fn errors_have_kube_apiservers_messages() {
         for (pattern, text) in [
             ("(a", "error parsing regexp: missing closing ): `(a`"),
             ("a[b", "error parsing regexp: missing closing ]: `[b`"),
@@ -241,8 +242,8 @@ mod tests {
     }
 
     #[test]
-    fn large_expressions_are_shared_and_only_so_many_are_in_use() {
-        let large = Large(Mutex::default());
+    fn large_patterns_are_shared_and_limited_in_number() {
+        let large = LargePatterns(Mutex::default());
         let compile = |number: usize| large.compile(&number.to_string());
         let mut held: Vec<_> = (0..LARGE_COUNT_MAX).map(compile).collect();
         assert!(compile(0).is_some() && compile(LARGE_COUNT_MAX).is_none());
@@ -251,7 +252,7 @@ mod tests {
     }
 
     #[test]
-    fn a_bracket_and_a_colon_that_begin_no_name_stand_for_themselves() {
+    fn a_bracket_and_colon_outside_a_posix_class_are_literal() {
         assert!(Pattern::compile("^[a[:]+[[:digit:]]$").unwrap().is_match("a[:1"));
     }
 
@@ -259,7 +260,7 @@ mod tests {
     fn equal_patterns_are_compiled_once_and_dropped_ones_are_forgotten() {
         let [one, other] = ["^shared$"; 2].map(|text| Pattern::compile(text).unwrap());
         assert!(Arc::ptr_eq(&one.regex, &other.regex));
-        let mut shared = Shared { by_source: BTreeMap::new(), sweep_at: 0 };
+        let mut shared = PatternCache { by_source: BTreeMap::new(), sweep_at: 0 };
         shared.add(one);
         for number in 0..20 {
             shared.add(Pattern::compile(&format!("^dropped{number}$")).unwrap());

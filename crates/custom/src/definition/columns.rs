@@ -14,7 +14,7 @@ const FORMATS: [&str; 8] =
 /// The maximum number of selectable fields of a version.
 const SELECTABLE_MAX: usize = 8;
 
-pub(super) fn columns(errors: &mut ErrorList, columns: &[Value], path: &Path) {
+pub(super) fn validate_columns(errors: &mut ErrorList, columns: &[Value], path: &Path) {
     for (index, column) in columns.iter().enumerate() {
         let path = path.index(index);
         if column.text("name").is_empty() {
@@ -52,7 +52,7 @@ fn validate_simple_path(errors: &mut ErrorList, text: &str, path: &Path) -> bool
     has_dot
 }
 
-pub(super) fn subresources(errors: &mut ErrorList, subresources: &Value, path: &Path) {
+pub(super) fn validate_subresources(errors: &mut ErrorList, subresources: &Value, path: &Path) {
     let scale = subresources.member("scale");
     if !scale.is_object() {
         return;
@@ -82,7 +82,12 @@ pub(super) fn subresources(errors: &mut ErrorList, subresources: &Value, path: &
     }
 }
 
-pub(super) fn selectable(errors: &mut ErrorList, fields: &[Value], schema: &Value, path: &Path) {
+pub(super) fn validate_selectable_fields(
+    errors: &mut ErrorList,
+    fields: &[Value],
+    schema: &Value,
+    path: &Path,
+) {
     let mut seen = BTreeSet::new();
     for (index, field) in fields.iter().enumerate() {
         let text = field.text("jsonPath");

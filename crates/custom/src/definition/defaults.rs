@@ -10,7 +10,7 @@ use crate::schema::{META, Node, embedded, prune_node, validate_subschema};
 /// Validates every default in a version's schema, like Kubernetes' `ValidateDefaults`.
 pub(super) fn validate(root: &Node, path: &Path) -> ErrorList {
     let mut errors = ErrorList::default();
-    let surrounding = Surrounding::Object(root);
+    let surrounding = ResourcePath::Object(root);
     if let Some(default) = &root.default {
         check(&mut errors, root, default, &path.child("default"), true);
     }
@@ -21,14 +21,14 @@ pub(super) fn validate(root: &Node, path: &Path) -> ErrorList {
 /// The path from the nearest enclosing resource to a value. A default inside `apiVersion`, `kind`
 /// or `metadata` is validated as part of a whole resource, which is built along this path.
 #[derive(Clone, Copy)]
-enum Surrounding<'s> {
+enum ResourcePath<'s> {
     /// The value is itself a resource: the root or an embedded one.
     Object(&'s Node),
     Field(&'s Self, &'s str),
     Item(&'s Self),
 }
 
-impl Surrounding<'_> {
+impl ResourcePath<'_> {
     /// Builds a minimal resource that has `value` at this path.
     fn wrap(&self, value: Value) -> Value {
         match self {
@@ -56,10 +56,10 @@ fn walk(
     errors: &mut ErrorList,
     node: &Node,
     path: &Path,
-    surrounding: &Surrounding<'_>,
+    surrounding: &ResourcePath<'_>,
     in_meta: bool,
 ) {
-    let own = Surrounding::Object(node);
+    let own = ResourcePath::Object(node);
     let (surrounding, in_meta) = if node.embedded { (&own, false) } else { (surrounding, in_meta) };
     if let Some(default) = &node.default {
         let path = path.child("default");
@@ -70,7 +70,7 @@ fn walk(
         }
     }
     if let Some(items) = &node.items {
-        walk(errors, items, &path.child("items"), &Surrounding::Item(surrounding), in_meta);
+        walk(errors, items, &path.child("items"), &ResourcePath::Item(surrounding), in_meta);
     }
     walk_properties(errors, node, path, surrounding, in_meta);
 }
@@ -79,14 +79,14 @@ fn walk_properties(
     errors: &mut ErrorList,
     node: &Node,
     path: &Path,
-    surrounding: &Surrounding<'_>,
+    surrounding: &ResourcePath<'_>,
     in_meta: bool,
 ) {
-    let is_resource = matches!(surrounding, Surrounding::Object(_));
+    let is_resource = matches!(surrounding, ResourcePath::Object(_));
     for (name, property) in &node.properties {
         let in_meta = if is_resource { META.contains(&name.as_str()) } else { in_meta };
         let path = path.child("properties").key(name);
-        walk(errors, property, &path, &Surrounding::Field(surrounding, name), in_meta);
+        walk(errors, property, &path, &ResourcePath::Field(surrounding, name), in_meta);
     }
 }
 
@@ -123,7 +123,7 @@ fn check_in_meta(
     node: &Node,
     default: &Value,
     path: &Path,
-    surrounding: &Surrounding<'_>,
+    surrounding: &ResourcePath<'_>,
 ) {
     let object = surrounding.wrap(default.clone());
     let invalid = embedded::validate(surrounding.schema(), &object, &Path::nil(), true);

@@ -5,55 +5,55 @@ use api::json::Fields;
 use serde_json::{Map, Value, json};
 
 /// The fields of the internal `JSONSchemaProps`: Go name, JSON keyword and rendering.
-const FIELDS: [(&str, &str, Form); 44] = [
-    ("ID", "id", Form::String),
-    ("Schema", "$schema", Form::String),
-    ("Ref", "$ref", Form::Plain),
-    ("Description", "description", Form::String),
-    ("Type", "type", Form::String),
-    ("Nullable", "nullable", Form::Bool),
-    ("Format", "format", Form::String),
-    ("Title", "title", Form::String),
-    ("Default", "default", Form::Plain),
-    ("Maximum", "maximum", Form::Plain),
-    ("ExclusiveMaximum", "exclusiveMaximum", Form::Bool),
-    ("Minimum", "minimum", Form::Plain),
-    ("ExclusiveMinimum", "exclusiveMinimum", Form::Bool),
-    ("MaxLength", "maxLength", Form::Plain),
-    ("MinLength", "minLength", Form::Plain),
-    ("Pattern", "pattern", Form::String),
-    ("MaxItems", "maxItems", Form::Plain),
-    ("MinItems", "minItems", Form::Plain),
-    ("UniqueItems", "uniqueItems", Form::Bool),
-    ("MultipleOf", "multipleOf", Form::Plain),
-    ("Enum", "enum", Form::Plain),
-    ("MaxProperties", "maxProperties", Form::Plain),
-    ("MinProperties", "minProperties", Form::Plain),
-    ("Required", "required", Form::Plain),
-    ("Items", "items", Form::Items),
-    ("AllOf", "allOf", Form::Schemas),
-    ("OneOf", "oneOf", Form::Schemas),
-    ("AnyOf", "anyOf", Form::Schemas),
-    ("Not", "not", Form::Schema),
-    ("Properties", "properties", Form::SchemaMap),
-    ("AdditionalProperties", "additionalProperties", Form::SchemaOrBool),
-    ("PatternProperties", "patternProperties", Form::SchemaMap),
-    ("Dependencies", "dependencies", Form::Plain),
-    ("AdditionalItems", "additionalItems", Form::SchemaOrBool),
-    ("Definitions", "definitions", Form::SchemaMap),
-    ("ExternalDocs", "externalDocs", Form::ExternalDocs),
-    ("Example", "example", Form::Plain),
-    ("XPreserveUnknownFields", "x-kubernetes-preserve-unknown-fields", Form::Plain),
-    ("XEmbeddedResource", "x-kubernetes-embedded-resource", Form::Bool),
-    ("XIntOrString", "x-kubernetes-int-or-string", Form::Bool),
-    ("XListMapKeys", "x-kubernetes-list-map-keys", Form::Plain),
-    ("XListType", "x-kubernetes-list-type", Form::Plain),
-    ("XMapType", "x-kubernetes-map-type", Form::Plain),
-    ("XValidations", "x-kubernetes-validations", Form::Rules),
+const FIELDS: [(&str, &str, Rendering); 44] = [
+    ("ID", "id", Rendering::String),
+    ("Schema", "$schema", Rendering::String),
+    ("Ref", "$ref", Rendering::Plain),
+    ("Description", "description", Rendering::String),
+    ("Type", "type", Rendering::String),
+    ("Nullable", "nullable", Rendering::Bool),
+    ("Format", "format", Rendering::String),
+    ("Title", "title", Rendering::String),
+    ("Default", "default", Rendering::Plain),
+    ("Maximum", "maximum", Rendering::Plain),
+    ("ExclusiveMaximum", "exclusiveMaximum", Rendering::Bool),
+    ("Minimum", "minimum", Rendering::Plain),
+    ("ExclusiveMinimum", "exclusiveMinimum", Rendering::Bool),
+    ("MaxLength", "maxLength", Rendering::Plain),
+    ("MinLength", "minLength", Rendering::Plain),
+    ("Pattern", "pattern", Rendering::String),
+    ("MaxItems", "maxItems", Rendering::Plain),
+    ("MinItems", "minItems", Rendering::Plain),
+    ("UniqueItems", "uniqueItems", Rendering::Bool),
+    ("MultipleOf", "multipleOf", Rendering::Plain),
+    ("Enum", "enum", Rendering::Plain),
+    ("MaxProperties", "maxProperties", Rendering::Plain),
+    ("MinProperties", "minProperties", Rendering::Plain),
+    ("Required", "required", Rendering::Plain),
+    ("Items", "items", Rendering::Items),
+    ("AllOf", "allOf", Rendering::Schemas),
+    ("OneOf", "oneOf", Rendering::Schemas),
+    ("AnyOf", "anyOf", Rendering::Schemas),
+    ("Not", "not", Rendering::Schema),
+    ("Properties", "properties", Rendering::SchemaMap),
+    ("AdditionalProperties", "additionalProperties", Rendering::SchemaOrBool),
+    ("PatternProperties", "patternProperties", Rendering::SchemaMap),
+    ("Dependencies", "dependencies", Rendering::Plain),
+    ("AdditionalItems", "additionalItems", Rendering::SchemaOrBool),
+    ("Definitions", "definitions", Rendering::SchemaMap),
+    ("ExternalDocs", "externalDocs", Rendering::ExternalDocs),
+    ("Example", "example", Rendering::Plain),
+    ("XPreserveUnknownFields", "x-kubernetes-preserve-unknown-fields", Rendering::Plain),
+    ("XEmbeddedResource", "x-kubernetes-embedded-resource", Rendering::Bool),
+    ("XIntOrString", "x-kubernetes-int-or-string", Rendering::Bool),
+    ("XListMapKeys", "x-kubernetes-list-map-keys", Rendering::Plain),
+    ("XListType", "x-kubernetes-list-type", Rendering::Plain),
+    ("XMapType", "x-kubernetes-map-type", Rendering::Plain),
+    ("XValidations", "x-kubernetes-validations", Rendering::Rules),
 ];
 
 #[derive(Clone, Copy)]
-enum Form {
+enum Rendering {
     /// Unchanged; `null` if unset.
     Plain,
     /// A string; empty if unset.
@@ -94,8 +94,10 @@ pub(super) fn version(version: &Value, is_shared: impl Fn(&str) -> bool) -> Valu
     let each = |name: &str, convert: fn(&Value) -> Value| {
         own(name).and_then(Value::as_array).map(|items| Value::from_iter(items.iter().map(convert)))
     };
-    let validation =
-        |of: &Value| json!({"OpenAPIV3Schema": render(of.member("openAPIV3Schema"), Form::Schema)});
+    let validation = |of: &Value| {
+        let schema = render(of.member("openAPIV3Schema"), Rendering::Schema);
+        json!({"OpenAPIV3Schema": schema})
+    };
     json!({
         "Name": version.text("name"),
         "Served": version.flag("served"),
@@ -131,26 +133,30 @@ fn column(column: &Value) -> Value {
     })
 }
 
-fn render(value: &Value, form: Form) -> Value {
+fn render(value: &Value, form: Rendering) -> Value {
     match (form, value) {
-        (Form::String, Value::Null) => "".into(),
-        (Form::Bool, Value::Null) => false.into(),
-        (Form::Schema, Value::Object(_)) => schema(value),
-        (Form::Schemas, Value::Array(items)) => items.iter().map(schema).collect(),
-        (Form::SchemaMap, Value::Object(fields)) => {
+        (Rendering::String, Value::Null) => "".into(),
+        (Rendering::Bool, Value::Null) => false.into(),
+        (Rendering::Schema, Value::Object(_)) => schema(value),
+        (Rendering::Schemas, Value::Array(items)) => items.iter().map(schema).collect(),
+        (Rendering::SchemaMap, Value::Object(fields)) => {
             let fields = fields.iter().map(|(name, value)| (name.clone(), schema(value)));
             Value::Object(fields.collect::<Map<_, _>>())
         }
-        (Form::Items, Value::Object(_)) => json!({"Schema": schema(value), "JSONSchemas": null}),
-        (Form::Items, Value::Array(items)) => {
+        (Rendering::Items, Value::Object(_)) => {
+            json!({"Schema": schema(value), "JSONSchemas": null})
+        }
+        (Rendering::Items, Value::Array(items)) => {
             json!({"Schema": null, "JSONSchemas": items.iter().map(schema).collect::<Vec<_>>()})
         }
-        (Form::SchemaOrBool, Value::Bool(allows)) => json!({"Allows": allows, "Schema": null}),
-        (Form::SchemaOrBool, Value::Object(_)) => json!({"Allows": true, "Schema": schema(value)}),
-        (Form::ExternalDocs, Value::Object(_)) => {
+        (Rendering::SchemaOrBool, Value::Bool(allows)) => json!({"Allows": allows, "Schema": null}),
+        (Rendering::SchemaOrBool, Value::Object(_)) => {
+            json!({"Allows": true, "Schema": schema(value)})
+        }
+        (Rendering::ExternalDocs, Value::Object(_)) => {
             json!({"Description": value.text("description"), "URL": value.text("url")})
         }
-        (Form::Rules, Value::Array(rules)) => rules.iter().map(rule).collect(),
+        (Rendering::Rules, Value::Array(rules)) => rules.iter().map(rule).collect(),
         _ => value.clone(),
     }
 }

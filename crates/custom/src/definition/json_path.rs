@@ -20,11 +20,11 @@ const VISITS_MAX: usize = 50_000;
 /// A parsed JSONPath. `steps` is `None` after a syntax error; such a path matches nothing.
 #[derive(Debug, Clone, Default)]
 pub(super) struct JsonPath {
-    steps: Option<Vec<Step>>,
+    steps: Option<Vec<PathStep>>,
 }
 
 #[derive(Debug, Clone)]
-enum Step {
+enum PathStep {
     Field(String),
     Wildcard,
     Descendants,
@@ -66,7 +66,7 @@ impl JsonPath {
     /// The field names that the path starts with. The path reads nothing outside that nested field.
     pub(super) fn leading_fields(&self) -> Vec<&str> {
         let names = self.steps.iter().flatten().map_while(|step| match step {
-            Step::Field(name) => Some(name.as_str()),
+            PathStep::Field(name) => Some(name.as_str()),
             _ => None,
         });
         names.collect()
@@ -74,24 +74,31 @@ impl JsonPath {
 
     /// Returns the first value that the path matches in `object`.
     pub(super) fn first<'v>(&'v self, object: &'v Value) -> Option<&'v Value> {
-        Search { visits_left: VISITS_MAX }.all(self.steps.as_ref()?, vec![object])?.first().copied()
+        PathSearch { visits_left: VISITS_MAX }
+            .all(self.steps.as_ref()?, vec![object])?
+            .first()
+            .copied()
     }
 }
 
 /// The state of one evaluation of a path. Its methods return `None` if the path fails, or if the
 /// evaluation has visited too many values.
-struct Search {
+struct PathSearch {
     visits_left: usize,
 }
 
-impl Search {
+impl PathSearch {
     fn visit(&mut self, count: usize) -> Option<()> {
         let left = self.visits_left.checked_sub(count);
         self.visits_left = left.unwrap_or(0);
         left.map(drop)
     }
 
-    fn all<'v>(&mut self, steps: &'v [Step], mut values: Vec<&'v Value>) -> Option<Vec<&'v Value>> {
+    fn all<'v>(
+        &mut self,
+        steps: &'v [PathStep],
+        mut values: Vec<&'v Value>,
+    ) -> Option<Vec<&'v Value>> {
         for step in steps {
             values = self.step(step, &values)?;
             values.truncate(VALUES_MAX);
@@ -99,44 +106,48 @@ impl Search {
         Some(values)
     }
 
-    fn step<'v>(&mut self, step: &'v Step, values: &[&'v Value]) -> Option<Vec<&'v Value>> {
+    fn step<'v>(&mut self, step: &'v PathStep, values: &[&'v Value]) -> Option<Vec<&'v Value>> {
         self.visit(1 + values.len())?;
 
         let mut found = Vec::new();
         match step {
-            Step::Field(name) => found.extend(values.iter().filter_map(|value| value.get(name))),
-            Step::Wildcard => {
+            PathStep::Field(name) => {
+                found.extend(values.iter().filter_map(|value| value.get(name)))
+            }
+            PathStep::Wildcard => {
                 for value in values {
                     found.extend(self.children(value)?);
                 }
             }
-            Step::Descendants => {
+            PathStep::Descendants => {
                 for value in values {
                     self.descendants(value, &mut found, 0)?;
                 }
             }
-            Step::Index(index) => {
+            PathStep::Index(index) => {
                 for value in values.iter().filter(|value| !value.is_null()) {
                     let items = value.as_array()?;
                     found.push(items.get(position(*index, items.len())?)?);
                 }
             }
-            Step::Slice(from, to, by) => return self.slices(values, *from, *to, *by),
-            Step::Path(steps) => return self.all(steps, values.to_vec()),
-            Step::Union(steps) => {
+            PathStep::Slice(from, to, by) => return self.slices(values, *from, *to, *by),
+            PathStep::Path(steps) => return self.all(steps, values.to_vec()),
+            PathStep::Union(steps) => {
                 for step in steps {
                     found.extend(self.step(step, values)?);
                 }
             }
-            Step::Filter(left, right) => {
+            PathStep::Filter(left, right) => {
                 for value in values {
                     for item in value.as_array()? {
-                        found.extend(self.passes(item, left, right.as_ref())?.then_some(item));
+                        found.extend(
+                            self.passes_filter(item, left, right.as_ref())?.then_some(item),
+                        );
                     }
                 }
             }
-            Step::Literal(value) => found.push(value),
-            Step::Unknown => return None,
+            PathStep::Literal(value) => found.push(value),
+            PathStep::Unknown => return None,
         }
         Some(found)
     }
@@ -194,11 +205,11 @@ impl Search {
         children.into_iter().try_for_each(|child| self.descendants(child, found, depth + 1))
     }
 
-    fn passes(
+    fn passes_filter(
         &mut self,
         item: &Value,
-        left: &[Step],
-        right: Option<&(Comparison, Vec<Step>)>,
+        left: &[PathStep],
+        right: Option<&(Comparison, Vec<PathStep>)>,
     ) -> Option<bool> {
         self.visit(1)?;
         let lefts = self.all(left, vec![item]);

@@ -16,13 +16,13 @@ pub(super) fn validate(errors: &mut ErrorList, schema: &Value, path: &Path) {
     if schema.member(preserve) == &Value::Bool(false) {
         errors.push(Error::invalid(&path.child(preserve), false, "must be true or undefined"));
     }
-    map_type(errors, schema, path);
-    list_type(errors, schema, path);
-    keys(errors, schema, path);
-    items(errors, schema, path);
+    check_map_type(errors, schema, path);
+    check_list_type(errors, schema, path);
+    check_keys(errors, schema, path);
+    check_items(errors, schema, path);
 }
 
-fn must_be(errors: &mut ErrorList, schema: &Value, path: &Path, kind: &str, detail: String) {
+fn require_type(errors: &mut ErrorList, schema: &Value, path: &Path, kind: &str, detail: String) {
     let found = schema.text("type");
     if found.is_empty() {
         errors.push(Error::required(&path.child("type"), detail));
@@ -31,11 +31,12 @@ fn must_be(errors: &mut ErrorList, schema: &Value, path: &Path, kind: &str, deta
     }
 }
 
-fn map_type(errors: &mut ErrorList, schema: &Value, path: &Path) {
+fn check_map_type(errors: &mut ErrorList, schema: &Value, path: &Path) {
     if !schema.has(MAP_TYPE) {
         return;
     }
-    must_be(errors, schema, path, "object", format!("must be object if {MAP_TYPE} is specified"));
+    let detail = format!("must be object if {MAP_TYPE} is specified");
+    require_type(errors, schema, path, "object", detail);
     let map_type = schema.text(MAP_TYPE);
     let known = ["atomic", "granular"];
     if !known.contains(&map_type) {
@@ -43,7 +44,7 @@ fn map_type(errors: &mut ErrorList, schema: &Value, path: &Path) {
     }
 }
 
-fn list_type(errors: &mut ErrorList, schema: &Value, path: &Path) {
+fn check_list_type(errors: &mut ErrorList, schema: &Value, path: &Path) {
     if !schema.has(LIST_TYPE) {
         return;
     }
@@ -53,7 +54,7 @@ fn list_type(errors: &mut ErrorList, schema: &Value, path: &Path) {
     let items = schema.member("items");
     if schema.text("type") != "array" {
         let detail = format!("must be array if {LIST_TYPE} is specified");
-        must_be(errors, schema, path, "array", detail);
+        require_type(errors, schema, path, "array", detail);
     } else if list_type == "set" && items.is_object() {
         let detail = "must be atomic as item of a list with x-kubernetes-list-type=set";
         let invalid = match items.text("type") {
@@ -72,7 +73,7 @@ fn list_type(errors: &mut ErrorList, schema: &Value, path: &Path) {
     }
 }
 
-fn keys(errors: &mut ErrorList, schema: &Value, path: &Path) {
+fn check_keys(errors: &mut ErrorList, schema: &Value, path: &Path) {
     let keys = schema.texts(KEYS);
     if !keys.is_empty() && schema.text(LIST_TYPE) != "map" {
         let detail = format!("must be map if {KEYS} is non-empty");
@@ -128,7 +129,7 @@ fn keys(errors: &mut ErrorList, schema: &Value, path: &Path) {
 
 /// Checks that the items of a set or map list are not nullable, and that each map key is required
 /// or defaulted and not nullable. Matches Kubernetes' `validateMapListKeysMapSet`.
-fn items(errors: &mut ErrorList, schema: &Value, path: &Path) {
+fn check_items(errors: &mut ErrorList, schema: &Value, path: &Path) {
     let items = schema.member("items");
     let list_type = schema.text(LIST_TYPE);
     let path = path.child("items");

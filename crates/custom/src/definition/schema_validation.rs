@@ -8,8 +8,8 @@ use serde_json::Value;
 use validation::field::{Error, ErrorList, Path, Shown};
 
 use super::{field_path, internal_schema, list_types};
-use crate::rules::{self, Checked, StoredExpressions};
-use crate::schema::{Kind, META, Node};
+use crate::rules::{self, CheckedRule, StoredExpressions};
+use crate::schema::{META, Node, SchemaType};
 
 /// The limits on the estimated cost of one CEL rule, and of all rules of a schema.
 const RULE_COST_MAX: u64 = 10_000_000;
@@ -28,8 +28,8 @@ pub(super) fn validate(
     is_stored: bool,
     expressions: &StoredExpressions<'_>,
 ) -> ErrorList {
-    let mut walker = Walker { is_stored, expressions, total: 0, expensive: Vec::new() };
-    let scope = Scope {
+    let mut walker = SchemaWalker { is_stored, expressions, total: 0, expensive: Vec::new() };
+    let scope = SubschemaContext {
         is_root: true,
         no_defaults: None,
         in_meta: false,
@@ -46,7 +46,7 @@ pub(super) fn validate(
 
 /// The context that a subschema inherits from its parents.
 #[derive(Clone)]
-struct Scope<'n> {
+struct SubschemaContext<'n> {
     is_root: bool,
     /// If defaults are forbidden here, the reason for the error message.
     no_defaults: Option<String>,
@@ -60,7 +60,7 @@ struct Scope<'n> {
     cardinality: Option<u64>,
 }
 
-impl<'n> Scope<'n> {
+impl<'n> SubschemaContext<'n> {
     /// The scope of a subschema whose rules are not compiled, such as one inside `allOf`.
     fn nested(&self) -> Self {
         Self { is_root: false, node: None, ..self.clone() }
@@ -84,19 +84,21 @@ impl<'n> Scope<'n> {
 fn elements_max(node: &Node) -> Option<u64> {
     let bound = |bound: Option<i64>| bound.map(|bound| u64::try_from(bound).unwrap_or(0));
     match node.kind {
-        Some(Kind::Object) if node.additional.is_some() => bound(node.constraints.max_properties),
-        Some(Kind::Array) => bound(node.constraints.max_items),
+        Some(SchemaType::Object) if node.additional.is_some() => {
+            bound(node.constraints.max_properties)
+        }
+        Some(SchemaType::Array) => bound(node.constraints.max_items),
         _ => Some(1),
     }
 }
 
 #[derive(Default)]
-struct Errors {
+struct SchemaErrors {
     schema: ErrorList,
     rules: ErrorList,
 }
 
-impl Errors {
+impl SchemaErrors {
     fn merge(&mut self, other: Self) {
         self.schema.extend(other.schema);
         self.rules.extend(other.rules);
@@ -104,7 +106,7 @@ impl Errors {
 }
 
 /// Walks a schema and sums the estimated cost of its CEL rules.
-struct Walker<'s> {
+struct SchemaWalker<'s> {
     /// Whether an update leaves the schema unchanged. As in kube-apiserver, the cost limit per rule
     /// then does not apply, but the limit on the total does.
     is_stored: bool,
@@ -113,14 +115,14 @@ struct Walker<'s> {
     expensive: Vec<(u64, Path)>,
 }
 
-impl Walker<'_> {
-    fn walk(&mut self, schema: &Value, path: &Path, scope: &Scope<'_>) -> Errors {
-        let mut found = Errors::default();
+impl SchemaWalker<'_> {
+    fn walk(&mut self, schema: &Value, path: &Path, scope: &SubschemaContext<'_>) -> SchemaErrors {
+        let mut found = SchemaErrors::default();
         if !schema.is_object() {
             return found;
         }
 
-        unsupported(&mut found.schema, schema, path, scope);
+        reject_unsupported_keywords(&mut found.schema, schema, path, scope);
         if schema.flag("uniqueItems") {
             let detail = "uniqueItems cannot be set to true since the runtime complexity becomes \
                           quadratic";
@@ -159,10 +161,10 @@ impl Walker<'_> {
 
     fn walk_properties(
         &mut self,
-        found: &mut Errors,
+        found: &mut SchemaErrors,
         schema: &Value,
         path: &Path,
-        scope: &Scope<'_>,
+        scope: &SubschemaContext<'_>,
     ) {
         let properties = schema.sorted("properties");
         let additional = schema.member("additionalProperties");
@@ -199,7 +201,13 @@ impl Walker<'_> {
         }
     }
 
-    fn rules(&mut self, found: &mut Errors, schema: &Value, path: &Path, scope: &Scope<'_>) {
+    fn rules(
+        &mut self,
+        found: &mut SchemaErrors,
+        schema: &Value,
+        path: &Path,
+        scope: &SubschemaContext<'_>,
+    ) {
         let rules = schema.items("x-kubernetes-validations");
         let path = path.child("x-kubernetes-validations");
         for (index, rule) in rules.iter().enumerate() {
@@ -224,9 +232,9 @@ impl Walker<'_> {
         &mut self,
         errors: &mut ErrorList,
         rule: &Value,
-        checked: &Checked,
+        checked: &CheckedRule,
         path: &Path,
-        scope: &Scope<'_>,
+        scope: &SubschemaContext<'_>,
     ) {
         let bad_value = || Shown::json(&internal_schema::rule(rule));
         let rule_path = path.child("rule");
@@ -303,7 +311,12 @@ fn over_budget(name: &str, cost: u64, max: u64) -> String {
     )
 }
 
-fn unsupported(errors: &mut ErrorList, schema: &Value, path: &Path, scope: &Scope<'_>) {
+fn reject_unsupported_keywords(
+    errors: &mut ErrorList,
+    schema: &Value,
+    path: &Path,
+    scope: &SubschemaContext<'_>,
+) {
     let kind = schema.text("type");
     if !kind.is_empty() && !TYPES.contains(&kind) {
         errors.push(Error::not_supported(&path.child("type"), kind, &TYPES));

@@ -8,7 +8,7 @@ use validation::field::{Error, ErrorList, Path};
 
 /// The position of a schema in its parent.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Level {
+enum SchemaPosition {
     Root,
     Item,
     Field,
@@ -17,8 +17,8 @@ enum Level {
 /// Returns the violations sorted by message, like Kubernetes' `ValidateStructural`.
 pub(super) fn validate(schema: &Value, path: &Path) -> ErrorList {
     let mut errors = ErrorList::default();
-    walk(&mut errors, schema, Level::Root, path);
-    completeness(&mut errors, schema, Some(schema), path, path);
+    walk(&mut errors, schema, SchemaPosition::Root, path);
+    check_completeness(&mut errors, schema, Some(schema), path, path);
     let mut errors: Vec<Error> = errors.into_iter().collect();
     errors.sort_by_cached_key(ToString::to_string);
     errors.into_iter().collect()
@@ -50,7 +50,7 @@ pub(super) fn unconvertible(schema: &Value) -> Option<String> {
     })
 }
 
-fn walk(errors: &mut ErrorList, schema: &Value, level: Level, path: &Path) {
+fn walk(errors: &mut ErrorList, schema: &Value, level: SchemaPosition, path: &Path) {
     if !schema.is_object() {
         return;
     }
@@ -59,22 +59,22 @@ fn walk(errors: &mut ErrorList, schema: &Value, level: Level, path: &Path) {
         errors.push(Error::required(&path.child("items"), "must be specified"));
     }
 
-    walk(errors, schema.member("items"), Level::Item, &path.child("items"));
+    walk(errors, schema.member("items"), SchemaPosition::Item, &path.child("items"));
     for (name, property) in schema.sorted("properties") {
-        walk(errors, property, Level::Field, &path.child("properties").key(name));
+        walk(errors, property, SchemaPosition::Field, &path.child("properties").key(name));
     }
     if schema.has("additionalProperties") {
         let path = path.child("additionalProperties");
-        if level == Level::Root {
+        if level == SchemaPosition::Root {
             errors.push(Error::forbidden(&path, "must not be used at the root"));
         }
-        walk(errors, schema.member("additionalProperties"), Level::Field, &path);
+        walk(errors, schema.member("additionalProperties"), SchemaPosition::Field, &path);
     }
 
-    extensions(errors, schema, path);
-    values(errors, schema, path);
-    types(errors, schema, level, path);
-    metadata(errors, schema, level, path);
+    check_extensions(errors, schema, path);
+    check_values(errors, schema, path);
+    check_types(errors, schema, level, path);
+    check_metadata(errors, schema, level, path);
 
     if schema.flag("x-kubernetes-embedded-resource")
         && !schema.flag("x-kubernetes-preserve-unknown-fields")
@@ -86,7 +86,7 @@ fn walk(errors: &mut ErrorList, schema: &Value, level: Level, path: &Path) {
     }
 }
 
-fn extensions(errors: &mut ErrorList, schema: &Value, path: &Path) {
+fn check_extensions(errors: &mut ErrorList, schema: &Value, path: &Path) {
     if !schema.flag("x-kubernetes-int-or-string") {
         return;
     }
@@ -98,7 +98,7 @@ fn extensions(errors: &mut ErrorList, schema: &Value, path: &Path) {
     }
 }
 
-fn types(errors: &mut ErrorList, schema: &Value, level: Level, path: &Path) {
+fn check_types(errors: &mut ErrorList, schema: &Value, level: SchemaPosition, path: &Path) {
     let kind = schema.text("type");
     let type_path = path.child("type");
     let open = ["x-kubernetes-int-or-string", "x-kubernetes-preserve-unknown-fields"];
@@ -112,9 +112,9 @@ fn types(errors: &mut ErrorList, schema: &Value, level: Level, path: &Path) {
         });
     } else if kind.is_empty() && !open.iter().any(|mark| schema.flag(mark)) {
         let detail = match level {
-            Level::Root => "must not be empty at the root",
-            Level::Item => "must not be empty for specified array items",
-            Level::Field => "must not be empty for specified object fields",
+            SchemaPosition::Root => "must not be empty at the root",
+            SchemaPosition::Item => "must not be empty for specified array items",
+            SchemaPosition::Field => "must not be empty for specified object fields",
         };
         errors.push(Error::required(&type_path, detail));
     }
@@ -123,15 +123,16 @@ fn types(errors: &mut ErrorList, schema: &Value, level: Level, path: &Path) {
         let detail = "must not be used if x-kubernetes-embedded-resource is set";
         errors.push(Error::forbidden(&path.child("additionalProperties"), detail));
     }
-    if level == Level::Root && !kind.is_empty() && kind != "object" {
+    if level == SchemaPosition::Root && !kind.is_empty() && kind != "object" {
         errors.push(Error::invalid(&type_path, kind, "must be object at the root"));
     }
 }
 
 /// Checks the schemas of a resource's `kind`, `apiVersion` and `metadata`. At the root, `metadata`
 /// may constrain only `name` and `generateName`.
-fn metadata(errors: &mut ErrorList, schema: &Value, level: Level, path: &Path) {
-    let has_metadata = level == Level::Root || schema.flag("x-kubernetes-embedded-resource");
+fn check_metadata(errors: &mut ErrorList, schema: &Value, level: SchemaPosition, path: &Path) {
+    let has_metadata =
+        level == SchemaPosition::Root || schema.flag("x-kubernetes-embedded-resource");
     let properties = path.child("properties");
     for name in ["kind", "apiVersion"] {
         let property = schema.member("properties").member(name);
@@ -149,7 +150,7 @@ fn metadata(errors: &mut ErrorList, schema: &Value, level: Level, path: &Path) {
     if has_metadata && metadata.text("type") != "object" {
         errors.push(Error::invalid(&path.child("type"), metadata.text("type"), "must be object"));
     }
-    if level == Level::Root && !only_names(metadata) {
+    if level == SchemaPosition::Root && !constrains_only_names(metadata) {
         let detail = "must not specify anything other than name and generateName, but metadata is \
                       implicitly specified";
         errors.push(Error::forbidden(&path, detail));
@@ -170,7 +171,7 @@ fn is_int_or_string(schema: &Value) -> bool {
     matches!(schema.items("anyOf"), [first, second] if is_only(first, "integer") && is_only(second, "string"))
 }
 
-fn only_names(metadata: &Value) -> bool {
+fn constrains_only_names(metadata: &Value) -> bool {
     let names = ["name", "generateName"];
     let properties = metadata.sorted("properties");
     properties.iter().all(|(name, _)| names.contains(&name.as_str()))
@@ -180,12 +181,12 @@ fn only_names(metadata: &Value) -> bool {
 /// Checks a schema's `pattern` and its junctors (`allOf`, `anyOf`, `oneOf` and `not`). Junctors
 /// must not set `type`, except in the int-or-string form
 /// `anyOf: [{type: integer}, {type: string}]`.
-fn values(errors: &mut ErrorList, schema: &Value, path: &Path) {
+fn check_values(errors: &mut ErrorList, schema: &Value, path: &Path) {
     let skips_first = schema.items("allOf").first().is_some_and(is_int_or_string);
-    value_validation(errors, schema, path, is_int_or_string(schema), skips_first);
+    check_value_validation(errors, schema, path, is_int_or_string(schema), skips_first);
 }
 
-fn value_validation(
+fn check_value_validation(
     errors: &mut ErrorList,
     schema: &Value,
     path: &Path,
@@ -194,16 +195,16 @@ fn value_validation(
 ) {
     if !skips_any {
         for (index, each) in schema.items("anyOf").iter().enumerate() {
-            nested(errors, each, &path.child("anyOf").index(index), false);
+            check_nested(errors, each, &path.child("anyOf").index(index), false);
         }
     }
     for (index, each) in schema.items("allOf").iter().enumerate() {
-        nested(errors, each, &path.child("allOf").index(index), skips_first && index == 0);
+        check_nested(errors, each, &path.child("allOf").index(index), skips_first && index == 0);
     }
     for (index, each) in schema.items("oneOf").iter().enumerate() {
-        nested(errors, each, &path.child("oneOf").index(index), false);
+        check_nested(errors, each, &path.child("oneOf").index(index), false);
     }
-    nested(errors, schema.member("not"), &path.child("not"), false);
+    check_nested(errors, schema.member("not"), &path.child("not"), false);
 
     let pattern = schema.text("pattern");
     if !pattern.is_empty()
@@ -230,15 +231,15 @@ const FORBIDDEN: [(&str, &str); 12] = [
     ("x-kubernetes-map-type", "must be undefined to be structural"),
 ];
 
-fn nested(errors: &mut ErrorList, schema: &Value, path: &Path, skips_any: bool) {
+fn check_nested(errors: &mut ErrorList, schema: &Value, path: &Path, skips_any: bool) {
     if !schema.is_object() {
         return;
     }
 
-    value_validation(errors, schema, path, skips_any, false);
-    nested(errors, schema.member("items"), &path.child("items"), false);
+    check_value_validation(errors, schema, path, skips_any, false);
+    check_nested(errors, schema.member("items"), &path.child("items"), false);
     for (name, property) in schema.sorted("properties") {
-        nested(errors, property, &path.child("properties").key(name), false);
+        check_nested(errors, property, &path.child("properties").key(name), false);
     }
 
     for (name, detail) in FORBIDDEN {
@@ -264,7 +265,7 @@ fn nested(errors: &mut ErrorList, schema: &Value, path: &Path, skips_any: bool) 
 }
 
 /// Checks that `schema` declares every field or item that a junctor of `constraint` mentions.
-fn completeness(
+fn check_completeness(
     errors: &mut ErrorList,
     constraint: &Value,
     schema: Option<&Value>,
@@ -272,7 +273,7 @@ fn completeness(
     constraint_path: &Path,
 ) {
     let each = |errors: &mut ErrorList, constraint: &Value, constraint_path: Path| {
-        nested_completeness(errors, constraint, schema, path, &constraint_path);
+        check_nested_completeness(errors, constraint, schema, path, &constraint_path);
     };
     each(errors, constraint.member("not"), constraint_path.child("not"));
     for junctor in ["allOf", "anyOf", "oneOf"] {
@@ -282,7 +283,7 @@ fn completeness(
     }
 }
 
-fn nested_completeness(
+fn check_nested_completeness(
     errors: &mut ErrorList,
     constraint: &Value,
     schema: Option<&Value>,
@@ -298,17 +299,23 @@ fn nested_completeness(
         return;
     };
 
-    completeness(errors, constraint, Some(schema), path, constraint_path);
+    check_completeness(errors, constraint, Some(schema), path, constraint_path);
     let items = Some(schema.member("items")).filter(|items| items.is_object());
     let items_path = path.child("items");
     let constraint_items = constraint_path.child("items");
-    nested_completeness(errors, constraint.member("items"), items, &items_path, &constraint_items);
+    check_nested_completeness(
+        errors,
+        constraint.member("items"),
+        items,
+        &items_path,
+        &constraint_items,
+    );
 
     for (name, constraint) in constraint.sorted("properties") {
         let property = Some(schema.member("properties").member(name));
         let property = property.filter(|property| property.is_object());
         let path = path.child("properties").key(name);
         let constraint_path = constraint_path.child("properties").key(name);
-        nested_completeness(errors, constraint, property, &path, &constraint_path);
+        check_nested_completeness(errors, constraint, property, &path, &constraint_path);
     }
 }

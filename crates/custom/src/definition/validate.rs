@@ -46,14 +46,14 @@ const ALLOWED_AT_ROOT: [(&str, &str); 22] = [
 ];
 
 /// The inputs of schema validation other than the schema itself.
-struct Context<'d> {
+struct SchemaContext<'d> {
     release: Release,
     /// The schemas before an update, by the name of their version.
     stored: BTreeMap<&'d str, &'d Value>,
     expressions: StoredExpressions<'d>,
 }
 
-impl<'d> Context<'d> {
+impl<'d> SchemaContext<'d> {
     /// `before` is the `spec` before an update, and null for a new CRD.
     fn new(before: &'d Value, release: Release) -> Self {
         let versions = before.items("versions").iter();
@@ -74,7 +74,7 @@ impl<'d> Context<'d> {
 pub fn validate_create_in(errors: &mut ErrorList, definition: &Value, release: Release) {
     let spec = definition.member("spec");
     metadata::validate_name(definition, errors);
-    validate_spec(errors, spec, &Path::new("spec"), &Context::new(&Value::Null, release));
+    validate_spec(errors, spec, &Path::new("spec"), &SchemaContext::new(&Value::Null, release));
     validate_status(errors, definition);
     approval::validate(errors, definition);
     validate_preserve(errors, spec);
@@ -91,7 +91,7 @@ pub fn validate_update_in(
     let spec = definition.member("spec");
     let before = old.member("spec");
     let path = Path::new("spec");
-    validate_spec(errors, spec, &path, &Context::new(before, release));
+    validate_spec(errors, spec, &path, &SchemaContext::new(before, release));
 
     let conditions = old.member("status").items("conditions");
     let established = conditions
@@ -135,11 +135,11 @@ fn validate_preserve(errors: &mut ErrorList, spec: &Value) {
 
 /// The per-version fields that are equal in all versions. kube-apiserver moves these up to `spec`,
 /// so their errors have paths such as `spec.validation`, not `spec.versions[0].schema`.
-struct Shared<'d> {
+struct SharedFields<'d> {
     equal: Vec<(&'static str, &'d Value)>,
 }
 
-impl<'d> Shared<'d> {
+impl<'d> SharedFields<'d> {
     fn of(versions: &'d [Value]) -> Self {
         let equal = |name| {
             let first = versions.first()?.member(name);
@@ -158,7 +158,7 @@ impl<'d> Shared<'d> {
     }
 }
 
-fn validate_spec(errors: &mut ErrorList, spec: &Value, path: &Path, context: &Context<'_>) {
+fn validate_spec(errors: &mut ErrorList, spec: &Value, path: &Path, context: &SchemaContext<'_>) {
     validate_group(errors, spec.text("group"), &path.child("group"));
 
     let scope = spec.text("scope");
@@ -215,7 +215,12 @@ fn openapi_schema(version: &Value) -> &Value {
     version.member("schema").member("openAPIV3Schema")
 }
 
-fn validate_versions(errors: &mut ErrorList, spec: &Value, path: &Path, context: &Context<'_>) {
+fn validate_versions(
+    errors: &mut ErrorList,
+    spec: &Value,
+    path: &Path,
+    context: &SchemaContext<'_>,
+) {
     let versions = spec.items("versions");
     for (index, version) in versions.iter().enumerate() {
         if openapi_schema(version).is_null() {
@@ -224,7 +229,7 @@ fn validate_versions(errors: &mut ErrorList, spec: &Value, path: &Path, context:
         }
     }
 
-    let shared = Shared::of(versions);
+    let shared = SharedFields::of(versions);
     let status = shared.get("subresources");
     let mut unique = true;
     let mut seen = BTreeSet::new();
@@ -260,14 +265,19 @@ fn validate_versions(errors: &mut ErrorList, spec: &Value, path: &Path, context:
 
 /// Validates a version's subresources, printer columns and selectable fields, if they differ
 /// between versions.
-fn validate_unshared(errors: &mut ErrorList, version: &Value, shared: &Shared<'_>, path: &Path) {
+fn validate_unshared(
+    errors: &mut ErrorList,
+    version: &Value,
+    shared: &SharedFields<'_>,
+    path: &Path,
+) {
     if shared.get("subresources").is_none() {
         let path = path.child("subresources");
-        columns::subresources(errors, version.member("subresources"), &path);
+        columns::validate_subresources(errors, version.member("subresources"), &path);
     }
     if shared.get("additionalPrinterColumns").is_none() {
         let path = path.child("additionalPrinterColumns");
-        columns::columns(errors, version.items("additionalPrinterColumns"), &path);
+        columns::validate_columns(errors, version.items("additionalPrinterColumns"), &path);
     }
     let fields = version.items("selectableFields");
     if shared.get("selectableFields").is_none() && !fields.is_empty() {
@@ -277,14 +287,19 @@ fn validate_unshared(errors: &mut ErrorList, version: &Value, shared: &Shared<'_
             let detail = "may only be set when `version.schema.openAPIV3Schema` is not included";
             errors.push(Error::invalid(&path, "", detail));
         } else {
-            columns::selectable(errors, fields, openapi_schema(version), &path);
+            columns::validate_selectable_fields(errors, fields, openapi_schema(version), &path);
         }
     }
 }
 
 /// Validates the fields that are equal in all versions, under their paths in `spec`.
-fn validate_shared(errors: &mut ErrorList, versions: &[Value], path: &Path, context: &Context<'_>) {
-    let shared = Shared::of(versions);
+fn validate_shared(
+    errors: &mut ErrorList,
+    versions: &[Value],
+    path: &Path,
+    context: &SchemaContext<'_>,
+) {
+    let shared = SharedFields::of(versions);
     if let Some(first) = versions.first().filter(|_| shared.get("schema").is_some()) {
         let has_status =
             versions.iter().any(|version| version.member("subresources").has("status"));
@@ -292,10 +307,10 @@ fn validate_shared(errors: &mut ErrorList, versions: &[Value], path: &Path, cont
     }
 
     if let Some(subresources) = shared.get("subresources") {
-        columns::subresources(errors, subresources, &path.child("subresources"));
+        columns::validate_subresources(errors, subresources, &path.child("subresources"));
     }
     if let Some(Value::Array(columns)) = shared.get("additionalPrinterColumns") {
-        columns::columns(errors, columns, &path.child("additionalPrinterColumns"));
+        columns::validate_columns(errors, columns, &path.child("additionalPrinterColumns"));
     }
 
     if let (Some(Value::Array(fields)), Some(first)) =
@@ -303,7 +318,7 @@ fn validate_shared(errors: &mut ErrorList, versions: &[Value], path: &Path, cont
     {
         let path = path.child("selectableFields");
         if shared.get("schema").is_some_and(|schema| !schema.is_null()) {
-            columns::selectable(errors, fields, openapi_schema(first), &path);
+            columns::validate_selectable_fields(errors, fields, openapi_schema(first), &path);
         } else if !fields.is_empty() {
             errors.push(Error::invalid(
                 &path,
@@ -348,7 +363,7 @@ fn validate_schema(
     version: &Value,
     has_status: bool,
     path: &Path,
-    context: &Context<'_>,
+    context: &SchemaContext<'_>,
 ) {
     let schema = openapi_schema(version);
     let is_stored = context.stores_schema_of(version);

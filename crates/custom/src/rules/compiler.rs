@@ -9,12 +9,12 @@ use crate::schema::{Node, RuleSpec};
 
 /// One of the two expressions of a rule.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Part {
+pub(super) enum RulePart {
     Rule,
     Message,
 }
 
-impl Part {
+impl RulePart {
     pub(super) fn of(self, spec: &RuleSpec) -> &str {
         match self {
             Self::Rule => &spec.rule,
@@ -52,13 +52,13 @@ impl<'n> Compiler<'n> {
         Some(Self { node, is_resource, value_type, bytes_min, unnamed_type: OnceCell::new() })
     }
 
-    pub(super) fn compile(&self, spec: &RuleSpec, part: Part) -> Result<Program, String> {
+    pub(super) fn compile(&self, spec: &RuleSpec, part: RulePart) -> Result<Program, String> {
         self.compile_with(&self.value_type, spec, part)
     }
 
     /// Like [`Self::compile`], but objects with the same field names count as the same type.
     /// Releases up to 0.1.9 of this server stored expressions that compile only in this way.
-    pub(super) fn compile_loosely(&self, spec: &RuleSpec, part: Part) -> Option<Program> {
+    pub(super) fn compile_loosely(&self, spec: &RuleSpec, part: RulePart) -> Option<Program> {
         let unnamed = self.unnamed_type.get_or_init(|| types::unnamed(self.node, self.is_resource));
         self.compile_with(unnamed.as_ref()?, spec, part).ok()
     }
@@ -67,7 +67,7 @@ impl<'n> Compiler<'n> {
         &self,
         value_type: &Type,
         spec: &RuleSpec,
-        part: Part,
+        part: RulePart,
     ) -> Result<Program, String> {
         let variables = variables(value_type, spec.optional_old_self);
         let program =
@@ -75,9 +75,9 @@ impl<'n> Compiler<'n> {
                 .map_err(|error| part.problem(&error))?;
 
         match (part, &program.result_type) {
-            (Part::Rule, Type::Bool) | (Part::Message, Type::Text(_)) => Ok(program),
-            (Part::Rule, _) => Err("cel expression must evaluate to a bool".to_owned()),
-            (Part::Message, _) => Err("messageExpression must evaluate to a string".to_owned()),
+            (RulePart::Rule, Type::Bool) | (RulePart::Message, Type::Text(_)) => Ok(program),
+            (RulePart::Rule, _) => Err("cel expression must evaluate to a bool".to_owned()),
+            (RulePart::Message, _) => Err("messageExpression must evaluate to a string".to_owned()),
         }
     }
 }

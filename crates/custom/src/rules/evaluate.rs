@@ -11,7 +11,7 @@ use validation::field::{Error, ErrorList, Path, Shown};
 
 use super::timing::{self, RuleWork};
 use super::{OLD_SELF, Rule, RuleNode, Rules};
-use crate::schema::{Findings, Node, Old, bad_value, is_unchanged, sorted};
+use crate::schema::{Findings, Node, OldValue, bad_value, is_unchanged, sorted};
 
 /// The runtime cost limits for one evaluation, and for all evaluations on one object.
 const RULE_COST_MAX: u64 = 1_000_000;
@@ -23,42 +23,43 @@ impl Rules {
     /// Runs the rules on an object. With `old`, transition rules run too, and failures on unchanged
     /// values are tolerated (ratcheting).
     pub(crate) fn validate(&self, node: &Node, object: &Json, old: Option<&Json>) -> Findings {
-        let run = self.run(node, object, old.map_or(Old::Unknown, Old::Known), &Path::nil());
+        let run =
+            self.run(node, object, old.map_or(OldValue::Unknown, OldValue::Known), &Path::nil());
         Findings { errors: run.errors, tolerated: run.ratcheted }
     }
 
     /// Runs a subschema's rules on its default: as in a create, then as in a no-op update.
     pub(crate) fn validate_default(&self, node: &Node, default: &Json, path: &Path) -> ErrorList {
-        let errors = self.run(node, default, Old::Unknown, path).errors;
+        let errors = self.run(node, default, OldValue::Unknown, path).errors;
         if errors.is_empty() {
-            self.run(node, default, Old::Known(default), path).errors
+            self.run(node, default, OldValue::Known(default), path).errors
         } else {
             errors
         }
     }
 
-    fn run(&self, node: &Node, object: &Json, old: Old<'_>, path: &Path) -> Evaluation {
+    fn run(&self, node: &Node, object: &Json, old: OldValue<'_>, path: &Path) -> Evaluation {
         let _timer = timing::start(RuleWork::Evaluation);
         let mut run = Evaluation {
             errors: ErrorList::default(),
             ratcheted: ErrorList::default(),
             budget: Some(OBJECT_COST_MAX),
         };
-        run.walk(&self.root, node, object, Before { old, unchanged: &|| false }, path);
+        run.walk(&self.root, node, object, BeforeUpdate { old, unchanged: &|| false }, path);
         run
     }
 }
 
 /// The state of a value before an update.
 #[derive(Clone, Copy)]
-struct Before<'v> {
-    old: Old<'v>,
+struct BeforeUpdate<'v> {
+    old: OldValue<'v>,
     /// Whether the nearest ancestor that has a correlated old value is unchanged. It is a function
     /// so that the values are compared only after a rule has failed.
     unchanged: &'v dyn Fn() -> bool,
 }
 
-impl Before<'_> {
+impl BeforeUpdate<'_> {
     /// Whether the value is unchanged, so that its errors are ratcheted. A value without a
     /// correlated old value inherits the result from its ancestor.
     fn is_unchanged(self, node: &Node, value: &Json) -> bool {
@@ -68,7 +69,7 @@ impl Before<'_> {
 
 /// How `self` and `oldSelf` are bound for all rules of one schema node.
 #[derive(Clone, Copy)]
-struct Declared<'r> {
+struct SelfBindings<'r> {
     /// The type of `self`.
     value_type: &'r Type,
     /// Whether any of the rules reads `oldSelf`. Otherwise it is unbound in every
@@ -90,7 +91,7 @@ impl Evaluation {
         rules: &RuleNode,
         node: &Node,
         value: &Json,
-        before: Before<'_>,
+        before: BeforeUpdate<'_>,
         path: &Path,
     ) {
         if value.is_null() || self.budget.is_none() {
@@ -99,7 +100,7 @@ impl Evaluation {
 
         if let Some(value_type) = &rules.value_type {
             let binds_old_self = rules.rules.iter().any(|rule| rule.program.uses(OLD_SELF));
-            let declared = Declared { value_type, binds_old_self };
+            let declared = SelfBindings { value_type, binds_old_self };
             for rule in &rules.rules {
                 self.rule(rule, declared, node, value, before, path);
                 if self.budget.is_none() {
@@ -120,12 +121,12 @@ impl Evaluation {
                 };
                 let old_items = before.old.items(&node.list);
                 for (index, item) in items.iter().enumerate() {
-                    let before = Before { old: old_items.of(item), unchanged };
+                    let before = BeforeUpdate { old: old_items.of(item), unchanged };
                     self.walk(rules, schema, item, before, &path.index(index));
                 }
             }
             Json::Object(fields) => {
-                let of = |name: &str| Before { old: before.old.field(name), unchanged };
+                let of = |name: &str| BeforeUpdate { old: before.old.field(name), unchanged };
                 if let (Some(rules), Some(schema)) = (&rules.additional, node.additional_schema()) {
                     for (name, child) in fields {
                         self.walk(rules, schema, child, of(name), &path.key(name));
@@ -147,10 +148,10 @@ impl Evaluation {
     fn rule(
         &mut self,
         rule: &Rule,
-        declared: Declared<'_>,
+        declared: SelfBindings<'_>,
         node: &Node,
         value: &Json,
-        before: Before<'_>,
+        before: BeforeUpdate<'_>,
         path: &Path,
     ) {
         let uses_old_self = rule.program.uses(OLD_SELF);

@@ -14,7 +14,7 @@ use expressions::cel::{Program, Type, check_release};
 use expressions::internal::with_url_alphabet;
 use features::Change;
 
-use self::compiler::{Compiler, Part};
+use self::compiler::{Compiler, RulePart};
 pub(crate) use self::stored::StoredExpressions;
 use self::timing::RuleWork;
 use crate::schema::{Node, RuleSpec, SchemaError};
@@ -45,7 +45,7 @@ struct Rule {
 
 /// The result of compiling one rule during CRD validation.
 #[derive(Debug, Default)]
-pub(crate) struct Checked {
+pub(crate) struct CheckedRule {
     /// The estimated maximum cost of one evaluation.
     pub(crate) cost: u64,
     /// The maximum number of evaluations per object, derived from the request size limit. Used when
@@ -65,7 +65,7 @@ pub(crate) fn check(
     node: &Node,
     is_resource: bool,
     stored: &StoredExpressions<'_>,
-) -> Result<Vec<Checked>, String> {
+) -> Result<Vec<CheckedRule>, String> {
     let Some(compiler) = Compiler::new(node, is_resource) else {
         return Err("internal error: failed to construct type information for \
                     x-kubernetes-validations rules: unable to convert structural schema to CEL \
@@ -75,7 +75,7 @@ pub(crate) fn check(
     let _timer = timing::start(RuleWork::Compilation);
     let cardinality_max = types::REQUEST_BYTES_MAX / (compiler.bytes_min + 1);
 
-    let compile = |spec: &RuleSpec, part: Part| {
+    let compile = |spec: &RuleSpec, part: RulePart| {
         let text = part.of(spec);
         if !stored.contains(part, text) {
             check_release(text, node.release).map_err(|error| part.problem(&error))?;
@@ -86,17 +86,17 @@ pub(crate) fn check(
             program.filter(|_| stored.mixes_objects(part, text)).ok_or(problem)
         })
     };
-    let checked = |spec: &RuleSpec| match compile(spec, Part::Rule) {
-        Ok(program) => Checked {
+    let checked = |spec: &RuleSpec| match compile(spec, RulePart::Rule) {
+        Ok(program) => CheckedRule {
             cost: program.cost_max,
             cardinality_max,
             uses_old_self: program.uses(OLD_SELF),
             problem: None,
-            message: Part::Message
+            message: RulePart::Message
                 .is_in(spec)
-                .then(|| compile(spec, Part::Message).map(|program| program.cost_max)),
+                .then(|| compile(spec, RulePart::Message).map(|program| program.cost_max)),
         },
-        Err(problem) => Checked { problem: Some(problem), ..Checked::default() },
+        Err(problem) => CheckedRule { problem: Some(problem), ..CheckedRule::default() },
     };
     Ok(node.rules.iter().map(checked).collect())
 }
@@ -132,7 +132,7 @@ impl RuleNode {
         }
 
         let timer = compiler.as_ref().and_then(|_| timing::start(RuleWork::Compilation));
-        let rules = node.rules.iter().filter(|spec| Part::Rule.is_in(spec));
+        let rules = node.rules.iter().filter(|spec| RulePart::Rule.is_in(spec));
         let rules = rules.filter_map(|spec| Some(Rule::compile(spec, compiler.as_ref()?)));
         let rules = rules.collect::<Result<_, _>>()?;
         drop(timer);
@@ -158,9 +158,12 @@ impl Rule {
         };
         let failed = |reason| SchemaError::Rule { rule: spec.rule.clone(), reason };
         Ok(Self {
-            program: compile(Part::Rule).map_err(failed)?,
+            program: compile(RulePart::Rule).map_err(failed)?,
             // If `messageExpression` does not compile, the rule falls back to its static message.
-            message: Part::Message.is_in(spec).then(|| compile(Part::Message).ok()).flatten(),
+            message: RulePart::Message
+                .is_in(spec)
+                .then(|| compile(RulePart::Message).ok())
+                .flatten(),
             spec: spec.clone(),
         })
     }

@@ -9,16 +9,16 @@ use api::json::Fields;
 use features::Release;
 use serde_json::Value;
 
-use super::compiler::{Compiler, Part};
+use super::compiler::{Compiler, RulePart};
 use crate::schema::Node;
 
 pub(crate) struct StoredExpressions<'d> {
     release: Release,
     roots: Vec<&'d Value>,
-    texts: BTreeSet<(Part, &'d str)>,
+    texts: BTreeSet<(RulePart, &'d str)>,
     /// The expressions that only [`Compiler::compile_loosely`] accepts. Few CRDs have any, so they
     /// are searched for only after a compile error.
-    mixing: OnceCell<BTreeSet<(Part, String)>>,
+    mixing: OnceCell<BTreeSet<(RulePart, String)>>,
 }
 
 impl<'d> StoredExpressions<'d> {
@@ -30,18 +30,21 @@ impl<'d> StoredExpressions<'d> {
     ) -> Self {
         let rules = schemas.flat_map(|schema| schema.items("x-kubernetes-validations"));
         let texts = rules.flat_map(|rule| {
-            [(Part::Rule, rule.text("rule")), (Part::Message, rule.text("messageExpression"))]
+            [
+                (RulePart::Rule, rule.text("rule")),
+                (RulePart::Message, rule.text("messageExpression")),
+            ]
         });
         Self { release, roots: roots.collect(), texts: texts.collect(), mixing: OnceCell::new() }
     }
 
-    pub(super) fn contains(&self, part: Part, text: &str) -> bool {
+    pub(super) fn contains(&self, part: RulePart, text: &str) -> bool {
         self.texts.contains(&(part, text))
     }
 
     /// Whether, before the update, the expression already treated objects from different places of
     /// the schema as the same type.
-    pub(super) fn mixes_objects(&self, part: Part, text: &str) -> bool {
+    pub(super) fn mixes_objects(&self, part: RulePart, text: &str) -> bool {
         let mixing = self.mixing.get_or_init(|| {
             let mut found = BTreeSet::new();
             for root in self.roots.iter().filter_map(|root| Node::parse(root, self.release).ok()) {
@@ -53,7 +56,7 @@ impl<'d> StoredExpressions<'d> {
     }
 }
 
-fn find_mixing(found: &mut BTreeSet<(Part, String)>, root: &Node) {
+fn find_mixing(found: &mut BTreeSet<(RulePart, String)>, root: &Node) {
     let mut pending = vec![(root, true)];
     while let Some((node, is_resource)) = pending.pop() {
         pending.extend(node.children().map(|child| (child, child.embedded)));
@@ -61,7 +64,7 @@ fn find_mixing(found: &mut BTreeSet<(Part, String)>, root: &Node) {
         let Some(compiler) = compiler else { continue };
 
         for spec in &node.rules {
-            for part in [Part::Rule, Part::Message] {
+            for part in [RulePart::Rule, RulePart::Message] {
                 if part.is_in(spec)
                     && compiler.compile(spec, part).is_err()
                     && compiler.compile_loosely(spec, part).is_some()

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use expressions::cel::{FieldType, ListType, MapType, ObjectType, Type, escaped};
 use features::Change;
 
-use crate::schema::{Kind, ListKind, Node};
+use crate::schema::{ListKind, Node, SchemaType};
 
 /// The request size limit, which bounds any value whose schema sets no maximum.
 pub(super) const REQUEST_BYTES_MAX: u64 = 3 * 1024 * 1024;
@@ -46,8 +46,8 @@ pub(super) fn exists(node: &Node, is_resource: bool) -> bool {
     node.int_or_string
         || match node.kind {
             None => false,
-            Some(Kind::Array) => node.items.as_deref().is_some_and(below),
-            Some(Kind::Object) => is_resource || node.additional_schema().is_none_or(below),
+            Some(SchemaType::Array) => node.items.as_deref().is_some_and(below),
+            Some(SchemaType::Object) => is_resource || node.additional_schema().is_none_or(below),
             Some(_) => true,
         }
 }
@@ -59,12 +59,12 @@ fn named(name: &str, node: &Node, is_resource: bool) -> Option<(Type, u64)> {
         return Some((Type::Dyn(max.unwrap_or(REQUEST_BYTES_MAX - 2)), NUMBER_BYTES_MIN));
     }
     match node.kind? {
-        Kind::Boolean => Some((Type::Bool, BOOL_BYTES_MIN)),
-        Kind::Integer => Some((Type::Int, NUMBER_BYTES_MIN)),
-        Kind::Number => Some((Type::Double, NUMBER_BYTES_MIN)),
-        Kind::String => Some(text(node)),
-        Kind::Array => list(name, node),
-        Kind::Object => match node.additional_schema() {
+        SchemaType::Boolean => Some((Type::Bool, BOOL_BYTES_MIN)),
+        SchemaType::Integer => Some((Type::Int, NUMBER_BYTES_MIN)),
+        SchemaType::Number => Some((Type::Double, NUMBER_BYTES_MIN)),
+        SchemaType::String => Some(text(node)),
+        SchemaType::Array => list(name, node),
+        SchemaType::Object => match node.additional_schema() {
             Some(schema) if !is_resource => map(name, node, schema),
             _ => Some(object(name, node, is_resource)),
         },

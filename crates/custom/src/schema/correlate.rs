@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use api::json::{equal, find};
 use serde_json::Value;
 
-use super::lists::{Key, item_key};
+use super::lists::{ItemKey, item_key};
 use super::node::{ListKind, Node};
 
 /// 2^53: below this, an `f64` represents every integer exactly.
@@ -13,13 +13,13 @@ const EXACT_MAX: f64 = 9_007_199_254_740_992.0;
 
 /// The old value that corresponds to a value of the updated object.
 #[derive(Debug, Clone, Copy)]
-pub(crate) enum Old<'v> {
+pub(crate) enum OldValue<'v> {
     Known(&'v Value),
     /// The value is new, or cannot be correlated.
     Unknown,
 }
 
-impl<'v> Old<'v> {
+impl<'v> OldValue<'v> {
     pub(crate) fn value(self) -> Option<&'v Value> {
         match self {
             Self::Known(value) => Some(value),
@@ -42,7 +42,7 @@ impl<'v> Old<'v> {
         let mut by_key = BTreeMap::new();
         for item in items {
             let key = item_key(item, keys, key_of);
-            if !key.contains(&Key::Missing) {
+            if !key.contains(&ItemKey::Missing) {
                 by_key.entry(key).or_insert(item);
             }
         }
@@ -53,26 +53,26 @@ impl<'v> Old<'v> {
 /// The old items of a map list, indexed by their keys.
 pub(crate) struct OldItems<'k, 'v> {
     keys: &'k [String],
-    items: BTreeMap<Vec<Key<'v>>, &'v Value>,
+    items: BTreeMap<Vec<ItemKey<'v>>, &'v Value>,
 }
 
 impl<'v> OldItems<'_, 'v> {
     /// Finds the old item that has the same keys as `item`.
-    pub(crate) fn of(&self, item: &Value) -> Old<'v> {
+    pub(crate) fn of(&self, item: &Value) -> OldValue<'v> {
         if self.items.is_empty() {
-            return Old::Unknown;
+            return OldValue::Unknown;
         }
         let found = self.items.get(&item_key(item, self.keys, key_of)).copied();
-        found.map_or(Old::Unknown, Old::Known)
+        found.map_or(OldValue::Unknown, OldValue::Known)
     }
 }
 
-/// Like [`Key::of`], but `2` and `2.0` are equal.
-fn key_of(value: &Value) -> Key<'_> {
+/// Like [`ItemKey::of`], but `2` and `2.0` are equal.
+fn key_of(value: &Value) -> ItemKey<'_> {
     let float = value.as_f64().filter(|float| value.is_f64() && float.fract() == 0.0);
     match float.filter(|float| float.abs() < EXACT_MAX) {
-        Some(float) => Key::Serialized(format!("{:.0}", float + 0.0)),
-        None => Key::of(value),
+        Some(float) => ItemKey::Serialized(format!("{:.0}", float + 0.0)),
+        None => ItemKey::of(value),
     }
 }
 
@@ -85,7 +85,7 @@ pub(crate) fn is_unchanged(node: &Node, value: &Value, old: &Value) -> bool {
                 return equal(value, old);
             };
             items.len() == before.len() && {
-                let old_items = Old::Known(old).items(&node.list);
+                let old_items = OldValue::Known(old).items(&node.list);
                 items.iter().all(|item| {
                     let before = old_items.of(item).value();
                     before.is_some_and(|before| is_unchanged(schema, item, before))

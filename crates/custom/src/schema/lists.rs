@@ -29,7 +29,7 @@ fn walk(errors: &mut ErrorList, node: &Node, value: &Value, path: &Path) {
         Value::Array(items) => {
             match &node.list {
                 ListKind::Atomic => {}
-                ListKind::Set => unique(errors, items, Key::of, Value::clone, path),
+                ListKind::Set => unique(errors, items, ItemKey::of, Value::clone, path),
                 ListKind::Map(keys) => list_map(errors, keys, items, path),
             }
             if let Some(schema) = node.items.as_ref().filter(|schema| schema.contains.unique_list) {
@@ -62,7 +62,7 @@ fn list_map(errors: &mut ErrorList, keys: &[String], items: &[Value], path: &Pat
         fields.sort_by(|left, right| left.0.cmp(&right.0));
         Value::Object(fields.into_iter().collect())
     };
-    unique(errors, items, |item| item_key(item, keys, Key::of), key_fields, path);
+    unique(errors, items, |item| item_key(item, keys, ItemKey::of), key_fields, path);
 }
 
 /// Reports each duplicated item once, at the index of its second occurrence.
@@ -85,13 +85,13 @@ fn unique<'v, K: Ord>(
 
 /// A value that identifies a list item. Strings, the most common keys, are borrowed.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Key<'v> {
+pub(super) enum ItemKey<'v> {
     Missing,
     Text(&'v str),
     Serialized(String),
 }
 
-impl<'v> Key<'v> {
+impl<'v> ItemKey<'v> {
     pub(super) fn of(value: &'v Value) -> Self {
         value.as_str().map_or_else(|| Self::Serialized(canonical(value)), Self::Text)
     }
@@ -101,10 +101,10 @@ impl<'v> Key<'v> {
 pub(super) fn item_key<'v>(
     item: &'v Value,
     keys: &[String],
-    of: fn(&'v Value) -> Key<'v>,
-) -> Vec<Key<'v>> {
+    of: fn(&'v Value) -> ItemKey<'v>,
+) -> Vec<ItemKey<'v>> {
     let field = |name: &String| find(item.as_object()?, name);
-    keys.iter().map(|name| field(name).map_or(Key::Missing, of)).collect()
+    keys.iter().map(|name| field(name).map_or(ItemKey::Missing, of)).collect()
 }
 
 /// Serializes a value with sorted keys, so that equal values give equal strings.

@@ -23,10 +23,10 @@ use features::{Change, Release};
 use serde_json::Value;
 use validation::field::{Error, ErrorList, Path};
 
-pub(crate) use correlate::{Old, is_unchanged};
+pub(crate) use correlate::{OldValue, is_unchanged};
 pub(crate) use findings::Findings;
 pub(crate) use lists::{bad_value, sorted};
-pub(crate) use node::{Kind, ListKind, Node, RuleSpec};
+pub(crate) use node::{ListKind, Node, RuleSpec, SchemaType};
 pub(crate) use prune::{META, prune as prune_node};
 pub(crate) use validate::validate_subschema;
 

@@ -15,7 +15,7 @@ use crate::float::as_stored;
 
 /// The value of a schema's `type` keyword.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Kind {
+pub(crate) enum SchemaType {
     Array,
     Boolean,
     Integer,
@@ -24,7 +24,7 @@ pub(crate) enum Kind {
     String,
 }
 
-impl Kind {
+impl SchemaType {
     pub(crate) fn parse(text: &str) -> Option<Self> {
         Some(match text {
             "array" => Self::Array,
@@ -84,7 +84,7 @@ pub(crate) struct RuleSpec {
 pub(crate) struct Node {
     /// The release whose formats and CEL rules apply.
     pub(crate) release: Release,
-    pub(crate) kind: Option<Kind>,
+    pub(crate) kind: Option<SchemaType>,
     pub(crate) format: Option<Format>,
     pub(crate) nullable: bool,
     pub(crate) default: Option<Value>,
@@ -102,13 +102,13 @@ pub(crate) struct Node {
     pub(crate) additional: Option<Additional>,
     pub(crate) constraints: Constraints,
     pub(crate) rules: Vec<RuleSpec>,
-    pub(crate) contains: Contains,
+    pub(crate) contains: SubtreeFeatures,
 }
 
 /// The features that a schema or any of its descendants uses. They let a traversal skip the values
 /// that it has nothing to check in.
 #[derive(Debug, Default)]
-pub(crate) struct Contains {
+pub(crate) struct SubtreeFeatures {
     pub(crate) embedded: bool,
     /// A set or a map list.
     pub(crate) unique_list: bool,
@@ -142,9 +142,9 @@ impl Node {
     pub(crate) fn parse(schema: &Value, release: Release) -> Result<Self, SchemaError> {
         let kind = match schema.text("type") {
             "" => None,
-            text => {
-                Some(Kind::parse(text).ok_or_else(|| SchemaError::UnknownType(text.to_owned()))?)
-            }
+            text => Some(
+                SchemaType::parse(text).ok_or_else(|| SchemaError::UnknownType(text.to_owned()))?,
+            ),
         };
 
         let properties = schema.sorted("properties").into_iter();
@@ -174,10 +174,10 @@ impl Node {
             },
             constraints: Constraints::parse(schema, release)?,
             rules: RuleSpec::all(schema),
-            contains: Contains::default(),
+            contains: SubtreeFeatures::default(),
         };
 
-        node.contains = Contains {
+        node.contains = SubtreeFeatures {
             embedded: node.embedded || node.children().any(|child| child.contains.embedded),
             unique_list: node.list != ListKind::Atomic
                 || node.children().any(|child| child.contains.unique_list),
@@ -304,12 +304,13 @@ impl RuleSpec {
 }
 
 /// Looks up a `format`; `None` if kube-apiserver does not validate it for this type.
-fn checked_format(name: &str, kind: Option<Kind>, release: Release) -> Option<Format> {
+fn checked_format(name: &str, kind: Option<SchemaType>, release: Release) -> Option<Format> {
     match (kind, name) {
-        (None | Some(Kind::String), _) if !release.lacks_format(name) => {
+        (None | Some(SchemaType::String), _) if !release.lacks_format(name) => {
             Format::of_text_in(name, release)
         }
-        (Some(Kind::Integer), "int32" | "int64") | (Some(Kind::Number), "float" | "double")
+        (Some(SchemaType::Integer), "int32" | "int64")
+        | (Some(SchemaType::Number), "float" | "double")
             if release.has(Change::NumberFormats) =>
         {
             Some(Format::of_number(name))

@@ -21,7 +21,7 @@ const REPORTED_MAX: usize = 1_000;
 /// kept.
 pub(crate) fn prune(node: &Node, value: &mut Value, is_resource: bool) -> Vec<String> {
     let mut pruner = Pruner { path: String::new(), pruned: Vec::new() };
-    pruner.value(Some(node), value, Scope { preserve: false, is_resource });
+    pruner.value(Some(node), value, PruneScope { preserve: false, is_resource });
     let undeclared = pruner.pruned.len();
     pruner.embedded(node, value, false);
     let (undeclared, in_metadata) = pruner.pruned.split_at_mut(undeclared);
@@ -31,7 +31,7 @@ pub(crate) fn prune(node: &Node, value: &mut Value, is_resource: bool) -> Vec<St
 }
 
 #[derive(Clone, Copy)]
-struct Scope {
+struct PruneScope {
     /// Whether undeclared fields are kept (`x-kubernetes-preserve-unknown-fields`).
     preserve: bool,
     /// Whether the value is a resource, with `apiVersion`, `kind` and `metadata`.
@@ -44,9 +44,9 @@ struct Pruner {
 }
 
 impl Pruner {
-    fn value(&mut self, node: Option<&Node>, value: &mut Value, scope: Scope) {
+    fn value(&mut self, node: Option<&Node>, value: &mut Value, scope: PruneScope) {
         let preserve = scope.preserve || node.is_some_and(|node| node.preserves_unknown);
-        let scope = Scope { preserve, ..scope };
+        let scope = PruneScope { preserve, ..scope };
         match value {
             Value::Object(fields) => self.prune_fields(node, fields, scope),
             Value::Array(items) => {
@@ -68,10 +68,15 @@ impl Pruner {
             return;
         }
         let is_resource = node.is_some_and(|node| node.embedded);
-        self.value(node, value, Scope { preserve, is_resource });
+        self.value(node, value, PruneScope { preserve, is_resource });
     }
 
-    fn prune_fields(&mut self, node: Option<&Node>, fields: &mut Map<String, Value>, scope: Scope) {
+    fn prune_fields(
+        &mut self,
+        node: Option<&Node>,
+        fields: &mut Map<String, Value>,
+        scope: PruneScope,
+    ) {
         let mut unknown = BTreeSet::new();
         for (name, value) in fields.iter_mut() {
             if scope.is_resource && META.contains(&name.as_str()) {
@@ -112,7 +117,7 @@ impl Pruner {
             (Value::Object(fields), _) => {
                 for (name, child) in fields {
                     if is_resource && name == "metadata" {
-                        self.typed(name, &ObjectMeta::shape(), child);
+                        self.prune_by_shape(name, &ObjectMeta::shape(), child);
                     } else if let Some(schema) = node.field(name) {
                         if node.is_declared(name) {
                             self.push_field(name);
@@ -136,17 +141,17 @@ impl Pruner {
     }
 
     /// Removes the fields of an embedded resource's `metadata` that ObjectMeta does not have.
-    fn typed(&mut self, name: &str, shape: &Shape, value: &mut Value) {
+    fn prune_by_shape(&mut self, name: &str, shape: &Shape, value: &mut Value) {
         let length = self.path.len();
         self.push_field(name);
         match (shape, value) {
-            (Shape::Struct(known), value) => self.typed_fields(known, value),
+            (Shape::Struct(known), value) => self.prune_by_type_def(known, value),
             (Shape::List(list), Value::Array(items)) => {
                 if let Shape::Struct(known) = &list.item {
                     let length = self.path.len();
                     for (index, item) in items.iter_mut().enumerate() {
                         self.path.push_str(&format!("[{index}]"));
-                        self.typed_fields(known, item);
+                        self.prune_by_type_def(known, item);
                         self.path.truncate(length);
                     }
                 }
@@ -156,12 +161,12 @@ impl Pruner {
         self.path.truncate(length);
     }
 
-    fn typed_fields(&mut self, known: &TypeDef, value: &mut Value) {
+    fn prune_by_type_def(&mut self, known: &TypeDef, value: &mut Value) {
         let Value::Object(fields) = value else { return };
         fields.retain(|name, value| {
             let field = known.field(name);
             if let Some(field) = field {
-                self.typed(name, &field.shape, value);
+                self.prune_by_shape(name, &field.shape, value);
             } else {
                 let length = self.path.len();
                 self.push_field(name);

@@ -8,7 +8,7 @@ use api::schema::{
 };
 use serde_json::Value;
 
-use super::node::{Kind, ListKind, Node};
+use super::node::{ListKind, Node, SchemaType};
 use super::{KindName, META};
 
 /// The shape of an arbitrary JSON value.
@@ -16,7 +16,7 @@ const ANY: Shape = Shape::Json("io.k8s.apiextensions-apiserver.pkg.apis.apiexten
 
 /// Builds the [`TypeDef`] of a version's objects from the root schema.
 pub(super) fn type_def(kind: KindName<'_>, node: &Node) -> TypeDef {
-    structure(kind.kind, &openapi_name(kind), node, Scope { is_resource: true, open: false })
+    structure(kind.kind, &openapi_name(kind), node, StructScope { is_resource: true, open: false })
 }
 
 /// Copies a [`TypeDef`] for another version with an equal schema. The nested types are shared and
@@ -31,15 +31,15 @@ fn openapi_name(kind: KindName<'_>) -> String {
 }
 
 #[derive(Clone, Copy)]
-struct Scope {
+struct StructScope {
     /// Whether the value is a resource, with `apiVersion`, `kind` and `metadata`.
     is_resource: bool,
     /// Whether an ancestor preserves unknown fields; in server-side apply, descendants then do too.
     open: bool,
 }
 
-fn structure(name: &str, openapi_name: &str, node: &Node, scope: Scope) -> TypeDef {
-    let Scope { is_resource, open } = scope;
+fn structure(name: &str, openapi_name: &str, node: &Node, scope: StructScope) -> TypeDef {
+    let StructScope { is_resource, open } = scope;
     let open = open || node.preserves_unknown;
 
     let mut fields =
@@ -101,8 +101,12 @@ fn shape(name: &str, openapi_name: &str, node: &Node, open: bool) -> Shape {
         if node.atomic_map && node.additional_schema().is_some() {
             // An atomic map as a list item or map value has no `Field` to carry the atomic flag, so
             // it becomes an open atomic struct.
-            let whole =
-                structure(name, &openapi_name, node, Scope { is_resource: false, open: true });
+            let whole = structure(
+                name,
+                &openapi_name,
+                node,
+                StructScope { is_resource: false, open: true },
+            );
             return Shape::Struct(TypeRef::Owned(Arc::new(whole)));
         }
         shape(name, &openapi_name, node, open)
@@ -110,14 +114,16 @@ fn shape(name: &str, openapi_name: &str, node: &Node, open: bool) -> Shape {
 
     match node.kind {
         // For server-side apply, kube-apiserver treats a formatted string as an untyped scalar.
-        Some(Kind::String) if node.format.as_ref().is_some_and(|format| format.name != "byte") => {
+        Some(SchemaType::String)
+            if node.format.as_ref().is_some_and(|format| format.name != "byte") =>
+        {
             Shape::IntOrString
         }
-        Some(Kind::String) => Shape::String(&[]),
-        Some(Kind::Boolean) => Shape::Bool,
-        Some(Kind::Integer) => Shape::Int64,
-        Some(Kind::Number) => Shape::Double,
-        Some(Kind::Array) => {
+        Some(SchemaType::String) => Shape::String(&[]),
+        Some(SchemaType::Boolean) => Shape::Bool,
+        Some(SchemaType::Integer) => Shape::Int64,
+        Some(SchemaType::Number) => Shape::Double,
+        Some(SchemaType::Array) => {
             let item = node.items.as_deref().map_or(ANY, below);
             let list_type = match &node.list {
                 ListKind::Atomic => ListType::Atomic,
@@ -126,12 +132,16 @@ fn shape(name: &str, openapi_name: &str, node: &Node, open: bool) -> Shape {
             };
             Shape::List(Box::new(List { item, list_type, patch_merge: None }))
         }
-        Some(Kind::Object) => match node.additional_schema() {
+        Some(SchemaType::Object) => match node.additional_schema() {
             Some(schema) => Shape::Map(Box::new(below(schema))),
             None if node.properties.is_empty() && !node.embedded && !node.atomic_map => ANY,
             None => {
-                let type_def =
-                    structure(name, openapi_name, node, Scope { is_resource: node.embedded, open });
+                let type_def = structure(
+                    name,
+                    openapi_name,
+                    node,
+                    StructScope { is_resource: node.embedded, open },
+                );
                 Shape::Struct(TypeRef::Owned(Arc::new(type_def)))
             }
         },

@@ -9,18 +9,18 @@ use serde_json::{Map, Value};
 use validation::field::{Error, ErrorList, Path, Shown, clipped};
 use validation::text::go_quote;
 
-use super::correlate::{Old, is_unchanged};
+use super::correlate::{OldValue, is_unchanged};
 use super::lists::{bad_value, sorted};
-use super::node::{Additional, Kind, Node};
-use result::Outcome;
+use super::node::{Additional, Node, SchemaType};
+use result::ValidationOutcome;
 
 /// Validates a value. With `old`, errors in unchanged values are ignored (ratcheting).
 pub(crate) fn validate(node: &Node, value: &Value, old: Option<&Value>) -> ErrorList {
-    let errors = check(node, value, Old::Unknown, &ValuePath::Root).errors;
+    let errors = check(node, value, OldValue::Unknown, &ValuePath::Root).errors;
     // Ratcheting only removes errors, so a valid value need not be correlated with the old one.
     match old {
         Some(old) if !errors.is_empty() => {
-            check(node, value, Old::Known(old), &ValuePath::Root).errors
+            check(node, value, OldValue::Known(old), &ValuePath::Root).errors
         }
         _ => errors,
     }
@@ -96,18 +96,23 @@ impl<'a> ValuePath<'a> {
     }
 }
 
-fn check(node: &Node, value: &Value, old: Old<'_>, at: &ValuePath<'_>) -> Outcome {
+fn check(node: &Node, value: &Value, old: OldValue<'_>, at: &ValuePath<'_>) -> ValidationOutcome {
     let outcome = check_unratcheted(node, value, old, at);
     match old {
-        Old::Known(old) if !outcome.errors.is_empty() && is_unchanged(node, value, old) => {
-            Outcome::default()
+        OldValue::Known(old) if !outcome.errors.is_empty() && is_unchanged(node, value, old) => {
+            ValidationOutcome::default()
         }
         _ => outcome,
     }
 }
 
-fn check_unratcheted(node: &Node, value: &Value, old: Old<'_>, at: &ValuePath<'_>) -> Outcome {
-    let mut outcome = Outcome::default();
+fn check_unratcheted(
+    node: &Node,
+    value: &Value,
+    old: OldValue<'_>,
+    at: &ValuePath<'_>,
+) -> ValidationOutcome {
+    let mut outcome = ValidationOutcome::default();
     if value.is_null() {
         outcome.check(check_type(node, value, at));
         outcome.extend(check_enum(node, value, at));
@@ -158,13 +163,13 @@ fn type_name(value: &Value) -> &'static str {
     }
 }
 
-fn has_type(kind: Kind, value: &Value, release: Release) -> bool {
+fn has_type(kind: SchemaType, value: &Value, release: Release) -> bool {
     match (kind, value) {
-        (Kind::Integer, Value::Number(number)) => {
+        (SchemaType::Integer, Value::Number(number)) => {
             number.is_i64()
                 || number.as_f64().is_some_and(|float| numbers::is_integer(float, release))
         }
-        (Kind::Number, Value::Number(_)) => true,
+        (SchemaType::Number, Value::Number(_)) => true,
         (kind, value) => kind.name() == type_name(value),
     }
 }
@@ -182,15 +187,15 @@ fn check_type(node: &Node, value: &Value, at: &ValuePath<'_>) -> Option<Error> {
     }
 
     let fits = if node.int_or_string {
-        has_type(Kind::Integer, value, node.release) || value.is_string()
+        has_type(SchemaType::Integer, value, node.release) || value.is_string()
     } else {
         node.kind.is_some_and(|kind| has_type(kind, value, node.release))
     };
     if let Some(format) = &node.format {
         // With a format, kube-openapi lets any string or list pass unless the type is numeric.
         let is_sequence = value.is_string() || value.is_array();
-        let is_numeric =
-            node.int_or_string || matches!(node.kind, Some(Kind::Integer | Kind::Number));
+        let is_numeric = node.int_or_string
+            || matches!(node.kind, Some(SchemaType::Integer | SchemaType::Number));
         if !is_sequence && !fits {
             let found = match value {
                 Value::Number(number) if number.is_i64() => "int64",
@@ -252,8 +257,13 @@ fn count(length: usize) -> i64 {
     i64::try_from(length).unwrap_or(i64::MAX)
 }
 
-fn check_items(node: &Node, items: &[Value], old: Old<'_>, at: &ValuePath<'_>) -> Outcome {
-    let mut outcome = Outcome::default();
+fn check_items(
+    node: &Node,
+    items: &[Value],
+    old: OldValue<'_>,
+    at: &ValuePath<'_>,
+) -> ValidationOutcome {
+    let mut outcome = ValidationOutcome::default();
     if let Some(schema) = &node.items {
         let old_items = old.items(&node.list);
         for (index, item) in items.iter().enumerate() {
@@ -279,10 +289,10 @@ fn check_items(node: &Node, items: &[Value], old: Old<'_>, at: &ValuePath<'_>) -
 fn check_properties(
     node: &Node,
     fields: &Map<String, Value>,
-    old: Old<'_>,
+    old: OldValue<'_>,
     at: &ValuePath<'_>,
-) -> Outcome {
-    let mut outcome = Outcome::default();
+) -> ValidationOutcome {
+    let mut outcome = ValidationOutcome::default();
     let size = fields.len();
     if let Some(min) = node.constraints.min_properties.filter(|min| count(size) < *min) {
         outcome.extend(Some(at.too_few(size, min, "properties", node.release)));
@@ -314,7 +324,7 @@ fn check_properties(
         let Some(schema) = node.property(name) else { continue };
         let is_type =
             matches!(at, ValuePath::Root) && matches!(name.as_str(), "apiVersion" | "kind");
-        let old = if is_type { Old::Unknown } else { old.field(name) };
+        let old = if is_type { OldValue::Unknown } else { old.field(name) };
         outcome.merge(check(schema, child, old, &at.child(name)));
     }
 
@@ -328,24 +338,24 @@ fn check_properties(
 
 /// Checks `anyOf`, `oneOf`, `allOf` and `not`, in this order. If all alternatives fail, the errors
 /// of the closest match are reported.
-fn check_junctors(node: &Node, value: &Value, at: &ValuePath<'_>) -> Outcome {
+fn check_junctors(node: &Node, value: &Value, at: &ValuePath<'_>) -> ValidationOutcome {
     let constraints = &node.constraints;
-    let mut outcome = Outcome::default();
-    let run = |nodes: &[Node]| -> Vec<Outcome> {
-        nodes.iter().map(|node| check_unratcheted(node, value, Old::Unknown, at)).collect()
+    let mut outcome = ValidationOutcome::default();
+    let run = |nodes: &[Node]| -> Vec<ValidationOutcome> {
+        nodes.iter().map(|node| check_unratcheted(node, value, OldValue::Unknown, at)).collect()
     };
-    let fail = |outcome: &mut Outcome, what: String| {
+    let fail = |outcome: &mut ValidationOutcome, what: String| {
         let subject = go_quote(&at.text());
         outcome.extend(Some(Error::invalid(&"<nil>", "", format!("{subject} {what}"))));
     };
 
     if !constraints.any_of.is_empty() {
         let outcomes = run(&constraints.any_of);
-        match outcomes.iter().position(Outcome::is_valid) {
+        match outcomes.iter().position(ValidationOutcome::is_valid) {
             Some(first) => outcome.matches += outcomes[first].matches,
             None => {
                 fail(&mut outcome, "must validate at least one schema (anyOf)".to_owned());
-                outcome.merge(Outcome::best(outcomes));
+                outcome.merge(ValidationOutcome::best(outcomes));
             }
         }
     }
@@ -360,7 +370,7 @@ fn check_junctors(node: &Node, value: &Value, at: &ValuePath<'_>) -> Outcome {
             }
             0 => {
                 fail(&mut outcome, format!("{what} Found none valid"));
-                outcome.merge(Outcome::best(outcomes));
+                outcome.merge(ValidationOutcome::best(outcomes));
             }
             valid => fail(&mut outcome, format!("{what} Found {valid} valid alternatives")),
         }
@@ -380,7 +390,7 @@ fn check_junctors(node: &Node, value: &Value, at: &ValuePath<'_>) -> Outcome {
     }
 
     if let Some(node) = &constraints.not
-        && check_unratcheted(node, value, Old::Unknown, at).is_valid()
+        && check_unratcheted(node, value, OldValue::Unknown, at).is_valid()
     {
         fail(&mut outcome, "must not validate the schema (not)".to_owned());
     }

@@ -8,14 +8,14 @@ use super::{Conditions, Part};
 
 /// The compiled `matchConditions`, `variables` and `failurePolicy` of a policy.
 #[derive(Debug)]
-pub(super) struct Frame {
+pub(super) struct PolicyFrame {
     /// Whether `failurePolicy` is `Fail`.
     pub(super) fails: bool,
     pub(super) conditions: Conditions,
     pub(super) variables: Variables,
 }
 
-impl Frame {
+impl PolicyFrame {
     pub(super) fn compile(spec: &Json, release: Release) -> Self {
         let has_params = spec["paramKind"].is_object();
         Self {

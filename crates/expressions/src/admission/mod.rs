@@ -18,8 +18,8 @@ use crate::own_limit::{is_about_pattern, marked_if};
 
 pub use mutations::{Change, Mutations};
 pub use policy::{Annotation, Decision, Outcome, Part, Policy};
-use subject::Scope;
 pub use subject::Subject;
+use subject::VariableScope;
 pub use type_check::{CheckedKind, TypeWarning, type_warnings};
 
 /// The cost limit of one expression.
@@ -31,11 +31,11 @@ const CONDITIONS_COST_MAX: u64 = 2_500_000;
 
 /// The result type that an expression must have.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Wanted {
+enum ExpectedType {
     Bool,
     Text,
     /// A string or `null`, for an audit annotation.
-    Note,
+    TextOrNull,
     /// An apply configuration: `Object{…}`.
     Object,
     /// A list of `JSONPatch` operations.
@@ -43,13 +43,13 @@ enum Wanted {
     Anything,
 }
 
-impl Wanted {
+impl ExpectedType {
     fn accepts(self, ty: &Type) -> bool {
         match (self, ty) {
             (Self::Anything, _)
             | (Self::Bool, Type::Bool)
             | (Self::Text, Type::Text(_))
-            | (Self::Note, Type::Text(_) | Type::Null) => true,
+            | (Self::TextOrNull, Type::Text(_) | Type::Null) => true,
             (Self::Object, Type::Made(name)) => &**name == OBJECT,
             (Self::Operations, Type::List(list)) => {
                 matches!(&list.item, Type::Made(name) if &**name == JSON_PATCH)
@@ -62,7 +62,7 @@ impl Wanted {
         match self {
             Self::Bool => "bool",
             Self::Text => "string",
-            Self::Note => "one of [string null_type]",
+            Self::TextOrNull => "one of [string null_type]",
             Self::Object => OBJECT,
             Self::Operations => "list(JSONPatch)",
             Self::Anything => "dyn",
@@ -79,7 +79,7 @@ struct Expression {
 
 /// The remaining cost budget.
 #[derive(Debug)]
-struct Budget {
+struct CostBudget {
     left: u64,
     /// The budget that kube-apiserver would have left. It deducts only the CEL cost, whereas `left`
     /// also accounts for the real work (see `cel::effort`).
@@ -89,7 +89,7 @@ struct Budget {
     hit_own_limit: bool,
 }
 
-impl Budget {
+impl CostBudget {
     fn new(cost_max: u64) -> Self {
         Self { left: cost_max, left_upstream: cost_max, hit_own_limit: false }
     }
@@ -111,7 +111,7 @@ impl Budget {
 }
 
 impl Expression {
-    fn compile(text: &str, scope: &Scope, wanted: Wanted, dialect: Dialect) -> Self {
+    fn compile(text: &str, scope: &VariableScope, wanted: ExpectedType, dialect: Dialect) -> Self {
         let program = Program::compile_as(text, scope.variables(), dialect, scope.release);
         let program = program.map_err(|error| error.to_string()).and_then(|program| {
             let ty = &program.result_type;
@@ -135,7 +135,7 @@ impl Expression {
     fn evaluate<'v>(
         &'v self,
         values: Vec<Value<'v>>,
-        budget: &mut Budget,
+        budget: &mut CostBudget,
     ) -> Result<Value<'v>, String> {
         let program =
             self.program.as_ref().map_err(|why| marked_if(is_about_pattern(why), why.clone()))?;
@@ -166,10 +166,10 @@ impl Conditions {
     /// Like [`Self::compile`], with the behaviour of the given Kubernetes release.
     #[doc(hidden)]
     pub fn compile_as(list: &Json, params: bool, release: Release) -> Self {
-        let scope = Scope::new(params, release);
+        let scope = VariableScope::new(params, release);
         let compile = |condition: &Json| {
             let text = condition.text("expression").trim();
-            Expression::compile(text, &scope, Wanted::Bool, Dialect::Plain)
+            Expression::compile(text, &scope, ExpectedType::Bool, Dialect::Plain)
         };
         Self(list.as_array().into_iter().flatten().map(compile).collect())
     }
@@ -192,7 +192,7 @@ impl Conditions {
     ///
     /// The messages of the conditions that failed to evaluate.
     pub fn hold(&self, subject: &Subject<'_>) -> Result<bool, String> {
-        let mut budget = Budget::new(CONDITIONS_COST_MAX);
+        let mut budget = CostBudget::new(CONDITIONS_COST_MAX);
         let subject = subject.without_namespace();
         let mut failures = Vec::new();
         for condition in &self.0 {
@@ -258,7 +258,7 @@ mod tests {
     }
 
     #[test]
-    fn a_condition_that_does_not_hold_decides() {
+    fn a_false_condition_takes_precedence_over_errors() {
         assert_eq!(hold(&[]), Ok(true));
         assert_eq!(hold(&["object.nothing == 1", "object.n == 2"]), Ok(false));
         let one = "expression 'object.nothing == 1' resulted in error: no such key: nothing";
@@ -268,7 +268,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_known_or_no_truth_does_not_compile() {
+    fn unknown_names_and_non_boolean_conditions_do_not_compile() {
         let conditions = conditions(&["true", "1", "request.foo == 1", "authorizer.x()", "params"]);
         let problems: Vec<_> = conditions.problems().collect();
         assert_eq!(problems[0], (1, "must evaluate to bool but got int"));
@@ -279,7 +279,7 @@ mod tests {
     }
 
     #[test]
-    fn what_costs_too_much_is_stopped() {
+    fn evaluation_stops_at_the_cost_limit() {
         let long = "lists.range(2000).all(a, lists.range(2000).all(b, a + b >= 0))";
         let why = hold(&[long]).unwrap_err();
         assert!(why.ends_with("operation cancelled: actual cost limit exceeded"), "{why}");
@@ -306,7 +306,7 @@ mod tests {
         let laborious = &compiled.0[0];
         let plain = &compiled.0[1];
         for (spender, is_own) in [(laborious, true), (plain, false)] {
-            let mut budget = Budget::new(1000);
+            let mut budget = CostBudget::new(1000);
             // After `spender` has run once, `plain` uses up the budget. On its own, `plain` never
             // hits a limit that only this server has.
             assert!(spender.evaluate(Vec::new(), &mut budget).is_ok());

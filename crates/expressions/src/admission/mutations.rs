@@ -4,27 +4,27 @@ use api::json::Fields;
 use features::Release;
 use serde_json::{Map, Value as Json};
 
-use super::frame::Frame;
-use super::{Budget, Expression, POLICY_COST_MAX, Part, Subject, Wanted};
+use super::frame::PolicyFrame;
+use super::{CostBudget, ExpectedType, Expression, POLICY_COST_MAX, Part, Subject};
 use crate::cel::value::Value;
 use crate::cel::{Dialect, misplaced};
 
 /// The compiled `spec` of a MutatingAdmissionPolicy.
 #[derive(Debug)]
 pub struct Mutations {
-    frame: Frame,
+    frame: PolicyFrame,
     list: Vec<Mutation>,
 }
 
 /// One of the `mutations`.
 #[derive(Debug)]
 struct Mutation {
-    kind: Kind,
+    kind: PatchType,
     expression: Expression,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Kind {
+enum PatchType {
     Apply,
     Patch,
 }
@@ -48,16 +48,16 @@ impl Mutations {
     /// Like [`Self::compile`], with the behaviour of the given Kubernetes release.
     #[doc(hidden)]
     pub fn compile_as(spec: &Json, release: Release) -> Self {
-        let frame = Frame::compile(spec, release);
+        let frame = PolicyFrame::compile(spec, release);
         let scope = frame.variables.scope();
         let compile = |mutation: &Json| {
             let (kind, member) = match mutation.text("patchType") {
-                "JSONPatch" => (Kind::Patch, "jsonPatch"),
-                _ => (Kind::Apply, "applyConfiguration"),
+                "JSONPatch" => (PatchType::Patch, "jsonPatch"),
+                _ => (PatchType::Apply, "applyConfiguration"),
             };
             let wanted = match kind {
-                Kind::Apply => Wanted::Object,
-                Kind::Patch => Wanted::Operations,
+                PatchType::Apply => ExpectedType::Object,
+                PatchType::Patch => ExpectedType::Operations,
             };
             let text = mutation[member].text("expression").trim();
             let expression = Expression::compile(text, &scope, wanted, Dialect::Mutations);
@@ -91,8 +91,8 @@ impl Mutations {
         let mut problems = self.frame.problems();
         for (index, mutation) in self.list.iter().enumerate() {
             let part = match mutation.kind {
-                Kind::Apply => Part::Apply,
-                Kind::Patch => Part::Patch,
+                PatchType::Apply => Part::Apply,
+                PatchType::Patch => Part::Patch,
             };
             let problem = mutation.expression.problem();
             problems.extend(problem.map(|why| (part, index, why)));
@@ -119,23 +119,23 @@ impl Mutations {
             return Err("policy evaluator is nil".to_owned());
         };
         let mut values = self.frame.variables.values(subject);
-        let value = values.evaluate(&mutation.expression, &mut Budget::new(POLICY_COST_MAX))?;
+        let value = values.evaluate(&mutation.expression, &mut CostBudget::new(POLICY_COST_MAX))?;
         match mutation.kind {
-            Kind::Apply => applied(&value).map(Change::Apply),
-            Kind::Patch => operations(&value).map(Change::Patch),
+            PatchType::Apply => apply_configuration(&value).map(Change::Apply),
+            PatchType::Patch => operations(&value).map(Change::Patch),
         }
     }
 }
 
-fn applied(value: &Value<'_>) -> Result<Map<String, Json>, String> {
-    check_places(value)?;
+fn apply_configuration(value: &Value<'_>) -> Result<Map<String, Json>, String> {
+    check_type_names(value)?;
     match value.to_json()? {
         Json::Object(members) => Ok(members),
         _ => Err("unsupported return type from ApplyConfiguration expression".to_owned()),
     }
 }
 
-fn check_places(value: &Value<'_>) -> Result<(), String> {
+fn check_type_names(value: &Value<'_>) -> Result<(), String> {
     match misplaced(value) {
         problems if problems.is_empty() => Ok(()),
         problems => Err(format!("type mismatch: {}", problems.join("\n"))),
@@ -170,7 +170,7 @@ fn operation(value: &Value<'_>) -> Result<Json, String> {
     }
 
     if let Some(value) = made.field("value") {
-        check_places(&value)?;
+        check_type_names(&value)?;
         let json = value.to_json().map_err(|why| {
             format!(
                 "JSONPath valueExpression evaluated to a type that could not marshal to JSON: {why}"
@@ -213,7 +213,7 @@ mod tests {
     }
 
     #[test]
-    fn objects_are_made_of_their_parts() {
+    fn nested_object_literals_become_an_apply_configuration() {
         let made = apply(
             "Object{metadata: Object.metadata{labels: {'n': string(variables.twice)}, \
              ?annotations: optional.none()}, list: [Object.list{a: 1.0, b: 1.5}, Object.list{}]}",
@@ -224,7 +224,7 @@ mod tests {
     }
 
     #[test]
-    fn parts_are_called_after_where_they_stand() {
+    fn nested_type_names_must_match_their_field_path() {
         let why = apply("Object{metadata: Object.meta{}, list: [Object{}]}").unwrap_err();
         let expected = "type mismatch: unexpected type name \"Object\", expected \"Object.list\", \
             which matches field name path from root Object type\n\
@@ -235,7 +235,7 @@ mod tests {
     }
 
     #[test]
-    fn operations_of_patches_say_what_they_need() {
+    fn json_patch_operations_have_from_and_value_only_if_set() {
         let made = patch(
             "[JSONPatch{op: 'add', path: '/a/' + jsonpatch.escapeKey('x/y~'), value: [1, 2]}, \
              JSONPatch{op: 'move', from: '/b', path: '/c' + JSONPatch{op: 'd'}.path}, \
@@ -250,7 +250,7 @@ mod tests {
     }
 
     #[test]
-    fn variables_fail_those_who_name_them() {
+    fn a_failing_variable_fails_the_expression_that_uses_it() {
         let why = apply("Object{data: {'a': variables.broken}}").unwrap_err();
         assert_eq!(
             why,
@@ -260,7 +260,7 @@ mod tests {
     }
 
     #[test]
-    fn expressions_must_make_what_is_asked_of_them() {
+    fn mutations_must_have_the_expected_result_type() {
         let mutations = Mutations::compile(&json!({ "mutations": [
             { "patchType": "ApplyConfiguration", "applyConfiguration": { "expression": "object" } },
             { "patchType": "JSONPatch", "jsonPatch": { "expression": "[]" } },

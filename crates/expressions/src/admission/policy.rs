@@ -4,10 +4,10 @@ use api::json::Fields;
 use features::Release;
 use serde_json::Value as Json;
 
-use super::frame::Frame;
-use super::subject::Scope;
-use super::variables::Values;
-use super::{Budget, Expression, POLICY_COST_MAX, Subject, Wanted};
+use super::frame::PolicyFrame;
+use super::subject::VariableScope;
+use super::variables::VariableValues;
+use super::{CostBudget, ExpectedType, Expression, POLICY_COST_MAX, Subject};
 use crate::cel::Dialect;
 use crate::cel::value::Value;
 use crate::own_limit::is_own_limit;
@@ -18,7 +18,7 @@ const MESSAGE_BYTES_MAX: usize = 5 * 1024;
 /// The compiled `spec` of a ValidatingAdmissionPolicy.
 #[derive(Debug)]
 pub struct Policy {
-    frame: Frame,
+    frame: PolicyFrame,
     validations: Vec<Validation>,
     annotations: Vec<AuditAnnotation>,
 }
@@ -95,14 +95,14 @@ impl Policy {
     /// Like [`Self::compile`], with the behaviour of the given Kubernetes release.
     #[doc(hidden)]
     pub fn compile_as(spec: &Json, release: Release) -> Self {
-        let frame = Frame::compile(spec, release);
-        let scope = frame.variables.scope_of_some();
+        let frame = PolicyFrame::compile(spec, release);
+        let scope = frame.variables.scope_unless_empty();
         let annotation = |annotation: &Json| AuditAnnotation {
             key: annotation.text("key").to_owned(),
             value: Expression::compile(
                 annotation.text("valueExpression").trim(),
                 &scope,
-                Wanted::Note,
+                ExpectedType::TextOrNull,
                 Dialect::Plain,
             ),
         };
@@ -155,14 +155,14 @@ impl Policy {
             }
         }
 
-        let mut budget = Budget::new(POLICY_COST_MAX);
+        let mut budget = CostBudget::new(POLICY_COST_MAX);
         let mut values = self.frame.variables.values(subject);
         let mut decisions = Vec::new();
         for (index, validation) in self.validations.iter().enumerate() {
             decisions.extend(match values.evaluate(&validation.expression, &mut budget) {
                 Ok(Value::Bool(true)) => None,
-                Ok(_) => Some(validation.refusal(index, &mut values, &mut budget)),
-                Err(failure) if self.counts(&failure) => self.failed(index, failure),
+                Ok(_) => Some(validation.denial(index, &mut values, &mut budget)),
+                Err(failure) if self.is_fatal(&failure) => self.failed(index, failure),
                 Err(failure) => {
                     ignored.push(failure);
                     None
@@ -172,7 +172,7 @@ impl Policy {
 
         // Audit annotations have a cost budget of their own.
         let mut budget =
-            Budget { hit_own_limit: budget.hit_own_limit, ..Budget::new(POLICY_COST_MAX) };
+            CostBudget { hit_own_limit: budget.hit_own_limit, ..CostBudget::new(POLICY_COST_MAX) };
         let annotations = self.annotations.iter();
         let annotations = annotations
             .filter_map(|each| self.annotation(each, &mut values, &mut budget, &mut decisions))
@@ -182,19 +182,19 @@ impl Policy {
 
     /// Whether an error fails the validation. `failurePolicy: Ignore` does not cover the limits
     /// that only this server has.
-    fn counts(&self, failure: &str) -> bool {
+    fn is_fatal(&self, failure: &str) -> bool {
         self.frame.fails || is_own_limit(failure)
     }
 
     fn failed(&self, index: usize, message: String) -> Option<Decision> {
-        self.counts(&message).then(|| Decision { index, message, reason: String::new() })
+        self.is_fatal(&message).then(|| Decision { index, message, reason: String::new() })
     }
 
     fn annotation<'v>(
         &'v self,
         annotation: &'v AuditAnnotation,
-        values: &mut Values<'v>,
-        budget: &mut Budget,
+        values: &mut VariableValues<'v>,
+        budget: &mut CostBudget,
         decisions: &mut Vec<Decision>,
     ) -> Option<Annotation> {
         let value = match values.evaluate(&annotation.value, budget) {
@@ -221,26 +221,27 @@ pub fn decide_with_ignored(policy: &Policy, subject: &Subject<'_>) -> (Outcome, 
 }
 
 impl Validation {
-    fn compile(validation: &Json, scope: &Scope) -> Self {
+    fn compile(validation: &Json, scope: &VariableScope) -> Self {
         let message_expression = validation.text("messageExpression");
         let is_blank = message_expression.trim().is_empty();
-        let compile = |text: &str, scope: &Scope, wanted: Wanted| {
+        let compile = |text: &str, scope: &VariableScope, wanted: ExpectedType| {
             Expression::compile(text, scope, wanted, Dialect::Plain)
         };
         Self {
-            expression: compile(validation.text("expression"), scope, Wanted::Bool),
+            expression: compile(validation.text("expression"), scope, ExpectedType::Bool),
             message: validation.text("message").trim().to_owned(),
-            message_expression: (!is_blank)
-                .then(|| compile(message_expression, &scope.without_authorizer(), Wanted::Text)),
+            message_expression: (!is_blank).then(|| {
+                compile(message_expression, &scope.without_authorizer(), ExpectedType::Text)
+            }),
             reason: validation.text("reason").to_owned(),
         }
     }
 
-    fn refusal<'v>(
+    fn denial<'v>(
         &'v self,
         index: usize,
-        values: &mut Values<'v>,
-        budget: &mut Budget,
+        values: &mut VariableValues<'v>,
+        budget: &mut CostBudget,
     ) -> Decision {
         let made = self.message_expression.as_ref().and_then(|expression| {
             let Ok(Value::Text(text)) = values.evaluate(expression, budget) else {
@@ -277,7 +278,7 @@ mod tests {
     }
 
     #[test]
-    fn what_does_not_hold_is_said_in_the_words_of_the_policy() {
+    fn failed_validations_use_the_messages_of_the_policy() {
         let spec = json!({ "validations": [
             { "expression": "object.n < 3" },
             { "expression": "object.n < 2", "message": " too many " },
@@ -298,7 +299,7 @@ mod tests {
     }
 
     #[test]
-    fn variables_see_those_before_them_and_parameters() {
+    fn variables_can_use_earlier_variables_and_params() {
         let spec = json!({ "paramKind": { "apiVersion": "v1", "kind": "ConfigMap" },
             "variables": [
                 { "name": "max", "expression": "int(params.data.max)" },
@@ -327,7 +328,7 @@ mod tests {
     }
 
     #[test]
-    fn conditions_decide_what_is_looked_at() {
+    fn validations_run_only_if_the_match_conditions_hold() {
         let spec = |condition: &str| {
             json!({ "matchConditions": [{ "name": "c", "expression": condition }],
                 "validations": [{ "expression": "false" }] })
@@ -340,7 +341,7 @@ mod tests {
     }
 
     #[test]
-    fn what_does_not_compile_is_known_by_its_place() {
+    fn compile_errors_name_their_list_and_index() {
         let policy = Policy::compile(&json!({
             "variables": [{ "name": "a", "expression": "1 +" }],
             "validations": [
@@ -449,7 +450,7 @@ mod tests {
     }
 
     #[test]
-    fn flatten_goes_as_deep_as_it_is_told() {
+    fn flatten_honours_a_large_depth() {
         let deep = (0..70).fold(json!(2), |inner, _| Json::Array(vec![inner]));
         let expression = "object.l.flatten(70) == [1, 2, 3] && object.l.flatten(69)[1] == [2]";
         let spec = json!({ "validations": [{ "expression": expression }] });

@@ -18,18 +18,19 @@ static NAMESPACE: LazyLock<Type> = LazyLock::new(namespace);
 
 /// The variables that an admission expression can refer to, with their types.
 #[derive(Debug, Clone)]
-pub(super) struct Scope {
+pub(super) struct VariableScope {
     variables: Vec<Variable>,
     pub(super) release: Release,
 }
 
-/// Indexes into the variables of a `Scope` and the values of a `Subject`, which share one order.
+/// Indexes into the variables of a `VariableScope` and the values of a `Subject`, which share one
+/// order.
 const AUTHORIZER_AT: usize = 4;
 const NAMESPACE_AT: usize = 3;
 /// A name that no expression can write. It hides a variable without shifting the indexes.
 const UNNAMED: &str = "";
 
-impl Scope {
+impl VariableScope {
     pub(super) fn new(params: bool, release: Release) -> Self {
         let mut scope = Self { variables: Vec::new(), release };
         scope.declare("object", ANYTHING.clone());

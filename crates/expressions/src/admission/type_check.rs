@@ -8,7 +8,7 @@ use api::json::Fields;
 use api::schema::{Shape, TypeDef};
 use serde_json::Value as Json;
 
-use super::subject::Scope;
+use super::subject::VariableScope;
 use super::variables::Variables;
 use crate::cel::{CompileFailure, Dialect, FieldType, ObjectType, Program, Type, UNKNOWN, escaped};
 use crate::declared::{list, map, text as text_type};
@@ -40,10 +40,10 @@ pub fn type_warnings(
 ) -> Vec<TypeWarning> {
     let has_params = spec["paramKind"].is_object();
     let params = has_params.then(|| params.map_or_else(Type::anything, type_of));
-    let scopes: Vec<(&str, Scope)> = kinds
+    let scopes: Vec<(&str, VariableScope)> = kinds
         .iter()
         .map(|kind| {
-            let base = Scope::typed(&type_of(&kind.type_def), params.as_ref());
+            let base = VariableScope::typed(&type_of(&kind.type_def), params.as_ref());
             (kind.name.as_str(), Variables::compile_over(spec, base).scope())
         })
         .collect();
@@ -67,7 +67,7 @@ pub fn type_warnings(
 }
 
 /// The type errors of an expression for one kind.
-fn check(expression: &str, kind: &str, scope: &Scope) -> Option<String> {
+fn check(expression: &str, kind: &str, scope: &VariableScope) -> Option<String> {
     let error = Program::compile_in(expression, scope.variables(), Dialect::Plain).err()?;
     let CompileFailure::Check(problems) = error.0 else { return None };
     Some(format!("{kind}: {problems}\n"))
@@ -86,7 +86,7 @@ fn object(type_def: &TypeDef, within: &mut Vec<String>) -> Type {
 
     within.push(type_def.openapi_name.clone());
     let fields = type_def.fields.iter().filter_map(|field| {
-        let value_type = shaped(&field.shape, within);
+        let value_type = type_of_shape(&field.shape, within);
         Some((escaped(&field.name)?, FieldType { json_name: field.name.clone(), value_type }))
     });
     let mut fields: BTreeMap<String, FieldType> = fields.collect();
@@ -101,7 +101,7 @@ fn object(type_def: &TypeDef, within: &mut Vec<String>) -> Type {
     Type::Object(Arc::new(ObjectType { name: "object".into(), fields }))
 }
 
-fn shaped(shape: &Shape, within: &mut Vec<String>) -> Type {
+fn type_of_shape(shape: &Shape, within: &mut Vec<String>) -> Type {
     match shape {
         Shape::String(_) => text_type(),
         Shape::Bool => Type::Bool,
@@ -111,8 +111,8 @@ fn shaped(shape: &Shape, within: &mut Vec<String>) -> Type {
         Shape::Time | Shape::MicroTime => Type::Timestamp,
         Shape::Quantity | Shape::IntOrString | Shape::Json(_) => Type::anything(),
         Shape::Struct(type_def) => object(type_def, within),
-        Shape::List(of) => list(shaped(&of.item, within)),
-        Shape::Map(value) => map(shaped(value, within)),
+        Shape::List(of) => list(type_of_shape(&of.item, within)),
+        Shape::Map(value) => map(type_of_shape(value, within)),
     }
 }
 
@@ -131,7 +131,7 @@ mod tests {
     }
 
     #[test]
-    fn fields_that_objects_do_not_have_are_named() {
+    fn undefined_fields_and_type_errors_get_warnings() {
         let found = warnings(&json!({
             "variables": [{ "name": "v", "expression": "object.spec.matchingPrecedence" }],
             "validations": [

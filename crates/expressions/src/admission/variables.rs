@@ -7,8 +7,8 @@ use api::json::Fields;
 use features::Release;
 use serde_json::Value as Json;
 
-use super::subject::Scope;
-use super::{Budget, Expression, Subject, Wanted};
+use super::subject::VariableScope;
+use super::{CostBudget, ExpectedType, Expression, Subject};
 use crate::cel::value::Value;
 use crate::cel::{Computed, Dialect, FieldType, ObjectType, Type};
 use crate::own_limit::is_about_pattern;
@@ -16,7 +16,7 @@ use crate::own_limit::is_about_pattern;
 /// The `variables` of a policy, compiled.
 #[derive(Debug)]
 pub(super) struct Variables {
-    base: Scope,
+    base: VariableScope,
     list: Vec<(String, Expression)>,
     /// The index in `list` of each name. Among duplicate names, the last one wins.
     indexes: BTreeMap<String, usize>,
@@ -28,11 +28,11 @@ pub(super) struct Variables {
 impl Variables {
     /// Compiles `spec.variables`. A variable that fails to compile has type `dyn`.
     pub(super) fn compile(spec: &Json, release: Release) -> Self {
-        Self::compile_over(spec, Scope::new(spec["paramKind"].is_object(), release))
+        Self::compile_over(spec, VariableScope::new(spec["paramKind"].is_object(), release))
     }
 
     /// Compiles `spec.variables` in a given scope, such as one with concrete object types.
-    pub(super) fn compile_over(spec: &Json, base: Scope) -> Self {
+    pub(super) fn compile_over(spec: &Json, base: VariableScope) -> Self {
         let types = ObjectType { name: "kubernetes.variables".into(), fields: BTreeMap::new() };
         let mut variables = Self {
             base,
@@ -51,10 +51,10 @@ impl Variables {
         let name = variable.text("name");
         let text = variable.text("expression");
         let mut expression =
-            Expression::compile(text, &self.scope(), Wanted::Anything, Dialect::Plain);
+            Expression::compile(text, &self.scope(), ExpectedType::Anything, Dialect::Plain);
         let mut value_type = Type::anything();
         if let Ok(program) = &mut expression.program {
-            value_type = known(&program.result_type);
+            value_type = declared_type(&program.result_type);
             // The exact type may hold a reference to `self.types`, which would force the
             // `Arc::make_mut` below to copy it.
             program.result_type = value_type.clone();
@@ -70,12 +70,12 @@ impl Variables {
     }
 
     /// The scope of the policy's expressions, including `variables`.
-    pub(super) fn scope(&self) -> Scope {
+    pub(super) fn scope(&self) -> VariableScope {
         self.base.clone().with_computed(&self.types)
     }
 
     /// Like `scope`, but leaves `variables` undeclared if the policy has none.
-    pub(super) fn scope_of_some(&self) -> Scope {
+    pub(super) fn scope_unless_empty(&self) -> VariableScope {
         if self.list.is_empty() { self.base.clone() } else { self.scope() }
     }
 
@@ -85,16 +85,16 @@ impl Variables {
     }
 
     /// The values for one request, with no variable evaluated yet.
-    pub(super) fn values<'v>(&'v self, subject: &Subject<'v>) -> Values<'v> {
-        Values { variables: self, subject: subject.values(), computed: Arc::default() }
+    pub(super) fn values<'v>(&'v self, subject: &Subject<'v>) -> VariableValues<'v> {
+        VariableValues { variables: self, subject: subject.values(), computed: Arc::default() }
     }
 }
 
 /// The declared type of a variable: scalars, lists and maps keep theirs, the rest is `dyn`.
-fn known(ty: &Type) -> Type {
+fn declared_type(ty: &Type) -> Type {
     match ty {
-        Type::List(list) => Type::list(known(&list.item), list.max),
-        Type::Map(map) => Type::map(known(&map.key), known(&map.value), map.max),
+        Type::List(list) => Type::list(declared_type(&list.item), list.max),
+        Type::Map(map) => Type::map(declared_type(&map.key), declared_type(&map.value), map.max),
         Type::Object(_) | Type::Optional(_) | Type::Opaque(_) | Type::Made(_) | Type::Type(_) => {
             Type::anything()
         }
@@ -103,18 +103,18 @@ fn known(ty: &Type) -> Type {
 }
 
 /// The values of a policy's variables for one request, cached as they are evaluated.
-pub(super) struct Values<'v> {
+pub(super) struct VariableValues<'v> {
     variables: &'v Variables,
     subject: Vec<Value<'v>>,
     computed: Arc<Computed<'v>>,
 }
 
-impl<'v> Values<'v> {
+impl<'v> VariableValues<'v> {
     /// Evaluates an expression. The error is the message for the client.
     pub(super) fn evaluate(
         &mut self,
         expression: &'v Expression,
-        budget: &mut Budget,
+        budget: &mut CostBudget,
     ) -> Result<Value<'v>, String> {
         self.compute_for(expression, budget);
         let mut values = self.subject.clone();
@@ -124,7 +124,7 @@ impl<'v> Values<'v> {
 
     /// Evaluates the variables that an expression refers to, each after those that it needs.
     /// This is a loop, because recursion along a chain of variables could overflow the stack.
-    fn compute_for(&mut self, expression: &'v Expression, budget: &mut Budget) {
+    fn compute_for(&mut self, expression: &'v Expression, budget: &mut CostBudget) {
         let Variables { list, indexes, .. } = self.variables;
         let mut unfinished = vec![(None, self.needed_by(expression, list.len()))];
         while let Some((_, needed)) = unfinished.last_mut() {
@@ -166,7 +166,7 @@ impl<'v> Values<'v> {
         &self,
         name: &str,
         variable: &'v Expression,
-        budget: &mut Budget,
+        budget: &mut CostBudget,
     ) -> Result<Value<'v>, String> {
         let failed =
             |how: &str, why: &str| format!("composited variable {name:?} fails to {how}: {why}");

@@ -19,7 +19,7 @@ use super::functions::{
     is_url_with_one_port, lenient_or, lenient_or_value, strict_range, url_with_one_port,
     validate_with_one_port,
 };
-use super::literals::{self, Agreed};
+use super::literals::{self, CommonItemType};
 use super::made::{self, Dialect};
 use super::names;
 use super::origin::Origin;
@@ -32,7 +32,7 @@ use super::{Language, Variable};
 
 /// The compile stage that finds an error. Only the earliest stage with errors is reported.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Stage {
+pub(super) enum CompileStage {
     /// Macro expansion.
     Macros,
     /// Type checking.
@@ -60,7 +60,7 @@ pub(super) struct Checker<'p> {
     used: Vec<Usage>,
     /// The selected fields of variables, by variable index.
     members: BTreeSet<(usize, String)>,
-    problems: Vec<(Stage, u32, String)>,
+    problems: Vec<(CompileStage, u32, String)>,
     /// Whether list and map literals may mix types, as they may anywhere in a call of `format`.
     pub(super) mixed: bool,
     /// The item types of the list that was checked last.
@@ -123,13 +123,13 @@ impl<'p> Checker<'p> {
 
     /// Records a type error.
     pub(super) fn fail<T>(&mut self, id: u64, problem: impl Into<String>) -> Option<T> {
-        self.note(Stage::Types, id, problem)
+        self.note(CompileStage::Types, id, problem)
     }
 
     /// Records an error of any stage.
     pub(super) fn note<T>(
         &mut self,
-        stage: Stage,
+        stage: CompileStage,
         id: u64,
         problem: impl Into<String>,
     ) -> Option<T> {
@@ -145,7 +145,7 @@ impl<'p> Checker<'p> {
     /// Records an error at the first argument of a macro that the parser has expanded.
     pub(super) fn note_first<T>(
         &mut self,
-        stage: Stage,
+        stage: CompileStage,
         call: u64,
         problem: impl Into<String>,
     ) -> Option<T> {
@@ -171,19 +171,19 @@ impl<'p> Checker<'p> {
             Parsed::Struct(made) => self.made(parsed.id, made),
             Parsed::Unspecified => self.fail(parsed.id, "unsupported expression"),
         }?;
-        Some(Checked { ty: self.looked_up(parsed, checked.ty), ..checked })
+        Some(Checked { ty: self.with_schema_size(parsed, checked.ty), ..checked })
     }
 
     /// Like `check`, but yields the error type on failure so that checking continues.
-    pub(super) fn or_error(&mut self, parsed: &IdedExpr) -> Checked {
+    pub(super) fn check_or_error(&mut self, parsed: &IdedExpr) -> Checked {
         self.check(parsed).unwrap_or_else(Checked::error)
     }
 
-    /// Like `or_error`, but reports each error twice, for an argument that macro expansion
+    /// Like `check_or_error`, but reports each error twice, for an argument that macro expansion
     /// duplicates.
-    pub(super) fn twice(&mut self, parsed: &IdedExpr) -> Checked {
+    pub(super) fn check_duplicated(&mut self, parsed: &IdedExpr) -> Checked {
         let before = self.problems.len();
-        let checked = self.or_error(parsed);
+        let checked = self.check_or_error(parsed);
         self.problems.extend_from_within(before..);
         checked
     }
@@ -210,7 +210,7 @@ impl<'p> Checker<'p> {
         if let Some(named) = self.qualified(select) {
             return Some(named);
         }
-        let operand = self.or_error(&select.operand);
+        let operand = self.check_or_error(&select.operand);
         let access = if select.test { Access::Has } else { Access::Get };
         self.member(id, operand, &select.field, access)
     }
@@ -304,15 +304,15 @@ impl<'p> Checker<'p> {
     fn list(&mut self, list: &ListExpr) -> Option<Checked> {
         let mut items = Vec::new();
         let mut item_type = None;
-        let mut written = Agreed::Unknown;
+        let mut written = CommonItemType::Unknown;
         let mut types = Vec::new();
         let mut cost = cost::LIST;
 
         for (index, parsed) in list.elements.iter().enumerate() {
             let is_optional = list.optional_indices.contains(&index);
-            let item = self.or_error(parsed);
+            let item = self.check_or_error(parsed);
             let ty = if is_optional { self.unwrapped(parsed.id, item.ty) } else { item.ty };
-            self.agree(parsed.id, &mut written, &ty);
+            self.check_common_type(parsed.id, &mut written, &ty);
             types.push(ty.clone());
             item_type = Some(types::joined(item_type, ty));
             cost = cost.saturating_add(item.cost);
@@ -332,20 +332,20 @@ impl<'p> Checker<'p> {
         let mut entries = Vec::new();
         let mut keys: Option<Type> = None;
         let mut values: Option<Type> = None;
-        let mut written_keys = Agreed::Unknown;
-        let mut written_values = Agreed::Unknown;
+        let mut written_keys = CommonItemType::Unknown;
+        let mut written_values = CommonItemType::Unknown;
         let mut cost = cost::MAP;
 
         for entry in &map.entries {
             let EntryExpr::MapEntry(entry) = &entry.expr else {
                 return self.fail(entry.id, "unsupported expression");
             };
-            let key = self.or_error(&entry.key);
-            let value = self.or_error(&entry.value);
+            let key = self.check_or_error(&entry.key);
+            let value = self.check_or_error(&entry.value);
             let ty =
                 if entry.optional { self.unwrapped(entry.value.id, value.ty) } else { value.ty };
-            self.agree(entry.key.id, &mut written_keys, &key.ty);
-            self.agree(entry.value.id, &mut written_values, &ty);
+            self.check_common_type(entry.key.id, &mut written_keys, &key.ty);
+            self.check_common_type(entry.value.id, &mut written_values, &ty);
             keys = Some(types::joined(keys, key.ty));
             values = Some(types::joined(values, ty));
             cost = cost.saturating_add(key.cost).saturating_add(value.cost);
@@ -381,7 +381,7 @@ impl<'p> Checker<'p> {
             (call.func_name.as_str(), call.args.as_slice())
             && let Parsed::Literal(LiteralValue::String(field)) = &field.expr
         {
-            let operand = self.or_error(operand);
+            let operand = self.check_or_error(operand);
             return self.member(id, operand, field.inner(), Access::Optional);
         }
 
@@ -391,9 +391,13 @@ impl<'p> Checker<'p> {
         let was_mixed = self.mixed;
         self.mixed |= is_member && name == "format";
         let mut args = Vec::new();
-        args.extend(target.map(|target| self.or_error(target)));
+        args.extend(target.map(|target| self.check_or_error(target)));
         for arg in &call.args {
-            args.push(if is_logical { self.truth(arg) } else { self.or_error(arg) });
+            args.push(if is_logical {
+                self.check_bool_operand(arg)
+            } else {
+                self.check_or_error(arg)
+            });
         }
         self.mixed = was_mixed;
 
@@ -401,8 +405,8 @@ impl<'p> Checker<'p> {
     }
 
     /// Checks an operand of `&&` or `||`.
-    pub(super) fn truth(&mut self, parsed: &IdedExpr) -> Checked {
-        let checked = self.or_error(parsed);
+    pub(super) fn check_bool_operand(&mut self, parsed: &IdedExpr) -> Checked {
+        let checked = self.check_or_error(parsed);
         if matches!(checked.ty, Type::Bool) || checked.ty.is_open() {
             return checked;
         }
@@ -488,8 +492,8 @@ impl<'p> Checker<'p> {
                     "validate" if has(Change::OnePortInUrls) => validate_with_one_port,
                     _ => native,
                 };
-                self.look_at_literals(id, name, call);
-                let expr = self.called(name, native, model, args);
+                self.check_literal_arguments(id, name, call);
+                let expr = self.build_call(name, native, model, args);
                 Some(Checked { expr, ty, cost })
             }
         }

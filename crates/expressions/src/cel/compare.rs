@@ -51,7 +51,7 @@ impl Value<'_> {
                 // A field that is null cannot be selected, but differs from an absent one.
                 left.len() == right.len()
                     && self.equals_map(other)
-                    && same_unseen(left, right, object)
+                    && hidden_fields_equal(left, right, object)
             }
             (
                 Value::Map(_) | Value::JsonMap(..) | Value::TokenMap(..) | Value::Object(..),
@@ -135,7 +135,11 @@ impl Value<'_> {
 
 /// Whether two objects are equal in the fields that CEL cannot access, such as preserved unknown
 /// fields.
-fn same_unseen(left: &Map<String, Json>, right: &Map<String, Json>, object: &ObjectType) -> bool {
+fn hidden_fields_equal(
+    left: &Map<String, Json>,
+    right: &Map<String, Json>,
+    object: &ObjectType,
+) -> bool {
     let seen: BTreeSet<_> = object.fields.values().map(|field| &field.json_name).collect();
     let is_same = |name| match (left.get(name), right.get(name)) {
         (Some(left), Some(right)) => effort::copy(min_size(left)).is_err() || equal(left, right),

@@ -19,7 +19,7 @@ const AUTHORIZATION: u64 = 350_000;
 
 /// The cost formula of a function, in terms of the sizes of its arguments.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Model {
+pub(super) enum CostModel {
     /// No cost.
     Free,
     /// A constant cost.
@@ -64,7 +64,7 @@ pub(super) enum Model {
     Authorize,
 }
 
-impl Model {
+impl CostModel {
     /// The model for sorting.
     pub(super) fn squared(are_texts: bool) -> Self {
         if are_texts { Self::SquaredTexts } else { Self::Squared }
@@ -82,36 +82,36 @@ fn tenth(size: u64) -> u64 {
 }
 
 /// The cost of a call whose arguments have these sizes.
-pub(super) fn of_call(model: Model, sizes: &[u64]) -> u64 {
+pub(super) fn of_call(model: CostModel, sizes: &[u64]) -> u64 {
     let size = |index: usize| sizes.get(index).copied().unwrap_or(1);
     let making = |work: u64| work.saturating_add(LIST + 1);
     let squared = size(0).saturating_mul(size(0));
     let pairs = size(0).saturating_mul(size(1));
 
     match model {
-        Model::Free => 0,
-        Model::One => 1,
-        Model::Read => tenth(size(0)),
-        Model::ReadTwice => tenth(size(0).saturating_mul(2)),
-        Model::ReadSecond => tenth(size(1)),
-        Model::Search => tenth(size(0)).saturating_mul(tenth(size(1))),
-        Model::Regex => tenth(size(0).saturating_add(1)).saturating_mul(size(1).div_ceil(4)),
-        Model::Compare => tenth(size(0).min(size(1))),
-        Model::Concat => tenth(size(0).saturating_add(size(1))),
-        Model::Among => size(1),
-        Model::Items => {
+        CostModel::Free => 0,
+        CostModel::One => 1,
+        CostModel::Read => tenth(size(0)),
+        CostModel::ReadTwice => tenth(size(0).saturating_mul(2)),
+        CostModel::ReadSecond => tenth(size(1)),
+        CostModel::Search => tenth(size(0)).saturating_mul(tenth(size(1))),
+        CostModel::Regex => tenth(size(0).saturating_add(1)).saturating_mul(size(1).div_ceil(4)),
+        CostModel::Compare => tenth(size(0).min(size(1))),
+        CostModel::Concat => tenth(size(0).saturating_add(size(1))),
+        CostModel::Among => size(1),
+        CostModel::Items => {
             size(0).saturating_mul(tenth(sizes.get(1).copied().unwrap_or(0)).saturating_add(1))
         }
-        Model::Join => tenth(joined(sizes)),
-        Model::Squared => making(squared.saturating_mul(2)),
-        Model::SquaredTexts => making(squared.saturating_mul(2).saturating_add(tenth(squared))),
-        Model::Make => making(size(0)),
-        Model::Slice => making(sliced(sizes)),
-        Model::Flatten => making(pairs),
-        Model::Pairs => pairs.saturating_add(1),
-        Model::PairsTwice => pairs.saturating_mul(2).saturating_add(1),
-        Model::Authorize => AUTHORIZATION,
-        Model::Format => tenth(size(1)).saturating_mul(32),
+        CostModel::Join => tenth(joined(sizes)),
+        CostModel::Squared => making(squared.saturating_mul(2)),
+        CostModel::SquaredTexts => making(squared.saturating_mul(2).saturating_add(tenth(squared))),
+        CostModel::Make => making(size(0)),
+        CostModel::Slice => making(sliced(sizes)),
+        CostModel::Flatten => making(pairs),
+        CostModel::Pairs => pairs.saturating_add(1),
+        CostModel::PairsTwice => pairs.saturating_mul(2).saturating_add(1),
+        CostModel::Authorize => AUTHORIZATION,
+        CostModel::Format => tenth(size(1)).saturating_mul(32),
     }
 }
 

@@ -48,7 +48,7 @@ impl Bracketed {
 
 /// kube-apiserver's message if the expression is too deep.
 pub(super) fn problem(text: &str) -> Option<&'static str> {
-    let mut scan = Scan { rest: text.chars().peekable(), open: vec![Bracketed::default()] };
+    let mut scan = DepthScanner { rest: text.chars().peekable(), open: vec![Bracketed::default()] };
     while let Some(character) = scan.rest.next() {
         scan.take(character);
         if scan.nesting() >= LEVELS_MAX {
@@ -61,12 +61,12 @@ pub(super) fn problem(text: &str) -> Option<&'static str> {
     None
 }
 
-struct Scan<'t> {
+struct DepthScanner<'t> {
     rest: Peekable<Chars<'t>>,
     open: Vec<Bracketed>,
 }
 
-impl Scan<'_> {
+impl DepthScanner<'_> {
     fn nesting(&self) -> usize {
         let conditionals: usize = self.open.iter().map(|level| level.conditionals).sum();
         self.open.len() - 1 + conditionals
@@ -194,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn what_stands_side_by_side_is_not_deep() {
+    fn siblings_strings_and_comments_add_no_depth() {
         for (middle, after) in [
             ("true", " && self.a.b == 1 + 2"),
             ("true", " || (true ? 1 : 2) == 1"),
@@ -208,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_inside_counts_for_all_that_is_around_it() {
+    fn depth_adds_up_across_brackets() {
         let chain = "1".to_owned() + &" + 1".repeat(200);
         assert_eq!(problem(&format!("({chain}) + 1")), None);
         assert!(deep("(", &chain, ")", 60).is_some());

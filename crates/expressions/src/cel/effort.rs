@@ -19,12 +19,12 @@ thread_local! {
 }
 
 /// Limits the steps of this thread until it is dropped.
-pub(super) struct Allowance {
+pub(super) struct StepAllowance {
     steps: u64,
     before: u64,
 }
 
-impl Allowance {
+impl StepAllowance {
     pub(super) fn of_cost(cost_max: u64) -> Self {
         let steps = cost_max.saturating_add(1).saturating_mul(STEPS_PER_COST);
         Self { steps, before: STEPS_LEFT.replace(steps) }
@@ -36,7 +36,7 @@ impl Allowance {
     }
 }
 
-impl Drop for Allowance {
+impl Drop for StepAllowance {
     fn drop(&mut self) {
         STEPS_LEFT.set(self.before);
     }

@@ -6,7 +6,7 @@ use ::cel::common::ast::{CallExpr, operators};
 use features::Change;
 
 use super::check::Checker;
-use super::cost::{self, Model, UNKNOWN};
+use super::cost::{self, CostModel, UNKNOWN};
 use super::expr::Checked;
 use super::sizes::{sizes_of, with_size};
 use super::types::{self, Type};
@@ -24,12 +24,12 @@ impl Checker<'_> {
         &self,
         name: &str,
         call: &CallExpr,
-        model: Model,
+        model: CostModel,
         args: &[Checked],
     ) -> u64 {
         let parsing = || match args {
             [_, Checked { ty: Type::Text(size) | Type::Dyn(size), .. }] => {
-                cost::of_call(Model::Read, &[*size])
+                cost::of_call(CostModel::Read, &[*size])
             }
             _ => 0,
         };
@@ -57,7 +57,7 @@ impl Checker<'_> {
                     types::FORMAT => Some(FORMAT_BYTES),
                     _ => call.args.last().and_then(|right| self.url_length(right)),
                 };
-                cost::of_call(Model::Read, &[size.unwrap_or(1)])
+                cost::of_call(CostModel::Read, &[size.unwrap_or(1)])
             }
             (operators::EQUALS | operators::NOT_EQUALS, _) => {
                 let sizes =

@@ -3,8 +3,8 @@
 use std::cmp::Ordering;
 use std::sync::Arc;
 
-use super::cost::{self, Model};
-use super::effort::{self, Allowance};
+use super::cost::{self, CostModel};
+use super::effort::{self, StepAllowance};
 use super::expr::{Access, Expr, Fold, Quantifier};
 use super::made;
 use super::signature::Native;
@@ -42,7 +42,7 @@ impl EvalError {
 }
 
 /// The cost of an evaluation.
-pub(crate) struct Spent {
+pub(crate) struct SpentCost {
     /// The cost as kube-apiserver counts it.
     pub(crate) cost: u64,
     /// The larger of `cost` and the real work, which `effort` measures.
@@ -55,25 +55,25 @@ pub(super) fn evaluate<'v>(
     variables: Vec<Value<'v>>,
     unbound: Option<usize>,
     cost_max: u64,
-) -> (Result<Value<'v>, EvalError>, Spent) {
+) -> (Result<Value<'v>, EvalError>, SpentCost) {
     let mut evaluator = Evaluator { stack: variables, unbound, spent: 0, max: cost_max };
-    let allowance = Allowance::of_cost(cost_max);
+    let allowance = StepAllowance::of_cost(cost_max);
     let value = evaluator.value(expression);
     super::functions::forget_patterns();
     // Charge for a deep copy, since the caller may serialize the result. This also discards a
     // result computed after the step limit was hit.
     let value = effort::copy_deep(value.as_ref().unwrap_or(&Value::Null)).and(value);
-    (value, Spent { cost: evaluator.spent, charged: evaluator.spent.max(allowance.used()) })
+    (value, SpentCost { cost: evaluator.spent, charged: evaluator.spent.max(allowance.used()) })
 }
 
 /// The cost of a call with these arguments.
-fn called(model: Model, values: &[Value<'_>]) -> u64 {
+fn call_cost(model: CostModel, values: &[Value<'_>]) -> u64 {
     let size = |value: &Value<'_>| match value {
         Value::Int(count) if model.counts_numbers() => u64::try_from(*count).unwrap_or(0),
         other => other.size(),
     };
     match (model, values) {
-        (Model::Items, [list, ..]) => list.size(),
+        (CostModel::Items, [list, ..]) => list.size(),
         _ => {
             let sizes: Vec<u64> = values.iter().map(size).collect();
             cost::of_call(model, &sizes)
@@ -162,14 +162,14 @@ impl<'v> Evaluator<'v> {
         }
     }
 
-    fn call(&mut self, native: Native, model: Model, values: &[Value<'v>]) -> Evaluated<'v> {
-        if model == Model::Join {
+    fn call(&mut self, native: Native, model: CostModel, values: &[Value<'v>]) -> Evaluated<'v> {
+        if model == CostModel::Join {
             // `join` is charged after the call, by the size of its result, which is bounded.
             let joined = native(values)?;
-            self.spend(cost::of_call(Model::ReadTwice, &[joined.size()]))?;
+            self.spend(cost::of_call(CostModel::ReadTwice, &[joined.size()]))?;
             return Ok(joined);
         }
-        self.spend(called(model, values))?;
+        self.spend(call_cost(model, values))?;
         native(values)
     }
 
@@ -209,7 +209,7 @@ impl<'v> Evaluator<'v> {
             (Access::Get, None) => {
                 if let Value::Made(made) = &operand
                     && let Value::Text(name) = name
-                    && let Some(value) = made.left_out(name)
+                    && let Some(value) = made.default_of(name)
                 {
                     return Ok(value);
                 }
@@ -329,7 +329,7 @@ impl<'v> Evaluator<'v> {
         self.spend(1)?;
         let mut items = Vec::new();
         for bound in self.each(fold)? {
-            if !self.passes(&bound, filter)? {
+            if !self.passes_filter(&bound, filter)? {
                 continue;
             }
             self.spend(cost::APPENDING)?;
@@ -339,7 +339,11 @@ impl<'v> Evaluator<'v> {
     }
 
     /// Whether the filter, if any, is true for these loop variables.
-    fn passes(&mut self, bound: &[Value<'v>], filter: Option<&'v Expr>) -> Result<bool, EvalError> {
+    fn passes_filter(
+        &mut self,
+        bound: &[Value<'v>],
+        filter: Option<&'v Expr>,
+    ) -> Result<bool, EvalError> {
         let Some(filter) = filter else { return Ok(true) };
         match self.with(bound.to_vec(), filter)? {
             Value::Bool(holds) => Ok(holds),
@@ -356,7 +360,7 @@ impl<'v> Evaluator<'v> {
         self.spend(1)?;
         let mut entries: Vec<(Value<'v>, Value<'v>)> = Vec::new();
         for bound in self.each(fold)? {
-            if !self.passes(&bound, filter)? {
+            if !self.passes_filter(&bound, filter)? {
                 continue;
             }
             self.spend(cost::inserting(whole))?;
@@ -388,7 +392,7 @@ impl<'v> Evaluator<'v> {
             keyed.push((self.with(bound, &fold.body)?, item));
         }
         let are_texts = matches!(keyed.first(), Some((Value::Text(_) | Value::Bytes(_), _)));
-        self.spend(cost::of_call(Model::squared(are_texts), &[keyed.len() as u64]))?;
+        self.spend(cost::of_call(CostModel::squared(are_texts), &[keyed.len() as u64]))?;
         sorted(keyed).map(Value::list)
     }
 }

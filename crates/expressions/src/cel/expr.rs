@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use ::cel::common::ast::LiteralValue;
 
-use super::cost::{Model, UNKNOWN};
+use super::cost::{CostModel, UNKNOWN};
 use super::signature::Native;
 use super::types::Type;
 use super::value::Value;
@@ -15,7 +15,7 @@ pub(super) enum Expr {
     Constant(Value<'static>),
     Variable(usize),
     Field(Box<Self>, Value<'static>, Access),
-    Call(Native, Vec<Self>, Model),
+    Call(Native, Vec<Self>, CostModel),
     /// `or` and `orValue`: the second argument is evaluated only if the first is an empty optional.
     Otherwise(Native, Box<[Self; 2]>),
     And(Box<(Self, Self)>),

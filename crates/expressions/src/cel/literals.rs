@@ -3,8 +3,8 @@
 use ::cel::IdedExpr;
 use ::cel::common::ast::{CallExpr, Expr as Parsed, ListExpr};
 
-use super::check::{Checker, Stage};
-use super::cost::Model;
+use super::check::{Checker, CompileStage};
+use super::cost::CostModel;
 use super::eval::EvalError;
 use super::expr::{Expr, constant};
 use super::functions;
@@ -19,7 +19,7 @@ const CONVERSIONS: [&str; 9] =
     ["bool", "bytes", "double", "duration", "dyn", "int", "string", "timestamp", "uint"];
 
 /// The common type of the items of a list literal so far.
-pub(super) enum Agreed {
+pub(super) enum CommonItemType {
     /// No item was seen yet.
     Unknown,
     /// All items have this type.
@@ -30,76 +30,77 @@ pub(super) enum Agreed {
 
 impl Checker<'_> {
     /// Checks that the items of a literal all have one type.
-    pub(super) fn agree(&mut self, id: u64, agreed: &mut Agreed, ty: &Type) {
-        let before = match std::mem::replace(agreed, Agreed::Anything) {
+    pub(super) fn check_common_type(&mut self, id: u64, agreed: &mut CommonItemType, ty: &Type) {
+        let before = match std::mem::replace(agreed, CommonItemType::Anything) {
             _ if self.mixed => return,
-            Agreed::Anything => return,
-            Agreed::Unknown => None,
-            Agreed::On(before) => Some(before),
+            CommonItemType::Anything => return,
+            CommonItemType::Unknown => None,
+            CommonItemType::On(before) => Some(before),
         };
         if let Some(before) = &before
             && !are_alike(before, ty)
         {
-            return self.suspect(id, format!("expected type '{before}' but found '{ty}'"));
+            return self
+                .report_bad_literal(id, format!("expected type '{before}' but found '{ty}'"));
         }
-        *agreed = Agreed::On(types::joined(before, ty.clone()));
+        *agreed = CommonItemType::On(types::joined(before, ty.clone()));
     }
 
-    fn suspect(&mut self, id: u64, problem: impl Into<String>) {
-        self.note::<()>(Stage::Literals, id, problem);
+    fn report_bad_literal(&mut self, id: u64, problem: impl Into<String>) {
+        self.note::<()>(CompileStage::Literals, id, problem);
     }
 
     /// Validates the literal arguments of a call.
-    pub(super) fn look_at_literals(&mut self, id: u64, name: &str, call: &CallExpr) {
+    pub(super) fn check_literal_arguments(&mut self, id: u64, name: &str, call: &CallExpr) {
         match (name, call.target.as_deref(), call.args.as_slice()) {
             ("matches", Some(_), [pattern]) => {
                 if let Some(Value::Text(text)) = written(pattern)
                     && let Err(why) = crate::pattern::Pattern::compile(&text)
                 {
-                    let limit = if why.is_of_size() {
+                    let limit = if why.is_too_large() {
                         format!(": {TOO_LARGE}")
-                    } else if why.is_of_depth() {
+                    } else if why.is_too_deep() {
                         format!(": {TOO_DEEP}")
                     } else {
                         String::new()
                     };
-                    self.suspect(pattern.id, format!("invalid matches argument{limit}"));
+                    self.report_bad_literal(pattern.id, format!("invalid matches argument{limit}"));
                 }
             }
-            ("duration" | "timestamp", _, [arg]) => self.look_at_time(name, arg),
+            ("duration" | "timestamp", _, [arg]) => self.check_time_literal(name, arg),
             ("format", Some(template), [values]) => {
                 if let (Some(Value::Text(text)), Parsed::List(values)) =
                     (written(template), &values.expr)
                 {
-                    self.look_at_format(id, &text, values);
+                    self.check_format_literal(id, &text, values);
                 }
             }
             _ => {}
         }
     }
 
-    fn look_at_time(&mut self, name: &str, arg: &IdedExpr) {
+    fn check_time_literal(&mut self, name: &str, arg: &IdedExpr) {
         let Some(value) = written(arg) else { return };
         let native = if name == "duration" { functions::duration } else { functions::timestamp };
         if native(std::slice::from_ref(&value)).is_err() {
-            self.suspect(arg.id, format!("invalid {name} argument"));
+            self.report_bad_literal(arg.id, format!("invalid {name} argument"));
         }
     }
 
-    fn look_at_format(&mut self, id: u64, template: &str, values: &ListExpr) {
+    fn check_format_literal(&mut self, id: u64, template: &str, values: &ListExpr) {
         let types = std::mem::take(&mut self.formatted);
         if let Some((index, problem)) = template::problem(template, &types) {
             let item = index.and_then(|index| values.elements.get(index));
-            self.suspect(item.map_or(id, |item| item.id), problem);
+            self.report_bad_literal(item.map_or(id, |item| item.id), problem);
         }
     }
 
     /// Builds a call, folding it if possible. Literal regexes are compiled here, once.
-    pub(super) fn called(
+    pub(super) fn build_call(
         &mut self,
         name: &str,
         native: Native,
-        model: Model,
+        model: CostModel,
         mut args: Vec<Expr>,
     ) -> Expr {
         if let ([Expr::Constant(value)], true) = (args.as_slice(), CONVERSIONS.contains(&name)) {
@@ -117,7 +118,7 @@ impl Checker<'_> {
             }
         }
 
-        if model == Model::Regex
+        if model == CostModel::Regex
             && let Some(Expr::Constant(constant)) = args.get_mut(1)
             && let Value::Text(text) = &*constant
         {
@@ -130,8 +131,8 @@ impl Checker<'_> {
         }
 
         // kube-apiserver turns `in` on a constant into a set lookup, which is free.
-        if let (Model::Among, [_, Expr::Constant(_)]) = (model, args.as_slice()) {
-            return Expr::Call(native, args, Model::Free);
+        if let (CostModel::Among, [_, Expr::Constant(_)]) = (model, args.as_slice()) {
+            return Expr::Call(native, args, CostModel::Free);
         }
 
         if matches!(name, "or" | "orValue") {

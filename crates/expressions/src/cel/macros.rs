@@ -6,10 +6,10 @@
 use ::cel::IdedExpr;
 use ::cel::common::ast::{CallExpr, ComprehensionExpr, Expr as Parsed, LiteralValue, operators};
 
-use super::check::{Checker, Stage, undeclared};
-use super::cost::{self, Model, UNKNOWN};
+use super::check::{Checker, CompileStage, undeclared};
+use super::cost::{self, CostModel, UNKNOWN};
 use super::expr::{Checked, Expr, Fold, Quantifier};
-use super::origin::{Origin, Step};
+use super::origin::{Origin, PathStep};
 use super::sizes;
 use super::types::Type;
 
@@ -21,7 +21,7 @@ const OVERWRITING: &str = "iteration variable overwrites accumulator variable";
 const EXISTS_ONE: &str = "existsOne";
 
 /// The range and the loop variables of a comprehension.
-struct Each<'e> {
+struct LoopHeader<'e> {
     range: &'e IdedExpr,
     names: Vec<&'e str>,
     /// The node at which an invalid range is reported.
@@ -29,7 +29,7 @@ struct Each<'e> {
 }
 
 /// A checked comprehension with a range, an optional filter and a body.
-struct Passing {
+struct CheckedLoop {
     range: Checked,
     /// The maximum number of iterations.
     size: u64,
@@ -45,11 +45,11 @@ impl Checker<'_> {
     /// Checks a fold that the parser expanded from a standard macro.
     pub(super) fn comprehension(&mut self, id: u64, fold: &ComprehensionExpr) -> Option<Checked> {
         if fold.iter_var == ACCUMULATOR && !self.calls(id, EXISTS_ONE) {
-            return self.note_first(Stage::Macros, id, OVERWRITING);
+            return self.note_first(CompileStage::Macros, id, OVERWRITING);
         }
 
         let range = &fold.iter_range;
-        let each = Each { range, names: vec![&fold.iter_var], place: range.id };
+        let each = LoopHeader { range, names: vec![&fold.iter_var], place: range.id };
         match (&fold.accu_init.expr, &fold.loop_step.expr) {
             (Parsed::Literal(LiteralValue::Boolean(_)), Parsed::Call(step)) => {
                 let quantifier = if step.func_name == operators::LOGICAL_AND {
@@ -62,7 +62,7 @@ impl Checker<'_> {
             (Parsed::Literal(LiteralValue::Int(_)), Parsed::Call(step))
                 if self.calls(id, EXISTS_ONE) =>
             {
-                self.no_macro(id, fold, step.args.first()?)
+                self.reject_unknown_macro(id, fold, step.args.first()?)
             }
             (Parsed::Literal(LiteralValue::Int(_)), Parsed::Call(step)) => {
                 self.quantify(id, &each, Quantifier::One, step.args.first()?)
@@ -81,14 +81,19 @@ impl Checker<'_> {
 
     /// Reports a call that the parser expanded, but that kube-apiserver treats as an unknown
     /// function.
-    fn no_macro(&mut self, id: u64, fold: &ComprehensionExpr, body: &IdedExpr) -> Option<Checked> {
-        self.or_error(&fold.iter_range);
+    fn reject_unknown_macro(
+        &mut self,
+        id: u64,
+        fold: &ComprehensionExpr,
+        body: &IdedExpr,
+    ) -> Option<Checked> {
+        self.check_or_error(&fold.iter_range);
         let name = &fold.iter_var;
         if !self.scope.iter().any(|(known, _)| known == name) {
             let problem = undeclared(name, self.release);
-            self.note_first::<()>(Stage::Types, id, problem);
+            self.note_first::<()>(CompileStage::Types, id, problem);
         }
-        self.or_error(body);
+        self.check_or_error(body);
         self.undeclared(id, EXISTS_ONE)
     }
 
@@ -133,7 +138,7 @@ impl Checker<'_> {
                             "{}() variable name must be a simple identifier",
                             call.func_name
                         );
-                        self.note(Stage::Macros, name.id, problem)
+                        self.note(CompileStage::Macros, name.id, problem)
                     }
                 }
             }
@@ -149,9 +154,9 @@ impl Checker<'_> {
         body: &IdedExpr,
     ) -> Option<Checked> {
         let name = self.bound(name, "cel.bind() variable names must be simple identifiers")?;
-        let value = self.or_error(value);
+        let value = self.check_or_error(value);
         self.bind(name, value.ty, Origin::Computed);
-        let body = self.or_error(body);
+        let body = self.check_or_error(body);
         self.scope.pop();
         let cost = value.cost.saturating_add(body.cost).saturating_add(cost::LIST);
         Some(Checked { expr: Expr::Bind(Box::new((value.expr, body.expr))), ty: body.ty, cost })
@@ -163,31 +168,31 @@ impl Checker<'_> {
         range: &'e IdedExpr,
         first: &'e IdedExpr,
         second: &'e IdedExpr,
-    ) -> Option<Each<'e>> {
+    ) -> Option<LoopHeader<'e>> {
         let not_simple = "argument must be a simple name";
         let names = vec![self.bound(first, not_simple)?, self.bound(second, not_simple)?];
         if names.first() == names.last() {
             let problem = format!("duplicate variable name: {}", names.first()?);
-            return self.note(Stage::Macros, second.id, problem);
+            return self.note(CompileStage::Macros, second.id, problem);
         }
-        Some(Each { range, names, place: range.id })
+        Some(LoopHeader { range, names, place: range.id })
     }
 
     /// The variable name that a macro argument declares.
     fn bound<'e>(&mut self, arg: &'e IdedExpr, otherwise: &str) -> Option<&'e str> {
         match &arg.expr {
             Parsed::Ident(name) if name == ACCUMULATOR => {
-                self.note(Stage::Macros, arg.id, OVERWRITING)
+                self.note(CompileStage::Macros, arg.id, OVERWRITING)
             }
             Parsed::Ident(name) => Some(name),
-            _ => self.note(Stage::Macros, arg.id, otherwise),
+            _ => self.note(CompileStage::Macros, arg.id, otherwise),
         }
     }
 
     /// Checks the range and binds the loop variables, which stay in scope. Also returns the maximum
     /// number of iterations.
-    fn range(&mut self, each: &Each<'_>) -> (Checked, u64) {
-        let range = self.or_error(each.range);
+    fn range(&mut self, each: &LoopHeader<'_>) -> (Checked, u64) {
+        let range = self.check_or_error(each.range);
         let (first, second) = match &range.ty {
             Type::List(list) => (Type::Int, list.item.clone()),
             Type::Map(map) => (map.key.clone(), map.value.clone()),
@@ -203,7 +208,7 @@ impl Checker<'_> {
         };
 
         let size = range.ty.size_max();
-        let variables = [(first, Step::Key), (second, Step::Item)]
+        let variables = [(first, PathStep::Key), (second, PathStep::Item)]
             .map(|(ty, step)| (ty, self.below(each.range, step)));
         let skips_index = each.names.len() == 1 && matches!(range.ty, Type::List(_));
         for (name, (ty, origin)) in
@@ -217,19 +222,19 @@ impl Checker<'_> {
     fn quantify(
         &mut self,
         id: u64,
-        each: &Each<'_>,
+        each: &LoopHeader<'_>,
         quantifier: Quantifier,
         body: &IdedExpr,
     ) -> Option<Checked> {
         let depth = self.scope.len();
         let (range, size) = self.range(each);
         let checked = match quantifier {
-            Quantifier::All | Quantifier::Exists => self.truth(body),
+            Quantifier::All | Quantifier::Exists => self.check_bool_operand(body),
             Quantifier::One => self.condition(id, body, &Type::Int),
         };
         self.scope.truncate(depth);
         let (around, result) = quantifier.costs();
-        let cost = folded(range.cost, size, checked.cost.saturating_add(around), result);
+        let cost = fold_cost(range.cost, size, checked.cost.saturating_add(around), result);
         let two = each.names.len() == 2;
         let fold = Fold { range: range.expr, two, body: checked.expr };
         Some(Checked { expr: Expr::Quantify(quantifier, Box::new(fold)), ty: Type::Bool, cost })
@@ -238,15 +243,15 @@ impl Checker<'_> {
     fn gather(
         &mut self,
         id: u64,
-        each: &Each<'_>,
+        each: &LoopHeader<'_>,
         filter: Option<&IdedExpr>,
         item: &IdedExpr,
     ) -> Option<Checked> {
         let made = |_: &Type, item: &Type| Type::list(item.clone(), UNKNOWN);
-        let Passing { range, size, filter, body: item, step, .. } =
-            self.passing(id, each, filter, item, made);
+        let CheckedLoop { range, size, filter, body: item, step, .. } =
+            self.check_loop(id, each, filter, item, made);
         let step = step.saturating_add(cost::APPENDING);
-        let cost = folded(range.cost, size, step, 1).saturating_add(cost::LIST);
+        let cost = fold_cost(range.cost, size, step, 1).saturating_add(cost::LIST);
         let ty = Type::list(item.ty, size);
         let fold = Fold { range: range.expr, two: each.names.len() == 2, body: item.expr };
         Some(Checked { expr: Expr::Gather(Box::new(fold), filter), ty, cost })
@@ -254,32 +259,32 @@ impl Checker<'_> {
 
     /// Checks the range, the filter and the body. `made` derives the accumulator's type, for error
     /// messages, from the types of the first loop variable and of the body.
-    fn passing(
+    fn check_loop(
         &mut self,
         id: u64,
-        each: &Each<'_>,
+        each: &LoopHeader<'_>,
         filter: Option<&IdedExpr>,
         body: &IdedExpr,
         made: impl Fn(&Type, &Type) -> Type,
-    ) -> Passing {
+    ) -> CheckedLoop {
         let depth = self.scope.len();
         let (range, size) = self.range(each);
         let first = self.scope.get(depth).map_or_else(Type::anything, |(_, ty)| ty.clone());
-        let body = self.or_error(body);
+        let body = self.check_or_error(body);
         let made = made(&first, &body.ty);
         let filter = filter.map(|filter| self.condition(id, filter, &made));
         self.scope.truncate(depth);
         let filter_cost = filter.as_ref().map_or(0, |filter| filter.cost);
         let step = body.cost.saturating_add(filter_cost);
         let filter = filter.map(|filter| Box::new(filter.expr));
-        Passing { range, size, first, filter, body, step }
+        CheckedLoop { range, size, first, filter, body, step }
     }
 
     /// Checks a map comprehension, whose body yields either values or maps to merge.
     fn gather_map(
         &mut self,
         id: u64,
-        each: &Each<'_>,
+        each: &LoopHeader<'_>,
         filter: Option<&IdedExpr>,
         body: &IdedExpr,
         whole: bool,
@@ -288,8 +293,8 @@ impl Checker<'_> {
             true => item.clone(),
             false => Type::map(key.clone(), item.clone(), UNKNOWN),
         };
-        let Passing { range, size, first, filter, body: item, step } =
-            self.passing(id, each, filter, body, made);
+        let CheckedLoop { range, size, first, filter, body: item, step } =
+            self.check_loop(id, each, filter, body, made);
 
         let ty = match (whole, &item.ty) {
             (false, _) => Type::map(first, item.ty, size),
@@ -306,14 +311,14 @@ impl Checker<'_> {
         };
 
         let step = step.saturating_add(cost::inserting(whole));
-        let cost = folded(range.cost, size, step, 1).saturating_add(cost::MAP);
+        let cost = fold_cost(range.cost, size, step, 1).saturating_add(cost::MAP);
         let fold = Fold { range: range.expr, two: true, body: item.expr };
         Some(Checked { expr: Expr::GatherMap(Box::new(fold), filter, whole), ty, cost })
     }
 
     /// Checks a filter. `so_far` is the type of the accumulator, for the error message.
     fn condition(&mut self, id: u64, parsed: &IdedExpr, so_far: &Type) -> Checked {
-        let checked = self.or_error(parsed);
+        let checked = self.check_or_error(parsed);
         if !matches!(checked.ty, Type::Bool) && !checked.ty.is_open() {
             let problem = format!(
                 "found no matching overload for '_?_:_' applied to '({}, {so_far}, {so_far})'",
@@ -334,14 +339,14 @@ impl Checker<'_> {
         if matches!(target.expr, Parsed::Literal(_) | Parsed::Map(_) | Parsed::Struct(_)) {
             let problem = "sortBy can only be applied to a list, identifier, comprehension, call \
                            or select expression";
-            return self.note(Stage::Macros, target.id, problem);
+            return self.note(CompileStage::Macros, target.id, problem);
         }
 
         let names = vec![self.bound(name, "argument is not an identifier")?];
-        let each = Each { range: target, names, place: id };
+        let each = LoopHeader { range: target, names, place: id };
         let depth = self.scope.len();
         let (range, size) = self.range(&each);
-        let key = self.or_error(key);
+        let key = self.check_or_error(key);
         self.scope.truncate(depth);
 
         let (
@@ -369,8 +374,8 @@ impl Checker<'_> {
         // `sortBy` binds the list to a name, collects the keys and compares them pairwise.
         let are_texts = matches!(key.ty, Type::Text(_) | Type::Bytes(_) | Type::Dyn(_));
         let step = key.cost.saturating_add(cost::APPENDING);
-        let cost = folded(range.cost, size, step, 2 * cost::LIST + 3)
-            .saturating_add(cost::of_call(Model::squared(are_texts), &[size]));
+        let cost = fold_cost(range.cost, size, step, 2 * cost::LIST + 3)
+            .saturating_add(cost::of_call(CostModel::squared(are_texts), &[size]));
         let fold = Fold { range: range.expr, two: false, body: key.expr };
         let ty = match range.ty {
             Type::List(list) => sizes::of_sorted(&list.item, size),
@@ -387,7 +392,7 @@ impl Checker<'_> {
         body: &IdedExpr,
         flat: bool,
     ) -> Option<Checked> {
-        let target = self.twice(target);
+        let target = self.check_duplicated(target);
         let inner = match &target.ty {
             Type::Optional(inner) => (**inner).clone(),
             open if open.is_open() => Type::anything(),
@@ -404,7 +409,7 @@ impl Checker<'_> {
 
         let is_known = !matches!(inner, Type::Error);
         self.bind(name, super::estimate::unwrapped(inner), Origin::Computed);
-        let checked = self.or_error(body);
+        let checked = self.check_or_error(body);
         self.scope.pop();
 
         let ty = match (&checked.ty, flat) {
@@ -439,7 +444,7 @@ fn appended(step: &IdedExpr) -> Option<&IdedExpr> {
 }
 
 /// The cost of a fold: the range, a step for each item, and the result.
-fn folded(range: u64, size: u64, step: u64, result: u64) -> u64 {
+fn fold_cost(range: u64, size: u64, step: u64, result: u64) -> u64 {
     let steps = if size == UNKNOWN { UNKNOWN } else { size.saturating_mul(step) };
     range.saturating_add(steps).saturating_add(result)
 }

@@ -49,7 +49,7 @@ impl<'v> Made<'v> {
     }
 
     /// The default of an unset field: the string fields of a `JSONPatch` are empty.
-    pub(super) fn left_out(&self, name: &str) -> Option<Value<'v>> {
+    pub(super) fn default_of(&self, name: &str) -> Option<Value<'v>> {
         let is_text = matches!(field_type(&self.type_name, name), Some(Type::Text(_)));
         is_text.then(|| Value::text(""))
     }
@@ -143,12 +143,12 @@ pub(super) fn made<'v>(
 pub(crate) fn misplaced(value: &Value<'_>) -> Vec<String> {
     let mut problems = Vec::new();
     if let Value::Made(made) = value {
-        look(value, &made.type_name, &mut problems);
+        collect_misplaced(value, &made.type_name, &mut problems);
     }
     problems
 }
 
-fn look(value: &Value<'_>, place: &str, problems: &mut Vec<String>) {
+fn collect_misplaced(value: &Value<'_>, place: &str, problems: &mut Vec<String>) {
     match value {
         Value::Made(made) => {
             if &*made.type_name != place {
@@ -159,17 +159,17 @@ fn look(value: &Value<'_>, place: &str, problems: &mut Vec<String>) {
                 ));
             }
             for (name, value) in &made.fields {
-                look(value, &format!("{place}.{name}"), problems);
+                collect_misplaced(value, &format!("{place}.{name}"), problems);
             }
         }
         Value::List(items) => {
             for item in items.iter() {
-                look(item, place, problems);
+                collect_misplaced(item, place, problems);
             }
         }
         Value::Map(entries) => {
             for (_, value) in entries.iter() {
-                look(value, place, problems);
+                collect_misplaced(value, place, problems);
             }
         }
         _ => {}

@@ -157,10 +157,12 @@ impl Program {
             );
             return Err(CompileError(CompileFailure::Check(source::located(text, 0, &problem))));
         }
-        source::apart(|| Self::compile_here(text, variables, language)).unwrap_or_else(|| {
-            let problem = source::located(text, 0, "Syntax error: unreadable expression");
-            Err(CompileError(CompileFailure::Check(problem)))
-        })
+        source::on_own_thread(|| Self::compile_here(text, variables, language)).unwrap_or_else(
+            || {
+                let problem = source::located(text, 0, "Syntax error: unreadable expression");
+                Err(CompileError(CompileFailure::Check(problem)))
+            },
+        )
     }
 
     fn compile_here(
@@ -242,7 +244,7 @@ impl Program {
         mut variables: Vec<value::Value<'v>>,
         unbound: Option<usize>,
         cost_max: u64,
-    ) -> (Result<value::Value<'v>, EvalError>, eval::Spent) {
+    ) -> (Result<value::Value<'v>, EvalError>, eval::SpentCost) {
         // Loop variables are indexed after the declared ones, however many values were passed.
         variables.resize(self.used.len(), value::Value::Null);
         eval::evaluate(&self.expression, variables, unbound, cost_max)

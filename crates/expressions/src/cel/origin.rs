@@ -29,7 +29,7 @@ pub(super) enum Origin {
 }
 
 #[derive(Clone, Copy)]
-pub(super) enum Step<'s> {
+pub(super) enum PathStep<'s> {
     Field(&'s str),
     /// An item of a list, or a value of a map.
     Item,
@@ -69,18 +69,20 @@ impl Checker<'_> {
         }
     }
 
-    pub(super) fn below(&self, parent: &IdedExpr, step: Step<'_>) -> Origin {
+    pub(super) fn below(&self, parent: &IdedExpr, step: PathStep<'_>) -> Origin {
         let found = match (self.origin(parent), step) {
-            (Origin::Computed, Step::Field(_)) if self.release.has(Change::CelRevisedEstimates) => {
+            (Origin::Computed, PathStep::Field(_))
+                if self.release.has(Change::CelRevisedEstimates) =>
+            {
                 return Origin::Computed;
             }
             (Origin::Computed, _) => return self.root(),
-            (Origin::Schema(Type::Object(object)), Step::Field(name)) => {
+            (Origin::Schema(Type::Object(object)), PathStep::Field(name)) => {
                 object.fields.get(name).map(|field| field.value_type.clone())
             }
-            (Origin::Schema(Type::List(list)), Step::Item) => Some(list.item.clone()),
-            (Origin::Schema(Type::Map(map)), Step::Item) => Some(map.value.clone()),
-            (Origin::Schema(Type::Map(map)), Step::Key) => Some(map.key.clone()),
+            (Origin::Schema(Type::List(list)), PathStep::Item) => Some(list.item.clone()),
+            (Origin::Schema(Type::Map(map)), PathStep::Item) => Some(map.value.clone()),
+            (Origin::Schema(Type::Map(map)), PathStep::Key) => Some(map.key.clone()),
             _ => None,
         };
         found.map_or(Origin::Outside, Origin::Schema)
@@ -89,13 +91,13 @@ impl Checker<'_> {
     /// The size that the schema gives an expression. `None` for an item of a literal or a
     /// comprehension, which has the size of its own expression.
     pub(super) fn declared_size(&self, parsed: &IdedExpr) -> Option<u64> {
-        self.origin(parsed).size().filter(|_| !is_spelled_item(parsed))
+        self.origin(parsed).size().filter(|_| !is_item_with_own_expression(parsed))
     }
 
     /// The type of an expression, with the size that the schema has at the expression's path.
-    pub(super) fn looked_up(&self, parsed: &IdedExpr, ty: Type) -> Type {
+    pub(super) fn with_schema_size(&self, parsed: &IdedExpr, ty: Type) -> Type {
         let has_path = matches!(parsed.expr, Parsed::Ident(_)) || last_step(parsed).is_some();
-        if self.schema_root().is_none() || !has_path || is_spelled_item(parsed) {
+        if self.schema_root().is_none() || !has_path || is_item_with_own_expression(parsed) {
             return ty;
         }
         with_size(ty, self.origin(parsed).size().unwrap_or(UNKNOWN))
@@ -108,30 +110,30 @@ impl Checker<'_> {
     }
 }
 
-fn last_step(parsed: &IdedExpr) -> Option<(&IdedExpr, Step<'_>)> {
+fn last_step(parsed: &IdedExpr) -> Option<(&IdedExpr, PathStep<'_>)> {
     match &parsed.expr {
         Parsed::Select(select) if !select.test => {
-            Some((&select.operand, Step::Field(&select.field)))
+            Some((&select.operand, PathStep::Field(&select.field)))
         }
         Parsed::Call(call) if call.func_name == operators::INDEX => {
-            Some((call.args.first()?, Step::Item))
+            Some((call.args.first()?, PathStep::Item))
         }
         _ => None,
     }
 }
 
-fn is_spelled_item(parsed: &IdedExpr) -> bool {
-    matches!(last_step(parsed), Some((list, Step::Item)) if spells_items(list))
+fn is_item_with_own_expression(parsed: &IdedExpr) -> bool {
+    matches!(last_step(parsed), Some((list, PathStep::Item)) if has_item_expressions(list))
 }
 
 /// Whether a list or map is built from expressions for its items, as a literal or a comprehension
 /// is. The size of an item then comes from its expression, not from the schema.
-fn spells_items(parsed: &IdedExpr) -> bool {
+fn has_item_expressions(parsed: &IdedExpr) -> bool {
     match &parsed.expr {
         Parsed::List(_) | Parsed::Map(_) | Parsed::Comprehension(_) => true,
         Parsed::Call(call) => match (call.func_name.as_str(), call.args.as_slice()) {
             (operators::ADD, parts) | (operators::CONDITIONAL, [_, parts @ ..]) => {
-                parts.iter().all(spells_items)
+                parts.iter().all(has_item_expressions)
             }
             (name, _) => name == "transformList",
         },

@@ -35,7 +35,7 @@ fn check(text: &str, release: Release, disabled: &[&'static str]) -> Result<(), 
     if (missing.is_empty() && !lacks_escapes) || text.chars().count() > CHARACTERS_MAX {
         return Ok(());
     }
-    match source::apart(|| first_problem(text, &missing, lacks_escapes)).flatten() {
+    match source::on_own_thread(|| first_problem(text, &missing, lacks_escapes)).flatten() {
         Some(problem) => Err(CompileError(CompileFailure::Check(problem))),
         None => Ok(()),
     }

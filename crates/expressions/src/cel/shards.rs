@@ -39,7 +39,7 @@ impl ShardSelector {
     ///
     /// The first problem.
     pub fn parse(text: &str) -> Result<Self, ShardError> {
-        let parsed = source::apart(|| parse_shards(text.trim()).and_then(Self::of_shards));
+        let parsed = source::on_own_thread(|| parse_shards(text.trim()).and_then(Self::of_shards));
         parsed.unwrap_or_else(|| Err("CEL parse error".to_owned())).map_err(ShardError)
     }
 

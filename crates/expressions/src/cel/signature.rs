@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock};
 
-use super::cost::{Model, UNKNOWN};
+use super::cost::{CostModel, UNKNOWN};
 use super::eval::EvalError;
 use super::functions;
 use super::types::{self, Type};
@@ -20,7 +20,7 @@ pub(super) struct Overload {
     params: Vec<Type>,
     result: Type,
     pub(super) native: Native,
-    pub(super) model: Model,
+    pub(super) model: CostModel,
 }
 
 /// The maximum number of type parameters in a signature.
@@ -53,7 +53,7 @@ pub(super) fn lookup(name: &str) -> Option<&'static [Overload]> {
 
 /// Parses a signature: `string.find(string) string` has a receiver, `size(bytes) int` has none. A
 /// leading colon, as in `:optional.of`, makes the dot part of the function name.
-fn read(line: &str, native: Native, model: Model) -> Option<(String, Overload)> {
+fn read(line: &str, native: Native, model: CostModel) -> Option<(String, Overload)> {
     let (head, rest) = line.split_once('(')?;
     // The argument list ends at the last bracket before the result.
     let (args, result) = rest.rsplit_once(") ")?;

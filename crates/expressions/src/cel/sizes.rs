@@ -4,18 +4,18 @@ use std::sync::Arc;
 
 use ::cel::common::ast::operators;
 
-use super::cost::{self, Model, UNKNOWN};
+use super::cost::{self, CostModel, UNKNOWN};
 use super::expr::{Checked, Expr};
 use super::types::{NOTHING, Type};
 use super::value::Value;
 
 /// The argument sizes that the cost model uses.
-pub(super) fn sizes_of(model: Model, args: &[Checked]) -> Vec<u64> {
+pub(super) fn sizes_of(model: CostModel, args: &[Checked]) -> Vec<u64> {
     let size = |index: usize| args.get(index).map_or(0, |arg| arg.ty.size_max());
     let item = args.first().map_or(0, |arg| arg.ty.item_size_max());
     match model {
-        Model::Items => vec![size(0), item],
-        Model::Join => vec![size(0), size(1), item],
+        CostModel::Items => vec![size(0), item],
+        CostModel::Join => vec![size(0), size(1), item],
         _ if model.counts_numbers() => args.iter().map(count_max).collect(),
         _ => args.iter().map(|arg| arg.ty.size_max()).collect(),
     }
@@ -31,7 +31,7 @@ fn count_max(arg: &Checked) -> u64 {
 }
 
 /// Adds a size estimate to the result type of a call.
-pub(super) fn sized(ty: Type, model: Model, name: &str, args: &[Checked]) -> Type {
+pub(super) fn sized(ty: Type, model: CostModel, name: &str, args: &[Checked]) -> Type {
     let sizes = sizes_of(model, args);
     let size = |index: usize| sizes.get(index).copied().unwrap_or(UNKNOWN);
     let sum = size(0).saturating_add(size(1));
@@ -45,19 +45,23 @@ pub(super) fn sized(ty: Type, model: Model, name: &str, args: &[Checked]) -> Typ
             let count = args.last().map(count_max).filter(|count| !matches!(*count, 0 | UNKNOWN));
             Type::list(Type::Text(size(0)), count.unwrap_or(size(0)))
         }
-        (Type::Text(_), Model::Concat) => Type::Text(sum),
-        (Type::Bytes(_), Model::Concat) => Type::Bytes(sum),
-        (Type::Text(_), Model::Read | Model::Regex) if name != "format" => Type::Text(size(0)),
-        (Type::List(list), Model::ReadTwice | Model::Regex) => {
+        (Type::Text(_), CostModel::Concat) => Type::Text(sum),
+        (Type::Bytes(_), CostModel::Concat) => Type::Bytes(sum),
+        (Type::Text(_), CostModel::Read | CostModel::Regex) if name != "format" => {
+            Type::Text(size(0))
+        }
+        (Type::List(list), CostModel::ReadTwice | CostModel::Regex) => {
             Type::list(Type::Text(size(0)), size(0).min(list.max))
         }
-        (Type::Text(_), Model::Join) => Type::Text(cost::joined(&sizes)),
-        (Type::List(list), Model::Items | Model::Make | Model::Flatten) => {
+        (Type::Text(_), CostModel::Join) => Type::Text(cost::joined(&sizes)),
+        (Type::List(list), CostModel::Items | CostModel::Make | CostModel::Flatten) => {
             Type::list(list.item.clone(), size(0))
         }
-        (Type::List(list), Model::Squared | Model::SquaredTexts) => of_sorted(&list.item, size(0)),
-        (Type::List(list), Model::Slice) => Type::list(list.item.clone(), cost::sliced(&sizes)),
-        (Type::List(list), Model::One) if name == operators::ADD => {
+        (Type::List(list), CostModel::Squared | CostModel::SquaredTexts) => {
+            of_sorted(&list.item, size(0))
+        }
+        (Type::List(list), CostModel::Slice) => Type::list(list.item.clone(), cost::sliced(&sizes)),
+        (Type::List(list), CostModel::One) if name == operators::ADD => {
             Type::list(list.item.clone(), sum)
         }
         (Type::Optional(_), _) if name == "optional.none" => Type::Optional(Arc::clone(&NOTHING)),

@@ -17,6 +17,7 @@ pub(super) fn parse(text: &str) -> Result<(IdedExpr, SourceInfo), String> {
     if let Some(problem) = depth::problem(text) {
         return Err(format!("ERROR: <input>:-1:0: {problem}"));
     }
+
     let errors = match parser().enable_ident_escape_syntax(true).parse_with_source_info(text) {
         Ok(parsed) => return Ok(parsed),
         Err(errors) => errors.errors,
@@ -43,7 +44,7 @@ pub(super) fn parse_plain(text: &str) -> Result<IdedExpr, String> {
 
 /// Runs `work` on its own thread, because an expression may need a large stack and a panic in the
 /// generated parser must not spread. Returns `None` if the work did not finish.
-pub(super) fn apart<T: Send>(work: impl FnOnce() -> T + Send) -> Option<T> {
+pub(super) fn on_own_thread<T: Send>(work: impl FnOnce() -> T + Send) -> Option<T> {
     thread::scope(|scope| {
         let builder = thread::Builder::new().stack_size(STACK_BYTES);
         builder.spawn_scoped(scope, work).ok()?.join().ok()

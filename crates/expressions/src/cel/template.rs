@@ -5,10 +5,10 @@ use std::str::Chars;
 use super::types::{ANY, Type};
 
 /// An error message with the index of its argument; `None` refers to the whole call.
-pub(super) type Problem = (Option<usize>, String);
+pub(super) type TemplateProblem = (Option<usize>, String);
 
 /// The first error in a format string whose arguments have these types.
-pub(super) fn problem(template: &str, values: &[Type]) -> Option<Problem> {
+pub(super) fn problem(template: &str, values: &[Type]) -> Option<TemplateProblem> {
     let mut rest = template.chars();
     let mut used = 0;
     while let Some(character) = rest.next() {
@@ -154,16 +154,16 @@ fn name_of(ty: &Type) -> String {
 mod tests {
     use super::*;
 
-    fn said(template: &str, values: &[Type]) -> String {
+    fn problem_text(template: &str, values: &[Type]) -> String {
         problem(template, values).map_or_else(String::new, |(_, problem)| problem)
     }
 
     #[test]
-    fn the_first_problem_is_told() {
-        assert_eq!(said("%d%%%s", &[Type::Int, Type::Bool]), "");
-        assert_eq!(said("%d%z", &[Type::Int]), "index 1 out of range");
-        assert_eq!(said("50%", &[]), "unexpected end of string");
+    fn the_first_problem_is_reported() {
+        assert_eq!(problem_text("%d%%%s", &[Type::Int, Type::Bool]), "");
+        assert_eq!(problem_text("%d%z", &[Type::Int]), "index 1 out of range");
+        assert_eq!(problem_text("50%", &[]), "unexpected end of string");
         let given = "too many arguments supplied to string.format (expected 0, got 1)";
-        assert_eq!(said("%%", &[Type::Int]), given);
+        assert_eq!(problem_text("%%", &[Type::Int]), given);
     }
 }

@@ -123,7 +123,7 @@ fn a_quantity_is_an_integer_by_its_spelling() {
 }
 
 #[test]
-fn numbers_do_not_overflow_in_silence() {
+fn overflow_and_division_by_zero_are_errors() {
     check(&[
         ("9223372036854775807 + 1", "error: integer overflow"),
         ("1 / 0", "error: division by zero"),
@@ -136,7 +136,7 @@ fn numbers_do_not_overflow_in_silence() {
 }
 
 #[test]
-fn what_decides_decides_though_the_other_side_fails() {
+fn a_deciding_operand_wins_over_an_error() {
     check(&[
         ("true || 1 / 0 == 1", "true"),
         ("1 / 0 == 1 || true", "true"),
@@ -167,7 +167,7 @@ fn macros_go_over_lists_and_maps() {
 }
 
 #[test]
-fn optional_values_may_not_be_there() {
+fn optionals_can_be_selected_mapped_and_defaulted() {
     check(&[
         ("self.?n.orValue(0)", "3"),
         ("self.map.?z.hasValue()", "false"),
@@ -228,7 +228,7 @@ fn lists_are_summed_sorted_and_compared() {
 }
 
 #[test]
-fn amounts_addresses_and_times_have_functions() {
+fn quantity_url_ip_format_and_time_functions_work() {
     check(&[
         (
             "quantity('1.5Gi').isGreaterThan(quantity('1Gi')) && quantity('1k').asInteger() == 1000",
@@ -286,7 +286,7 @@ fn a_timestamp_keeps_its_offset_only_in_its_text() {
 }
 
 #[test]
-fn problems_are_named_with_their_place() {
+fn compile_errors_show_their_source_location() {
     for (text, problem) in [
         ("self.z", "ERROR: <input>:1:5: undefined field 'z'\n | self.z\n | ....^"),
         (
@@ -349,7 +349,7 @@ fn costs_follow_the_sizes_of_values() {
 }
 
 #[test]
-fn what_costs_too_much_is_stopped() {
+fn evaluation_stops_at_the_cost_limit() {
     let program = compile("[1,2,3,4,5,6,7,8].all(a, [1,2,3,4,5,6,7,8].all(b, [1,2,3,4,5,6,7,8].all(c, a + b + c > 0)))").unwrap();
     let json = value();
     let value_type = widget();
@@ -391,7 +391,7 @@ fn no_expression_exhausts_the_stack() {
 }
 
 #[test]
-fn maps_are_made_of_entries_and_optionals_give_what_they_have() {
+fn map_comprehensions_and_optional_list_functions_work() {
     check(&[
         ("{'a': 1}.transformMap(k, v, v + 1)['a']", "2"),
         ("{'a': 1, 'b': 2}.transformMap(k, v, v > 1, v).size()", "1"),
@@ -408,7 +408,7 @@ fn maps_are_made_of_entries_and_optionals_give_what_they_have() {
 }
 
 #[test]
-fn work_that_costs_do_not_see_ends_an_evaluation_too() {
+fn the_step_limit_stops_work_that_has_a_low_cel_cost() {
     let shared = format!("[[1, 1]]{}", ".map(a, [a, a, a, a, a, a, a, a])".repeat(12));
     for text in [
         format!("{shared}.all(a, a == a) || true"),
@@ -426,7 +426,7 @@ fn work_that_costs_do_not_see_ends_an_evaluation_too() {
 }
 
 #[test]
-fn an_expression_that_is_not_written_out_is_compiled_once_for_many_texts() {
+fn a_computed_regex_is_compiled_once_per_evaluation() {
     check(&[(
         "lists.range(1000).all(n, self.tags.all(tag, !''.matches(tag + '.{1,253}')))",
         "true",

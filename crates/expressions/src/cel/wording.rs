@@ -5,7 +5,7 @@ use ::cel::ParseError;
 
 /// A syntax error.
 #[derive(Debug)]
-pub(super) struct Problem {
+pub(super) struct SyntaxProblem {
     pub(super) line: usize,
     pub(super) column: usize,
     /// Whether the error comes from building the syntax tree. At the same position, such an error
@@ -16,7 +16,7 @@ pub(super) struct Problem {
 
 const SYNTAX: &str = "Syntax error: ";
 /// Errors that only our parser reports, which are dropped.
-const UNTOLD: [&str; 2] = ["Incomplete `", "No `"];
+const DROPPED_ERRORS: [&str; 2] = ["Incomplete `", "No `"];
 /// kube-apiserver reports these at the sign of the number.
 const INVALID_INT: &str = "invalid int literal";
 const INVALID_DOUBLE: &str = "invalid double literal";
@@ -25,15 +25,16 @@ const NAMELESS: &str = "unsupported ident kind";
 /// Keywords that are literals, and so cannot be field names.
 const LITERALS: [&str; 3] = ["true", "false", "null"];
 /// The macros that have their own message for an argument that is not an identifier.
-const IDENTIFYING: [&str; 2] = [".map", ".filter"];
+const MACROS_WITH_OWN_MESSAGE: [&str; 2] = [".map", ".filter"];
 
 /// The errors with kube-apiserver's messages, in its order.
-pub(super) fn reworded(text: &str, errors: &[ParseError]) -> Vec<Problem> {
+pub(super) fn reworded(text: &str, errors: &[ParseError]) -> Vec<SyntaxProblem> {
     // Brackets in skipped input, and those reported as unclosed, are blanked out of this copy.
     let mut read = text.to_owned();
     let mut problems = Vec::new();
-    let is_told = |error: &&ParseError| !UNTOLD.iter().any(|untold| error.msg.starts_with(untold));
-    for error in errors.iter().filter(is_told) {
+    let is_kept =
+        |error: &&ParseError| !DROPPED_ERRORS.iter().any(|untold| error.msg.starts_with(untold));
+    for error in errors.iter().filter(is_kept) {
         let [line, column] = [error.pos.0, error.pos.1]
             .map(|position| usize::try_from(position).unwrap_or(1).max(1));
         let offset = offset(text, line, column);
@@ -48,15 +49,15 @@ pub(super) fn reworded(text: &str, errors: &[ParseError]) -> Vec<Problem> {
             INVALID_INT | INVALID_DOUBLE if before.ends_with('-') => column - 1,
             _ => column,
         };
-        problems.push(Problem {
+        problems.push(SyntaxProblem {
             line,
             column,
             is_of_tree: !error.msg.starts_with(SYNTAX),
-            text: worded(before, &error.msg).unwrap_or_else(|| error.msg.clone()),
+            text: upstream_message(before, &error.msg).unwrap_or_else(|| error.msg.clone()),
         });
 
         if error.msg.starts_with("Syntax error: missing ")
-            && let Some((open, _)) = innermost(before)
+            && let Some((open, _)) = innermost_open_bracket(before)
         {
             read.replace_range(open..=open, " ");
         }
@@ -75,7 +76,7 @@ fn blank(text: &mut String, start: usize, part: &str) {
 }
 
 /// kube-apiserver's message for an error, if it differs. `before` is the source up to the error.
-fn worded(before: &str, problem: &str) -> Option<String> {
+fn upstream_message(before: &str, problem: &str) -> Option<String> {
     expected_next(before, problem)
         .or_else(|| literal_as_field(problem))
         .or_else(|| identifier_needed(before, problem))
@@ -89,7 +90,7 @@ fn expected_next(before: &str, problem: &str) -> Option<String> {
     if !what.starts_with("Syntax error: mismatched input ") || !expected.contains("'=='") {
         return None;
     }
-    let next = match innermost(before) {
+    let next = match innermost_open_bracket(before) {
         _ if expected.contains("':'") => "':'",
         Some((_, '(')) => "')'",
         Some((_, '[')) => "']'",
@@ -100,10 +101,10 @@ fn expected_next(before: &str, problem: &str) -> Option<String> {
 }
 
 fn identifier_needed(before: &str, problem: &str) -> Option<String> {
-    let (open, _) = innermost(before)?;
+    let (open, _) = innermost_open_bracket(before)?;
     let called = before.get(..open)?.trim_end();
     let is_needed = problem == "argument must be a simple name"
-        && IDENTIFYING.iter().any(|name| called.ends_with(name));
+        && MACROS_WITH_OWN_MESSAGE.iter().any(|name| called.ends_with(name));
     is_needed.then(|| "argument is not an identifier".to_owned())
 }
 
@@ -121,7 +122,7 @@ fn nameless_width(after: &str) -> usize {
 }
 
 /// The offset and the character of the innermost open bracket.
-fn innermost(text: &str) -> Option<(usize, char)> {
+fn innermost_open_bracket(text: &str) -> Option<(usize, char)> {
     let mut open = Vec::new();
     let mut quote = None;
     let mut characters = text.char_indices();
@@ -165,9 +166,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn brackets_in_texts_are_not_open() {
-        assert_eq!(innermost("f([1, '(\\'('], f("), Some((16, '(')));
-        assert_eq!(innermost("{'a': [1]"), Some((0, '{')));
-        assert_eq!(innermost("(1)"), None);
+    fn brackets_in_string_literals_are_ignored() {
+        assert_eq!(innermost_open_bracket("f([1, '(\\'('], f("), Some((16, '(')));
+        assert_eq!(innermost_open_bracket("{'a': [1]"), Some((0, '{')));
+        assert_eq!(innermost_open_bracket("(1)"), None);
     }
 }

@@ -2,14 +2,14 @@
 
 use serde_json::Value;
 
-use super::{Comparison, Step};
+use super::{Comparison, PathStep};
 
 /// The characters that end a name.
 const TERMINATORS: [char; 12] = [' ', '\t', '\r', '\n', '.', ',', '[', ']', '$', '@', '{', '}'];
 const OPERATORS: [char; 4] = ['!', '<', '>', '='];
 
 /// Parses the steps up to the end of the text, or up to a `}`. Filters cannot be nested.
-pub(super) fn steps(text: &str, is_in_filter: bool) -> Option<Vec<Step>> {
+pub(super) fn steps(text: &str, is_in_filter: bool) -> Option<Vec<PathStep>> {
     let mut steps = Vec::new();
     let mut rest = text;
     while let Some(first) = rest.chars().next() {
@@ -18,9 +18,9 @@ pub(super) fn steps(text: &str, is_in_filter: bool) -> Option<Vec<Step>> {
             '}' => break,
             ' ' | '@' | '$' => after,
             '.' => match after.strip_prefix('.') {
-                Some(_) if matches!(steps.last(), Some(Step::Descendants)) => return None,
+                Some(_) if matches!(steps.last(), Some(PathStep::Descendants)) => return None,
                 Some(after) => {
-                    steps.push(Step::Descendants);
+                    steps.push(PathStep::Descendants);
                     if after.starts_with(is_in_word) { field(after, &mut steps) } else { after }
                 }
                 None => field(after, &mut steps),
@@ -39,7 +39,7 @@ pub(super) fn steps(text: &str, is_in_filter: bool) -> Option<Vec<Step>> {
             _ if is_in_word(first) => {
                 let (word, after) = rest.split_at(rest.find(TERMINATORS).unwrap_or(rest.len()));
                 let flag = word.parse::<bool>();
-                steps.push(flag.map_or(Step::Unknown, |flag| Step::Literal(flag.into())));
+                steps.push(flag.map_or(PathStep::Unknown, |flag| PathStep::Literal(flag.into())));
                 after
             }
             _ => return None,
@@ -63,15 +63,19 @@ fn unescaped_end(text: &str, ends: impl Fn(char) -> bool) -> Option<usize> {
 }
 
 /// Reads a field name or `*`, and returns the rest.
-fn field<'t>(text: &'t str, steps: &mut Vec<Step>) -> &'t str {
+fn field<'t>(text: &'t str, steps: &mut Vec<PathStep>) -> &'t str {
     let end = unescaped_end(text, |character| TERMINATORS.contains(&character));
     let (name, rest) = text.split_at(end.unwrap_or(text.len()));
-    steps.push(if name == "*" { Step::Wildcard } else { Step::Field(name.replace('\\', "")) });
+    steps.push(if name == "*" {
+        PathStep::Wildcard
+    } else {
+        PathStep::Field(name.replace('\\', ""))
+    });
     rest
 }
 
 /// Reads a string after its opening quote, and returns the rest.
-fn quoted<'t>(text: &'t str, quote: char, steps: &mut Vec<Step>) -> Option<&'t str> {
+fn quoted<'t>(text: &'t str, quote: char, steps: &mut Vec<PathStep>) -> Option<&'t str> {
     let (inside, rest) = text.split_at(unescaped_end(text, |character| character == quote)?);
     let mut value = String::new();
     let mut characters = inside.chars();
@@ -85,27 +89,30 @@ fn quoted<'t>(text: &'t str, quote: char, steps: &mut Vec<Step>) -> Option<&'t s
             plain => plain,
         });
     }
-    steps.push(Step::Literal(value.into()));
+    steps.push(PathStep::Literal(value.into()));
     rest.get(1..)
 }
 
-fn number<'t>(text: &'t str, steps: &mut Vec<Step>) -> Option<&'t str> {
+fn number<'t>(text: &'t str, steps: &mut Vec<PathStep>) -> Option<&'t str> {
     let unsigned = text.strip_prefix(['+', '-']).unwrap_or(text);
     let rest = unsigned.trim_start_matches(|next: char| next == '.' || next.is_ascii_digit());
     let number = &text[..text.len() - rest.len()];
     let float = || number.parse::<f64>().map(Value::from);
-    steps.push(Step::Literal(number.parse::<i64>().map(Value::from).or_else(|_| float()).ok()?));
+    steps
+        .push(PathStep::Literal(number.parse::<i64>().map(Value::from).or_else(|_| float()).ok()?));
     Some(rest)
 }
 
 /// Parses the text between `[` and `]`: a union, a quoted name, an index or a slice.
-fn bracket(text: &str) -> Option<Step> {
+fn bracket(text: &str) -> Option<PathStep> {
     if text.contains(',') {
         let parts = text.split(',').map(|part| bracket(part.trim_matches(' ')));
-        return parts.collect::<Option<_>>().map(Step::Union);
+        return parts.collect::<Option<_>>().map(PathStep::Union);
     }
     if let Some(name) = text.strip_prefix('\'').and_then(|text| text.strip_suffix('\'')) {
-        return steps(&format!(".{name}"), true).filter(|_| !name.contains('\'')).map(Step::Path);
+        return steps(&format!(".{name}"), true)
+            .filter(|_| !name.contains('\''))
+            .map(PathStep::Path);
     }
 
     let bound = |bound: &str| match bound {
@@ -115,9 +122,9 @@ fn bracket(text: &str) -> Option<Step> {
     };
     let text = if text == "*" { ":" } else { text };
     match *text.split(':').map(bound).collect::<Option<Vec<_>>>()? {
-        [index] => Some(Step::Index(index.unwrap_or(0))),
-        [from, to] => Some(Step::Slice(from, to, 1)),
-        [from, to, by] => Some(Step::Slice(from, to, by.unwrap_or(1))),
+        [index] => Some(PathStep::Index(index.unwrap_or(0))),
+        [from, to] => Some(PathStep::Slice(from, to, 1)),
+        [from, to, by] => Some(PathStep::Slice(from, to, by.unwrap_or(1))),
         _ => None,
     }
 }
@@ -136,7 +143,7 @@ pub fn filter_end(text: &str) -> Option<usize> {
 }
 
 /// Reads a filter after its `[?(`, and returns the rest.
-fn filter<'t>(text: &'t str, found: &mut Vec<Step>) -> Option<&'t str> {
+fn filter<'t>(text: &'t str, found: &mut Vec<PathStep>) -> Option<&'t str> {
     let end = filter_end(text)?;
     let (condition, rest) = text.split_at(end);
     let (left, compared) = condition.split_at(condition.find(OPERATORS).unwrap_or(end));
@@ -153,6 +160,6 @@ fn filter<'t>(text: &'t str, found: &mut Vec<Step>) -> Option<&'t str> {
         _ => Some(Comparison::Unknown),
     };
 
-    found.push(Step::Filter(steps(left, true)?, comparison.zip(Some(steps(right, true)?))));
+    found.push(PathStep::Filter(steps(left, true)?, comparison.zip(Some(steps(right, true)?))));
     rest.strip_prefix(")]")
 }

@@ -7,7 +7,7 @@ use validation::field::{Error, Shown};
 
 use super::ValuePath;
 use crate::float::truncate;
-use crate::schema::node::{Constraints, Kind, Node};
+use crate::schema::node::{Constraints, Node, SchemaType};
 
 /// The relative tolerance within which a float counts as an integer.
 const EPSILON: f64 = 1e-9;
@@ -26,7 +26,7 @@ pub(super) fn is_integer(number: f64, release: Release) -> bool {
 }
 
 pub(super) fn check(node: &Node, number: &Number, at: &ValuePath<'_>) -> Vec<Error> {
-    let range = Range::of(node);
+    let range = NumberRange::of(node);
     let integer = number.as_i64();
     let float = number.as_f64().unwrap_or(0.0);
     let mut errors = Vec::new();
@@ -37,7 +37,7 @@ pub(super) fn check(node: &Node, number: &Number, at: &ValuePath<'_>) -> Vec<Err
     }
 
     let mut bound =
-        |bound: Option<f64>, name: &str, check: &dyn Fn(Value, f64) -> Option<Error>| {
+        |bound: Option<f64>, name: &str, check: &dyn Fn(NumberValue, f64) -> Option<Error>| {
             let Some(bound) = bound else { return };
             // A bound outside the type's range is an error itself, and is then compared as a float.
             let fits = range.contains_float(bound);
@@ -45,8 +45,8 @@ pub(super) fn check(node: &Node, number: &Number, at: &ValuePath<'_>) -> Vec<Err
                 errors.push(range.error(name, at));
             }
             let value = match integer {
-                Some(integer) if fits => Value::Integer(integer),
-                _ => Value::Float(float),
+                Some(integer) if fits => NumberValue::Integer(integer),
+                _ => NumberValue::Float(float),
             };
             errors.extend(check(value, bound));
         };
@@ -61,12 +61,12 @@ pub(super) fn check(node: &Node, number: &Number, at: &ValuePath<'_>) -> Vec<Err
 }
 
 /// The range of numbers that a schema's `type` and `format` allow.
-struct Range<'n> {
-    kind: Option<Kind>,
+struct NumberRange<'n> {
+    kind: Option<SchemaType>,
     format: &'n str,
 }
 
-impl<'n> Range<'n> {
+impl<'n> NumberRange<'n> {
     fn of(node: &'n Node) -> Self {
         let kind =
             node.kind.filter(|_| !node.int_or_string && node.release.has(Change::NumberFormats));
@@ -76,8 +76,8 @@ impl<'n> Range<'n> {
 
     fn contains_integer(&self, number: i64) -> bool {
         match (self.kind, self.format) {
-            (Some(Kind::Integer), "int32") => i32::try_from(number).is_ok(),
-            (Some(Kind::Number), "float") => self.contains_float(number as f64),
+            (Some(SchemaType::Integer), "int32") => i32::try_from(number).is_ok(),
+            (Some(SchemaType::Number), "float") => self.contains_float(number as f64),
             _ => true,
         }
     }
@@ -85,17 +85,17 @@ impl<'n> Range<'n> {
     fn contains_float(&self, number: f64) -> bool {
         let is_integer = number.fract() == 0.0;
         match (self.kind, self.format) {
-            (Some(Kind::Integer), "int32") => {
+            (Some(SchemaType::Integer), "int32") => {
                 is_integer && (f64::from(i32::MIN)..=f64::from(i32::MAX)).contains(&number)
             }
-            (Some(Kind::Integer), _) => is_integer && number.abs() < i64::MAX as f64,
-            (Some(Kind::Number), "float") => number.abs() <= f64::from(f32::MAX),
+            (Some(SchemaType::Integer), _) => is_integer && number.abs() < i64::MAX as f64,
+            (Some(SchemaType::Number), "float") => number.abs() <= f64::from(f32::MAX),
             _ => true,
         }
     }
 
     fn error(&self, name: &str, at: &ValuePath<'_>) -> Error {
-        let kind = self.kind.map_or("", Kind::name);
+        let kind = self.kind.map_or("", SchemaType::name);
         let format = match self.format {
             "" => "(default format)".to_owned(),
             format => format!("with format {format}"),
@@ -107,12 +107,12 @@ impl<'n> Range<'n> {
 
 /// The number being validated. An integer is compared with the bound truncated to an integer.
 #[derive(Clone, Copy)]
-enum Value {
+enum NumberValue {
     Integer(i64),
     Float(f64),
 }
 
-impl Value {
+impl NumberValue {
     fn bad_value(self) -> Shown {
         match self {
             Self::Integer(number) => number.into(),
@@ -150,13 +150,18 @@ impl Value {
     }
 }
 
-fn multiple(value: Value, factor: f64, release: Release, at: &ValuePath<'_>) -> Option<Error> {
+fn multiple(
+    value: NumberValue,
+    factor: f64,
+    release: Release,
+    at: &ValuePath<'_>,
+) -> Option<Error> {
     let (positive, holds) = match value {
-        Value::Integer(number) => {
+        NumberValue::Integer(number) => {
             let factor = truncate(factor);
             (factor > 0, factor > 0 && number % factor == 0)
         }
-        Value::Float(number) => {
+        NumberValue::Float(number) => {
             let quotient = if factor < 1.0 { 1.0 / factor * number } else { number / factor };
             (factor > 0.0, is_integer(quotient, release))
         }
@@ -166,8 +171,8 @@ fn multiple(value: Value, factor: f64, release: Release, at: &ValuePath<'_>) -> 
     }
 
     let bad_value = match value {
-        Value::Integer(_) => truncate(factor).to_string(),
-        Value::Float(_) => go_float(factor),
+        NumberValue::Integer(_) => truncate(factor).to_string(),
+        NumberValue::Float(_) => go_float(factor),
     };
     let detail =
         format!("factor MultipleOf declared for {} must be positive: {bad_value}", at.text());

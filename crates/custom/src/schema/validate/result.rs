@@ -5,12 +5,12 @@ use validation::field::{Error, ErrorList};
 /// Validation errors and a count of the checks made. If all alternatives of `anyOf` or `oneOf`
 /// fail, the one with the highest count is taken as the closest match.
 #[derive(Debug, Default)]
-pub(super) struct Outcome {
+pub(super) struct ValidationOutcome {
     pub(super) errors: ErrorList,
     pub(super) matches: usize,
 }
 
-impl Outcome {
+impl ValidationOutcome {
     pub(super) fn is_valid(&self) -> bool {
         self.errors.is_empty()
     }

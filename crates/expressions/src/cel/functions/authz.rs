@@ -63,7 +63,7 @@ pub(super) fn resource<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
 }
 
 /// A copy of a resource check with one more attribute set.
-fn narrowed<'v>(
+fn with_attribute<'v>(
     args: &[Value<'v>],
     place: for<'r> fn(&'r mut ResourceAccess) -> &'r mut String,
 ) -> Evaluated<'v> {
@@ -76,23 +76,23 @@ fn narrowed<'v>(
 }
 
 pub(super) fn subresource<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
-    narrowed(args, |access| &mut access.subresource)
+    with_attribute(args, |access| &mut access.subresource)
 }
 
 pub(super) fn namespace<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
-    narrowed(args, |access| &mut access.namespace)
+    with_attribute(args, |access| &mut access.namespace)
 }
 
 pub(super) fn name<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
-    narrowed(args, |access| &mut access.name)
+    with_attribute(args, |access| &mut access.name)
 }
 
 pub(super) fn field_selector<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
-    narrowed(args, |access| &mut access.field_selector)
+    with_attribute(args, |access| &mut access.field_selector)
 }
 
 pub(super) fn label_selector<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
-    narrowed(args, |access| &mut access.label_selector)
+    with_attribute(args, |access| &mut access.label_selector)
 }
 
 pub(super) fn check<'v>(args: &[Value<'v>]) -> Evaluated<'v> {

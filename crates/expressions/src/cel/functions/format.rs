@@ -56,7 +56,7 @@ formats! {
 }
 
 /// Masks the trailing dash of a name prefix, so that it can be validated as a name.
-fn completed(start: &str) -> String {
+fn mask_trailing_dash(start: &str) -> String {
     match start.strip_suffix('-') {
         Some(rest) if !rest.is_empty() => {
             let kept = rest.char_indices().next_back().map_or(0, |(at, _)| at);
@@ -71,7 +71,7 @@ pub(super) fn validate<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     let [Value::Format(name), Value::Text(text)] = args else { return mismatch() };
     // A name prefix may end with a dash.
     let (name, text) = match name.strip_suffix("Prefix") {
-        Some(name) => (name, Cow::Owned(completed(text))),
+        Some(name) => (name, Cow::Owned(mask_trailing_dash(text))),
         None => (*name, Cow::Borrowed(&**text)),
     };
     let text: &str = &text;

@@ -36,7 +36,7 @@ pub(super) fn not_equal<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
 /// The error for operands of the wrong type. The message names the operator only if it is not
 /// defined for the type of `operand`; `knows` says that it is defined. For strings, durations and
 /// timestamps the message never names it.
-fn refused<'v>(operator: &'static str, operand: &Value<'_>, knows: bool) -> Evaluated<'v> {
+fn operand_error<'v>(operator: &'static str, operand: &Value<'_>, knows: bool) -> Evaluated<'v> {
     let calls = matches!(operand, Value::Text(_) | Value::Duration(_) | Value::Timestamp(_));
     if knows || calls { mismatch() } else { Err(EvalError::NotApplicable(operator)) }
 }
@@ -57,7 +57,7 @@ fn ordered<'v>(
         None if is_nan(left) || is_nan(right) => Ok(Value::Bool(false)),
         None => {
             let knows = is_number(left) || matches!(left, Value::Bool(_) | Value::Bytes(_));
-            refused(operator, left, knows)
+            operand_error(operator, left, knows)
         }
     }
 }
@@ -93,7 +93,7 @@ pub(super) fn negate<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     match args {
         [Value::Int(number)] => number.checked_neg().map(Value::Int).ok_or_else(overflow),
         [Value::Double(number)] => Ok(Value::Double(-number)),
-        [other] => refused("-_", other, matches!(other, Value::Bool(_))),
+        [other] => operand_error("-_", other, matches!(other, Value::Bool(_))),
         _ => mismatch(),
     }
 }
@@ -136,7 +136,7 @@ pub(super) fn add<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
                 left,
                 Value::Bytes(_) | Value::List(_) | Value::JsonList(..) | Value::TokenList(_)
             );
-            refused("_+_", left, joins || is_number(left))
+            operand_error("_+_", left, joins || is_number(left))
         }
     }
 }
@@ -161,7 +161,7 @@ pub(super) fn subtract<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
         (Value::Duration(left), Value::Duration(right)) => {
             left.checked_sub(*right).map(Value::Duration).ok_or_else(overflow)
         }
-        _ => refused("_-_", left, is_number(left)),
+        _ => operand_error("_-_", left, is_number(left)),
     }
 }
 
@@ -174,7 +174,7 @@ pub(super) fn multiply<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
             left.checked_mul(*right).map(Value::Uint).ok_or_else(overflow)
         }
         [Value::Double(left), Value::Double(right)] => Ok(Value::Double(left * right)),
-        [left, _] => refused("_*_", left, is_number(left)),
+        [left, _] => operand_error("_*_", left, is_number(left)),
         _ => mismatch(),
     }
 }
@@ -189,7 +189,7 @@ pub(super) fn divide<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
         }
         [Value::Uint(left), Value::Uint(right)] => Ok(Value::Uint(left / right)),
         [Value::Double(left), Value::Double(right)] => Ok(Value::Double(left / right)),
-        [left, _] => refused("_/_", left, is_number(left)),
+        [left, _] => operand_error("_/_", left, is_number(left)),
         _ => mismatch(),
     }
 }
@@ -203,7 +203,7 @@ pub(super) fn modulo<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
             left.checked_rem(*right).map(Value::Int).ok_or_else(overflow)
         }
         [Value::Uint(left), Value::Uint(right)] => Ok(Value::Uint(left % right)),
-        [left, _] => refused("_%_", left, matches!(left, Value::Int(_) | Value::Uint(_))),
+        [left, _] => operand_error("_%_", left, matches!(left, Value::Int(_) | Value::Uint(_))),
         _ => mismatch(),
     }
 }
@@ -275,7 +275,7 @@ pub(super) fn optional_index<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
 pub(super) fn size<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     let [value] = args else { return mismatch() };
     let size = match value {
-        _ if value.is_token() => return refused("size", value, false),
+        _ if value.is_token() => return operand_error("size", value, false),
         Value::Text(text) => u64::try_from(text.chars().count()).unwrap_or(u64::MAX),
         Value::Bytes(_)
         | Value::List(_)
@@ -284,7 +284,7 @@ pub(super) fn size<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
         | Value::Map(_)
         | Value::JsonMap(..)
         | Value::TokenMap(..) => value.size(),
-        _ => return refused("size", value, false),
+        _ => return operand_error("size", value, false),
     };
     Ok(Value::Int(i64::try_from(size).unwrap_or(i64::MAX)))
 }

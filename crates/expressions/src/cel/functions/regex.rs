@@ -47,10 +47,10 @@ fn compile(text: &str, tries_bytes: &[usize]) -> Result<Arc<Pattern>, EvalError>
     };
     charge(*bytes_max)?;
     match Pattern::compile_within(text, *bytes_max) {
-        Err(error) if error.is_of_size() => compile(text, further),
+        Err(error) if error.is_too_large() => compile(text, further),
         // Go allows deeper nesting, so the pattern may be valid. Report a limit, not a syntax
         // error.
-        Err(error) if error.is_of_depth() => Err(EvalError::TooCostly),
+        Err(error) if error.is_too_deep() => Err(EvalError::TooCostly),
         compiled => compiled.map(Arc::new).map_err(|error| EvalError::message(error.to_string())),
     }
 }

@@ -49,7 +49,7 @@ fn in_range<'v>(moment: Moment) -> Evaluated<'v> {
 }
 
 /// The civil time of a timestamp, in UTC or in the given time zone.
-fn shown(args: &[Value<'_>]) -> Result<DateTime, EvalError> {
+fn civil_time(args: &[Value<'_>]) -> Result<DateTime, EvalError> {
     match args {
         [Value::Timestamp(moment)] => Ok(moment.utc.civil()),
         [Value::Timestamp(moment), Value::Text(zone)] => {
@@ -82,36 +82,36 @@ fn time_zone(name: &str) -> Result<TimeZone, EvalError> {
 }
 
 fn part<'v>(args: &[Value<'v>], of: fn(&DateTime) -> i64) -> Evaluated<'v> {
-    shown(args).map(|shown| Value::Int(of(&shown)))
+    civil_time(args).map(|time| Value::Int(of(&time)))
 }
 
 pub(super) fn full_year<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
-    part(args, |shown| shown.year().into())
+    part(args, |time| time.year().into())
 }
 
 /// The month, zero-based.
 pub(super) fn month<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
-    part(args, |shown| i64::from(shown.month()) - 1)
+    part(args, |time| i64::from(time.month()) - 1)
 }
 
 /// The day of the month, one-based.
 pub(super) fn date<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
-    part(args, |shown| shown.day().into())
+    part(args, |time| time.day().into())
 }
 
 /// The day of the month, zero-based.
 pub(super) fn day_of_month<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
-    part(args, |shown| i64::from(shown.day()) - 1)
+    part(args, |time| i64::from(time.day()) - 1)
 }
 
 /// The day of the year, zero-based.
 pub(super) fn day_of_year<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
-    part(args, |shown| i64::from(shown.day_of_year()) - 1)
+    part(args, |time| i64::from(time.day_of_year()) - 1)
 }
 
 /// The day of the week, where Sunday is 0.
 pub(super) fn day_of_week<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
-    part(args, |shown| shown.weekday().to_sunday_zero_offset().into())
+    part(args, |time| time.weekday().to_sunday_zero_offset().into())
 }
 
 fn part_or_whole<'v>(args: &[Value<'v>], of: fn(&DateTime) -> i64, unit: i64) -> Evaluated<'v> {
@@ -122,17 +122,17 @@ fn part_or_whole<'v>(args: &[Value<'v>], of: fn(&DateTime) -> i64, unit: i64) ->
 }
 
 pub(super) fn hours<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
-    part_or_whole(args, |shown| shown.hour().into(), 3600 * SECOND)
+    part_or_whole(args, |time| time.hour().into(), 3600 * SECOND)
 }
 
 pub(super) fn minutes<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
-    part_or_whole(args, |shown| shown.minute().into(), 60 * SECOND)
+    part_or_whole(args, |time| time.minute().into(), 60 * SECOND)
 }
 
 pub(super) fn seconds<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
-    part_or_whole(args, |shown| shown.second().into(), SECOND)
+    part_or_whole(args, |time| time.second().into(), SECOND)
 }
 
 pub(super) fn milliseconds<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
-    part_or_whole(args, |shown| shown.millisecond().into(), SECOND / 1000)
+    part_or_whole(args, |time| time.millisecond().into(), SECOND / 1000)
 }
