@@ -167,12 +167,14 @@ fn a_volume_that_cannot_be_written_is_explained_with_both_user_ids() {
     let owner = rustix::process::geteuid().as_raw();
     // Root may write anything.
     let user = if owner == 0 { 65532 } else { owner };
+
     let run = |arguments: &[&str]| {
         // Another user may have no access to the program's directory.
         let mut command = Command::new("/proc/self/fd/0");
         command.stdin(fs::File::open(server_binary()).unwrap()).uid(user);
         command.args(arguments).arg("--data-dir=data").current_dir(&container.0).output().unwrap()
     };
+
     let assert_explained = |arguments: &[&str], in_the_way: &str| {
         let output = run(arguments);
         let expected = format!(
@@ -184,6 +186,7 @@ fn a_volume_that_cannot_be_written_is_explained_with_both_user_ids() {
         assert!(error.contains("data/objects cannot be used: "), "{output:?}");
         assert!(error.contains(&expected), "{output:?}");
     };
+
     fs::create_dir(container.path("data")).unwrap();
     set_mode("", 0o755);
     set_mode("data", 0o555);

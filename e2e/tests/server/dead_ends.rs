@@ -38,6 +38,7 @@ fn load_names_the_command_that_renders_a_folder() {
     ] {
         assert_fails(&format!("run --load {source} -- true"), files, advice);
     }
+
     let load = "run --load app -- true";
     assert_fails(load, &[("Chart.yaml", "apiVersion: v2\nname: app")], "helm template");
     let object = manifest("v1", "ConfigMap", "a", json!({}));

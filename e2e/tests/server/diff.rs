@@ -154,6 +154,7 @@ fn recorded_mutants_get_the_responses_of_kube_apiserver() {
     let file =
         std::fs::read_to_string(e2e::binary::home().join("data/diff/mutants.jsonl")).unwrap();
     let text = |value: &Value, name: &str| value[name].as_str().unwrap().to_owned();
+
     for line in file.lines() {
         let case: Value = serde_json::from_str(line).unwrap();
         let call = Call::of(case["method"].as_str().unwrap(), text(&case, "path"))
@@ -164,17 +165,20 @@ fn recorded_mutants_get_the_responses_of_kube_apiserver() {
             || client.call(&call).unwrap(),
             |response| response.head.status != 404 || case["expect"]["code"] == 404,
         );
+
         let body: Value = serde_json::from_slice(&response.body).unwrap();
         let causes = |part: &str| -> BTreeSet<_> {
             let causes = body["details"]["causes"].as_array().into_iter().flatten();
             causes.map(|cause| format!("{}: {}", text(cause, "field"), text(cause, part))).collect()
         };
+
         let headers = response.head.headers.iter();
         let warnings = headers.filter(|(name, _)| name.eq_ignore_ascii_case("warning"));
         let warnings: Vec<_> = warnings.map(|(_, text)| text).collect();
         let found = json!({"code": response.head.status, "message": body["message"], 
             "warns": !warnings.is_empty(), "warnings": warnings,
             "causes": causes("message"), "reasons": causes("reason")});
+
         for (part, expected) in case["expect"].as_object().unwrap() {
             // A part is one of the above, or a JSON pointer into the body.
             let found = found.get(part).or_else(|| body.pointer(part));

@@ -41,12 +41,14 @@ fn a_fight_is_logged_once_with_its_remedy() {
         let undo = Call::of("PATCH", path)
             .with_header("Content-Type", "application/merge-patch+json")
             .with_body(Body::Json(json!({ field: other })));
+
         let fight = || {
             let undone = send(undo.clone());
             assert_ne!(undone["kind"], "Status", "{undone}");
             wait_for("the correction").until(read, |value| *value != undone[field]);
             log()
         };
+
         for round in 0..7 {
             assert!(round > 3 || !log().contains(remedy), "{}", log());
             fight();

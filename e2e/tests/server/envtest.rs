@@ -78,6 +78,7 @@ impl Plane {
             .stdout(Stdio::piped())
             .spawn()
             .unwrap();
+
         let numbers = BufReader::new(parent.stdout.take().unwrap()).lines().take(2);
         let pids = numbers.map(|number| number.unwrap().parse().unwrap()).collect();
         let [etcd, server] = ["etcd", "kube-apiserver"].map(|name| ready(folder.path(), name));
@@ -204,14 +205,17 @@ fn concurrent_control_planes_are_independent() {
         let starting: Vec<_> = (0..planes()).map(|_| scope.spawn(start)).collect();
         starting.into_iter().map(|thread| thread.join().unwrap()).collect()
     });
+
     for (number, plane) in planes.iter().enumerate() {
         plane.create_namespace(&format!("own-{number}"));
     }
+
     for (number, plane) in planes.iter().enumerate() {
         let own: Vec<_> =
             plane.names().into_iter().filter(|name| name.starts_with("own-")).collect();
         assert_eq!(own, [format!("own-{number}")]);
     }
+
     // Stop every second one; the others must be unaffected.
     for (number, plane) in planes.iter_mut().enumerate() {
         if number % 2 == 0 {
@@ -219,6 +223,7 @@ fn concurrent_control_planes_are_independent() {
             plane.assert_gone();
         }
     }
+
     for (number, plane) in planes.iter_mut().enumerate() {
         if number % 2 == 1 {
             assert!(plane.names().contains(&format!("own-{number}")));

@@ -263,6 +263,7 @@ fn objects_may_be_as_large_as_the_stub_allows() {
         let program = Program::start(&assets, "etcd", &[&usual[..], etcd_flags].concat());
         let etcd = EtcdStub { program, assets };
         let server = etcd.start_server(server_flags);
+
         let statuses = [("a", 1_700_000), ("b", 1_900_000)].map(|(name, bytes)| {
             let object =
                 json!({ "metadata": { "name": name }, "data": { "a": "x".repeat(bytes) } });

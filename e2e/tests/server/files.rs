@@ -19,6 +19,7 @@ fn an_unwritable_log_does_not_block_requests() {
     let closed = std::io::pipe().unwrap().1;
     let full = fs::File::options().write(true).open("/dev/full").map(Stdio::from);
     let full = full.inspect_err(|_| eventually::skip("one row needs /dev/full"));
+
     for log in [stalled.into(), closed.into()].into_iter().chain(full) {
         let folder = tempfile::tempdir().unwrap();
         let mut command = Command::new(server_binary());
@@ -28,10 +29,12 @@ fn an_unwritable_log_does_not_block_requests() {
             .stdout(Stdio::piped())
             .stderr(log);
         let mut server = KillOnDrop(command.spawn().unwrap());
+
         let ready =
             BufReader::new(server.0.stdout.as_mut().unwrap()).lines().next().unwrap().unwrap();
         let target =
             Target::new(Address::parse(&ready[ready.find("https://").unwrap()..]).unwrap(), TOKENS);
+
         // The log lines of these requests exceed a pipe's buffer.
         let path = format!("/api/v1/namespaces/default/configmaps?padding={}", "x".repeat(8_000));
         for number in 0..30 {
@@ -59,6 +62,7 @@ fn configuration_files_may_have_a_bom_crlf_and_utf_16() {
         ("authentication-config", format!("{config}AuthenticationConfiguration\n")),
         ("admission-control-config-file", format!("{config}AdmissionConfiguration\nplugins: []\n")),
     ];
+
     for is_utf_16 in [false, true] {
         let folder = tempfile::tempdir().unwrap();
         let mut launch = launch(folder.path(), Backend::Sled).flag("--audit-log-path=audit.log");
@@ -69,6 +73,7 @@ fn configuration_files_may_have_a_bom_crlf_and_utf_16() {
                 .unwrap();
             launch = launch.flag(format!("--{flag}={flag}"));
         }
+
         let server = launch.start().unwrap();
         let response = server.response(&Call::of("GET", "/api/v1/secrets"));
         assert_eq!(response.head.status, 200);
@@ -124,6 +129,7 @@ fn as_kube_apiserver_it_starts_with_a_read_only_cert_dir() {
     symlink(fs::canonicalize(server_binary()).unwrap(), &program).unwrap();
     fs::create_dir(&certificates).unwrap();
     fs::set_permissions(&certificates, fs::Permissions::from_mode(0o555)).unwrap();
+
     let mut command = Command::new(program);
     command.args(["--secure-port=0", "--bind-address=127.0.0.1", "--cert-dir=certs"]);
     let mut server =

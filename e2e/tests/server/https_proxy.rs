@@ -51,6 +51,7 @@ fn the_proxy_is_asked_for_the_same_target_as_by_kube_apiserver() {
             .variable("HTTPS_PROXY", url)
             .variable("NO_PROXY", "localhost");
         let server = launch.start().unwrap();
+
         let create = |path: &str, object: Value| post(&server, path, object, 201);
         let metadata = json!({"name": "a", "labels": {"kubernetes.io/service-name": "a"}});
         let review = |error: &str, target: Option<&str>| {
@@ -63,6 +64,7 @@ fn the_proxy_is_asked_for_the_same_target_as_by_kube_apiserver() {
             assert!(body.contains(error), "{flag}: {body}");
             assert_eq!(asked.try_recv().ok().as_deref(), target, "{flag}");
         };
+
         let service = json!({"namespace": "default", "name": "a"});
         create(
             "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations",

@@ -62,6 +62,7 @@ fn oidc_tokens_authenticate_users() {
         .flag("--oidc-signing-algs=ES256")
         .flag(keys);
     let server = start(&launch);
+
     let review = |file: &str| {
         let token = std::fs::read_to_string(data(file)).unwrap();
         let review = json_call("POST", REVIEWS, json!({}))
@@ -69,6 +70,7 @@ fn oidc_tokens_authenticate_users() {
             .sent_by(Sender::Anonymous);
         server.call(&review)
     };
+
     let (code, response) = review("issuer-token.txt");
     assert_eq!(code, 201, "{response}");
     let user = &response["status"]["userInfo"];
@@ -81,6 +83,7 @@ fn oidc_tokens_authenticate_users() {
 fn an_invalid_configuration_file_gives_a_one_line_error() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("configuration.yaml");
+
     for (flag, kind, rest, named) in [
         (
             "--authentication-config",
@@ -108,6 +111,7 @@ fn an_invalid_configuration_file_gives_a_one_line_error() {
         let ended = launch(folder.path(), Backend::Memory)
             .run_to_end(&["--storage-backend=memory", &flag])
             .unwrap();
+
         assert_eq!(ended.status.code(), Some(1), "{ended:?}");
         assert_eq!(ended.stderr.lines().count(), 1, "{ended:?}");
         assert!(ended.stderr.contains(named), "{named}: {ended:?}");
@@ -121,8 +125,10 @@ fn kubelets_can_read_only_the_secrets_of_their_pods() {
         let secret = json!({ "metadata": { "name": name } });
         assert_eq!(send(&server, "admin", "POST", SECRETS, secret).0, 201);
     }
+
     let path = |name: &str| format!("{SECRETS}/{name}");
     assert_eq!(get(&server, "node", &path("needed")).0, 403);
+
     let pod = json!({
         "metadata": { "name": "p" },
         "spec": {
@@ -137,6 +143,7 @@ fn kubelets_can_read_only_the_secrets_of_their_pods() {
     let (code, response) = send(&server, "admin", "POST", PODS, pod);
     assert_eq!(code, 201, "{response}");
     wait_for_status(&server, 200, |server| get(server, "node", &path("needed")));
+
     let (code, response) = get(&server, "node", &path("other"));
     assert_eq!(code, 403);
     let message = response["message"].as_str().unwrap();
@@ -147,6 +154,7 @@ fn kubelets_can_read_only_the_secrets_of_their_pods() {
 fn a_kubelet_gains_and_loses_access_as_its_pod_changes() {
     const CLAIM: &str = "/apis/resource.k8s.io/v1/namespaces/default/resourceclaims/made";
     let server = Running::with(&["--authorization-mode=Node"]);
+
     let container = |name| json!({ "name": name, "image": "i", "envFrom": [{ "secretRef": { "name": name } }] });
     let mut with_device = container("first");
     with_device["resources"] = json!({ "limits": { "example.com/a": "1" } });
@@ -158,6 +166,7 @@ fn a_kubelet_gains_and_loses_access_as_its_pod_changes() {
         let pod = json!({ "metadata": { "name": name }, "spec": spec });
         assert_eq!(send(&server, "admin", "POST", PODS, pod).0, 201);
     }
+
     let update = |name: &str, subresource: &str, pointer: (&str, &str), value| {
         let mut pod = get(&server, "admin", &format!("{PODS}/{name}")).1;
         pod[pointer.0][pointer.1] = value;
@@ -165,6 +174,7 @@ fn a_kubelet_gains_and_loses_access_as_its_pod_changes() {
             send(&server, "admin", "PUT", &format!("{PODS}/{name}/{subresource}"), pod);
         assert_eq!(code, 200, "{response}");
     };
+
     // None of the objects exists, so 404 is the response to a kubelet that has access.
     let wait_for =
         |code, path: &str| wait_for_status(&server, code, |server| get(server, "node", path));
@@ -179,6 +189,7 @@ fn a_kubelet_gains_and_loses_access_as_its_pod_changes() {
         wait_for(200, &format!("{PODS}/{name}"));
         update(name, "status", ("status", "message"), json!("changed"));
     }
+
     wait_for(403, &added);
     update(
         "p",
@@ -188,11 +199,13 @@ fn a_kubelet_gains_and_loses_access_as_its_pod_changes() {
     );
     wait_for(404, &added);
     wait_for(404, &first);
+
     let claims = ("status", "resourceClaimStatuses");
     update("q", "status", claims, json!([{ "name": "c", "resourceClaimName": "made" }]));
     wait_for(404, CLAIM);
     update("q", "status", claims, json!([]));
     wait_for(403, CLAIM);
+
     let mapping =
         json!({ "containerName": "first", "resourceName": "example.com/a", "requestName": "r" });
     let extended = json!({ "resourceClaimName": "made", "requestMappings": [mapping] });
@@ -207,6 +220,7 @@ fn node_restriction_limits_kubelets_to_their_own_node() {
         .flag("--authorization-mode=Node")
         .flag("--enable-admission-plugins=NodeRestriction");
     let server = start(&launch);
+
     let node = |name: &str| json!({ "metadata": { "name": name } });
     assert_eq!(send(&server, "node", "POST", "/api/v1/nodes", node("n1")).0, 201);
     let (code, response) = send(&server, "node", "POST", "/api/v1/nodes", node("n2"));
@@ -215,12 +229,14 @@ fn node_restriction_limits_kubelets_to_their_own_node() {
         response["message"],
         "nodes \"n2\" is forbidden: node \"n1\" is not allowed to modify node \"n2\""
     );
+
     let pod = json!({
         "metadata": { "name": "p" },
         "spec": { "nodeName": "n2", "containers": [{ "name": "c", "image": "i" }] },
     });
     assert_eq!(send(&server, "node", "POST", PODS, pod.clone()).0, 403);
     assert_eq!(send(&server, "admin", "POST", PODS, pod).0, 201);
+
     let (code, response) = send(&server, "node", "DELETE", &format!("{PODS}/p"), json!({}));
     assert_eq!(code, 403);
     assert_eq!(
@@ -282,6 +298,7 @@ fn constrained_impersonation_allows_only_the_listed_actions() {
         "verbs": ["list"],
     }]);
     allow(&server, "carol", "readers", &read);
+
     let act = json!([
         {
             "apiGroups": ["authentication.k8s.io"],
@@ -292,11 +309,13 @@ fn constrained_impersonation_allows_only_the_listed_actions() {
         { "apiGroups": [""], "resources": ["pods"], "verbs": ["impersonate-on:user-info:list"] },
     ]);
     allow(&server, "bob", "actors", &act);
+
     let list = |server: &Server, path: &str, user: &str| {
         let list = Call::of("GET", path).with_header("Impersonate-User", user);
         server.call(&list.sent_by(Sender::Named("bob".to_owned())))
     };
     wait_for_status(&server, 200, |server| list(server, PODS, "carol"));
+
     let rejection = |path: &str, user: &str| {
         let (code, response) = list(&server, path, user);
         assert_eq!(code, 403);
@@ -323,6 +342,7 @@ fn aggregated_cluster_roles_get_the_rules_of_their_parts() {
         role["rules"].as_array().cloned().unwrap_or_default()
     };
     assert!(!rules(&server).is_empty());
+
     let added = json!({ "apiGroups": ["example.com"], "resources": ["things"], "verbs": ["get"] });
     let part = json!({
         "metadata": {
@@ -346,6 +366,7 @@ fn pods_without_a_node_cannot_be_connected_to() {
         "spec": { "containers": [{ "name": "c", "image": "i" }] },
     });
     assert_eq!(send(&server, "admin", "POST", PODS, pod).0, 201);
+
     for (path, code, message) in [
         ("p/exec?command=ls", 400, "pod p does not have a host assigned"),
         ("p/attach", 400, "pod p does not have a host assigned"),
@@ -369,6 +390,7 @@ fn binding_an_aggregated_role_without_rules_is_still_an_escalation() {
     allow(&server, "bob", "binder", &rules);
     let bindings = format!("{RBAC}/namespaces/default/rolebindings");
     wait_for_status(&server, 200, |server| get(server, "bob", &bindings));
+
     let binding = json!({
         "metadata": { "name": "mine" },
         "roleRef": { "kind": "ClusterRole", "name": "admin" },
@@ -382,6 +404,7 @@ fn becoming_the_manager_of_a_generated_binding_is_an_escalation() {
     let server = Running::new();
     let rule = json!({ "verbs": ["*"], "apiGroups": ["*"], "resources": ["clusterrolebindings"] });
     allow(&server, "bob", "binder", &json!([rule]));
+
     for (name, expected) in [("apiserver:administrators", 403), ("cluster-admin", 200)] {
         let path = format!("{RBAC}/clusterrolebindings/{name}");
         let mut binding = wait_for_status(&server, 200, |server| get(server, "bob", &path));
@@ -414,6 +437,7 @@ fn a_crd_cannot_replace_the_built_in_reviews() {
         });
         assert_eq!(send(&server, "admin", "POST", crds, crd).0, 201);
     }
+
     wait_for_status(&server, 200, |server| get(server, "admin", "/apis/later.k8s.io/v1"));
     let (_, review) = send(&server, "bob", "POST", REVIEWS, json!({}));
     assert_eq!(review["status"]["userInfo"]["username"], "bob", "{review}");

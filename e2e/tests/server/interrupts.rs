@@ -32,6 +32,7 @@ fn an_interrupted_command_leaves_nothing_behind() {
         ("soak", ""),
         ("suite", ". --assets=. --emulated-version=1.34 -- ./program"),
     ];
+
     for ((command, flags), signal) in
         commands.into_iter().zip([Signal::TERM, Signal::INT, Signal::HUP].repeat(2))
     {
@@ -39,6 +40,7 @@ fn an_interrupted_command_leaves_nothing_behind() {
         // Both are explicit, because the test itself may run under `nohup`.
         let hangup =
             if signal == Signal::HUP { "--default-signal=HUP" } else { "--ignore-signal=HUP" };
+
         let mut e2e = Command::new("env");
         e2e.args([hangup, env!("CARGO_BIN_EXE_e2e")]);
         e2e.args([command, "--server-binary"]).arg(&program).args(flags.split_whitespace());

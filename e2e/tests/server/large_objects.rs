@@ -92,6 +92,7 @@ fn assert_limits_of_kubernetes(server: &Server) {
         server.create(CONFIG_MAPS, config_map(name, &json!({ "a": "b" })));
         format!("{CONFIG_MAPS}/{name}")
     });
+
     let [text, other_text] = ["x", "y"].map(|letter| letter.repeat(900_000));
     let keys = many_keys();
     let rows = [
@@ -112,6 +113,7 @@ fn assert_limits_of_kubernetes(server: &Server) {
         (post(DEPLOYMENTS, deployment("boundary", 1_572_400)), TOO_LARGE),
         (post(DEPLOYMENTS, deployment("boundary", 1_572_390)), "201 unmanaged"),
     ];
+
     for (row, (call, expected)) in rows.into_iter().enumerate() {
         assert_eq!(outcome(server, &call), expected, "row {row}");
     }
@@ -133,6 +135,7 @@ fn assert_oversized_widget_can_go(server: &Server) {
     let path = format!("{WIDGETS}/a");
     let patch = |patch| outcome(server, &usual_call("PATCH", &path, patch));
     let keep = |finalizers: &[&str]| patch(json!({ "metadata": { "finalizers": finalizers } }));
+
     let stored = server.until(&path, |status, _| status == 200);
     assert_eq!(stored["spec"].as_str().unwrap().len(), 1_700_000);
     assert_eq!(patch(json!({ "status": "grown" })), TOO_LARGE);

@@ -190,6 +190,7 @@ fn pki(folder: &Path) -> [String; 2] {
 fn a_startup_failure_prints_one_line_and_exits_with_1() {
     let files = tempfile::tempdir().unwrap();
     let [one, two] = pki(files.path());
+
     let taken = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = taken.local_addr().unwrap().port();
     let garbage = file(&files, "garbage", "this is neither a certificate nor YAML: [\n");
@@ -204,6 +205,7 @@ fn a_startup_failure_prints_one_line_and_exits_with_1() {
                  authorizers: []\n";
     let authz = file(&files, "authz.yaml", authz);
     let under = format!("{garbage}/under/a/file");
+
     for (flags, named) in [
         (vec![format!("--secure-port={port}")], port.to_string()),
         (
@@ -260,6 +262,7 @@ fn json_logs_identify_the_request_and_contain_no_secrets() {
         launch(folder.path(), Backend::Memory),
         &["-v=10", "--logging-format=json"],
     ));
+
     let secret =
         json!({ "metadata": { "name": "s" }, "stringData": { "k": "secret-of-a-secret" } });
     let secrets = "/api/v1/namespaces/default/secrets?fieldManager=m";
@@ -277,6 +280,7 @@ fn json_logs_identify_the_request_and_contain_no_secrets() {
     ] {
         server.response(&call);
     }
+
     let create = json_call("POST", token, json!({ "spec": {} }));
     let issued = server.response(&create);
     let issued: Value = serde_json::from_slice(&issued.body).unwrap();
@@ -285,6 +289,7 @@ fn json_logs_identify_the_request_and_contain_no_secrets() {
         .sent_by(Sender::Anonymous)
         .with_header("Authorization", &bearer(&issued));
     server.response(&request.with_header("Audit-ID", "told-last"));
+
     let log = folder.path().join("stderr.log");
     let log = wait_for("a line about the last request")
         .until(|| std::fs::read_to_string(&log).unwrap(), |log| log.contains("told-last"));
@@ -301,6 +306,7 @@ fn json_logs_identify_the_request_and_contain_no_secrets() {
         let line = log.lines().find(|line| line.contains(secret));
         assert!(line.is_none(), "{secret} is told: {line:?}");
     }
+
     let lines: Vec<Value> = log
         .lines()
         .map(|line| serde_json::from_str(line).unwrap_or_else(|why| panic!("{why}: {line}")))
@@ -317,6 +323,7 @@ fn json_logs_identify_the_request_and_contain_no_secrets() {
     ] {
         assert_eq!(served[field], value, "{served}");
     }
+
     for part in ["authentication_seconds", "authorization_seconds", "latency_seconds"] {
         assert!(served[part].as_f64().is_some_and(|seconds| seconds > 0.0), "{part}: {served}");
     }

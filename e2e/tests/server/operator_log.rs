@@ -164,6 +164,7 @@ fn an_unusable_authorization_configuration_is_logged_and_the_former_one_stays() 
     const REFUSED: &str = "the authorization configuration is not used";
     let folder = tempfile::tempdir().unwrap();
     let [path, next] = ["authorization.json", "next"].map(|name| folder.path().join(name));
+
     let write = |types: &[&str]| {
         let authorizers =
             Vec::from_iter(types.iter().map(|it| json!({ "type": it, "name": it.to_lowercase() })));
@@ -177,6 +178,7 @@ fn an_unusable_authorization_configuration_is_logged_and_the_former_one_stays() 
     let launch = e2e::internal::without_flag(launch, "--authorization-mode=RBAC");
     let launch = launch.flag(format!("--authorization-config={}", path.display()));
     let server = launch.flag("--logging-format=json").start().unwrap();
+
     let list = Call::of("GET", "/api/v1/secrets").with_header("Impersonate-User", "nobody");
     let code = || server.status(&list);
     let assert_refused = |cause: &str| {
@@ -186,6 +188,7 @@ fn an_unusable_authorization_configuration_is_logged_and_the_former_one_stays() 
         );
         assert_eq!(code(), 403, "{cause}");
     };
+
     write(&["AlwaysAllow"]);
     assert_refused("missing required types: [AlwaysDeny RBAC]");
     write(&["AlwaysAllow", "RBAC", "AlwaysDeny", "Node"]);
@@ -201,6 +204,7 @@ fn an_unusable_authorization_configuration_is_logged_and_the_former_one_stays() 
     wait_for("AlwaysAllow to be added").until(code, |code| *code == 200);
     write(&["RBAC", "AlwaysDeny"]);
     wait_for("AlwaysAllow to be removed").until(code, |code| *code == 403);
+
     let counts = || {
         let metrics = server.response(&Call::of("GET", "/metrics")).body;
         let metrics = String::from_utf8_lossy(&metrics);

@@ -117,6 +117,7 @@ impl Walker<'_> {
         connection.get_mut().renew(TIMEOUT);
         let sent = connection.get_mut().write_all(&bytes);
         sent.and_then(|()| connection.get_mut().flush()).map_err(io("sending"))?;
+
         let head = read_head(&mut connection)?;
         let is_streaming = call.path.contains("watch") && head.status == 200;
         let closes = head.header("connection").is_some_and(|value| value == "close");
@@ -213,6 +214,7 @@ fn paths(server: &Fresh) -> BTreeSet<String> {
     let mut paths: BTreeSet<_> = OTHER_PATHS.lines().map(str::to_owned).collect();
     paths.extend(strings(&get(server, "/")["paths"], "").map(str::to_owned));
     paths.extend(documented(server));
+
     let mut group_versions = vec!["/api/v1".to_owned()];
     for group in get(server, "/apis")["groups"].as_array().unwrap() {
         let versions = strings(&group["versions"], "groupVersion");
@@ -254,11 +256,13 @@ fn access_to_every_path_matches_the_recording() {
     let lines = walk(server.target(), &paths(&server));
     assert!(lines.len() > 500, "{} paths", lines.len());
     check_rules(&lines);
+
     let found: String = lines.iter().map(Line::write).collect();
     if std::env::var_os("E2E_RECORD_ACCESS").is_some() {
         std::fs::write(record(), found).unwrap();
         return;
     }
+
     let recorded = std::fs::read_to_string(record()).unwrap();
     let diff = similar::TextDiff::from_lines(&recorded, &found);
     assert!(

@@ -109,6 +109,7 @@ fn either_signal_stops_it_at_once_even_with_a_watch_open() {
     for signal in [Signal::TERM, Signal::INT] {
         let folder = tempfile::tempdir().unwrap();
         let mut server = start(&launch(folder.path(), Backend::Sled));
+
         let target = server.target();
         let watch = Call::of("GET", format!("{FLOW_SCHEMAS}?watch=1"));
         let message = target.message(&watch).unwrap().to_bytes(&target.address);
@@ -116,6 +117,7 @@ fn either_signal_stops_it_at_once_even_with_a_watch_open() {
         std::io::Write::write_all(&mut connection, &message).unwrap();
         let mut watch = BufReader::new(connection);
         assert_eq!(read_head(&mut watch).unwrap().status, 200);
+
         server.signal(signal);
         let status = server.wait(STOP_WAIT);
         assert_eq!(status.and_then(|s| s.code()), Some(0), "{signal:?}: {}", server.log_tail());
@@ -186,6 +188,7 @@ fn manifests_are_validated_without_a_server() {
                  metadata: {name: a}\nspec: {type: Limited, limited: {limitResponse: {type: Reject}}}\n";
     let right = piped(&["validate", "-f", "-"], level);
     assert_eq!(right.status.code(), Some(0), "{right:?}");
+
     let two = format!("{level}---\n{}", level.replace("Reject", "Queue"));
     let wrong = piped(&["validate", "-f", "-"], &two);
     assert_eq!(wrong.status.code(), Some(1), "{wrong:?}");
@@ -193,6 +196,7 @@ fn manifests_are_validated_without_a_server() {
     let error = "-:9: PriorityLevelConfiguration \"a\": spec.limited.limitResponse.queuing: \
                  Required value\n";
     assert!(stdout.starts_with(error), "{stdout}");
+
     let unknown = piped(&["explain-validation", "Thing"], "");
     assert_eq!(unknown.status.code(), Some(1), "{unknown:?}");
     assert!(unknown.stdout.is_empty() && !unknown.stderr.is_empty(), "{unknown:?}");
@@ -246,6 +250,7 @@ fn every_example_manifest_is_accepted_and_used() {
     let folder = tempfile::tempdir().unwrap();
     let server = start(&launch(folder.path(), Backend::Memory));
     let mut schemas = 0;
+
     for file in std::fs::read_dir(binary::home().join("../manifests")).unwrap() {
         let path = file.unwrap().path();
         if path.is_dir() {
@@ -255,6 +260,7 @@ fn every_example_manifest_is_accepted_and_used() {
             let levels = document.contains("kind: PriorityLevelConfiguration");
             let resource = if levels { "prioritylevelconfigurations" } else { "flowschemas" };
             let path = FLOW_SCHEMAS.replace("flowschemas", resource);
+
             let create = Call::of("POST", format!("{path}?fieldValidation=Strict"))
                 .with_header("Content-Type", "application/yaml")
                 .with_body(Body::Text(document.to_owned()));
@@ -285,6 +291,7 @@ fn kubectl_uses_every_context_of_the_kubeconfig() {
     let folder = tempfile::tempdir().unwrap();
     let launch = launch(folder.path(), Backend::Sled);
     let server = start(&launch);
+
     let kubectl = |args: &[&str]| {
         let output = Command::new(&tool.path)
             .arg("--kubeconfig")
@@ -296,6 +303,7 @@ fn kubectl_uses_every_context_of_the_kubeconfig() {
         let text = |bytes: Vec<u8>| String::from_utf8(bytes).unwrap();
         (output.status.success(), text(output.stdout), text(output.stderr))
     };
+
     let (_, contexts, _) = kubectl(&["config", "get-contexts", "--output=name"]);
     let contexts: Vec<_> = contexts.lines().collect();
     assert!(contexts.len() >= 4, "{contexts:?}");

@@ -164,12 +164,14 @@ mod etcd {
             .flag(format!("--load={}", manifest.display()));
         let server = first.start().unwrap();
         server.create(CONFIG_MAPS, named("kept"));
+
         assert_eq!(status_with(&server, user(&cluster, "admin"), "a"), 200);
         let published = server.get(&format!("{CONFIG_MAPS}/extension-apiserver-authentication")).1;
         let ca = fs::read_to_string(cluster.file("ca.crt")).unwrap();
         assert_eq!(published["data"]["client-ca-file"], ca);
         let address = &server.get("/api").1["serverAddressByClientCIDRs"][0]["serverAddress"];
         assert!(address.as_str().unwrap().starts_with("192.0.2.7:"), "{address}");
+
         for _ in 0..2 {
             assert_eq!(status_with(&server, user(&cluster, "node"), "kubelet/v1.20.0"), 200);
         }
@@ -239,6 +241,7 @@ mod etcd {
             .flag("--storage-backend=etcd")
             .flag(format!("--etcd-servers={}", cluster.url));
         let standalone = standalone.start().unwrap();
+
         let grants = |server: &Server| {
             // A consistent read, after which this replica has the other's writes.
             assert_eq!(server.get(BINDING).1["kind"], "ClusterRoleBinding");
@@ -265,6 +268,7 @@ mod etcd {
             write(&server, "PUT", &view, binding);
             assert_eq!(grants(&server), [false, is_edit, false], "{field}");
         }
+
         let mut same = server.get(BINDING).1;
         same["metadata"] = json!({ "name": "apiserver:administrators" });
         server.response(&Call::of("DELETE", BINDING));
@@ -333,11 +337,13 @@ mod etcd {
         let cut_connections = || {
             open.lock().drain(..).for_each(|it| drop(it.shutdown(std::net::Shutdown::Both)));
         };
+
         let launch = launch(cluster.folder.path(), Backend::Memory)
             .flag("--logging-format=json")
             .flag("--storage-backend=etcd")
             .flag(format!("--etcd-servers=http://{},http://{}", members[0], members[1]));
         let server = launch.start().unwrap();
+
         cut_connections();
         let find = || {
             let log = log(launch.folder());

@@ -50,6 +50,7 @@ mod etcd {
         fn connect(&self, mut server: TcpStream, etcd: SocketAddr) -> io::Result<()> {
             let mut etcd = TcpStream::connect(etcd)?;
             server.set_nodelay(true).and(etcd.set_nodelay(true))?;
+
             let to_server = Arc::new(Mutex::new(server.try_clone()?));
             let mut responses = etcd.try_clone()?;
             let out = Arc::clone(&to_server);
@@ -59,9 +60,11 @@ mod etcd {
                     out.lock().write_all(&frame)?;
                 }
             });
+
             let mut preface = [0; 24];
             server.read_exact(&mut preface)?;
             etcd.write_all(&preface)?;
+
             loop {
                 let frame = read_frame(&mut server)?;
                 let stream = u32::from_be_bytes(frame[5..9].try_into().unwrap());
@@ -77,6 +80,7 @@ mod etcd {
                     _ => etcd.write_all(&frame)?,
                 }
             }
+
             etcd.shutdown(Shutdown::Both)?;
             server.shutdown(Shutdown::Write)?;
             // Unread bytes would turn the close into a reset, which can overtake the GOAWAY.

@@ -96,6 +96,7 @@ fn a_proxy_is_not_asked_for_the_server_and_keeps_the_other_hosts() {
         command.args(["run", "--bind-address", address, "--", "sh", "-c", script]);
         String::from_utf8(command.output().unwrap().stdout).unwrap()
     };
+
     for (variables, expected) in [
         ("", "unset unset unset"),
         ("https_proxy= NO_PROXY=a", "a unset unset"),
@@ -192,6 +193,7 @@ fn faults_that_never_fire_are_reported_and_so_is_the_missing_flag() {
              [{{verbs: ['*'], apiGroups: [''], resources: [{resource}], namespaces: ['*']}}]}}]"
         )
     };
+
     let manifests = [
         fault("full", "occupy: {priorityLevel: workload-low}"),
         fault("lost", "occupy: {priorityLevel: none}"),
@@ -200,6 +202,7 @@ fn faults_that_never_fire_are_reported_and_so_is_the_missing_flag() {
         "---\napiVersion: v1\nkind: PodTemplate\nmetadata: {name: a}\n".to_owned(),
         "template: {spec: {containers: [{name: a, image: a}]}}\n".to_owned(),
     ];
+
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&file, manifests.concat()).unwrap();
     let arguments = ["--enable-rehearsal", "--load", file.path().to_str().unwrap(), "--", "true"];
@@ -208,6 +211,7 @@ fn faults_that_never_fire_are_reported_and_so_is_the_missing_flag() {
         stderr.lines().filter_map(|it| it.split_once(" never fired")?.0.rsplit(' ').next());
     assert_eq!((code, unfired.collect::<Vec<_>>()), (0, vec!["lost", "misspelt"]), "{stderr}");
     assert!(stderr.contains("never matches: a resource is named by its plural"), "{stderr}");
+
     let (code, _, stderr) = run(&arguments[1..], "");
     assert!(code == 1 && stderr.contains("it needs --enable-rehearsal"), "{stderr}");
 }

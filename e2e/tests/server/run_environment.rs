@@ -62,6 +62,7 @@ fn a_start_up_file_sets_all_but_the_cluster() {
     ] {
         home.keeps(line);
     }
+
     let chosen = "env KUBECONFIG='a b' KUBE_TOKEN=c bash -c 'echo \"$KUBECONFIG $KUBE_TOKEN\"'";
     assert_eq!(
         home.run(&format!("BASH_ENV=start ./apiserver run -- {chosen}")).unwrap(),
@@ -149,6 +150,7 @@ fn an_outer_make_overrides_all_but_the_cluster() {
     ] {
         home.keeps(line);
     }
+
     let other = r"k -- A=b\ KUBECONFIG=c MY_KUBECONFIG=d\\ ENV=test";
     let printed = home.run(&format!("MAKEFLAGS='{other}' ./apiserver run -- printenv MAKEFLAGS"));
     assert_eq!(printed.unwrap().trim_end(), other);
@@ -178,6 +180,7 @@ fn the_documented_network_namespace_reaches_its_server_alone() {
     let recipe = manual.split("\n\n").find(|block| block.starts_with("    unshare ")).unwrap();
     let own = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let port = own.local_addr().unwrap().port();
+
     let suite = format!(
         r#"#!/usr/bin/env bash
         connects() {{ if (: <>/dev/tcp/127.0.0.1/$1) 2>/dev/null; then echo yes; else echo no; fi; }}
@@ -186,6 +189,7 @@ fn the_documented_network_namespace_reaches_its_server_alone() {
         ip -brief address show up | cut -d' ' -f1; id -u"#
     );
     let home = Home::with(&[("pytest", &suite), ("recipe", recipe)]);
+
     let own_id = home.run("id -u").unwrap();
     let mut users = vec![("", own_id.as_str())];
     if own_id == "0\n" {
@@ -193,6 +197,7 @@ fn the_documented_network_namespace_reaches_its_server_alone() {
         home.run("cp apiserver copy; mv copy apiserver; chmod -R a+rX .").unwrap();
         users.push(("setpriv --reuid=1234 --regid=1234 --clear-groups", "1234\n"));
     }
+
     for (switch, id) in users {
         let run =
             |line: &str| home.run(&format!("chmod +x pytest; PATH=$PWD:$PATH; {switch} {line}"));
@@ -202,6 +207,7 @@ fn the_documented_network_namespace_reaches_its_server_alone() {
         }
         assert_eq!(run("sh recipe").unwrap(), format!("server yes, own no\nlo\n{id}"));
     }
+
     own.set_nonblocking(true).unwrap();
     assert_eq!(own.accept().unwrap_err().kind(), std::io::ErrorKind::WouldBlock);
 }

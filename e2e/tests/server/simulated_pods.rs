@@ -61,6 +61,7 @@ fn a_log_is_followed_over_a_web_socket() {
         let path = format!("{PODS}/{protocol}");
         server.create(PODS, pod(protocol, "app", &log("a\n")));
         server.until(&path, |_, pod| pod["status"]["phase"] == "Running");
+
         let address = &server.target().address;
         let url = format!("wss://{}{path}/log?follow=true", address.authority());
         let mut request = url.into_client_request().unwrap();
@@ -68,6 +69,7 @@ fn a_log_is_followed_over_a_web_socket() {
         request.headers_mut().insert("sec-websocket-protocol", protocol.parse().unwrap());
         let connection = address.connect(Timeouts::of_seconds(60)).unwrap();
         let (mut socket, _) = tungstenite::client(request, connection).unwrap();
+
         assert!(socket.read().unwrap().is_empty());
         assert_eq!(socket.read().unwrap(), first);
         server.call_ok("PATCH", &path, json!({ "metadata": { "annotations": log("a\nb\n") } }));

@@ -105,6 +105,7 @@ fn a_failure_with_lag_alone_has_its_own_code_and_the_users_cluster_is_out_of_rea
     command.envs([("KUBECONFIG", "own"), ("KUBE_HOST", "own"), ("GOFLAGS", "-race")]);
     let (code, report, output) =
         project.finish(command.env("APISERVER_FLAGS", "-v=0").spawn().unwrap());
+
     assert!(code == 5 && report.contains("the command fails only with lag"), "{report}");
     assert_eq!(output.matches("[] -race -v=0\n").count(), 2, "{output}");
 }
@@ -175,6 +176,7 @@ fn a_partial_check_is_not_clean() {
     let held =
         &format!("{write}\n{}{object}}}", r#"{"fact":"held","at":1,"until":2,"event":"ADDED","#);
     let truncated = &format!("{held}\n{}", r#"{"fact":"truncated"}"#);
+
     for (records, output, expected, text) in [
         (&[held, write][..], "ok  \ta\t1s\nok  \ta\t(cached)", 0, "on 1 of 2 servers, "),
         (&[held], "", 4, "2 servers received writes without lag, but 1 with it"),
@@ -191,6 +193,7 @@ fn a_partial_check_is_not_clean() {
                 fs::write(folder.join(format!("{index}.jsonl")), format!("{record}\n")).unwrap();
             }
         }
+
         let (code, report, error) = project.check(&["--from=."]);
         assert!(code == expected && report.contains(text), "{code} {report} {error}");
     }

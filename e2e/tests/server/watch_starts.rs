@@ -41,12 +41,14 @@ fn a_watch_sends_exactly_the_changes_after_its_start() {
         (format!("{WITHOUT_STATE}&resourceVersion={past}"), false, past),
         (format!("{WITHOUT_STATE}&resourceVersion={future}"), false, future),
     ];
+
     let watches = rows.each_ref().map(|(query, ..)| {
         let call = Call::of("GET", format!("{SECRETS}?watch=1&{query}"));
         let (head, body) = server.target().open(&call, Timeouts::of_seconds(60)).unwrap();
         assert_eq!(head.status, 200, "{query}");
         BufReader::new(body)
     });
+
     changes.extend((2..15).map(change));
     assert_eq!(server.delete(&path).0, 200);
 
@@ -75,6 +77,7 @@ fn watches_and_lists_from_an_old_revision_get_the_exact_versions_of_a_large_obje
     let keys = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&keys, configuration.to_string()).unwrap();
     let encryption = format!("--encryption-provider-config={}", keys.path().display());
+
     let rows = [
         (encryption.as_str(), SECRETS),
         (encryption.as_str(), CONFIG_MAPS),
@@ -84,6 +87,7 @@ fn watches_and_lists_from_an_old_revision_get_the_exact_versions_of_a_large_obje
         let server = Running::with(&[flag]);
         let large = json!({ "metadata": { "name": "a" }, "data": { "b": "A".repeat(400_000) } });
         let start = revision_of(&server.create(collection, large));
+
         let change = |number: usize| {
             let text = "BBBB".repeat(number + 1);
             let metadata = json!({ "labels": { "late": (number >= 10).to_string() } });

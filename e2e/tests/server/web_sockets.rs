@@ -125,6 +125,7 @@ fn a_bearer_token_can_be_sent_as_a_subprotocol() {
     let mut request = running.request("fieldSelector=metadata.name%3Dexempt");
     request.headers_mut().remove("authorization");
     assert_eq!(running.rejection(request).0, 403);
+
     let mut request = running.request("fieldSelector=metadata.name%3Dexempt");
     request.headers_mut().remove("authorization");
     let protocols = format!("base64url.bearer.authorization.k8s.io.{token}, base64.binary.k8s.io");

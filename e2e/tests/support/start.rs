@@ -133,11 +133,13 @@ pub(crate) fn start_etcd_with(
 ) -> (KillOnDrop, SocketAddr) {
     let listeners = [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
     let [client, peer] = listeners.map(|it| it.local_addr().unwrap());
+
     let url = format!("http://{client}");
     let mut etcd = Command::new(program);
     etcd.args(["--data-dir=member", "--listen-peer-urls", &format!("http://{peer}")]);
     etcd.args(["--listen-client-urls", &url, "--advertise-client-urls", &url]);
     etcd.args(flags).current_dir(folder).stdout(Stdio::null()).stderr(Stdio::null());
+
     let etcd = KillOnDrop(etcd.spawn().unwrap());
     wait_for("etcd").until(|| TcpStream::connect(client), Result::is_ok).unwrap();
     (etcd, client)

@@ -35,6 +35,7 @@ impl Webhook {
         let config = Arc::new(tls(&read("apiserver.crt"), &read("apiserver.key")));
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let port = listener.local_addr().unwrap().port();
+
         let stopped = Arc::new(AtomicBool::new(false));
         let stop = Arc::clone(&stopped);
         let task = std::thread::spawn(move || {
@@ -43,6 +44,7 @@ impl Webhook {
                 if stop.load(Ordering::Acquire) {
                     return;
                 }
+
                 let connection = ServerConnection::new(Arc::clone(&config)).unwrap();
                 let mut stream = BufReader::new(StreamOwned::new(connection, stream.unwrap()));
                 // A client may disconnect early; that is not an error.
@@ -53,6 +55,7 @@ impl Webhook {
                 }
             }
         });
+
         Self { port, ca_bundle: STANDARD.encode(read("ca.crt")), stopped, task: Some(task) }
     }
 
@@ -101,6 +104,7 @@ fn read_review(stream: &mut Stream) -> std::io::Result<Value> {
             length = value.trim().parse().unwrap();
         }
     }
+
     let mut body = vec![0; length];
     stream.read_exact(&mut body)?;
     let mut document: Value = serde_json::from_slice(&body)?;

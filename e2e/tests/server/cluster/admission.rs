@@ -85,6 +85,7 @@ fn quota_usage_is_counted_charged_and_released() {
     let quota = json!({ "metadata": { "name": "q" }, "spec": { "hard": hard } });
     server.create(CONFIG_MAPS, named("before"));
     server.create(QUOTAS, quota);
+
     let used = |wanted: &str| {
         server.wait_for_object(&format!("{QUOTAS}/q"), |quota| {
             quota["status"]["used"]["configmaps"] == wanted
@@ -93,16 +94,19 @@ fn quota_usage_is_counted_charged_and_released() {
     used("1");
     server.create(CONFIG_MAPS, named("a"));
     used("2");
+
     assert_eq!(
         server.rejection(CONFIG_MAPS, named("b")),
         "configmaps \"b\" is forbidden: exceeded quota: q, requested: configmaps=1, used: \
          configmaps=2, limited: configmaps=2"
     );
+
     server.delete_with(&format!("{CONFIG_MAPS}/a"), "Background");
     used("1");
     server.create(CONFIG_MAPS, named("c"));
     server.delete_with(&format!("{CONFIG_MAPS}/before"), "Background");
     used("1");
+
     // A create that fails with AlreadyExists is not charged to the quota.
     let taken = server.rejection(CONFIG_MAPS, named("c"));
     assert_eq!(taken, "configmaps \"c\" already exists");
@@ -115,6 +119,7 @@ fn pod_security_enforces_the_namespace_label() {
     let server = Running::with(&["--disable-admission-plugins=ServiceAccount"]);
     let namespace = |level: &str| json!({ "metadata": { "labels": { LABEL: level } } });
     server.create(PODS, pod("before", &json!({ "hostPID": true })));
+
     let default = "/api/v1/namespaces/default";
     let (status, wrong) = server.patch(default, namespace("some"));
     assert_eq!(status, 422);
@@ -123,6 +128,7 @@ fn pod_security_enforces_the_namespace_label() {
         "Namespace \"default\" is invalid: metadata.labels[pod-security.kubernetes.io/enforce]: \
          Invalid value: \"some\": must be one of privileged, baseline, restricted"
     );
+
     assert_eq!(server.patch(default, namespace("baseline")).0, 200);
     server.create(PODS, pod("p", &json!({})));
     assert_eq!(
@@ -130,6 +136,7 @@ fn pod_security_enforces_the_namespace_label() {
         "pods \"q\" is forbidden: violates PodSecurity \"baseline:latest\": host namespaces \
          (hostPID=true, hostIPC=true)"
     );
+
     // An existing pod stays, and can be updated in fields that the checks ignore.
     let labels = json!({ "metadata": { "labels": { "a": "b" } } });
     assert_eq!(server.patch(&format!("{PODS}/before"), labels).0, 200);

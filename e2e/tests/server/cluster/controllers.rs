@@ -236,6 +236,7 @@ fn a_cross_namespace_owner_counts_as_absent_and_causes_an_event() {
 #[test]
 fn a_terminating_namespace_reports_remaining_finalizers_until_it_is_empty() {
     let server = Running::new();
+
     let claims = format!("{NAMESPACES}/n/persistentvolumeclaims");
     server.create(NAMESPACES, named("n"));
     let claim = |name: &str, finalizers: &[&str]| {
@@ -249,6 +250,7 @@ fn a_terminating_namespace_reports_remaining_finalizers_until_it_is_empty() {
     };
     server.create(&claims, claim("unused", &[]));
     server.create(&claims, claim("held", &["example.com/held"]));
+
     server.delete_with(&format!("{NAMESPACES}/n"), "Background");
     server.wait_for_object(&format!("{NAMESPACES}/n"), |namespace| {
         let mut conditions = namespace["status"]["conditions"].as_array().into_iter().flatten();
@@ -256,6 +258,7 @@ fn a_terminating_namespace_reports_remaining_finalizers_until_it_is_empty() {
         let message = remaining.and_then(|it| it["message"].as_str()).unwrap_or_default();
         message.ends_with("remaining: example.com/held in 1 resource instances")
     });
+
     let released =
         server.patch(&format!("{claims}/held"), json!({ "metadata": { "finalizers": null } }));
     assert_eq!(released.0, 200, "{}", released.1);
@@ -270,6 +273,7 @@ fn custom_resources_are_collected_as_soon_as_they_are_served() {
     let crd = crd_in("example.com", "Namespaced", "widgets", "Widget", &[version]);
     server.create(CRDS, crd);
     let widgets = "/apis/example.com/v1/namespaces/default/widgets";
+
     server.wait_until_found(widgets);
     let widget = |name: &str, owners: Value| {
         json!({ "apiVersion": "example.com/v1", "kind": "Widget",
@@ -282,6 +286,7 @@ fn custom_resources_are_collected_as_soon_as_they_are_served() {
     server.create(widgets, widget("child", json!([reference])));
     let metadata = json!({ "name": "typed", "ownerReferences": [reference] });
     server.create(CONFIG_MAPS, json!({ "metadata": metadata }));
+
     server.delete_with(&format!("{widgets}/owner"), "Background");
     server.wait_until_gone("typed");
     server.wait_until_not_found(&format!("{widgets}/child"));
@@ -295,6 +300,7 @@ fn an_unavailable_api_service_reports_the_reason_and_returns_503() {
         "versionPriority": 10, "insecureSkipTLSVerify": true,
         "service": { "name": "s", "namespace": "default" } });
     server.create(path, json!({ "metadata": { "name": "v1.a.example.com" }, "spec": spec }));
+
     let wait_for_reason = |reason: &str| {
         server.wait_for_object(&format!("{path}/v1.a.example.com"), |object| {
             object["status"]["conditions"][0]["reason"] == reason
@@ -303,6 +309,7 @@ fn an_unavailable_api_service_reports_the_reason_and_returns_503() {
     wait_for_reason("ServiceNotFound");
     let (status, _) = server.get("/apis/a.example.com/v1/foos");
     assert_eq!(status, 503);
+
     let group = server.find("/apis/a.example.com").unwrap();
     assert_eq!(group["preferredVersion"]["version"], "v1");
     let service = json!({ "metadata": { "name": "s" }, "spec": { "ports": [{ "port": 80 }] } });
@@ -350,6 +357,7 @@ fn a_quota_is_refunded_for_an_object_that_is_deleted_just_after_its_crd_was_crea
         let spec = json!({ "hard": { &count: "1" } });
         server.create(&quotas, json!({ "metadata": { "name": plural }, "spec": spec }));
         server.wait_for_object(&quota, |quota| quota["status"]["hard"] == spec["hard"]);
+
         let schema = json!({ "type": "object" });
         let spec = json!({
             "group": "example.com", "scope": "Namespaced", "names": { "plural": plural, "kind": kind },

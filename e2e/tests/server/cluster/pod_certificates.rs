@@ -77,6 +77,7 @@ fn a_kubelet_asks_only_for_its_own_pods() {
         own["spec"][field] = created["metadata"]["uid"].clone();
     }
     let other = running.create("/api/v1/nodes", named("b"));
+
     let as_node = |node: &str, call: Call| {
         let call = call.with_header("Impersonate-User", &format!("system:node:{node}"));
         running.call(&call.with_header("Impersonate-Group", "system:nodes"))
@@ -95,6 +96,7 @@ fn a_kubelet_asks_only_for_its_own_pods() {
         wrong["spec"][field] = json!("b");
         assert_rejected(create("a", wrong), 403, cause);
     }
+
     let mut foreign = own.clone();
     foreign["spec"]["nodeName"] = json!("b");
     foreign["spec"]["nodeUID"] = other["metadata"]["uid"].clone();
@@ -138,6 +140,7 @@ fn a_certificate_must_fit_the_request_and_is_issued_once() {
     let key = KeyPair::generate().unwrap();
     running.create(REQUESTS, request(&key));
     let write = |status| running.patch(&format!("{REQUESTS}/a/status"), status);
+
     for (status, cause) in [
         (decided("Other"), "Unsupported value"),
         (decided("Issued"), "must contain at least one certificate"),
@@ -166,6 +169,7 @@ fn a_decision_needs_the_permission_to_sign() {
         running.create(&format!("{rbac}/clusterroles"), cluster_role(verb, &json!([rule])));
         running.create(&format!("{rbac}/clusterrolebindings"), binding);
     };
+
     let deny = Call::of("PATCH", format!("{REQUESTS}/a/status"))
         .with_header("Content-Type", "application/merge-patch+json")
         .with_header("Impersonate-User", "signer")

@@ -98,6 +98,7 @@ fn permissions_equal_the_stored_rules_after_each_change_of_a_role_or_policy() {
         let spec = json!({ "policyName": name, "validationActions": ["Deny"] });
         server.create(POLICY_BINDINGS, json!({ "metadata": { "name": name }, "spec": spec }));
     }
+
     let mut rng = SeededRng::new(1);
     for step in 0..STEPS {
         take_step(&server, &mut rng, step);

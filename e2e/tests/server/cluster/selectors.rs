@@ -71,6 +71,7 @@ fn a_version_that_is_not_stored_is_selected_by_its_own_fields() {
             "selectableFields": [{ "jsonPath": field }],
             "schema": { "openAPIV3Schema": { "type": "object", "properties": { "spec": spec } } } })
     };
+
     let crd = crd_in(
         "example.test",
         "Cluster",
@@ -79,6 +80,7 @@ fn a_version_that_is_not_stored_is_selected_by_its_own_fields() {
         &[version("v1", ".spec.color"), version("v2", ".spec.size")],
     );
     server.create(CRDS, crd);
+
     let selected = "/apis/example.test/v2/shirts?fieldSelector=spec.size%3D2";
     server.wait_until_found(selected);
     let mut watch = changes(&server, selected);

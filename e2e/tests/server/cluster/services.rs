@@ -61,6 +61,7 @@ fn node_ports_are_allocated_and_released() {
         server.rejection(SERVICES, service("c", "NodePort")),
         "Internal error occurred: failed to allocate a nodePort: range is full"
     );
+
     let (status, plain) =
         server.patch(&format!("{SERVICES}/a"), json!({ "spec": { "type": "ClusterIP" } }));
     assert_eq!(status, 200, "{plain}");
@@ -82,6 +83,7 @@ fn rejected_creates_and_dry_runs_allocate_nothing() {
         let taken = server.rejection(SERVICES, service("a", "ClusterIP"));
         assert_eq!(taken, "services \"a\" already exists");
     }
+
     for name in ["b", "c", "d", "e"] {
         server.create(SERVICES, service(name, "ClusterIP"));
     }
@@ -98,6 +100,7 @@ fn the_bootstrap_objects_exist_at_startup() {
     let service = get(&format!("{SERVICES}/kubernetes"));
     assert_eq!(service["spec"]["clusterIP"], "10.0.0.1");
     let port = &service["spec"]["ports"][0]["targetPort"];
+
     let endpoints = get("/api/v1/namespaces/default/endpoints/kubernetes");
     let subset = json!([{ "addresses": [{ "ip": "192.0.2.7" }],
         "ports": [{ "name": "https", "port": port, "protocol": "TCP" }] }]);
@@ -105,8 +108,10 @@ fn the_bootstrap_objects_exist_at_startup() {
     let slice = get("/apis/discovery.k8s.io/v1/namespaces/default/endpointslices/kubernetes");
     assert_eq!(slice["endpoints"][0]["addresses"], json!(["192.0.2.7"]));
     server.wait_until_found(&format!("{ADDRESSES}/10.0.0.1"));
+
     let range = get("/apis/networking.k8s.io/v1/servicecidrs/kubernetes");
     assert_eq!(range["status"]["conditions"][0]["status"], "True");
+
     for path in [
         "/apis/scheduling.k8s.io/v1/priorityclasses/system-node-critical",
         "/api/v1/namespaces/kube-system/configmaps/extension-apiserver-authentication",

@@ -48,6 +48,7 @@ fn each_watch_gets_its_own_event_types_while_objects_move_between_selectors() {
             watches.push((selector, colours, kind, events));
         }
     }
+
     for (before, after) in STATES.into_iter().zip(STATES.into_iter().skip(1)) {
         for name in ["a", "b"] {
             write(&server, name, before, after);
@@ -59,6 +60,7 @@ fn each_watch_gets_its_own_event_types_while_objects_move_between_selectors() {
                         (true, true) => ("MODIFIED", after),
                         (true, false) => ("DELETED", before),
                     };
+
                 let event = events.next().unwrap();
                 let object = &event["object"];
                 let metadata = &object.pointer("/rows/0/object").unwrap_or(object)["metadata"];

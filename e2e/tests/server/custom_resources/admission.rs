@@ -60,6 +60,7 @@ fn start(running: &Running) -> Webhook {
             ]),
             _ => Value::Null,
         };
+
         if !patch.is_null() {
             response["patchType"] = json!("JSONPatch");
             response["patch"] = json!(STANDARD.encode(patch.to_string()));
@@ -128,6 +129,7 @@ fn a_webhook_can_deny_creates_updates_and_deletes() {
         "admission webhook \"deny.example.com\" denied the request: CREATE new by admin"
     );
     assert_eq!(rejected["reason"], "Forbidden");
+
     let old = format!("{CONFIG_MAPS}/old");
     let message = |(status, rejected): (u16, Value)| {
         assert_eq!(status, 403, "{rejected}");
@@ -169,6 +171,7 @@ fn mutations_are_defaulted_and_seen_by_reinvoked_webhooks() {
             hook(&webhook, "/container", &pods),
         ],
     );
+
     let seen = |_: u16, created: &Value| created["metadata"]["labels"]["seen"] == "CREATE";
     retry_until(&running, ("POST", &dry(CONFIG_MAPS), map("a", "label")), seen);
 
@@ -223,6 +226,7 @@ fn a_failing_webhook_is_skipped_only_with_failure_policy_ignore() {
             hook(&webhook, "/warn", &Value::Null),
         ],
     );
+
     let rejected =
         retry_until(&running, ("POST", &dry(CONFIG_MAPS), map("a", "closed")), |status, _| {
             status == 500
@@ -232,6 +236,7 @@ fn a_failing_webhook_is_skipped_only_with_failure_policy_ignore() {
         call webhook: Post \"https://127.0.0.1:1/gone?timeout=10s\": dial tcp 127.0.0.1:1: connect";
     assert!(message.starts_with(start), "{message}");
     assert_eq!(rejected["reason"], "InternalError");
+
     running.call_ok("POST", CONFIG_MAPS, map("b", "open"));
     let (status, rejected) = running.send("POST", CONFIG_MAPS, map("c", "silent"));
     assert_eq!(status, 500);
@@ -271,6 +276,7 @@ fn match_conditions_and_selectors_filter_requests() {
     configure(&running, "Validating", &[hook(&webhook, "/deny", &condition(named)), team]);
     retry_until(&running, ("POST", &dry(CONFIG_MAPS), map("no", "x")), |status, _| status == 403);
     running.call_ok("POST", CONFIG_MAPS, map("yes", "x"));
+
     let namespaces = "/api/v1/namespaces";
     for (name, label, expected) in [("one", "a", 403), ("two", "b", 201)] {
         let namespace = json!({ "metadata": { "name": name, "labels": { "team": label } } });
@@ -324,6 +330,7 @@ fn a_webhook_on_the_scale_subresource_receives_a_scale() {
         "matchConditions": [{ "name": "up", "expression":
             "object.kind == 'Scale' && object.spec.replicas > oldObject.spec.replicas" }] });
     configure(&running, "Validating", &[hook(&webhook, "/deny", &rules)]);
+
     let labels = json!({ "a": "b" });
     let deployments = "/apis/apps/v1/namespaces/default/deployments";
     running.call_ok(
@@ -334,6 +341,7 @@ fn a_webhook_on_the_scale_subresource_receives_a_scale() {
         "template": { "metadata": { "labels": labels },
             "spec": { "containers": [{ "name": "c", "image": "i" }] } } } }),
     );
+
     let path = format!("{deployments}/d");
     let scale =
         |replicas: u64| json!({ "metadata": { "name": "d" }, "spec": { "replicas": replicas } });
@@ -341,6 +349,7 @@ fn a_webhook_on_the_scale_subresource_receives_a_scale() {
     let rejected = retry_until(&running, ("PUT", &dry, scale(3)), |status, _| status == 403);
     let message = "admission webhook \"deny.example.com\" denied the request: UPDATE d by admin";
     assert_eq!(rejected["message"], message);
+
     let (status, _) = running.patch(&format!("{path}/scale"), json!({ "spec": { "replicas": 3 } }));
     assert_eq!(status, 403);
     running.call_ok("PUT", &format!("{path}/scale"), scale(1));

@@ -61,6 +61,7 @@ fn a_mutating_webhook_sees_fields_that_the_update_resets() {
     let stored = running.call_ok("PUT", &format!("{CORE}/services/a/status"), service(81));
     assert_eq!(requests.try_recv().unwrap()["object"]["spec"]["ports"][0]["port"], 81);
     assert_eq!(stored["spec"], created["spec"]);
+
     let mut sent = service(80);
     sent["status"] = json!({ "loadBalancer": { "ingress": [{ "hostname": "example.com" }] } });
     let stored = running.call_ok("PUT", &format!("{CORE}/services/a"), sent.clone());

@@ -36,6 +36,7 @@ fn metadata_from_a_webhook_is_treated_like_that_of_a_client() {
         object["data"]["patch"] = patch.to_string().into();
         object
     };
+
     let owner =
         json!({ "apiVersion": "v1", "kind": "A", "name": "a", "uid": "u", "controller": true });
     let owned_twice = setting("ownerReferences", json!([owner, owner]));
@@ -133,10 +134,12 @@ fn a_service_gets_only_a_node_port_that_admission_has_seen() {
         std::thread::scope(|scope| {
             let writing = scope.spawn(|| running.send(method, path, service));
             let first = calls.recv_timeout(WAIT).unwrap();
+
             let rival = json!({ "metadata": { "generateName": "rival" },
                 "spec": { "type": "NodePort", "ports": [{ "port": 80, "nodePort": first }] } });
             running.call_ok("POST", &services, rival);
             decide.send(true).unwrap();
+
             let second = calls.recv_timeout(WAIT).unwrap();
             decide.send(code != 400).unwrap();
             let (status, written) = writing.join().unwrap();
@@ -204,6 +207,7 @@ fn a_create_through_the_status_needs_both_permissions() {
             "roleRef": { "kind": "ClusterRole", "name": user },
             "subjects": [{ "kind": "User", "name": user }] });
         running.call_ok("POST", &format!("{rbac}/clusterrolebindings"), binding);
+
         for (method, media_type) in
             [("PUT", "application/json"), ("PATCH", "application/apply-patch+yaml")]
         {
@@ -215,6 +219,7 @@ fn a_create_through_the_status_needs_both_permissions() {
                 .with_header("Content-Type", media_type)
                 .with_header("Impersonate-User", user);
             let (code, text) = running.text(&call.with_body(Body::Json(service)));
+
             let codes = if lacking.is_some() { (403, 404) } else { (201, 200) };
             assert_eq!((code, running.get(&path).0), codes, "{text}");
             if let Some(resource) = lacking {

@@ -31,6 +31,7 @@ impl Held {
         for name in names {
             running.call_ok("POST", WIDGETS, widget(name));
         }
+
         let (report, steps) = sync_channel(1);
         let (allow, allowed) = sync_channel(1);
         let reviews = report.clone();
@@ -39,6 +40,7 @@ impl Held {
             allowed.recv().ok()?;
             Some(admission_review(&json!({ "uid": review["request"]["uid"], "allowed": true })))
         });
+
         let entry = json!({ "objectSelector": {}, "timeoutSeconds": 30, "rules": [{ "operations": ["*"],
             "apiGroups": ["example.com"], "apiVersions": ["*"], "resources": ["*/*"] }] });
         configure(&running, "Validating", &[hook(&webhook, "/hold", &entry)]);
@@ -55,6 +57,7 @@ impl Held {
                 report.send(Step::Done).unwrap();
                 response
             });
+
             let mut reviews = 0;
             while matches!(self.steps.recv_timeout(WAIT).unwrap(), Step::Review) {
                 reviews += 1;
@@ -63,6 +66,7 @@ impl Held {
                 }
                 self.allow.send(()).unwrap();
             }
+
             let response = write.join().unwrap();
             assert_eq!(response.head.header("warning"), None);
             (
@@ -116,6 +120,7 @@ fn every_kind_of_write_is_repeated_under_the_new_schema() {
             "{field}"
         );
     }
+
     let merge = |path, patch| write("PATCH", path, "merge-patch+json", patch);
     for (field, call, expected) in [
         ("applied", write("PATCH", "/b?fieldManager=m", "apply-patch+yaml", widget("b")), 201),
@@ -127,6 +132,7 @@ fn every_kind_of_write_is_repeated_under_the_new_schema() {
         let (code, reviews, body) = held.send(&call, 1, &with_field(field));
         assert_eq!((code, reviews), (expected, 2), "{field}: {body}");
     }
+
     let (_, left) = held.running.get(WIDGETS);
     assert_eq!(names(&left), ["a"]);
     assert_eq!(["spec", "status"].map(|part| &left["items"][0][part]["size"]), [3, 2]);
@@ -170,12 +176,14 @@ fn late_pages_equal_early_ones() {
     crd["spec"]["versions"][0]["additionalPrinterColumns"] =
         json!([{ "name": "Size", "type": "integer", "jsonPath": ".spec.size" }]);
     running.define(&crd);
+
     running.call_ok("POST", &WIDGETS.replace("default", "kube-system"), widget("other"));
     for number in 0..9 {
         let mut object = widget(&format!("w{number}"));
         object["metadata"]["labels"] = json!({ "rest": (number % 4).to_string() });
         running.call_ok("POST", WIDGETS, object);
     }
+
     let revision = running.get(WIDGETS).1["metadata"]["resourceVersion"].take();
     let pages = |(query, accept): (&str, &str)| {
         let mut pages = Vec::new();
@@ -194,6 +202,7 @@ fn late_pages_equal_early_ones() {
         }
         pages
     };
+
     let lists = [
         ("limit=0", "*/*"),
         ("limit=3", "*/*"),
@@ -203,6 +212,7 @@ fn late_pages_equal_early_ones() {
         ("limit=1&fieldSelector=metadata.name=w5", "*/*"),
     ];
     let early = lists.map(pages);
+
     running.call_ok("POST", WIDGETS, widget("w55"));
     running.call_ok("DELETE", &format!("{WIDGETS}/w4"), json!({}));
     assert_eq!(

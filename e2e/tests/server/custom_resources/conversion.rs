@@ -24,6 +24,7 @@ pub(crate) fn conversion(webhook: &Webhook) -> Value {
 fn converted(review: &Value) -> Value {
     let request = &review["request"];
     let wanted = request["desiredAPIVersion"].as_str().unwrap();
+
     let objects = request["objects"].as_array().unwrap().iter().map(|object| {
         let mut object = object.clone();
         object["apiVersion"] = json!(wanted);
@@ -38,6 +39,7 @@ fn converted(review: &Value) -> Value {
         };
         object
     });
+
     json!({
         "apiVersion": "apiextensions.k8s.io/v1",
         "kind": "ConversionReview",
@@ -128,12 +130,14 @@ fn a_failed_conversion_for_an_admission_webhook_is_never_ignored() {
             "response": { "uid": review["request"]["uid"], "result": result } }))
     });
     define(&running, &conversion(&webhook));
+
     let dry_run = || running.send("POST", &format!("{WIDGETS}?dryRun=All"), widget("a"));
     let until =
         |status: u16| wait_for(&format!("the status {status}")).until(dry_run, |it| it.0 == status);
     for (kind, wraps) in [("mutating", 2), ("validating", 1)] {
         for policy in ["Ignore", "Fail"] {
             until(201);
+
             let rules = json!([{ "apiGroups": ["example.com"], "apiVersions": ["v2"],
                 "resources": ["widgets"], "operations": ["CREATE"] }]);
             let path = format!("/apis/admissionregistration.k8s.io/v1/{kind}webhookconfigurations");
@@ -141,6 +145,7 @@ fn a_failed_conversion_for_an_admission_webhook_is_never_ignored() {
                 "clientConfig": webhook.client_config("/admit"),
                 "failurePolicy": policy, "rules": rules }))] });
             running.call_ok("POST", &path, configuration);
+
             assert_eq!(
                 until(500).1["message"],
                 "Internal error occurred: ".repeat(wraps)
@@ -175,14 +180,17 @@ fn a_no_op_update_migrates_an_object_to_the_storage_version_once() {
     let webhook = start(running.folder());
     define(&running, &conversion(&webhook));
     let created = running.call_ok("POST", WIDGETS, widget("a"));
+
     let crd = format!("{CRDS}/widgets.example.com");
     let mut versions = running.get(&crd).1["spec"]["versions"].take();
     (versions[0]["storage"], versions[1]["storage"]) = (json!(false), json!(true));
     assert_eq!(running.patch(&crd, json!({ "spec": { "versions": versions } })).0, 200);
+
     let path = format!("{NEWER}/a");
     let version = |object: &Value| object["metadata"]["resourceVersion"].clone();
     let rewritten = |object: &Value| version(&running.call_ok("PUT", &path, object.clone()));
     running.until(&path, |_, object| rewritten(object) != version(&created));
+
     drop(webhook);
     let (_, moved) = running.get(&path);
     assert_eq!(moved["spec"]["words"], "size 1", "it needs no webhook any more");
@@ -200,6 +208,7 @@ fn a_default_that_conversion_drops_is_not_returned_and_is_no_change() {
     let mut widgets = crd("widgets", "Widget", &versions);
     widgets["spec"]["conversion"] = conversion(&webhook);
     running.define(&widgets);
+
     let mut object = widget("a");
     object["apiVersion"] = json!("example.com/v2");
     object["spec"] = json!({ "words": "size 2" });
@@ -236,6 +245,7 @@ fn a_crd_is_established_only_with_a_valid_ca_bundle_and_cannot_lose_it() {
         conversion["webhook"]["clientConfig"]["caBundle"] = json!(bundle);
         conversion
     };
+
     let path = format!("{CRDS}/widgets.example.com");
     let change = |conversion| running.patch(&path, json!({ "spec": { "conversion": conversion } }));
     let mut definition = widgets();
@@ -266,21 +276,25 @@ fn a_delete_that_waits_migrates_the_object() {
     let running = Running::new();
     let webhook = start(running.folder());
     define(&running, &conversion(&webhook));
+
     let mut held = widget("held");
     held["metadata"]["finalizers"] = json!(["example.com/mine"]);
     running.call_ok("POST", WIDGETS, held.clone());
     running.call_ok("POST", "/api/v1/namespaces", named("doomed"));
     running.call_ok("POST", &WIDGETS.replace("default", "doomed"), held);
+
     let path = format!("{CRDS}/widgets.example.com");
     let mut versions = running.get(&path).1["spec"]["versions"].take();
     versions[0]["storage"] = json!(false);
     versions[1]["storage"] = json!(true);
     assert_eq!(running.patch(&path, json!({ "spec": { "versions": versions } })).0, 200);
+
     assert_eq!(running.delete(&format!("{WIDGETS}/held")).0, 200);
     assert_eq!(running.delete("/api/v1/namespaces/doomed").0, 200);
     let doomed = format!("{NEWER}/held").replace("default", "doomed");
     wait_for("the controller's delete")
         .until(|| running.get(&doomed).1, |it| it["metadata"]["deletionTimestamp"].is_string());
+
     drop(webhook);
     assert_eq!(running.get(&doomed).0, 200);
     let (code, held) = running.get(&format!("{NEWER}/held"));

@@ -46,6 +46,7 @@ fn a_terminating_crd_deletes_its_objects_and_rejects_creates() {
         "widgets.example.com \"late\" is forbidden: create not allowed while custom resource \
          definition is terminating"
     );
+
     let (status, _) =
         running.patch(&format!("{WIDGETS}/held"), json!({ "metadata": { "finalizers": null } }));
     assert_eq!(status, 200);
@@ -53,6 +54,7 @@ fn a_terminating_crd_deletes_its_objects_and_rejects_creates() {
     let nothing = running.until(WIDGETS, |status, _| status == 404);
     assert_eq!(nothing, "404 page not found\n");
     running.until("/apis/example.com", |status, _| status == 404);
+
     // The name is free again, and no old objects remain.
     running.define(&widgets());
     assert_eq!(running.get(WIDGETS).1["items"], json!([]));

@@ -23,12 +23,14 @@ fn a_default_may_have_metadata_that_is_not_kept() {
     by_field["default"] = resource(&json!({ "name": "a" }));
     by_field["properties"] = json!({ "metadata": { "type": "object",
         "properties": { "color": { "type": "string", "default": "red" } } } });
+
     let spec = json!({
         "nested": { "type": "object", "properties": { "e": embedded() }, "default": { "e": lossy } },
         "list": { "type": "array", "items": embedded(), "default": [lossy] },
         "field": by_field,
     });
     running.define(&crd("widgets", "Widget", &[version("v1", &spec)]));
+
     let created = running.call_ok("POST", WIDGETS, widget("a"));
     let kept = resource(&json!({ "name": "a" }));
     assert_eq!(created["spec"], json!({ "nested": { "e": kept }, "list": [kept], "field": kept }));

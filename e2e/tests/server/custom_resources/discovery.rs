@@ -21,6 +21,7 @@ fn discovery_and_openapi_follow_crd_changes() {
         let (_, index) = running.get("/openapi/v3");
         index["paths"][key]["serverRelativeURL"].as_str().map(str::to_owned)
     };
+
     let (before, text) = aggregated();
     assert!(!text.contains("example.com"));
     let apps = hash("apis/apps/v1");
@@ -39,6 +40,7 @@ fn discovery_and_openapi_follow_crd_changes() {
         schema["x-kubernetes-group-version-kind"],
         json!([{ "group": "example.com", "kind": "Widget", "version": "v1" }])
     );
+
     assert!(
         document["components"]["schemas"]
             .get("io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta")
@@ -47,6 +49,7 @@ fn discovery_and_openapi_follow_crd_changes() {
     let path = &document["paths"]["/apis/example.com/v1/namespaces/{namespace}/widgets/{name}"];
     let patches = path["patch"]["requestBody"]["content"].as_object().unwrap();
     assert!(!patches.contains_key("application/strategic-merge-patch+json"));
+
     let (_, v2) = running.get("/openapi/v2");
     assert!(v2["definitions"].get("com.example.v1.Widget").is_some());
 
@@ -70,6 +73,7 @@ fn custom_resources_support_protobuf_only_for_partial_metadata() {
     assert_eq!(accept(PROTOBUF, &format!("{WIDGETS}/a")).status, 406);
     assert_eq!(accept(PROTOBUF, WIDGETS).status, 406);
     assert_eq!(accept("application/yaml", WIDGETS).status, 200);
+
     let partial = format!("{PROTOBUF};as=PartialObjectMetadataList;g=meta.k8s.io;v=v1");
     let head = accept(&partial, WIDGETS);
     assert_eq!((head.status, head.header("content-type")), (200, Some(PROTOBUF)));
@@ -89,10 +93,12 @@ fn bodies_need_the_right_kind_api_version_and_metadata() {
         let (status, response) = running.send("POST", WIDGETS, object);
         (status, response["message"].as_str().unwrap_or_default().to_owned())
     };
+
     let (status, message) =
         rejected(&|object| drop(object.as_object_mut().unwrap().remove("kind")));
     assert_eq!(status, 400);
     assert!(message.contains("Object 'Kind' is missing in '{"), "{message}");
+
     let (status, message) = rejected(&|object| object["kind"] = json!("Gadget"));
     assert_eq!(
         (status, message.as_str()),
@@ -101,6 +107,7 @@ fn bodies_need_the_right_kind_api_version_and_metadata() {
             "Gadget.example.com \"a\" is invalid: kind: Invalid value: \"Gadget\": must be Widget"
         )
     );
+
     let (status, message) = rejected(&|object| object["apiVersion"] = json!("example.com/v2"));
     assert_eq!(
         (status, message.as_str()),
@@ -110,6 +117,7 @@ fn bodies_need_the_right_kind_api_version_and_metadata() {
              (example.com/v1)"
         )
     );
+
     let (status, message) = rejected(&|object| object["metadata"]["labels"] = json!({ "a": 1 }));
     assert_eq!(status, 400);
     let start = "Widget in version \"v1\" cannot be handled as a Widget: json: cannot unmarshal \
@@ -126,9 +134,11 @@ fn unserved_paths_get_a_plain_404_and_tables_have_default_columns() {
     assert_eq!((status, text), (404, json!("404 page not found\n")));
     assert_eq!(running.get("/apis/example.com/v1/gadgets").1, json!("404 page not found\n"));
     assert_eq!(running.get("/apis/example.com/v2").1, json!("404 page not found\n"));
+
     let (status, response) = running.get(&format!("{WIDGETS}/a/scale"));
     assert_eq!(status, 404);
     assert_eq!(response["message"], "widgets.example.com \"a\" not found");
+
     let (status, table) = {
         let call = Call::of("GET", WIDGETS).with_header("Accept", TABLE);
         let (status, text) = running.text(&call);

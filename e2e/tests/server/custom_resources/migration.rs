@@ -30,6 +30,7 @@ fn imported(change: impl Fn(&mut Value)) -> TempDir {
         }
         line.to_string() + "\n"
     });
+
     let folder = tempfile::tempdir().unwrap();
     fs::write(folder.path().join("export.jsonl"), lines.collect::<String>()).unwrap();
     storage(&launch(folder.path(), Backend::Sled), &["import", "-f", "export.jsonl"]);
@@ -54,6 +55,7 @@ fn an_object_in_a_removed_version_is_migrated_once() {
     assert_eq!((status, &served["spec"]), (200, &json!({ "size": 3 })), "{served}");
     assert_eq!(served["metadata"]["generation"], 1);
     assert_eq!(running.get(WIDGETS).1["items"], json!([served]));
+
     let running = running.restarted();
     assert_eq!(running.get(ONE).1, served);
     assert_eq!(running.apply(WIDGETS, "m&force=true", &widget("one")).0, 200);
@@ -81,6 +83,7 @@ fn an_object_that_needs_a_webhook_is_named_with_a_remedy_that_works() {
             } });
         }
     });
+
     assert!(storage(&launch(folder.path(), Backend::Sled), &["check"]).contains(NAMED));
     let running = Running::in_folder(folder, Backend::Sled).restarted();
     assert!(running.log_tail().contains(NAMED), "{}", running.log_tail());
@@ -93,6 +96,7 @@ fn an_object_that_needs_a_webhook_is_named_with_a_remedy_that_works() {
     definition["spec"]["versions"] =
         json!([current, version("v2", &json!({ "words": { "type": "string" } }))]);
     definition["spec"]["conversion"] = conversion::conversion(&webhook);
+
     running.call_ok("PUT", &crd, definition);
     running.call_ok("PUT", ONE, running.until(ONE, |status, _| status == 200));
     assert_eq!(running.patch(&crd, json!({ "spec": { "versions": [current] } })).0, 200);

@@ -78,6 +78,7 @@ fn policies_mutate_with_apply_configurations_and_json_patches() {
             "[JSONPatch{op: 'test', path: '/data/k', value: 'x'}, JSONPatch{op: 'remove', path: '/data'}]",
         ),
     ];
+
     let (status, created) = changed_by(&running, &mutations, &spec);
     assert_eq!(
         (status, &created["data"]),
@@ -85,6 +86,7 @@ fn policies_mutate_with_apply_configurations_and_json_patches() {
         "{created}"
     );
     assert_eq!(created["metadata"]["labels"], json!({ "a": "b" }));
+
     let managed_fields = &created["metadata"]["managedFields"];
     // Fields that admission adds on create have no manager.
     assert_eq!(
@@ -101,6 +103,7 @@ fn failing_mutations_have_kube_apiservers_messages() {
     let failed =
         |why: &str| (403, "Invalid", format!("policy 'p' with binding 'p' denied request: {why}"));
     let internal = |why: &str| (500, "InternalError", format!("Internal error occurred: {why}"));
+
     for (mutation, (code, reason, message)) in [
         (
             apply("Object{spec: Object.spec{a: 1}}"),
@@ -141,10 +144,12 @@ fn failing_mutations_have_kube_apiservers_messages() {
         let cause = message.strip_prefix("Internal error occurred: ").unwrap_or(&message);
         assert_eq!(details["causes"], json!([{ "message": cause }]));
     }
+
     // With `failurePolicy: Ignore` a failing mutation is skipped, and the next one still runs.
     let mutations = [apply("Object{data: {'a': object.foo}}"), apply("Object{data: {'b': 'b'}}")];
     let (_, created) = changed_by(&running, &mutations, &json!({ "failurePolicy": "Ignore" }));
     assert_eq!(created["data"], json!({ "k": "v", "b": "b" }));
+
     let (_, response) = changed_by(
         &running,
         &mutations[..1],
@@ -185,6 +190,7 @@ fn bindings_provide_params_to_mutations() {
     let (_, created) = try_create(&running);
     let expected = json!({ "k": "v", "a": "from", "n": "default", "kind": "false" });
     assert_eq!(created["data"], expected, "{created}");
+
     assert_eq!(running.delete(&format!("{CONFIG_MAPS}/params")).0, 200);
     let (status, response) = try_create(&running);
     assert_eq!((status, &response["reason"]), (403, &json!("Forbidden")));
@@ -207,6 +213,7 @@ fn policies_can_use_the_authorizer() {
     let (status, created) = changed_by(&running, &[mutation], &json!({}));
     let expected = json!({ "k": "v", "own": "true", "account": "false" });
     assert_eq!((status, &created["data"]), (201, &expected), "{created}");
+
     // A third authorizer check exceeds the cost limit.
     let check = "authorizer.path('/healthz').check('get').allowed()";
     let mutation = apply(&format!("{check} && {check} && {check} ? Object{{}} : Object{{}}"));
@@ -224,6 +231,7 @@ fn type_checking_warns_of_undefined_fields() {
         &json!({ "validations": [
         { "expression": "object.data.size() > object.foo" }, { "expression": "object.metadata.name == 'a'" }] }),
     );
+
     let plural = format!("{ADMISSION}/validatingadmissionpolicies");
     let created = running.call_ok("POST", &plural, policy.clone());
     assert_eq!(created["metadata"]["generation"], 1);
@@ -231,6 +239,7 @@ fn type_checking_warns_of_undefined_fields() {
     let seen = |generation: i64| {
         move |_: u16, policy: &Value| policy["status"]["observedGeneration"] == generation
     };
+
     let checked = running.until(&path, seen(1));
     assert_eq!(
         checked["status"]["typeChecking"]["expressionWarnings"],
@@ -238,6 +247,7 @@ fn type_checking_warns_of_undefined_fields() {
             "/v1, Kind=ConfigMap: ERROR: <input>:1:28: undefined field 'foo'\n | object.data.size() > \
              object.foo\n | ...........................^\n" }])
     );
+
     policy["spec"]["validations"] = json!([{ "expression": "object.data.size() > 1" }]);
     policy["metadata"]["resourceVersion"] = checked["metadata"]["resourceVersion"].clone();
     running.call_ok("PUT", &path, policy);
@@ -257,6 +267,7 @@ fn ignore_does_not_hide_a_limit_of_this_server() {
     let spec = json!({ "failurePolicy": "Ignore",
         "validations": [{ "expression": text("warn") + " == ''" }] });
     let warning = policy("p", &spec);
+
     let hook = webhook_entry(json!({ "failurePolicy": "Ignore",
         "clientConfig": { "service": { "namespace": "default", "name": "absent" } },
         "rules": warning["spec"]["matchConstraints"]["resourceRules"],

@@ -60,14 +60,17 @@ fn a_policy_denies_with_its_own_message_and_reason() {
     });
     let bound = json!({ "policyName": "small", "validationActions": ["Deny"] });
     define(&running, policy("small", &spec), &[binding("small-binding", &bound)]);
+
     let status = rejected(&running, &map("a", &json!({ "a": "1", "b": "2", "c": "3" })));
     let message = "ValidatingAdmissionPolicy 'small' with binding 'small-binding' denied request: \
         3 are too many for admin";
     assert_eq!(status["message"], format!("configmaps \"a\" is forbidden: {message}"));
     assert_eq!((&status["reason"], &status["code"]), (&json!("Invalid"), &json!(422)));
     assert_eq!(status["details"]["causes"], json!([{ "message": message }]));
+
     let status = rejected(&running, &map("a", &json!({ "secret": "1" })));
     assert_eq!((&status["reason"], &status["code"]), (&json!("Forbidden"), &json!(403)));
+
     running.call_ok("POST", CONFIG_MAPS, map("a", &json!({ "a": "1" })));
     let (code, status) =
         running.patch(&format!("{CONFIG_MAPS}/a"), json!({ "data": { "a": "2" } }));
@@ -86,6 +89,7 @@ fn bindings_select_params_and_validation_actions() {
         "matchConditions": [{ "name": "other", "expression": "object.metadata.name != 'limits'" }],
         "validations": [{ "expression": "size(object.data) <= int(params.data.max)" }],
     });
+
     let bound = |name: &str, action: &str, selected: &str| {
         binding(
             name,
@@ -99,6 +103,7 @@ fn bindings_select_params_and_validation_actions() {
         policy("limited", &spec),
         &[bound("limits", "Warn", "warned"), bound("nothing", "Deny", "denied")],
     );
+
     let labelled = |label: &str| {
         let mut map = map("a", &json!({ "a": "1", "b": "2" }));
         map["metadata"]["labels"] = json!({ "on": label });
@@ -108,6 +113,7 @@ fn bindings_select_params_and_validation_actions() {
     let end = "ValidatingAdmissionPolicy 'limited' with binding 'nothing' denied request: failed to \
         configure binding: no params found for policy binding with `Deny` parameterNotFoundAction";
     assert!(status["message"].as_str().unwrap().ends_with(end), "{status}");
+
     let call = json_call("POST", CONFIG_MAPS, labelled("warned"));
     let response = running.response(&call);
     assert_eq!(response.head.status, 201);
@@ -119,6 +125,7 @@ fn bindings_select_params_and_validation_actions() {
         binding 'limits': failed expression: size(object.data) <= int(params.data.max)\""
         )
     );
+
     running.call_ok("POST", CONFIG_MAPS, map("b", &json!({ "a": "1", "b": "2" })));
 }
 
@@ -159,6 +166,7 @@ fn policies_see_decoded_objects_whichever_fields_the_client_sent() {
     let spec = json!({ "selector": { "matchLabels": labels }, "template": template });
     running.call_ok("POST", accounts, named.clone());
     running.call_ok("POST", sets, json!({ "metadata": { "name": "a" }, "spec": spec }));
+
     let rule = json!({ "operations": ["*"], "apiGroups": ["*"], "apiVersions": ["*"],
         "resources": ["serviceaccounts", "serviceaccounts/token", "replicasets/scale"] });
     let spec = json!({ "matchConstraints": { "resourceRules": [rule] }, "validations": [
@@ -169,6 +177,7 @@ fn policies_see_decoded_objects_whichever_fields_the_client_sent() {
     let bound = json!({ "policyName": "seen", "validationActions": ["Deny"] });
     define(&running, policy("seen", &spec), &[binding("seen", &bound)]);
     deny_marked(&running);
+
     running.call_ok("POST", &format!("{accounts}/a/token"), json!({ "spec": {} }));
     running.call_ok("PUT", &format!("{accounts}/a"), named);
     let scale =

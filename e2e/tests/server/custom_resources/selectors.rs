@@ -30,11 +30,13 @@ impl Labelled {
             counted.fetch_add(review["request"]["objects"].as_array()?.len(), Ordering::Relaxed);
             Some(convert_by_uid(&review["request"]))
         });
+
         let versions =
             ["v1", "v2"].map(|name| version(name, &json!({ "size": { "type": "integer" } })));
         let mut widgets = crd("widgets", "Widget", &versions);
         widgets["spec"]["conversion"] = conversion(&webhook);
         running.define(&widgets);
+
         for (size, name) in sizes.iter().zip('a'..) {
             let mut object = widget(&name.to_string());
             object["spec"]["size"] = json!(size);
@@ -125,6 +127,7 @@ fn a_binding_selects_its_parameters_by_the_converted_labels() {
         "policyName": "a", "validationActions": ["Deny"],
         "paramRef": { "selector": { "matchLabels": { "size": "2" } }, "parameterNotFoundAction": "Allow" } } });
     running.call_ok("POST", &format!("{ADMISSION}/validatingadmissionpolicybindings"), binding);
+
     let create = |name| {
         let secret = json!({ "metadata": { "name": name } });
         running.send("POST", "/api/v1/namespaces/default/secrets", secret).0

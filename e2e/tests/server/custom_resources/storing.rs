@@ -46,6 +46,7 @@ fn schemas_below_items_are_decoded_like_the_others() {
     let list = |item: Value| json!({ "list": { "type": "array", "items": item } });
     let item = |b: Value| json!({ "type": "object", "properties": { "b": b, "a": { "type": "integer" } } });
     let dry = format!("{CRDS}?dryRun=All");
+
     let created = running.call_ok(
         "POST",
         &dry,
@@ -53,6 +54,7 @@ fn schemas_below_items_are_decoded_like_the_others() {
     );
     let spec = &created["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"];
     assert_eq!(spec["properties"], list(item(json!({ "type": "string" }))));
+
     for (wrong, code) in [
         (json!({ "type": "string", "maxLength": "1" }), 400),
         (json!({ "type": "string", "x-kubernetes-list-type": "" }), 422),
@@ -66,11 +68,13 @@ fn a_rejected_update_warns_of_ratcheted_rules() {
     let running = Running::new();
     running.define(&widgets());
     running.call_ok("POST", WIDGETS, widget_of(json!({ "size": 1, "color": "red" })));
+
     let ruled =
         |kind, rule| json!({ "type": kind, "x-kubernetes-validations": [{ "rule": rule }] });
     let spec =
         json!({ "size": ruled("integer", "self < 2"), "color": ruled("string", "self == ''") });
     running.patch(&format!("{CRDS}/widgets.example.com"), with_spec(&spec));
+
     let call = Call::of("PATCH", format!("{WIDGETS}/a?dryRun=All"))
         .with_header("Content-Type", "application/merge-patch+json")
         .with_body(Body::Json(json!({ "spec": { "size": 2 } })));
@@ -90,11 +94,13 @@ fn labels_from_a_conversion_webhook_are_validated() {
             "uid": review["request"]["uid"], "result": { "status": "Success" },
             "convertedObjects": [object] } }))
     });
+
     let mut crd = crd("widgets", "Widget", &["v1", "v2"].map(|name| version(name, &json!({}))));
     crd["spec"]["conversion"] = json!({ "strategy": "Webhook", "webhook": {
         "clientConfig": webhook.client_config("/"), "conversionReviewVersions": ["v1"] } });
     running.define(&crd);
     running.call_ok("POST", WIDGETS, widget("a"));
+
     let (code, status) = running.get("/apis/example.com/v2/namespaces/default/widgets/a");
     assert_eq!(code, 500);
     assert!(
@@ -109,12 +115,14 @@ fn a_crd_has_an_api_service_and_lists_no_writes_while_it_terminates() {
     running.define(&widgets());
     let registered = running.until(API_SERVICE, |code, _| code == 200);
     assert_eq!(registered["spec"]["groupPriorityMinimum"], 1_000);
+
     let mut held = widget("a");
     held["metadata"]["finalizers"] = json!(["example.com/hold"]);
     running.call_ok("POST", WIDGETS, held);
     running.delete(&format!("{CRDS}/widgets.example.com"));
     let verbs = json!(["delete", "deletecollection", "get", "list", "watch"]);
     running.until("/apis/example.com/v1", |_, list| list["resources"][0]["verbs"] == verbs);
+
     let released =
         running.patch(&format!("{WIDGETS}/a"), json!({ "metadata": { "finalizers": null } }));
     assert_eq!(released.0, 200);

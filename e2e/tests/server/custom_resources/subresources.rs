@@ -16,11 +16,13 @@ fn a_scale_needs_a_count_and_can_be_a_table() {
     let mut object = widget("a");
     object["spec"] = json!({});
     running.call_ok("POST", WIDGETS, object);
+
     let scale = format!("{WIDGETS}/a/scale");
     let (code, status) = running.patch(&scale, json!({ "metadata": { "labels": { "a": "b" } } }));
     assert_eq!(code, 400);
     assert_eq!(status["message"], r#"the spec replicas field ".spec.size" cannot be empty"#);
     assert_eq!(running.patch(&scale, json!({ "spec": { "replicas": 2 } })).0, 200);
+
     let (_, text) = running.text(&Call::of("GET", scale).with_header("Accept", TABLE));
     let table: Value = serde_json::from_str(&text).unwrap();
     assert_eq!(
@@ -36,9 +38,11 @@ fn an_eviction_may_be_in_v1beta1_and_watchers_see_the_pod_marked_first() {
     running.send("POST", "/api/v1/namespaces/default/serviceaccounts", account);
     let pod = json!({ "metadata": { "name": "a" }, "spec": { "containers": [{ "name": "c", "image": "i" }] } });
     let created = running.call_ok("POST", PODS, pod);
+
     let eviction =
         json!({ "apiVersion": "policy/v1beta1", "kind": "Eviction", "metadata": { "name": "a" } });
     running.call_ok("POST", &format!("{PODS}/a/eviction"), eviction);
+
     let since = created["metadata"]["resourceVersion"].as_str().unwrap();
     let watch = format!("{PODS}?watch=1&timeoutSeconds=1&resourceVersion={since}");
     let (_, text) = running.text(&Call::of("GET", watch));

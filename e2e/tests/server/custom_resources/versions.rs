@@ -46,6 +46,7 @@ fn a_new_schema_applies_to_stored_objects_and_ends_watches() {
     let running = Running::new();
     running.define(&widgets());
     running.call_ok("POST", WIDGETS, widget("a"));
+
     let target = running.target();
     let watch = target.message(&Call::of("GET", format!("{WIDGETS}?watch=1"))).unwrap();
     let connection = target.address.connect(Timeouts::of_seconds(60)).unwrap();
@@ -102,6 +103,7 @@ fn objects_stay_readable_after_the_storage_version_changes() {
     };
     running.define(&crd("widgets", "Widget", &stored("v1")));
     running.call_ok("POST", WIDGETS, widget("a"));
+
     let path = format!("{CRDS}/widgets.example.com");
     let (status, changed) = running.patch(&path, json!({ "spec": { "versions": stored("v2") } }));
     assert_eq!(status, 200, "{changed}");
@@ -121,6 +123,7 @@ fn an_apply_fails_while_a_manager_has_a_version_that_cannot_hold_the_object() {
     let size = json!({ "size": { "type": "integer" } });
     let both = json!({ "size": { "type": "integer" }, "color": { "type": "string" } });
     running.define(&crd("widgets", "Widget", &[version("v1", &both), version("v2", &size)]));
+
     let mut early = widget("a");
     let mut late = widget("a");
     (early["apiVersion"], late["spec"]["color"]) = (json!("example.com/v2"), json!("red"));
@@ -148,10 +151,12 @@ fn metadata_that_another_version_cannot_decode_is_not_lost() {
     let loose = version("v1", &spec);
     spec["e"]["x-kubernetes-embedded-resource"] = json!(true);
     running.define(&crd("widgets", "Widget", &[loose, version("v2", &spec)]));
+
     let mut object = widget("a");
     object["spec"] =
         json!({ "e": { "apiVersion": "v1", "kind": "A", "metadata": { "labels": { "n": 1 } } } });
     let created = running.call_ok("POST", WIDGETS, object);
+
     let path = format!("{WIDGETS}/a");
     let label = json!({ "metadata": { "labels": { "a": "b" } } });
     assert_eq!(running.patch(&path.replace("/v1/", "/v2/"), label).0, 422);

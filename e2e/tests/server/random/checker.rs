@@ -57,6 +57,7 @@ impl Checker {
                 unmatched.writes.entry(version(&write.response)).or_default().push(write);
             }
         }
+
         // No-op writes to objects as they were before the round have no event.
         for object in self.objects.values() {
             let no_ops = unmatched.writes.remove(&version(object)).unwrap_or_default();
@@ -64,6 +65,7 @@ impl Checker {
                 assert!(is_no_op(&write, object), "{write:?} changes something of {object}");
             }
         }
+
         for event in events {
             self.event(&event, &mut unmatched);
         }
@@ -78,6 +80,7 @@ impl Checker {
         if !NAMES.contains(&name(object)) {
             return;
         }
+
         let before = self.objects.remove(name(object));
         match (event.what.as_str(), &before) {
             ("ADDED", None) => check_change(self.kind, None, object, unmatched),
@@ -119,11 +122,13 @@ fn check_change(kind: Kind, before: Option<&Value>, after: &Value, unmatched: &m
     for write in &writes {
         assert_eq!(write.response, *after, "what was answered is not what was stored");
     }
+
     let wanted = Some(fields(after));
     let makes = |write: &Acknowledged| {
         write.operation.expected(before) == wanted
             && before.is_none_or(|before| has_version(&write.operation, before))
     };
+
     // Several writes can return the same version. At most one caused it; the rest must be no-ops.
     let others_are_no_ops = |by: Option<usize>| {
         let mut others = writes.iter().enumerate().filter(|(at, _)| Some(*at) != by);
@@ -169,6 +174,7 @@ fn check_metadata(before: Option<&Value>, after: &Value) {
     for path in fields(after).keys().filter(|_| kept) {
         assert!(owned.contains(path), "nobody owns {path:?} of {after}, which was {before:?}");
     }
+
     let Some(before) = before else { return };
     assert_ne!(without_times(before), without_times(after), "a write that changed nothing");
     for field in ["uid", "creationTimestamp", "name"] {

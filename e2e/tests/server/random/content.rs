@@ -167,10 +167,12 @@ mod tests {
             "spec": { "rules": [{ "x": 1 }] },
             "status": { "conditions": [{ "type": "T", "reason": null }] },
         });
+
         let condition = path("f:status/f:conditions/k:{\"type\":\"T\"}/f:type");
         let expected = [path("f:metadata/f:labels/f:a"), path("f:spec/f:rules"), condition.clone()];
         assert!(fields(&object).keys().eq(&expected));
         assert!(expected.iter().all(|path| owned(&object).contains(path)));
+
         let applier = Applier { manager: "m", subresource: "" };
         assert!(owned_by(&object, applier).contains(&expected[0]));
         let others = owned_by_others(&object, applier);

@@ -90,6 +90,7 @@ impl Kind {
                     }
                 },
             };
+
             // Never remove a required field: defaulting would restore it without an owner.
             let ops: &[&str] = if path.starts_with("/spec") {
                 &["add", "replace", "test"]

@@ -42,6 +42,7 @@ fn nothing_is_lost_whatever_is_written() {
     let steps = STEPS[usize::from(std::env::var_os("APISERVER_BINARY").is_some())];
     let steps = number("E2E_RANDOM_STEPS", steps);
     let seed = number("E2E_RANDOM_SEED", SEED);
+
     let folder = tempfile::tempdir().unwrap();
     let mut server = launch(folder.path(), Backend::Sled).start().unwrap();
     let target = server.target().clone();
@@ -50,6 +51,7 @@ fn nothing_is_lost_whatever_is_written() {
         .map(|kind| (kind, (Checker::new(kind), Stream::open(&target, kind))))
         .collect();
     let mut workers: Vec<_> = (0..WRITERS).map(|n| Worker::new(&target, n, seed)).collect();
+
     let mut done = 0;
     while done < steps {
         let todo = ROUND_STEPS.min(steps - done);
@@ -59,6 +61,7 @@ fn nothing_is_lost_whatever_is_written() {
             }
         });
         done += todo;
+
         let acknowledged: Vec<_> = workers
             .iter_mut()
             .flat_map(|worker| std::mem::take(&mut worker.acknowledged))
@@ -68,6 +71,7 @@ fn nothing_is_lost_whatever_is_written() {
             checker.round(acknowledged.clone(), stream.read_to(end));
         }
     }
+
     for (kind, (checker, stream)) in &mut followed {
         // The server may still have a status to write.
         let compare = || {
@@ -80,6 +84,7 @@ fn nothing_is_lost_whatever_is_written() {
         wait_for(&format!("a list of {kind:?} that agrees with the watch"))
             .until(compare, |(agrees, _)| *agrees);
     }
+
     let mut tally = Tally::default();
     workers.iter().for_each(|worker| tally.add(&worker.tally));
     println!("{steps} steps with seed {seed}: {tally:?}");

@@ -60,6 +60,7 @@ impl Operation {
                 return call.with_body(Body::Json(options));
             }
         };
+
         let force = matches!(self, Self::Apply { force: true, .. });
         let query = format!(
             "?fieldManager={}{}{}",
@@ -130,6 +131,7 @@ fn applied(body: &Value, applier: Applier<'_>, force: bool, before: &Value) -> O
     if conflicts && !force {
         return None;
     }
+
     for path in owned_by(before, applier) {
         if !wanted.contains_key(&path) && !others.contains(&path) {
             after.remove(&path);
@@ -207,12 +209,14 @@ mod tests {
                 { "manager": "two", "operation": "Update", "fieldsV1": set(&["b", "c"]) },
             ] },
         });
+
         let apply = |data: Value, force| {
             let body = json!({ "data": data });
             let apply = Operation::Apply { body, manager: "one", force, status: false };
             apply.expected(Some(&before))
         };
         let after = |data: Value| Some(fields(&json!({ "data": data })));
+
         assert_eq!(
             apply(json!({ "d": "4" }), false),
             after(json!({ "b": "2", "c": "3", "d": "4" }))

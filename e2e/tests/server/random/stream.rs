@@ -28,6 +28,7 @@ impl Stream {
         let timeouts = Timeouts { each: Duration::from_secs(36_000), whole: None };
         let (head, body) = target.open(&Call::of("GET", path), timeouts).unwrap();
         assert_eq!(head.status, 200);
+
         let lines = BufReader::new(body).lines();
         let (sender, events) = sync_channel(EVENTS_MAX);
         std::thread::spawn(move || {

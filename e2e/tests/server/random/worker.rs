@@ -78,11 +78,13 @@ impl Worker {
             self.send_corrupted(kind, name);
             return;
         }
+
         let Some(operation) = self.operation(kind, name) else { return };
         let call = operation.call(kind, name, &self.manager, false);
         let (status, response) = self.send(&call);
         let known = matches!(status, 200 | 201 | 404 | 409 | 422);
         assert!(known, "{status} for {operation:?} of {kind:?} {name}: {response}");
+
         if status < 300 {
             self.record(kind, name, operation, response);
         } else if status == 409 {
@@ -121,6 +123,7 @@ impl Worker {
         let rng = &mut self.rng;
         let seen = self.seen.get(&(kind, name));
         let seen_version = seen.map(|object| object["metadata"]["resourceVersion"].clone());
+
         match rng.below(100) {
             0..12 => Some(Operation::Create(kind.object(name, rng))),
             12..32 => put(kind, seen?, rng),
@@ -248,6 +251,7 @@ fn corrupt(value: &mut Value, rng: &mut SeededRng) {
         json!({ "": { "": [[]] } }),
         json!([{ "type": 1 }, { "type": 1 }]),
     ];
+
     let deeper = rng.percent(75);
     match value {
         Value::Object(entries) if deeper && !entries.is_empty() => {

@@ -22,6 +22,7 @@ fn allocations_and_devices_need_permissions_of_their_own_from_1_36() {
             object["metadata"] = json!({"name": "a"});
             assert_eq!(send(server.target(), "POST", path, &object).0, 201);
         };
+
         let resources = ["status", granted].map(|name| format!("resourceclaims/{name}"));
         let rule = json!({"apiGroups": ["*"], "resources": resources, "verbs": ["patch", "arbitrary-node:patch"]});
         post(&format!("{RBAC}/clusterroles"), json!({"rules": [rule]}));

@@ -38,6 +38,7 @@ fn reviews_are_disabled_by_version_by_resource_or_with_all_versions() {
     ] {
         let server = start("1.34", &[&format!("--runtime-config={keys}")]);
         let target = server.target();
+
         for (method, path, expected) in [
             ("POST", format!("{AUTHENTICATION}/tokenreviews"), 404),
             ("POST", format!("{AUTHENTICATION}/selfsubjectreviews"), 404),
@@ -52,6 +53,7 @@ fn reviews_are_disabled_by_version_by_resource_or_with_all_versions() {
         ] {
             assert_eq!(code(target, method, &path), expected, "{keys}: {path}");
         }
+
         assert!(!get(target, "/apis").to_string().contains("authentication"), "{keys}");
         assert_eq!(discovered(target, AUTHORIZATION), ["selfsubjectaccessreviews"], "{keys}");
         let paths = get(target, &format!("/openapi/v3{AUTHORIZATION}"))["paths"].take();
@@ -68,6 +70,7 @@ fn a_disabled_core_group_is_hidden_from_clients_and_can_still_be_loaded() {
     let keys = format!("--runtime-config=api/all=false,{NEEDED}");
     let server = start("1.34", &[&keys, &format!("--load={}", file.display())]);
     let target = server.target();
+
     for path in
         ["/api/v1", "/api/v1/namespaces/a", "/api/v1/componentstatuses", "/openapi/v3/api/v1"]
     {
@@ -130,6 +133,7 @@ fn a_service_for_a_built_in_version_gets_a_warning_unless_that_is_disabled() {
         assert!(response.head.status < 300, "{method} {path}");
         response.head.header("warning").is_some_and(|it| it.contains("spec.service is ignored"))
     };
+
     let path = format!("{API_SERVICES}/v1.autoscaling");
     let mut object = get(server.target(), &path);
     assert!(!warns("PUT", &format!("{path}?dryRun=All"), object.clone()));

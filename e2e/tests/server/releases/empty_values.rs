@@ -51,6 +51,7 @@ fn a_zero_time_is_rejected_where_a_time_must_be_unset_or_unchanged() {
         send(server.target(), method, &format!("/apis/{version}/namespaces/default/{rest}"), body)
     };
     let deleted = json!({"name": "a", "deletionTimestamp": ZERO});
+
     let containers = json!([{"name": "c", "image": "i"}]);
     let claim =
         json!({"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": 1}}});
@@ -59,6 +60,7 @@ fn a_zero_time_is_rejected_where_a_time_must_be_unset_or_unchanged() {
     let set = named(&json!({"selector": {"matchLabels": {"a": "a"}},
         "template": {"metadata": {"labels": {"a": "a"}}, "spec": {"containers": containers}},
         "volumeClaimTemplates": [{"metadata": deleted, "spec": claim}]}));
+
     for (version, plural, object) in [("batch/v1", "jobs", &job), ("apps/v1", "statefulsets", &set)]
     {
         let (code, created) = call("POST", version, plural, object);

@@ -32,10 +32,12 @@ pub(crate) fn of(target: &Target) -> BTreeSet<String> {
     let version = ["gitVersion", "minor", "emulationMinor", "minCompatibilityMinor"]
         .map(|field| &version[field]);
     let mut facts = BTreeSet::from([format!("version {}", json!(version))]);
+
     let metrics = target.call(&Call::of("GET", "/metrics")).unwrap().body;
     let metrics = String::from_utf8_lossy(&metrics);
     let gates = metrics.lines().filter_map(|line| line.strip_prefix("kubernetes_feature_enabled"));
     facts.extend(gates.map(|gate| format!("gate {gate}")));
+
     for path in BOOTSTRAPPED {
         let list = get(target, &format!("/apis/{path}"));
         for object in items(&list["items"]) {
@@ -48,6 +50,7 @@ pub(crate) fn of(target: &Target) -> BTreeSet<String> {
             ));
         }
     }
+
     facts.extend(of_group_version(target, "api/v1"));
     for version in
         items(&get(target, "/apis")["groups"]).flat_map(|group| items(&group["versions"]))
@@ -67,6 +70,7 @@ fn of_group_version(target: &Target, path: &str) -> Vec<String> {
         let fields = ["kind", "namespaced", "verbs", "shortNames", "categories"]
             .map(|field| &resource[field]);
         facts.push(format!("resource {name} {}", json!(fields)));
+
         if items(&resource["verbs"]).any(|verb| verb == "watch") {
             let call = Call::of("GET", format!("/{name}"))
                 .with_header("Accept", "application/json;as=Table;v=v1;g=meta.k8s.io");
@@ -76,6 +80,7 @@ fn of_group_version(target: &Target, path: &str) -> Vec<String> {
             facts.push(format!("columns {name} {columns}"));
         }
     }
+
     for (name, schema) in
         get(target, &format!("/openapi/v3/{path}"))["components"]["schemas"].as_object().unwrap()
     {

@@ -81,6 +81,7 @@ fn a_policy_acts_when_only_its_beta_version_is_served() {
     let post = |path: &str, spec| {
         send(server.target(), "POST", path, &json!({"metadata": {"name": "a"}, "spec": spec})).1
     };
+
     let rule = json!({"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"], "resources": ["namespaces"]});
     let mutation = json!({"patchType": "ApplyConfiguration",
         "applyConfiguration": {"expression": "Object{metadata: Object.metadata{labels: {'b': 'c'}}}"}});
@@ -88,6 +89,7 @@ fn a_policy_acts_when_only_its_beta_version_is_served() {
     let policy = post(&format!("{BETA}/mutatingadmissionpolicies"), spec);
     assert_eq!(policy["apiVersion"], "admissionregistration.k8s.io/v1beta1", "{policy}");
     post(&format!("{BETA}/mutatingadmissionpolicybindings"), json!({"policyName": "a"}));
+
     let labels = || post("/api/v1/namespaces?dryRun=All", json!({}))["metadata"]["labels"].take();
     let labels = wait_for("the policy's label").until(labels, |it| it.get("b").is_some());
     assert_eq!(labels["b"], "c");
@@ -180,6 +182,7 @@ fn envtest_assets_remember_their_release_and_a_flag_overrides_it() {
                 .status
                 .success()
         );
+
         let folder = tempfile::tempdir().unwrap();
         let launch = diff::launch(&assets.path().join("kube-apiserver"), folder.path());
         let server = flag(of_server)
@@ -216,11 +219,13 @@ fn setup_envtest_prints_assets_of_the_release_that_a_makefile_asks_for() {
     let folder = tempfile::tempdir().unwrap();
     let mut install = Command::new(server_binary());
     assert!(install.arg("envtest-assets").arg(folder.path()).output().unwrap().status.success());
+
     let setup = |arguments: &str| {
         let mut command = Command::new(folder.path().join("setup-envtest"));
         let output = command.current_dir(&folder).args(arguments.split(' ')).output().unwrap();
         String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
     };
+
     for (arguments, minor) in [
         ("use 1.34 --bin-dir bin -p path", "34"),
         ("--arch=amd64 use -i --bin-dir=bin --print=path ~1.35.1!", "35"),
@@ -236,6 +241,7 @@ fn setup_envtest_prints_assets_of_the_release_that_a_makefile_asks_for() {
         let server = diff::launch(program.as_ref(), folder.path()).start().unwrap();
         assert_eq!(get(server.target(), "/version")["minor"], minor);
     }
+
     for newer in [too_new(), too_new() + ".x!", format!(">{NEWEST}"), "2.0".to_owned()] {
         assert!(
             setup(&format!("use {newer}"))
@@ -243,6 +249,7 @@ fn setup_envtest_prints_assets_of_the_release_that_a_makefile_asks_for() {
             "{newer}"
         );
     }
+
     assert!(setup("version").starts_with("setup-envtest version: v"));
     assert_eq!(
         setup("use 1.31.0"),

@@ -47,6 +47,7 @@ fn a_policy_for_a_missing_version_counts_only_if_that_is_enabled() {
         ("binding", of("v1"), of("v1beta1"), [201, 422]),
         ("served", of("v1"), json!({}), [422, 422]),
     ];
+
     for (index, key) in ["api/ga", "api/all"].into_iter().enumerate() {
         let server = start("1.34", &[&format!("--runtime-config={key}=true")]);
         let target = server.target();
@@ -89,6 +90,7 @@ fn a_rule_for_a_missing_version_is_skipped_with_a_warning_unless_it_fails_closed
         );
         add(target, &format!("{kind}webhookconfigurations"), "a", json!({"webhooks": [webhook]}));
     }
+
     for (name, on_failure, action) in
         [("ignoring", "Ignore", "Deny"), ("auditing", "Fail", "Audit")]
     {
@@ -98,6 +100,7 @@ fn a_rule_for_a_missing_version_is_skipped_with_a_warning_unless_it_fails_closed
         let spec = json!({"policyName": name, "validationActions": [action]});
         add(target, "validatingadmissionpolicybindings", name, json!({"spec": spec}));
     }
+
     let class = Body::Json(json!({"metadata": {"name": "a"}, "spec": {}}));
     let call = Call::of("POST", "/apis/resource.k8s.io/v1/deviceclasses").with_body(class);
     let head = target.call(&call).unwrap().head;
@@ -119,6 +122,7 @@ fn only_a_condition_on_the_user_exempts_from_a_rule_for_a_missing_version() {
         ("version", "request.userInfo.username == '' || request.kind.version == 'v1beta1'", 500),
         ("object", "object.apiVersion.endsWith('v1beta1')", 500),
     ];
+
     for (name, expression, _) in cases {
         let conditions = json!([{"name": "a", "expression": expression}]);
         let selector = |kind: &str| json!({"matchLabels": {"case": format!("{kind}-{name}")}});
@@ -132,6 +136,7 @@ fn only_a_condition_on_the_user_exempts_from_a_rule_for_a_missing_version() {
             "clientConfig": {"service": {"namespace": "default", "name": "none"}}}));
         add(target, "validatingwebhookconfigurations", name, json!({"webhooks": [webhook]}));
     }
+
     for kind in ["policy", "webhook"] {
         let code_of = |name: &str| create(target, &format!("{kind}-{name}")).0;
         wait_for("the last rule").until(|| code_of("object"), |code| *code == 500);

@@ -66,6 +66,7 @@ fn of_rules(target: &Target) -> Results {
     let subject: Value = serde_json::from_str(&read("subject.json")).unwrap();
     let schema = |rules: Value| json!({"type": "object", "properties": subject["properties"], "x-kubernetes-validations": rules});
     let text = read("rules.txt");
+
     let mut results = Results::new();
     let mut affordable = Vec::new();
     for rules in Vec::from_iter(text.lines()).chunks(RULES_PER_REQUEST) {
@@ -85,11 +86,13 @@ fn of_rules(target: &Target) -> Results {
             }
         }
     }
+
     assert_eq!(results.len(), text.lines().count());
     let rules = affordable.iter().map(|rule| json!({"rule": rule, "message": format!("#{rule}#")}));
     let (code, status) =
         send(target, "POST", CRDS, &crd("rules.example.com", &schema(rules.collect())));
     assert_eq!(code, 201, "{status}");
+
     for [_, message] in causes(&create(target, "rules.example.com", &subject["value"]).1) {
         let rule = between(message, "#", "#").unwrap();
         results
@@ -115,10 +118,12 @@ fn of_schemas(target: &Target) -> Results {
             name.to_owned(),
             json!([response.head.status, causes(&status), warnings]).to_string(),
         );
+
         for spec in case["specs"].as_array().into_iter().flatten() {
             let (code, body) = create(target, &group, spec);
             results.insert(format!("{name} {spec}"), json!([code, causes(&body)]).to_string());
         }
+
         for request in case["requests"].as_array().into_iter().flatten() {
             let [method, path, pointer] =
                 ["method", "path", "pointer"].map(|name| request[name].as_str().unwrap());
@@ -167,6 +172,7 @@ fn each_release_responds_as_its_oracle() {
         let ours = results(start(release, &[]).target());
         let recorded = read(&format!("{release}.txt"));
         assert_eq!(ours.len(), recorded.lines().count(), "{release}");
+
         let known = known.lines().filter_map(|line| line.split_once('\t'));
         let known: Vec<_> = known
             .filter(|(releases, _)| releases.contains(release))

@@ -60,6 +60,7 @@ fn a_pod_group_is_admitted_and_validated() {
     for spec in [json!({"priorityClassName": "none"}), json!({"priority": 1})] {
         assert_eq!(send(target, "POST", GROUPS, &named(&spec)).0, 403, "{spec}");
     }
+
     let class = json!({"metadata": {"name": "usual"}, "value": 7, "globalDefault": true});
     write(target, "POST", "/apis/scheduling.k8s.io/v1/priorityclasses", &class);
     let spec = json!({"schedulingPolicy": {"gang": {"minCount": 2}}, "disruptionMode": {"single": {}},
@@ -88,11 +89,13 @@ fn a_deleted_pod_group_stays_until_its_pods_have_ended() {
         wait_for("the PodGroup to go")
             .until(|| get(target, &format!("{GROUPS}/{name}")), |group| group["code"] == 404);
     };
+
     let spec = json!({"containers": [{"name": "c", "image": "i"}], "schedulingGroup": {"podGroupName": "a"}});
     write(target, "POST", PODS, &named(&spec));
     for name in ["a", "unused"] {
         write(target, "POST", GROUPS, &with(gang(1), "metadata", json!({"name": name})));
     }
+
     write(target, "DELETE", GROUPS, &json!({}));
     wait_until_gone("unused");
     let kept = get(target, &format!("{GROUPS}/a"));
@@ -112,6 +115,7 @@ fn the_templates_of_a_workload_are_validated_as_a_tree() {
         let wrap = |child, name: &&str| with(leaf(name), COMPOSITES, json!([child]));
         json!({COMPOSITES: [names.iter().fold(lowest, wrap)]})
     };
+
     let urgent = with(leaf("z"), "priority", json!(1));
     for (spec, end) in [
         (json!({}), "spec"),
@@ -125,6 +129,7 @@ fn the_templates_of_a_workload_are_validated_as_a_tree() {
     ] {
         assert_causes(create(spec), &[end]);
     }
+
     let gated = with(leaf("z"), "schedulingConstraints", json!({"topology": [{"key": "a"}]}));
     let (_, created) = create(tree(&["a", "b"], gated));
     let dropped = with(leaf("z"), "schedulingConstraints", Value::Null);

@@ -45,6 +45,7 @@ fn a_write_takes_over_a_list_whose_quantity_is_stored_in_another_form() {
         object["metadata"] = json!({"name": "a"});
         for method in ["PUT", "PATCH"] {
             assert_eq!(send(server.target(), "POST", path, &object).0, 201);
+
             let (code, written) =
                 send(server.target(), method, &format!("{path}/a?fieldManager=b"), &object);
             assert_eq!(code, 200, "{written}");

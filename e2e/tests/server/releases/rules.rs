@@ -123,6 +123,7 @@ fn the_node_resources_of_1_36_are_validated() {
         send(target, "POST", "/apis/resource.k8s.io/v1/resourceslices", &slice),
         &["[cpu]", "[a.io/a]", "capacityKey", "allocationMultiplier"],
     );
+
     write(target, "POST", PODS, &named(&json!({"containers": [{"name": "c", "image": "i"}]})));
     let status = json!({"nodeAllocatableResourceClaimStatuses": [{"resources": {"cpu": "-1"}}]});
     assert_causes(
@@ -147,6 +148,7 @@ fn the_pod_status_of_1_38_is_validated() {
     ] {
         assert_causes(patch(json!({"extraNodeAllocatableResources": entries})), ends);
     }
+
     let health = json!({"healthConditions": [{"status": "Degraded", "reason": "a b"}]});
     let status = json!({"volumeStatuses": [{"name": "v", "healthStatus": health}]});
     assert_causes(patch(status), &["name", "reason"]);
@@ -179,6 +181,7 @@ fn newer_fields_of_devices_are_validated() {
             "capacityMultiplier",
         ],
     );
+
     let claim = named(&json!({"devices": {
         "constraints": [{"matchAttribute": "a.io/a", "requests": ["r"]}],
         "requests": [{"name": "r", "firstAvailable": [{"name": "s", "deviceClassName": "c",

@@ -27,6 +27,7 @@ fn writes_return_their_resource_version_and_unknown_paths_a_status() {
             let stored = version(&get(server.target(), &format!("{PODS}/a"))).unwrap();
             assert_eq!(returned, is_changed.then_some(stored), "{action}");
         }
+
         let created = post(SECRETS, json!({})).unwrap();
         let (_, deleted) = send(server.target(), "DELETE", &format!("{SECRETS}/a"), &json!({}));
         assert_eq!(deleted["status"], "Success");

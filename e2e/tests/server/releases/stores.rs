@@ -74,11 +74,13 @@ fn data_of_the_default_release_opens_as_the_next_and_back() {
             .start()
             .unwrap()
     };
+
     let pod = json!({"metadata": {"name": "a"}, "spec": {"containers": [{"name": "c", "image": "i"}],
         "volumes": [{"name": "v"}]}});
     let (_, mut stored) = send(start("1.37").target(), "POST", PODS, &pod);
     let path = format!("{PODS}/a/status");
     let fields = ["volumeHealth", "volumeStatuses"];
+
     // Each release has one of the two fields, and its write loses the other.
     for (release, own) in [("1.37", fields[0]), ("1.38", fields[1]), ("1.37", fields[0])] {
         let server = start(release);

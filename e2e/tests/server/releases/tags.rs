@@ -25,6 +25,7 @@ fn errors_follow_the_stage_of_their_tag_without_a_mismatch() {
     let file = concat!(env!("CARGO_MANIFEST_DIR"), "/data/releases/tags.jsonl");
     let lines = std::fs::read_to_string(file).unwrap();
     let mut wrong = Vec::new();
+
     for &release in RELEASES {
         let server = start(release, &[]);
         for case in lines.lines().map(|line| line.parse::<Value>().unwrap()) {
@@ -33,6 +34,7 @@ fn errors_follow_the_stage_of_their_tag_without_a_mismatch() {
             else {
                 continue;
             };
+
             let mut found = Value::Null;
             for step in case["steps"].as_array().unwrap() {
                 let [method, path] = [0, 1].map(|index| step[index].as_str().unwrap());
@@ -46,9 +48,11 @@ fn errors_follow_the_stage_of_their_tag_without_a_mismatch() {
                 wrong.push(format!("{} as {release}: {found}", case["name"]));
             }
         }
+
         if !server.metrics().contains(&format!("\n{MISMATCHES} 0\n")) {
             wrong.push(format!("{release} counts a mismatch"));
         }
     }
+
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
