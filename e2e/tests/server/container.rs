@@ -18,7 +18,7 @@ use crate::support::{KillOnDrop, server_binary};
 const CONTAINERFILE: &str = include_str!("../../../Containerfile");
 const MANUAL: &str = include_str!("../../../docs/guide/install.md");
 
-/// The arguments of each instruction of this name in the last stage.
+/// The arguments of each `name` instruction in the Containerfile's last stage.
 fn instructions(name: &str) -> Vec<String> {
     let stage = CONTAINERFILE.rsplit("\nFROM ").next().unwrap().replace("\\\n", " ");
     let lines = stage.lines().filter_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
@@ -44,7 +44,8 @@ impl Container {
         self.0.path().join(name)
     }
 
-    /// As `docker exec` runs it. The working directory is not the one above `/data`.
+    /// Builds the command `words` with the image's environment, as `docker exec` would. The working
+    /// directory is not the parent of `/data`, so a relative `data` is a different directory.
     fn command(&self, words: &[String]) -> Command {
         assert_eq!(words[0], "apiserver");
         let mut command = Command::new(server_binary());
@@ -52,7 +53,8 @@ impl Container {
         for variable in instructions("ENV") {
             let (name, value) = variable.split_once('=').unwrap();
             let value = match name {
-                // These containers share their namespaces.
+                // Unlike real containers, these share a network namespace, so each needs its own
+                // name for the abstract socket.
                 "APISERVER_HEALTH_SOCKET" => format!("{value}{:?}", self.0.path().file_name()),
                 _ => value.trim_matches('"').replace("/data", self.path("data").to_str().unwrap()),
             };
@@ -61,14 +63,14 @@ impl Container {
         command
     }
 
-    /// As `docker run IMAGE ARGUMENTS` runs it.
+    /// Builds the command that `docker run IMAGE ARGUMENTS` would run.
     fn entry_point(&self, arguments: &str) -> Command {
         let mut words = command_of("ENTRYPOINT");
         words.extend(arguments.split_whitespace().map(str::to_owned));
         self.command(&words)
     }
 
-    /// Returns the server and the address in its line `Ready at`.
+    /// Starts the server. Returns it and the address from its `Ready at` line.
     fn start(&self, flags: &str) -> (KillOnDrop, String) {
         let mut command = self.entry_point(&format!("--secure-port=0 {flags}"));
         let mut server = KillOnDrop(command.stdout(Stdio::piped()).spawn().unwrap());
@@ -165,11 +167,12 @@ fn a_volume_that_cannot_be_written_is_explained_with_both_user_ids() {
         fs::set_permissions(container.path(name), fs::Permissions::from_mode(mode)).unwrap();
     };
     let owner = rustix::process::geteuid().as_raw();
-    // Root may write anything.
+    // File permissions do not restrict root, so under root the server runs as another user.
     let user = if owner == 0 { 65532 } else { owner };
 
     let run = |arguments: &[&str]| {
-        // Another user may have no access to the program's directory.
+        // Run the program through a file descriptor, because `user` may have no access to the
+        // program's directory.
         let mut command = Command::new("/proc/self/fd/0");
         command.stdin(fs::File::open(server_binary()).unwrap()).uid(user);
         command.args(arguments).arg("--data-dir=data").current_dir(&container.0).output().unwrap()

@@ -1,4 +1,4 @@
-//! Where a newcomer's attempt cannot work, the message names the next step.
+//! When a newcomer's command or request cannot work, the error or warning says what to do instead.
 
 use std::fs;
 use std::process::Command;
@@ -7,7 +7,8 @@ use serde_json::json;
 
 use crate::support::{Requests as _, Running, manifest, server_binary};
 
-/// Runs the program beside a folder `app` with these files. Returns whether it succeeded, and all its output.
+/// Runs the program in a new directory whose folder `app` holds `files`. Returns whether it
+/// succeeded, and its standard output followed by its standard error.
 fn run(arguments: &str, files: &[(&str, &str)]) -> (bool, String) {
     let home = tempfile::tempdir().unwrap();
     fs::create_dir(home.path().join("app")).unwrap();

@@ -180,7 +180,7 @@ fn recorded_mutants_get_the_responses_of_kube_apiserver() {
             "causes": causes("message"), "reasons": causes("reason")});
 
         for (part, expected) in case["expect"].as_object().unwrap() {
-            // A part is one of the above, or a JSON pointer into the body.
+            // Each key of `expect` is either a key of `found` or a JSON pointer into the body.
             let found = found.get(part).or_else(|| body.pointer(part));
             assert_eq!(found.unwrap_or(&Value::Null), expected, "{part} of {line}");
         }

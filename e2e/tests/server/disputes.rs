@@ -1,4 +1,5 @@
-//! A built-in controller whose writes are undone backs off, says so once, and still has the last word.
+//! When another client keeps undoing a built-in controller's writes, the controller backs off,
+//! logs one warning, and still restores its value.
 
 use e2e::case::{Body, Call};
 use e2e::server::Backend;
@@ -53,7 +54,7 @@ fn a_fight_is_logged_once_with_its_remedy() {
             assert!(round > 3 || !log().contains(remedy), "{}", log());
             fight();
         }
-        // On a busy machine, those rounds may have been too far apart to count as a fight.
+        // On a busy machine, the rounds above may have been too far apart to trigger the warning.
         wait_for("the warning").until(fight, |log| log.contains(remedy));
         assert_eq!(log().matches(remedy).count(), 1, "{}", log());
     }

@@ -48,7 +48,7 @@ echo $!
 wait
 "#;
 
-/// The folder for `KUBEBUILDER_ASSETS`.
+/// Creates a folder for `KUBEBUILDER_ASSETS` with `apiserver envtest-assets`.
 pub(crate) fn assets() -> TempDir {
     let folder = tempfile::tempdir().unwrap();
     let program = server_binary();
@@ -216,7 +216,7 @@ fn concurrent_control_planes_are_independent() {
         assert_eq!(own, [format!("own-{number}")]);
     }
 
-    // Stop every second one; the others must be unaffected.
+    // Stop every second control plane. The remaining ones must be unaffected.
     for (number, plane) in planes.iter_mut().enumerate() {
         if number % 2 == 0 {
             plane.terminate();
@@ -287,8 +287,8 @@ fn the_cause_of_a_failed_start_reaches_a_parent_that_discards_the_output() {
     );
 }
 
-/// Runs a script as a test below shells with these names, the innermost first. Each of them hides
-/// its child's output. Returns that of the outermost.
+/// Runs the script `test` below nested shells that have the program names in `runners`, innermost
+/// first. Each shell discards its child's output. Returns the output of the outermost shell.
 fn below_runners(runners: &[&str], test: &str) -> String {
     let assets = assets();
     fs::write(assets.path().join("test.sh"), format!("{test}\n:")).unwrap();

@@ -20,7 +20,8 @@ use crate::support::{CONFIG_MAPS, KillOnDrop, named, names, send};
 
 const WARNING: &str = "objects will not outlast this API server";
 
-/// A program of the assets. Like a restarted server under envtest, each has a new folder.
+/// A running `etcd` or `kube-apiserver` from the assets folder. Each gets a new working folder, as
+/// a restarted server does under envtest.
 struct Program {
     process: KillOnDrop,
     target: Target,
@@ -115,7 +116,7 @@ fn objects_and_revisions_outlast_a_stop_and_a_kill() {
     assert_eq!(stores.permissions().mode() & 0o077, 0);
 }
 
-/// The path is where version 0.1.9 keeps the store.
+/// The test puts the store at the path where version 0.1.9 keeps it, so that path must not change.
 #[test]
 fn a_released_store_is_found_in_the_data_directory() {
     let folder = tempfile::tempdir().unwrap();
@@ -229,14 +230,15 @@ fn a_client_of_the_etcd_api_is_told_how_to_get_a_real_etcd() {
     assert!(response.headers()["grpc-message"].to_str().unwrap().contains("TEST_ASSET_ETCD"));
 }
 
-/// `etcdctl endpoint status` sends such a call. h2's client cannot, so these are its frames.
+/// `etcdctl endpoint status` sends a URL as the HTTP/2 `:authority`. The `h2` client cannot do
+/// that, so the test writes the frames itself.
 #[test]
 fn a_call_with_a_url_as_its_authority_gets_the_same_explanation() {
     let etcd = EtcdStub::start("data");
     let mut stream = TcpStream::connect(etcd.program.target.address.authority()).unwrap();
     let preface = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
     let settings = [0, 0, 0, 4, 0, 0, 0, 0, 0];
-    // POST, http, the path / and the authority.
+    // A HEADERS frame with `:method` POST, `:scheme` http, `:path` / and the `:authority`.
     let headers = b"\0\0\x0f\x01\x05\0\0\0\x01\x83\x86\x84\x01\x0ahttp://a:1";
     stream.write_all(&[&preface[..], &settings, headers].concat()).unwrap();
     stream.shutdown(Shutdown::Write).unwrap();

@@ -1,4 +1,5 @@
-//! What the proxy in `HTTPS_PROXY` is asked for when a Service cannot be reached directly.
+//! Which target the server asks the proxy in `HTTPS_PROXY` to connect to, when it cannot reach a
+//! Service directly.
 
 use std::io::{BufRead as _, BufReader};
 use std::net::{TcpListener, TcpStream};
@@ -10,7 +11,8 @@ use serde_json::{Value, json};
 
 use crate::support::{Requests as _, json_call, launch, webhook_entry};
 
-/// A proxy that connects nowhere, and the targets that it is asked for.
+/// Starts a proxy that only records the target of each request and then closes the connection.
+/// Returns its URL and a receiver of the targets.
 fn proxy() -> (String, Receiver<String>) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let url = format!("http://{}", listener.local_addr().unwrap());
@@ -32,7 +34,7 @@ fn post(server: &Server, path: &str, object: Value, code: u16) -> String {
 
 #[test]
 fn the_proxy_is_asked_for_the_same_target_as_by_kube_apiserver() {
-    // The port of a connection's client is taken, but nothing listens on it.
+    // The local port of a client connection refuses connections, and no other test can take it.
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let taken = TcpStream::connect(listener.local_addr().unwrap()).unwrap();
     let port = taken.local_addr().unwrap().port();
@@ -45,7 +47,8 @@ fn the_proxy_is_asked_for_the_same_target_as_by_kube_apiserver() {
         ("--enable-aggregator-routing=true", None, endpoint, endpoint),
         ("--feature-gates=WebhookRoundTripLoadBalancing=false", Some(name), name, ip),
     ] {
-        let (folder, (url, asked)) = (tempfile::tempdir().unwrap(), proxy());
+        let folder = tempfile::tempdir().unwrap();
+        let (url, asked) = proxy();
         let launch = launch(folder.path(), Backend::Memory)
             .flag(flag)
             .variable("HTTPS_PROXY", url)
@@ -75,7 +78,8 @@ fn the_proxy_is_asked_for_the_same_target_as_by_kube_apiserver() {
         );
         review("not found", missing);
 
-        // Only this type takes 0.0.0.0, which is local without being exempt as loopback.
+        // Only an EndpointSlice of type FQDN accepts 0.0.0.0. That address is local, but unlike a
+        // loopback address it is not exempt from the proxy.
         create(
             "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices",
             json!({"metadata": metadata, "addressType": "FQDN", "ports": [{"port": port}],

@@ -14,7 +14,8 @@ use crate::support::{
     json_call, launch, start,
 };
 
-/// How long a change may take to apply. A longer wait could be ended by a periodic pass instead.
+/// How long a change may take to apply. With a longer wait, a controller's periodic resync could
+/// hide a missed event.
 const PROMPTLY: std::time::Duration = std::time::Duration::from_secs(20);
 const ISSUER: &str = "https://issuer.example.com";
 const REVIEWS: &str = "/apis/authentication.k8s.io/v1/selfsubjectreviews";
@@ -33,7 +34,7 @@ fn get(server: &Server, sender: &str, path: &str) -> (u16, Value) {
     server.call(&Call::of("GET", path).sent_by(Sender::Named(sender.to_owned())))
 }
 
-/// Creates a ClusterRole with these rules and binds the user to it. It may not be in effect yet.
+/// Creates the ClusterRole `name` with `rules`, and binds `user` to it.
 fn allow(server: &Server, user: &str, name: &str, rules: &Value) {
     let role = cluster_role(name, rules);
     assert_eq!(send(server, "admin", "POST", &format!("{RBAC}/clusterroles"), role).0, 201);
@@ -175,7 +176,8 @@ fn a_kubelet_gains_and_loses_access_as_its_pod_changes() {
         assert_eq!(code, 200, "{response}");
     };
 
-    // None of the objects exists, so 404 is the response to a kubelet that has access.
+    // The Secrets and the ResourceClaim do not exist, so the kubelet gets a 404 if it has access,
+    // and a 403 otherwise.
     let wait_for =
         |code, path: &str| wait_for_status(&server, code, |server| get(server, "node", path));
     let [first, added] = ["first", "added"].map(|name| format!("{SECRETS}/{name}"));

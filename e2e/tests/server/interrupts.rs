@@ -9,7 +9,8 @@ use eventually::wait_for;
 
 use crate::support::write_program;
 
-/// Stands for a server or a test suite. It never becomes ready, and has a child in another session, as envtest has.
+/// A stand-in for a server or a test suite. It never becomes ready, and starts a child in another
+/// session, as envtest does. It appends both PIDs to `program.ids`.
 const PROGRAM: &str = r#"#!/bin/sh
 [ "$1" = envtest-assets ] && exit
 setsid sleep 300 &
@@ -37,7 +38,7 @@ fn an_interrupted_command_leaves_nothing_behind() {
         commands.into_iter().zip([Signal::TERM, Signal::INT, Signal::HUP].repeat(2))
     {
         fs::write(&ids, "").unwrap();
-        // Both are explicit, because the test itself may run under `nohup`.
+        // Set the handling of SIGHUP in either case, because the test itself may run under `nohup`.
         let hangup =
             if signal == Signal::HUP { "--default-signal=HUP" } else { "--ignore-signal=HUP" };
 
@@ -51,12 +52,14 @@ fn an_interrupted_command_leaves_nothing_behind() {
         assert_ne!(fs::read_dir(&temporary).unwrap().count(), 0, "{command}");
 
         if signal != Signal::HUP {
-            // It must stay ignored.
+            // SIGHUP was ignored when `e2e` started, so it must have no effect.
             os::kill(e2e.id(), Signal::HUP).unwrap();
         }
         os::kill(e2e.id(), signal).unwrap();
         assert_eq!(e2e.wait().unwrap().signal(), Some(signal.as_raw()), "{command}");
         assert_eq!(fs::read_dir(&temporary).unwrap().count(), 0, "{command}");
-        started.split_whitespace().for_each(|id| crate::wait_for_exit(id.parse().unwrap()));
+        for id in started.split_whitespace() {
+            crate::wait_for_exit(id.parse().unwrap());
+        }
     }
 }

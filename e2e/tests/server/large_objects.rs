@@ -1,4 +1,5 @@
-//! Objects near and above etcd's limit. The expected responses are those of kube-apiserver 1.34.3.
+//! Objects near and above etcd's request size limit. The expected responses are those of
+//! kube-apiserver 1.34.3.
 
 use std::path::Path;
 use std::time::Duration;
@@ -44,12 +45,12 @@ fn config_map(name: &str, data: &Value) -> Value {
     json!({ "apiVersion": "v1", "kind": "ConfigMap", "metadata": { "name": name }, "data": data })
 }
 
-/// 900 kB of text, and 2.4 MB of JSON.
+/// ConfigMap data with 900 kB of text, which is 2.4 MB as JSON because `<` and `>` are escaped.
 fn markup() -> Value {
     json!({ "a": "<row/>".repeat(150_000) })
 }
 
-/// 900 kB of keys, which managedFields repeat.
+/// ConfigMap data with 900 kB of keys, which are stored a second time in managedFields.
 fn many_keys() -> Value {
     (0..3600).map(|number| (format!("{number:0246}"), "v")).collect()
 }
@@ -69,7 +70,8 @@ fn not_sent(bytes: usize) -> String {
     )
 }
 
-/// The message of a 500, or else the status code and whether the object has managedFields.
+/// Sends `call`. Returns the message of a 500, or else the status code, followed by ` unmanaged`
+/// if the returned object has no managedFields.
 fn outcome(server: &Server, call: &Call) -> String {
     match server.call(call) {
         (500, status) => status["message"].as_str().unwrap().to_owned(),
@@ -107,7 +109,8 @@ fn assert_limits_of_kubernetes(server: &Server) {
         (post(&format!("{WIDGETS}?dryRun=All"), widget("a", 1_700_000)), "201"),
         (post(WIDGETS, widget("a", 2_200_000)), &not_sent(2_200_236)),
         (post(DEPLOYMENTS, deployment("a", 2_200_000)), &not_sent(2_200_443)),
-        // etcd's own header varies by a few bytes.
+        // The sizes on either side of the limit are 10 bytes apart, because the size of etcd's own
+        // request header varies by a few bytes.
         (post(WIDGETS, widget("boundary", 1_572_600)), TOO_LARGE),
         (post(WIDGETS, widget("boundary", 1_572_590)), "201 unmanaged"),
         (post(DEPLOYMENTS, deployment("boundary", 1_572_400)), TOO_LARGE),
@@ -121,7 +124,7 @@ fn assert_limits_of_kubernetes(server: &Server) {
     assert!(server.get(&patched).1["metadata"]["managedFields"].is_null());
 }
 
-/// Leaves a store on sled with a widget that Kubernetes would not have stored.
+/// Creates a sled store in `folder` with a widget that Kubernetes would have rejected as too large.
 fn store_oversized_widget(folder: &Path) {
     let server = start(&launch(folder, Backend::Sled));
     serve_widgets(&server);
@@ -182,7 +185,7 @@ fn elsewhere_an_oversized_object_is_stored_with_a_warning() {
 mod etcd {
     use super::*;
 
-    /// Starts etcd, and returns it with the flag that names it.
+    /// Starts etcd, and returns it with the `--etcd-servers` flag that points to it.
     fn etcd_with(folder: &Path, flags: &[&str]) -> (KillOnDrop, String) {
         let (etcd, address) = start_etcd_with("etcd".as_ref(), folder, flags);
         (etcd, format!("--etcd-servers=http://{address}"))

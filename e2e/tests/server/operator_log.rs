@@ -73,7 +73,8 @@ fn a_refused_simulated_controller_is_named() {
 fn a_failing_webhook_is_named_with_its_cause_whatever_its_policy() {
     let (server, folder) = start();
     let post = |path: &str, object: Value| server.send("POST", path, object).0;
-    // A client's own port refuses connections. Unlike a free port, no other test can take it.
+    // The local port of a client connection refuses connections. Unlike a free port, no other test
+    // can take it.
     let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let client = std::net::TcpStream::connect(listener.local_addr().unwrap()).unwrap();
     let closed = client.local_addr().unwrap();

@@ -59,7 +59,8 @@ struct Line {
 }
 
 impl Line {
-    /// `path: METHOD,METHOD 403 403 200 | METHOD 403 403 405`
+    /// Formats the line for `data/access.txt`, with methods that have equal codes grouped:
+    /// `path: METHOD,METHOD 403 403 200 | METHOD 403 403 405`.
     fn write(&self) -> String {
         let mut groups: Vec<(String, [u16; SENDERS.len()])> = Vec::new();
         for (method, codes) in METHODS.iter().zip(&self.codes) {

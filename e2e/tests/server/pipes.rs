@@ -35,7 +35,7 @@ impl Pipe {
         self.0.path().join("pipe")
     }
 
-    /// Fills it, and returns a reader that never reads.
+    /// Fills the pipe's buffer. Returns a file that keeps the pipe open without reading from it.
     fn stall(&self) -> File {
         let flags = OFlags::NONBLOCK.bits().cast_signed();
         let mut file =
@@ -49,11 +49,11 @@ impl Pipe {
         flags.split(' ').fold(launch, Launch::flag).start().unwrap()
     }
 
-    /// All that arrives from now until the server has done `work` and is stopped.
+    /// Reads the pipe while `work` runs and the server then shuts down. Returns all that was read.
     fn read(&self, server: Server, work: impl FnOnce(&Server)) -> String {
         let path = self.path();
         let reader = thread::spawn(|| io::read_to_string(File::open(path).unwrap()).unwrap());
-        // Returns when the reader has opened its end.
+        // Opening the pipe for writing blocks until the reader has opened its end.
         let writer = File::options().write(true).open(self.path()).unwrap();
         work(&server);
         stop(server, PATIENCE);
@@ -121,7 +121,8 @@ fn an_audit_log_that_is_a_pipe_gets_every_event_and_is_not_rotated() {
     }
 }
 
-/// Sends SIGTERM once the server handles it, which the file shows. Returns the exit code.
+/// Sends SIGTERM once `file` exists, which shows that the server has installed its signal handlers.
+/// Returns the exit code.
 fn terminate_after(server: Child, file: &Path) -> Option<i32> {
     let mut server = KillOnDrop(server);
     wait_for(&file.to_string_lossy()).until(|| file.metadata(), Result::is_ok).unwrap();

@@ -13,7 +13,8 @@ use serde_json::{Value, json};
 
 use crate::support::{FLOW_SCHEMAS, Requests as _, launch, server_binary, start, stop};
 
-/// A server must exit within this time after a signal. One that waited for a watch would take a minute.
+/// How long the server may take to exit after a signal. If it waited for an open watch, it would
+/// take a minute.
 const STOP_WAIT: Duration = Duration::from_secs(15);
 
 fn run(flags: &[&str]) -> Ended {

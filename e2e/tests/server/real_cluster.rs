@@ -21,7 +21,7 @@ use crate::support::{
 const BINDING: &str =
     "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings/apiserver:administrators";
 
-/// An etcd, and the files that kubeadm would have made.
+/// An etcd, and the certificates and keys that kubeadm would have generated.
 struct Cluster {
     etcd: KillOnDrop,
     url: String,
@@ -29,14 +29,14 @@ struct Cluster {
 }
 
 impl Cluster {
-    /// With the stub, or else with the etcd on the `PATH`.
+    /// Starts this program's `etcd` stub if `has_stub`, and otherwise the etcd on the `PATH`.
     fn new(has_stub: bool) -> Self {
         let folder = tempfile::tempdir().unwrap();
         let program = server_binary();
         for name in ["kube-apiserver", "etcd"] {
             std::os::unix::fs::symlink(&program, folder.path().join(name)).unwrap();
         }
-        // Its generated files serve as the operator's.
+        // Run a standalone server once. The files that it generates stand in for kubeadm's.
         drop(Launch::new(&program, folder.path(), Backend::Memory).start().unwrap());
         let etcd = if has_stub { folder.path().join("etcd") } else { "etcd".into() };
         let (etcd, address) = start_etcd(&etcd, folder.path());
@@ -96,7 +96,8 @@ fn a_command_line_that_is_not_a_clusters_needs_no_etcd() {
     assert_test_defaults(
         &launch("envtest").flag("--tls-cert-file=").flag("--tls-private-key-file="),
     );
-    // In doubt the start fails: this could be a cluster whose etcd is not up yet.
+    // Without these hints the start fails, because this could be a real cluster whose etcd is not
+    // up yet.
     let Err(error) = launch("doubt").start() else { panic!("it started") };
     assert!(error.to_string().contains("this is a real cluster"), "{error}");
 }
@@ -112,7 +113,8 @@ mod etcd {
 
     const CONFIG_MAPS: &str = "/api/v1/namespaces/kube-system/configmaps";
 
-    /// Takes back the flags that a [`Launch`] has and kubeadm does not pass.
+    /// A launch in which the flags that a [`Launch`] sets, but kubeadm does not, are reset to
+    /// empty.
     fn as_kubeadm(cluster: &Cluster, name: &str) -> Launch {
         cluster
             .launch(name)
@@ -132,7 +134,7 @@ mod etcd {
         server.get(&format!("{CONFIG_MAPS}/{name}")).1["kind"] == "ConfigMap"
     }
 
-    /// The status of a request with a client certificate and its key.
+    /// The status code of a GET of `/api` with `identity`, a client certificate and its key in PEM.
     fn status_with(server: &Server, identity: (String, String), agent: &str) -> u16 {
         let client = Introduction { protocols: Vec::new(), identity: Some(identity) };
         let address = &server.target().address;
@@ -199,7 +201,8 @@ mod etcd {
     #[ignore = "needs etcd"]
     fn a_store_with_generated_keys_opens_and_they_are_not_trusted() {
         let cluster = Cluster::new(false);
-        // The CA that this server moves into etcd is the one in `data/pki`.
+        // This standalone server moves the CA from `data/pki` into etcd, so the client certificates
+        // in `data/pki` are signed by the stored CA.
         let earlier = launch(cluster.folder.path(), Backend::Memory)
             .flag("--storage-backend=etcd")
             .flag(format!("--etcd-servers={}", cluster.url));
@@ -243,7 +246,7 @@ mod etcd {
         let standalone = standalone.start().unwrap();
 
         let grants = |server: &Server| {
-            // A consistent read, after which this replica has the other's writes.
+            // After this consistent read, `server` has seen the writes of the other replica.
             assert_eq!(server.get(BINDING).1["kind"], "ClusterRoleBinding");
             let flow_control = "flowcontrol.apiserver.k8s.io";
             [
@@ -307,7 +310,8 @@ mod etcd {
         }
     }
 
-    /// Gives etcd another address, as if it had another member. Its connections are added to `open`.
+    /// Starts a TCP relay to etcd, and returns its address, which stands for another etcd member.
+    /// The relay adds its sockets to `open`, so that the test can cut them.
     fn relay(cluster: &Cluster, open: &Arc<Mutex<Vec<TcpStream>>>) -> String {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = listener.local_addr().unwrap().to_string();
@@ -335,7 +339,9 @@ mod etcd {
         let open = Arc::default();
         let members = [(); 2].map(|()| relay(&cluster, &open));
         let cut_connections = || {
-            open.lock().drain(..).for_each(|it| drop(it.shutdown(std::net::Shutdown::Both)));
+            for connection in open.lock().drain(..) {
+                drop(connection.shutdown(std::net::Shutdown::Both));
+            }
         };
 
         let launch = launch(cluster.folder.path(), Backend::Memory)

@@ -1,4 +1,5 @@
-//! A request with two writes, between which etcd stops. Its retry must not meet what the first write took.
+//! etcd stops between the two writes of one request. The client's retry must not fail because of
+//! what the first write reserved: quota, a ClusterIP or a PodDisruptionBudget's disruption.
 
 /// etcd must be on the `PATH`.
 mod etcd {
@@ -21,7 +22,7 @@ mod etcd {
     #[derive(Clone, Copy, PartialEq)]
     enum State {
         Open,
-        /// It closes when a call contains this text.
+        /// The proxy closes when an HTTP/2 frame from the server contains this text.
         Armed(&'static str),
         Closed,
     }
@@ -112,7 +113,7 @@ mod etcd {
             let launch = launch(folder.path(), Backend::Memory)
                 .flag("--storage-backend=etcd")
                 .flag(format!("--etcd-servers=http://{}", listener.local_addr().unwrap()))
-                // A recount would hide a missing refund.
+                // No controllers, because a recount of the quota would hide a missing refund.
                 .flag("--controllers=");
             let proxy = Proxy(Arc::new(Mutex::new(State::Open)));
             let serving = proxy.clone();
@@ -120,7 +121,7 @@ mod etcd {
             Self { server: launch.start().unwrap(), proxy, _etcd: etcd, _folder: folder }
         }
 
-        /// The status code, whether a retry is asked for, and the body.
+        /// Returns the status code, whether the response has a `Retry-After` header, and the body.
         fn send(&self, method: &str, path: &str, body: &Value) -> (u16, bool, String) {
             let response = self.server.response(&usual_call(method, path, body.clone()));
             let is_retried = response.head.header("Retry-After").is_some();
@@ -136,7 +137,8 @@ mod etcd {
             assert_eq!((created.0, patched.0), (201, 200), "{created:?} {patched:?}");
         }
 
-        /// etcd stops at the write that contains `marker`, and is back once the client has its 503.
+        /// Sends a POST during which etcd seems to stop, at the write that contains `marker`.
+        /// Asserts a 503, makes etcd reachable again, and asserts that a retry succeeds.
         fn post_during_restart(&self, path: &str, body: &Value, marker: &'static str) {
             self.proxy.set(State::Armed(marker));
             let first = self.send("POST", path, body);

@@ -1,4 +1,4 @@
-//! `apiserver run` and `--load`, as a shell sees them.
+//! `apiserver run` and `--load`: exit codes, standard streams, environment variables and signals.
 
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::TcpStream;
@@ -25,7 +25,7 @@ impl Sandbox {
         self.spawn_with(arguments, &[])
     }
 
-    /// Each of the `variables` has the value `own`.
+    /// Starts `apiserver run`, with each of `variables` set to `own` in its environment.
     fn spawn_with(&self, arguments: &[&str], variables: &[&str]) -> Child {
         let mut command = with_default_signals(server_binary());
         command.arg("run").args(arguments).current_dir(&self.0);

@@ -1,4 +1,5 @@
-//! Shells and make under `apiserver run` keep its cluster, and their other settings.
+//! Under `apiserver run`, the start-up files of shells and make's variables cannot point a command
+//! to another cluster, but their other settings still apply.
 
 use std::fs;
 use std::process::{Command, Stdio};
@@ -9,7 +10,8 @@ use tempfile::TempDir;
 
 use crate::support::server_binary;
 
-/// Prints `server` if both variables name the server's kubeconfig, and then two other variables.
+/// A script that prints `server`, `$HELM_KUBEAPISERVER` and `$OTHER` if `$KUBECONFIG` and
+/// `$KUBE_CONFIG_PATH` both name the server's kubeconfig.
 const SHOW: &str = r#"grep -q 'server: https' "$KUBECONFIG" && [ "$KUBE_CONFIG_PATH" = "$KUBECONFIG" ] &&
     echo "server ${HELM_KUBEAPISERVER-}$OTHER""#;
 const START_UP: &str = "set -eu; IFS=,; export KUBECONFIG=own HELM_KUBEAPISERVER=own OTHER=kept
@@ -31,7 +33,8 @@ impl Home {
         Self(home)
     }
 
-    /// Standard output of a command line if it succeeds, or else standard error.
+    /// Runs a shell command line. Returns its standard output if it succeeds, or else its standard
+    /// error.
     fn run(&self, line: &str) -> Result<String, String> {
         let mut shell = Command::new("sh");
         shell.args(["-c", line]).current_dir(&self.0).stdin(Stdio::null()).env_clear();
@@ -172,7 +175,7 @@ fn make_stops_if_a_file_of_makefiles_chooses_a_cluster() {
     assert!(error.contains("a file of MAKEFILES sets HELM_KUBEAPISERVER"), "{error}");
 }
 
-/// The commands of the documentation, with a script as the suite.
+/// Runs the `unshare` recipe of `docs/guide/testing.md`, with a script in place of pytest.
 #[test]
 #[cfg(target_os = "linux")]
 fn the_documented_network_namespace_reaches_its_server_alone() {
@@ -193,7 +196,8 @@ fn the_documented_network_namespace_reaches_its_server_alone() {
     let own_id = home.run("id -u").unwrap();
     let mut users = vec![("", own_id.as_str())];
     if own_id == "0\n" {
-        // Another user may have no access to the directory of the build.
+        // Replace the symlink by a copy, because another user may have no access to the build
+        // directory.
         home.run("cp apiserver copy; mv copy apiserver; chmod -R a+rX .").unwrap();
         users.push(("setpriv --reuid=1234 --regid=1234 --clear-groups", "1234\n"));
     }

@@ -1,4 +1,5 @@
-//! Tests `e2e diff --sequences` with a second server in place of kube-apiserver, and replays what it found.
+//! Tests `e2e diff --sequences` with a second server in place of kube-apiserver, and replays the
+//! cases that were recorded from kube-apiserver.
 
 use std::path::Path;
 

@@ -1,4 +1,4 @@
-//! The commands that wrap another command treat signals as `env` does.
+//! `run` and `stale-check`, which wrap another command, treat signals as the `env` program does.
 
 use std::io::{BufRead as _, BufReader};
 use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
@@ -30,13 +30,13 @@ impl Job {
         Self { wrapper: shell.spawn().unwrap(), folder }
     }
 
-    /// Reads standard error up to this line.
+    /// Reads the wrapper's standard error up to the line `expected`, and fails if it never appears.
     fn expect_line(&mut self, expected: &str) {
         let mut lines = BufReader::new(self.wrapper.stderr.as_mut().unwrap()).lines();
         assert!(lines.any(|line| line.unwrap() == expected), "{expected:?} was never printed");
     }
 
-    /// Waits for the wrapper, which must leave no file.
+    /// Waits for the wrapper to exit, and asserts that it left no files in its directory.
     fn finish(mut self) -> ExitStatus {
         let status = self.wrapper.wait().unwrap();
         let left: Vec<_> = self.folder.path().read_dir().unwrap().collect();
@@ -52,7 +52,7 @@ fn ignored_signals_stay_ignored_in_the_wrapper_and_in_its_command() {
     for wrapper in WRAPPERS {
         let mut job = Job::start(&format!("trap '' {signals}"), wrapper, &script);
         job.expect_line("survived");
-        // For `stale-check`, 4 means that the suite has written nothing.
+        // `stale-check` exits with 4 (nothing was checked), because the script makes no writes.
         assert_eq!(job.finish().code(), Some(if wrapper == "run" { 0 } else { 4 }), "{wrapper}");
     }
 }

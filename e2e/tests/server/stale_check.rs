@@ -1,4 +1,5 @@
-//! `apiserver stale-check`, as a shell sees it. `e2e/clients/envtest` has a real controller.
+//! The exit codes, output and cleanup of `apiserver stale-check`, with shell scripts as the test
+//! suites. `e2e/clients/envtest` tests it with a real controller.
 
 use std::fs;
 use std::io::{BufRead as _, BufReader};
@@ -12,7 +13,7 @@ use tempfile::TempDir;
 use crate::support::{server_binary, with_default_signals};
 use crate::wait_for_exit;
 
-/// Makes a server of its own, which receives one write.
+/// A shell command that starts its own server, which receives one write.
 const WRITE: &str = r#"echo '{apiVersion: v1, kind: Namespace, metadata: {name: a}}' |
     "$APISERVER_BINARY" run --load=- -- true"#;
 const NOTHING_HELD: &str = "nothing was checked: --watch-lag=owned=300ms,builtin=300ms held no \
@@ -20,7 +21,7 @@ const NOTHING_HELD: &str = "nothing was checked: --watch-lag=owned=300ms,builtin
     --watch-lag=owned=300ms,builtin=300ms,widgets=300ms";
 const IS_LAGGING: &str = r#"echo "$APISERVER_FLAGS" | grep -q watch-lag"#;
 
-/// A project, and a home and temporary directory that must stay empty.
+/// A project directory, and a directory for `HOME` and `TMPDIR` that must be left empty.
 struct Project {
     root: TempDir,
     home: TempDir,
@@ -39,7 +40,8 @@ impl Project {
         command
     }
 
-    /// The exit code or the negated signal, the report and the rest.
+    /// Waits for `child`, and asserts that the home directory is empty. Returns the exit code (or
+    /// the negated signal number), standard output (the report) and standard error.
     fn finish(&self, child: Child) -> (i32, String, String) {
         let output = child.wait_with_output().unwrap();
         let left: Vec<_> = self.home.path().read_dir().unwrap().collect();
@@ -152,7 +154,8 @@ fn an_interruption_ends_all_of_the_suite_and_leaves_no_file() {
 #[test]
 fn a_kill_ends_the_suite_too_and_leaves_no_file() {
     let project = Project::new();
-    // The output is copied only once the suite is guarded.
+    // `stale-check` copies the suite's output only after it has started the guard that cleans up
+    // after a kill, so the kill below cannot come too early.
     let mut child = project.command(&["--", "sh", "-c", "echo $$; sleep 600"]).spawn().unwrap();
     let lines = BufReader::new(child.stderr.take().unwrap()).lines();
     let suite = lines.map(Result::unwrap).find_map(|line| line.parse().ok()).unwrap();

@@ -1,4 +1,5 @@
-//! `APISERVER_TEST_SEED`. If it had no effect, the checks that set it would pass without testing anything new.
+//! Checks that `APISERVER_TEST_SEED` takes effect. Otherwise the test runs that set it would pass
+//! without testing anything new.
 
 use e2e::case::Call;
 use e2e::server::Backend;
@@ -16,7 +17,7 @@ fn the_smallest_thresholds_stream_a_small_list_only_in_a_debug_build() {
         list.head.header("content-length").is_none()
     };
     assert!(!is_streamed(""));
-    // Only a server that is built for this test is known to have its profile.
+    // A server from `APISERVER_BINARY` may have another build profile than this test.
     if std::env::var_os("APISERVER_BINARY").is_none() {
         assert_eq!(is_streamed("smallest"), cfg!(debug_assertions));
     }

@@ -28,7 +28,8 @@ fn a_watch_sends_exactly_the_changes_after_its_start() {
     let present = changes[1];
     let future = present + 10;
 
-    // A query, whether the existing object comes first, and the revision after which changes follow.
+    // Each row has a query, whether the watch starts with an ADDED event for the existing object,
+    // and the revision after which it must send every change.
     let rows = [
         (String::new(), true, present),
         ("resourceVersion=0".to_owned(), true, present),

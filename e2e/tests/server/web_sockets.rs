@@ -113,7 +113,7 @@ fn a_watch_in_protobuf_sends_binary_messages_without_lengths() {
     request.headers_mut().insert("accept", accept);
     let (mut socket, _) = running.open(request).unwrap();
     let Message::Binary(bytes) = socket.read().unwrap() else { panic!("not binary") };
-    // The type of the event is its first field.
+    // The message starts with the WatchEvent's first field, `type`, not with a length prefix.
     assert!(bytes.starts_with(b"\x0a\x05ADDED"), "{bytes:?}");
     assert!(bytes.windows(4).any(|window| window == b"k8s\0"));
 }

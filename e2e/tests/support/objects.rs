@@ -7,7 +7,7 @@ pub(crate) fn named(name: &str) -> Value {
     json!({ "metadata": { "name": name } })
 }
 
-/// The text of `object`, with a type and a name.
+/// Sets the `apiVersion`, `kind` and name of `object`, and returns it as JSON text.
 pub(crate) fn manifest(api_version: &str, kind: &str, name: &str, mut object: Value) -> String {
     object["apiVersion"] = json!(api_version);
     object["kind"] = json!(kind);
@@ -15,13 +15,13 @@ pub(crate) fn manifest(api_version: &str, kind: &str, name: &str, mut object: Va
     object.to_string()
 }
 
-/// The names in a list.
+/// The `metadata.name` of each item of a list response.
 pub(crate) fn names(list: &Value) -> Vec<&str> {
     let items = list["items"].as_array().unwrap().iter();
     items.map(|item| item["metadata"]["name"].as_str().unwrap()).collect()
 }
 
-/// A blocking owner reference.
+/// An ownerReference to `owner`, with `blockOwnerDeletion` set.
 pub(crate) fn reference(owner: &Value) -> Value {
     json!({
         "apiVersion": owner["apiVersion"],
@@ -57,7 +57,7 @@ pub(crate) fn crd_in(
     })
 }
 
-/// A served version of a CRD. The one named `v1` is stored.
+/// A served version of a CRD. It is the storage version if its name is `v1`.
 pub(crate) fn crd_version(name: &str, schema: &Value) -> Value {
     json!({
         "name": name,
@@ -87,7 +87,8 @@ pub(crate) fn cluster_role_binding(name: &str, subject_kind: &str, subject: &str
     })
 }
 
-/// Completes an entry of a webhook configuration. Its default name is `a.example.com`.
+/// Adds the required fields to an entry of a webhook configuration's `webhooks`. The name defaults
+/// to `a.example.com`.
 pub(crate) fn webhook_entry(mut fields: Value) -> Value {
     if fields["name"].is_null() {
         fields["name"] = json!("a.example.com");
@@ -97,7 +98,7 @@ pub(crate) fn webhook_entry(mut fields: Value) -> Value {
     fields
 }
 
-/// What an admission webhook sends back.
+/// The AdmissionReview that a webhook sends back with `response`.
 pub(crate) fn admission_review(response: &Value) -> Value {
     json!({ "apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview", "response": response })
 }

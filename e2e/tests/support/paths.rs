@@ -4,7 +4,7 @@ pub(crate) const NAMESPACES: &str = "/api/v1/namespaces";
 pub(crate) const DEFAULT: &str = "/api/v1/namespaces/default";
 pub(crate) const CONFIG_MAPS: &str = "/api/v1/namespaces/default/configmaps";
 pub(crate) const PODS: &str = "/api/v1/namespaces/default/pods";
-/// No controller creates these, so a webhook on them gets only the requests of its test.
+/// No controller creates Secrets, so a webhook on Secrets gets only the requests of its test.
 pub(crate) const SECRETS: &str = "/api/v1/namespaces/default/secrets";
 pub(crate) const SERVICES: &str = "/api/v1/namespaces/default/services";
 pub(crate) const CRDS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";

@@ -14,8 +14,9 @@ pub(crate) fn kubectl_or_skip() -> Option<Tool> {
     kubectl
 }
 
-/// Writes an executable script, in another process. If this one opened the file, a child that another
-/// test starts could inherit it for a moment, and a file that is open for writing cannot be run.
+/// Writes an executable script through a shell. If this process opened the file, a child that
+/// another test starts could inherit the descriptor for a moment, and a file that is open for
+/// writing cannot be executed (`ETXTBSY`).
 pub(crate) fn write_program(path: &Path, text: &str) {
     let mut shell = Command::new("sh");
     shell.args(["-c", r#"printf %s "$1" >"$0" && chmod 755 "$0""#]).arg(path).arg(text);

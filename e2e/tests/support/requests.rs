@@ -11,7 +11,7 @@ pub(crate) fn json_call(method: &str, path: impl Into<String>, body: Value) -> C
     Call::of(method, path).with_body(Body::Json(body))
 }
 
-/// A GET drops the body, and a PATCH is a JSON merge patch.
+/// A request with a JSON body, except that a GET has no body. A PATCH is a JSON merge patch.
 pub(crate) fn usual_call(method: &str, path: &str, body: Value) -> Call {
     match method {
         "GET" => Call::of(method, path),
@@ -29,13 +29,14 @@ pub(crate) fn send(target: &Target, method: &str, path: &str, body: &Value) -> (
 fn parsed(response: &Response) -> (u16, Value) {
     let body = match std::str::from_utf8(&response.body) {
         Ok("") | Err(_) => Value::Null,
-        // Unlike serde_json's generic functions, `FromStr` is optimised in a debug build too.
+        // `Value`'s `FromStr` is compiled in serde_json, which is optimised even in a debug build.
+        // The generic `from_str` would be compiled in this unoptimised crate.
         Ok(text) => text.parse::<Value>().unwrap_or_else(|_| text.into()),
     };
     (response.head.status, body)
 }
 
-/// Short forms of requests. Those that return no status code assert it.
+/// Shorthands for requests. Those that return only the body assert the status code.
 pub(crate) trait Requests {
     fn server(&self) -> &Server;
 
@@ -53,7 +54,8 @@ pub(crate) trait Requests {
         (response.head.status, String::from_utf8_lossy(&response.body).into_owned())
     }
 
-    /// Text that is not JSON comes as a string, and an empty or binary body as null.
+    /// Returns the status code and the parsed body. A body that is not JSON is returned as a JSON
+    /// string, and one that is empty or not UTF-8 as null.
     fn call(&self, call: &Call) -> (u16, Value) {
         parsed(&self.response(call))
     }

@@ -15,8 +15,9 @@ pub(crate) fn server_binary() -> PathBuf {
     std::path::absolute(e2e::binary::server().unwrap_or_else(|why| panic!("{why}"))).unwrap()
 }
 
-/// A command whose program can be signalled even if the tests run under `nohup` or in the background,
-/// where some signals are ignored. Only GNU's `env` can undo that.
+/// A command that runs `program` with the default handling of SIGHUP, SIGINT and SIGQUIT, which
+/// are inherited as ignored if the tests run under `nohup` or in the background. The reset needs
+/// GNU `env`, so it happens only on Linux.
 pub(crate) fn with_default_signals(program: impl AsRef<std::ffi::OsStr>) -> Command {
     let mut command = Command::new("env");
     command.args(cfg!(target_os = "linux").then_some("--default-signal=HUP,INT,QUIT"));
@@ -26,7 +27,7 @@ pub(crate) fn with_default_signals(program: impl AsRef<std::ffi::OsStr>) -> Comm
 
 /// The default settings of a server that keeps its files in `folder`.
 pub(crate) fn launch(folder: &Path, backend: Backend) -> Launch {
-    // A shell often allows only 256 open files, and the tests share them for all their connections.
+    // A shell's limit is often only 256 open files, which the connections of all tests share.
     drop(e2e::os::raise_open_files_limit());
     Launch::new(&server_binary(), folder, backend)
 }
@@ -75,7 +76,7 @@ impl Running {
         Self::launched(|folder| launch(folder, backend))
     }
 
-    /// Starts with the settings that `settings` makes for a new folder.
+    /// Creates a temporary folder, and starts the server that `settings` configures for it.
     pub(crate) fn launched(settings: impl FnOnce(&Path) -> Launch) -> Self {
         let folder = tempfile::tempdir().unwrap();
         let launch = settings(folder.path());

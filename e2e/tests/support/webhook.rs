@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 
 type Stream = BufReader<StreamOwned<ServerConnection, TcpStream>>;
 
-/// Serves reviews until it is dropped.
+/// An admission or conversion webhook, which serves on its own thread until it is dropped.
 pub(crate) struct Webhook {
     port: u16,
     ca_bundle: String,
@@ -26,7 +26,7 @@ pub(crate) struct Webhook {
 
 impl Webhook {
     /// Responds to each review with the result of `handler`. On `None` the request is left hanging.
-    /// `folder` is the server's.
+    /// `folder` is the API server's folder, whose serving certificate the webhook reuses.
     pub(crate) fn start(
         folder: &Path,
         handler: impl Fn(&Value) -> Option<Value> + Send + 'static,
@@ -71,7 +71,9 @@ impl Drop for Webhook {
         self.stopped.store(true, Ordering::Release);
         // Unblock `accept`, so that the thread sees the flag.
         drop(TcpStream::connect(("127.0.0.1", self.port)));
-        drop(self.task.take().map(JoinHandle::join));
+        if let Some(task) = self.task.take() {
+            drop(task.join());
+        }
     }
 }
 

@@ -62,7 +62,7 @@ fn a_quota_keeps_every_digit_of_a_huge_limit() {
     server.wait_for_object(&format!("{quotas}/a"), |quota| quota["status"]["hard"] == hard);
 }
 
-/// With an unknown usage, the aggregated server would deny every create.
+/// If the quota's usage were unknown, the aggregated server would deny every create.
 #[test]
 fn the_usage_of_an_aggregated_resource_is_zero_with_a_warning() {
     let server = Running::new();
@@ -94,7 +94,8 @@ fn the_controllers_wait_while_kube_controller_manager_holds_its_lease() {
     let orphaning = format!("{CONFIG_MAPS}/now?propagationPolicy=Orphan");
     assert_eq!(server.warning_of_delete(&orphaning), None);
 
-    // A running controller would serve the first namespaces while the later ones are created.
+    // If a controller still ran, it would create the first namespaces' ServiceAccounts while the
+    // later namespaces are created.
     let accounts = Vec::from_iter((0..20).map(|number| {
         server.create(NAMESPACES, json!({ "metadata": { "name": format!("n{number}") } }));
         format!("{NAMESPACES}/n{number}/serviceaccounts/default")
@@ -115,8 +116,8 @@ fn a_bare_control_plane_creates_no_service_accounts_and_collects_no_garbage() {
     let owner = server.create(CONFIG_MAPS, named("owner"));
     server.dependent("child", &[&owner]);
     server.delete_with(&format!("{CONFIG_MAPS}/owner"), "Background");
-    // The namespace controller still runs. Once it has deleted a namespace, the others would have
-    // had time to act.
+    // The namespace controller still runs. By the time it has deleted a namespace, the
+    // ServiceAccount controller and the garbage collector would have had time to act.
     server.create(NAMESPACES, named("n"));
     assert!(server.find(&format!("{NAMESPACES}/n/serviceaccounts/default")).is_none());
     server.delete_with(&format!("{NAMESPACES}/n"), "Background");
@@ -371,7 +372,8 @@ fn a_quota_is_refunded_for_an_object_that_is_deleted_just_after_its_crd_was_crea
             json!({ "apiVersion": "example.com/v1", "kind": kind, "metadata": { "name": "a" } });
         let create = json_call("POST", &things, thing);
         server.repeat(&create, |status, _| status == 201);
-        // After the recount that the charge causes, only the deletion can cause another.
+        // The create's quota charge triggers a recount. Wait for that recount, so that only the
+        // deletion can trigger the next one.
         std::thread::sleep(std::time::Duration::from_millis(200));
         server.delete_with(&format!("{things}/a"), "Background");
         server.wait_for_object(&quota, |quota| quota["status"]["used"][&count] == "0");

@@ -46,7 +46,9 @@ fn deleting_a_crd_collects_the_dependents_of_its_objects() {
         server.dependent(name, &[&owner]);
     }
     server.delete_with(&format!("{CRDS}/{NAME}"), "Background");
-    names.iter().for_each(|name| server.wait_until_gone(name));
+    for name in &names {
+        server.wait_until_gone(name);
+    }
 }
 
 #[test]

@@ -1,4 +1,5 @@
-//! When a Job gets the labels that are generated for its pods. The values are kube-apiserver's.
+//! When a Job itself gets the labels that are generated for its pods. The expected values are
+//! kube-apiserver's.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -21,7 +22,7 @@ fn job(metadata: &Value) -> Value {
         "spec": { "template": template } })
 }
 
-/// The results of a POST and of an apply.
+/// Returns the Job as a dry-run POST creates it, and as a server-side apply creates it.
 fn created_jobs(server: &Running, name: &str, labels: &Value) -> [Value; 2] {
     let manifest = job(&json!({ "name": name, "labels": labels }));
     let posted = server.create(&format!("{JOBS}?dryRun=All"), manifest.clone());

@@ -1,5 +1,5 @@
-//! The built-in and simulated controllers stand down while a real program renews its Lease,
-//! whatever date the Lease has.
+//! The built-in and simulated controllers stop while a real kube-controller-manager or
+//! kube-scheduler renews its Lease, whatever the Lease's `renewTime` is.
 
 use e2e::server::Backend;
 use eventually::wait_for;
@@ -19,7 +19,8 @@ fn lease(name: &str, year: u32, seconds: u32) -> Value {
     })
 }
 
-/// A pod gets ready only with a built-in controller, a simulated controller and the scheduler.
+/// Shows that the built-in controllers, the simulated controllers and the simulated scheduler all
+/// run, because the workload's pod needs all three to become ready.
 fn wait_until_a_new_workload_is_ready(server: &Running) {
     server.create(NAMESPACES, named("n"));
     server.wait_until_found(&format!("{NAMESPACES}/n/serviceaccounts/default"));

@@ -1,4 +1,4 @@
-//! The values of the metrics that the recorded comparison with kube-apiserver does not hold.
+//! Metric values that the recorded comparison with kube-apiserver does not cover.
 
 use std::fs;
 use std::io::{BufRead as _, BufReader, Write as _};
@@ -24,7 +24,7 @@ fn a_store_on_disk_has_a_size_and_one_in_memory_has_none() {
         wait_for_metric(&on_disk, "apiserver_storage_size_bytes{storage_cluster_id=\"etcd-0\"}");
     let file = fs::metadata(on_disk.folder().join("data/objects/db")).unwrap();
     let allocated = f64::from(u32::try_from(file.blocks() * 512).unwrap());
-    // The objects of every cluster take more than this, and the other files are small.
+    // The bootstrap objects alone take more than 50 kB, and the store's other files are small.
     assert!(size > 50_000.0 && size < allocated + 1e6, "{size} and {allocated}");
     assert_eq!(in_memory.metric("apiserver_storage_size_bytes"), None);
 }

@@ -1,4 +1,5 @@
-//! PodCertificateRequests: who may ask, who may decide, and what is issued.
+//! PodCertificateRequests: who may create them, who may issue or deny them, and how issued
+//! certificates are validated.
 
 use std::time::{Duration, UNIX_EPOCH};
 
@@ -31,13 +32,15 @@ fn decided(outcome: &str) -> Value {
     }] } })
 }
 
-/// The status for a certificate that started `age` minutes ago and lasts `lifetime` minutes.
+/// A status patch with a certificate that became valid `age` minutes ago and lasts `lifetime`
+/// minutes.
 fn issued(key: &KeyPair, age: u64, lifetime: u64) -> Value {
     let start = UNIX_EPOCH.elapsed().unwrap().as_secs() - 60 * age;
     let at =
         |minutes: u64| rcgen::date_time_ymd(1970, 1, 1) + Duration::from_secs(start + 60 * minutes);
     let mut certificate = CertificateParams::default();
-    (certificate.not_before, certificate.not_after) = (at(0), at(lifetime));
+    certificate.not_before = at(0);
+    certificate.not_after = at(lifetime);
     let mut patch = decided("Issued");
     patch["status"]["certificateChain"] = certificate.self_signed(key).unwrap().pem().into();
     for (field, time) in

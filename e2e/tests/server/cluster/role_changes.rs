@@ -13,7 +13,8 @@ use crate::support::{POLICIES, ROLES, Requests as _, Running, cluster_role_bindi
 const BINDINGS: &str = "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings";
 const POLICY_BINDINGS: &str =
     "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicybindings";
-/// Each is the name of a role, of its only user, and of the policy that matches it.
+/// Each name is shared by a ClusterRole, the only user bound to it, and the
+/// ValidatingAdmissionPolicy that matches updates of that role.
 const NAMES: [&str; 3] = ["a", "b", "c"];
 const GROUP: &str = "example.com";
 const STEPS: usize = 80;
@@ -55,7 +56,7 @@ fn take_step(server: &Running, rng: &mut SeededRng, step: usize) {
     let name = NAMES[index];
     match rng.below(9) {
         0 | 1 => {
-            // No two steps grant the same, so that an outdated rule shows.
+            // Each step grants a different resource, so that an outdated rule is detected.
             let resource = format!("step-{step}");
             let rule = json!({ "verbs": ["get"], "apiGroups": [GROUP], "resources": [resource] });
             change(server, name, json!({ "aggregationRule": null, "rules": [rule] }));
@@ -65,7 +66,8 @@ fn take_step(server: &Running, rng: &mut SeededRng, step: usize) {
             change(server, name, json!({ "aggregationRule": rule }));
         }
         4 | 5 => {
-            // A part of an earlier role, or of none: a cycle would keep old rules alive.
+            // Aggregate this role into one that precedes it in `NAMES`, or into none. This avoids
+            // aggregation cycles, which would keep old rules alive.
             let whole = NAMES[..index].get(rng.index(index + 1));
             change(server, name, json!({ "metadata": { "labels": { "of": whole } } }));
         }

@@ -1,4 +1,4 @@
-//! Requests and waits that only the tests of the controllers need.
+//! Methods of `Running` that send requests and wait for controllers to act.
 
 use std::io::{BufRead as _, BufReader};
 
@@ -9,8 +9,8 @@ use serde_json::{Value, json};
 
 use crate::support::{CONFIG_MAPS, Requests as _, Running, reference};
 
-/// How long a controller may take to react. It is shorter than their periodic passes, which would
-/// otherwise hide a missed event.
+/// How long a controller may take to react. It is shorter than the interval of the controllers'
+/// periodic resyncs, which would otherwise hide a missed event.
 pub(crate) const PROMPTLY: std::time::Duration = std::time::Duration::from_secs(20);
 
 impl Running {
@@ -26,7 +26,8 @@ impl Running {
 
     /// Like [`Self::watch`], for a request with headers.
     pub(crate) fn events(&self, watch: &Call) -> impl Iterator<Item = Value> + use<> {
-        // The limit is for each event, because the test's own writes can take long on a busy machine.
+        // The timeout applies to each read and not to the whole watch, because the test's own
+        // writes can take long on a busy machine.
         let opened = self.target().open(watch, Timeouts { each: PROMPTLY, whole: None });
         let (head, body) = opened.unwrap();
         assert_eq!(head.status, 200);

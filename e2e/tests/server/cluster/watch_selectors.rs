@@ -1,4 +1,5 @@
-//! Simultaneous watches each see a change as their own selector and form require.
+//! Concurrent watches each get the event that their own label selector and `Accept` header call
+//! for.
 
 use e2e::case::Call;
 use serde_json::json;
@@ -18,10 +19,11 @@ const FORMS: [(&str, &str); 3] = [
     ("application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1", "PartialObjectMetadata"),
     ("application/json;as=Table;g=meta.k8s.io;v=v1", "Table"),
 ];
-/// Enough for different watches to share a thread of the server.
+/// How often each watch is opened: enough for different watches to share a server thread.
 const COPIES: usize = 8;
 const ABSENT: &str = "";
-/// Has every move between two states. The last moves reach all watches, and so expose extra events.
+/// The successive colours of an object, with every transition between two states. Each watch gets
+/// an event from the last transitions, which exposes any extra event that it was sent before.
 const STATES: [&str; 16] = [
     ABSENT, "red", "green", "blue", ABSENT, "green", "red", "blue", "green", ABSENT, "blue", "red",
     ABSENT, "red", "green", ABSENT,

@@ -99,8 +99,7 @@ pub(crate) fn map(name: &str, hook: &str) -> Value {
     json!({ "metadata": { "name": name, "labels": { "hook": hook } }, "data": {} })
 }
 
-/// Repeats a request until the response is as expected, since configurations take effect with a
-/// delay.
+/// Repeats a request until the response is as expected, and returns its body.
 pub(crate) fn retry_until(
     running: &Running,
     (method, path, body): (&str, &str, Value),
@@ -371,7 +370,7 @@ fn webhooks_are_not_called_if_their_plugins_are_disabled() {
     });
     configure(&running, "Mutating", &[hook(&webhook, "/deny", &Value::Null)]);
     configure(&running, "Validating", &[hook(&webhook, "/deny", &Value::Null)]);
-    // Once a policy created later is in effect, the webhooks would be too.
+    // Wait until a policy that is created later is in effect. By then the webhooks would be too.
     super::policies::deny_marked(&running);
     running.call_ok("POST", CONFIG_MAPS, map("a", "deny"));
     assert_eq!(calls.load(Ordering::Relaxed), 0);

@@ -1,4 +1,5 @@
-//! What a write checks again after admission. The expected values are those of kube-apiserver 1.34.3.
+//! What a write checks again after admission webhooks have run. The expected values are those of
+//! kube-apiserver 1.34.3.
 
 use std::sync::mpsc::channel;
 
@@ -24,7 +25,7 @@ fn start(running: &Running, respond: impl Fn(&Value) -> Value + Send + 'static) 
 #[test]
 fn metadata_from_a_webhook_is_treated_like_that_of_a_client() {
     let running = Running::new();
-    // Each ConfigMap carries the patch that it gets.
+    // The webhook returns the JSON patch that it finds in the ConfigMap's `data.patch`.
     let webhook = start(&running, |request| {
         let patch = STANDARD.encode(request["object"]["data"]["patch"].as_str().unwrap());
         json!({ "allowed": true, "patchType": "JSONPatch", "patch": patch })
@@ -75,7 +76,8 @@ fn a_scale_is_admitted_again_if_its_parent_changes_meanwhile() {
     let resize = |size: u64| running.patch(&path, json!({ "spec": { "size": size } })).0;
     assert_eq!(resize(2), 200);
 
-    let ((called, calls), (resume, resumed)) = (channel(), channel());
+    let (called, calls) = channel();
+    let (resume, resumed) = channel();
     let webhook = start(&running, move |request| {
         let [old, new] =
             ["oldObject", "object"].map(|which| request[which]["spec"]["replicas"].as_u64());
@@ -111,7 +113,8 @@ fn matching(resource: &str) -> Value {
 #[test]
 fn a_service_gets_only_a_node_port_that_admission_has_seen() {
     let running = Running::new();
-    let ((called, calls), (decide, decisions)) = (channel(), channel::<bool>());
+    let (called, calls) = channel();
+    let (decide, decisions) = channel::<bool>();
     let webhook = start(&running, move |request| {
         called.send(request["object"]["spec"]["ports"][0]["nodePort"].clone()).unwrap();
         json!({ "allowed": decisions.recv_timeout(WAIT).unwrap() })
@@ -174,7 +177,8 @@ fn a_create_through_the_status_is_not_mutated_as_a_service_and_allocates_nothing
     let path = format!("{DEFAULT}/services/a");
     let status = format!("{path}/status");
     let service = |ports: Value| json!({ "metadata": { "name": "a" }, "spec": { "type": "NodePort", "ports": ports } });
-    // kube-apiserver stores this one without reserving its port.
+    // This server rejects a Service that names only some of its NodePorts. kube-apiserver stores it
+    // without reserving the named port.
     let partial =
         json!([{ "name": "a", "port": 80, "nodePort": 30_080 }, { "name": "b", "port": 81 }]);
     assert_eq!(running.send("PUT", &status, service(partial)).0, 403);
@@ -187,7 +191,8 @@ fn a_create_through_the_status_is_not_mutated_as_a_service_and_allocates_nothing
     assert_eq!(updated["spec"]["clusterIP"], Value::Null);
 }
 
-/// kube-apiserver does not ask for `services` too.
+/// Unlike this server, kube-apiserver requires `create` only on `services/status`, not also on
+/// `services`.
 #[test]
 fn a_create_through_the_status_needs_both_permissions() {
     let running = Running::new();
@@ -317,7 +322,7 @@ fn reviews_reach_webhooks_before_1_37_and_never_reach_policies() {
         let of_pod = json!({ "metadata": { "name": "a" }, "target": { "name": "a" } });
         assert_eq!((post(&format!("{DEFAULT}/bindings"), of_pod), review()), (422, 201), "{flag}");
 
-        // The policy would deny the webhook's configuration too.
+        // Unbind the policy first, because it would deny the webhook's configuration too.
         let bindings = "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicybindings";
         assert_eq!(running.delete(&format!("{bindings}/deny")).0, 200);
         let webhook = start(&running, |_| json!({ "allowed": false }));

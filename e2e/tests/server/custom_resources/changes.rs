@@ -47,8 +47,8 @@ impl Held {
         Self { running, steps, report, allow, _webhook: webhook }
     }
 
-    /// Sends a write, and changes the CRD's spec during the review with this number. Returns the status
-    /// code, the number of reviews, and the body.
+    /// Sends a write, and patches the CRD with `spec` while the webhook holds review number
+    /// `review` (counted from 1). Returns the status code, the number of reviews, and the body.
     fn send(&self, call: &Call, review: usize, spec: &Value) -> (u16, usize, Value) {
         let Self { running, report, .. } = self;
         std::thread::scope(|scope| {
@@ -168,7 +168,8 @@ fn a_deletecollection_goes_on_with_the_objects_that_it_has_listed() {
     assert_eq!(names(&held.running.get(WIDGETS).1), ["d"]);
 }
 
-/// The new cache of a changed CRD has no history, so earlier pages come from the backend.
+/// The new watch cache of a changed CRD has no history, so pages at a revision from before the
+/// change come from the storage backend.
 #[test]
 fn late_pages_equal_early_ones() {
     let running = Running::new();

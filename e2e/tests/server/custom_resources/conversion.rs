@@ -183,7 +183,8 @@ fn a_no_op_update_migrates_an_object_to_the_storage_version_once() {
 
     let crd = format!("{CRDS}/widgets.example.com");
     let mut versions = running.get(&crd).1["spec"]["versions"].take();
-    (versions[0]["storage"], versions[1]["storage"]) = (json!(false), json!(true));
+    versions[0]["storage"] = json!(false);
+    versions[1]["storage"] = json!(true);
     assert_eq!(running.patch(&crd, json!({ "spec": { "versions": versions } })).0, 200);
 
     let path = format!("{NEWER}/a");
@@ -252,7 +253,8 @@ fn a_crd_is_established_only_with_a_valid_ca_bundle_and_cannot_lose_it() {
     definition["spec"]["conversion"] = with_bundle(LINE_BREAK);
     running.call_ok("POST", CRDS, definition);
     running.until(&path, |_, crd| condition(crd, "Established") == "InvalidCABundle");
-    // A blank bundle counts as none. The condition may be written before the resource is served.
+    // A blank caBundle counts as absent, so the resource is served, but possibly only after the
+    // condition has been written.
     running.until(WIDGETS, |status, _| status == 200);
     let documents =
         || ["/apis/example.com/v1", "/openapi/v3/apis/example.com/v1"].map(|it| running.get(it).0);

@@ -18,7 +18,8 @@ fn costly() -> String {
     format!("{list}.all(a, {list}.all(b, {list}.all(c, c >= 0)))")
 }
 
-/// The number of executing requests in the exempt level, including this one for the metrics.
+/// The number of executing requests in the exempt priority level, including this request for
+/// `/metrics`.
 fn executing(running: &Running) -> usize {
     let series = r#"current_executing_requests{flow_schema="exempt",priority_level="exempt"} "#;
     let metrics = running.metrics();
@@ -30,7 +31,7 @@ fn executing(running: &Running) -> usize {
 fn assert_responds_during_writes(running: &Running, collection: &str, object: &Value) {
     let path = format!("{collection}?dryRun=All");
     std::thread::scope(|scope| {
-        // The writers end when this is dropped, also by a timeout's panic.
+        // The writers stop when `is_waiting` is dropped, which also happens if the wait panics.
         let is_waiting = Arc::new(());
         for _ in 0..2 * WORKERS_MAX {
             let path = &path;

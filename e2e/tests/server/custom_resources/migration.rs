@@ -1,4 +1,5 @@
-//! Custom resources that release 49d33b7 stored, and served although today's rules reject them.
+//! Custom resources that the release built from commit 49d33b7 stored and served, but that the
+//! current rules reject.
 
 use std::fs::{self, File};
 use std::io::Read as _;
@@ -16,7 +17,7 @@ use crate::support::{CRDS, Requests as _, Running, launch, storage};
 const WIDGETS: &str = "/apis/example.com/v1/namespaces/shop/widgets";
 const ONE: &str = "/apis/example.com/v1/namespaces/shop/widgets/one";
 
-/// The release's store, after `change` has seen each stored widget and CRD.
+/// Imports that release's store into a new folder, with `change` applied to each widget and CRD.
 fn imported(change: impl Fn(&mut Value)) -> TempDir {
     let mut export = String::new();
     let released = File::open(binary::home().join("data/release-49d33b7/export.jsonl.gz"));
@@ -37,7 +38,7 @@ fn imported(change: impl Fn(&mut Value)) -> TempDir {
     folder
 }
 
-/// Makes a widget one that was stored in `v2`, which the CRD does not have.
+/// Rewrites a widget as if it had been stored in `v2`, a version that the CRD does not have.
 fn strand(object: &mut Value, spec: Value) {
     if object["kind"] == "Widget" {
         object["apiVersion"] = json!("example.com/v2");
@@ -60,10 +61,12 @@ fn an_object_in_a_removed_version_is_migrated_once() {
     assert_eq!(running.get(ONE).1, served);
     assert_eq!(running.apply(WIDGETS, "m&force=true", &widget("one")).0, 200);
 
-    // An object that is stranded now gets kube-apiserver's error.
+    // The migration runs only once: if the stored version is removed later, a read fails with a
+    // 500, as in kube-apiserver.
     let crd = format!("{CRDS}/widgets.example.com");
     let [mut old, mut new] = ["v1", "v3"].map(|name| version(name, &json!({})));
-    (old["storage"], new["storage"]) = (json!(false), json!(true));
+    old["storage"] = json!(false);
+    new["storage"] = json!(true);
     running.patch(&crd, json!({ "spec": { "versions": [old, new] } }));
     running.patch(&format!("{crd}/status"), json!({ "status": { "storedVersions": ["v3"] } }));
     assert_eq!(running.patch(&crd, json!({ "spec": { "versions": [new] } })).0, 200);
@@ -109,8 +112,8 @@ fn an_object_with_invalid_metadata_can_be_repaired_and_deleted() {
         if object["kind"] == "Widget" {
             let metadata = &mut object["metadata"];
             metadata["finalizers"] = json!(["example.com/mine"]);
-            (metadata["labels"], metadata["annotations"]) =
-                (json!({ "a": "x y" }), json!({ "a": 1 }));
+            metadata["labels"] = json!({ "a": "x y" });
+            metadata["annotations"] = json!({ "a": 1 });
         }
     });
     let running = Running::in_folder(folder, Backend::Sled);

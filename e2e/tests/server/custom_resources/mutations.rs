@@ -15,8 +15,8 @@ fn patch(expression: &str) -> Value {
     json!({ "patchType": "JSONPatch", "jsonPatch": { "expression": expression } })
 }
 
-/// Creates a policy with these mutations, and its binding. `spec` and `bound` override fields of
-/// their specs.
+/// Creates a MutatingAdmissionPolicy with `mutations`, and its binding. `spec` overrides fields of
+/// the policy's spec, and `bound` those of the binding's spec.
 fn define(running: &Running, name: &str, mutations: &[Value], spec: &Value, bound: &Value) {
     let mut policy =
         policy(name, &json!({ "reinvocationPolicy": "Never", "mutations": mutations }));
@@ -255,12 +255,14 @@ fn type_checking_warns_of_undefined_fields() {
     assert_eq!(checked["status"]["typeChecking"]["expressionWarnings"], Value::Null);
 }
 
-/// Unlike kube-apiserver, which has no such limit.
+/// `failurePolicy: Ignore` does not skip an expression that exceeds a limit that only this server
+/// has, here the precision in `format`. kube-apiserver would evaluate that expression.
 #[test]
 fn ignore_does_not_hide_a_limit_of_this_server() {
     const LIMIT: &str = "a limit of this server";
     let running = Running::new();
-    // Without its key, each expression has an ordinary error, which is ignored.
+    // For a ConfigMap without the key, the expression fails with an ordinary error, which is
+    // ignored. So each ConfigMap below reaches the limit in only one expression.
     let text = |key: &str| format!("string(object.data.{key}).format([1.0])");
     let mutation = apply(&format!("Object{{data: {{'a': {}}}}}", text("mutation")));
     define(&running, "p", &[mutation], &json!({ "failurePolicy": "Ignore" }), &json!({}));

@@ -1,4 +1,4 @@
-//! Selectors see an object as the requested version shows it.
+//! Label and field selectors match a custom resource as it appears in the requested version.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,10 +13,11 @@ use crate::support::{ADMISSION, CRDS, Requests as _, Running, Webhook, crd, name
 
 const NEWER: &str = "/apis/example.com/v2/namespaces/default/widgets";
 
-/// Widgets with the names `a`, `b` and so on, whose size is also a label in `v2`.
+/// A server with widgets named `a`, `b` and so on. Its conversion webhook adds `spec.size` as the
+/// label `size` to every widget that it converts.
 struct Labelled {
     running: Running,
-    /// How many objects the webhook has got.
+    /// How many objects have been sent to the webhook.
     converted: Arc<AtomicUsize>,
     _webhook: Webhook,
 }
@@ -60,7 +61,8 @@ fn convert_by_uid(request: &Value) -> Value {
         "uid": request["uid"], "result": { "status": "Success" }, "convertedObjects": objects } })
 }
 
-/// The type and `spec.size` of each event after `list`.
+/// Watches for a second from the resourceVersion of `list`, and returns each event's type and
+/// `spec.size`.
 fn events_since(running: &Running, list: &Value, path_and_query: &str) -> Vec<String> {
     let since = list["metadata"]["resourceVersion"].as_str().unwrap();
     let path = format!("{path_and_query}&watch=1&timeoutSeconds=1&resourceVersion={since}");
@@ -176,7 +178,7 @@ fn a_default_of_the_new_storage_version_is_not_selected_in_older_objects() {
         colored("v1", &json!({ "type": "string" })),
         colored("v2", &json!({ "type": "string", "default": "red" })),
     ];
-    // Shared selectable fields would need a shared schema.
+    // Versions with identical `selectableFields` would need identical schemas.
     versions[1]["selectableFields"] =
         json!([{ "jsonPath": ".spec.color" }, { "jsonPath": ".spec.size" }]);
     let running = with_older_widget(versions);

@@ -73,7 +73,8 @@ fn begin<T: Read + Write>(mut connection: T, request: &[u8]) -> BufReader<T> {
     response
 }
 
-/// The next line with JSON in it; empty at the end of the response.
+/// Reads the next line of a chunked response that has JSON in it. Returns an empty string at the
+/// last chunk.
 fn line(from: &mut impl BufRead) -> String {
     loop {
         let mut line = String::new();
@@ -126,7 +127,8 @@ fn an_apply_fails_while_a_manager_has_a_version_that_cannot_hold_the_object() {
 
     let mut early = widget("a");
     let mut late = widget("a");
-    (early["apiVersion"], late["spec"]["color"]) = (json!("example.com/v2"), json!("red"));
+    early["apiVersion"] = json!("example.com/v2");
+    late["spec"]["color"] = json!("red");
     assert_eq!(running.apply(V2, "early", &early).0, 201);
     let fails_with = |cause: &str| {
         let (status, text) = running.apply(WIDGETS, "late", &late);

@@ -26,7 +26,8 @@ use worker::{Tally, Worker};
 
 use crate::support::launch;
 
-/// The default number of steps for a debug build, and for the release build in `APISERVER_BINARY`.
+/// The default number of steps: the first for a debug build, the second if `APISERVER_BINARY` is
+/// set, which usually names a release build.
 const STEPS: [u64; 2] = [1_000, 5_000];
 const SEED: u64 = 20_261_130;
 const WRITERS: u64 = 4;
@@ -57,7 +58,11 @@ fn nothing_is_lost_whatever_is_written() {
         let todo = ROUND_STEPS.min(steps - done);
         std::thread::scope(|scope| {
             for worker in &mut workers {
-                scope.spawn(|| (0..todo / WRITERS).for_each(|_| worker.step()));
+                scope.spawn(|| {
+                    for _ in 0..todo / WRITERS {
+                        worker.step();
+                    }
+                });
             }
         });
         done += todo;
@@ -86,7 +91,9 @@ fn nothing_is_lost_whatever_is_written() {
     }
 
     let mut tally = Tally::default();
-    workers.iter().for_each(|worker| tally.add(&worker.tally));
+    for worker in &workers {
+        tally.add(&worker.tally);
+    }
     println!("{steps} steps with seed {seed}: {tally:?}");
     // Every expected kind of outcome must have occurred.
     for statuses in [200..201, 201..202, 404..405, 409..410, 422..423] {

@@ -141,7 +141,7 @@ fn applied(body: &Value, applier: Applier<'_>, force: bool, before: &Value) -> O
     Some(after)
 }
 
-/// RFC 7386; a strategic patch merges conditions by their type.
+/// Applies a JSON merge patch (RFC 7386). If `strategic`, conditions are merged by their `type`.
 fn merge(target: &mut Value, patch: &Value, strategic: bool) {
     let Value::Object(entries) = patch else {
         *target = patch.clone();

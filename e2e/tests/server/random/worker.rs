@@ -12,7 +12,7 @@ use super::checker::version;
 use super::kind::{Kind, condition};
 use super::operation::Operation;
 
-/// Few names, so that writers often conflict.
+/// The names of the written objects. There are few, so that writers often conflict.
 pub(crate) const NAMES: [&str; 5] = ["v", "w", "x", "y", "z"];
 const APPLIERS: [&str; 3] = ["apply-1", "apply-2", "apply-3"];
 
@@ -204,8 +204,8 @@ fn put(kind: Kind, seen: &Value, rng: &mut SeededRng) -> Option<Operation> {
     Some(Operation::Put { body, status: false })
 }
 
-/// A random status write. Each method uses its own condition type; shared ownership is tested
-/// elsewhere.
+/// A random write to a FlowSchema's status. The patch, the apply and the PUT each use their own
+/// condition type; shared ownership is tested elsewhere.
 fn status(name: &str, seen: Option<&Value>, rng: &mut SeededRng) -> Option<Operation> {
     let conditions =
         |name: &str, rng: &mut SeededRng| json!({ "conditions": [condition(name, rng)] });

@@ -10,7 +10,7 @@ use serde_json::json;
 use super::{get, start};
 use crate::support::{API_SERVICES, PODS, Requests as _, json_call, launch, send};
 
-/// What the controllers need.
+/// The API versions that must stay enabled, because the built-in controllers need them.
 const NEEDED: &str = "apiextensions.k8s.io/v1,apiregistration.k8s.io/v1,apps/v1,\
                       coordination.k8s.io/v1,discovery.k8s.io/v1,rbac.authorization.k8s.io/v1";
 const AUTHENTICATION: &str = "/apis/authentication.k8s.io/v1";
@@ -116,7 +116,8 @@ fn a_restart_deletes_the_api_services_of_disabled_versions_but_not_those_of_user
     std::fs::write(&file, loaded.to_string()).unwrap();
     let server = launch.flag(keys).flag("--load").flag(file).start().unwrap();
     let read = |name: &str| code(server.target(), "GET", &path(name));
-    // They are deleted in the order of their names, so the others have had their turn.
+    // APIServices are deleted in the order of their names, so once the last name is gone, the
+    // controller has handled all the others.
     wait_for("the last deletion").until(|| read("v2.autoscaling"), |status| *status == 404);
     assert_eq!(["v1.authentication.k8s.io", "v1.batch"].map(read), [404, 404]);
     for name in ["v1.", "v1.apps", "v1.authorization.k8s.io", "v1.autoscaling", "v1.node.k8s.io"] {

@@ -1,4 +1,5 @@
-//! Empty lists, empty maps and zero times that kube-apiserver 1.34 does not take for absent ones.
+//! Empty lists, empty maps and zero times that kube-apiserver 1.34 treats differently from absent
+//! fields.
 
 use e2e::case::{Body, Call};
 use serde_json::json;

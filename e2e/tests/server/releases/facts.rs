@@ -1,4 +1,5 @@
-//! Compares discovery, columns, schemas, gates, roles and flow control with recordings of kube-apiserver.
+//! Compares discovery, Table columns, OpenAPI schemas, feature gates, default roles and flow
+//! control objects with recordings of kube-apiserver.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -26,7 +27,8 @@ fn items(list: &Value) -> impl Iterator<Item = &Value> {
     list.as_array().into_iter().flatten()
 }
 
-/// One line for each fact about a new server.
+/// Describes a newly started server, with one line for each version, feature gate, default object,
+/// resource and schema.
 pub(crate) fn of(target: &Target) -> BTreeSet<String> {
     let version = get(target, "/version");
     let version = ["gitVersion", "minor", "emulationMinor", "minCompatibilityMinor"]
@@ -92,8 +94,9 @@ fn of_group_version(target: &Target, path: &str) -> Vec<String> {
     facts
 }
 
-/// A checksum of a schema with its defaults, enums and list types. Descriptions are this project's
-/// own, and the kinds of shared types depend on what is compiled into a server.
+/// A checksum of a schema, including its defaults, enums and list types. Descriptions are left out
+/// because this project has its own. So is `x-kubernetes-group-version-kind`, which for shared
+/// types depends on the API groups that are compiled into a server.
 fn digest(schema: &Value) -> String {
     let mut schema = schema.clone();
     schema["x-kubernetes-group-version-kind"] = Value::Null;
@@ -107,7 +110,9 @@ fn digest(schema: &Value) -> String {
 fn drop_descriptions(value: &mut Value) {
     if let Value::Object(fields) = value {
         fields.retain(|name, value| name != "description" || !value.is_string());
-        fields.values_mut().for_each(drop_descriptions);
+        for field in fields.values_mut() {
+            drop_descriptions(field);
+        }
     }
 }
 

@@ -1,4 +1,5 @@
-//! `--runtime-config`, the flags that end the start, and the release of envtest's assets.
+//! `--runtime-config`, flags that make startup fail, and the Kubernetes version of envtest's
+//! assets.
 
 use std::process::Command;
 
@@ -10,7 +11,7 @@ use serde_json::json;
 use super::{NEWEST, RELEASES, get, start};
 use crate::support::{launch, send, server_binary};
 
-/// The first version that is not supported yet.
+/// The first Kubernetes version that is not supported yet.
 fn too_new() -> String {
     format!("1.{}", NEWEST["1.".len()..].parse::<u8>().unwrap() + 1)
 }
@@ -185,11 +186,11 @@ fn envtest_assets_remember_their_release_and_a_flag_overrides_it() {
 
         let folder = tempfile::tempdir().unwrap();
         let launch = diff::launch(&assets.path().join("kube-apiserver"), folder.path());
-        let server = flag(of_server)
-            .into_iter()
-            .fold(launch, |launch, flag| launch.flag(flag))
-            .start()
-            .unwrap();
+        let launch = match flag(of_server) {
+            Some(flag) => launch.flag(flag),
+            None => launch,
+        };
+        let server = launch.start().unwrap();
         assert_eq!(get(server.target(), "/version")["minor"], minor);
     }
 }

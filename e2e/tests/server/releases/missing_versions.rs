@@ -1,4 +1,5 @@
-//! Webhooks and policies whose rules name a version that only kube-apiserver serves.
+//! Webhooks and policies whose rules name an API version that kube-apiserver serves and this server
+//! does not.
 
 use e2e::case::{Body, Call};
 use e2e::target::Target;
@@ -18,7 +19,8 @@ fn add(target: &Target, plural: &str, name: &str, mut object: Value) {
     assert_eq!(code, 201, "{body}");
 }
 
-/// Adds a policy that denies the objects whose label `case` is its name.
+/// Adds a policy `name` that denies objects labelled `case=<name>`, and its binding. `matched` is
+/// the policy's `matchConstraints`, and `bound` the binding's `matchResources`.
 fn deny(target: &Target, name: &str, mut matched: Value, bound: &Value) {
     matched["objectSelector"] = json!({"matchLabels": {"case": name}});
     let spec = json!({"matchConstraints": matched, "validations": [{"expression": "false"}]});

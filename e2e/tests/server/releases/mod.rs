@@ -22,7 +22,8 @@ use serde_json::Value;
 
 use crate::support::{Running, send, server_binary, with_flags};
 
-/// Every release, oldest first. No other test of this crate knows which is the newest.
+/// Every supported Kubernetes version, oldest first. This is the only place in this crate's tests
+/// that says which is the newest.
 const RELEASES: &[&str] = &["1.33", "1.34", "1.35", "1.36", "1.37", "1.38"];
 const NEWEST: &str = RELEASES[RELEASES.len() - 1];
 

@@ -1,4 +1,5 @@
-//! Compares CEL rules and custom resources with what the oracle of each release responded.
+//! Compares the results of CEL rules and custom resources with the recorded responses of each
+//! release's oracle, a server built from Kubernetes' library for custom resources.
 //! `e2e/recordings.md` says how to record them.
 //!
 //! The inputs in `data/oracle` are `rules.txt` (CEL rules, each compiled, estimated, and evaluated
@@ -61,7 +62,8 @@ fn between<'t>(text: &'t str, before: &str, after: &str) -> Option<&'t str> {
     text.split_once(before)?.1.split(after).next()
 }
 
-/// Each rule's compile error, or its estimated cost and its verdict on the subject.
+/// Maps each CEL rule to its compile error, or to its estimated cost followed by the validation
+/// error, if any, that it gives for `subject.json`.
 fn of_rules(target: &Target) -> Results {
     let subject: Value = serde_json::from_str(&read("subject.json")).unwrap();
     let schema = |rules: Value| json!({"type": "object", "properties": subject["properties"], "x-kubernetes-validations": rules});
@@ -70,7 +72,8 @@ fn of_rules(target: &Target) -> Results {
     let mut results = Results::new();
     let mut affordable = Vec::new();
     for rules in Vec::from_iter(text.lines()).chunks(RULES_PER_REQUEST) {
-        // The padding costs exactly the budget, so the digits of the excess are the rule's cost.
+        // The padding alone costs exactly the budget, so the rule's own cost shows in the decimals
+        // of the factor by which the budget is exceeded.
         let padded =
             rules.iter().map(|rule| json!({"rule": format!("{rule} || 0 in self.padding")}));
         let list = json!({"type": "array", "maxItems": 10, "items": schema(padded.collect())});
@@ -139,7 +142,8 @@ fn of_schemas(target: &Target) -> Results {
     results
 }
 
-/// Each shard selector's error, or its canonical spelling and whether it selects cluster-scoped objects.
+/// Maps each shard selector to its error, or to its canonical spelling and whether it selects
+/// cluster-scoped objects. Empty if the server ignores shard selectors.
 fn of_shards(target: &Target) -> Results {
     let result = |selector: &str| {
         let encoded = Vec::from_iter(selector.bytes().map(|byte| format!("%{byte:02X}"))).concat();

@@ -1,4 +1,4 @@
-//! Workloads and PodGroups. The expected results follow Kubernetes' source.
+//! Workloads and PodGroups. The expected results are derived from Kubernetes' source code.
 
 use eventually::wait_for;
 use serde_json::{Value, json};

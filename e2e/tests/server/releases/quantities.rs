@@ -1,5 +1,5 @@
-//! Who manages an atomic list after a write that changes no quantity's value. The results are those of
-//! kube-apiserver 1.34.
+//! Which field manager owns an atomic list after a write that repeats its quantities with the same
+//! values. The expected results are those of kube-apiserver 1.34.
 
 use serde_json::{Value, json};
 

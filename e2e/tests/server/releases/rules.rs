@@ -1,4 +1,5 @@
-//! Rules that have no recorded response. Those of 1.35 and later follow Kubernetes' source.
+//! Validation and admission rules for which no response of kube-apiserver is recorded. The expected
+//! results for 1.35 and later are derived from Kubernetes' source code.
 
 use e2e::target::Target;
 use eventually::wait_for;
@@ -19,7 +20,8 @@ pub(super) fn write(target: &Target, method: &str, path: &str, body: &Value) {
     assert!(code < 300, "{response}");
 }
 
-/// Asserts that a request has exactly one cause for each of these ends of a field path.
+/// Asserts that a Status has as many causes as `ends` has entries, and that each entry is a suffix
+/// of some cause's field path.
 #[track_caller]
 pub(super) fn assert_causes((_, status): (u16, Value), ends: &[&str]) {
     let causes = status["details"]["causes"].as_array().into_iter().flatten();

@@ -1,4 +1,4 @@
-//! The responses that 1.38 changed.
+//! Responses that differ between Kubernetes 1.37 and 1.38.
 
 use serde_json::{Value, json};
 

@@ -1,4 +1,4 @@
-//! One store, served as different releases in turn.
+//! Restarts on one store with different emulated versions, feature gates and enabled APIs.
 
 use e2e::server::{Backend, Launch};
 use serde_json::{Value, json};
@@ -37,7 +37,7 @@ fn a_change_of_release_rewrites_nothing_and_leaves_objects_writable() {
     );
     drop(server);
 
-    // The gate is off, and the stored pod keeps its field.
+    // In 1.34 the feature gate of `hostnameOverride` is off, but the stored pod keeps the field.
     let server = start("1.34");
     assert!(server.log_tail().contains("the store was used as Kubernetes 1.37"));
     assert_eq!(get(server.target(), &pod), stored);
@@ -45,7 +45,8 @@ fn a_change_of_release_rewrites_nothing_and_leaves_objects_writable() {
     assert_eq!(send(server.target(), "PATCH", &pod, &label("b")).1["spec"], stored["spec"]);
     drop(server);
 
-    // The field is unknown. Losing it is no change of the immutable spec.
+    // 1.33 does not know `hostnameOverride`. Dropping it does not count as a change of the pod's
+    // immutable spec.
     let server = start("1.33");
     let (code, patched) = send(server.target(), "PATCH", &pod, &label("c"));
     assert_eq!((code, patched["spec"].get("hostnameOverride")), (200, None), "{patched}");
@@ -56,7 +57,7 @@ fn a_change_of_release_rewrites_nothing_and_leaves_objects_writable() {
     );
     drop(server);
 
-    // The Job has an address that a new one could not have.
+    // The stored Job has an IP address with a leading zero, which 1.37 rejects in a new Job.
     let server = start("1.37");
     assert_eq!(get(server.target(), &format!("{RULES}/a")), rule);
     let (_, job) = send(server.target(), "PATCH", &format!("{JOBS}/a"), &label("d"));
@@ -81,7 +82,7 @@ fn data_of_the_default_release_opens_as_the_next_and_back() {
     let path = format!("{PODS}/a/status");
     let fields = ["volumeHealth", "volumeStatuses"];
 
-    // Each release has one of the two fields, and its write loses the other.
+    // Each release knows only one of the two fields, and drops the other when it writes.
     for (release, own) in [("1.37", fields[0]), ("1.38", fields[1]), ("1.37", fields[0])] {
         let server = start(release);
         assert_eq!(get(server.target(), &path), stored);
@@ -93,7 +94,8 @@ fn data_of_the_default_release_opens_as_the_next_and_back() {
     }
 }
 
-/// Stores an object, restarts with other flags, and sends each request to the new server.
+/// Creates an object on a server with `flags[0]`, restarts it with `flags[1]`, and returns the
+/// responses to `requests`.
 fn after_restart<const N: usize>(
     flags: [&str; 2],
     (collection, mut object): (&str, Value),

@@ -1,10 +1,14 @@
-//! Requests whose result depends on a gate or a change, from `data/releases/switches.jsonl`.
+//! Requests whose result depends on a feature gate or on the Kubernetes version, from
+//! `data/releases/switches.jsonl`.
 //!
-//! A line has the requests, and for each release the status code of the last, or the value at
-//! `pointer` in its response. `flipped` is the result with the gate of that name set. The values for
-//! 1.33 and 1.34 were checked against kube-apiserver; the others follow Kubernetes' source and notes. `"absent"`
-//! stands for a release without the resource. `apiserver`'s test `gates` wants a line for each acting gate.
-//! The last value of a line holds for all later releases.
+//! Each line has the requests in `steps`. `expected` has one value for each release: the status
+//! code of the last request, or the value at `pointer` in its response. The last value holds for
+//! all later releases, and `"absent"` stands for a release without the resource. `flipped` has the
+//! result when the feature gate that the line is named after is set explicitly.
+//!
+//! The values for 1.33 and 1.34 were checked against kube-apiserver. The others are derived from
+//! Kubernetes' source code and release notes. `apiserver/tests/test_server/gates.rs` requires a
+//! line here, or a case of its own, for each feature gate that has an effect.
 
 use e2e::target::Target;
 use eventually::wait_for;

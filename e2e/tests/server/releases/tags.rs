@@ -1,8 +1,9 @@
-//! Each release enforces and shadows its own validation tags.
+//! Each release enforces its own declarative validation tags, or runs them in shadow mode.
 //!
-//! A line of `data/releases/tags.jsonl` has requests, and the causes of the last response from a
-//! release on. It is skipped before the first release that it names. The values for 1.34 were checked
-//! against kube-apiserver; the others follow Kubernetes' tags and libraries.
+//! Each line of `data/releases/tags.jsonl` has requests in `steps`. Its `causes` maps a release to
+//! the causes that the last response has from that release on. Releases before the first one named
+//! skip the line. The values for 1.34 were checked against kube-apiserver. The others are derived
+//! from Kubernetes' validation tags and libraries.
 
 use eventually::wait_for;
 use serde_json::Value;
