@@ -65,7 +65,7 @@ fn convert_is_named_only_for_what_it_converts() {
 }
 
 #[test]
-fn a_flag_of_other_servers_leads_to_ours() {
+fn a_flag_of_another_tool_suggests_the_equivalent_flag() {
     for (arguments, flag) in [
         ("--port 8443", "secure-port"),
         ("run --port=8443 -- true", "secure-port"),
@@ -83,7 +83,7 @@ fn a_flag_of_other_servers_leads_to_ours() {
 }
 
 #[test]
-fn verbose_leads_to_v() {
+fn unknown_verbosity_flags_suggest_v() {
     for arguments in ["--verbose", "run --verbose -- true", "cluster create --log-level=debug"] {
         assert_fails(arguments, &[], "\nDid you mean \"-v\" with a level");
     }

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use crate::support::{Requests as _, launch};
 
 #[test]
-fn a_fight_is_logged_once_with_its_remedy() {
+fn repeatedly_undone_writes_are_logged_once_with_a_remedy() {
     let folder = tempfile::tempdir().unwrap();
     let launch = launch(folder.path(), Backend::Memory);
     let server = launch.start().unwrap();

@@ -59,7 +59,7 @@ pub(crate) fn assets() -> TempDir {
 }
 
 /// A control plane: `etcd`, `kube-apiserver`, and their parent shell.
-struct Plane {
+struct ControlPlane {
     parent: Child,
     pids: Vec<u32>,
     etcd: Target,
@@ -67,7 +67,7 @@ struct Plane {
     folder: TempDir,
 }
 
-impl Plane {
+impl ControlPlane {
     fn start(assets: &Path) -> Self {
         let folder = tempfile::tempdir().unwrap();
         let tokens = binary::home().join("data/tokens.csv");
@@ -127,7 +127,7 @@ impl Plane {
     }
 }
 
-impl Drop for Plane {
+impl Drop for ControlPlane {
     fn drop(&mut self) {
         // Errors are ignored: the parent may already have exited.
         let _killed = self.parent.kill();
@@ -152,7 +152,7 @@ fn planes() -> usize {
 #[test]
 fn both_programs_end_when_their_parent_is_killed() {
     let assets = assets();
-    let mut plane = Plane::start(assets.path());
+    let mut plane = ControlPlane::start(assets.path());
     let (status, health) = send(&plane.etcd, "GET", "/health", &Value::Null);
     assert_eq!((status, &health["health"]), (200, &json!("true")));
     assert!(plane.names().contains(&"default".to_owned()));
@@ -184,7 +184,7 @@ fn as_kube_apiserver_the_first_version_is_that_of_kubernetes() {
 #[test]
 fn a_control_plane_with_an_open_watch_ends_too() {
     let assets = assets();
-    let mut plane = Plane::start(assets.path());
+    let mut plane = ControlPlane::start(assets.path());
     let watch = Call::of("GET", format!("{NAMESPACES}?watch=true"));
     let message = plane.server.message(&watch).unwrap();
     let address = plane.server.address.clone();
@@ -200,8 +200,8 @@ fn a_control_plane_with_an_open_watch_ends_too() {
 #[test]
 fn concurrent_control_planes_are_independent() {
     let assets = assets();
-    let mut planes: Vec<Plane> = std::thread::scope(|scope| {
-        let start = || Plane::start(assets.path());
+    let mut planes: Vec<ControlPlane> = std::thread::scope(|scope| {
+        let start = || ControlPlane::start(assets.path());
         let starting: Vec<_> = (0..planes()).map(|_| scope.spawn(start)).collect();
         starting.into_iter().map(|thread| thread.join().unwrap()).collect()
     });

@@ -64,7 +64,7 @@ fn post(path: &str, object: Value) -> Call {
     json_call("POST", path, object)
 }
 
-fn not_sent(bytes: usize) -> String {
+fn grpc_size_error(bytes: usize) -> String {
     format!(
         "rpc error: code = ResourceExhausted desc = trying to send message larger than max ({bytes} vs. 2097152)"
     )
@@ -107,8 +107,8 @@ fn assert_limits_of_kubernetes(server: &Server) {
         (post(CRDS, crd_with("Same", &[&text, &text])), "201"),
         (post(CRDS, crd_with("Other", &[&text, &other_text])), TOO_LARGE),
         (post(&format!("{WIDGETS}?dryRun=All"), widget("a", 1_700_000)), "201"),
-        (post(WIDGETS, widget("a", 2_200_000)), &not_sent(2_200_236)),
-        (post(DEPLOYMENTS, deployment("a", 2_200_000)), &not_sent(2_200_443)),
+        (post(WIDGETS, widget("a", 2_200_000)), &grpc_size_error(2_200_236)),
+        (post(DEPLOYMENTS, deployment("a", 2_200_000)), &grpc_size_error(2_200_443)),
         // The sizes on either side of the limit are 10 bytes apart, because the size of etcd's own
         // request header varies by a few bytes.
         (post(WIDGETS, widget("boundary", 1_572_600)), TOO_LARGE),
@@ -134,7 +134,7 @@ fn store_oversized_widget(folder: &Path) {
     stop(server, Duration::from_secs(60));
 }
 
-fn assert_oversized_widget_can_go(server: &Server) {
+fn assert_oversized_widget_can_be_deleted(server: &Server) {
     let path = format!("{WIDGETS}/a");
     let patch = |patch| outcome(server, &usual_call("PATCH", &path, patch));
     let keep = |finalizers: &[&str]| patch(json!({ "metadata": { "finalizers": finalizers } }));
@@ -162,11 +162,11 @@ fn envtest_has_the_limits_of_kubernetes() {
 fn under_envtest_a_stored_oversized_object_can_be_deleted() {
     let folder = tempfile::tempdir().unwrap();
     store_oversized_widget(folder.path());
-    assert_oversized_widget_can_go(&start(&as_under_envtest(folder.path(), Backend::Sled)));
+    assert_oversized_widget_can_be_deleted(&start(&as_under_envtest(folder.path(), Backend::Sled)));
 }
 
 #[test]
-fn elsewhere_an_oversized_object_is_stored_with_a_warning() {
+fn outside_envtest_an_oversized_object_is_stored_with_a_warning() {
     let server = Running::new();
     for (call, result) in [
         (post(CONFIG_MAPS, config_map("markup", &markup())), None),
@@ -237,7 +237,7 @@ mod etcd {
         let replica = replica(folder.path(), &servers);
         storage(&replica, &["export", "-f", "export"]);
         storage(&replica, &["import", "-f", "export", &servers]);
-        assert_oversized_widget_can_go(&start(&replica));
+        assert_oversized_widget_can_be_deleted(&start(&replica));
     }
 
     #[test]

@@ -28,12 +28,12 @@ fn assert_exits_cleanly(server: &mut Server) {
 }
 
 /// An in-flight create whose body is not completely sent yet.
-struct Unfinished {
+struct UnfinishedCreate {
     connection: Connection,
     rest: Vec<u8>,
 }
 
-impl Unfinished {
+impl UnfinishedCreate {
     fn begin(server: &Server) -> Self {
         let object = json!({ "metadata": { "name": "late" }, "data": { "a": "b" } });
         let create = json_call("POST", CONFIG_MAPS, object);
@@ -100,7 +100,7 @@ fn readiness_fails_at_once_but_requests_are_served_during_the_shutdown_delay() {
 #[test]
 fn shutdown_completes_in_flight_requests_and_closes_the_listener() {
     let mut server = Running::new();
-    let unfinished = Unfinished::begin(&server);
+    let unfinished = UnfinishedCreate::begin(&server);
     server.signal(Signal::INT);
     let address = server.target().address.clone();
     let connect = || address.tcp(Duration::from_secs(5)).map(drop);
@@ -114,7 +114,7 @@ fn shutdown_completes_in_flight_requests_and_closes_the_listener() {
 #[test]
 fn shutdown_send_retry_after_rejects_new_requests_with_429() {
     let mut server = Running::with(&["--shutdown-send-retry-after"]);
-    let unfinished = Unfinished::begin(&server);
+    let unfinished = UnfinishedCreate::begin(&server);
     server.signal(Signal::TERM);
     let response = wait_for_status(&server, CONFIG_MAPS, 429);
     assert_eq!(response.head.header("Retry-After"), Some("5"));
@@ -129,7 +129,7 @@ fn shutdown_send_retry_after_rejects_new_requests_with_429() {
 #[test]
 fn a_second_signal_exits_immediately() {
     let mut server = Running::with(&["--shutdown-delay-duration=1h"]);
-    let _unfinished = Unfinished::begin(&server);
+    let _unfinished = UnfinishedCreate::begin(&server);
     server.signal(Signal::TERM);
     wait_for_status(&server, "/readyz", 500);
     server.signal(Signal::TERM);

@@ -53,12 +53,12 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 const WALKERS: usize = 4;
 
 /// The status codes for one path, indexed by method and then by user.
-struct Line {
+struct PathStatusCodes {
     path: String,
     codes: [[u16; SENDERS.len()]; METHODS.len()],
 }
 
-impl Line {
+impl PathStatusCodes {
     /// Formats the line for `data/access.txt`, with methods that have equal codes grouped:
     /// `path: METHOD,METHOD 403 403 200 | METHOD 403 403 405`.
     fn write(&self) -> String {
@@ -88,9 +88,9 @@ struct Walker<'a> {
 
 impl Walker<'_> {
     /// Requests a path with every method as every user.
-    fn line(&mut self, path: &str) -> Line {
+    fn line(&mut self, path: &str) -> PathStatusCodes {
         let codes = METHODS.map(|method| SENDERS.map(|sender| self.code(method, path, sender)));
-        Line { path: path.to_owned(), codes }
+        PathStatusCodes { path: path.to_owned(), codes }
     }
 
     fn code(&mut self, method: &str, path: &str, sender: &str) -> u16 {
@@ -230,7 +230,7 @@ fn paths(server: &Fresh) -> BTreeSet<String> {
     paths
 }
 
-fn walk(target: &Target, paths: &BTreeSet<String>) -> Vec<Line> {
+fn walk(target: &Target, paths: &BTreeSet<String>) -> Vec<PathStatusCodes> {
     let left = Mutex::new(paths.iter());
     let lines = std::thread::scope(|scope| {
         let walk = || {
@@ -258,7 +258,7 @@ fn access_to_every_path_matches_the_recording() {
     assert!(lines.len() > 500, "{} paths", lines.len());
     check_rules(&lines);
 
-    let found: String = lines.iter().map(Line::write).collect();
+    let found: String = lines.iter().map(PathStatusCodes::write).collect();
     if std::env::var_os("E2E_RECORD_ACCESS").is_some() {
         std::fs::write(record(), found).unwrap();
         return;
@@ -274,7 +274,7 @@ fn access_to_every_path_matches_the_recording() {
 }
 
 /// Checks the invariants that must hold regardless of the recorded file.
-fn check_rules(lines: &[Line]) {
+fn check_rules(lines: &[PathStatusCodes]) {
     for line in lines {
         let path = line.path.split('?').next().unwrap();
         for (method, [anonymous, alice, admin]) in line.each() {

@@ -17,7 +17,7 @@ use tempfile::TempDir;
 
 use crate::support::{KillOnDrop, Requests as _, launch, server_binary, stop};
 
-const PATIENCE: Duration = Duration::from_secs(120);
+const STOP_WAIT: Duration = Duration::from_secs(120);
 const POLICY: &str = "apiVersion: audit.k8s.io/v1\nkind: Policy\nomitStages: [RequestReceived]\n\
     rules: [{level: Request, verbs: [create], resources: [{resources: [podtemplates]}]}]";
 
@@ -56,7 +56,7 @@ impl Pipe {
         // Opening the pipe for writing blocks until the reader has opened its end.
         let writer = File::options().write(true).open(self.path()).unwrap();
         work(&server);
-        stop(server, PATIENCE);
+        stop(server, STOP_WAIT);
         drop(writer);
         reader.join().unwrap()
     }
@@ -74,13 +74,13 @@ fn create(server: &Server, count: usize, bytes: usize) {
 }
 
 #[test]
-fn a_stalled_create_log_costs_its_lines_and_says_so() {
+fn a_stalled_create_log_drops_lines_with_one_warning() {
     let pipe = Pipe::new();
     let _reader = pipe.stall();
     let server = pipe.start("--log-creates=pipe");
     create(&server, 20, 1);
     assert_eq!(server.log_tail().matches("--log-creates misses lines").count(), 1);
-    stop(server, PATIENCE);
+    stop(server, STOP_WAIT);
 }
 
 #[test]
@@ -100,7 +100,7 @@ fn a_batching_audit_log_that_nobody_reads_holds_up_no_start_request_or_shutdown(
         let server =
             pipe.start("--audit-policy-file=policy --audit-log-path=pipe --audit-log-mode=batch");
         create(&server, 20, 1);
-        stop(server, PATIENCE);
+        stop(server, STOP_WAIT);
     }
 }
 

@@ -88,7 +88,7 @@ fn with_the_stub_for_etcd_the_test_defaults_stay() {
 
 #[test]
 #[ignore = "slow: starts and stops several servers"]
-fn a_command_line_that_is_not_a_clusters_needs_no_etcd() {
+fn a_start_outside_cluster_mode_needs_no_etcd() {
     let mut cluster = Cluster::new(true);
     cluster.etcd.0.kill().unwrap();
     assert_test_defaults(&cluster.launch("in-memory").flag("--storage-backend=memory"));
@@ -96,8 +96,8 @@ fn a_command_line_that_is_not_a_clusters_needs_no_etcd() {
     assert_test_defaults(
         &launch("envtest").flag("--tls-cert-file=").flag("--tls-private-key-file="),
     );
-    // Without these hints the start fails, because this could be a real cluster whose etcd is not
-    // up yet.
+    // With a serving certificate and no storage backend, the start fails, because this could be a
+    // real cluster whose etcd is not up yet.
     let Err(error) = launch("doubt").start() else { panic!("it started") };
     assert!(error.to_string().contains("this is a real cluster"), "{error}");
 }

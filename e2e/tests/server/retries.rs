@@ -20,7 +20,7 @@ mod etcd {
     const MARKER: &str = "second-write";
 
     #[derive(Clone, Copy, PartialEq)]
-    enum State {
+    enum ProxyState {
         Open,
         /// The proxy closes when an HTTP/2 frame from the server contains this text.
         Armed(&'static str),
@@ -30,19 +30,21 @@ mod etcd {
     /// Forwards HTTP/2 to etcd. It closes as a stopping etcd does, with a GOAWAY that leaves out the
     /// last call, so that the server knows that this call had no effect.
     #[derive(Clone)]
-    struct Proxy(Arc<Mutex<State>>);
+    struct Proxy(Arc<Mutex<ProxyState>>);
 
     impl Proxy {
-        fn state(&self) -> State {
+        fn state(&self) -> ProxyState {
             *self.0.lock()
         }
 
-        fn set(&self, state: State) {
+        fn set(&self, state: ProxyState) {
             *self.0.lock() = state;
         }
 
         fn serve(self, listener: &TcpListener, etcd: SocketAddr) {
-            for server in listener.incoming().flatten().filter(|_| self.state() != State::Closed) {
+            for server in
+                listener.incoming().flatten().filter(|_| self.state() != ProxyState::Closed)
+            {
                 let proxy = self.clone();
                 thread::spawn(move || proxy.connect(server, etcd));
             }
@@ -70,14 +72,14 @@ mod etcd {
                 let frame = read_frame(&mut server)?;
                 let stream = u32::from_be_bytes(frame[5..9].try_into().unwrap());
                 match self.state() {
-                    State::Armed(text) if String::from_utf8_lossy(&frame).contains(text) => {
-                        self.set(State::Closed);
+                    ProxyState::Armed(text) if String::from_utf8_lossy(&frame).contains(text) => {
+                        self.set(ProxyState::Closed);
                         let header = [0, 0, 8, 7, 0, 0, 0, 0, 0];
                         let goaway = [&header[..], &(stream - 2).to_be_bytes(), &[0; 4]].concat();
                         to_server.lock().write_all(&goaway)?;
                         break;
                     }
-                    State::Closed => break,
+                    ProxyState::Closed => break,
                     _ => etcd.write_all(&frame)?,
                 }
             }
@@ -115,7 +117,7 @@ mod etcd {
                 .flag(format!("--etcd-servers=http://{}", listener.local_addr().unwrap()))
                 // No controllers, because a recount of the quota would hide a missing refund.
                 .flag("--controllers=");
-            let proxy = Proxy(Arc::new(Mutex::new(State::Open)));
+            let proxy = Proxy(Arc::new(Mutex::new(ProxyState::Open)));
             let serving = proxy.clone();
             thread::spawn(move || serving.serve(&listener, client));
             Self { server: launch.start().unwrap(), proxy, _etcd: etcd, _folder: folder }
@@ -140,10 +142,10 @@ mod etcd {
         /// Sends a POST during which etcd seems to stop, at the write that contains `marker`.
         /// Asserts a 503, makes etcd reachable again, and asserts that a retry succeeds.
         fn post_during_restart(&self, path: &str, body: &Value, marker: &'static str) {
-            self.proxy.set(State::Armed(marker));
+            self.proxy.set(ProxyState::Armed(marker));
             let first = self.send("POST", path, body);
             assert_eq!((first.0, first.1), (503, true), "{first:?}");
-            self.proxy.set(State::Open);
+            self.proxy.set(ProxyState::Open);
             let retry = || self.send("POST", path, body);
             let last = wait_for("the last retry").until(retry, |(_, is_retried, _)| !is_retried);
             assert_eq!(last.0, 201, "{last:?}");

@@ -45,13 +45,13 @@ impl Home {
     }
 
     #[track_caller]
-    fn keeps(&self, line: &str) {
+    fn assert_keeps_cluster(&self, line: &str) {
         assert_eq!(self.run(line).as_deref(), Ok("server kept\n"), "{line}");
     }
 }
 
 #[test]
-fn a_start_up_file_sets_all_but_the_cluster() {
+fn a_start_up_file_sets_every_variable_except_those_of_the_cluster() {
     let nested = format!("export BASH_ENV=~/it\\'s; {START_UP}");
     let home = Home::with(&[("start", START_UP), ("it's", &nested)]);
     for line in [
@@ -63,7 +63,7 @@ fn a_start_up_file_sets_all_but_the_cluster() {
         "BASH_ENV=missing OTHER=kept ./apiserver run -- bash show",
         "ENV=~/start ./apiserver run -- sh -ic '. ./show'",
     ] {
-        home.keeps(line);
+        home.assert_keeps_cluster(line);
     }
 
     let chosen = "env KUBECONFIG='a b' KUBE_TOKEN=c bash -c 'echo \"$KUBECONFIG $KUBE_TOKEN\"'";
@@ -113,8 +113,8 @@ fn zshenv_sets_all_but_the_cluster() {
     if skip_without("zsh") {
         return;
     }
-    home.keeps("./apiserver run -- zsh -c 'zsh show; :'");
-    home.keeps("HOME=/missing ZDOTDIR=z ./apiserver run -- zsh show");
+    home.assert_keeps_cluster("./apiserver run -- zsh -c 'zsh show; :'");
+    home.assert_keeps_cluster("HOME=/missing ZDOTDIR=z ./apiserver run -- zsh show");
     assert_eq!(home.run("./apiserver run -- zsh -dic 'echo $RC'").unwrap(), "read\n");
 }
 
@@ -151,7 +151,7 @@ fn an_outer_make_overrides_all_but_the_cluster() {
         "mkdir 'a $b'; TMPDIR='a $b' MAKEFLAGS='KUBECONFIG=own OTHER=kept' \
             ./apiserver run -- make -sf default inner",
     ] {
-        home.keeps(line);
+        home.assert_keeps_cluster(line);
     }
 
     let other = r"k -- A=b\ KUBECONFIG=c MY_KUBECONFIG=d\\ ENV=test";
@@ -170,7 +170,7 @@ fn make_stops_if_a_file_of_makefiles_chooses_a_cluster() {
     if skip_without("make") {
         return;
     }
-    home.keeps("MAKEFILES=default ./apiserver run -- make");
+    home.assert_keeps_cluster("MAKEFILES=default ./apiserver run -- make");
     let error = home.run("MAKEFILES=outer ./apiserver run -- make").unwrap_err();
     assert!(error.contains("a file of MAKEFILES sets HELM_KUBEAPISERVER"), "{error}");
 }

@@ -12,13 +12,13 @@ use crate::support::{server_binary, with_default_signals};
 const WRAPPERS: [&str; 2] = ["run", "stale-check"];
 
 /// A wrapper in a process group of its own, as a shell starts it.
-struct Job {
+struct ShellJob {
     wrapper: Child,
     /// The working, home and temporary directory.
     folder: TempDir,
 }
 
-impl Job {
+impl ShellJob {
     /// Runs `setup` in the shell that then becomes the wrapper.
     fn start(setup: &str, wrapper: &str, script: &str) -> Self {
         let folder = tempfile::tempdir().unwrap();
@@ -50,7 +50,7 @@ fn ignored_signals_stay_ignored_in_the_wrapper_and_in_its_command() {
     let signals = "HUP INT QUIT TERM USR1 USR2";
     let script = format!("for it in {signals}; do kill -s $it $PPID $$; done; echo survived >&2");
     for wrapper in WRAPPERS {
-        let mut job = Job::start(&format!("trap '' {signals}"), wrapper, &script);
+        let mut job = ShellJob::start(&format!("trap '' {signals}"), wrapper, &script);
         job.expect_line("survived");
         // `stale-check` exits with 4 (nothing was checked), because the script makes no writes.
         assert_eq!(job.finish().code(), Some(if wrapper == "run" { 0 } else { 4 }), "{wrapper}");
@@ -63,7 +63,7 @@ fn a_wrapper_cleans_up_and_dies_of_sigint_but_exits_after_another_signal() {
         for (signal, expected) in
             [(Signal::INT, (None, Some(2))), (Signal::TERM, (Some(143), None))]
         {
-            let mut job = Job::start("", wrapper, "echo started >&2; exec sleep 60");
+            let mut job = ShellJob::start("", wrapper, "echo started >&2; exec sleep 60");
             job.expect_line("started");
             kill_process_group(Pid::from_child(&job.wrapper), signal).unwrap();
             let status = job.finish();
@@ -75,5 +75,5 @@ fn a_wrapper_cleans_up_and_dies_of_sigint_but_exits_after_another_signal() {
 #[test]
 fn a_command_that_handles_sigint_keeps_its_exit_code() {
     let script = "trap 'exit 130' INT; kill -s INT $PPID; while :; do sleep 0.02; done";
-    assert_eq!(Job::start("", "run", script).finish().code(), Some(130));
+    assert_eq!(ShellJob::start("", "run", script).finish().code(), Some(130));
 }

@@ -58,7 +58,7 @@ impl Project {
 
 #[test]
 #[ignore = "slow: runs several whole checks"]
-fn a_check_that_shows_nothing_says_why() {
+fn an_inconclusive_check_reports_the_reason() {
     let fails = "the command fails without lag (exit code 7)";
     for (script, expected, text, runs) in [
         ("true", 4, "nothing was checked: no server of ours", 1),

@@ -17,11 +17,11 @@ use crate::support::{LEVELS, Requests as _, Running};
 
 const TIMEOUT_SECONDS: u64 = 30;
 
-struct Watched {
+struct WatchedServer {
     server: Running,
 }
 
-impl Watched {
+impl WatchedServer {
     fn start() -> Self {
         Self { server: Running::new() }
     }
@@ -81,7 +81,7 @@ fn closing_code(socket: &mut WebSocket<Connection>) -> Option<CloseCode> {
 
 #[test]
 fn a_watch_sends_each_event_as_a_text_message() {
-    let running = Watched::start();
+    let running = WatchedServer::start();
     let first = running.request("fieldSelector=metadata.name%3Dexempt&timeoutSeconds=1");
     let (mut socket, response) = running.open(first).unwrap();
     assert!(!response.headers().contains_key("sec-websocket-protocol"));
@@ -107,7 +107,7 @@ fn a_watch_sends_each_event_as_a_text_message() {
 
 #[test]
 fn a_watch_in_protobuf_sends_binary_messages_without_lengths() {
-    let running = Watched::start();
+    let running = WatchedServer::start();
     let mut request = running.request("fieldSelector=metadata.name%3Dexempt");
     let accept = "application/vnd.kubernetes.protobuf".parse().unwrap();
     request.headers_mut().insert("accept", accept);
@@ -120,7 +120,7 @@ fn a_watch_in_protobuf_sends_binary_messages_without_lengths() {
 
 #[test]
 fn a_bearer_token_can_be_sent_as_a_subprotocol() {
-    let running = Watched::start();
+    let running = WatchedServer::start();
     let token = URL_SAFE_NO_PAD.encode("admintoken");
     let mut request = running.request("fieldSelector=metadata.name%3Dexempt");
     request.headers_mut().remove("authorization");
@@ -137,7 +137,7 @@ fn a_bearer_token_can_be_sent_as_a_subprotocol() {
 
 #[test]
 fn invalid_watch_requests_are_rejected_before_the_upgrade() {
-    let running = Watched::start();
+    let running = WatchedServer::start();
     let with = |name: &'static str, value: &str| {
         let mut request = running.request("");
         request.headers_mut().insert(name, value.parse().unwrap());
@@ -157,7 +157,7 @@ fn invalid_watch_requests_are_rejected_before_the_upgrade() {
 
 #[test]
 fn shutdown_sends_a_close_frame() {
-    let mut running = Watched::start();
+    let mut running = WatchedServer::start();
     let (mut socket, _) = running.open(running.request("")).unwrap();
     assert_eq!(event(&socket.read().unwrap())["type"], "ADDED");
     running.server.signal(Signal::TERM);
@@ -167,8 +167,8 @@ fn shutdown_sends_a_close_frame() {
 }
 
 #[test]
-fn a_watch_lags_as_others_do() {
-    let running = Watched { server: Running::with(&["--watch-lag=500ms"]) };
+fn watch_lag_also_delays_a_web_socket_watch() {
+    let running = WatchedServer { server: Running::with(&["--watch-lag=500ms"]) };
     let request = running.request("fieldSelector=metadata.name%3Dlate");
     let (mut socket, _) = running.open(request).unwrap();
     let lag = e2e::clock::Deadline::after(Duration::from_millis(500));

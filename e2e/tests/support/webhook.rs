@@ -14,7 +14,7 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::{ServerConfig, ServerConnection, StreamOwned};
 use serde_json::{Value, json};
 
-type Stream = BufReader<StreamOwned<ServerConnection, TcpStream>>;
+type TlsStream = BufReader<StreamOwned<ServerConnection, TcpStream>>;
 
 /// An admission or conversion webhook, which serves on its own thread until it is dropped.
 pub(crate) struct Webhook {
@@ -91,7 +91,7 @@ pub(crate) fn tls(chain: &[u8], key: &[u8]) -> ServerConfig {
 }
 
 /// Reads a request's JSON body, and adds the request path to it as the field `path`.
-fn read_review(stream: &mut Stream) -> std::io::Result<Value> {
+fn read_review(stream: &mut TlsStream) -> std::io::Result<Value> {
     let mut length = 0;
     let mut path = String::new();
     loop {
@@ -114,7 +114,7 @@ fn read_review(stream: &mut Stream) -> std::io::Result<Value> {
     Ok(document)
 }
 
-fn respond(stream: Stream, response: &Value) -> std::io::Result<()> {
+fn respond(stream: TlsStream, response: &Value) -> std::io::Result<()> {
     let text = response.to_string();
     let mut stream = stream.into_inner();
     let length = text.len();

@@ -126,7 +126,7 @@ fn a_bare_control_plane_creates_no_service_accounts_and_collects_no_garbage() {
 }
 
 #[test]
-fn a_deletion_that_no_garbage_collector_will_end_gets_a_warning() {
+fn a_deletion_that_needs_the_disabled_garbage_collector_gets_a_warning() {
     let server = Running::new();
     server.create(CONFIG_MAPS, named("a"));
     for (request, warns) in [

@@ -121,7 +121,7 @@ fn reloads_of_the_authentication_configuration_are_counted() {
 }
 
 #[test]
-fn a_timeout_before_authorization_is_only_a_termination() {
+fn a_timeout_before_authorization_is_counted_only_as_a_termination() {
     let server = Running::new();
     let call = Call::of("GET", "/api/v1/componentstatuses?timeout=1ns");
     assert_eq!(server.status(&call.with_header("Authorization", "Bearer wrong")), 504);

@@ -20,7 +20,7 @@ const GROUP: &str = "example.com";
 const STEPS: usize = 80;
 
 /// Patches a role, which is created first if it is missing.
-fn change(server: &Running, name: &str, patch: Value) {
+fn patch_role(server: &Running, name: &str, patch: Value) {
     let path = format!("{ROLES}/{name}");
     if server.find(&path).is_none() {
         server.create(ROLES, json!({ "metadata": { "name": name } }));
@@ -59,17 +59,17 @@ fn take_step(server: &Running, rng: &mut SeededRng, step: usize) {
             // Each step grants a different resource, so that an outdated rule is detected.
             let resource = format!("step-{step}");
             let rule = json!({ "verbs": ["get"], "apiGroups": [GROUP], "resources": [resource] });
-            change(server, name, json!({ "aggregationRule": null, "rules": [rule] }));
+            patch_role(server, name, json!({ "aggregationRule": null, "rules": [rule] }));
         }
         2 | 3 => {
             let rule = json!({ "clusterRoleSelectors": [{ "matchLabels": { "of": name } }] });
-            change(server, name, json!({ "aggregationRule": rule }));
+            patch_role(server, name, json!({ "aggregationRule": rule }));
         }
         4 | 5 => {
             // Aggregate this role into one that precedes it in `NAMES`, or into none. This avoids
             // aggregation cycles, which would keep old rules alive.
             let whole = NAMES[..index].get(rng.index(index + 1));
-            change(server, name, json!({ "metadata": { "labels": { "of": whole } } }));
+            patch_role(server, name, json!({ "metadata": { "labels": { "of": whole } } }));
         }
         6 => toggle(server, ROLES, name, json!({})),
         _ => toggle(server, POLICIES, name, policy(name)),

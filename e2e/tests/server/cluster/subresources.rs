@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use crate::support::{Requests as _, Running};
 
 const DEPLOYMENTS: &str = "/apis/apps/v1/namespaces/default/deployments";
-const PRIORITY_LEVELS: &str =
+const CATCH_ALL_STATUS: &str =
     "/apis/flowcontrol.apiserver.k8s.io/v1/prioritylevelconfigurations/catch-all/status";
 
 fn deployment() -> Value {
@@ -106,7 +106,7 @@ fn a_status_write_sets_annotations_only_for_kinds_that_allow_it() {
     let expected = json!({ "f:metadata": { "f:annotations": { ".": {}, "f:a": {} } } });
     assert_eq!(entry(&server, "m")["fieldsV1"], expected);
 
-    let (status, response) = server.patch(PRIORITY_LEVELS, patch_body);
+    let (status, response) = server.patch(CATCH_ALL_STATUS, patch_body);
     assert_eq!(status, 200, "{response}");
     assert!(response["metadata"]["annotations"].get("a").is_none(), "{response}");
 

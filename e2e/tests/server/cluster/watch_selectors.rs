@@ -14,7 +14,7 @@ const SELECTORS: [(&str, &[&str]); 4] = [
     ("colour,colour!%3Dred", &["green", "blue"]),
 ];
 /// Each `Accept` header, with the kind that it asks for.
-const FORMS: [(&str, &str); 3] = [
+const ACCEPT_HEADERS: [(&str, &str); 3] = [
     ("application/json", "ConfigMap"),
     ("application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1", "PartialObjectMetadata"),
     ("application/json;as=Table;g=meta.k8s.io;v=v1", "Table"),
@@ -43,7 +43,7 @@ fn write(server: &Running, name: &str, before: &str, after: &str) {
 fn each_watch_gets_its_own_event_types_while_objects_move_between_selectors() {
     let server = Running::new();
     let mut watches = Vec::new();
-    for (accept, kind) in FORMS {
+    for (accept, kind) in ACCEPT_HEADERS {
         for (selector, colours) in SELECTORS.into_iter().flat_map(|it| [it; COPIES]) {
             let call = Call::of("GET", format!("{CONFIG_MAPS}?watch=1&labelSelector={selector}"));
             let events = server.events(&call.with_header("Accept", accept));

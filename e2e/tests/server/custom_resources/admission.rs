@@ -95,7 +95,7 @@ pub(crate) fn configure(running: &Running, kind: &str, hooks: &[Value]) {
     running.call_ok("POST", &path, json!({ "metadata": { "name": "hooks" }, "webhooks": hooks }));
 }
 
-pub(crate) fn map(name: &str, hook: &str) -> Value {
+pub(crate) fn config_map(name: &str, hook: &str) -> Value {
     json!({ "metadata": { "name": name, "labels": { "hook": hook } }, "data": {} })
 }
 
@@ -119,10 +119,12 @@ fn dry(path: &str) -> String {
 fn a_webhook_can_deny_creates_updates_and_deletes() {
     let running = Running::new();
     let webhook = start(&running);
-    running.call_ok("POST", CONFIG_MAPS, map("old", "deny"));
+    running.call_ok("POST", CONFIG_MAPS, config_map("old", "deny"));
     configure(&running, "Validating", &[hook(&webhook, "/deny", &Value::Null)]);
     let rejected =
-        retry_until(&running, ("POST", CONFIG_MAPS, map("new", "deny")), |status, _| status == 403);
+        retry_until(&running, ("POST", CONFIG_MAPS, config_map("new", "deny")), |status, _| {
+            status == 403
+        });
     assert_eq!(
         rejected["message"],
         "admission webhook \"deny.example.com\" denied the request: CREATE new by admin"
@@ -144,7 +146,7 @@ fn a_webhook_can_deny_creates_updates_and_deletes() {
     let all = format!("{CONFIG_MAPS}?labelSelector=hook");
     assert_eq!(message(running.delete(&all)), "DELETE  by admin");
     assert_eq!(running.get(&old).0, 200);
-    running.call_ok("POST", CONFIG_MAPS, map("other", "none"));
+    running.call_ok("POST", CONFIG_MAPS, config_map("other", "none"));
 
     let own = format!("{ADMISSION}/validatingwebhookconfigurations/hooks");
     assert_eq!(running.delete(&own).0, 200);
@@ -172,9 +174,9 @@ fn mutations_are_defaulted_and_seen_by_reinvoked_webhooks() {
     );
 
     let seen = |_: u16, created: &Value| created["metadata"]["labels"]["seen"] == "CREATE";
-    retry_until(&running, ("POST", &dry(CONFIG_MAPS), map("a", "label")), seen);
+    retry_until(&running, ("POST", &dry(CONFIG_MAPS), config_map("a", "label")), seen);
 
-    let mut both = map("b", "both");
+    let mut both = config_map("b", "both");
     both["data"]["own"] = json!("0");
     let created = running.call_ok("POST", CONFIG_MAPS, both);
     let data = json!({ "own": "0", "first": "1", "second": "2", "third": "3" });
@@ -200,7 +202,7 @@ fn ignore_skips_an_undecodable_review_and_since_1_34_an_undecodable_patch() {
         let hooks = cases.map(|(name, _)| hook(&webhook, &format!("/{name}"), &ignore));
         configure(&running, "Mutating", &hooks);
         for (name, expected) in cases {
-            let (status, response) = running.send("POST", CONFIG_MAPS, map(name, name));
+            let (status, response) = running.send("POST", CONFIG_MAPS, config_map(name, name));
             assert_eq!(status, expected, "{version} {name}: {response}");
         }
     }
@@ -226,23 +228,24 @@ fn a_failing_webhook_is_skipped_only_with_failure_policy_ignore() {
         ],
     );
 
-    let rejected =
-        retry_until(&running, ("POST", &dry(CONFIG_MAPS), map("a", "closed")), |status, _| {
-            status == 500
-        });
+    let rejected = retry_until(
+        &running,
+        ("POST", &dry(CONFIG_MAPS), config_map("a", "closed")),
+        |status, _| status == 500,
+    );
     let message = rejected["message"].as_str().unwrap();
     let start = "Internal error occurred: failed calling webhook \"closed.example.com\": failed to \
         call webhook: Post \"https://127.0.0.1:1/gone?timeout=10s\": dial tcp 127.0.0.1:1: connect";
     assert!(message.starts_with(start), "{message}");
     assert_eq!(rejected["reason"], "InternalError");
 
-    running.call_ok("POST", CONFIG_MAPS, map("b", "open"));
-    let (status, rejected) = running.send("POST", CONFIG_MAPS, map("c", "silent"));
+    running.call_ok("POST", CONFIG_MAPS, config_map("b", "open"));
+    let (status, rejected) = running.send("POST", CONFIG_MAPS, config_map("c", "silent"));
     assert_eq!(status, 500);
     let message = rejected["message"].as_str().unwrap();
     assert!(message.ends_with("/silent?timeout=1s\": context deadline exceeded"), "{message}");
 
-    let call = json_call("POST", CONFIG_MAPS, map("d", "warn"));
+    let call = json_call("POST", CONFIG_MAPS, config_map("d", "warn"));
     let response = running.response(&call);
     assert_eq!(response.head.status, 201);
     let warnings = response.head.header("warning");
@@ -273,15 +276,17 @@ fn match_conditions_and_selectors_filter_requests() {
     );
     team["name"] = json!("team.example.com");
     configure(&running, "Validating", &[hook(&webhook, "/deny", &condition(named)), team]);
-    retry_until(&running, ("POST", &dry(CONFIG_MAPS), map("no", "x")), |status, _| status == 403);
-    running.call_ok("POST", CONFIG_MAPS, map("yes", "x"));
+    retry_until(&running, ("POST", &dry(CONFIG_MAPS), config_map("no", "x")), |status, _| {
+        status == 403
+    });
+    running.call_ok("POST", CONFIG_MAPS, config_map("yes", "x"));
 
     let namespaces = "/api/v1/namespaces";
     for (name, label, expected) in [("one", "a", 403), ("two", "b", 201)] {
         let namespace = json!({ "metadata": { "name": name, "labels": { "team": label } } });
         running.call_ok("POST", namespaces, namespace);
         let path = format!("{namespaces}/{name}/configmaps");
-        assert_eq!(running.send("POST", &path, map("no", "x")).0, expected);
+        assert_eq!(running.send("POST", &path, config_map("no", "x")).0, expected);
     }
 }
 
@@ -372,7 +377,7 @@ fn webhooks_are_not_called_if_their_plugins_are_disabled() {
     configure(&running, "Validating", &[hook(&webhook, "/deny", &Value::Null)]);
     // Wait until a policy that is created later is in effect. By then the webhooks would be too.
     super::policies::deny_marked(&running);
-    running.call_ok("POST", CONFIG_MAPS, map("a", "deny"));
+    running.call_ok("POST", CONFIG_MAPS, config_map("a", "deny"));
     assert_eq!(calls.load(Ordering::Relaxed), 0);
 }
 
@@ -397,7 +402,7 @@ fn a_webhook_can_mutate_a_scale() {
 fn webhooks_see_the_options_of_a_deletion() {
     let running = Running::new();
     let webhook = start(&running);
-    running.call_ok("POST", CONFIG_MAPS, map("a", "deny"));
+    running.call_ok("POST", CONFIG_MAPS, config_map("a", "deny"));
     let expression = "request.options.propagationPolicy == 'Orphan'";
     let orphans = json!({ "matchConditions": [{ "name": "orphans", "expression": expression }] });
     configure(&running, "Validating", &[hook(&webhook, "/deny", &orphans)]);
@@ -415,8 +420,10 @@ fn a_denial_is_counted_also_with_the_code_of_a_missing_route() {
         Some(admission_review(&json!({ "uid": uid, "allowed": false, "status": { "code": 405 } })))
     });
     configure(&running, "Validating", &[hook(&webhook, "/deny", &Value::Null)]);
-    retry_until(&running, ("POST", &dry(CONFIG_MAPS), map("a", "deny")), |status, _| status == 405);
-    assert_eq!(running.send("PUT", CONFIG_MAPS, map("a", "deny")).0, 405);
+    retry_until(&running, ("POST", &dry(CONFIG_MAPS), config_map("a", "deny")), |status, _| {
+        status == 405
+    });
+    assert_eq!(running.send("PUT", CONFIG_MAPS, config_map("a", "deny")).0, 405);
     let text = running.metrics();
     let counted = text.lines().filter(|it| it.starts_with("apiserver_request_total{code=\"405\""));
     let counted: Vec<_> = counted.collect();

@@ -8,7 +8,7 @@ use base64::engine::general_purpose::STANDARD;
 use e2e::case::{Body, Call};
 use serde_json::{Value, json};
 
-use super::admission::{configure, hook, map, retry_until};
+use super::admission::{config_map, configure, hook, retry_until};
 use super::support::{WAIT, WIDGETS, version, widget};
 use crate::support::{
     CONFIG_MAPS, DEFAULT, Requests as _, Running, Webhook, admission_review, crd, named,
@@ -33,7 +33,7 @@ fn metadata_from_a_webhook_is_treated_like_that_of_a_client() {
     configure(&running, "Mutating", &[hook(&webhook, "/echo", &Value::Null)]);
     let setting = |field: &str, value: Value| {
         let patch = json!([{ "op": "add", "path": format!("/metadata/{field}"), "value": value }]);
-        let mut object = map("a", "echo");
+        let mut object = config_map("a", "echo");
         object["data"]["patch"] = patch.to_string().into();
         object
     };
@@ -47,7 +47,7 @@ fn metadata_from_a_webhook_is_treated_like_that_of_a_client() {
         |_, created| created["metadata"]["ownerReferences"] == json!([owner]),
     );
 
-    running.call_ok("POST", CONFIG_MAPS, map("a", "none"));
+    running.call_ok("POST", CONFIG_MAPS, config_map("a", "none"));
     let path = format!("{CONFIG_MAPS}/a?dryRun=All&fieldManager=client");
     let updated = |object| running.call_ok("PUT", &path, object)["metadata"].take();
     assert_eq!(updated(owned_twice)["ownerReferences"], json!([owner]));
@@ -261,7 +261,7 @@ fn invalid_managed_fields_from_a_webhook_do_not_fail_a_scale() {
 }
 
 #[test]
-fn a_denied_address_is_not_mistaken_for_a_taken_one() {
+fn an_ip_address_that_a_webhook_denies_is_not_reported_as_allocated() {
     let running = Running::new();
     let webhook = start(
         &running,

@@ -9,25 +9,25 @@ use super::admission::{configure, hook};
 use super::support::{TABLE, WAIT, WIDGETS, version, widget, widgets};
 use crate::support::{CRDS, Requests as _, Running, Webhook, admission_review, names};
 
-enum Step {
+enum WriteProgress {
     Review,
     Done,
 }
 
 /// A server whose writes of widgets wait in a webhook until the test lets them go on.
-struct Held {
+struct HeldWrites {
     running: Running,
-    steps: Receiver<Step>,
-    report: SyncSender<Step>,
+    steps: Receiver<WriteProgress>,
+    report: SyncSender<WriteProgress>,
     allow: SyncSender<()>,
     _webhook: Webhook,
 }
 
-impl Held {
+impl HeldWrites {
     fn with(names: &[&str]) -> Self {
         let running = Running::new();
         running.define(&widgets());
-        change(&running, &with_field("first"));
+        patch_crd_spec(&running, &with_field("first"));
         for name in names {
             running.call_ok("POST", WIDGETS, widget(name));
         }
@@ -36,7 +36,7 @@ impl Held {
         let (allow, allowed) = sync_channel(1);
         let reviews = report.clone();
         let webhook = Webhook::start(running.folder(), move |review| {
-            reviews.send(Step::Review).ok()?;
+            reviews.send(WriteProgress::Review).ok()?;
             allowed.recv().ok()?;
             Some(admission_review(&json!({ "uid": review["request"]["uid"], "allowed": true })))
         });
@@ -54,15 +54,15 @@ impl Held {
         std::thread::scope(|scope| {
             let write = scope.spawn(|| {
                 let response = running.response(call);
-                report.send(Step::Done).unwrap();
+                report.send(WriteProgress::Done).unwrap();
                 response
             });
 
             let mut reviews = 0;
-            while matches!(self.steps.recv_timeout(WAIT).unwrap(), Step::Review) {
+            while matches!(self.steps.recv_timeout(WAIT).unwrap(), WriteProgress::Review) {
                 reviews += 1;
                 if reviews == review {
-                    change(running, spec);
+                    patch_crd_spec(running, spec);
                 }
                 self.allow.send(()).unwrap();
             }
@@ -78,7 +78,7 @@ impl Held {
     }
 }
 
-fn change(running: &Running, spec: &Value) {
+fn patch_crd_spec(running: &Running, spec: &Value) {
     let (code, crd) =
         running.patch(&format!("{CRDS}/widgets.example.com"), json!({ "spec": spec }));
     assert_eq!(code, 200, "{crd}");
@@ -100,7 +100,7 @@ fn write(method: &str, path: &str, media_type: &str, body: Value) -> Call {
 
 #[test]
 fn every_kind_of_write_is_repeated_under_the_new_schema() {
-    let held = Held::with(&[]);
+    let held = HeldWrites::with(&[]);
     for (field, method, path, media_type, expected) in [
         ("created", "POST", "", "json", 201),
         ("replaced", "PUT", "/a", "json", 200),
@@ -140,14 +140,14 @@ fn every_kind_of_write_is_repeated_under_the_new_schema() {
     let create = write("POST", "", "json", widget("c"));
     let mut strict = version("v1", &json!({ "size": { "type": "integer", "minimum": 2 } }));
     assert_eq!(held.send(&create, 1, &json!({ "versions": [strict] })).0, 422);
-    change(&held.running, &with_field("last"));
+    patch_crd_spec(&held.running, &with_field("last"));
     strict["served"] = json!(false);
     assert_eq!(held.send(&create, 1, &json!({ "versions": [strict] })).0, 404);
 }
 
 #[test]
 fn a_harmless_change_does_not_disturb_a_write() {
-    let held = Held::with(&[]);
+    let held = HeldWrites::with(&[]);
     let mut column = with_field("first");
     column["versions"][0]["additionalPrinterColumns"] =
         json!([{ "name": "Size", "type": "integer", "jsonPath": ".spec.size" }]);
@@ -160,7 +160,7 @@ fn a_harmless_change_does_not_disturb_a_write() {
 
 #[test]
 fn a_deletecollection_goes_on_with_the_objects_that_it_has_listed() {
-    let held = Held::with(&["a", "b", "c", "d"]);
+    let held = HeldWrites::with(&["a", "b", "c", "d"]);
     let call = Call::of("DELETE", format!("{WIDGETS}?limit=3"));
     let (code, reviews, deleted) = held.send(&call, 2, &with_field("new"));
     assert_eq!((code, reviews), (200, 4));
@@ -171,7 +171,7 @@ fn a_deletecollection_goes_on_with_the_objects_that_it_has_listed() {
 /// The new watch cache of a changed CRD has no history, so pages at a revision from before the
 /// change come from the storage backend.
 #[test]
-fn late_pages_equal_early_ones() {
+fn pages_at_an_old_revision_are_the_same_after_a_crd_change() {
     let running = Running::new();
     let mut crd = widgets();
     crd["spec"]["versions"][0]["additionalPrinterColumns"] =
@@ -220,6 +220,6 @@ fn late_pages_equal_early_ones() {
         running.patch(&format!("{WIDGETS}/w5"), json!({ "metadata": { "labels": null } })).0,
         200
     );
-    change(&running, &json!({ "names": { "shortNames": ["w"] } }));
+    patch_crd_spec(&running, &json!({ "names": { "shortNames": ["w"] } }));
     assert_eq!(lists.map(pages), early);
 }

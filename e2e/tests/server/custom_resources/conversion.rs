@@ -274,7 +274,7 @@ fn a_crd_is_established_only_with_a_valid_ca_bundle_and_cannot_lose_it() {
 }
 
 #[test]
-fn a_delete_that_waits_migrates_the_object() {
+fn a_delete_held_by_a_finalizer_migrates_the_object_to_the_storage_version() {
     let running = Running::new();
     let webhook = start(running.folder());
     define(&running, &conversion(&webhook));

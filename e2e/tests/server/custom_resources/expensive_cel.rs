@@ -5,7 +5,7 @@ use std::sync::Arc;
 use eventually::wait_for;
 use serde_json::{Value, json};
 
-use super::policies::{binding, define, deny_marked, map, policy};
+use super::policies::{binding, config_map, define, deny_marked, policy};
 use super::support::{WIDGETS, version, widget};
 use crate::support::{CONFIG_MAPS, Requests as _, Running, crd};
 
@@ -62,5 +62,5 @@ fn other_requests_are_served_while_a_policy_is_evaluated() {
     let bound = json!({ "policyName": "costly", "validationActions": ["Deny"] });
     define(&running, policy("costly", &spec), &[binding("costly", &bound)]);
     deny_marked(&running);
-    assert_responds_during_writes(&running, CONFIG_MAPS, &map("a", &json!({})));
+    assert_responds_during_writes(&running, CONFIG_MAPS, &config_map("a", &json!({})));
 }

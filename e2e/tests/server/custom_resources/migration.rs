@@ -39,7 +39,7 @@ fn imported(change: impl Fn(&mut Value)) -> TempDir {
 }
 
 /// Rewrites a widget as if it had been stored in `v2`, a version that the CRD does not have.
-fn strand(object: &mut Value, spec: Value) {
+fn move_to_removed_version(object: &mut Value, spec: Value) {
     if object["kind"] == "Widget" {
         object["apiVersion"] = json!("example.com/v2");
         object["metadata"]["managedFields"][0]["apiVersion"] = json!("example.com/v2");
@@ -49,7 +49,8 @@ fn strand(object: &mut Value, spec: Value) {
 
 #[test]
 fn an_object_in_a_removed_version_is_migrated_once() {
-    let folder = imported(|object| strand(object, json!({ "old": true, "size": 3 })));
+    let folder =
+        imported(|object| move_to_removed_version(object, json!({ "old": true, "size": 3 })));
     let running = Running::in_folder(folder, Backend::Sled);
     assert!(running.log_tail().contains("migrated objects from a removed version"));
     let (status, served) = running.get(ONE);
@@ -78,7 +79,7 @@ fn an_object_that_needs_a_webhook_is_named_with_a_remedy_that_works() {
     const NAMED: &str =
         "shop/one (example.com/v2). Add the version to the CRD's spec.versions again";
     let folder = imported(|object| {
-        strand(object, json!({ "words": "size 3" }));
+        move_to_removed_version(object, json!({ "words": "size 3" }));
         if object["kind"] != "Widget" {
             object["spec"]["conversion"] = json!({ "strategy": "Webhook", "webhook": {
                 "clientConfig": { "service": { "namespace": "shop", "name": "gone", "port": 443 } },

@@ -4,7 +4,7 @@
 use eventually::wait_for;
 use serde_json::{Value, json};
 
-use super::policies::{binding, map, policy};
+use super::policies::{binding, config_map, policy};
 use crate::support::{ADMISSION, CONFIG_MAPS, Requests as _, Running, json_call, webhook_entry};
 
 fn apply(expression: &str) -> Value {
@@ -39,7 +39,7 @@ fn remove(running: &Running, name: &str) {
 
 /// Dry-runs the create of a ConfigMap until it is mutated or rejected, and returns that response.
 fn try_create(running: &Running) -> (u16, Value) {
-    let body = map("a", &json!({ "k": "v" }));
+    let body = config_map("a", &json!({ "k": "v" }));
     let path = format!("{CONFIG_MAPS}?dryRun=All");
     wait_for("a mutation or a rejection").until(
         || running.send("POST", &path, body.clone()),
@@ -52,7 +52,7 @@ fn changed_by(running: &Running, mutations: &[Value], spec: &Value) -> (u16, Val
     define(running, "p", mutations, spec, &json!({}));
     let response = try_create(running);
     remove(running, "p");
-    let body = map("b", &json!({ "k": "v" }));
+    let body = config_map("b", &json!({ "k": "v" }));
     let path = format!("{CONFIG_MAPS}?dryRun=All");
     wait_for("the policy to have no effect").until(
         || running.send("POST", &path, body.clone()),
@@ -177,7 +177,7 @@ fn policies_are_reinvoked_only_with_if_needed() {
 #[test]
 fn bindings_provide_params_to_mutations() {
     let running = Running::new();
-    running.call_ok("POST", CONFIG_MAPS, map("params", &json!({ "x": "from" })));
+    running.call_ok("POST", CONFIG_MAPS, config_map("params", &json!({ "x": "from" })));
     let spec = json!({ "paramKind": { "apiVersion": "v1", "kind": "ConfigMap" },
         "matchConditions": [{ "name": "other", "expression":
             "object.metadata.name != 'params' && namespaceObject == null" }] });
@@ -278,7 +278,7 @@ fn ignore_does_not_hide_a_limit_of_this_server() {
     let bound = binding("p", &json!({ "policyName": "p", "validationActions": ["Warn"] }));
     super::policies::define(&running, warning, &[bound]);
 
-    let body = |key: &str| map(key, &json!({ key: "%.101f" }));
+    let body = |key: &str| config_map(key, &json!({ key: "%.101f" }));
     for key in ["mutation", "hook"] {
         let (status, response) = running.send("POST", CONFIG_MAPS, body(key));
         assert_eq!(status, 403, "{response}");

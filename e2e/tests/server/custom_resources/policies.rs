@@ -28,7 +28,7 @@ pub(crate) fn define(running: &Running, policy: Value, bindings: &[Value]) {
     }
 }
 
-pub(crate) fn map(name: &str, data: &Value) -> Value {
+pub(crate) fn config_map(name: &str, data: &Value) -> Value {
     json!({ "metadata": { "name": name }, "data": data })
 }
 
@@ -43,7 +43,7 @@ pub(crate) fn deny_marked(running: &Running) {
     let spec = json!({ "validations": [{ "expression": "object.metadata.name != 'marker'" }] });
     let bound = json!({ "policyName": "marked", "validationActions": ["Deny"] });
     define(running, policy("marked", &spec), &[binding("marked", &bound)]);
-    rejected(running, &map("marker", &json!({})));
+    rejected(running, &config_map("marker", &json!({})));
 }
 
 #[test]
@@ -61,17 +61,17 @@ fn a_policy_denies_with_its_own_message_and_reason() {
     let bound = json!({ "policyName": "small", "validationActions": ["Deny"] });
     define(&running, policy("small", &spec), &[binding("small-binding", &bound)]);
 
-    let status = rejected(&running, &map("a", &json!({ "a": "1", "b": "2", "c": "3" })));
+    let status = rejected(&running, &config_map("a", &json!({ "a": "1", "b": "2", "c": "3" })));
     let message = "ValidatingAdmissionPolicy 'small' with binding 'small-binding' denied request: \
         3 are too many for admin";
     assert_eq!(status["message"], format!("configmaps \"a\" is forbidden: {message}"));
     assert_eq!((&status["reason"], &status["code"]), (&json!("Invalid"), &json!(422)));
     assert_eq!(status["details"]["causes"], json!([{ "message": message }]));
 
-    let status = rejected(&running, &map("a", &json!({ "secret": "1" })));
+    let status = rejected(&running, &config_map("a", &json!({ "secret": "1" })));
     assert_eq!((&status["reason"], &status["code"]), (&json!("Forbidden"), &json!(403)));
 
-    running.call_ok("POST", CONFIG_MAPS, map("a", &json!({ "a": "1" })));
+    running.call_ok("POST", CONFIG_MAPS, config_map("a", &json!({ "a": "1" })));
     let (code, status) =
         running.patch(&format!("{CONFIG_MAPS}/a"), json!({ "data": { "a": "2" } }));
     assert_eq!(code, 422);
@@ -83,7 +83,7 @@ fn a_policy_denies_with_its_own_message_and_reason() {
 #[test]
 fn bindings_select_params_and_validation_actions() {
     let running = Running::new();
-    running.call_ok("POST", CONFIG_MAPS, map("limits", &json!({ "max": "1" })));
+    running.call_ok("POST", CONFIG_MAPS, config_map("limits", &json!({ "max": "1" })));
     let spec = json!({
         "paramKind": { "apiVersion": "v1", "kind": "ConfigMap" },
         "matchConditions": [{ "name": "other", "expression": "object.metadata.name != 'limits'" }],
@@ -105,7 +105,7 @@ fn bindings_select_params_and_validation_actions() {
     );
 
     let labelled = |label: &str| {
-        let mut map = map("a", &json!({ "a": "1", "b": "2" }));
+        let mut map = config_map("a", &json!({ "a": "1", "b": "2" }));
         map["metadata"]["labels"] = json!({ "on": label });
         map
     };
@@ -126,7 +126,7 @@ fn bindings_select_params_and_validation_actions() {
         )
     );
 
-    running.call_ok("POST", CONFIG_MAPS, map("b", &json!({ "a": "1", "b": "2" })));
+    running.call_ok("POST", CONFIG_MAPS, config_map("b", &json!({ "a": "1", "b": "2" })));
 }
 
 #[test]
@@ -150,8 +150,8 @@ fn a_loop_sees_its_items_in_a_policy_without_variables() {
         json!({ "validations": [{ "expression": "object.data.all(key, key != 'secret')" }] });
     let bound = json!({ "policyName": "keys", "validationActions": ["Deny"] });
     define(&running, policy("keys", &spec), &[binding("keys", &bound)]);
-    rejected(&running, &map("a", &json!({ "a": "1", "secret": "1" })));
-    running.call_ok("POST", CONFIG_MAPS, map("a", &json!({ "a": "1" })));
+    rejected(&running, &config_map("a", &json!({ "a": "1", "secret": "1" })));
+    running.call_ok("POST", CONFIG_MAPS, config_map("a", &json!({ "a": "1" })));
 }
 
 #[test]

@@ -15,14 +15,14 @@ const NEWER: &str = "/apis/example.com/v2/namespaces/default/widgets";
 
 /// A server with widgets named `a`, `b` and so on. Its conversion webhook adds `spec.size` as the
 /// label `size` to every widget that it converts.
-struct Labelled {
+struct LabelledWidgets {
     running: Running,
     /// How many objects have been sent to the webhook.
     converted: Arc<AtomicUsize>,
     _webhook: Webhook,
 }
 
-impl Labelled {
+impl LabelledWidgets {
     fn with_sizes(sizes: &[u8]) -> Self {
         let running = Running::new();
         let converted = Arc::new(AtomicUsize::new(0));
@@ -75,7 +75,7 @@ fn events_since(running: &Running, list: &Value, path_and_query: &str) -> Vec<St
 
 #[test]
 fn lists_and_deletes_see_the_converted_labels() {
-    let Labelled { running, .. } = &Labelled::with_sizes(&[1, 2, 1]);
+    let LabelledWidgets { running, .. } = &LabelledWidgets::with_sizes(&[1, 2, 1]);
     assert_eq!(names(&running.get(&format!("{NEWER}?labelSelector=size=1")).1).concat(), "ac");
     assert_eq!(names(&running.get(&format!("{WIDGETS}?labelSelector=size=1")).1).concat(), "");
     for (selector, left) in [("!size", "abc"), ("size!=1", "ac"), ("size=1", "")] {
@@ -86,8 +86,8 @@ fn lists_and_deletes_see_the_converted_labels() {
 
 #[test]
 fn a_page_converts_few_objects_beyond_its_end() {
-    let Labelled { running, converted, .. } =
-        &Labelled::with_sizes(&[1, 2, 1, 1, 2, 2, 2, 2, 1, 1, 2]);
+    let LabelledWidgets { running, converted, .. } =
+        &LabelledWidgets::with_sizes(&[1, 2, 1, 1, 2, 2, 2, 2, 1, 1, 2]);
     let mut token = String::new();
     for (expected, conversions) in [("ac", 4), ("di", 8), ("j", 2)] {
         let (_, page) =
@@ -101,7 +101,7 @@ fn a_page_converts_few_objects_beyond_its_end() {
 
 #[test]
 fn a_watch_tells_the_states_of_an_object_apart() {
-    let Labelled { running, converted, .. } = &Labelled::with_sizes(&[1]);
+    let LabelledWidgets { running, converted, .. } = &LabelledWidgets::with_sizes(&[1]);
     let (_, list) = running.get(WIDGETS);
     for size in [2, 3] {
         assert_eq!(
@@ -118,7 +118,7 @@ fn a_watch_tells_the_states_of_an_object_apart() {
 
 #[test]
 fn a_binding_selects_its_parameters_by_the_converted_labels() {
-    let Labelled { running, .. } = &Labelled::with_sizes(&[1, 2]);
+    let LabelledWidgets { running, .. } = &LabelledWidgets::with_sizes(&[1, 2]);
     let policy = json!({ "metadata": { "name": "a" }, "spec": {
         "paramKind": { "apiVersion": "example.com/v2", "kind": "Widget" },
         "matchConstraints": { "resourceRules": [{ "apiGroups": [""], "apiVersions": ["v1"],
@@ -196,7 +196,7 @@ fn a_default_of_the_new_storage_version_is_not_selected_in_older_objects() {
 
 #[test]
 fn a_later_default_is_selected_in_the_only_version_of_a_crd_with_a_webhook() {
-    let Labelled { running, .. } = &Labelled::with_sizes(&[1]);
+    let LabelledWidgets { running, .. } = &LabelledWidgets::with_sizes(&[1]);
     let only = colored("v1", &json!({ "type": "string", "default": "red" }));
     let change = json!({ "spec": { "versions": [only] } });
     assert_eq!(running.patch(&format!("{CRDS}/widgets.example.com"), change).0, 200);

@@ -50,8 +50,8 @@ fn a_new_schema_applies_to_stored_objects_and_ends_watches() {
     let target = running.target();
     let watch = target.message(&Call::of("GET", format!("{WIDGETS}?watch=1"))).unwrap();
     let connection = target.address.connect(Timeouts::of_seconds(60)).unwrap();
-    let mut watch = begin(connection, &watch.to_bytes(&target.address));
-    assert!(line(&mut watch).contains("ADDED"));
+    let mut watch = start_watch(connection, &watch.to_bytes(&target.address));
+    assert!(next_json_line(&mut watch).contains("ADDED"));
 
     let spec = json!({
         "size": { "type": "integer" },
@@ -63,10 +63,10 @@ fn a_new_schema_applies_to_stored_objects_and_ends_watches() {
     let defaulted = |_, object: &Value| object["spec"]["color"] == "red";
     running.until(&format!("{WIDGETS}/a"), defaulted);
     // The watch must end: read up to the response's last chunk.
-    while !line(&mut watch).is_empty() {}
+    while !next_json_line(&mut watch).is_empty() {}
 }
 
-fn begin<T: Read + Write>(mut connection: T, request: &[u8]) -> BufReader<T> {
+fn start_watch<T: Read + Write>(mut connection: T, request: &[u8]) -> BufReader<T> {
     connection.write_all(request).unwrap();
     let mut response = BufReader::new(connection);
     assert_eq!(read_head(&mut response).unwrap().status, 200);
@@ -75,7 +75,7 @@ fn begin<T: Read + Write>(mut connection: T, request: &[u8]) -> BufReader<T> {
 
 /// Reads the next line of a chunked response that has JSON in it. Returns an empty string at the
 /// last chunk.
-fn line(from: &mut impl BufRead) -> String {
+fn next_json_line(from: &mut impl BufRead) -> String {
     loop {
         let mut line = String::new();
         let read = from

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 
 use super::content::{fields, has_managed_fields, of_spec, owned, without_times};
-use super::kind::Kind;
+use super::kind::TestedKind;
 use super::operation::Operation;
 use super::worker::{Acknowledged, NAMES};
 
@@ -30,26 +30,26 @@ fn name(object: &Value) -> &str {
 }
 
 /// Tracks the objects of a kind through watch events, and checks that a write explains each change.
-pub(crate) struct Checker {
-    kind: Kind,
+pub(crate) struct InvariantChecker {
+    kind: TestedKind,
     objects: BTreeMap<String, Value>,
     last_version: u64,
 }
 
 /// The acknowledged writes of a round that no event has matched yet.
-struct Unmatched {
+struct UnmatchedWrites {
     writes: BTreeMap<u64, Vec<Acknowledged>>,
     deletions: Vec<Acknowledged>,
 }
 
-impl Checker {
-    pub(crate) fn new(kind: Kind) -> Self {
+impl InvariantChecker {
+    pub(crate) fn new(kind: TestedKind) -> Self {
         Self { kind, objects: BTreeMap::new(), last_version: 0 }
     }
 
     /// Checks the acknowledged writes of a round against its watch events.
     pub(crate) fn round(&mut self, acknowledged: Vec<Acknowledged>, events: Vec<Event>) {
-        let mut unmatched = Unmatched { writes: BTreeMap::new(), deletions: Vec::new() };
+        let mut unmatched = UnmatchedWrites { writes: BTreeMap::new(), deletions: Vec::new() };
         for write in acknowledged.into_iter().filter(|write| write.kind == self.kind) {
             if matches!(write.operation, Operation::Delete { .. }) {
                 unmatched.deletions.push(write);
@@ -73,7 +73,7 @@ impl Checker {
         assert!(unmatched.deletions.is_empty(), "nobody saw {:?}", unmatched.deletions);
     }
 
-    fn event(&mut self, event: &Event, unmatched: &mut Unmatched) {
+    fn event(&mut self, event: &Event, unmatched: &mut UnmatchedWrites) {
         let object = &event.object;
         assert!(event.version() > self.last_version, "{} is too late: {object}", event.what);
         self.last_version = event.version();
@@ -107,7 +107,7 @@ impl Checker {
     }
 }
 
-fn check_deletion(before: &Value, object: &Value, unmatched: &mut Unmatched) {
+fn check_deletion(before: &Value, object: &Value, unmatched: &mut UnmatchedWrites) {
     assert_eq!(without_times(before), without_times(object), "it went as it was");
     let uid = &object["metadata"]["uid"];
     let by = unmatched.deletions.iter().position(|write| write.response["details"]["uid"] == *uid);
@@ -117,7 +117,12 @@ fn check_deletion(before: &Value, object: &Value, unmatched: &mut Unmatched) {
 }
 
 /// Checks a new version: either a write asked for exactly this, or the server wrote a status.
-fn check_change(kind: Kind, before: Option<&Value>, after: &Value, unmatched: &mut Unmatched) {
+fn check_change(
+    kind: TestedKind,
+    before: Option<&Value>,
+    after: &Value,
+    unmatched: &mut UnmatchedWrites,
+) {
     let writes = unmatched.writes.remove(&version(after)).unwrap_or_default();
     for write in &writes {
         assert_eq!(write.response, *after, "what was answered is not what was stored");
@@ -156,9 +161,14 @@ fn has_version(operation: &Operation, before: &Value) -> bool {
 }
 
 /// Checks a change that no client made: only a FlowSchema's `Dangling` condition may differ.
-fn check_server_wrote(kind: Kind, before: Option<&Value>, after: &Value, writes: &[Acknowledged]) {
+fn check_server_wrote(
+    kind: TestedKind,
+    before: Option<&Value>,
+    after: &Value,
+    writes: &[Acknowledged],
+) {
     let before = before.unwrap_or_else(|| panic!("who created {after}? not {writes:?}"));
-    assert_eq!(kind, Kind::FlowSchema, "who wrote {after} over {before}? not {writes:?}");
+    assert_eq!(kind, TestedKind::FlowSchema, "who wrote {after} over {before}? not {writes:?}");
     let others = |object: &Value| {
         let mut others = fields(object);
         others.retain(|path, _| !path.iter().any(|name| name.contains("Dangling")));

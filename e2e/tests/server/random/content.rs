@@ -99,7 +99,7 @@ fn collect_set(set: &Value, path: &Path, owned: &mut BTreeSet<Path>) {
     }
 }
 
-fn is_of(entry: &Value, applier: Applier<'_>) -> bool {
+fn is_entry_of(entry: &Value, applier: Applier<'_>) -> bool {
     entry["operation"] == "Apply"
         && entry["manager"] == applier.manager
         && entry["subresource"].as_str().unwrap_or_default() == applier.subresource
@@ -111,7 +111,7 @@ pub(crate) fn owned(object: &Value) -> BTreeSet<Path> {
 }
 
 pub(crate) fn owned_by(object: &Value, applier: Applier<'_>) -> BTreeSet<Path> {
-    owned_where(object, |entry| is_of(entry, applier))
+    owned_where(object, |entry| is_entry_of(entry, applier))
 }
 
 /// The fields that managers other than `applier` own. Without managedFields, all fields belong to
@@ -120,7 +120,7 @@ pub(crate) fn owned_by_others(object: &Value, applier: Applier<'_>) -> BTreeSet<
     if !has_managed_fields(object) {
         return fields(object).into_keys().collect();
     }
-    owned_where(object, |entry| !is_of(entry, applier))
+    owned_where(object, |entry| !is_entry_of(entry, applier))
 }
 
 /// Whether an object has managedFields. As in Kubernetes, tracking stops when the last owned field

@@ -8,12 +8,12 @@ const VALUES: [&str; 3] = ["1", "2", "x y"];
 
 /// The kinds under test: one whose status the server writes, and one that only clients write.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Kind {
+pub(crate) enum TestedKind {
     FlowSchema,
     ConfigMap,
 }
 
-impl Kind {
+impl TestedKind {
     pub(crate) const ALL: [Self; 2] = [Self::FlowSchema, Self::ConfigMap];
 
     pub(crate) fn path(self) -> &'static str {
@@ -55,7 +55,7 @@ impl Kind {
     }
 
     /// A random merge patch, which may remove fields.
-    pub(crate) fn part(self, rng: &mut SeededRng) -> Value {
+    pub(crate) fn merge_patch(self, rng: &mut SeededRng) -> Value {
         match rng.below(3) {
             0 => json!({ "metadata": { "labels": string_map(rng, true) } }),
             1 => json!({ "metadata": { "annotations": string_map(rng, true) } }),
@@ -71,7 +71,7 @@ impl Kind {
     }
 
     /// A random JSON patch.
-    pub(crate) fn steps(self, rng: &mut SeededRng) -> Value {
+    pub(crate) fn json_patch(self, rng: &mut SeededRng) -> Value {
         let count = 1 + rng.below(3);
         let steps = (0..count).map(|_| {
             let (path, value) = match rng.below(3) {

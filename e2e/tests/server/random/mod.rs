@@ -19,9 +19,9 @@ use e2e::case::Call;
 use e2e::server::Backend;
 use eventually::wait_for;
 
-use checker::Checker;
-use kind::Kind;
-use stream::Stream;
+use checker::InvariantChecker;
+use kind::TestedKind;
+use stream::WatchStream;
 use worker::{Tally, Worker};
 
 use crate::support::launch;
@@ -39,7 +39,7 @@ fn number(variable: &str, otherwise: u64) -> u64 {
 }
 
 #[test]
-fn nothing_is_lost_whatever_is_written() {
+fn concurrent_random_writes_keep_all_invariants() {
     let steps = STEPS[usize::from(std::env::var_os("APISERVER_BINARY").is_some())];
     let steps = number("E2E_RANDOM_STEPS", steps);
     let seed = number("E2E_RANDOM_SEED", SEED);
@@ -47,9 +47,9 @@ fn nothing_is_lost_whatever_is_written() {
     let folder = tempfile::tempdir().unwrap();
     let mut server = launch(folder.path(), Backend::Sled).start().unwrap();
     let target = server.target().clone();
-    let mut followed: BTreeMap<_, _> = Kind::ALL
+    let mut followed: BTreeMap<_, _> = TestedKind::ALL
         .into_iter()
-        .map(|kind| (kind, (Checker::new(kind), Stream::open(&target, kind))))
+        .map(|kind| (kind, (InvariantChecker::new(kind), WatchStream::open(&target, kind))))
         .collect();
     let mut workers: Vec<_> = (0..WRITERS).map(|n| Worker::new(&target, n, seed)).collect();
 

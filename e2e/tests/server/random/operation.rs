@@ -4,7 +4,7 @@ use e2e::case::{Body, Call};
 use serde_json::{Map, Value, json};
 
 use super::content::{Applier, Fields, fields, joined, owned_by, owned_by_others};
-use super::kind::Kind;
+use super::kind::TestedKind;
 
 /// A request that may change an object.
 #[derive(Debug, Clone)]
@@ -36,7 +36,7 @@ pub(crate) enum Operation {
 
 impl Operation {
     /// Builds the HTTP request for this operation.
-    pub(crate) fn call(&self, kind: Kind, name: &str, manager: &str, dry_run: bool) -> Call {
+    pub(crate) fn call(&self, kind: TestedKind, name: &str, manager: &str, dry_run: bool) -> Call {
         let path =
             |status: bool| format!("{}/{name}{}", kind.path(), if status { "/status" } else { "" });
         let (method, path, media_type, body) = match self {

@@ -10,17 +10,17 @@ use e2e::target::Target;
 use serde_json::Value;
 
 use super::checker::{Event, version};
-use super::kind::Kind;
+use super::kind::TestedKind;
 
 const EVENT_WAIT: Duration = Duration::from_secs(60);
 /// The capacity of the event buffer, which exceeds the events of one round.
 const EVENTS_MAX: usize = 20_000;
 
-pub(crate) struct Stream(Receiver<Event>);
+pub(crate) struct WatchStream(Receiver<Event>);
 
-impl Stream {
+impl WatchStream {
     /// Watches a kind from now on.
-    pub(crate) fn open(target: &Target, kind: Kind) -> Self {
+    pub(crate) fn open(target: &Target, kind: TestedKind) -> Self {
         let list = target.call(&Call::of("GET", kind.path())).unwrap();
         let list: Value = serde_json::from_slice(&list.body).unwrap();
         let from = version(&list);

@@ -9,7 +9,7 @@ use e2e::target::Target;
 use serde_json::{Value, json};
 
 use super::checker::version;
-use super::kind::{Kind, condition};
+use super::kind::{TestedKind, condition};
 use super::operation::Operation;
 
 /// The names of the written objects. There are few, so that writers often conflict.
@@ -18,7 +18,7 @@ const APPLIERS: [&str; 3] = ["apply-1", "apply-2", "apply-3"];
 
 #[derive(Debug, Clone)]
 pub(crate) struct Acknowledged {
-    pub(crate) kind: Kind,
+    pub(crate) kind: TestedKind,
     pub(crate) operation: Operation,
     /// The object, or the Status of a deletion.
     pub(crate) response: Value,
@@ -46,9 +46,9 @@ pub(crate) struct Worker {
     rng: SeededRng,
     manager: String,
     /// The version of each object that this worker last received.
-    seen: BTreeMap<(Kind, &'static str), Value>,
+    seen: BTreeMap<(TestedKind, &'static str), Value>,
     /// The last apply for each object, so that it can be repeated.
-    applied: BTreeMap<(Kind, &'static str), Operation>,
+    applied: BTreeMap<(TestedKind, &'static str), Operation>,
     pub(crate) acknowledged: Vec<Acknowledged>,
     pub(crate) tally: Tally,
 }
@@ -68,7 +68,7 @@ impl Worker {
 
     /// Sends one random request.
     pub(crate) fn step(&mut self) {
-        let kind = *self.rng.pick(&Kind::ALL);
+        let kind = *self.rng.pick(&TestedKind::ALL);
         let name = *self.rng.pick(&NAMES);
         if self.rng.percent(10) {
             self.read(kind, name);
@@ -95,7 +95,13 @@ impl Worker {
         }
     }
 
-    fn record(&mut self, kind: Kind, name: &'static str, operation: Operation, response: Value) {
+    fn record(
+        &mut self,
+        kind: TestedKind,
+        name: &'static str,
+        operation: Operation,
+        response: Value,
+    ) {
         if matches!(operation, Operation::Delete { .. }) {
             self.seen.remove(&(kind, name));
         } else {
@@ -110,7 +116,7 @@ impl Worker {
         self.acknowledged.push(Acknowledged { kind, operation, response });
     }
 
-    fn read(&mut self, kind: Kind, name: &'static str) {
+    fn read(&mut self, kind: TestedKind, name: &'static str) {
         let (status, object) = self.send(&Call::of("GET", format!("{}/{name}", kind.path())));
         match status {
             200 => drop(self.seen.insert((kind, name), object)),
@@ -119,7 +125,7 @@ impl Worker {
         }
     }
 
-    fn operation(&mut self, kind: Kind, name: &'static str) -> Option<Operation> {
+    fn operation(&mut self, kind: TestedKind, name: &'static str) -> Option<Operation> {
         let rng = &mut self.rng;
         let seen = self.seen.get(&(kind, name));
         let seen_version = seen.map(|object| object["metadata"]["resourceVersion"].clone());
@@ -128,13 +134,13 @@ impl Worker {
             0..12 => Some(Operation::Create(kind.object(name, rng))),
             12..32 => put(kind, seen?, rng),
             32..45 => {
-                let mut patch = kind.part(rng);
+                let mut patch = kind.merge_patch(rng);
                 if rng.percent(20) {
                     patch["metadata"]["resourceVersion"] = seen_version?;
                 }
                 Some(Operation::Merge { patch, strategic: rng.percent(50), status: false })
             }
-            45..57 => Some(Operation::Steps(kind.steps(rng))),
+            45..57 => Some(Operation::Steps(kind.json_patch(rng))),
             57..63 => self.applied.get(&(kind, name)).cloned(),
             63..80 => {
                 let body = kind.object(name, rng);
@@ -142,8 +148,8 @@ impl Worker {
                 let force = rng.percent(50);
                 Some(Operation::Apply { body, manager, force, status: false })
             }
-            80..94 if kind == Kind::FlowSchema => status(name, seen, rng),
-            80..94 => Some(Operation::Steps(kind.steps(rng))),
+            80..94 if kind == TestedKind::FlowSchema => status(name, seen, rng),
+            80..94 => Some(Operation::Steps(kind.json_patch(rng))),
             _ => {
                 let mut preconditions = json!({});
                 if rng.percent(30) {
@@ -158,7 +164,7 @@ impl Worker {
     }
 
     /// Sends a corrupted request as a dry run, so that nothing changes even if it is accepted.
-    fn send_corrupted(&mut self, kind: Kind, name: &'static str) {
+    fn send_corrupted(&mut self, kind: TestedKind, name: &'static str) {
         let Some(mut operation) = self.operation(kind, name) else { return };
         let rng = &mut self.rng;
         match &mut operation {
@@ -180,20 +186,20 @@ impl Worker {
         let body = response.body;
         *self.tally.0.entry(status).or_default() += 1;
         let json: Value = serde_json::from_slice(&body).unwrap_or(Value::Null);
-        assert!(status < 500 || is_about_the_patch(&json), "{status} for {call:?}: {json}");
+        assert!(status < 500 || is_patch_type_error(&json), "{status} for {call:?}: {json}");
         (status, json)
     }
 }
 
 /// Whether a 500 is about a patch that does not fit the type. kube-apiserver also returns those as
 /// 500 without a reason; panics and other internal errors look different.
-fn is_about_the_patch(status: &Value) -> bool {
+fn is_patch_type_error(status: &Value) -> bool {
     let message = status["message"].as_str().unwrap_or_default();
     status["kind"] == "Status" && status["reason"].is_null() && !message.contains("panic")
 }
 
 /// An update of the last seen object with new content, usually with its resourceVersion.
-fn put(kind: Kind, seen: &Value, rng: &mut SeededRng) -> Option<Operation> {
+fn put(kind: TestedKind, seen: &Value, rng: &mut SeededRng) -> Option<Operation> {
     let mut body = seen.clone();
     kind.fill(&mut body, rng);
     if rng.percent(25) {
@@ -215,7 +221,7 @@ fn status(name: &str, seen: Option<&Value>, rng: &mut SeededRng) -> Option<Opera
             Some(Operation::Merge { patch, strategic: true, status: true })
         }
         1 => {
-            let mut body = Kind::FlowSchema.bare(name);
+            let mut body = TestedKind::FlowSchema.bare(name);
             if rng.percent(80) {
                 body["status"] = conditions("Applied", rng);
             }
@@ -273,7 +279,7 @@ fn corrupt(value: &mut Value, rng: &mut SeededRng) {
 }
 
 /// Writes a marker object with a new `number`, to delimit a round. Returns its resourceVersion.
-pub(crate) fn mark(target: &Target, kind: Kind, number: u64) -> u64 {
+pub(crate) fn mark(target: &Target, kind: TestedKind, number: u64) -> u64 {
     let mut body = kind.object("mark", &mut SeededRng::new(0));
     body["metadata"]["annotations"] = json!({ "number": number.to_string() });
     let apply = Call::of("PATCH", format!("{}/mark?fieldManager=mark", kind.path()))

@@ -53,11 +53,11 @@ pub(crate) fn of(target: &Target) -> BTreeSet<String> {
         }
     }
 
-    facts.extend(of_group_version(target, "api/v1"));
+    facts.extend(group_version_facts(target, "api/v1"));
     for version in
         items(&get(target, "/apis")["groups"]).flat_map(|group| items(&group["versions"]))
     {
-        facts.extend(of_group_version(
+        facts.extend(group_version_facts(
             target,
             &format!("apis/{}", version["groupVersion"].as_str().unwrap()),
         ));
@@ -65,7 +65,7 @@ pub(crate) fn of(target: &Target) -> BTreeSet<String> {
     facts
 }
 
-fn of_group_version(target: &Target, path: &str) -> Vec<String> {
+fn group_version_facts(target: &Target, path: &str) -> Vec<String> {
     let mut facts = Vec::new();
     for resource in items(&get(target, &format!("/{path}"))["resources"]) {
         let name = format!("{path}/{}", resource["name"].as_str().unwrap());

@@ -64,7 +64,7 @@ fn between<'t>(text: &'t str, before: &str, after: &str) -> Option<&'t str> {
 
 /// Maps each CEL rule to its compile error, or to its estimated cost followed by the validation
 /// error, if any, that it gives for `subject.json`.
-fn of_rules(target: &Target) -> Results {
+fn rule_results(target: &Target) -> Results {
     let subject: Value = serde_json::from_str(&read("subject.json")).unwrap();
     let schema = |rules: Value| json!({"type": "object", "properties": subject["properties"], "x-kubernetes-validations": rules});
     let text = read("rules.txt");
@@ -106,7 +106,7 @@ fn of_rules(target: &Target) -> Results {
     results
 }
 
-fn of_schemas(target: &Target) -> Results {
+fn schema_results(target: &Target) -> Results {
     let mut results = Results::new();
     for case in read("schemas.jsonl").lines().map(|line| line.parse::<Value>().unwrap()) {
         let name = case["name"].as_str().unwrap();
@@ -144,7 +144,7 @@ fn of_schemas(target: &Target) -> Results {
 
 /// Maps each shard selector to its error, or to its canonical spelling and whether it selects
 /// cluster-scoped objects. Empty if the server ignores shard selectors.
-fn of_shards(target: &Target) -> Results {
+fn shard_selector_results(target: &Target) -> Results {
     let result = |selector: &str| {
         let encoded = Vec::from_iter(selector.bytes().map(|byte| format!("%{byte:02X}"))).concat();
         let path = format!("{CRDS}?limit=1&shardSelector={encoded}");
@@ -164,7 +164,11 @@ fn of_shards(target: &Target) -> Results {
 }
 
 fn results(target: &Target) -> Results {
-    of_rules(target).into_iter().chain(of_schemas(target)).chain(of_shards(target)).collect()
+    rule_results(target)
+        .into_iter()
+        .chain(schema_results(target))
+        .chain(shard_selector_results(target))
+        .collect()
 }
 
 #[test]

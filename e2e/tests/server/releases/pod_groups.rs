@@ -26,7 +26,7 @@ fn with(mut object: Value, field: &str, value: Value) -> Value {
 }
 
 #[test]
-fn they_need_their_release_gate_and_version() {
+fn pod_groups_and_workloads_need_their_release_gate_and_api_version() {
     for (release, flags, code) in [
         ("1.37", &[GATE][..], 404),
         ("1.37", &[VERSION], 404),
@@ -137,7 +137,7 @@ fn the_templates_of_a_workload_are_validated_as_a_tree() {
 }
 
 #[test]
-fn their_plugin_can_be_enabled_and_disabled() {
+fn the_pod_group_protection_plugin_can_be_enabled_and_disabled() {
     for (flag, finalizers) in [
         (
             "--enable-admission-plugins=PodGroupProtection",

@@ -137,7 +137,7 @@ fn a_change_of_gates_is_no_change_of_a_stored_spec() {
 }
 
 #[test]
-fn only_the_stored_non_standard_address_is_excused() {
+fn an_ip_with_a_leading_zero_is_accepted_only_if_it_is_already_stored() {
     let with =
         |addresses: &[&str]| json!({"spec": {"ports": [{"port": 80}], "externalIPs": addresses}});
     let path = format!("{SERVICES}/a");
