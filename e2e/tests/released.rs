@@ -265,6 +265,7 @@ fn assert_simulation_goes_on(simulated: &Released) {
     let launch = simulated.launch(directory.path(), &[STORE, PKI].concat());
     let server = launch.flag("--simulate-nodes=2").start().unwrap();
     let apps = "/apis/apps/v1/namespaces/shop";
+
     let get = |path: &str| {
         let (_, object) = server.get(path);
         assert!(object.is_object(), "{path}: {object}");
@@ -278,6 +279,7 @@ fn assert_simulation_goes_on(simulated: &Released) {
         wait_for(&format!("4 ready replicas of {path}"))
             .until(|| get(&path), |object| object["status"]["readyReplicas"] == 4);
     }
+
     // Another hash of a template would have replaced the pods.
     for (path, released) in simulated.responses() {
         assert_eq!(get(&path)["metadata"]["uid"], released["metadata"]["uid"], "{path}");
@@ -295,6 +297,7 @@ fn every_released_command_has_its_flags() {
     for link in [&kind, &setup_envtest] {
         std::os::unix::fs::symlink(&server, link).unwrap();
     }
+
     let releases = [
         include_str!("../data/release-49d33b7/flags.txt"),
         include_str!("../data/release-7004da05/flags.txt"),
@@ -306,11 +309,13 @@ fn every_released_command_has_its_flags() {
         include_str!("../data/release-cc9a9dee/flags.txt"),
         include_str!("../data/release-dfc6ca98/flags.txt"),
     ];
+
     let mut commands = BTreeMap::<&str, BTreeSet<&str>>::new();
     for line in releases.into_iter().flat_map(str::lines) {
         let (command, flags) = line.split_once(':').unwrap();
         commands.entry(command).or_default().extend(flags.split_whitespace());
     }
+
     for (command, flags) in commands {
         let words: Vec<_> = command.split_whitespace().chain(["--help"]).collect();
         let (program, arguments) = match words.as_slice() {
@@ -318,6 +323,7 @@ fn every_released_command_has_its_flags() {
             ["setup-envtest", arguments @ ..] => (&setup_envtest, arguments),
             arguments => (&server, arguments),
         };
+
         let launch = Launch::new(program, directory.path(), Backend::Memory);
         let ended = launch.run_to_end(arguments).unwrap();
         assert!(ended.status.success(), "{ended:?}");
@@ -405,6 +411,7 @@ mod etcd {
             --service-account-issuer=https://kubernetes.default.svc.cluster.local";
         let launch = Launch::new(&program, directory.path(), Backend::Memory).flag(servers);
         let server = flags.split_whitespace().fold(launch, Launch::flag).start().unwrap();
+
         released.assert_served(&server);
         released.assert_token_is_valid(&server);
         assert_quota_and_node_ports_hold(&server);

@@ -110,6 +110,7 @@ fn a_planted_fault_is_reported_with_request_expected_and_actual() {
     let faulty = server_with(folder.path(), "--anonymous-auth=false");
     let (code, report) =
         conformance(&faulty, &["--only=server/anonymous", "--junit", junit.to_str().unwrap()]);
+
     assert_eq!(code, Some(1), "{report}");
     for part in [
         "FAILED server/anonymous (discovery-and-access)\n  request:  step 0: GET /",
@@ -128,6 +129,7 @@ fn a_run_that_cannot_check_anything_is_an_error() {
     let (code, message) = conformance(&server_binary(), &["--only=no-such-check"]);
     assert_eq!(code, Some(2), "{message}");
     assert!(message.contains("no check in the selected areas has \"no-such-check\""), "{message}");
+
     let (code, message) = conformance(Path::new("/bin/sh"), &[]);
     assert_eq!(code, Some(2), "{message}");
     assert!(message.contains("ended before it was ready"), "{message}");
@@ -151,6 +153,7 @@ cd "$(dirname "$0")" && exec '{}' --storage-backend=memory --secure-port="${{2##
 "#,
         server_binary().display()
     );
+
     let etcd = script(assets.path(), &lines);
     let output = Command::new(env!("CARGO_BIN_EXE_e2e"))
         .args(["conformance", "--record", "--only=no-such-file", "--etcd"])
@@ -159,6 +162,7 @@ cd "$(dirname "$0")" && exec '{}' --storage-backend=memory --secure-port="${{2##
         .arg(server_binary())
         .output()
         .unwrap();
+
     let message = String::from_utf8_lossy(&output.stderr);
     assert!(message.ends_with("--record: only kube-apiserver may be recorded\n"), "{message}");
 }

@@ -58,6 +58,7 @@ pub(super) fn replay_all() {
         }
     });
     let failures = failures.into_inner();
+
     assert!(failures.is_empty(), "{}", failures.join("\n\n"));
 }
 
@@ -66,6 +67,7 @@ pub(super) fn replay_all() {
 fn split_by_object(path: &Path, folder: &Path) -> Vec<PathBuf> {
     let [mut case]: [Value; 1] = serde_json::from_slice(&fs::read(path).unwrap()).unwrap();
     let steps = case["steps"].take();
+
     let mut parts = Vec::new();
     for (number, pair) in steps.as_array().unwrap().chunks(2).enumerate() {
         assert_eq!(pair[0]["method"], "DELETE");
@@ -99,6 +101,7 @@ fn replay_on_one_server(suite: &Suite, files: &[PathBuf]) -> Result<(), String> 
     let list: Ratchet = fs::read_to_string(binary::home().join(FILE)).unwrap().parse().unwrap();
     let folder = tempfile::tempdir().unwrap();
     let server = suite.start(&server_binary(), folder.path()).unwrap_or_else(|why| panic!("{why}"));
+
     let outcomes: Vec<_> = files.iter().map(|path| replay_file(&server, path)).collect();
     let mismatches = list.check(&outcomes);
     if mismatches.is_empty() {
@@ -112,6 +115,7 @@ fn replay_file(server: &Server, path: &Path) -> FileOutcome {
     let file = suite::name(path);
     let options = Options { only: String::new(), kubectl: Tool::recorded() };
     let cases = replay::file(server.target(), path, &options, |_| ()).unwrap();
+
     let compared: usize = cases.iter().map(|case| case.steps.len()).sum();
     let agreeing: usize = cases.iter().map(|case| case.agreeing()).sum();
     let skipped = cases.iter().filter(|case| case.skipped).count();

@@ -29,6 +29,7 @@ fn the_table_names_every_default_plugin_and_built_in_controller() {
     let plugins = find("crates/admission/src/enabled.rs", r#"\("(\w+)", true\),"#);
     let help =
         find("docs/reference/flags.md", r"to exclude one\. The names are ([^.]+) and ([^.]+)\.");
+
     let controllers = help[0][..2].iter().flat_map(|names| names.split(", "));
     let all: BTreeSet<_> =
         plugins.iter().map(|[name, ..]| name.as_str()).chain(controllers).collect();
@@ -41,6 +42,7 @@ fn disabling_a_plugin_or_controller_fails_its_check() {
     let folder = tempfile::tempdir().unwrap();
     for version in VERSIONS {
         assert_passes(&["--area=admission,controllers", "--kubernetes-version", version]);
+
         for [name, check, since] in table() {
             let flag = match check.split_once('/') {
                 Some(_) if version < since.as_str() => continue,

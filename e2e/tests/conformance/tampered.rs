@@ -109,6 +109,7 @@ fn read_request(client: &mut impl BufRead) -> io::Result<(Call, Value)> {
     let first = lines.next().ok_or(io::ErrorKind::UnexpectedEof)?;
     let words: Vec<_> = first.split(' ').collect();
     let mut call = Call::of(words[0], words[1]);
+
     let mut body = Vec::new();
     for line in lines {
         match line.split_once(": ").unwrap() {
@@ -116,6 +117,7 @@ fn read_request(client: &mut impl BufRead) -> io::Result<(Call, Value)> {
             (name, value) => call = call.with_header(name, value),
         }
     }
+
     client.read_exact(&mut body)?;
     Ok((call, serde_json::from_slice(&body).unwrap_or_default()))
 }
@@ -127,12 +129,14 @@ fn relay(
 ) -> io::Result<()> {
     client.sock.set_nodelay(true)?;
     let (mut call, mut body) = read_request(&mut BufReader::new(&mut client))?;
+
     if summary(&call).is_some_and(|summary| words.split(' ').all(|word| summary.contains(word))) {
         tamper(server, &mut call.path, &mut body);
     }
     if !body.is_null() {
         call.body = Body::Json(body);
     }
+
     let message = server.message(&call.with_header("Connection", "close")).unwrap();
     let mut connection = server.address.connect(Timeouts::of_seconds(60)).unwrap();
     connection.write_all(&message.to_bytes(&server.address))?;
@@ -144,12 +148,14 @@ fn relay(
 fn start(folder: &Path, version: &str, fault: (&'static str, Tamper)) -> (Server, PathBuf) {
     let launch = launch(folder, Backend::Memory);
     let server = launch.flag(format!("--emulated-version={version}")).start().unwrap();
+
     let signed = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
     let chain = signed.cert.pem();
     let key = signed.signing_key.serialize_pem();
     let config = Arc::new(tls(chain.as_bytes(), key.as_bytes()));
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let lines = format!("echo https://{}\nexec sleep 600", listener.local_addr().unwrap());
+
     let target = server.target().clone();
     std::thread::spawn(move || {
         for socket in listener.incoming().flatten() {

@@ -23,8 +23,10 @@ fn a_failure_is_printed_at_once_and_is_in_the_junit_of_an_interrupted_run() {
         .env("TMPDIR", temporary.path())
         .stdout(Stdio::piped())
         .stderr(Stdio::null());
+
     let mut run = command.spawn().unwrap();
     let first = BufReader::new(run.stdout.as_mut().unwrap()).lines().next();
+
     kill_process(Pid::from_child(&run), Signal::TERM).unwrap();
     assert_eq!(run.wait().unwrap().code(), None);
     assert!(first.unwrap().unwrap().starts_with("FAILED admission/only-an-active-namespace"));

@@ -49,6 +49,7 @@ fn after_a_failed_write_the_server_is_read_only_until_the_disk_recovers() {
     for fault in ["write-error", "short-write", "failed-sync", "corrupt-page"] {
         let it = Faulty::start();
         assert_eq!(create(&it.server, "before", 10).0, 201);
+
         it.set(fault);
         let (status, response) = create(&it.server, "unsure", 10);
         assert_eq!(
@@ -57,12 +58,14 @@ fn after_a_failed_write_the_server_is_read_only_until_the_disk_recovers() {
             "{response}"
         );
         assert!(response["message"].as_str().unwrap().starts_with("the store is read-only: "));
+
         let names_store = |line: &str| line.contains("is read-only") && line.contains("objects");
         wait_for("the store's path in the log")
             .until(|| it.server.log_tail(), |log| log.lines().any(names_store));
         assert_eq!(delete(&it.server, "before"), 503, "{fault}");
         assert_eq!(failing(&it.server, "/readyz"), [ETCD, READINESS], "{fault}");
         assert_eq!(names(&it.server), ["before"], "{fault}");
+
         it.set("");
         until_ready(&it.server);
         assert_eq!(create(&it.server, "after", 10).0, 201, "{fault}");
@@ -74,6 +77,7 @@ fn after_a_failed_write_the_server_is_read_only_until_the_disk_recovers() {
             _ => &["after", "before"],
         };
         assert_eq!(found, expected, "{fault}");
+
         let (_folder, server) = it.start_again();
         assert_eq!(names(&server), expected, "{fault}");
     }
@@ -84,6 +88,7 @@ fn a_server_whose_store_was_deleted_acknowledges_no_write() {
     let it = Faulty::start();
     assert_eq!(create(&it.server, "before", 10).0, 201);
     std::fs::remove_file(it.folder.path().join("data/objects/db")).unwrap();
+
     let (status, response) = create(&it.server, "after", 10);
     assert_eq!(status, 503, "{response}");
     assert!(response.to_string().contains("objects/db was deleted"), "{response}");
@@ -96,6 +101,7 @@ fn a_full_disk_allows_deletes_and_returns_etcds_error() {
     let it = Faulty::start();
     assert_eq!(create(&it.server, "a", 10).0, 201);
     assert_eq!(create(&it.server, "b", 10).0, 201);
+
     it.set("full-disk");
     let (status, response) = create(&it.server, "c", 10);
     assert_eq!(status, 500, "{response}");
@@ -105,6 +111,7 @@ fn a_full_disk_allows_deletes_and_returns_etcds_error() {
     assert_eq!(it.server.get("/livez").0, 200, "to restart it would not help");
     assert_eq!(delete(&it.server, "b"), 200);
     assert_eq!(names(&it.server), ["a"]);
+
     it.set("");
     until_ready(&it.server);
     assert_eq!(create(&it.server, "c", 10).0, 201);
@@ -120,6 +127,7 @@ fn deletions_that_take_several_writes_finish_on_a_full_disk() {
         "group": "example.com", "scope": "Cluster", "names": { "plural": "as", "kind": "A" },
         "versions": [crd_version("v1", &schema)],
     });
+
     for (path, object) in [
         (CRDS, json!({ "metadata": { "name": "as.example.com" }, "spec": crd })),
         (NAMESPACES, named("a")),
@@ -128,6 +136,7 @@ fn deletions_that_take_several_writes_finish_on_a_full_disk() {
     ] {
         assert_eq!(send("POST", path, object), 201, "{path}");
     }
+
     let custom =
         json!({ "apiVersion": "example.com/v1", "kind": "A", "metadata": { "name": "a" } });
     wait_for("the custom resource")
@@ -138,12 +147,14 @@ fn deletions_that_take_several_writes_finish_on_a_full_disk() {
     let [crd, namespace, pod, held] =
         [(CRDS, "as.example.com"), (NAMESPACES, "a"), (PODS, "a"), (CONFIG_MAPS, "a")]
             .map(|(path, name)| format!("{path}/{name}"));
+
     let holding = |finalizers: &[&str]| {
         let mut object = it.server.get(&held).1;
         object["metadata"]["finalizers"] = json!(finalizers);
         send("PUT", &held, object)
     };
     assert_eq!(holding(&["a.b/c"]), 500, "it is not being deleted yet");
+
     for path in [&crd, &namespace, &pod, &held] {
         assert_eq!(send("DELETE", path, json!({})), 200, "{path}");
     }
@@ -153,6 +164,7 @@ fn deletions_that_take_several_writes_finish_on_a_full_disk() {
     for path in [&crd, &namespace, &pod, &held] {
         it.server.wait_for_status(path, 404);
     }
+
     assert_eq!(create(&it.server, "b", 10).0, 500);
 }
 
@@ -182,6 +194,7 @@ fn a_corrupt_store_fails_startup_with_a_one_line_error() {
         assert_eq!(create(&server, &format!("a{number}"), 20_000).0, 201);
     }
     drop(server);
+
     let path = folder.path().join("data/objects/db");
     let original = std::fs::read(&path).unwrap();
     let written = original.iter().rposition(|byte| *byte != 0).unwrap();
@@ -191,9 +204,11 @@ fn a_corrupt_store_fails_startup_with_a_one_line_error() {
         file.write_all_at(&[0xa5; 300], at as u64).unwrap();
         drop(file);
         let damaged = std::fs::read(&path).unwrap();
+
         let flags = launch.flags();
         let flags: Vec<_> = flags.iter().map(String::as_str).collect();
         let ended = launch.run_to_end(&flags).unwrap();
+
         assert_eq!(ended.status.code(), Some(1), "at {at}: {ended:?}");
         assert_eq!(ended.stderr.lines().count(), 1, "at {at}: {ended:?}");
         assert_eq!(ended.stdout, "");
@@ -203,6 +218,7 @@ fn a_corrupt_store_fails_startup_with_a_one_line_error() {
         );
         std::fs::write(&path, &original).unwrap();
     }
+
     let server = start(&launch);
     assert_eq!(names(&server).len(), 20);
     let object = json!({ "metadata": { "name": "a0" }, "data": { "filling": "y" } });
@@ -233,9 +249,11 @@ fn a_restarted_server_writes_without_a_free_file_descriptor() {
     let launch = launch(folder.path(), Backend::Sled);
     drop(start(&launch));
     let server = start(&launch);
+
     let mut client = e2e::client::Client::connect(server.target()).unwrap();
     let mut status = |call: Call| client.call(&call).unwrap().head.status;
     assert_eq!(status(Call::of("GET", "/livez")), 200);
+
     let pid = Pid::from_raw(server.pid().try_into().unwrap()).unwrap();
     prlimit(Some(pid), Resource::Nofile, Rlimit { current: Some(3), maximum: Some(3) }).unwrap();
     let object = Body::Json(named("a"));

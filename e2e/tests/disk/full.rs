@@ -33,11 +33,13 @@ fn hitting_the_file_size_limit_loses_no_data() {
     let limit = |bytes| e2e::os::limit_file_size(server.pid(), bytes).unwrap();
     let db = folder.path().join("data/objects/db");
     limit(Some(db.metadata().unwrap().len() + (4 << 20)));
+
     let mut created = Vec::new();
     let (status, response) = fill(&server, &mut created, 200_000);
     assert_eq!(status, 503, "{response}");
     assert!(!failing(&server, "/readyz").is_empty());
     assert!(created.iter().all(|name| names(&server).contains(name)));
+
     limit(None);
     until_ready(&server);
     assert_eq!(create(&server, "z", 200_000).0, 201);
@@ -45,6 +47,7 @@ fn hitting_the_file_size_limit_loses_no_data() {
     let found = names(&server);
     assert!(created.iter().all(|name| found.contains(name)), "{created:?} {found:?}");
     assert!(found.len() <= created.len() + 1, "only the refused one may be there besides");
+
     drop(server);
     let server = start(&launch);
     assert_eq!(names(&server), found);
@@ -59,6 +62,7 @@ fn deletes_free_space_on_a_full_file_system() {
     let (status, response) = fill(&server, &mut created, 200_000);
     assert_eq!(status, 500, "{response}");
     assert_eq!(response["message"], "etcdserver: mvcc: database space exceeded");
+
     // A rewrite may free a little space, so fill the disk again on each attempt.
     let fill_and_check = || {
         fill(&server, &mut created, 200_000);
@@ -68,12 +72,14 @@ fn deletes_free_space_on_a_full_file_system() {
         .with_log(&|| server.log_tail())
         .until(fill_and_check, |checks| *checks == ["[-]etcd-readiness failed: reason withheld"]);
     assert_eq!(names(&server), created);
+
     drop(server);
     let server = start(&disk.launch());
     assert_eq!(fill(&server, &mut created, 200_000).0, 500, "the reserve is only for the start");
     for name in &created[1..] {
         assert_eq!(delete(&server, name), 200);
     }
+
     until_ready(&server);
     wait_for("a write to succeed")
         .with_log(&|| server.log_tail())
@@ -88,6 +94,7 @@ fn repeated_overwrites_of_a_large_object_use_bounded_space() {
     let launch = launch(folder.path(), Backend::Sled).flag("--etcd-compaction-interval=100ms");
     let server = start(&launch);
     assert_eq!(create(&server, "large", 200_000).0, 201);
+
     // Limit the write rate, so that the history between compactions does not grow with machine
     // speed.
     let mut pace = Pace::new(Duration::from_millis(25));
@@ -95,6 +102,7 @@ fn repeated_overwrites_of_a_large_object_use_bounded_space() {
         pace.wait();
         assert_eq!(overwrite(&server, "large", 200_000 + round), 200);
     }
+
     let objects = folder.path().join("data/objects");
     let blobs = std::fs::read_dir(objects.join("blobs")).map_or(0, Iterator::count);
     assert_eq!(blobs, 0, "values became files of their own, which are never removed");
@@ -113,6 +121,7 @@ fn a_hot_loop_beside_small_objects_never_fills_a_small_disk() {
         assert_eq!(overwrite(&server, "hot", 500_000 + round), 200, "round {round}");
         assert_eq!(create(&server, &format!("n{round}"), 200).0, 201, "round {round}");
     }
+
     assert_eq!(delete(&server, "hot"), 200);
     drop(server);
     assert_eq!(names(&start(&disk.launch())).len(), 100);
@@ -125,8 +134,10 @@ fn a_store_without_room_for_a_copy_starts_and_recovers_through_deletions() {
     let mut created = Vec::new();
     fill(&start(&disk.launch()), &mut created, 200_000);
     disk.run("head -c 12M /dev/zero >data/spared; cat /dev/zero >data/other; rm data/spared");
+
     let server = start(&disk.launch());
     assert_eq!(create(&server, "refused", 10).0, 500);
+
     for name in &created[1..] {
         assert_eq!(delete(&server, name), 200);
     }
@@ -141,10 +152,12 @@ fn a_store_on_a_disk_without_a_free_byte_can_be_rescued() {
     let launch = disk.launch();
     assert_eq!(create(&start(&launch), "kept", 200_000).0, 201);
     disk.run("cat /dev/zero >data/other; mkdir tmp");
+
     let flags = launch.flags();
     let ended = launch.run_to_end(&Vec::from_iter(flags.iter().map(String::as_str))).unwrap();
     assert_eq!((ended.status.code(), ended.stderr.lines().count()), (Some(1), 1), "{ended:?}");
     assert!(ended.stderr.contains("`apiserver storage export`"), "{ended:?}");
+
     // `rmdir` fails if a copy of the store is left.
     disk.run(
         "export TMPDIR=tmp && $SERVER storage check && $SERVER storage export -f saved && rmdir tmp",

@@ -45,6 +45,7 @@ impl Recording {
         let mut disk = Disk::default();
         let mut expected = BTreeMap::new();
         let mut exports = BTreeMap::new();
+
         for event in events.lines() {
             let fields: Vec<_> = event.split('\t').collect();
             match fields[..] {
@@ -56,6 +57,7 @@ impl Recording {
                 }
                 _ => disk.apply(&fields),
             }
+
             if fields[0] == "file" || expected.is_empty() {
                 continue;
             }
@@ -142,6 +144,7 @@ fn an_acknowledged_write_survives_a_power_loss() {
         assert_eq!(create(&server, name, if name < "c" { 300_000 } else { 10 }).0, 201);
         recording.note("present", name);
     };
+
     write("small");
     // Concurrent writes share a sync.
     std::thread::scope(|scope| {
@@ -149,9 +152,11 @@ fn an_acknowledged_write_survives_a_power_loss() {
             scope.spawn(move || write(name));
         }
     });
+
     recording.note("uncertain", "small");
     assert_eq!(delete(&server, "small"), 200);
     recording.note("absent", "small");
+
     drop(server);
     recording.assert_nothing_can_be_lost();
 }
@@ -167,6 +172,7 @@ fn a_power_loss_at_any_step_of_a_rewrite_loses_nothing() {
     }
     recording.note("present", "hot");
     drop(server);
+
     // The second start gives the old log a snapshot, and the first compaction starts a rewrite.
     let server = start(&recording.launch.clone().flag("--etcd-compaction-interval=500ms"));
     wait_for("a swap").until(|| recording.events(), |events| events.contains("/db.rewrite/db\t"));
@@ -183,10 +189,12 @@ fn the_blob_files_of_a_released_store_are_synced_by_a_start() {
     let mut unpack = Command::new("sh");
     unpack.args(["-c", r#"cp -R "$0" . && gunzip -r data"#, released]);
     assert!(unpack.current_dir(&recording.folder).status().unwrap().success());
+
     let blobs = fs::read_dir(recording.folder.path().join("data/objects/blobs")).unwrap();
     // The files stay open, so that no other file gets their numbers.
     let blobs = Vec::from_iter(blobs.map(|blob| fs::File::open(blob.unwrap().path()).unwrap()));
     assert_eq!(blobs.len(), 2);
+
     drop(start(&recording.launch));
     let events = recording.events();
     assert!(events.contains("/objects/blobs\t"), "{events}");

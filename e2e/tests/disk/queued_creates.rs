@@ -18,10 +18,12 @@ fn no_object_outlives_its_namespace() {
         let body = Body::Json(json!({ "metadata": { "name": format!("n{round}") } }));
         assert_eq!(server.call(&Call::of("POST", "/api/v1/namespaces").with_body(body)).0, 201);
         let namespace = format!("/api/v1/namespaces/n{round}");
+
         let services = format!("{namespace}/services");
         let service =
             json!({ "metadata": { "generateName": "a-" }, "spec": { "clusterIP": "None" } });
         let create = json_call("POST", &services, service);
+
         let writing = Barrier::new(WRITERS + 1);
         std::thread::scope(|scope| {
             for _ in 0..WRITERS {
@@ -33,6 +35,7 @@ fn no_object_outlives_its_namespace() {
             writing.wait();
             assert_eq!(server.delete(&namespace).0, 200);
         });
+
         server.wait_for_status(&namespace, 404);
         assert_eq!(server.get(&services).1["items"], json!([]), "round {round}");
     }

@@ -47,10 +47,12 @@ fn run(folder: &Path, arguments: &[&str]) -> std::process::Output {
 
 fn every_failure_changes_nothing(folder: &Path) {
     FILES.iter().for_each(|(name, text)| fs::write(folder.join(name), text).unwrap());
+
     let state = || (run(folder, &["storage", "export"]).stdout, files(folder));
     let before = state();
     let taken = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = format!("--secure-port={}", taken.local_addr().unwrap().port());
+
     // Each of these makes a start write something.
     let writing = [
         "--secure-port=0",
@@ -63,6 +65,7 @@ fn every_failure_changes_nothing(folder: &Path) {
         "--audit-log-path=logs/audit",
         "--log-creates=creates",
     ];
+
     for (flag, cause) in [
         (&*port, "cannot listen"),
         ("--client-ca-file=broken", "broken"),
@@ -108,6 +111,7 @@ fn a_start_in_memory_that_fails_creates_no_log() {
     let folder = folder.path();
     FILES.iter().for_each(|(name, text)| fs::write(folder.join(name), text).unwrap());
     let before = files(folder);
+
     for log in ["--log-creates=creates", "--audit-log-path=audit"] {
         let flags = ["run", "--audit-policy-file=policy", log, "--load=invalid", "--", "true"];
         let error = String::from_utf8(run(folder, &flags).stderr).unwrap();
@@ -124,9 +128,11 @@ fn a_manifest_is_tried_on_what_is_stored_and_applied_once() {
         fs::write(&manifest, text).unwrap();
         start(&launch(folder.path(), Backend::Sled).flag(format!("--load={}", manifest.display())))
     };
+
     let server = loading("{apiVersion: v1, kind: Namespace, metadata: {name: a}}");
     assert_eq!(create(&server, "kept", 1).0, 201);
     drop(server);
+
     let server =
         loading("{apiVersion: v1, kind: Secret, metadata: {generateName: a, namespace: a}}");
     let secrets = server.get("/api/v1/namespaces/a/secrets").1;

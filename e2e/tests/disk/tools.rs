@@ -17,6 +17,7 @@ fn a_store_can_be_checked_compacted_exported_and_imported() {
     for number in 1..10 {
         assert_eq!(delete(&server, &format!("n{number}")), 200);
     }
+
     let storage = |words: &[&str], data: &str| {
         let flag = format!("--data-dir={data}");
         let words: Vec<_> =
@@ -34,16 +35,19 @@ fn a_store_can_be_checked_compacted_exported_and_imported() {
     assert!(checked.stdout.ends_with("nothing is broken\n"), "{checked:?}");
     let compacted = storage(&["compact"], &data);
     assert_eq!(compacted.status.code(), Some(0), "{compacted:?}");
+
     let exported = storage(&["export"], &data);
     assert_eq!(exported.status.code(), Some(0), "{exported:?}");
     let file = folder.path().join("export.jsonl");
     std::fs::write(&file, &exported.stdout).unwrap();
+
     let to = copy.path().join("data").display().to_string();
     let imported = storage(&["import", "-f", &file.display().to_string()], &to);
     assert!(imported.stdout.contains("keys imported"), "{imported:?}");
     assert_eq!(storage(&["export"], &to).stdout, exported.stdout);
     let checked = storage(&["check"], &to);
     assert_eq!(checked.status.code(), Some(0), "{checked:?}");
+
     for folder in [folder.path(), copy.path()] {
         let server = start(&launch(folder, Backend::Sled));
         assert_eq!(names(&server), ["n0"]);

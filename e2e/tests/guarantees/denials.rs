@@ -23,6 +23,7 @@ fn a_denial_is_obeyed() {
     for group in groups.map(std::thread::spawn) {
         failures.extend(group.join().unwrap_or_else(|_| vec!["a set-up has panicked".to_owned()]));
     }
+
     assert!(failures.is_empty(), "{} rows failed:\n{}", failures.len(), failures.join("\n"));
 }
 
@@ -45,6 +46,7 @@ impl DenialTable {
     fn check(&mut self, row: &str, call: &Call, collection: &str, code: u16, text: &str) {
         let before = self.items(collection);
         let response = self.server.target().call(call).unwrap();
+
         let status: Value = serde_json::from_slice(&response.body).unwrap_or_default();
         let message = status["message"].as_str().unwrap_or_default();
         let found = response.head.status;

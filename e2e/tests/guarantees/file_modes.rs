@@ -191,6 +191,7 @@ fn check(script: &str, written: &str) -> Result<(), String> {
     if !exposed.is_empty() {
         return Err(format!("others can read {exposed:?}"));
     }
+
     for pattern in written.split(' ') {
         let ending = Regex::new(&format!("{pattern}$")).unwrap();
         if !files.iter().any(|(path, _)| ending.is_match(path)) {
@@ -222,6 +223,7 @@ fn write_inputs(directory: &Path) {
     for (name, text) in INPUTS {
         fs::write(directory.join(name), text).unwrap();
     }
+
     // The least that `kind-config` takes for a static program: an ELF header and one segment.
     let mut program = b"\x7fELF\x02\x01\x01".to_vec();
     program.resize(128, 0);
@@ -241,6 +243,7 @@ fn run(script: &str, home: &Path, inputs: &Path) -> Result<(), String> {
     shell.env_clear().env("PATH", path).env("IN", inputs).env("HOME", home);
     shell.env("TMPDIR", home.join("tmp")).stdin(Stdio::null()).stdout(Stdio::null());
     let mut shell = shell.stderr(File::create(&log).unwrap()).spawn().unwrap();
+
     let group = Pid::from_child(&shell);
     let (sender, ended) = sync_channel(1);
     std::thread::spawn(move || sender.send(shell.wait().unwrap()));

@@ -21,6 +21,7 @@ fn a_refused_request_or_a_dry_run_changes_no_object() {
             failures.push(format!("{}: {why}", row.name));
         }
     }
+
     for write in writes::rows() {
         cluster.prepare(write.fixtures);
         for (obstacle, call, status) in obstacles::rows(&write) {
@@ -28,11 +29,13 @@ fn a_refused_request_or_a_dry_run_changes_no_object() {
                 failures.push(format!("{}, {obstacle}: {why}", write.name));
             }
         }
+
         // This shows that only the obstacles stopped the write, and that they left nothing reserved.
         let outcome = cluster.observe(&write.call);
         if outcome.status != write.status || outcome.changes.is_empty() {
             failures.push(format!("{}, no obstacle: {outcome}", write.name));
         }
     }
+
     assert!(failures.is_empty(), "failed rows:\n{}", failures.join("\n"));
 }

@@ -63,6 +63,7 @@ fn access_that_was_taken_away_is_gone() {
     for condition in CONDITIONS {
         threads.push((format!("{condition:?}"), std::thread::spawn(move || run(condition))));
     }
+
     let mut failures = Vec::new();
     for (name, thread) in threads {
         let found = thread.join().map_or_else(|_| vec!["panicked".to_owned()], |report| report.0);
@@ -161,6 +162,7 @@ fn run(condition: Condition) -> Report {
     let _webhook = store_webhook(condition, &server.target, &launch);
     drop(server);
     let server = Program::start(&with_manifests(&launch, &rows, true));
+
     if matches!(
         condition,
         Condition::LoadWithWebhookDown | Condition::LoadWithWebhookThatReadsTheApi
@@ -175,17 +177,20 @@ fn run(condition: Condition) -> Report {
     } else {
         report.check_all(&rows, &server.target, "at once", &[Access::Denied]);
     }
+
     if condition == Condition::RestartAfterUnfinishedLoad {
         drop(server);
         let server = Program::start(&launch);
         report.check_all(&rows, &server.target, "without --load", &[Access::Denied]);
         return report;
     }
+
     if condition == Condition::RepeatedLoadWithWebhookDown {
         let server = restart_with_late_defaults(server, &with_manifests(&launch, &rows, true));
         report.check_all(&rows, &server.target, "after the same --load", &[Access::Denied]);
         return report;
     }
+
     if matches!(condition, Condition::LoadWithWebhookDown | Condition::LoadWithUnrelatedWebhookDown)
     {
         assert_eq!(send(&server.target, "GET", "/readyz", &Value::Null).0, 500);
@@ -200,6 +205,7 @@ fn run(condition: Condition) -> Report {
             200
         );
     }
+
     server.wait_until_ready();
     report.check_all(&rows, &server.target, "when ready", &[Access::Denied]);
     report
@@ -236,6 +242,7 @@ fn launch_with_users(folder: &Path, rows: &[ObjectRow]) -> Launch {
         lines += &format!("{name},{name},{name},{name}\n");
     }
     fs::write(folder.join("tokens.csv"), lines).unwrap();
+
     let flags = [
         "--token-auth-file=tokens.csv",
         "--authorization-mode=Node,RBAC",
@@ -258,6 +265,7 @@ fn with_manifests(launch: &Launch, rows: &[ObjectRow], revokes: bool) -> Launch 
     ];
     items.extend(objects::deleted_during_a_wait().into_iter().flat_map(|row| row.granting));
     items.last_mut().unwrap()["metadata"]["annotations"] = changing;
+
     for row in rows {
         items.extend(row.granting.iter().cloned());
         if revokes && let Revocation::Apply(revoking) = &row.revocation {
@@ -282,6 +290,7 @@ fn store_webhook(condition: Condition, target: &Target, launch: &Launch) -> Opti
         "rules": [{ "operations": ["CREATE", "UPDATE"], "apiGroups": ["*"], "apiVersions": ["*"], "resources": ["*"] }],
         "matchConditions": [{ "name": "a", "expression": is_of_start }],
     }));
+
     let mut running = None;
     match condition {
         Condition::LoadWithWebhookDown => {}
@@ -300,6 +309,7 @@ fn store_webhook(condition: Condition, target: &Target, launch: &Launch) -> Opti
         }
         _ => return None,
     }
+
     let configuration = json!({ "webhooks": [entry] });
     objects::apply(target, &object("ValidatingWebhookConfiguration", "stored", configuration));
     running

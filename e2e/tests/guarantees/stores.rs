@@ -73,6 +73,7 @@ fn no_command_makes_a_store_worse() {
         log[offset] ^= 1;
     });
     let zeroed = healthy.with("a zeroed segment", Broken, "db", |log| log[..SEGMENT_BYTES].fill(0));
+
     let marker = "db.rewrite/THE-SERVER-DELETES-THIS-DIRECTORY";
     let dead_rewrite = unused_bit
         .with("", Intact, "db.rewrite/db", |log| log.resize(12 << 20, 1))
@@ -256,6 +257,7 @@ impl Row<'_> {
     fn judge(&self, machine: &Machine, output: &Output) -> Result<(), String> {
         let before = &self.sample.files;
         let after = read_files(&machine.path("data/objects"));
+
         // Unchanged files need no second look, because other rows show that they open.
         if after != *before {
             require(self.sample.health != Broken, "the broken store was changed")?;
@@ -264,6 +266,7 @@ impl Row<'_> {
                 matches!(self.action, Export | Check) && self.room != ForNoCopyInMemory;
             require(!reads_a_copy && self.must_succeed() != Some(false), "its files were changed")?;
         }
+
         let has_succeeded = output.status.success();
         require(
             self.must_succeed()
@@ -276,10 +279,12 @@ impl Row<'_> {
                 "a file was removed",
             );
         }
+
         let users_files = ["notes", "db.rewritten", "db.trial/db"].map(Path::new);
         let is_kept = |file: &&Path| after.get(*file) == before.get(*file);
         require(users_files.iter().all(is_kept), "the user's file was changed")?;
         require(read_files(&machine.path("tmp")).is_empty(), "a temporary file is left")?;
+
         match self.action {
             Export => require(output.stdout == self.sample.export.as_bytes(), "the export differs"),
             Compact => {

@@ -75,6 +75,7 @@ fn check(first: &str, rows: &[Row]) {
 fn a_kubeconfig_is_replaced_only_if_it_was_generated_or_is_named() {
     let refused = |name, content: Content| (name, START, KUBECONFIG, content, Fate::Refused);
     let replaced = |name, content: Content| (name, START, KUBECONFIG, content, Fate::Replaced);
+
     let rows: &[Row] = &[
         refused("encrypted", ENCRYPTED),
         refused("binary", |_, _| b"\0GITCRYPT\0\xff\xfe".to_vec()),
@@ -112,6 +113,7 @@ fn a_key_is_replaced_only_if_it_was_generated() {
         fs::remove_file(folder.join("data/pki/ca.crt")).unwrap();
         OWN_KEY(folder, ours)
     };
+
     let serving = "data/pki/apiserver.key";
     let rows: &[Row] = &[
         ("the user's", START, serving, OWN_KEY, Fate::Kept),

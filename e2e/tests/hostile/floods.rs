@@ -26,9 +26,11 @@ fn closed_connections_leak_no_memory() {
         };
         let _connections: Vec<_> = (0..WAVE).map(|_| half(victim.connect())).collect();
     };
+
     // Warm up: the allocator keeps the memory that the first waves use.
     wave();
     wave();
+
     let before = victim.memory_kib();
     (0..WAVES).for_each(|_| wave());
     let after = victim.memory_kib();
@@ -48,8 +50,10 @@ fn connections_per_address_are_limited() {
     };
     let held: Vec<_> = (0..5).filter_map(|_| request(victim.connect()).ok()).collect();
     assert_eq!(held.len(), 5);
+
     let rejected = victim.tcp();
     assert_eq!(until_closed(rejected), b"");
+
     drop(held);
     // The server notices the closed connections asynchronously.
     wait_for("a free connection")
@@ -70,6 +74,7 @@ fn series(victim: &Victim) -> BTreeSet<String> {
 fn anonymous_requests_cannot_create_metric_series() {
     // The first renewal of the server's Lease would add series at a time of its own.
     let victim = Victim::start_with(&["--feature-gates=APIServerIdentity=false"]);
+
     let send_unknown = |word: &str| {
         for (method, path) in [
             ("GET", format!("/{word}")),
@@ -90,10 +95,12 @@ fn anonymous_requests_cannot_create_metric_series() {
             assert_eq!(victim.server.status(&call), 401);
         }
     };
+
     send_unknown("once");
     // The metrics request creates series of its own.
     series(&victim);
     let before = series(&victim);
+
     for word in ["apple", "pear", "PLUM", "a.b", "x-y"] {
         send_unknown(word);
     }

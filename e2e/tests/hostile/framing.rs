@@ -17,11 +17,13 @@ fn count_responses(bytes: &[u8]) -> usize {
 fn ambiguous_framing_cannot_smuggle_a_second_request() {
     let victim = Victim::start();
     let next = "GET /version HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n";
+
     // By its chunks the body ends before `next`; by its Content-Length it ends inside `next`. A
     // proxy could pick either, so the server must close the connection after one response.
     let both = "Content-Length: 40\r\nTransfer-Encoding: chunked";
     let response = victim.exchange(&review(both, &format!("0\r\n\r\n{next}")));
     assert_eq!(count_responses(&response), 1, "{}", String::from_utf8_lossy(&response));
+
     for headers in [
         "Content-Length: 2\r\nContent-Length: 3",
         "Content-Length: 2, 3",
@@ -39,6 +41,7 @@ fn ambiguous_framing_cannot_smuggle_a_second_request() {
         assert!(text.starts_with("HTTP/1.1 400 "), "{headers:?}: {text}");
         assert_eq!(count_responses(&response), 1, "{headers:?}: {text}");
     }
+
     victim.assert_healthy();
 }
 

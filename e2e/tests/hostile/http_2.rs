@@ -168,6 +168,7 @@ fn bodies_that_arrive_after_their_rejections_do_not_end_the_connection() {
         request_with("POST", "/api/v1/unknown"),
         request_with("PUT", FLOW_SCHEMAS),
     ];
+
     let mut frames = frame(WINDOW_UPDATE, 0, 0, &(16_u32 << 20).to_be_bytes());
     for round in 0..16 {
         let streams = || (0..100).map(|number| (round * 100 + number) * 2 + 1);
@@ -176,12 +177,14 @@ fn bodies_that_arrive_after_their_rejections_do_not_end_the_connection() {
         }
         connection.get_mut().write_all(&frames).unwrap();
         connection.get_mut().flush().unwrap();
+
         let mut responses = 0;
         while responses < 100 {
             let (kind, flags, ..) = read_frame(&mut connection);
             assert_ne!(kind, GOAWAY, "in round {round}");
             responses += usize::from(kind == DATA && flags & END_STREAM != 0);
         }
+
         let body = |stream| [0, 0, END_STREAM].map(|flags| frame(DATA, flags, stream, b"late"));
         frames = streams().flat_map(body).flatten().collect();
     }
@@ -228,6 +231,7 @@ fn unread_ping_and_settings_acknowledgements_do_not_pile_up() {
 #[test]
 fn invalid_frames_end_the_connection() {
     let victim = Victim::start();
+
     for (kind, flags, stream, payload) in [
         (HEADERS, END_HEADERS, 0, request("/version")),
         (HEADERS, END_HEADERS, 2, request("/version")),
@@ -250,6 +254,7 @@ fn invalid_frames_end_the_connection() {
         let _flushed = connection.flush();
         let _response = until_closed(connection);
     }
+
     victim.assert_healthy();
 }
 
@@ -281,6 +286,7 @@ fn streams_per_connection_are_limited_and_each_watch_gets_the_event() {
     let victim = Victim::start();
     let before = victim.memory_kib();
     let mut connection = BufReader::new(victim.http_2());
+
     let path = format!("{FLOW_SCHEMAS}?watch=true&fieldSelector=metadata.name%3Dmany");
     let watch =
         |number: u32| frame(HEADERS, END_STREAM | END_HEADERS, number * 2 + 1, &request(&path));
@@ -291,16 +297,19 @@ fn streams_per_connection_are_limited_and_each_watch_gets_the_event() {
     }
     connection.get_mut().flush().unwrap();
     read_streams(&mut connection, HEADERS, STREAMS_MAX as usize);
+
     connection.get_mut().write_all(&watch(STREAMS_MAX)).unwrap();
     connection.get_mut().flush().unwrap();
     let refused = read_streams(&mut connection, RST_STREAM, 1);
     assert_eq!(refused, [(STREAMS_MAX * 2 + 1, REFUSED_STREAM.to_vec())].into());
+
     let level = r#"{"metadata":{"name":"many"},"spec":{"matchingPrecedence":900,"priorityLevelConfiguration":{"name":"exempt"}}}"#;
     assert_eq!(victim.post(level).head.status, 201);
     for (stream, data) in read_streams(&mut connection, DATA, STREAMS_MAX as usize) {
         let data = String::from_utf8_lossy(&data).into_owned();
         assert!(data.contains(r#""type":"ADDED""#), "{stream}: {data}");
     }
+
     let after = victim.memory_kib();
     assert!(after < before + GROWTH_MAX_KIB, "{before} KiB, then {after} KiB");
     drop(connection);
@@ -316,6 +325,7 @@ fn a_client_with_a_wrong_token_does_not_keep_its_connection() {
     let head: Vec<u8> = pairs.iter().flat_map(|(name, value)| header(name, value)).collect();
     connection.write_all(&frame(HEADERS, END_STREAM | END_HEADERS, 1, &head)).unwrap();
     connection.flush().unwrap();
+
     loop {
         let mut head = [0; 9];
         std::io::Read::read_exact(&mut connection, &mut head).unwrap();
@@ -339,6 +349,7 @@ fn a_request_whose_body_is_reset_without_an_error_has_no_effect() {
     let path = format!("{MAPS}/a");
     let map = Body::Json(named("a"));
     let created = call(Call::of("POST", MAPS).with_body(map)).body;
+
     for (method, sent) in [("PUT", "metadata: {name: a}\ndata:\n  a: hal"), ("DELETE", "")] {
         let mut connection = victim.http_2();
         let head = [request_with(method, &path), header("content-type", "application/yaml")];

@@ -132,6 +132,7 @@ fn json_a_thousand_levels_deep_is_rejected() {
             }
         }
     }
+
     let patch = format!("{}1{}", r#"{"a":"#.repeat(1_000), "}".repeat(1_000));
     let call = Call::of("PATCH", format!("{FLOW_SCHEMAS}/global-default"))
         .with_header("Content-Type", "application/merge-patch+json")
@@ -145,6 +146,7 @@ fn json_a_thousand_levels_deep_is_rejected() {
 fn malformed_requests_get_an_error_or_a_closed_connection() {
     let victim = Victim::start();
     let long = "x".repeat(2 << 20);
+
     for text in [
         "nonsense\r\n\r\n".to_owned(),
         "GET / HTTP/9.9\r\n\r\n".to_owned(),
@@ -165,6 +167,7 @@ fn malformed_requests_get_an_error_or_a_closed_connection() {
             || !start.starts_with("HTTP");
         assert!(rejected, "{:?} got {start:?}", &text[..text.len().min(40)]);
     }
+
     victim.assert_healthy();
 }
 
@@ -176,11 +179,13 @@ fn headers_that_never_end_do_not_hold_a_connection_for_ever() {
     for connection in &mut slow {
         connection.write_all(b"GET /readyz HTTP/1.1\r\nHost: a\r\nX-Slow: ").unwrap();
     }
+
     // Empty lines may precede a request, so the server waits for its headers too.
     let mut only_empty_lines = victim.connect();
     only_empty_lines.write_all(b"\r\n\r\n\r\n").unwrap();
     only_empty_lines.flush().unwrap();
     slow.push(only_empty_lines);
+
     let response = victim.server.response(&Call::of("GET", FLOW_SCHEMAS));
     assert_eq!(response.head.status, 200, "slow clients keep others waiting");
     for connection in slow {
@@ -213,6 +218,7 @@ fn a_client_that_leaves_in_the_middle_of_a_body_creates_nothing() {
         .with_header("Content-Type", "application/json")
         .with_body(Body::Text(body.to_owned()));
     let bytes = target.message(&call).unwrap().to_bytes(&target.address);
+
     for sent in [bytes.len() - 1, bytes.len() - body.len(), 20] {
         let mut connection = victim.connect();
         connection.write_all(&bytes[..sent]).unwrap();
@@ -221,6 +227,7 @@ fn a_client_that_leaves_in_the_middle_of_a_body_creates_nothing() {
         let response = until_closed(connection);
         assert!(response.is_empty() || response.starts_with(b"HTTP/1.1 4"), "after {sent} bytes");
     }
+
     let get = Call::of("GET", format!("{FLOW_SCHEMAS}/half"));
     assert_eq!(target.call(&get).unwrap().head.status, 404);
     victim.assert_healthy();

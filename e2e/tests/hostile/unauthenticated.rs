@@ -50,6 +50,7 @@ fn assert_waiting_is_limited(flags: &[&str], config_flag: &str, head: fn(usize) 
     let config = format!("{config_flag}={}", kubeconfig.path().display());
     let victim = Victim::start_with(&[flags, &[&config]].concat());
     let before = victim.memory_kib();
+
     // Connect first, so that no review times out while others are still in their TLS handshake.
     let connections: Vec<_> = (0..CLIENTS).map(|_| used_connection(&victim)).collect();
     let (sender, statuses) = mpsc::sync_channel(CLIENTS);
@@ -62,10 +63,12 @@ fn assert_waiting_is_limited(flags: &[&str], config_flag: &str, head: fn(usize) 
             sender.send(response.ok().map(|response| response.head.status))
         });
     }
+
     let first: Vec<_> = statuses.iter().take(CLIENTS - WAITING_MAX).collect();
     assert_eq!(first, [Some(429); CLIENTS - WAITING_MAX]);
     let grown = victim.memory_kib().saturating_sub(before);
     assert!(grown < GROWTH_MAX_KIB, "{grown} KiB");
+
     victim.assert_healthy();
     drop(sender);
     assert!(statuses.iter().all(|status| status != Some(429)));
@@ -143,6 +146,7 @@ fn long_tokens_and_headers_leak_no_memory() {
             call.with_header("Accept", &"a/b,".repeat(15_000)).with_header("User-Agent", &text);
         assert_eq!(victim.server.status(&call), 401);
     };
+
     (0..10).for_each(send);
     let before = victim.memory_kib();
     (10..70).for_each(send);

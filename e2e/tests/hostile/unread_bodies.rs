@@ -40,6 +40,7 @@ fn the_connection_is_kept_when_a_body_comes_late() {
             assert_eq!(read_rejection(&mut connection), None);
         }
     }
+
     let large = "x".repeat(200 << 10);
     send(&mut connection, &format!("{}{large}", head("Content-Length: 204800")));
     assert_eq!(read_rejection(&mut connection), None);

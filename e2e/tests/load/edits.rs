@@ -50,12 +50,14 @@ fn edit(loaded: &Loaded, random: &mut Random) {
             flow_schema(&users, &level, precedence),
         )
     };
+
     let object = format!("{path}/{name}");
     if random.below(4) == 0 {
         let (status, body) = loaded.server.delete(&object);
         assert!([200, 404].contains(&status), "{body}");
         return;
     }
+
     let body = json!({ "metadata": { "name": name }, "spec": spec });
     let put = json_call("PUT", object, body.clone());
     let (status, response) = loaded.server.call(&put);
@@ -98,6 +100,7 @@ fn random_edits_under_load_leave_no_request_stuck() {
     let responses = AtomicUsize::new(0);
     let clients = if at_full_size() { 64 } else { 16 };
     let mut edits = 0;
+
     std::thread::scope(|scope| {
         let _stop = stop.at_end();
         let loaded = &loaded;
@@ -114,6 +117,7 @@ fn random_edits_under_load_leave_no_request_stuck() {
                 }
             });
         }
+
         let deadline = Deadline::after(edit_time());
         let mut random = Random(0);
         // A busy machine takes longer for the same number of edits.
@@ -125,8 +129,10 @@ fn random_edits_under_load_leave_no_request_stuck() {
         }
         wait_for("100 responses").until(|| responses.load(Ordering::Relaxed), |count| *count > 100);
     });
+
     println!("{edits} edits, {} answers", responses.load(Ordering::Relaxed));
     loaded.assert_idle();
+
     // Deleted levels must disappear from the debug dump.
     for number in 0..NAMES {
         loaded.server.delete(&format!("{FLOW_SCHEMAS}/schema-{number}"));

@@ -26,6 +26,7 @@ fn a_mouse_that_shares_a_level_with_an_elephant_waits_about_one_service_time() {
     loaded.create(LEVELS, "shared", &level(1, 64));
     loaded.route("elephant", &["elephant"], "shared", 600);
     loaded.route("mouse", &["mouse"], "shared", 601);
+
     let stop = Stop::default();
     let (elephant_codes, mouse_codes) = std::thread::scope(|scope| {
         let _stop = stop.at_end();
@@ -47,14 +48,17 @@ fn a_mouse_that_shares_a_level_with_an_elephant_waits_about_one_service_time() {
         stop.set();
         (elephants.join().unwrap(), codes)
     });
+
     assert!(mouse_codes.iter().all(|code| *code == 201), "{mouse_codes:?}");
     assert!(elephant_codes.len() > heavy_concurrency());
+
     let metrics = loaded.metrics();
     let service = metrics.mean(EXECUTED, &[("priority_level", "shared")]);
     let [mouse, elephant] =
         ["mouse", "elephant"].map(|schema| metrics.mean(WAITED, &[("flow_schema", schema)]));
     println!("service {service:.4} s; mouse waits {mouse:.4} s, elephant {elephant:.4} s");
     assert_eq!(metrics.sum(REJECTED, &[("flow_schema", "mouse")]), 0.0);
+
     // The margins are generous, because the machine may be loaded.
     assert!(mouse < 3.0 * service, "mouse {mouse} s, service {service} s");
     assert!(mouse < elephant / 3.0, "mouse {mouse} s, elephant {elephant} s");
@@ -70,6 +74,7 @@ fn a_saturated_level_does_not_delay_others() {
     let lease = Call::of("GET", lease).sent_by(Sender::Named("sched".to_owned()));
     let exempt = format!("{FLOW_SCHEMAS}/exempt");
     let exempt = Call::of("GET", exempt).sent_by(Sender::Named("node".to_owned()));
+
     let stop = Stop::default();
     std::thread::scope(|scope| {
         let _stop = stop.at_end();
@@ -78,6 +83,7 @@ fn a_saturated_level_does_not_delay_others() {
         let busy = scope.spawn(move || {
             hammer(loaded, heavy_concurrency(), stop, |client| client.call_slowly(account, SERVICE))
         });
+
         loaded.wait_for_queue("workload-low", 10.0);
         let mut scheduler = loaded.client();
         let mut node = loaded.client();
@@ -91,6 +97,7 @@ fn a_saturated_level_does_not_delay_others() {
         stop.set();
         assert!(!busy.join().unwrap().is_empty());
     });
+
     let metrics = loaded.metrics();
     for name in ["leader-election", "system"] {
         let labels = [("priority_level", name), ("execute", "true")];
@@ -100,6 +107,7 @@ fn a_saturated_level_does_not_delay_others() {
         assert_eq!(metrics.sum(&format!("{WAITED}_bucket"), &at_once), all, "{name}");
         assert_eq!(metrics.sum(REJECTED, &labels[..1]), 0.0, "{name}");
     }
+
     let waited = metrics.mean(WAITED, &[("priority_level", "workload-low")]);
     println!("workload-low waits {waited:.4} s");
     assert!(waited > SERVICE.as_secs_f64(), "workload-low waited {waited} s only");

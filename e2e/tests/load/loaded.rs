@@ -169,11 +169,13 @@ impl<'b> Client<'b> {
         let path = "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews";
         let call =
             as_user(json_call("POST", path, review), user).with_header("Expect", "100-continue");
+
         let target = self.loaded.server.target();
         let mut head = target.message(&call).unwrap().to_bytes(&target.address);
         let end = head.windows(4).position(|part| part == b"\r\n\r\n").unwrap() + 4;
         let body = head.split_off(end);
         self.write(&head);
+
         if !self.connection.fill_buf().unwrap().starts_with(b"HTTP/1.1 100") {
             return Err(read_response(&mut self.connection, "POST").unwrap().head.status);
         }

@@ -24,12 +24,14 @@ struct Responses {
 /// Sends the requests of `clients` distinct users over a shared set of connections.
 fn storm(loaded: &Loaded, clients: usize, responses: &Responses) {
     let connections = clients.min(CONNECTIONS);
+
     std::thread::scope(|scope| {
         for connection in 0..connections {
             scope.spawn(move || {
                 let mut client = loaded.client();
                 for number in (connection..clients).step_by(connections) {
                     let call = as_user(Call::of("GET", "/version"), &format!("client-{number}"));
+
                     for _ in 0..REQUESTS_EACH {
                         let response = client.call(&call);
                         match response.head.status {
@@ -61,14 +63,17 @@ fn clients_that_ignore_retry_after_cost_no_memory_and_every_request_is_counted()
         .metrics()
         .sum("apiserver_flowcontrol_current_limit_seats", &[("priority_level", "narrow")]);
     assert!((1.0..10.0).contains(&seats), "{seats} seats");
+
     let mut holders: Vec<_> = (0..seats as usize).map(|_| loaded.client()).collect();
     let held: Vec<_> = holders.iter_mut().map(|client| client.begin("holder").unwrap()).collect();
+
     // A warm-up round, for one-time allocations.
     storm(&loaded, few, &responses);
     let before = loaded.resident_kilobytes();
     storm(&loaded, clients, &responses);
     let after = loaded.resident_kilobytes();
     assert_eq!(responses.served.load(Ordering::Relaxed), 0, "somebody got a seat that was taken");
+
     for held in held {
         assert_eq!(held.finish(), 201);
     }
@@ -80,6 +85,7 @@ fn clients_that_ignore_retry_after_cost_no_memory_and_every_request_is_counted()
     let rejected = responses.rejected.into_inner();
     assert!(served > 0);
     assert_eq!(served + rejected, (clients + 2 * few) * REQUESTS_EACH);
+
     let metrics = loaded.metrics();
     let of_level = [("priority_level", "narrow")];
     let counted = |name: &str, labels: &[(&str, &str)]| metrics.sum(name, labels) as usize;

@@ -56,9 +56,11 @@ fn a_watch_holds_its_seat_until_its_initial_events_are_read() {
     let watch = as_user(Call::of("GET", path), "watcher");
     let (head, mut events) = loaded.server.target().open(&watch, Timeouts::of_seconds(60)).unwrap();
     assert_eq!(head.status, 200);
+
     // The server has sent several events by now, and the rest exceeds the socket buffers.
     events.read_exact(&mut vec![0; 3 * ANNOTATION_BYTES]).unwrap();
     assert_eq!(executing(&loaded), 1.0, "the seat is free though most events are still to come");
+
     let mut seen = Vec::new();
     while !contains(&seen, b"k8s.io/initial-events-end") {
         let mut piece = vec![0; 1 << 20];
@@ -67,6 +69,7 @@ fn a_watch_holds_its_seat_until_its_initial_events_are_read() {
         // Keep the tail of the last read: the marker may span two reads.
         seen = [&seen[seen.len().saturating_sub(64)..], &piece[..count]].concat();
     }
+
     assert_freed(&loaded);
     let watches = [("priority_level", "watching"), ("type", "watch")];
     let executed = "apiserver_flowcontrol_request_execution_seconds_count";
@@ -74,6 +77,7 @@ fn a_watch_holds_its_seat_until_its_initial_events_are_read() {
     let running = [("verb", "WATCH"), ("resource", "prioritylevelconfigurations")];
     // The second is the server's own watch of the APF configuration.
     assert_eq!(loaded.metrics().sum("apiserver_longrunning_requests", &running), 2.0);
+
     drop(events);
     let watches = || loaded.metrics().sum("apiserver_longrunning_requests", &running);
     wait_for("the end of the watch").within(PROMPTLY).until(watches, |count| *count == 1.0);
@@ -125,13 +129,16 @@ fn watches_of_one_change_each_get_it_in_their_own_form() {
     let path = |version| {
         format!("/apis/autoscaling/{version}/namespaces/default/horizontalpodautoscalers")
     };
+
     let target = json!({ "apiVersion": "apps/v1", "kind": "Deployment", "name": "a" });
     let object = json!({ "metadata": { "name": "a" }, "spec": { "maxReplicas": 2, "scaleTargetRef": target } });
     let created = loaded.server.target().call(&json_call("POST", path("v2"), object));
     let mut object: serde_json::Value = serde_json::from_slice(&created.unwrap().body).unwrap();
+
     let from = object["metadata"]["resourceVersion"].as_str().unwrap().to_owned();
     object["metadata"]["labels"] = json!({ "new": "" });
     assert_eq!(loaded.server.send("PUT", &(path("v2") + "/a"), object).0, 200);
+
     let forms = [
         (
             "v2",
@@ -145,6 +152,7 @@ fn watches_of_one_change_each_get_it_in_their_own_form() {
         ("v2", "", PROTOBUF, "k8s\0"),
         ("v2", "", TABLE, r#""kind":"Table""#),
     ];
+
     // They stay open, so that each of the server's threads gets watches of every form.
     let mut open = Vec::new();
     for (version, labels, accept, expected) in forms.into_iter().flat_map(|form| [form; 16]) {

@@ -53,6 +53,7 @@ fn a_built_in_level_keeps_the_fields_that_its_manifest_omits() {
     };
     let mut old_version = low(json!({ "assuredConcurrencyShares": 110 }));
     old_version["apiVersion"] = json!("flowcontrol.apiserver.k8s.io/v1beta2");
+
     for (manifests, expected) in [
         (vec![shares.clone()], [26, 259]),
         (vec![old_version], [26, 259]),

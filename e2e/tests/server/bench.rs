@@ -35,6 +35,7 @@ fn names(table: &Table, unit: Unit) -> Vec<&str> {
 fn the_workload_runs_in_both_encodings() {
     for encoding in [Encoding::Json, Encoding::Protobuf] {
         let table = cluster::workload(&plan(), SIZE, encoding, Duration::ZERO).unwrap();
+
         assert_eq!(
             names(&table, Unit::ProcessorMilliseconds),
             [
@@ -53,6 +54,7 @@ fn the_workload_runs_in_both_encodings() {
                 "delete a pod",
             ]
         );
+
         assert_eq!(names(&table, Unit::Seconds), ["restart until pods are listed"]);
         let last = table.columns[0].1.last().unwrap();
         assert_eq!(last.name, "memory 0 s after deleting all pods");

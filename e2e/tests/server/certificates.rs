@@ -66,11 +66,13 @@ fn connect(server: &Server, client: &Introduction) -> (Vec<u8>, String) {
 fn certificates_and_the_client_ca_are_reloaded_without_a_restart() {
     let folder = tempfile::tempdir().unwrap();
     let [old, new] = ["old", "new"].map(|name| Pki::generate(&folder.path().join(name)));
+
     let [certificate, key, ca] =
         ["tls.crt", "tls.key", "ca.crt"].map(|name| folder.path().join(name));
     let pair = [("apiserver.crt", certificate.as_path()), ("apiserver.key", key.as_path())];
     old.install(&pair);
     old.install(&[("ca.crt", &ca)]);
+
     let flag = |name: &str, path: &Path| format!("--{name}={}", path.display());
     let server = launch_in_new(&folder.path().join("server"))
         .flag(flag("tls-cert-file", &certificate))
@@ -78,6 +80,7 @@ fn certificates_and_the_client_ca_are_reloaded_without_a_restart() {
         .flag(flag("client-ca-file", &ca))
         .start()
         .unwrap();
+
     let old_client = old.client();
     let new_client = new.client();
     let (served, known) = connect(&server, &old_client);

@@ -105,6 +105,7 @@ fn failure_rows() -> Vec<String> {
     for &(name, body, expected) in ODD_BODIES {
         mocks.push((name, MockWebhook::start(&[], move |_| body.to_owned()), expected));
     }
+
     let mut authorizers = Vec::new();
     let mut rows = Vec::new();
     for (name, mock, expected) in &mocks {
@@ -124,6 +125,7 @@ fn failure_rows() -> Vec<String> {
         vec![stopped.clone(), undecided.kubeconfig(), denying.kubeconfig(), allowing.kubeconfig()];
     let failing_condition = json!({"failurePolicy": "Deny", "matchConditions":
         [{"expression": "request.user == 'a failing condition' && request.extra['missing'] == ['a']"}]});
+
     for (name, chain, changes, expected) in [
         ("a stopped server", vec![stopped.clone()], Value::Null, SKIPPED),
         (
@@ -164,6 +166,7 @@ fn failure_rows() -> Vec<String> {
             );
         }
     }
+
     let log = std::fs::read_to_string(table.server.folder().join("stderr.log")).unwrap();
     if !log
         .lines()

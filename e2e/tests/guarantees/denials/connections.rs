@@ -127,6 +127,7 @@ fn check_connections(
             " of secrets/.",
         );
     };
+
     check("first");
     check("reused");
     mock.close_idle_connections();

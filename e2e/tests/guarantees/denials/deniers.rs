@@ -59,17 +59,20 @@ impl AdmissionDenier {
             let path = format!("{ADMISSION}/{}", self.plurals()[index]);
             server.create(&path, json!({"metadata": {"name": name}, field: value}));
         };
+
         if Self::WEBHOOKS.contains(&self) {
             let webhook = webhook_entry(json!({"clientConfig": client_config, "rules": rules,
                 "matchConditions": conditions, "failurePolicy": "Ignore", "timeoutSeconds": 30}));
             let webhook = merged(merged(webhook, &changes["criteria"]), &changes["spec"]);
             return create(0, "webhooks", json!([webhook]));
         }
+
         let criteria = merged(json!({"resourceRules": rules}), &changes["criteria"]);
         let mut policy = json!({"matchConstraints": criteria, "matchConditions": conditions});
         let mut binding = json!({"policyName": name});
         let message = "'no ' + request.operation + ' of ' + request.resource.resource + '/' + \
                        request.?subResource.orValue('') + '.'";
+
         if self == Self::ValidatingPolicy {
             policy["failurePolicy"] = json!("Ignore");
             policy["validations"] = json!([{"expression": "true"},
@@ -82,6 +85,7 @@ impl AdmissionDenier {
                 json!([{"patchType": "JSONPatch", "jsonPatch": {"expression": patch}}]);
             policy["reinvocationPolicy"] = json!("Never");
         }
+
         create(0, "spec", merged(policy, &changes["spec"]));
         create(1, "spec", merged(binding, &changes["binding"]));
     }
@@ -118,6 +122,7 @@ pub(super) fn deny(review: &Value) -> String {
             &json!({"allowed": false, "status": {"code": 403, "message": message}}),
         );
     }
+
     let target = &review["spec"]["resourceAttributes"];
     let reason = message([&target["verb"], &target["resource"], &target["subresource"]]);
     json!({"apiVersion": review["apiVersion"], "kind": review["kind"], "status": {"denied": true, "reason": reason}}).to_string()

@@ -151,10 +151,12 @@ fn tls_settings(quirks: &[Quirk]) -> (ServerConfig, String) {
             _ => {}
         }
     }
+
     let key = KeyPair::generate_for(algorithm).unwrap();
     let names = ["127.0.0.1", "hook.default.svc"].map(str::to_owned);
     let certificate = CertificateParams::new(names).unwrap().self_signed(&key).unwrap();
     let key = PrivatePkcs8KeyDer::from(key.serialize_der());
+
     let mut tls = ServerConfig::builder_with_provider(Arc::new(provider))
         .with_safe_default_protocol_versions()
         .unwrap()
@@ -198,6 +200,7 @@ impl MockState {
                 }
             }
         }
+
         socket.shutdown(Shutdown::Write)?;
         io::copy(&mut socket, &mut io::sink()).map(drop)
     }
@@ -212,11 +215,13 @@ impl MockState {
                     None => break,
                 }
             }
+
             stream.read_exact(&mut request)?;
             let body = (self.respond)(&serde_json::from_slice(&request)?);
             if self.closes_at_next_request.swap(false, Ordering::SeqCst) {
                 return Ok(());
             }
+
             let response = self.http1_response(&body);
             stream.get_mut().write_all(response.as_bytes())?;
             if !response.starts_with("HTTP/1.1") {
@@ -247,6 +252,7 @@ impl MockState {
         stream.read_exact(&mut preface)?;
         write_frame(stream, SETTINGS, 0, 0, &[])?;
         write_frame(stream, WINDOW_UPDATE, 0, 0, &(1_u32 << 30).to_be_bytes())?;
+
         let mut request = Vec::new();
         loop {
             let mut head = [0; 9];
@@ -255,6 +261,7 @@ impl MockState {
             let id = u32::from_be_bytes(id);
             let mut payload = vec![0; usize::from(u16::from_be_bytes([high, low]))];
             stream.read_exact(&mut payload)?;
+
             match kind {
                 SETTINGS if flags != ACK => write_frame(stream, SETTINGS, ACK, 0, &[])?,
                 DATA => request.extend(payload),
@@ -263,6 +270,7 @@ impl MockState {
             if kind != DATA || flags != END_STREAM {
                 continue;
             }
+
             let review = serde_json::from_slice(&std::mem::take(&mut request))?;
             if self.closes_at_next_request.swap(false, Ordering::SeqCst) {
                 let last_processed = id.saturating_sub(2).to_be_bytes();
@@ -295,6 +303,7 @@ impl MockState {
                 _ => {}
             }
         }
+
         write_frame(stream, HEADERS, END_HEADERS, id, &headers)?;
         write_frame(stream, DATA, END_STREAM, id, (self.respond)(review).as_bytes())
     }

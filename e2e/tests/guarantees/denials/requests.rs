@@ -54,9 +54,11 @@ pub(super) fn rows() -> Vec<String> {
     let mut table = DenialTable::new(start_server(&[authorizer]));
     let mut rows = verb_rows(&table.server);
     rows.extend(special_rows(&table.server));
+
     for row in &rows {
         row.check(&mut table, "an authorizer", "unauthorized", row.verb);
     }
+
     // Each kind is installed alone, because the server has shortcuts for kinds that are not in use.
     for denier in AdmissionDenier::ALL {
         denier.install(&table.server, "a", &mock.client_config(), &Value::Null);
@@ -90,6 +92,7 @@ fn pod_spec() -> Value {
 fn verb_rows(server: &Running) -> Vec<RequestRow> {
     define_widgets(server);
     server.wait_for_status(&format!("{ACCOUNTS}/default"), 200);
+
     let deployment = json!({"selector": {"matchLabels": {"a": "b"}},
         "template": {"metadata": {"labels": {"a": "b"}}, "spec": pod_spec()}});
     let widget = json!({"apiVersion": "example.com/v1", "kind": "Widget", "spec": {"replicas": 1}});
@@ -103,6 +106,7 @@ fn verb_rows(server: &Running) -> Vec<RequestRow> {
         (DEPLOYMENTS, json!({"spec": deployment}), &["/status", "/scale"]),
         (WIDGETS, widget, &["/status", "/scale"]),
     ];
+
     let mut rows = Vec::new();
     for (collection, fields, subresources) in kinds {
         let mut add =
@@ -110,9 +114,11 @@ fn verb_rows(server: &Running) -> Vec<RequestRow> {
         let stored = server.create(collection, merged(named("a"), &fields));
         let new = merged(typed_like(&stored, "new"), &fields);
         let path = format!("{collection}/a");
+
         add(Call::of("GET", collection), "list", "");
         add(json_call("POST", collection, new.clone()), "create", "CREATE");
         add(apply(&format!("{collection}/new"), new), "patch", "CREATE");
+
         for subresource in [""].iter().chain(subresources) {
             let path = format!("{path}{subresource}");
             let mut object = server.get(&path).1;
@@ -132,6 +138,7 @@ fn verb_rows(server: &Running) -> Vec<RequestRow> {
                 add(apply(&path, change), "patch", "UPDATE");
             }
         }
+
         add(Call::of("DELETE", path), "delete", "DELETE");
         if collection != NAMESPACES {
             add(Call::of("DELETE", collection), "deletecollection", "DELETE");
@@ -155,11 +162,13 @@ fn special_rows(server: &Running) -> Vec<RequestRow> {
     server.delete(&format!("{SECRETS}/terminating"));
     let scheduled = merged(pod_spec(), &json!({"nodeName": "absent"}));
     server.create(PODS, json!({"metadata": {"name": "scheduled"}, "spec": scheduled}));
+
     let binding = json!({"metadata": {"name": "a"}, "target": {"name": "a"}});
     let eviction =
         json!({"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": "a"}});
     let event = json!({"metadata": {"name": "a"}, "involvedObject": {"namespace": "default"}});
     let no_finalizers = json!({"metadata": {"finalizers": null}});
+
     let mut rows = Vec::new();
     for (method, collection, rest, body, verb, operation) in [
         ("GET", SECRETS, "?watch=true&timeoutSeconds=1", json!({}), "watch", ""),
@@ -191,6 +200,7 @@ fn special_rows(server: &Running) -> Vec<RequestRow> {
         let call = usual_call(method, &format!("{collection}{rest}"), body);
         rows.push(RequestRow { collection, call, verb, operation });
     }
+
     for (media_type, patch) in [
         (
             "application/json-patch+json",

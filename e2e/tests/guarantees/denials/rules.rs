@@ -54,6 +54,7 @@ fn matching_rows(table: &mut DenialTable, client_config: &Value) {
     let rule = |fields: Value| json!({"rule": fields});
     let by_authorizer = json!({"spec": {"matchConditions":
         [{"name": "a", "expression": "authorizer.requestResource.check('get').allowed()"}]}});
+
     let rows = [
         ("an exact rule", &exact, SECRETS, create_in(SECRETS)),
         ("all resources", &rule(json!({"resources": ["*"]})), SECRETS, create_in(SECRETS)),
@@ -87,6 +88,7 @@ fn matching_rows(table: &mut DenialTable, client_config: &Value) {
         ("no namespace to select", &by_namespace, NODES, create_in(NODES)),
         ("NotIn in kube-system", &not_exempt, system_secrets, create_in(system_secrets)),
     ];
+
     for denier in AdmissionDenier::ALL {
         for (name, changes, collection, call) in &rows {
             if denier == AdmissionDenier::MutatingPolicy && call.method == "DELETE" {
@@ -97,6 +99,7 @@ fn matching_rows(table: &mut DenialTable, client_config: &Value) {
             table.check(&format!("{denier:?}, {name}"), call, collection, 403, &text);
             denier.remove_all(&table.server);
         }
+
         let changes = json!({"rule": {"resources": ["secrets"]}, "spec": {"failurePolicy": "Fail",
             "matchConditions": [{"name": "a", "expression": "object.missing == 1"}]}});
         denier.install(&table.server, "a", client_config, &changes);
@@ -127,6 +130,7 @@ fn neighbour_rows(table: &mut DenialTable, client_config: &Value) {
     let unmatched = json!({"rule": {"resources": ["pods"]}});
     let ignored =
         json!({"spec": {"failurePolicy": "Ignore"}, "binding": {"validationActions": ["Warn"]}});
+
     for denier in AdmissionDenier::ALL {
         for (name, neighbour, changes) in [
             ("a", &allowing, &unmatched),
@@ -184,6 +188,7 @@ fn webhook_response_rows(table: &mut DenialTable) {
     let fail = json!({"failurePolicy": "Fail"});
     let update =
         as_user("denied", usual_call("PATCH", &format!("{SECRETS}/plain"), labelled("plain")));
+
     for (name, response, spec, code, text) in [
         ("no verdict", json!({}), &Value::Null, 400, DENIED),
         ("warnings", json!({"allowed": false, "warnings": ["a"]}), &Value::Null, 400, DENIED),
@@ -244,6 +249,7 @@ fn policy_rows(table: &mut DenialTable) {
     for name in ["a", "b", "c"] {
         table.server.create(CONFIG_MAPS, labelled(name));
     }
+
     let validating = |validations: Value| json!({"spec": {"validations": validations}});
     let with_params = |reference: Value| {
         json!({"binding": {"paramRef": merged(reference, &json!({"parameterNotFoundAction": "Deny"}))},
@@ -258,6 +264,7 @@ fn policy_rows(table: &mut DenialTable) {
     let selecting =
         json!({"binding": {"matchResources": {"objectSelector": {"matchLabels": {"a": "b"}}}}});
     let update = as_user("denied", json_call("PUT", format!("{SECRETS}/plain"), labelled("plain")));
+
     for (name, changes, code, text) in [
         (
             "Audit and Deny",

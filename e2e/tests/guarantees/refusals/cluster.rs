@@ -53,6 +53,7 @@ impl Cluster {
         let webhook = Webhook::start(server.folder(), |review| Some(decide(&review["request"])));
         server.create(CRDS, fixtures::definition("widgets", "Widget"));
         configure_admission(&server, &webhook);
+
         server.until(&format!("{CRDS}/widgets.example.com"), |_, crd| {
             let mut conditions = crd["status"]["conditions"].as_array().into_iter().flatten();
             conditions.any(|condition| {
@@ -60,6 +61,7 @@ impl Cluster {
             })
         });
         server.wait_for_status(&WIDGETS.replace(NAMESPACE, "default"), 200);
+
         Self {
             client: Client::connect(server.target()).unwrap(),
             server,
@@ -79,6 +81,7 @@ impl Cluster {
             let (status, response) = self.send(&call);
             assert!(status < 300, "{} {}: {response}", call.method, call.path);
         }
+
         self.revision = self.read_revision();
         self.objects = self.read_objects();
     }
@@ -105,15 +108,18 @@ impl Cluster {
         if revision == self.revision {
             return outcome;
         }
+
         let objects = self.read_objects();
         let keys: BTreeSet<_> = objects.keys().chain(self.objects.keys()).collect();
         let changed = keys.into_iter().filter(|key| objects.get(*key) != self.objects.get(*key));
         outcome.changes.extend(changed.cloned());
+
         // Kubernetes allocates for a Service early, and takes that back after a refusal.
         let may_undo = call.path.contains("/services") && !call.path.contains("dryRun");
         if outcome.changes.is_empty() && !may_undo {
             outcome.changes.push("the store's revision".to_owned());
         }
+
         self.revision = revision;
         self.objects = objects;
         outcome
@@ -126,6 +132,7 @@ impl Cluster {
         if let Body::Json(body) = &mut call.body {
             *body = body.to_string().replace(NAMESPACE, &namespace).parse().unwrap();
         }
+
         let response = self.client.call(&call).unwrap();
         if response.head.header("Connection") == Some("close") {
             self.client = Client::connect(self.server.target()).unwrap();
@@ -182,6 +189,7 @@ fn configure_admission(server: &Running, webhook: &Webhook) {
         let configuration = json!({ "metadata": { "name": "a" }, "webhooks": [entry] });
         server.create(&format!("{ADMISSION}/{phase}webhookconfigurations"), configuration);
     }
+
     let validation = json!({ "expression": "request.userInfo.username != 'denied-by-policy'", "reason": "Forbidden" });
     let spec =
         json!({ "matchConstraints": { "resourceRules": rules }, "validations": [validation] });

@@ -70,6 +70,7 @@ impl Fixture {
                 json!({ "phase": "Running", "conditions": [{ "type": "Ready", "status": ready }] });
             vec![create(PODS, pod(json!({ "nodeName": "n1" }))), set_status(PODS, "a", status)]
         };
+
         match self {
             Self::ConfigMap => vec![create(CONFIG_MAPS, config_map("old"))],
             Self::ThreeConfigMaps => {

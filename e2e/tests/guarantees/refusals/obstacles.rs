@@ -20,9 +20,11 @@ pub(super) fn rows(write: &ValidWrite) -> Vec<ObstacleRow> {
         row("an unknown Accept", with_header("Accept", "text/unknown"), 406),
         row("an unknown Content-Type", with_header("Content-Type", "text/unknown"), 415),
     ];
+
     for (user, status) in REFUSED_USERS {
         rows.push(row(user, as_administrator(user, call.clone()), status));
     }
+
     let refusals = if call.method == "DELETE" {
         let without_body = with_query(call, "dryRun=All").with_body(Body::None);
         rows.push(row("a dry run in the query", without_body, write.status));
@@ -34,6 +36,7 @@ pub(super) fn rows(write: &ValidWrite) -> Vec<ObstacleRow> {
     } else {
         wrong_objects(write)
     };
+
     for (name, call, status) in refusals {
         rows.push((format!("{name} in a dry run"), dry_run(&call), status));
         rows.push((name, call, status));
@@ -62,6 +65,7 @@ fn wrong_objects(write: &ValidWrite) -> Vec<ObstacleRow> {
     let is_binding = call.path.contains("/binding");
     let is_apply = call.path.contains("fieldManager");
     let is_patch = call.method == "PATCH";
+
     let strict = with_query(&with("unknown", "a"), "fieldValidation=Strict");
     let strict_status = if is_apply {
         500
@@ -70,6 +74,7 @@ fn wrong_objects(write: &ValidWrite) -> Vec<ObstacleRow> {
     } else {
         400
     };
+
     let mut rows = vec![
         row("an unknown fieldValidation", with_query(call, "fieldValidation=Some"), 422),
         row("an unknown field", strict, strict_status),
@@ -80,6 +85,7 @@ fn wrong_objects(write: &ValidWrite) -> Vec<ObstacleRow> {
     if call.method != "POST" {
         rows.push(row("another name", with("name", "other"), 400));
     }
+
     if write.status == 200 || is_binding {
         rows.push(row("an old resourceVersion", with("resourceVersion", "1"), 409));
         // Kubernetes ignores the UID in these requests.
@@ -88,6 +94,7 @@ fn wrong_objects(write: &ValidWrite) -> Vec<ObstacleRow> {
             rows.push(row("another UID", with("uid", "other"), status));
         }
     }
+
     // Most subresources ignore labels.
     if !call.path.contains("/a/") && !is_binding {
         rows.push(row(

@@ -164,6 +164,7 @@ fn a_manifest_that_only_widens_a_limit_holds_up_no_pod() {
         |size| range(json!({ "type": "PersistentVolumeClaim", "max": { "storage": size } }));
     let labelled = |labels| object("Namespace", "", json!({ "metadata": { "labels": labels } }));
     let level = |level: &str| labelled(json!({ "pod-security.kubernetes.io/enforce": level }));
+
     // A namespace, its stored object, its waiting manifest, and the status of a new pod.
     let rows = [
         ("quota-raised", pods("9"), pods("10"), 201),
@@ -183,6 +184,7 @@ fn a_manifest_that_only_widens_a_limit_holds_up_no_pod() {
         ("level-removed", level("baseline"), labelled(json!({})), 201),
         ("level-raised", level("privileged"), level("baseline"), 429),
     ];
+
     let mut old = Vec::new();
     let mut new = Vec::new();
     for (name, stored, waiting, _) in &rows {

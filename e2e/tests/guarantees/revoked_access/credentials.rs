@@ -54,6 +54,7 @@ pub(super) fn run() -> Report {
     let simulating = Running::with(&["--enable-bootstrap-token-auth", "--simulate-nodes=1"]);
     let has_revoked = Arc::new(AtomicBool::new(false));
     let webhook = start_webhook(simulating.folder(), Arc::clone(&has_revoked));
+
     let folders = [(); 3].map(|()| tempfile::tempdir().unwrap());
     let [with_flags, with_ttl, with_files] = folders.each_ref().map(|folder| {
         let client = webhook.client_config("/");
@@ -66,11 +67,13 @@ pub(super) fn run() -> Report {
             "--authorization-mode=RBAC",
         )
     });
+
     let others = [
         webhook_flag_rows(with_flags, &has_revoked),
         webhook_ttl_rows(with_ttl, &has_revoked),
         file_rows(with_files),
     ];
+
     let tokens = token_rows(&simulating);
     let mut rows = Vec::from_iter(tokens.iter().map(|row| (simulating.target(), row)));
     for (server, own_rows) in &others {
@@ -81,9 +84,11 @@ pub(super) fn run() -> Report {
     for (target, row) in &rows {
         report.check(row.name, "at first", &(row.attempt)(target), &[Access::Granted]);
     }
+
     for (target, row) in &rows {
         (row.revoke)(target);
     }
+
     // Constant use must not prolong the access. A busy machine only makes these attempts later.
     let mut seconds = 0;
     while !rows.is_empty() {
@@ -111,6 +116,7 @@ fn token_rows(server: &Running) -> Vec<CredentialRow> {
     let account = |name| object("ServiceAccount", name, json!({}));
     let secret = |name| object("Secret", name, json!({}));
     let node = |name| object("Node", name, json!({}));
+
     // The token is bound to the object. One that is replaced comes back with another uid.
     for (name, bound) in [
         ("account-deleted", account("a")),
@@ -129,6 +135,7 @@ fn token_rows(server: &Running) -> Vec<CredentialRow> {
             owner = account("default");
             request["spec"]["boundObjectRef"] = json!({ "apiVersion": "v1", "kind": bound["kind"], "name": bound["metadata"]["name"] });
         }
+
         let issued = server.create(&format!("{}/token", path_of(&owner)), request);
         let attempt = authenticate(issued["status"]["token"].as_str().unwrap());
         rows.push(CredentialRow::cached(name, attempt, move |target| {
@@ -147,6 +154,7 @@ fn token_rows(server: &Running) -> Vec<CredentialRow> {
     let finalizer = json!({ "metadata": { "finalizers": ["example.com/keep"] } });
     let data = |key: &str, value: &str| json!({ "stringData": { key: value } });
     let invalid = json!({ "metadata": { "labels": { "kubernetes.io/legacy-token-invalid-since": "2020-01-01" } } });
+
     for (name, (secret, token), patch, deletes) in [
         ("bootstrap-deleted", bootstrap("aaaaaa"), json!({}), true),
         ("bootstrap-terminating", bootstrap("bbbbbb"), finalizer.clone(), true),
@@ -279,6 +287,7 @@ fn file_rows(launch: Launch) -> (Program, Vec<CredentialRow>) {
     let mut launch = launch
         .flag("--requestheader-username-headers=X-Remote-User")
         .flag(format!("--oidc-jwks-file={ISSUER}={}", data.join("issuer-keys.json").display()));
+
     let [clients, proxies, issuers, authorizers] = [
         ("client-ca-file", client_ca.pem() + &next_client_ca.pem()),
         ("requestheader-client-ca-file", proxy_ca.pem()),
@@ -290,6 +299,7 @@ fn file_rows(launch: Launch) -> (Program, Vec<CredentialRow>) {
         launch = launch.clone().flag(format!("--{flag}={flag}"));
         folder.join(flag)
     });
+
     let token = fs::read_to_string(data.join("issuer-token.txt")).unwrap();
     let without_bob = authorization(&folder, "alice", "1h");
     let rows = [

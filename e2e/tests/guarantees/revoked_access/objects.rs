@@ -227,6 +227,7 @@ pub(super) fn admission_rows() -> Vec<ObjectRow> {
         json!({ "type": "object", "properties": { "size": { "type": "integer", "maximum": 9 } } });
     let widget = json!({ "apiVersion": "example.com/v1", "kind": "Widget", "metadata": { "name": "a" }, "size": 5 });
     let widgets = "/apis/example.com/v1/namespaces/default/widgets?dryRun=All";
+
     vec![
         policy("policy-tightened", "true").setting("/spec/validations/0/expression", "false"),
         unbound.about(1).setting("/spec/validationActions/0", "Deny"),

@@ -34,6 +34,7 @@ fn an_operator_can_write_its_lease_and_its_certificate_unless_a_new_rule_covers_
         ("fewer-pods", quota("fewer-pods", "1", "9"), [201, 200, 201]),
         ("fewer-secrets", quota("fewer-secrets", "9", "1"), [201, 200, 429]),
     ];
+
     let folder = tempfile::tempdir().unwrap();
     let launch = launch_with_users(folder.path(), &[]);
     let stored = rows.iter().flat_map(|(name, ..)| {
@@ -41,6 +42,7 @@ fn an_operator_can_write_its_lease_and_its_certificate_unless_a_new_rule_covers_
     });
     let server = Program::start(&with_items(&launch, &Vec::from_iter(stored)));
     server.wait_until_ready();
+
     let entries = [
         ("namespaces", "Fail", json!({})),
         ("resourcequotas", "Fail", json!({})),
@@ -85,6 +87,7 @@ fn a_waiting_parameter_blocks_no_lease_in_a_namespace_that_its_policy_exempts_by
         { "key": "guarded", "operator": "Exists" },
     ] })
     };
+
     let policy = json!({ "spec": {
         "paramKind": { "apiVersion": "v1", "kind": "ConfigMap" },
         "matchConstraints": { "resourceRules": writes_to(&["*"]), "namespaceSelector": except("first") },
@@ -99,12 +102,14 @@ fn a_waiting_parameter_blocks_no_lease_in_a_namespace_that_its_policy_exempts_by
     let webhook = webhook_entry(
         json!({ "clientConfig": missing_service(), "rules": writes_to(&["configmaps"]) }),
     );
+
     let namespaces = ["first", "second", "covered"];
     let folder = tempfile::tempdir().unwrap();
     let launch = launch_with_users(folder.path(), &[]);
     let stored = namespaces.map(|name| labelled(name, "guarded"));
     let server = Program::start(&with_items(&launch, &stored));
     server.wait_until_ready();
+
     for manifest in [
         parameter("old"),
         object("ValidatingAdmissionPolicy", "a", policy),

@@ -28,6 +28,7 @@ impl Program {
         command.args(launch.flags()).current_dir(launch.folder());
         command.stdout(Stdio::null()).stderr(File::create(&log).unwrap());
         let mut process = KillOnDrop(command.spawn().unwrap());
+
         let read_log = || fs::read_to_string(&log).unwrap();
         let read = || {
             assert_eq!(process.0.try_wait().unwrap(), None, "{}", read_log());

@@ -24,6 +24,7 @@ fn rows() -> Vec<(&'static str, Call, &'static str)> {
     let carol = |method, path: &str| as_user("carol", Call::of(method, path));
     let controller =
         |method| as_user("system:serviceaccount:kube-system:a", Call::of(method, LEASE));
+
     vec![
         ("an administrator", Call::of("GET", PODS), "exempt exempt"),
         ("a user", with_token("bob", PODS), BY_DEFAULT),
@@ -93,10 +94,12 @@ fn a_request_takes_its_seats_in_the_level_and_the_queues_of_its_flow() {
         "nonResourceRules": [{ "verbs": ["get"], "nonResourceURLs": ["/apis/apps/*"] }],
     });
     cluster.add_flow_schema("rule", "system", &rule);
+
     let headers = [
         ("X-Kubernetes-PF-FlowSchema-UID", cluster.get(FLOW_SCHEMAS).1),
         ("X-Kubernetes-PF-PriorityLevel-UID", cluster.get(LEVELS).1),
     ];
+
     // All rows share a connection, so that nothing may be remembered from the request before.
     let mut client = Client::connect(cluster.server.target()).unwrap();
     let mut classify = |call: &Call| {
@@ -113,6 +116,7 @@ fn a_request_takes_its_seats_in_the_level_and_the_queues_of_its_flow() {
     for (name, call, expected) in rows() {
         table.row(name, || assert_eq!(classify(&call), expected));
     }
+
     table.row("a change of a FlowSchema applies to the next request", || {
         let path = format!("{FLOW_SCHEMAS}/qa");
         let patch = json!({ "spec": { "priorityLevelConfiguration": { "name": "system" } } });
@@ -121,6 +125,7 @@ fn a_request_takes_its_seats_in_the_level_and_the_queues_of_its_flow() {
         assert_eq!(cluster.delete(&path).0, 200);
         assert_eq!(classify(&get_as("qa", PODS)), BY_DEFAULT);
     });
+
     for (method, call) in [
         ("ByUser", get_as("alice", PODS)),
         ("ByNamespace", get_as("bob", "/api/v1/namespaces/alice/pods")),
@@ -141,6 +146,7 @@ fn a_request_takes_its_seats_in_the_level_and_the_queues_of_its_flow() {
             held.into_iter().for_each(HeldRequest::end);
         });
     }
+
     table.row("all seats are returned", || cluster.assert_idle());
     table.assert_all_passed();
 }

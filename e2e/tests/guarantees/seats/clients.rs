@@ -180,10 +180,12 @@ async fn connect_http2(server: &Running) -> SendRequest<Bytes> {
         .with_root_certificates(roots)
         .with_no_client_auth();
     config.alpn_protocols = vec![b"h2".to_vec()];
+
     let socket = TcpStream::connect(server.target().address.authority()).await.unwrap();
     socket.set_nodelay(true).unwrap();
     let name = ServerName::from(socket.peer_addr().unwrap().ip());
     let stream = TlsConnector::from(Arc::new(config)).connect(name, socket).await.unwrap();
+
     let (requests, connection) = h2::client::handshake(stream).await.unwrap();
     tokio::spawn(connection);
     requests.ready().await.unwrap()

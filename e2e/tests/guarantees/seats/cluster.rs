@@ -117,6 +117,7 @@ impl Cluster {
             "timeoutSeconds": 30,
         }));
         self.store(WEBHOOKS, "mock", json!({ "webhooks": [webhook] }));
+
         let spec = json!({ "type": "ExternalName", "externalName": "127.0.0.1" });
         self.store(SERVICES, "remote", json!({ "spec": spec }));
         let spec = json!({
@@ -234,6 +235,7 @@ impl Cluster {
             queues
         };
         soon("empty queues").until(busy_queues, Vec::is_empty);
+
         for (gauge, expected) in [
             ("executing_seats", 1),
             ("executing_requests", 1),

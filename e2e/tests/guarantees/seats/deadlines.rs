@@ -28,6 +28,7 @@ fn a_stalled_request_returns_its_seats_at_its_deadline() {
 
     let mut table = Table::default();
     let stalled = stall_requests(&cluster, &mut table);
+
     // No change of the configuration follows, so only the periodic adjustment can end the loan.
     let ask_lender = || cluster.status(&get_as("lender", "/version?timeout=1s"));
     table.row("an idle level lends its seats", || {
@@ -37,11 +38,13 @@ fn a_stalled_request_returns_its_seats_at_its_deadline() {
         // The next adjustment sees this demand.
         ask_lender();
     });
+
     queue_wait_rows(&cluster, &mut table);
     for StalledRequest { name, user, .. } in &stalled {
         table.row(name, || cluster.assert_returned(user));
     }
     table.row("a level gets its lent seats back", || assert_becomes("the status", 200, ask_lender));
+
     table.row("all seats are returned", || cluster.assert_idle());
     table.assert_all_passed();
 }
@@ -65,6 +68,7 @@ fn stall_requests(cluster: &Cluster, table: &mut Table) -> Vec<StalledRequest> {
             });
         });
     };
+
     for response in large_responses(cluster) {
         stall(&format!("{}, the client stalls", response.name), &|user| {
             let call = as_user(user, response.call.clone());
@@ -74,16 +78,19 @@ fn stall_requests(cluster: &Cluster, table: &mut Table) -> Vec<StalledRequest> {
             Box::new(client)
         });
     }
+
     for protocol in PROTOCOLS {
         stall(&format!("the body never comes, {protocol:?}"), &|user| {
             Box::new(protocol.send(&cluster.server, &create_without_body(user)))
         });
     }
+
     for (path, call) in waits_for_others() {
         stall(&format!("{path} never responds"), &|user| {
             Box::new(cluster.intercept(path, Protocol::Http1, &as_user(user, call.clone())))
         });
     }
+
     stall("an aggregated list never ends", &|user| {
         let mut held =
             cluster.intercept(AGGREGATED, Protocol::Http1, &get_as(user, AGGREGATED)).held();
@@ -98,6 +105,7 @@ fn stall_requests(cluster: &Cluster, table: &mut Table) -> Vec<StalledRequest> {
 fn queue_wait_rows(cluster: &Cluster, table: &mut Table) {
     let jailed = |query: &str| get_as("jail", &format!("{PODS}?{query}"));
     let assert_empty = || assert_becomes("the queue's length", 0, || cluster.queue_length("jail"));
+
     for (name, query, milliseconds) in [
         ("the wait of a list", "", 1000),
         ("the wait of a list with a timeout", "timeout=1s", 250),
@@ -115,6 +123,7 @@ fn queue_wait_rows(cluster: &Cluster, table: &mut Table) {
             assert_eq!(head.header("Retry-After"), Some("1"));
         });
     }
+
     for (name, first, second) in [
         ("a watch waits no longer than a list", "watch=1", ""),
         ("a list waits no longer than a watch", "", "watch=1"),
@@ -128,6 +137,7 @@ fn queue_wait_rows(cluster: &Cluster, table: &mut Table) {
             });
         });
     }
+
     table.row("the time before flow control counts as waiting", || {
         assert_becomes("the status, and the queue's length after it", (429, 1), || {
             assert_empty();

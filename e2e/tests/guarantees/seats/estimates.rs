@@ -83,6 +83,7 @@ fn a_read_takes_seats_for_the_bytes_that_it_loads() {
         table
             .row(name, || assert_seats(&cluster, UNCAPPED, &format!("{TEMPLATES}?{query}"), seats));
     }
+
     for (name, path, seats) in [
         ("a get", &*format!("{TEMPLATES}/t0"), 1),
         ("all namespaces", "/api/v1/podtemplates?resourceVersion=0", 10),
@@ -96,6 +97,7 @@ fn a_read_takes_seats_for_the_bytes_that_it_loads() {
     ] {
         table.row(name, || assert_seats(&cluster, UNCAPPED, path, seats));
     }
+
     table.row("a deletecollection", || {
         assert_estimate(&cluster, UNCAPPED, &Call::of("DELETE", TEMPLATES), ONE_SEAT);
     });
@@ -113,6 +115,7 @@ fn a_read_takes_seats_for_the_bytes_that_it_loads() {
             assert_eq!(cluster.seats_of(&user), u64::from(seats));
         });
     }
+
     table.row("the cap of a streaming list", || {
         assert_seats(&cluster, "anybody", &format!("{TEMPLATES}?{STREAMING_LIST}"), 8);
     });
@@ -137,6 +140,7 @@ fn a_read_takes_seats_for_the_bytes_that_it_loads() {
         assert_eq!(cluster.delete(&path).0, 200);
         assert_seats(&cluster, UNCAPPED, CUSTOM_TEMPLATES, 1);
     });
+
     table.row("all seats are returned", || cluster.assert_idle());
     table.assert_all_passed();
 }
@@ -214,6 +218,7 @@ fn a_write_takes_a_seat_for_every_ten_watches_that_it_notifies() {
     let cluster = Cluster::start(&[]);
     cluster.register_mock();
     let writer = cluster.new_user();
+
     let watch = |count, path: &str| {
         open_watches(&cluster, Protocol::Http1, count, &format!("{path}watch=1&resourceVersion=0"))
     };
@@ -228,6 +233,7 @@ fn a_write_takes_a_seat_for_every_ten_watches_that_it_notifies() {
         watch(10, "/apis/apps/v1/deployments?"),
         watch(101, &format!("{TEMPLATES}?")),
     ];
+
     let mut table = Table::default();
     let watched = &*format!("{PODS}/watched");
     for (name, method, path, expected) in [
@@ -251,6 +257,7 @@ fn a_write_takes_a_seat_for_every_ten_watches_that_it_notifies() {
     ] {
         table.row(name, || assert_estimate(&cluster, &writer, &Call::of(method, path), expected));
     }
+
     let create = Call::of("POST", TEMPLATES);
     table.row("the cap of a level", || {
         assert_estimate(&cluster, "anybody", &create, (1, 8, "6.875ms"));
@@ -262,6 +269,7 @@ fn a_write_takes_a_seat_for_every_ten_watches_that_it_notifies() {
         assert_eq!(cluster.metric_sum("flowcontrol_work_estimated_seats_sum", &[&user]), 10);
         assert_eq!(cluster.metric_sum("flowcontrol_watch_count_samples_sum", &[&user]), 101);
     });
+
     table.row("the next request waits for the additional latency", || {
         // The level has three seats, and gives a request one.
         cluster.add_level("narrow", &queuing(1, 1, 1));
@@ -275,6 +283,7 @@ fn a_write_takes_a_seat_for_every_ten_watches_that_it_notifies() {
         // A busy machine can only lengthen the wait.
         assert!(before.elapsed().as_millis() >= 55, "it waited {:?}", before.elapsed());
     });
+
     for protocol in PROTOCOLS {
         table.row(&format!("a watch counts until its client leaves, {protocol:?}"), || {
             let path = format!("{DEFAULT}/replicationcontrollers");
@@ -285,6 +294,7 @@ fn a_write_takes_a_seat_for_every_ten_watches_that_it_notifies() {
             assert_estimate(&cluster, &writer, &Call::of("POST", &path), ONE_SEAT);
         });
     }
+
     table.row("watches of an aggregated server", || {
         let call = get_as("anybody", &format!("{AGGREGATED}?watch=1"));
         let [first, _others @ ..] = [(); 10].map(|()| {
@@ -297,6 +307,7 @@ fn a_write_takes_a_seat_for_every_ten_watches_that_it_notifies() {
         first.mock_call.end_response();
         assert_estimate(&cluster, &writer, &Call::of("POST", AGGREGATED), ONE_SEAT);
     });
+
     table.row("all seats are returned", || cluster.assert_idle());
     table.assert_all_passed();
 }

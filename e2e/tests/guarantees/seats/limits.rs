@@ -77,6 +77,7 @@ fn a_level_has_the_seats_and_the_queues_of_its_configuration() {
     let cluster =
         Cluster::start(&["--max-requests-inflight=145", "--max-mutating-requests-inflight=100"]);
     let mut table = Table::default();
+
     table.row("the limits of a built-in level", || {
         assert_becomes("the limits", [100, 10, 345], || {
             ["nominal", "lower", "upper"].map(|limit| {
@@ -84,6 +85,7 @@ fn a_level_has_the_seats_and_the_queues_of_its_configuration() {
             })
         });
     });
+
     let mut row = |name: &str, limited: Value, check: &dyn Fn(&TestLevel<'_>)| {
         table.row(name, || {
             let level = TestLevel { cluster: &cluster, name: cluster.unique_name() };
@@ -91,6 +93,7 @@ fn a_level_has_the_seats_and_the_queues_of_its_configuration() {
             check(&level);
         });
     };
+
     row("a full level without queues rejects", rejecting(3), &|level| {
         let [first, _others @ ..] = [(); 3].map(|()| level.hold());
         level.assert_rejects("concurrency-limit");
@@ -100,20 +103,24 @@ fn a_level_has_the_seats_and_the_queues_of_its_configuration() {
         first.end();
         level.hold();
     });
+
     row("a level without seats or queues serves one request", rejecting(0), &|level| {
         let _held = level.hold();
         level.assert_rejects("concurrency-limit");
     });
+
     row("many rejections raise Retry-After", rejecting(1), &|level| {
         let _held = level.hold();
         let reject = || cluster.response(&level.call()).head;
         soon("Retry-After: 2").until(reject, |head| head.header("Retry-After") == Some("2"));
     });
+
     row("a level borrows up to its limit", rejecting(2), &|level| {
         level.change(&json!({ "borrowingLimitPercent": 50 }));
         let _held = [(); 3].map(|()| level.hold());
         level.assert_rejects("concurrency-limit");
     });
+
     row("a queue is served in order", queuing(2, 1, 1), &|level| {
         let [first, _second] = [(); 2].map(|()| level.hold());
         let waiting = [(); 3].map(|()| level.enqueue());
@@ -124,12 +131,14 @@ fn a_level_has_the_seats_and_the_queues_of_its_configuration() {
             request.held().end();
         }
     });
+
     row("a flow fills only its hand of queues", queuing(1, 8, 2), &|level| {
         let _held = level.hold();
         let _waiting = [(); 6].map(|()| level.enqueue());
         level.assert_rejects("queue-full");
         assert_eq!(level.dump("dump_queues", "Index").len(), 8);
     });
+
     row("a quiet flow overtakes a busy one", queuing(1, 64, 1), &|level| {
         let held = level.hold();
         let first = level.enqueue();
@@ -141,6 +150,7 @@ fn a_level_has_the_seats_and_the_queues_of_its_configuration() {
         quiet.held().end();
         first.held();
     });
+
     for protocol in PROTOCOLS {
         row(&format!("a client leaves its queue, {protocol:?}"), queuing(1, 1, 1), &|level| {
             let held = level.hold();
@@ -157,21 +167,25 @@ fn a_level_has_the_seats_and_the_queues_of_its_configuration() {
             next.held();
         });
     }
+
     row("more shares serve a waiting request", queuing(0, 1, 1), &|level| {
         let waiting = level.enqueue();
         level.change(&queuing(1, 1, 1));
         waiting.held();
     });
+
     row("fewer shares apply to the next request", rejecting(2), &|level| {
         let _held = level.hold();
         level.change(&rejecting(1));
         level.assert_rejects("concurrency-limit");
     });
+
     row("a shorter queue applies to the next request", queuing(0, 1, 1), &|level| {
         let _waiting = level.enqueue();
         level.change(&json!({ "limitResponse": { "queuing": { "queueLengthLimit": 1 } } }));
         level.assert_rejects("queue-full");
     });
+
     row("a level gets queues, and loses them", rejecting(1), &|level| {
         let held = level.hold();
         level.change(&queuing(1, 1, 1));
@@ -181,6 +195,7 @@ fn a_level_has_the_seats_and_the_queues_of_its_configuration() {
         held.end();
         waiting.held();
     });
+
     row("a deleted level serves its queue, and then goes", queuing(1, 1, 1), &|level| {
         let held = level.hold();
         let waiting = level.enqueue();
@@ -195,6 +210,7 @@ fn a_level_has_the_seats_and_the_queues_of_its_configuration() {
         waiting.held().end();
         soon("the level to go").until(quiescing, Vec::is_empty);
     });
+
     table.row("all seats are returned", || cluster.assert_idle());
     table.assert_all_passed();
 }
@@ -209,16 +225,19 @@ fn without_priority_and_fairness_reads_and_writes_have_their_own_seats() {
     let read = Call::of("GET", PODS);
     let write = Call::of("DELETE", PODS);
     let by_user = |call: &Call| as_user("anybody", call.clone());
+
     let mut table = Table::default();
     for (name, call, seats, other) in [("reads", &read, 3, &write), ("writes", &write, 2, &read)] {
         table.row(name, || {
             let mut held = Vec::from_iter((0..seats).map(|_| cluster.hold(&by_user(call))));
             let head = cluster.response(&by_user(call)).head;
             assert_eq!((head.status, head.header("Retry-After")), (429, Some("1")));
+
             assert_eq!(cluster.status(&by_user(other)), 200, "the other kind");
             assert_eq!(cluster.status(call), 200, "an administrator");
             let mut watch = cluster.begin(&get_as("anybody", &format!("{PODS}?watch=1")));
             assert_eq!(watch.status(), 200, "a watch");
+
             let mut leaver = held.pop().unwrap();
             leaver.client.leave();
             assert_becomes("the status", 200, || cluster.status(&by_user(call)));
@@ -226,5 +245,6 @@ fn without_priority_and_fairness_reads_and_writes_have_their_own_seats() {
             held.into_iter().for_each(HeldRequest::end);
         });
     }
+
     table.assert_all_passed();
 }

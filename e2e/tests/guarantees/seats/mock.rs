@@ -40,9 +40,11 @@ impl MockServer {
         let certificate = signed.cert.pem();
         let key = signed.signing_key.serialize_pem();
         let config = Arc::new(tls(certificate.as_bytes(), key.as_bytes()));
+
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let port = listener.local_addr().unwrap().port();
         let mock = Self { port, ca_bundle: STANDARD.encode(certificate), filters: Arc::default() };
+
         let filters = Arc::downgrade(&mock.filters);
         std::thread::spawn(move || {
             for socket in listener.incoming().flatten() {

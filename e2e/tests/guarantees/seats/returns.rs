@@ -27,6 +27,7 @@ pub(super) struct LargeResponse {
 pub(super) fn large_responses(cluster: &Cluster) -> Vec<LargeResponse> {
     cluster.store_templates(TEMPLATE_COUNT, TEMPLATE_BYTES);
     cluster.store(CONFIG_MAPS, "large", json!({ "data": { "a": "x".repeat(CONFIG_MAP_BYTES) } }));
+
     let read = |query: &str| Call::of("GET", format!("{TEMPLATES}?resourceVersion=0&{query}"));
     let protobuf = read("").with_header("Accept", "application/vnd.kubernetes.protobuf");
     let table = read("includeObject=Object")
@@ -38,6 +39,7 @@ pub(super) fn large_responses(cluster: &Cluster) -> Vec<LargeResponse> {
         .with_header("Sec-WebSocket-Version", "13")
         .with_header("Sec-WebSocket-Key", "AAAAAAAAAAAAAAAAAAAAAA==");
     let get = Call::of("GET", format!("{CONFIG_MAPS}/large"));
+
     let all = TEMPLATE_COUNT * TEMPLATE_BYTES;
     let rows = [
         ("a get", Protocol::Http2, get, 1, CONFIG_MAP_BYTES),
@@ -101,6 +103,7 @@ fn large_response_rows(cluster: &Cluster, table: &mut Table) {
     let responses = large_responses(cluster);
     let counted = || cluster.metric_sum("resource_objects", &["podtemplates"]);
     assert_becomes("the count of objects", TEMPLATE_COUNT as u64, counted);
+
     for LargeResponse { name, protocol, call, seats, bytes } in responses {
         for (ending, leaves) in [("reads", false), ("leaves", true)] {
             table.row(&format!("{name}, the client {ending}"), || {
@@ -118,6 +121,7 @@ fn large_response_rows(cluster: &Cluster, table: &mut Table) {
             });
         }
     }
+
     table.row("a watch that is not read reaches its own timeout", || {
         let user = cluster.new_user();
         let mut client =
@@ -132,6 +136,7 @@ fn small_response_rows(cluster: &Cluster, table: &mut Table) {
     let version = cluster.get(SECRETS).1["metadata"]["resourceVersion"].take();
     let version = version.as_str().unwrap();
     let watch = |query: &str| Call::of("GET", format!("{SECRETS}?watch=1&{query}"));
+
     for (name, call, status) in [
         ("a watch of no objects", watch(""), 200),
         ("a streaming list of no objects", watch(STREAMING_LIST), 200),
@@ -174,6 +179,7 @@ fn waiting_rows(cluster: &Cluster, table: &mut Table) {
             cluster.assert_returned(&user);
         });
     }
+
     for (name, query, seats) in
         [("an aggregated list", "", 1), ("an aggregated watch", "?watch=1", 0)]
     {
@@ -189,6 +195,7 @@ fn waiting_rows(cluster: &Cluster, table: &mut Table) {
             cluster.assert_returned(&user);
         });
     }
+
     // The server finishes a commit that has begun, and only seats bound the number of those.
     table.row("a write that goes on without its client", || {
         let user = cluster.new_user();
@@ -197,10 +204,12 @@ fn waiting_rows(cluster: &Cluster, table: &mut Table) {
             "a",
             json!({ "spec": { "containers": [{ "name": "a", "image": "a" }] } }),
         );
+
         // A pod is marked and then removed, and admission sees both steps.
         let removal = cluster.mock.intercept(ADMIT, "deletionTimestamp");
         let mut client = cluster.begin(&as_user(&user, Call::of("DELETE", format!("{PODS}/a"))));
         let removal = removal.wait();
+
         client.leave();
         let abandoned = || cluster.metric_sum("request_terminations_total", &["DELETE", "pods"]);
         assert_becomes("the count of abandoned deletes", 1, abandoned);

@@ -53,12 +53,14 @@ impl Machine {
             Room::NotOneByte => 0,
             _ => 5 << 10,
         };
+
         let limit_memory = match room {
             Room::ForNoCopyInMemory | Room::OnlyInTmp => REPORT_NO_FREE_MEMORY,
             Room::ForNoCopyWithoutProc => "mount -t tmpfs none /proc",
             _ => "",
         };
         let small_tmp = if room == Room::OnlyInTmp { "" } else { "tmp" };
+
         // The mounts exist only in the script's own namespace.
         let script = format!(
             r#"mv data/objects saved; mkdir data/objects
@@ -74,6 +76,7 @@ impl Machine {
             code=0; {command} || code=$?
             cp -a data/objects saved; exit $code"#
         );
+
         let output = self.output(Command::new("unshare").args(["-rm", "sh", "-ec", &script]));
         let moved = fs::rename(self.path("saved"), self.path("data/objects"));
         assert!(moved.is_ok(), "{output:?}");

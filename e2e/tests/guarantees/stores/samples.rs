@@ -44,6 +44,7 @@ impl Sample {
         server.wait_for_status("/api/v1/namespaces/shop/serviceaccounts/default", 200);
         server.wait_for_status(&format!("{path}/kube-root-ca.crt"), 200);
         server.create(path, named("deleted"));
+
         let log = folder.path().join("data/objects/db");
         for round in 0.. {
             let data = json!({ "data": { "a": format!("{round:010}").repeat(10_000) } });
@@ -52,8 +53,10 @@ impl Sample {
                 break;
             }
         }
+
         drop(server);
         server = start(&launch);
+
         let data = json!({ "a": "in two chunks ".repeat(3000) });
         server.create(path, json!({ "metadata": { "name": "newest" }, "data": data }));
         assert_eq!(server.delete(&format!("{path}/deleted")).0, 200);

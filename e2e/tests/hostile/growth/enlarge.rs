@@ -33,6 +33,7 @@ pub(super) fn places(value: &Value, at: &str, way: Way, fixed: &[String]) -> Vec
     };
     let is_fixed = fixed.iter().any(|field| at.ends_with(&format!("/{field}")));
     let mut found = Vec::from_iter((can_grow && !is_fixed).then(|| at.to_owned()));
+
     for (index, item) in value.as_array().into_iter().flatten().enumerate() {
         found.extend(places(item, &format!("{at}/{index}"), way, fixed));
     }

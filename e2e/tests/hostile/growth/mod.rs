@@ -148,6 +148,7 @@ impl<'a> Trial<'a> {
         let client = &mut Client::connect(server.target()).unwrap();
         let before = blocks();
         let paths = self.create(client, count);
+
         // Timing would decide how many passes of a pausing controller the updates share.
         let is_paced = self.way != Way::Invalid && self.steps.iter().any(|step| step.paced);
         let updated = if is_paced { &[] } else { paths.as_slice() };
@@ -156,11 +157,13 @@ impl<'a> Trial<'a> {
             let call = Call::of("PATCH", path).with_body(patch);
             require(client, &call.with_header("Content-Type", "application/merge-patch+json"));
         }
+
         // A request that nothing allows is compared with every rule.
         for user in ["alice", "node"] {
             let call = Call::of("GET", format!("/api/v1/namespaces/{}/secrets/s", self.namespace));
             assert_eq!(send(client, &call.sent_by(Sender::Named(user.to_owned()))).0, 403);
         }
+
         // The controllers must see the objects before they go.
         blocks();
         if is_paced {
@@ -197,10 +200,12 @@ fn no_cost_is_the_product_of_two_parts() {
     let server = counted::start(&binary, folder.path());
     let blocks = || counted::blocks(&server, folder.path());
     let mut start_work_max = blocks();
+
     // Aggregating the default roles would outweigh a sample's own.
     let defaults = ["admin", "edit", "view"]
         .map(|it| format!("/apis/rbac.authorization.k8s.io/v1/clusterroles/{it}"));
     delete(&mut Client::connect(server.target()).unwrap(), &defaults);
+
     let mut kept = Vec::new();
     let mut findings = Vec::new();
     let plain = counted::launch(&binary, plain_folder.path()).start().unwrap();
@@ -217,6 +222,7 @@ fn no_cost_is_the_product_of_two_parts() {
                 // The first use of a kind builds its tables.
                 work(0);
             }
+
             let measure = |_| {
                 let [base, small, large] = [0, items / FACTOR, items].map(work);
                 let ratio = large.saturating_sub(base) as f64

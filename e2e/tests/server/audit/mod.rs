@@ -54,11 +54,13 @@ fn call(step: &Value) -> Call {
         "" | "nobodys" => Sender::Anonymous,
         user => Sender::Named(user.to_owned()),
     };
+
     if text(step, "user") == "nobodys" {
         call = call.with_header("Authorization", "Bearer nobodystoken");
     }
     call =
         call.with_header("User-Agent", "recorder/1.0").with_header("Audit-ID", text(step, "name"));
+
     call.body = match &step["body"] {
         Value::Null => Body::None,
         Value::String(text) => Body::Text(text.clone()),
@@ -67,6 +69,7 @@ fn call(step: &Value) -> Call {
     if call.body != Body::None {
         call = call.with_header("Content-Type", "application/json");
     }
+
     for (name, value) in step["headers"].as_object().into_iter().flatten() {
         call = call.with_header(name, value.as_str().unwrap());
     }
@@ -91,8 +94,10 @@ fn every_event_is_as_kube_apiserver_wrote_it() {
     let recorded: Value = serde_json::from_str(include_str!("recorded.json")).unwrap();
     let folder = tempfile::tempdir().unwrap();
     let server = start(folder.path(), text(&recorded, "policy"), &[]);
+
     let steps = recorded["steps"].as_array().unwrap();
     steps.iter().for_each(|step| play(&server, step));
+
     let all = |step: &Value| step["events"].as_array().map_or(0, Vec::len);
     let incomplete = || {
         let events = events(folder.path());
@@ -101,6 +106,7 @@ fn every_event_is_as_kube_apiserver_wrote_it() {
         Vec::from_iter(steps.map(|step| (text(step, "name"), logged(step))))
     };
     wait_for("no step to lack events").until(incomplete, Vec::is_empty);
+
     let events = events(folder.path());
     let mut differing = String::new();
     for step in steps.iter().filter(|step| all(step) > 0) {
@@ -125,6 +131,7 @@ fn pod_security_annotations_match_the_recording() {
                   rules:\n- level: Metadata\n  users: [admin]\n";
     let folder = tempfile::tempdir().unwrap();
     let server = start(folder.path(), policy, &[]);
+
     for (index, step) in steps.iter().enumerate() {
         let mut call = Call::of(text(step, "method"), text(step, "path"));
         call.sender = Sender::Named("admin".to_owned());
@@ -138,10 +145,12 @@ fn pod_security_annotations_match_the_recording() {
             assert_eq!(u64::from(response.head.status), step["status"].as_u64().unwrap(), "{step}");
         }
     }
+
     let events = wait_for("an event of every step").until(
         || events(folder.path()),
         |events| (0..steps.len()).all(|step| events.contains_key(&format!("step-{step}"))),
     );
+
     for (index, step) in steps.iter().enumerate() {
         let annotations = events[&format!("step-{index}")][0]["annotations"].as_object().cloned();
         let mut annotations = annotations.unwrap_or_default();
@@ -162,9 +171,11 @@ fn batched_events_are_counted_in_metrics_and_flushed_at_shutdown() {
     for _ in 0..50 {
         server.response(&get);
     }
+
     let metrics = server.metrics();
     assert!(metrics.contains("apiserver_audit_event_total 100\n"), "{metrics}");
     assert!(metrics.contains("apiserver_audit_level_total{level=\"Metadata\"} 50\n"));
+
     server.signal(Signal::TERM);
     assert_eq!(server.wait(WAIT).and_then(|status| status.code()), Some(0));
     let log = std::fs::read_to_string(folder.path().join("audit.log")).unwrap();

@@ -42,8 +42,10 @@ fn audit_webhook(folder: &Path) -> (String, mpsc::Receiver<String>) {
         "clusters": [{ "name": "audit", "cluster": { "server": url } }],
         "contexts": [{ "name": "audit", "context": { "cluster": "audit" } }],
     });
+
     let path = folder.join("webhook.json");
     std::fs::write(&path, kubeconfig.to_string()).unwrap();
+
     let (sender, received) = mpsc::sync_channel(1);
     std::thread::spawn(move || {
         let (mut socket, _) = listener.accept().unwrap();

@@ -73,6 +73,7 @@ fn edited_entries_are_restored_and_removed_unless_they_are_of_another_cluster() 
     let own = create(&home, "kind create cluster");
     home.write("ca.crt", &decoded(&own["clusters"][0]["cluster"][AUTHORITY]).replace('\n', "\r\n"));
     home.write("user.crt", &decoded(&own["users"][0]["user"][CERTIFICATE]));
+
     let near = with_other_host(&own);
     let far = "https://far.invalid";
     let insecure = |server: &str| json!({ "server": server, AUTHORITY: null, "insecure-skip-tls-verify": true });
@@ -92,6 +93,7 @@ fn edited_entries_are_restored_and_removed_unless_they_are_of_another_cluster() 
         (json!({ "cluster": { "server": far }, "user": token }), &["users"]),
         (json!({ "context": { "cluster": "prod" } }), &["contexts"]),
     ];
+
     let kept = edited(&own, &json!({ "context": { "namespace": "mine" } }));
     for (changes, staying) in &cases {
         let before = edited(&kept, changes);
@@ -107,6 +109,7 @@ fn edited_entries_are_restored_and_removed_unless_they_are_of_another_cluster() 
             "{changes}"
         );
     }
+
     check_delete(&home, "kind delete cluster", &own, &cases);
 }
 

@@ -55,6 +55,7 @@ nodes:
     nodeRegistration:
       name: renamed
       kubeletExtraArgs: {node-labels: pool=own, register-with-taints: 'b=c:NoExecute', v: '3'}";
+
     for release in ["1.35", "1.36"] {
         let home = Home::new();
         let (said, get) = start(&home, release, config);
@@ -78,6 +79,7 @@ nodes:
             assert_eq!(spec["taints"], taints, "{name}");
             assert_eq!(spec["podCIDR"], format!("10.244.{range}.0/24"));
         }
+
         assert!(
             said.contains("kind-worker does not read its patch of InitConfiguration"),
             "{said}"
@@ -102,6 +104,7 @@ kubeadmConfigPatchesJSON6902:
   version: v1beta4
   kind: ClusterConfiguration
   patch: '[{op: add, path: /apiServer/extraArgs/-, value: {name: runtime-config, value: node.k8s.io/v1=false}}]'";
+
     for (release, unused, served) in
         [("1.35", "v1beta4", [true, false, true]), ("1.36", "v1beta3", [false, true, false])]
     {
@@ -175,6 +178,7 @@ kubeadmConfigPatchesJSON6902:
 #[test]
 fn mounts_lead_to_the_files_of_flags_and_to_those_that_they_name() {
     let home = Home::new();
+
     home.ok("mkdir files");
     home.write("files/policy", POLICY);
     home.write("files/token", "secret");
@@ -189,11 +193,13 @@ apiVersion: apiserver.config.k8s.io/v1
 kind: WebhookAdmissionConfiguration
 kubeConfigFile: /in/kubeconfig";
     home.write("files/webhooks", webhooks);
+
     let config = with_files(
         "{audit-policy-file: /in/a/../policy, audit-log-path: /in/logs/audit, bind-address: 192.0.2.1, \
          admission-control-config-file: /in/admission, \
          service-account-signing-key-file: /etc/kubernetes/pki/sa.key}",
     );
+
     home.write("config", &format!("{HEAD}{config}"));
     let (said, get) = create(&home, "", "--config config");
     assert!(said.contains("extraArgs.bind-address has no effect"), "{said}");
@@ -225,6 +231,7 @@ users: [{name: a, user: {tokenFile: token}}]";
     home.write("files/webhook", kubeconfig);
     let config = with_files("{authentication-token-webhook-config-file: /in/webhook}");
     home.write("config", &format!("{HEAD}{config}"));
+
     let mut create = home.spawn("TMPDIR=$PWD/tmp exec kind create cluster --config config");
     // This returns once the server has read the copy, and opens the file that it names.
     let _token = std::fs::File::options().write(true).open(home.path("files/token")).unwrap();
@@ -299,6 +306,7 @@ kubeadmConfigPatches:
     extraArgs: {oidc-ca-file: /etc/ssl/certs/ca-certificates.crt}
   controllerManager:
     extraArgs: {controllers: '*,-nodeipam', cluster-signing-duration: 10m, cluster-signing-cert-file: /a.crt}";
+
     let home = Home::new();
     let (said, _) = start(&home, "1.36", config);
     for warning in [
@@ -393,6 +401,7 @@ fn a_path_that_is_not_mounted_is_neither_read_nor_written() {
     let outside = outside.display();
     let log = log.display();
     home.write("files/webhook", &format!("users: [{{user: {{tokenFile: '{outside}'}}}}]"));
+
     for (flags, error) in [
         (&*format!("{{audit-policy-file: '{outside}'}}"), "is in none of"),
         ("{audit-policy-file: policy}", "/policy is in none of apiServer.extraVolumes"),
@@ -410,6 +419,7 @@ fn a_path_that_is_not_mounted_is_neither_read_nor_written() {
         home.write("config", &format!("{HEAD}{}", with_files(flags)));
         home.fails("kind create cluster --config config", error);
     }
+
     let flags = format!("{{audit-policy-file: /in/policy, audit-log-path: '{log}'}}");
     let (said, get) = start(&home, "1.34", &with_files(&flags));
     assert!(said.contains("log is not mounted") && !said.contains("auditID"), "{said}");
@@ -438,6 +448,7 @@ fn without_an_image_the_newest_version_that_has_the_feature_gates_is_served() {
 fn a_config_that_is_wrong_or_cannot_be_honoured_is_refused() {
     let home = Home::new();
     home.ok("mkdir patches; touch patches/kube-apiserver+json.yaml");
+
     let patch = |kind: &str, fields: &str| {
         format!("kubeadmConfigPatches: ['{{kind: {kind}Configuration, {fields}}}']")
     };
@@ -447,6 +458,7 @@ fn a_config_that_is_wrong_or_cannot_be_honoured_is_refused() {
         + "\nnodes: [{}, {extraMounts: [{hostPath: patches, containerPath: /p}]}]";
     let manager = |flag| patch("Cluster", &format!("controllerManager: {{extraArgs: {{{flag}}}}}"));
     let steps = "[{op: remove, path: /nothing}]";
+
     for (config, error) in [
         (&*patch("Cluster", "apiServer: {extraArgs: {a: b}}"), "unknown flag: --a"),
         (&patch("Cluster", "apiServer: {extraArgs: {v: 2}}"), "extraArgs.v must be a string"),
@@ -482,5 +494,6 @@ fn a_config_that_is_wrong_or_cannot_be_honoured_is_refused() {
         home.write("config", &format!("{HEAD}{config}"));
         home.fails("kind create cluster --config config", error);
     }
+
     assert_eq!((home.read(CONFIG), home.files(STATE).len()), (PRODUCTION.into(), 0));
 }

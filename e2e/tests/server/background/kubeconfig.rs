@@ -54,6 +54,7 @@ fn comments_and_spelling_outlast_unusual_layouts() {
     let mixed = PRODUCTION.replace("Config\n", "Config\r\n");
     let merged = PRODUCTION
         .replace("\ncontexts:", "  - {name: b, cluster: {<<: *prod, server: b}}\ncontexts:");
+
     let cases = [
         (format!("{PRODUCTION}---\n"), without_current(PRODUCTION) + "---\n"),
         (
@@ -76,11 +77,13 @@ fn comments_and_spelling_outlast_unusual_layouts() {
             format!("# token: old\nclusters: []\ncontexts: []\n{none}\nusers:\n- name: a\n"),
         ),
     ];
+
     home.ok("kind create cluster");
     for (index, (before, _)) in cases.iter().enumerate() {
         home.write(&index.to_string(), before);
         home.ok(&format!("kind export kubeconfig --kubeconfig {index}"));
     }
+
     home.ok("kind delete cluster");
     for (index, (_, after)) in cases.iter().enumerate() {
         assert_eq!(&home.read(&index.to_string()), after);
@@ -96,6 +99,7 @@ fn an_access_control_list_is_neither_lost_nor_gained() {
     let entries = [(1_u16, 6_u16, !0_u32), (2, 4, 1234), (4, 0, !0), (16, 4, !0), (32, 0, !0)];
     let entries = entries.map(|(tag, may, id)| [u32::from(tag) | (u32::from(may) << 16), id]);
     let words = std::iter::once(2).chain(entries.into_iter().flatten());
+
     let home = Home::new();
     let list = words.flat_map(u32::to_le_bytes).collect::<Vec<_>>();
     home.ok("mkdir shared; touch shared/config");
@@ -109,8 +113,10 @@ fn an_access_control_list_is_neither_lost_nor_gained() {
             set => set.unwrap(),
         }
     }
+
     home.ok("kind create cluster; kind export kubeconfig --kubeconfig shared/config");
     home.ok("kind delete cluster");
+
     let read = |file| {
         let mut found = [0_u8; 100];
         let length = getxattr(home.path(file), "system.posix_acl_access", &mut found).ok()?;
@@ -147,6 +153,7 @@ fn a_file_that_is_not_understood_or_not_to_be_written_stays() {
         home.fails("apiserver cluster create a --kubeconfig bad", error);
         assert_eq!((home.read("bad").as_str(), home.files(STATE).len()), (text, 0));
     }
+
     home.ok("kind create cluster; mkfifo pipe; echo '{}' > fixed; chmod 400 fixed");
     for file in ["pipe", "fixed", "bin"] {
         home.fails(
@@ -154,6 +161,7 @@ fn a_file_that_is_not_understood_or_not_to_be_written_stays() {
             "read-only or no regular",
         );
     }
+
     home.fails("cp .kube/config good; cp bad .kube/config; kind delete cluster", "left as it is");
     assert_eq!((home.read(CONFIG), home.listed("STATUS")), (home.read("bad"), "stopped".into()));
     home.ok("cp good .kube/config; kind delete cluster");
@@ -240,6 +248,7 @@ fn a_create_that_the_kubeconfig_fails_has_not_opened_its_store() {
     home.write("real", &PRODUCTION.replace("prod", "apiserver-a"));
     home.ok("touch fixed held held.lock; chmod 400 fixed; mkfifo pipe; echo [ > bad");
     home.ok(&format!("ln -s {STATE}/a/config inside; ln -s missing dangling"));
+
     let create = "apiserver cluster create a --data-dir data --kubeconfig";
     for (file, error) in [
         ("fixed", "read-only"),
@@ -254,6 +263,7 @@ fn a_create_that_the_kubeconfig_fails_has_not_opened_its_store() {
         home.fails(&format!("{create} {file}"), error);
         assert!(!home.path("data").exists(), "{file}");
     }
+
     // Root can write to any directory, and only root can mount.
     home.ok("mkdir closed; ln -s ../new/config closed/link");
     if home.ok("chmod 500 closed; test -w closed || echo closed") == "closed\n" {
@@ -264,6 +274,7 @@ fn a_create_that_the_kubeconfig_fails_has_not_opened_its_store() {
         eventually::skip("some rows need a user other than root");
     }
     home.ok("chmod 700 closed");
+
     let mounted =
         |then: &str| format!("unshare -m sh -c 'mount --bind {CONFIG} {CONFIG} && {then}'");
     if home.spawn(&mounted("true")).wait().unwrap().success() {
@@ -271,6 +282,7 @@ fn a_create_that_the_kubeconfig_fails_has_not_opened_its_store() {
     } else {
         eventually::skip("one row needs the permission to mount");
     }
+
     home.fails(&format!("{create} new/config --load missing"), "missing: No such file");
     assert!(!home.path("data").exists() && !home.path("new").exists());
     assert_eq!((home.read(CONFIG), home.files(STATE).len()), (PRODUCTION.into(), 0));
@@ -312,6 +324,7 @@ fn twenty_commands_at_once_lose_no_change() {
         let failed = outputs.filter(|output| !output.status.success());
         failed.map(|output| String::from_utf8(output.stderr).unwrap()).collect::<Vec<_>>()
     };
+
     let errors = failures("create");
     assert!(
         errors.len() == 15 && errors.iter().all(|it| it.contains("already exist")),
@@ -319,6 +332,7 @@ fn twenty_commands_at_once_lose_no_change() {
     );
     assert_eq!(home.read(CONFIG).matches("name: apiserver-c").count(), 15);
     assert_eq!(home.ok("apiserver cluster list").matches("running").count(), 5);
+
     assert_eq!(failures("delete"), [""; 0]);
     assert_eq!((home.read(CONFIG), home.files(STATE).len()), (without_current(PRODUCTION), 0));
 }

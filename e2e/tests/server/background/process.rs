@@ -93,6 +93,7 @@ fn a_create_that_fails_or_is_killed_leaves_nothing() {
             home.fails(&format!("apiserver cluster {verb} {name}"), "not a valid cluster name");
         }
     }
+
     home.fails("apiserver --anonymous-auth=false cluster create a", "must come after");
     home.fails("apiserver cluster create a --secure-port=x", "--secure-port");
     home.fails("apiserver cluster create a --load missing", "missing: No such file");

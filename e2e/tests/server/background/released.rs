@@ -133,12 +133,14 @@ fn use_and_delete_running_clusters(release: &str) {
     let nodes = home.ok("kind get nodes --name dev");
     assert_eq!(nodes, "dev-control-plane\ndev-worker\ndev-worker2\n");
     home.fails("kind create cluster --name dev", "already exist");
+
     for name in CLUSTERS {
         let printed = home.ok(&format!("apiserver cluster kubeconfig {name}"));
         let stored = home.read(&format!("{STATE}/{name}/credentials.json"));
         let stored: Value = serde_json::from_str(&stored).unwrap();
         assert!(printed.contains(stored["user"]["client-key-data"].as_str().unwrap()), "{printed}");
     }
+
     // This writes the record again.
     home.ok("kind export kubeconfig --name dev");
     assert!(home.read(CONFIG).contains("current-context: kind-dev"));
