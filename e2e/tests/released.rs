@@ -1,7 +1,7 @@
 //! Data written by a release opens intact, and released commands keep their flags. The README of
 //! each `data/release-*` describes the files.
 //!
-//! The server is the one that `$APISERVER_BINARY` names, or else it is built.
+//! The server binary is taken from `$APISERVER_BINARY`, or built if that is not set.
 
 #![expect(clippy::unwrap_used, clippy::panic, reason = "all of this is tests")]
 
@@ -158,13 +158,17 @@ fn of_older_releases(stores: &[Released]) -> impl Iterator<Item = &Released> {
 
 #[test]
 fn a_released_data_directory_opens_whole_with_its_ca_and_tokens() {
-    of_latest_release(&ON_SLED).for_each(assert_directory_opens_whole);
+    for released in of_latest_release(&ON_SLED) {
+        assert_directory_opens_whole(released);
+    }
 }
 
 #[test]
 #[ignore = "slow: starts a server on each store of each release"]
 fn the_data_directories_of_older_releases_open_whole() {
-    of_older_releases(&ON_SLED).for_each(assert_directory_opens_whole);
+    for released in of_older_releases(&ON_SLED) {
+        assert_directory_opens_whole(released);
+    }
 }
 
 fn assert_directory_opens_whole(released: &Released) {
@@ -179,7 +183,7 @@ fn assert_directory_opens_whole(released: &Released) {
     released.assert_token_is_valid(&server);
 }
 
-/// sled does not sync its blob files, so a power cut can lose the writes that follow one.
+/// sled does not sync its blob files, so a power loss can lose all writes that follow a blob.
 #[test]
 fn a_start_rewrites_a_released_store_without_its_blob_files() {
     let released = Released::new("release-0eaf7a06/blobs", 482, 55);
@@ -232,13 +236,17 @@ fn exported_keys(export: &str) -> BTreeSet<String> {
 
 #[test]
 fn a_released_export_imports_whole() {
-    of_latest_release(&ON_SLED).for_each(assert_export_imports_whole);
+    for released in of_latest_release(&ON_SLED) {
+        assert_export_imports_whole(released);
+    }
 }
 
 #[test]
 #[ignore = "slow: starts a server on each export of each release"]
 fn the_exports_of_older_releases_import_whole() {
-    of_older_releases(&ON_SLED).for_each(assert_export_imports_whole);
+    for released in of_older_releases(&ON_SLED) {
+        assert_export_imports_whole(released);
+    }
 }
 
 fn assert_export_imports_whole(released: &Released) {
@@ -251,13 +259,17 @@ fn assert_export_imports_whole(released: &Released) {
 
 #[test]
 fn a_released_simulation_goes_on_with_its_pods_and_revisions() {
-    of_latest_release(&SIMULATED).for_each(assert_simulation_goes_on);
+    for released in of_latest_release(&SIMULATED) {
+        assert_simulation_goes_on(released);
+    }
 }
 
 #[test]
 #[ignore = "slow: scales workloads on the store of each release"]
 fn the_simulations_of_older_releases_go_on() {
-    of_older_releases(&SIMULATED).for_each(assert_simulation_goes_on);
+    for released in of_older_releases(&SIMULATED) {
+        assert_simulation_goes_on(released);
+    }
 }
 
 fn assert_simulation_goes_on(simulated: &Released) {
@@ -280,7 +292,8 @@ fn assert_simulation_goes_on(simulated: &Released) {
             .until(|| get(&path), |object| object["status"]["readyReplicas"] == 4);
     }
 
-    // Another hash of a template would have replaced the pods.
+    // If pod templates were hashed differently than in the release, the pods would have been
+    // replaced.
     for (path, released) in simulated.responses() {
         assert_eq!(get(&path)["metadata"]["uid"], released["metadata"]["uid"], "{path}");
     }
@@ -384,13 +397,17 @@ mod etcd {
     #[test]
     #[ignore = "needs etcd"]
     fn released_data_in_etcd_opens_whole_with_its_quota_ports_and_tokens() {
-        ON_ETCD.iter().for_each(assert_opens_whole);
+        for released in &ON_ETCD {
+            assert_opens_whole(released);
+        }
     }
 
     #[test]
     #[ignore = "needs etcd"]
     fn the_released_etcd_of_a_real_cluster_opens_whole_in_cluster_mode() {
-        IN_CLUSTER_MODE.iter().for_each(assert_opens_whole_in_cluster_mode);
+        for released in &IN_CLUSTER_MODE {
+            assert_opens_whole_in_cluster_mode(released);
+        }
     }
 
     fn assert_opens_whole_in_cluster_mode(released: &Released) {
@@ -420,7 +437,8 @@ mod etcd {
         assert_eq!(review["status"]["user"]["username"], "system:bootstrap:abcdef");
     }
 
-    /// An import gives all keys new revisions, in no order.
+    /// An import gives all keys new revisions in arbitrary order, so revisions do not show whether
+    /// an object is older than its CRD.
     #[test]
     #[ignore = "needs etcd"]
     fn replicas_that_start_together_migrate_an_imported_object_in_a_removed_version() {
@@ -464,7 +482,7 @@ mod etcd {
     }
 
     /// Starts an etcd from the snapshot, and asserts that it exports the released data byte for
-    /// byte. Returns the process and the flag that names it.
+    /// byte. Returns the process and its `--etcd-servers` flag.
     fn restore_whole(released: &Released, launch: &Launch) -> (KillOnDrop, String) {
         let (member, url) = restore(launch.folder());
         let servers = format!("--etcd-servers={url}");
@@ -492,7 +510,7 @@ mod etcd {
     }
 
     fn assert_quota_and_node_ports_hold(server: &Server) {
-        // The quota allows three Services. There are two, and one has this node port.
+        // The quota allows three Services. Two exist, and one of them has the node port 30080.
         for (name, node_port, code) in
             [("a", 30080, json!(422)), ("b", 30081, Value::Null), ("c", 30082, json!(403))]
         {

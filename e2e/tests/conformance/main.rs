@@ -1,6 +1,6 @@
 //! Replays the recorded cases, and runs the scenarios of `cargo conformance`.
 //!
-//! The server is the one that `$APISERVER_BINARY` names, or else it is built.
+//! The server binary is taken from `$APISERVER_BINARY`, or built if that is not set.
 
 #![expect(
     clippy::unwrap_used,
@@ -21,11 +21,11 @@ use std::process::Command;
 
 use crate::support::{kubectl_or_skip, server_binary, write_program};
 
-/// The Kubernetes versions as which broken servers are checked.
+/// The Kubernetes versions that the deliberately broken servers emulate.
 const VERSIONS: [&str; 2] = ["1.37", "1.34"];
 
-/// Tests start in the order of their names. This one starts early, so that the others can run while
-/// it waits.
+/// Tests start in alphabetical order. This test's name sorts early, so that other tests can run
+/// during its long waits.
 #[test]
 fn all_recorded_cases_agree() {
     recorded::replay_all();
@@ -37,7 +37,7 @@ fn script(folder: &Path, lines: &str) -> PathBuf {
     path
 }
 
-/// A program that starts the server with one more flag.
+/// Writes a script that starts the server with `flag` added to its arguments.
 fn server_with(folder: &Path, flag: &str) -> PathBuf {
     script(folder, &format!("exec '{}' \"$@\" '{flag}'", server_binary().display()))
 }
@@ -45,7 +45,7 @@ fn server_with(folder: &Path, flag: &str) -> PathBuf {
 fn checker(server: &Path, arguments: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_e2e"));
     command.args(["conformance", "--server-binary"]).arg(server).args(arguments);
-    // The servers must not get the user's own flags.
+    // The checker must not pass the user's `APISERVER_FLAGS` on. This one would fail every start.
     command.env("APISERVER_FLAGS", "--no-such-flag");
     command
 }
@@ -61,11 +61,13 @@ fn assert_passes(arguments: &[&str]) -> String {
     let (code, report) = conformance(&server_binary(), &[&["--verbose"], arguments].concat());
     assert_eq!(code, Some(0), "{report}");
     let skipped = report.lines().filter_map(|line| line.strip_prefix("Skipped "));
-    skipped.filter(|line| !line.contains(": known difference: ")).for_each(eventually::skip);
+    for reason in skipped.filter(|line| !line.contains(": known difference: ")) {
+        eventually::skip(reason);
+    }
     report
 }
 
-/// Requires that a check fails because of a wrong response, not for lack of one.
+/// Asserts that `check` fails because of a wrong response, and not because the server is down.
 fn assert_fails(server: &Path, version: &str, check: &str, fault: &str) {
     let (code, report) =
         conformance(server, &["--wait=2", "--only", check, "--kubernetes-version", version]);
@@ -76,7 +78,7 @@ fn assert_fails(server: &Path, version: &str, check: &str, fault: &str) {
     }
 }
 
-/// This one starts early too, because it waits for up to four adjustments, 10 s apart.
+/// The name sorts early, because the test waits for up to four APF seat adjustments, 10 s apart.
 #[test]
 fn a_busy_level_borrows_seats_and_gives_them_back() {
     assert_passes(&["--only=borrowing/"]);
@@ -143,7 +145,8 @@ fn some_cases_that_differ_in_older_versions_agree() {
     }
 }
 
-/// The server stands in for etcd too: it only has to name a version and to listen.
+/// The server also plays etcd here, because the checker only needs etcd to print a version and to
+/// listen on its port.
 #[test]
 fn this_server_is_never_recorded() {
     let assets = tempfile::tempdir().unwrap();

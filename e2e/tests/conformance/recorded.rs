@@ -79,8 +79,8 @@ fn split_by_object(path: &Path, folder: &Path) -> Vec<PathBuf> {
     parts
 }
 
-/// `e2e ratchet` replays a whole suite on one server, so no file may leave anything behind that
-/// changes the responses of a later one.
+/// `e2e ratchet` replays a whole suite on one server, so no case file may leave state behind that
+/// changes the responses to a later file.
 #[test]
 #[ignore = "slow: waits for the recorded pauses one after another"]
 fn the_files_of_a_suite_agree_on_a_shared_server() {
@@ -123,7 +123,8 @@ fn replay_file(server: &Server, path: &Path) -> FileOutcome {
     FileOutcome { file, cases }
 }
 
-/// Reports once for the whole test, because the files are replayed on threads without its name.
+/// Reports the skip from the test's own thread. `eventually::skip` prints the thread's name, and
+/// the replay threads have none.
 fn report_missing_kubectl() {
     if Tool::recorded().is_none() {
         eventually::skip("the cases with kubectl's output need kubectl 1.32");

@@ -1,4 +1,5 @@
-//! Without a default admission plugin or a built-in controller, the check that the table names fails.
+//! Disabling a default admission plugin or a built-in controller must fail the conformance check
+//! that `switched-off.txt` lists for it.
 
 use std::collections::BTreeSet;
 
@@ -6,7 +7,7 @@ use regex::Regex;
 
 use crate::{VERSIONS, assert_fails, assert_passes, server_with};
 
-/// The three groups of each match in a file of the repository.
+/// Returns the capture groups 1 to 3 of each match of `pattern` in a file of the repository.
 fn find(file: &str, pattern: &str) -> Vec<[String; 3]> {
     let text = std::fs::read_to_string(e2e::binary::home().join("..").join(file)).unwrap();
     let pattern = Regex::new(pattern).unwrap();
@@ -16,7 +17,8 @@ fn find(file: &str, pattern: &str) -> Vec<[String; 3]> {
     pattern.captures_iter(&text).map(groups).collect()
 }
 
-/// Each plugin or controller with its check and that check's first version, or with empty strings.
+/// Reads `switched-off.txt`. A row has a plugin or controller, its check, and the first Kubernetes
+/// version to which the check applies. The last two are empty if there is no check.
 fn table() -> Vec<[String; 3]> {
     find(
         "e2e/data/conformance/switched-off.txt",

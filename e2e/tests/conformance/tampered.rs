@@ -1,5 +1,5 @@
-//! The area `operations` fails a server with any one of many faults. A proxy in front of this
-//! server plants each fault by changing requests.
+//! The conformance area `operations` must detect each fault in [`FAULTS`]. A proxy in front of the
+//! server injects the fault by changing requests.
 
 use std::io::{self, BufRead, BufReader, Write as _};
 use std::net::{TcpListener, TcpStream};
@@ -21,7 +21,7 @@ const CHECK: &str = "operations/apps/v1/deployments";
 /// Changes the path or the body of a request.
 type Tamper = fn(&Target, &mut String, &mut Value);
 
-/// The requests to change, as words that [`summary`] must have, and the change.
+/// Each fault has the words that a request's [`summary`] must contain, and the change to make.
 const FAULTS: &[(&str, Tamper)] = &[
     ("PUT object", ignore_version),
     ("PUT status", ignore_version),
@@ -93,7 +93,8 @@ fn write_spec_too(server: &Target, path: &mut String, body: &mut Value) {
     }
 }
 
-/// The method, the target and the media type of a request for Deployments.
+/// Describes a request for Deployments by its method, target and `Content-Type`. Returns `None` for
+/// other requests.
 fn summary(call: &Call) -> Option<String> {
     let target = match call.path.split_once("/deployments")?.1 {
         rest if rest.contains("watch=true") => "watch",
@@ -144,7 +145,8 @@ fn relay(
     io::copy(&mut connection, &mut client).map(drop)
 }
 
-/// Starts a server and its proxy. The returned program names the proxy in its ready line.
+/// Starts a server and a proxy that injects `fault`. Also returns a script for the checker to run
+/// as its server, which prints the proxy's URL as its ready line.
 fn start(folder: &Path, version: &str, fault: (&'static str, Tamper)) -> (Server, PathBuf) {
     let launch = launch(folder, Backend::Memory);
     let server = launch.flag(format!("--emulated-version={version}")).start().unwrap();

@@ -1,4 +1,4 @@
-//! What a CI job needs from the checker.
+//! The conformance checker in CI jobs: interrupted runs and wrong settings.
 
 use std::io::{BufRead as _, BufReader};
 use std::process::Stdio;

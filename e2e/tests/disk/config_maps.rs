@@ -1,4 +1,4 @@
-//! A server with a few ConfigMaps on disk.
+//! Helpers that write and list ConfigMaps, and read the server's health checks.
 
 use e2e::server::Server;
 use serde_json::{Value, json};

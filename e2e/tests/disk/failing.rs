@@ -36,7 +36,7 @@ impl Faulty {
         std::fs::write(self.folder.path().join("fault"), fault).unwrap();
     }
 
-    /// Kills the server and restarts it on the same folder without fault injection.
+    /// Kills the server and restarts it on the same directory without fault injection.
     fn start_again(self) -> (tempfile::TempDir, Server) {
         drop(self.server);
         let server = start(&launch(self.folder.path(), Backend::Sled));

@@ -1,4 +1,4 @@
-//! Disks that really fill up: through a file size limit, and on a small tmpfs.
+//! Real out-of-space errors, caused by a file size limit or a small tmpfs.
 
 use std::time::Duration;
 
@@ -11,7 +11,8 @@ use crate::config_maps::{create, delete, failing, names, overwrite, until_ready}
 use crate::small_disk::SmallDisk;
 use crate::support::{launch, start};
 
-/// Creates objects, adding their names to `created`, until one is rejected. Returns that response.
+/// Creates ConfigMaps until one is rejected, and returns that response. Adds the names of the
+/// accepted ones to `created`.
 fn fill(server: &Server, created: &mut Vec<String>, bytes: usize) -> (u16, Value) {
     for number in created.len()..500 {
         let name = format!("n{number:03}");
@@ -63,7 +64,7 @@ fn deletes_free_space_on_a_full_file_system() {
     assert_eq!(status, 500, "{response}");
     assert_eq!(response["message"], "etcdserver: mvcc: database space exceeded");
 
-    // A rewrite may free a little space, so fill the disk again on each attempt.
+    // A rewrite of the store's log may free a little space, so fill the disk again on each attempt.
     let fill_and_check = || {
         fill(&server, &mut created, 200_000);
         failing(&server, "/readyz")
@@ -106,7 +107,7 @@ fn repeated_overwrites_of_a_large_object_use_bounded_space() {
     let objects = folder.path().join("data/objects");
     let blobs = std::fs::read_dir(objects.join("blobs")).map_or(0, Iterator::count);
     assert_eq!(blobs, 0, "values became files of their own, which are never removed");
-    // 30 MB were written, but a compaction starts a rewrite.
+    // 30 MB were written, but compactions cause the log to be rewritten without the old versions.
     let bytes = objects.join("db").metadata().unwrap().len();
     assert!(bytes < 24 << 20, "{bytes} bytes");
 }
@@ -158,11 +159,11 @@ fn a_store_on_a_disk_without_a_free_byte_can_be_rescued() {
     assert_eq!((ended.status.code(), ended.stderr.lines().count()), (Some(1), 1), "{ended:?}");
     assert!(ended.stderr.contains("`apiserver storage export`"), "{ended:?}");
 
-    // `rmdir` fails if a copy of the store is left.
+    // `rmdir` fails if a command has left its temporary copy of the store behind.
     disk.run(
         "export TMPDIR=tmp && $SERVER storage check && $SERVER storage export -f saved && rmdir tmp",
     );
-    // The store's directory may be a mount point.
+    // Import and compaction must also work if the store's directory is a mount point.
     disk.run("rm data/other && mount -t tmpfs none data/objects && mkdir data/objects/lost+found");
     disk.run("$SERVER storage import -f saved && $SERVER storage compact");
     assert_eq!(names(&start(&launch)), ["kept"]);

@@ -1,6 +1,6 @@
 //! Black-box tests of the server on failing, full and corrupted disks.
 //!
-//! The server is the one that `$APISERVER_BINARY` names, or else it is built.
+//! The server binary is taken from `$APISERVER_BINARY`, or built if that is not set.
 
 #![expect(clippy::unwrap_used, clippy::panic, reason = "all of this is tests")]
 

@@ -1,4 +1,5 @@
-//! A power loss. A kill leaves the page cache intact, so it cannot show a missing sync.
+//! Simulated power losses. Killing the server cannot reveal a missing sync, because the page cache
+//! stays intact.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -14,7 +15,8 @@ use crate::config_maps::{create, delete, overwrite};
 use crate::preload::library;
 use crate::support::{launch, server_binary, start};
 
-/// The events of `synced_copy.c`, and between them the responses that the test has got.
+/// A log of the server's syncs, renames and unlinks, written by `synced_copy.c`. The test adds a
+/// line for each acknowledged write.
 struct Recording {
     folder: tempfile::TempDir,
     launch: Launch,
@@ -32,13 +34,14 @@ impl Recording {
         fs::read_to_string(self.folder.path().join("events")).unwrap()
     }
 
-    /// Notes that from now on a ConfigMap is `present`, `absent` or `uncertain`.
+    /// Logs that the ConfigMap `name` is `present`, `absent` or `uncertain` from this point on.
     fn note(&self, state: &str, name: &str) {
         let events = fs::File::options().append(true).open(self.folder.path().join("events"));
         events.unwrap().write_all(format!("{state}\t{name}\n").as_bytes()).unwrap();
     }
 
-    /// Loses power after each response, and after each later change of a directory.
+    /// Simulates a power loss after each acknowledged write and each later change of a directory,
+    /// and asserts that the store still has the acknowledged state.
     fn assert_nothing_can_be_lost(&self) {
         let store = self.folder.path().canonicalize().unwrap().join("data/objects");
         let events = self.events();
@@ -72,15 +75,16 @@ impl Recording {
     }
 }
 
-/// The path of each file, and that of its content unless it is empty.
+/// Maps the path of each file to the copy of its synced content, or to `None` if it was not synced.
 type Files<'a> = BTreeMap<PathBuf, Option<&'a str>>;
 
-/// A disk that keeps only synced contents, and any of the changes of names that are not synced.
+/// Models a disk after a power loss. Only synced contents survive, and each rename or unlink that
+/// was not synced may or may not survive.
 #[derive(Default)]
 struct Disk<'a> {
-    /// The copy of each inode.
+    /// Maps each inode to the copy of its last synced content.
     contents: BTreeMap<&'a str, &'a str>,
-    /// Each way in which paths may lead to inodes.
+    /// Every mapping from paths to inodes that a power loss could leave.
     namings: Vec<BTreeMap<PathBuf, &'a str>>,
 }
 
@@ -121,7 +125,8 @@ impl<'a> Disk<'a> {
     }
 }
 
-/// Exports a store that has only these of the files in `store`.
+/// Rebuilds the directory `store` from `files` in a temporary directory, and returns the output of
+/// `storage export` for it.
 fn export(store: &Path, files: &Files<'_>) -> String {
     let data = tempfile::tempdir().unwrap();
     for (path, content) in files {
@@ -173,7 +178,8 @@ fn a_power_loss_at_any_step_of_a_rewrite_loses_nothing() {
     recording.note("present", "hot");
     drop(server);
 
-    // The second start gives the old log a snapshot, and the first compaction starts a rewrite.
+    // The second start gives the old log a sled snapshot, and the first compaction rewrites the
+    // log.
     let server = start(&recording.launch.clone().flag("--etcd-compaction-interval=500ms"));
     wait_for("a swap").until(|| recording.events(), |events| events.contains("/db.rewrite/db\t"));
     assert_eq!(create(&server, "after", 10).0, 201);
@@ -191,7 +197,7 @@ fn the_blob_files_of_a_released_store_are_synced_by_a_start() {
     assert!(unpack.current_dir(&recording.folder).status().unwrap().success());
 
     let blobs = fs::read_dir(recording.folder.path().join("data/objects/blobs")).unwrap();
-    // The files stay open, so that no other file gets their numbers.
+    // Keep the files open, so that their inode numbers are not reused.
     let blobs = Vec::from_iter(blobs.map(|blob| fs::File::open(blob.unwrap().path()).unwrap()));
     assert_eq!(blobs.len(), 2);
 

@@ -1,4 +1,4 @@
-//! Libraries that replace functions of the C library in the server.
+//! Builds `LD_PRELOAD` libraries that replace libc functions in the server.
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -9,12 +9,12 @@ use crate::support::server_binary;
 
 pub(crate) struct SmallDisk {
     folder: tempfile::TempDir,
-    /// Keeps the namespace until its input is closed.
+    /// A shell that keeps the mount namespace alive until its stdin is closed.
     keeper: Child,
 }
 
 impl SmallDisk {
-    /// `None` if this user cannot mount a file system.
+    /// Returns `None`, and reports the test as skipped, if this user cannot mount a file system.
     pub(crate) fn mount(megabytes: u32) -> Option<Self> {
         let disk = Self::try_mount(megabytes);
         if disk.is_none() {
@@ -33,7 +33,8 @@ impl SmallDisk {
         let mut disk = Self { folder, keeper };
         disk.keeper.stdout.as_mut()?.read_exact(&mut [0]).ok()?;
 
-        // A file that this process has open for writing while another test forks cannot be executed.
+        // Let a shell write the script. If this process had it open for writing while another test
+        // forks, executing it could fail with `ETXTBSY`.
         let enter = disk.enter();
         disk.run(&format!(
             r#"printf '#!/bin/sh\nexec {enter} "%s" "$@"\n' "$SERVER" >server && chmod +x server"#
@@ -41,7 +42,7 @@ impl SmallDisk {
         Some(disk)
     }
 
-    /// The command that runs its arguments in the namespace, beside the directory `data`.
+    /// A command prefix that runs its arguments in the mount namespace, in the parent of `data`.
     fn enter(&self) -> String {
         format!("nsenter --user --mount --wd --preserve-credentials --target {}", self.keeper.id())
     }
@@ -50,7 +51,7 @@ impl SmallDisk {
         Launch::new(&self.folder.path().join("server"), self.folder.path(), Backend::Sled)
     }
 
-    /// Runs a shell script, in which `$SERVER` is the program.
+    /// Runs a shell script in the mount namespace, with the server binary in `$SERVER`.
     #[track_caller]
     pub(crate) fn run(&self, script: &str) {
         let mut shell = Command::new("env");
@@ -62,7 +63,7 @@ impl SmallDisk {
 
 impl Drop for SmallDisk {
     fn drop(&mut self) {
-        // This closes the input first.
+        // `wait` first closes the shell's stdin, which ends the shell.
         drop(self.keeper.wait());
     }
 }

@@ -1,4 +1,4 @@
-//! Starts that fail, which must leave the files and the store as they were.
+//! A failed start must leave the files and the store unchanged.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -29,7 +29,8 @@ const FILES: [(&str, &str); 6] = [
     ("unknown", "{apiVersion: example.com/v1, kind: Widget, metadata: {name: a}}"),
 ];
 
-/// All files below a directory, except those of the store, which opening it changes.
+/// Reads all files below `directory`. Skips the store's files, because opening the store changes
+/// them.
 fn files(directory: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     let mut found = BTreeMap::new();
     for path in fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path()) {
@@ -46,14 +47,16 @@ fn run(folder: &Path, arguments: &[&str]) -> std::process::Output {
 }
 
 fn every_failure_changes_nothing(folder: &Path) {
-    FILES.iter().for_each(|(name, text)| fs::write(folder.join(name), text).unwrap());
+    for (name, text) in FILES {
+        fs::write(folder.join(name), text).unwrap();
+    }
 
     let state = || (run(folder, &["storage", "export"]).stdout, files(folder));
     let before = state();
     let taken = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = format!("--secure-port={}", taken.local_addr().unwrap().port());
 
-    // Each of these makes a start write something.
+    // With these flags, a successful start would write files and objects.
     let writing = [
         "--secure-port=0",
         "--bind-address=127.0.0.1",
@@ -109,7 +112,9 @@ fn a_later_start_that_fails_changes_nothing() {
 fn a_start_in_memory_that_fails_creates_no_log() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
-    FILES.iter().for_each(|(name, text)| fs::write(folder.join(name), text).unwrap());
+    for (name, text) in FILES {
+        fs::write(folder.join(name), text).unwrap();
+    }
     let before = files(folder);
 
     for log in ["--log-creates=creates", "--audit-log-path=audit"] {

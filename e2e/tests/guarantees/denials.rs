@@ -1,7 +1,7 @@
-//! A denial is obeyed.
+//! A request that a webhook or an admission policy denies is rejected and changes nothing.
 //!
-//! Each submodule has rows for [`DenialTable::check`]. A row expects the denier's own message where
-//! there is one, so that it cannot pass because the request fails for another reason.
+//! The submodules pass their rows to [`DenialTable::check`]. Where a denial has a message, the row
+//! expects that message, so that it cannot pass because the request fails for another reason.
 
 mod authorizers;
 mod connections;
@@ -37,12 +37,13 @@ struct DenialTable {
 impl DenialTable {
     fn new(server: Running) -> Self {
         let mut client = Client::connect(server.target()).unwrap();
-        // The server soon closes a connection that was never used, and a set-up can take long.
+        // Use the connection once: the server soon closes an unused one, and the setup can be slow.
         client.call(&Call::of("GET", "/livez/ping")).unwrap();
         Self { server, client, failures: Vec::new() }
     }
 
-    /// The request gets this code and a message with this text, and changes nothing in `collection`.
+    /// Records a failure unless `call` gets the status `code` with `text` in its message, and
+    /// leaves `collection` unchanged.
     fn check(&mut self, row: &str, call: &Call, collection: &str, code: u16, text: &str) {
         let before = self.items(collection);
         let response = self.server.target().call(call).unwrap();

@@ -1,7 +1,7 @@
 //! A file with keys, tokens or objects can be read only by its owner.
 //!
 //! Each row is a script that runs with the umask 0, in a home directory that everyone can enter.
-//! Every file counts as secret unless [`PUBLIC`] names it, so a new file needs no new row.
+//! Every file counts as secret unless [`PUBLIC`] matches it, so new files are covered by default.
 
 use std::fs::{self, File};
 use std::os::unix::fs::{MetadataExt as _, symlink};
@@ -18,18 +18,18 @@ use crate::support::server_binary;
 
 const SCRIPT_WAIT: Duration = Duration::from_secs(60);
 
-/// The paths of files that have no key, token or object.
+/// Patterns for the paths of files that contain no key, token or object.
 const PUBLIC: [&str; 6] = [
     r"\.crt$",
     r"/objects/(conf|tip|snap\.\w+)$",
     r"^/assets/",
     r"/kind-version\.txt$",
-    // These only name resources and objects.
+    // These files contain only the names of resources and objects.
     r"^/creates$",
     r"^/kept/[\w-]+/(output\.txt|ending\.json|[\w-]+\.jsonl)$",
 ];
 
-/// What the scripts find in `$IN`.
+/// The names and contents of the files in the scripts' `$IN` directory.
 const INPUTS: [(&str, &str); 5] = [
     ("secret", "{apiVersion: v1, kind: Secret, metadata: {name: a}, stringData: {a: b}}"),
     ("policy", "{apiVersion: audit.k8s.io/v1, kind: Policy, rules: [{level: RequestResponse}]}"),
@@ -49,9 +49,12 @@ const INPUTS: [(&str, &str); 5] = [
     ),
 ];
 
-/// `serve COMMAND...` runs a server until it is ready. `stop_at_settings` kills a command while it
-/// copies the store. `look` keeps the temporary files of the moment with their modes, and so does
-/// the stand-in for kubectl.
+/// Shell helpers for the scripts:
+///
+/// - `serve COMMAND...` starts a server and kills it once it is ready.
+/// - `stop_at_settings COMMAND...` kills a command while it copies the store.
+/// - `look` copies the current temporary files, with their modes, so that they are checked too. The
+///   fake `kubectl` runs `look` and fails.
 const PREAMBLE: &str = r#"
 serve() {
     "$@" --secure-port=0 --bind-address=127.0.0.1 >"$IN/pipe" &
@@ -161,7 +164,7 @@ const ROWS: &[(&str, &str, &str)] = &[
     ),
     (
         "kind-config",
-        // The limit kills the command when it writes its first temporary file.
+        // The file size limit kills the command when it writes its first temporary file.
         r#"(ulimit -c 0; ulimit -f 0; exec apiserver kind-config --binary="$IN/static" "$IN/kind.yaml") || true"#,
         "[0-9].file",
     ),
@@ -201,8 +204,8 @@ fn check(script: &str, written: &str) -> Result<(), String> {
     Ok(())
 }
 
-/// Each file's path, and whether another user can read it. `readers` has the read bits of the group
-/// and of others, as far as they can enter the directory.
+/// Returns each file's path, and whether another user can read it. `readers` has the read bits of
+/// the classes (group, others) that can enter `directory`.
 fn files_below(directory: &Path, prefix: &str, readers: u32) -> Vec<(String, bool)> {
     let mut files = Vec::new();
     for entry in fs::read_dir(directory).unwrap().map(Result::unwrap) {
@@ -224,7 +227,8 @@ fn write_inputs(directory: &Path) {
         fs::write(directory.join(name), text).unwrap();
     }
 
-    // The least that `kind-config` takes for a static program: an ELF header and one segment.
+    // The smallest file that `kind-config` accepts as a static binary: an ELF header and one
+    // segment.
     let mut program = b"\x7fELF\x02\x01\x01".to_vec();
     program.resize(128, 0);
     let machine = if cfg!(target_arch = "aarch64") { 183 } else { 62 };

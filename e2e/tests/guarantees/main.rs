@@ -1,7 +1,7 @@
 //! What the server guarantees to its users, tested through the real program.
 //!
-//! Each module has one guarantee: one assertion, and a table with a row for each condition.
-//! When a fault breaks a guarantee, add a row to its table.
+//! Each module tests one guarantee, with one assertion and a table that has a row for each
+//! scenario. When a bug breaks a guarantee, add a row to its table.
 
 #![expect(clippy::unwrap_used, clippy::panic, reason = "all of this is tests")]
 

@@ -1,7 +1,7 @@
-//! A request that is refused, or is a dry run, changes no object, unless it does on Kubernetes.
+//! A refused request or a dry run changes no object, except where it also does on Kubernetes.
 //!
-//! Each write of [`writes`] meets each obstacle of [`obstacles`]. [`particular`] has the refusals
-//! of single kinds, and those after which Kubernetes has changed an object.
+//! Each valid write in [`writes`] is tried with each obstacle in [`obstacles`]. [`particular`] has
+//! the refusals that are specific to one kind, and those that leave a change behind on Kubernetes.
 
 mod cluster;
 mod fixtures;
@@ -30,7 +30,8 @@ fn a_refused_request_or_a_dry_run_changes_no_object() {
             }
         }
 
-        // This shows that only the obstacles stopped the write, and that they left nothing reserved.
+        // The plain write must succeed. That shows that only the obstacles stopped it, and that the
+        // refused requests left nothing reserved.
         let outcome = cluster.observe(&write.call);
         if outcome.status != write.status || outcome.changes.is_empty() {
             failures.push(format!("{}, no obstacle: {outcome}", write.name));

@@ -1,7 +1,8 @@
-//! Access that was taken away is gone, within its documented time.
+//! Revoked access ends within the documented time.
 //!
-//! `objects` has the rows in which a stored object takes access away. Each runs under every one of
-//! [`CONDITIONS`]. `credentials` has the rows of tokens, webhooks' decisions and reloaded files.
+//! `objects` has the rows in which a stored object revokes access. They run under each of the
+//! [`CONDITIONS`] that applies to them. `credentials` has the rows for tokens, cached webhook
+//! decisions and reloaded files.
 
 mod aggregation;
 mod completion;
@@ -32,14 +33,15 @@ enum Condition {
     /// A restart with `--load`, on a store without webhooks and policies.
     LoadWithoutRules,
     LoadWithRules,
-    /// A stopped webhook holds up manifests that revoke nothing.
+    /// A stopped webhook blocks only manifests that revoke nothing.
     LoadWithUnrelatedWebhookDown,
-    /// A stopped webhook holds up every changed manifest, and the aggregation of roles.
+    /// A stopped webhook blocks every changed manifest, and ClusterRole aggregation.
     LoadWithWebhookDown,
     LoadWithWebhookThatReadsTheApi,
     /// Like `LoadWithUnrelatedWebhookDown`, and then a restart without `--load`.
     RestartAfterUnfinishedLoad,
-    /// The same manifests again, while a stopped webhook holds up the restoring of default roles.
+    /// The same manifests are loaded a second time, while a stopped webhook keeps the server from
+    /// restoring the default roles.
     RepeatedLoadWithWebhookDown,
 }
 
@@ -54,7 +56,7 @@ const CONDITIONS: [Condition; 8] = [
     Condition::RepeatedLoadWithWebhookDown,
 ];
 
-/// The user who stays in a binding from which another is removed.
+/// A user who stays in a binding from which another user is removed, and so must keep access.
 const BYSTANDER: &str = "bystander";
 
 #[test]
@@ -96,7 +98,7 @@ impl Access {
     }
 }
 
-/// Tries to use the access.
+/// Sends a request that needs the access under test.
 type Attempt = Box<dyn Fn(&Target) -> Access>;
 
 fn attempt(token: &str, call: Call) -> Attempt {
@@ -172,7 +174,7 @@ fn run(condition: Condition) -> Report {
             report.check(row.name, "during the wait", &found, row.while_pending);
         }
         report.check_all(&[], &server.target, "during the wait", &[]);
-        // The attempt has put the token into the cache, where it stays for ten seconds.
+        // The attempt above has put the token into the authentication cache for ten seconds.
         rows.retain(|row| !row.is_cached);
     } else {
         report.check_all(&rows, &server.target, "at once", &[Access::Denied]);
@@ -194,7 +196,7 @@ fn run(condition: Condition) -> Report {
     if matches!(condition, Condition::LoadWithWebhookDown | Condition::LoadWithUnrelatedWebhookDown)
     {
         assert_eq!(send(&server.target, "GET", "/readyz", &Value::Null).0, 500);
-        // The manifests must not bring these back.
+        // The pending manifests must not recreate objects that are deleted while they wait.
         let deletions = objects::deleted_during_a_wait();
         for row in &deletions {
             row.revocation.send(&server.target);
@@ -227,13 +229,14 @@ fn restart_with_late_defaults(server: Program, launch: &Launch) -> Program {
     let server = Program::start(launch);
     server.wait_until_ready();
     objects::delete_webhook(&server.target, "stored");
-    // All writes that were held up are repeated at the same intervals.
+    // All blocked writes are retried at the same intervals, so it is enough to wait for one role.
     wait_for("the restored role")
         .until(|| send(&server.target, "GET", &marker, &Value::Null), |(status, _)| *status == 200);
     server
 }
 
-/// Each row has a user, a token and a group of its own name.
+/// Configures a server with a static token for each row. The token, its user and its group are all
+/// named after the row.
 fn launch_with_users(folder: &Path, rows: &[ObjectRow]) -> Launch {
     let mut lines =
         "admintoken,admin,1,system:masters\nnode,system:node:a,2,system:nodes\n".to_owned();
@@ -254,7 +257,8 @@ fn launch_with_users(folder: &Path, rows: &[ObjectRow]) -> Launch {
     with_flags(launch, &flags)
 }
 
-/// A revoking manifest is added after the one that it overrides.
+/// Adds `--load` with the manifests that grant each row's access. If `revokes` is set, each row's
+/// revoking manifest follows and overrides them.
 fn with_manifests(launch: &Launch, rows: &[ObjectRow], revokes: bool) -> Launch {
     let changing = json!({ "changed": revokes.to_string() });
     let unrelated =
@@ -281,7 +285,8 @@ fn with_items(launch: &Launch, items: &[Value]) -> Launch {
     launch.clone().flag("--load=manifests.json")
 }
 
-/// The webhook sees the writes of the start, but not the attempts of the rows.
+/// Stores the webhook configuration that `condition` needs, if any. It matches the writes of
+/// `--load` and of ClusterRole aggregation, but not the rows' attempts.
 fn store_webhook(condition: Condition, target: &Target, launch: &Launch) -> Option<Webhook> {
     let is_of_start = "request.options.?fieldManager.orValue('') in \
                        ['apiserver-load', 'clusterrole-aggregation-controller']";

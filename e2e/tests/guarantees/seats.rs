@@ -1,7 +1,7 @@
 //! A request takes the seats that Kubernetes gives it, and always returns them.
 //!
-//! Flow control comes before authorization. So an authorization webhook that delays its response
-//! holds any request on its seats, while the test reads the server's dumps and metrics.
+//! Flow control runs before authorization, so an authorization webhook that delays its response
+//! makes any request keep its seats. Meanwhile the test reads the APF debug dumps and metrics.
 
 mod bursts;
 mod classification;

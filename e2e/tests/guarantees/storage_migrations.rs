@@ -1,5 +1,6 @@
-//! A list that follows a change of a CRD's storage version shows every write in the former version,
-//! so a migration misses no object. It does not wait for writes that will be checked again.
+//! After a CRD's storage version changes, a list includes every write that was made in the former
+//! version, so a storage migration misses no object. The list does not wait for writes that the
+//! server will check again against the new CRD.
 
 use std::sync::mpsc;
 

@@ -1,4 +1,5 @@
-//! A store that opened before a command still opens after it, whole. One that did not is unchanged.
+//! A store that opened before a command still opens after it, with all its objects. A store that
+//! did not open is left unchanged.
 //!
 //! The rows with a small disk run only where a user can mount a file system.
 
@@ -54,7 +55,7 @@ struct Row<'a> {
     sample: &'a Sample,
     room: Room,
     action: Action,
-    /// Whether the command is also killed before each of its steps.
+    /// Whether the command is also killed before each of its renames, removals and syncs.
     is_killed: bool,
 }
 
@@ -137,7 +138,8 @@ fn no_command_makes_a_store_worse() {
         add(sample, &[ForNoCopyInMemory], &[Start, Export], false);
     }
     add(&dead_rewrite, &[ForNoCopyWithoutProc], &[Compact], false);
-    // A start opens a store as a compaction does, but takes longer.
+    // Only `compact` is tried on the variants: a start opens the store in the same way, but is
+    // slower.
     for sample in &variants {
         add(sample, &[Ample, ForNoCopy], &[Compact], false);
         if sample.health == Broken {
@@ -187,14 +189,15 @@ fn a_killed_command_leaves_no_object_in_the_temporary_directory() {
     }
 }
 
-/// When sled reads such a store, it writes objects into new blob files beside the log's copy.
+/// A start must not try a copy of such a store in the temporary directory. While sled reads the
+/// copy, it writes objects into new blob files beside it.
 #[test]
 fn a_start_tries_a_store_with_blob_files_in_no_temporary_directory() {
     let folder = tempfile::tempdir().unwrap();
     let library = killing_library(folder.path());
     let sample = Sample::released("release-0eaf7a06/blobs");
     let machine = Machine::with(&sample);
-    // With all these names taken, the trial has no place beside the log.
+    // With all these names taken, the trial copy cannot be made beside the log.
     let script = format!(
         r#"(cd data/objects; touch db.trial db.trial-2 db.trial-3)
         LD_PRELOAD='{}' KILL_BELOW="$TMPDIR/apiserver-store-" {}"#,
@@ -244,7 +247,8 @@ impl Row<'_> {
         }
     }
 
-    /// `None` where that depends on the last bytes of the disk.
+    /// Whether the command must succeed or must fail. `None` if the disk is so full that either may
+    /// happen.
     fn must_succeed(&self) -> Option<bool> {
         match (self.sample.health, self.room, self.action) {
             (Broken, ..) | (.., Mistake(_)) => Some(false),
@@ -258,7 +262,7 @@ impl Row<'_> {
         let before = &self.sample.files;
         let after = read_files(&machine.path("data/objects"));
 
-        // Unchanged files need no second look, because other rows show that they open.
+        // Unchanged files need not be opened again, because other rows show that they open.
         if after != *before {
             require(self.sample.health != Broken, "the broken store was changed")?;
             self.check_whole(machine, Ample)?;
@@ -288,7 +292,7 @@ impl Row<'_> {
         match self.action {
             Export => require(output.stdout == self.sample.export.as_bytes(), "the export differs"),
             Compact => {
-                // A damaged file that might be the user's stays under a second name.
+                // A damaged file that might be the user's is kept under a name with `kept-`.
                 let is_saved = |file: &Path| {
                     file.to_string_lossy().contains("kept-")
                         && before.values().any(|content| *content == after[file])

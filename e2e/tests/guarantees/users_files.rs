@@ -1,6 +1,6 @@
-//! No file is replaced or deleted that the program did not write, unless a flag names it.
+//! The program replaces or deletes only files that it generated, or that a flag names.
 //!
-//! After a first command has generated the files, each row puts a file in the way and runs a command.
+//! A first command generates the files. Each row then overwrites one of them and runs a command.
 
 use std::fs;
 use std::path::Path;
@@ -9,7 +9,7 @@ use std::process::{Command, Output};
 use crate::support::server_binary;
 
 const START: &str = "run --data-dir=data --storage-backend=memory -- true";
-/// The new name needs a new serving certificate.
+/// A start with a new host name, which needs a new serving certificate.
 const RENEW: &str =
     "run --data-dir=data --storage-backend=memory --external-hostname=a.test -- true";
 const NAMED: &str = "run --data-dir=data --kubeconfig-out=data/kubeconfig -- true";
@@ -18,17 +18,18 @@ const KUBECONFIG: &str = "data/kubeconfig";
 /// What becomes of the file.
 #[derive(Debug, Clone, Copy, PartialEq)]
 enum Fate {
-    /// It stays, and the command fails with an error that names it.
+    /// The file is unchanged, and the command fails with an error that names it.
     Refused,
-    /// It stays, and the command succeeds.
+    /// The file is unchanged, and the command succeeds.
     Kept,
     Replaced,
 }
 
-/// Makes the file's new content from the generated one. It may change other files of the folder.
+/// Derives the file's new content from the generated one. May also change other files in the
+/// directory.
 type Content = fn(&Path, &str) -> Vec<u8>;
 
-/// A name, a command, a file, its content, and its fate.
+/// A row's name, its command, the file, the file's content, and the expected outcome.
 type Row = (&'static str, &'static str, &'static str, Content, Fate);
 
 const ENCRYPTED: Content = |_, _| b"$ANSIBLE_VAULT;1.1;AES256\n6231336539\n".to_vec();
@@ -41,7 +42,8 @@ fn run(folder: &Path, arguments: &str) -> Output {
     command.output().unwrap()
 }
 
-/// All rows use one folder, in which each file gets its generated content back.
+/// Runs `first`, and then all rows in the same directory. After each row, the generated content is
+/// restored unless the command has replaced the file.
 fn check(first: &str, rows: &[Row]) {
     let folder = tempfile::tempdir().unwrap();
     let output = run(folder.path(), first);
@@ -132,7 +134,7 @@ fn a_key_is_replaced_only_if_it_was_generated() {
             without_certificate,
             Fate::Refused,
         ),
-        // The certificate is still missing.
+        // The previous row has removed the certificate.
         (
             "a generated CA without a certificate",
             START,

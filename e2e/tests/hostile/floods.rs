@@ -32,7 +32,9 @@ fn closed_connections_leak_no_memory() {
     wave();
 
     let before = victim.memory_kib();
-    (0..WAVES).for_each(|_| wave());
+    for _ in 0..WAVES {
+        wave();
+    }
     let after = victim.memory_kib();
     assert!(after < before + GROWTH_MAX_KIB, "{before} KiB, then {after} KiB");
     victim.assert_healthy();
@@ -72,7 +74,7 @@ fn series(victim: &Victim) -> BTreeSet<String> {
 
 #[test]
 fn anonymous_requests_cannot_create_metric_series() {
-    // The first renewal of the server's Lease would add series at a time of its own.
+    // Turn off the server's identity Lease, whose first renewal would add series during the test.
     let victim = Victim::start_with(&["--feature-gates=APIServerIdentity=false"]);
 
     let send_unknown = |word: &str| {

@@ -79,7 +79,8 @@ fn request_with(method: &str, path: &str) -> Vec<u8> {
 impl Victim {
     /// Opens a connection, and sends the HTTP/2 preface and settings.
     fn http_2(&self) -> Connection {
-        // Thousands of exchanges on one connection take long on a busy machine.
+        // Allow a long time in total: thousands of requests on one connection are slow on a busy
+        // machine.
         let whole = Some(Duration::from_secs(600));
         let timeouts = Timeouts { whole, ..Timeouts::of_seconds(TIMEOUT_SECONDS) };
         let client = Introduction { protocols: vec!["h2"], identity: None };
@@ -90,7 +91,7 @@ impl Victim {
         connection
     }
 
-    /// Sends up to [`FLOOD_BYTES`] of pieces. Returns whether the server closed the connection.
+    /// Sends `pieces`, up to [`FLOOD_BYTES`]. Returns whether the server closed the connection.
     fn flood(&self, pieces: impl Iterator<Item = Vec<u8>>) -> bool {
         let mut connection = self.http_2();
         let mut sent = 0;
@@ -359,7 +360,8 @@ fn a_request_whose_body_is_reset_without_an_error_has_no_effect() {
             frame(HEADERS, END_STREAM | END_HEADERS, 3, &request(&path)),
         ];
         connection.write_all(&frames.concat()).and_then(|()| connection.flush()).unwrap();
-        // By now the first request waits for the rest of its body.
+        // Once stream 3 has its response, the request on stream 1 is waiting for the rest of its
+        // body.
         read_streams(&mut connection, DATA, 1);
         let reset = frame(RST_STREAM, 0, 1, &[0; 4]);
         connection.write_all(&reset).and_then(|()| connection.flush()).unwrap();

@@ -1,6 +1,6 @@
 //! Misbehaving clients: each gets a response or a closed connection, and the server stays healthy.
 //!
-//! The server is the one that `$APISERVER_BINARY` names, or else it is built.
+//! The server binary is taken from `$APISERVER_BINARY`, or built if that is not set.
 
 #![expect(clippy::unwrap_used, clippy::panic, reason = "all of this is tests")]
 
@@ -29,7 +29,7 @@ use crate::support::{FLOW_SCHEMAS, Requests as _, Running};
 /// The server must respond or close the connection within this time.
 const TIMEOUT_SECONDS: u64 = 45;
 
-/// The server under test. Each test ends by checking that it is still healthy.
+/// The server under test. Most tests end by checking that it is still healthy.
 struct Victim {
     server: Running,
 }
@@ -180,7 +180,7 @@ fn headers_that_never_end_do_not_hold_a_connection_for_ever() {
         connection.write_all(b"GET /readyz HTTP/1.1\r\nHost: a\r\nX-Slow: ").unwrap();
     }
 
-    // Empty lines may precede a request, so the server waits for its headers too.
+    // HTTP allows empty lines before a request, so this client also counts as sending headers.
     let mut only_empty_lines = victim.connect();
     only_empty_lines.write_all(b"\r\n\r\n\r\n").unwrap();
     only_empty_lines.flush().unwrap();

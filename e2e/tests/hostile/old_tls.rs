@@ -38,7 +38,7 @@ fn hello(minor: u8) -> Vec<u8> {
     [vec![HANDSHAKE, 3, 1], length_prefixed(2, &message)].concat()
 }
 
-/// Sends that ClientHello, and returns the server's raw response.
+/// Sends a ClientHello for version 3.`minor`, and returns the server's raw response.
 fn send_hello(victim: &Victim, minor: u8) -> Vec<u8> {
     let mut socket = victim.tcp();
     socket.write_all(&hello(minor)).unwrap();

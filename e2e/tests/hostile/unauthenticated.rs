@@ -26,8 +26,8 @@ fn silent_webhook() -> (TcpListener, NamedTempFile) {
     (listener, file)
 }
 
-/// A connection after its first request. The server lets that be idle for much longer than a new one,
-/// which a busy machine needs to open the others.
+/// Opens a connection and sends one request on it. The server then lets it stay idle for much
+/// longer than an unused one, and a busy machine needs that time to open all connections.
 fn used_connection(victim: &Victim) -> Connection {
     let target = victim.server.target();
     let request = target.message(&Call::of("GET", "/livez/ping")).unwrap();
@@ -147,9 +147,13 @@ fn long_tokens_and_headers_leak_no_memory() {
         assert_eq!(victim.server.status(&call), 401);
     };
 
-    (0..10).for_each(send);
+    for number in 0..10 {
+        send(number);
+    }
     let before = victim.memory_kib();
-    (10..70).for_each(send);
+    for number in 10..70 {
+        send(number);
+    }
     let grown = victim.memory_kib().saturating_sub(before);
     assert!(grown < 8 << 10, "{grown} KiB");
     victim.assert_healthy();

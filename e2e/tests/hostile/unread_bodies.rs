@@ -74,7 +74,7 @@ fn the_connection_ends_where_a_body_is_too_long_or_never_comes() {
 #[test]
 fn a_client_that_sends_a_large_body_before_it_reads_gets_the_status() {
     let victim = Victim::start();
-    // More than the sockets buffer, so the server must read it.
+    // The body exceeds the socket buffers, so sending it succeeds only if the server reads it.
     let body = "x".repeat(0x70_0000);
     let length = format!("Content-Length: {}", body.len());
     let chunked = format!("700000\r\n{body}\r\n0\r\n\r\n");

@@ -120,7 +120,7 @@ fn random_edits_under_load_leave_no_request_stuck() {
 
         let deadline = Deadline::after(edit_time());
         let mut random = Random(0);
-        // A busy machine takes longer for the same number of edits.
+        // Go on past the deadline if a busy machine has made too few edits.
         while !deadline.passed() || edits <= 20 {
             let begin = now();
             edit(loaded, &mut random);

@@ -41,7 +41,7 @@ fn a_mouse_that_shares_a_level_with_an_elephant_waits_about_one_service_time() {
         let begin = now();
         let mut mouse = loaded.client();
         let mut codes = Vec::new();
-        // A busy machine takes longer for enough samples.
+        // Go on past three seconds if a busy machine has collected too few samples.
         while begin.elapsed() < Duration::from_secs(3) || codes.len() <= 10 {
             codes.push(mouse.call_slowly("mouse", SERVICE));
         }
@@ -91,7 +91,7 @@ fn a_saturated_level_does_not_delay_others() {
             // The Lease does not exist, but the request still takes a seat.
             let codes = [scheduler.call(&lease).head.status, node.call(&exempt).head.status];
             assert_eq!(codes, [404, 200]);
-            // This paces the requests, so that they span many of the busy level's.
+            // Pace the requests, so that they overlap with many requests of the busy level.
             sleep_for(Duration::from_millis(10));
         }
         stop.set();

@@ -15,8 +15,8 @@ use crate::support::{FLOW_SCHEMAS, Requests as _, Running, json_call};
 
 /// The request timeout, including the time in a queue.
 const REQUEST_SECONDS: u64 = 90;
-/// The time limit for what normally takes milliseconds. It is shorter than the server's timeouts
-/// and periodic passes of a minute, which could otherwise produce the awaited value.
+/// The time limit for what normally takes milliseconds. It is shorter than the server's one-minute
+/// timeouts and periodic passes, which could otherwise produce the awaited result and hide a bug.
 pub(crate) const PROMPTLY: Duration = Duration::from_secs(30);
 
 /// Whether to run the full load. A binary in `APISERVER_BINARY` is assumed to be a release build.
@@ -151,7 +151,7 @@ impl Client<'_> {
     }
 }
 
-/// A request that holds its seat: the server read its head and waits for its body.
+/// A request that holds its seat, because the server has read its headers and waits for its body.
 pub(crate) struct HeldBack<'a, 'b> {
     client: &'a mut Client<'b>,
     body: Vec<u8>,
@@ -242,7 +242,8 @@ pub(crate) fn hammer(
     })
 }
 
-/// A flag that stops threads. A guard also sets it if the test panics, or the test would hang.
+/// A flag that tells threads to stop. Use `at_end` to set it on a panic too, or the test would
+/// hang.
 #[derive(Default)]
 pub(crate) struct Stop(AtomicBool);
 

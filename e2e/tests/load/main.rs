@@ -1,7 +1,8 @@
 //! Tests the guarantees of API Priority and Fairness under heavy load over real sockets.
 //!
-//! The server is the one that `$APISERVER_BINARY` names, or else it is built and gets a lighter
-//! load. `$LOAD_TEST_SECONDS` sets how long the configuration is edited at random (default 10).
+//! The server binary is taken from `$APISERVER_BINARY`. If that is not set, the server is built and
+//! gets a lighter load. `$LOAD_TEST_SECONDS` sets how long the APF configuration is edited at
+//! random (default 10).
 
 #![expect(clippy::unwrap_used, clippy::panic, reason = "all of this is tests")]
 

@@ -1,4 +1,4 @@
-//! Clients that get a 429, above all those that retry immediately and ignore `Retry-After`.
+//! Clients that get a 429, especially those that retry immediately and ignore `Retry-After`.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -102,7 +102,7 @@ fn clients_that_ignore_retry_after_cost_no_memory_and_every_request_is_counted()
         rejected
     );
     assert_eq!(counted("apiserver_request_terminations_total", &ended), rejected);
-    // kube-apiserver counts no response of this path.
+    // As in kube-apiserver, `apiserver_request_total` has no series for this path.
     assert_eq!(counted("apiserver_request_total", &[("subresource", "/version")]), 0);
     let executed = "apiserver_flowcontrol_request_execution_seconds_count";
     assert_eq!(counted(executed, &of_level), served + holders);
@@ -117,7 +117,7 @@ fn a_client_that_sends_a_large_body_before_it_reads_gets_retry_after() {
     let mut holders: Vec<_> = (0..10).map(|_| loaded.client()).collect();
     let _held: Vec<_> =
         holders.iter_mut().map_while(|client| client.begin("writer").ok()).collect();
-    // The last size is more than the sockets buffer.
+    // The second size exceeds the socket buffers.
     for bytes in [900_000, 7 << 20] {
         let object = json!({ "metadata": { "name": "a" }, "data": { "a": "x".repeat(bytes) } });
         let call = as_user(json_call("POST", CONFIG_MAPS, object), "writer");

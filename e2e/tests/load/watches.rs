@@ -75,7 +75,7 @@ fn a_watch_holds_its_seat_until_its_initial_events_are_read() {
     let executed = "apiserver_flowcontrol_request_execution_seconds_count";
     assert_eq!(loaded.metrics().sum(executed, &watches), 1.0);
     let running = [("verb", "WATCH"), ("resource", "prioritylevelconfigurations")];
-    // The second is the server's own watch of the APF configuration.
+    // The gauge counts this watch, and the server's own watch of the APF configuration.
     assert_eq!(loaded.metrics().sum("apiserver_longrunning_requests", &running), 2.0);
 
     drop(events);
@@ -153,7 +153,7 @@ fn watches_of_one_change_each_get_it_in_their_own_form() {
         ("v2", "", TABLE, r#""kind":"Table""#),
     ];
 
-    // They stay open, so that each of the server's threads gets watches of every form.
+    // Keep the watches open, so that each of the server's threads gets watches of every form.
     let mut open = Vec::new();
     for (version, labels, accept, expected) in forms.into_iter().flat_map(|form| [form; 16]) {
         let path =

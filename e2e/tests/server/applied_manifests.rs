@@ -20,7 +20,8 @@ fn level(name: &str, limited: &Value) -> Value {
     object("PriorityLevelConfiguration", name, &json!({ "type": "Limited", "limited": limited }))
 }
 
-/// The report on the manifests, or else the error. An empty base stands for the built-in objects.
+/// Runs an `apf` command on `manifests`, and returns its JSON report or its error. An empty `base`
+/// stands for the built-in objects.
 fn apf(arguments: &str, base: &[Value], manifests: &[Value]) -> Result<Value, String> {
     let folder = tempfile::tempdir().unwrap();
     let mut command = Command::new(server_binary());
@@ -36,7 +37,7 @@ fn apf(arguments: &str, base: &[Value], manifests: &[Value]) -> Result<Value, St
     serde_json::from_slice(&output.stdout).map_err(|_| String::from_utf8(output.stderr).unwrap())
 }
 
-/// The seats of a level when it has lent all that it may, and its nominal seats.
+/// Returns a level's minimum seats (after lending all that it may) and its nominal seats.
 fn seats(name: &str, base: &[Value], manifests: &[Value]) -> [u64; 2] {
     let report = apf("lint", base, manifests).unwrap();
     let row = report["levels"].as_array().unwrap().iter().find(|row| row["name"] == name).unwrap();

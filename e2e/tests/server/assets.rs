@@ -1,5 +1,5 @@
-//! The directories of `envtest-assets`, `setup-envtest`, `kind-assets` and `stale-check`. Makefiles
-//! copy programs into them and out of them, which must break no installed program.
+//! The asset directories of `envtest-assets`, `setup-envtest`, `kind-assets` and `stale-check`.
+//! Makefiles copy programs into and out of them, which must not damage any installed program.
 
 use std::fs;
 use std::path::PathBuf;
@@ -21,7 +21,8 @@ impl Home {
         let home = Self(tempfile::tempdir().unwrap());
         fs::create_dir(home.program("")).unwrap();
         crate::support::write_program(&home.program("kubectl"), KUBECTL);
-        // In another process, because a file that this one has open for writing cannot be run.
+        // Let `cp` write the file. If this process had it open for writing while another test
+        // forks, executing it could fail with `ETXTBSY`.
         let mut copy = Command::new("cp");
         copy.arg(server_binary()).arg(home.program("apiserver"));
         assert!(copy.status().unwrap().success());
@@ -71,7 +72,7 @@ fn a_suite_under_stale_check_can_overwrite_only_the_temporary_assets() {
     fs::write(home.0.path().join("suite"), suite).unwrap();
     home.run("mkdir own; cp \"$BIN/kubectl\" own");
     for variable in ["", "KUBEBUILDER_ASSETS=own"] {
-        // It fails, because the suite starts no server.
+        // `stale-check` fails, because the suite starts no server.
         let runs =
             format!("{variable} apiserver stale-check -- sh suite >&2 || :; cat runs; rm runs");
         assert_ne!(home.run(&runs), "");
@@ -113,7 +114,7 @@ fn the_links_of_an_earlier_version_are_replaced() {
 fn the_script_for_kubectl_of_an_earlier_version_becomes_a_copy() {
     let home = Home::new();
     home.run("mkdir old a b; sed s/own/old/ \"$BIN/kubectl\" >old/kubectl");
-    // The one in `b` has been copied onto the program that it starts.
+    // The script in `b` executes itself, as if it had been copied over the kubectl that it starts.
     for (folder, target, expected) in [("a", "old", "old"), ("b", "b", "own")] {
         let head = "#!/bin/sh\n# Written by apiserver (A small Kubernetes API server).";
         let target = home.0.path().join(target).join("kubectl");

@@ -1,4 +1,5 @@
-//! The benchmarks of clusters and of request shapes at a tiny size. They check every response and event themselves.
+//! Runs the benchmarks of clusters and of request shapes at a tiny size. The benchmarks themselves
+//! check every response and event.
 
 use std::time::Duration;
 
@@ -108,7 +109,8 @@ fn the_parts_say_what_they_lack() {
     }
 }
 
-/// Runs a part with tiny objects, and returns the cells of its tables' rows and headers.
+/// Runs a part of the benchmark with few objects, and returns the cells of all table rows,
+/// including the headers.
 #[cfg(test)]
 fn rows_of(part: &str, flags: &[&str]) -> Vec<Vec<String>> {
     let output = std::process::Command::new(env!("CARGO_BIN_EXE_e2e"))

@@ -1,4 +1,5 @@
-//! Authorization and authentication webhooks: their failures, their caches, and checks inside a request.
+//! Authorization and authentication webhooks: failed calls, cached decisions, and the additional
+//! authorization checks within a request, such as for impersonation.
 
 use e2e::case::{Call, Sender};
 use e2e::server::Backend;
@@ -17,11 +18,12 @@ use crate::support::{Requests as _, Running, SECRETS, json_call, kubeconfig_for,
 type ExpectedResponse = (u16, &'static str);
 
 const DENIED: ExpectedResponse = (403, "no list of secrets");
-/// Go's call fails too, so `NoOpinion` leaves the decision to RBAC.
+/// The call fails in kube-apiserver too, so `failurePolicy: NoOpinion` leaves the decision to RBAC.
 const SKIPPED: ExpectedResponse = (200, "");
 
 static FAILING_SERVERS: &[(&str, &[Quirk], ExpectedResponse)] = &[
-    // rustls has neither P-521 nor CBC, so this is the alert of a server that offers only those.
+    // rustls supports neither P-521 key exchange nor CBC ciphers. A server that offers only these
+    // responds with this TLS alert.
     ("only P-521 or CBC", &[Handshake(&[21, 3, 3, 0, 2, 2, 40])], (500, "HandshakeFailure")),
     ("another alert", &[Handshake(&[21, 3, 3, 0, 2, 2, 71])], (500, "InsufficientSecurity")),
     ("a closed handshake", &[Handshake(&[])], (500, "EOF")),
@@ -113,7 +115,7 @@ fn failure_rows() -> Vec<String> {
         rows.push((*name, *expected));
     }
 
-    // Bound, so that no other program gets the port, but not listening.
+    // Imitate a stopped server: the socket reserves the port, but does not listen.
     let socket = tokio::net::TcpSocket::new_v4().unwrap();
     socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
     let url = format!("https://{}", socket.local_addr().unwrap());
@@ -155,7 +157,8 @@ fn failure_rows() -> Vec<String> {
     let mut table = DenialTable::new(start_server(&authorizers));
     for (name, (code, text)) in rows {
         let list = as_user(name, Call::of("GET", SECRETS));
-        // The second request meets the cache and the protocol that the first has left.
+        // The second request runs with the cached decision and HTTP version that the first one
+        // left.
         for request in ["first", "second"] {
             table.check(
                 &format!("an authorizer with {name}, {request} request"),
@@ -198,7 +201,8 @@ fn review_token(review: &Value) -> String {
     json!({"status": merged(accepted, &changes)}).to_string()
 }
 
-/// Webhooks that flags configure. Each has just allowed a similar request, which is in its cache.
+/// Checks the webhooks that are configured by flags. A denial must hold even if the webhook's cache
+/// has just allowed a similar request.
 fn flag_rows() -> Vec<String> {
     let authorizer = MockWebhook::start(&[], review_access);
     let authenticator = MockWebhook::start(&[], review_token);

@@ -1,6 +1,7 @@
-//! Each kind of webhook × its protocols and TLS settings × the state of its connection.
+//! Denials by each kind of webhook, with various HTTP and TLS settings, on new, reused and closed
+//! connections.
 //!
-//! All webhooks fail open, so a call that fails lets the request through.
+//! All webhooks fail open, so a failed call would let the request through and fail the row.
 
 use rustls::{CipherSuite, NamedGroup};
 use serde_json::{Value, json};
@@ -117,7 +118,7 @@ fn check_connections(
 ) {
     let mut check = |connection: &str| {
         let create = json_call("POST", SECRETS, json!({"metadata": {"generateName": "a"}}));
-        // The group keeps an authorizer's cache from responding.
+        // A different group in each request bypasses the authorizer's decision cache.
         let call = as_user(user, create).with_header("Impersonate-Group", connection);
         table.check(
             &format!("{webhook}, {connection} connection"),
@@ -132,7 +133,7 @@ fn check_connections(
     check("reused");
     mock.close_idle_connections();
     check("closed");
-    // Where Go uses HTTP/1.1, its call fails too.
+    // Over HTTP/1.1, kube-apiserver's call also fails if the connection closes during the request.
     if speaks_http2 {
         mock.close_at_next_request();
         check("closing");

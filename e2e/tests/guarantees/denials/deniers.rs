@@ -1,4 +1,4 @@
-//! Sets up the webhooks and policies that deny.
+//! Sets up the webhooks and admission policies that deny requests.
 
 use std::path::Path;
 
@@ -16,7 +16,7 @@ pub(super) enum AdmissionDenier {
     ValidatingWebhook,
     MutatingWebhook,
     ValidatingPolicy,
-    /// It has no verdict of its own, but rejects a request if its expression fails.
+    /// A mutating policy cannot deny, but it rejects a request if its expression fails.
     MutatingPolicy,
 }
 
@@ -42,8 +42,9 @@ impl AdmissionDenier {
         }
     }
 
-    /// Denies all requests of the user `denied`. Each member of `changes` replaces fields: `rule`,
-    /// `criteria` (the selectors and `matchPolicy`), `spec` (of the webhook or policy) and `binding`.
+    /// Creates a configuration that denies all requests of the user `denied`. The members of
+    /// `changes` override parts of it: `rule`, `criteria` (the selectors and `matchPolicy`), `spec`
+    /// (of the webhook or policy) and `binding`.
     pub(super) fn install(
         self,
         server: &Running,
@@ -79,7 +80,7 @@ impl AdmissionDenier {
                 {"expression": "false", "messageExpression": message, "reason": "Forbidden"}]);
             binding["validationActions"] = json!(["Deny"]);
         } else {
-            // The error quotes the missing key.
+            // Look up the message as a missing map key, so that the CEL error quotes it.
             let patch = format!("[JSONPatch{{op: 'remove', path: {{'a': 'b'}}[{message}]}}]");
             policy["mutations"] =
                 json!([{"patchType": "JSONPatch", "jsonPatch": {"expression": patch}}]);
@@ -104,7 +105,8 @@ pub(super) fn merged(mut object: Value, changes: &Value) -> Value {
     object
 }
 
-/// Denies an AdmissionReview or a SubjectAccessReview, with a message such as "no UPDATE of pods/status."
+/// Denies an AdmissionReview or a SubjectAccessReview, with a message such as
+/// "no UPDATE of pods/status."
 pub(super) fn deny(review: &Value) -> String {
     let message = |parts: [&Value; 3]| {
         let [verb, resource, subresource] = parts.map(|part| part.as_str().unwrap_or_default());
@@ -134,11 +136,11 @@ pub(super) fn admission_response(review: &Value, fields: &Value) -> String {
         .to_string()
 }
 
-/// An authorization webhook with `NoOpinion` that is asked about one user.
+/// An authorization webhook with `failurePolicy: NoOpinion` that is only asked about `user`.
 pub(super) struct WebhookAuthorizer {
     pub(super) user: String,
     pub(super) kubeconfig: Value,
-    /// Replaces fields of its configuration.
+    /// Overrides fields of the webhook's entry in the AuthorizationConfiguration.
     pub(super) changes: Value,
 }
 
@@ -158,7 +160,7 @@ impl WebhookAuthorizer {
     }
 }
 
-/// Starts a server on which RBAC comes after these webhooks, and allows everything.
+/// Starts a server whose authorizers are `webhooks` and then RBAC, which allows everything.
 pub(super) fn start_server(webhooks: &[WebhookAuthorizer]) -> Running {
     let server = Running::launched(|folder| {
         let mut authorizers = Vec::new();

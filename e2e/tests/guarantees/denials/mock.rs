@@ -1,5 +1,5 @@
-//! A webhook that writes HTTP/1.1 and HTTP/2 by hand, because hyper and h2 refuse to send some of
-//! what Go's server sends.
+//! A mock webhook with its own HTTP/1.1 and HTTP/2 code, because hyper and h2 refuse to send some
+//! responses that Go's HTTP server sends.
 
 use std::collections::BTreeMap;
 use std::io::{self, BufRead as _, BufReader, Read as _, Write as _};
@@ -44,9 +44,11 @@ pub(super) enum Quirk {
     Handshake(&'static [u8]),
     /// Resets the connection after the ClientHello.
     ResetsHandshake,
-    /// Makes the whole HTTP/1 response from its body. Unless it is HTTP/1.1, the connection then ends.
+    /// Builds the whole HTTP/1 response from the body. The connection is then closed, unless the
+    /// response starts with `HTTP/1.1`.
     Http1Response(fn(&str) -> String),
-    /// Every other request over HTTP/1.1 gets this status and these headers instead of a review.
+    /// Over HTTP/1.1, the first of every two requests gets this status and these headers, without a
+    /// body.
     FirstResponds(&'static str),
     /// Resets each HTTP/2 stream, as Go does after a panic.
     Panics,
@@ -114,13 +116,16 @@ impl MockWebhook {
     pub(super) fn close_idle_connections(&self) {
         let close = || {
             let sockets = self.state.sockets.lock();
-            sockets.values().for_each(|socket| drop(socket.shutdown(Shutdown::Write)));
+            for socket in sockets.values() {
+                drop(socket.shutdown(Shutdown::Write));
+            }
             sockets.len()
         };
         wait_for("the client to close its connections").until(close, |open| *open == 0);
     }
 
-    /// The next request finds that the idle timeout of its connection has just expired.
+    /// Closes the connection instead of answering the next request, as if its idle timeout had just
+    /// expired.
     pub(super) fn close_at_next_request(&self) {
         self.state.closes_at_next_request.store(true, Ordering::SeqCst);
     }
@@ -134,7 +139,7 @@ impl Drop for MockWebhook {
     }
 }
 
-/// Also returns the certificate, in PEM.
+/// Returns the TLS configuration for `quirks`, and its self-signed certificate in PEM.
 fn tls_settings(quirks: &[Quirk]) -> (ServerConfig, String) {
     let mut provider = aws_lc_rs::default_provider();
     let mut algorithm = &rcgen::PKCS_ECDSA_P256_SHA256;
@@ -176,7 +181,7 @@ impl MockState {
             self.sockets.lock().insert(number, socket.try_clone().unwrap());
             let state = Arc::clone(&self);
             std::thread::spawn(move || {
-                // An error means that the client has left.
+                // An error means that the client has disconnected.
                 drop(state.serve(socket));
                 state.sockets.lock().remove(&number);
             });
@@ -286,7 +291,7 @@ impl MockState {
         id: u32,
         review: &Value,
     ) -> io::Result<()> {
-        // In HPACK, this is the status 200. A zero begins a literal header.
+        // In HPACK, 0x88 is `:status: 200`, and a zero byte begins a literal header.
         let mut headers = vec![0x88];
         for quirk in &self.quirks {
             match quirk {

@@ -1,4 +1,4 @@
-//! Each kind of webhook and policy × each verb and subresource.
+//! Denials by each kind of webhook and policy, for each verb and subresource.
 
 use e2e::case::Call;
 use serde_json::{Value, json};
@@ -21,14 +21,14 @@ const EVENTS: &str = "/api/v1/namespaces/default/events";
 struct RequestRow {
     collection: &'static str,
     call: Call,
-    /// What an authorizer is asked.
+    /// The verb that an authorizer sees.
     verb: &'static str,
-    /// What admission is asked. It is empty for a read.
+    /// The operation that admission sees. Empty for reads, which skip admission.
     operation: &'static str,
 }
 
 impl RequestRow {
-    /// The message of a denier that was asked about this row's resource and subresource.
+    /// The denial message that is expected for `action` on this row's resource and subresource.
     fn denial(&self, action: &str) -> String {
         let resource = self.collection.rsplit('/').next().unwrap();
         let rest = self.call.path[self.collection.len()..].split('?').next().unwrap();
@@ -59,7 +59,7 @@ pub(super) fn rows() -> Vec<String> {
         row.check(&mut table, "an authorizer", "unauthorized", row.verb);
     }
 
-    // Each kind is installed alone, because the server has shortcuts for kinds that are not in use.
+    // Install one kind of denier at a time, because the server has fast paths for unused kinds.
     for denier in AdmissionDenier::ALL {
         denier.install(&table.server, "a", &mock.client_config(), &Value::Null);
         for row in &rows {
@@ -74,7 +74,7 @@ pub(super) fn rows() -> Vec<String> {
     table.failures
 }
 
-/// Serves `v1` and `v2`, with both subresources.
+/// Creates the Widget CRD with the versions `v1` and `v2`, each with `status` and `scale`.
 pub(super) fn define_widgets(server: &Running) {
     let schema = json!({"type": "object", "x-kubernetes-preserve-unknown-fields": true});
     let subresources = json!({"subresources": {"status": {},
@@ -88,7 +88,8 @@ fn pod_spec() -> Value {
     json!({"containers": [{"name": "a", "image": "a"}]})
 }
 
-/// Creates an object named `a` of several kinds, and returns the usual verbs for each.
+/// Creates an object named `a` of several kinds, and returns a row for each standard verb on each
+/// object and its subresources.
 fn verb_rows(server: &Running) -> Vec<RequestRow> {
     define_widgets(server);
     server.wait_for_status(&format!("{ACCOUNTS}/default"), 200);
@@ -156,7 +157,7 @@ fn apply(path: &str, object: Value) -> Call {
         .with_header("Content-Type", "application/apply-patch+yaml")
 }
 
-/// The requests that have a handler or a shortcut of their own.
+/// Returns rows for the requests that have their own handler or fast path in the server.
 fn special_rows(server: &Running) -> Vec<RequestRow> {
     server.create(SECRETS, json!({"metadata": {"name": "terminating", "finalizers": ["a.io/b"]}}));
     server.delete(&format!("{SECRETS}/terminating"));

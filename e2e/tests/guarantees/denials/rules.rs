@@ -1,4 +1,4 @@
-//! The ways in which an admission webhook or policy matches a request, and in which it says no.
+//! The different ways in which an admission webhook or policy can match a request and deny it.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -123,7 +123,7 @@ fn patching(patch: &Value) -> Value {
     json!({"allowed": true, "patchType": "JSONPatch", "patch": STANDARD.encode(patch.to_string())})
 }
 
-/// A denial counts whatever the configurations before and after it do.
+/// A denial must hold whatever the webhooks and policies before and after it do.
 fn neighbour_rows(table: &mut DenialTable, client_config: &Value) {
     let allowing = responding(json!({"allowed": true}));
     let failing = MockWebhook::start(&[], |_| String::new());

@@ -1,4 +1,4 @@
-//! A server without controllers, on which every change of an object is the work of a request.
+//! A server without controllers, so that only the test's requests change objects.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -13,14 +13,15 @@ use crate::support::{
     admission_review, json_call, named, webhook_entry,
 };
 
-/// Administrators whose requests admission refuses, each with the status code.
+/// Users in `system:masters` whose requests admission refuses, each with the expected status code.
 pub(super) const REFUSED_USERS: [(&str, u16); 4] = [
     ("denied-by-mutating-webhook", 418),
     ("denied-by-validating-webhook", 418),
     ("failed-by-validating-webhook", 500),
     ("denied-by-policy", 403),
 ];
-/// The webhook denies this user only objects that are named `b`, or are marked for deletion.
+/// The webhook denies this user's requests only for objects that are named `b` or have a
+/// `deletionTimestamp`.
 pub(super) const PARTLY_DENIED_USER: &str = "partly-denied-by-validating-webhook";
 
 pub(super) struct Cluster {
@@ -28,7 +29,7 @@ pub(super) struct Cluster {
     client: Client,
     _webhook: Webhook,
     namespace_count: u32,
-    /// The store's revision, and the objects at that revision by `resource/name`.
+    /// The store's revision when `objects` was read. The keys of `objects` are `resource/name`.
     revision: Value,
     objects: BTreeMap<String, Value>,
 }
@@ -72,7 +73,7 @@ impl Cluster {
         }
     }
 
-    /// Moves on to a new namespace with `fixtures`.
+    /// Creates a new namespace with `fixtures`, which the following requests use.
     pub(super) fn prepare(&mut self, fixtures: &[Fixture]) {
         self.namespace_count += 1;
         let namespace = json_call("POST", NAMESPACES, named(NAMESPACE));
@@ -86,7 +87,7 @@ impl Cluster {
         self.objects = self.read_objects();
     }
 
-    /// The assertion of the guarantee.
+    /// Sends `call`, and checks that it gets `status` and changes exactly the objects in `changes`.
     pub(super) fn check(
         &mut self,
         call: &Call,
@@ -114,7 +115,8 @@ impl Cluster {
         let changed = keys.into_iter().filter(|key| objects.get(*key) != self.objects.get(*key));
         outcome.changes.extend(changed.cloned());
 
-        // Kubernetes allocates for a Service early, and takes that back after a refusal.
+        // Kubernetes allocates a Service's address early and releases it after a refusal, so the
+        // revision may advance although no object has changed.
         let may_undo = call.path.contains("/services") && !call.path.contains("dryRun");
         if outcome.changes.is_empty() && !may_undo {
             outcome.changes.push("the store's revision".to_owned());

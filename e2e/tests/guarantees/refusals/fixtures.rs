@@ -1,4 +1,5 @@
-//! The objects that exist before a row's request. They are named `a`, unless a comment says otherwise.
+//! The objects that exist before a row's request. They are named `a`, unless a comment says
+//! otherwise.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -7,8 +8,8 @@ use serde_json::{Value, json};
 
 use crate::support::{crd, crd_version, json_call, named, usual_call};
 
-/// In paths and bodies, this stands for the name of the row's own namespace.
-/// It has an underscore, so that it cannot occur in the base64 of a random key.
+/// A placeholder in paths and bodies for the name of the row's own namespace. The underscore
+/// ensures that it cannot occur in the base64 of a random key.
 pub(super) const NAMESPACE: &str = "ROW_NS";
 pub(super) const OWN_NAMESPACE: &str = "/api/v1/namespaces/ROW_NS";
 pub(super) const CONFIG_MAPS: &str = "/api/v1/namespaces/ROW_NS/configmaps";
@@ -25,7 +26,8 @@ pub(super) const SIGNING_REQUESTS: &str = "/apis/certificates.k8s.io/v1/certific
 const QUOTAS: &str = "/api/v1/namespaces/ROW_NS/resourcequotas";
 const BUDGETS: &str = "/apis/policy/v1/namespaces/ROW_NS/poddisruptionbudgets";
 
-/// The objects that a failure can name. A change of any other shows in the store's revision.
+/// The collections that are compared before and after a request, so that a failure can name the
+/// changed object. Other changes are only detected through the store's revision.
 pub(super) const COLLECTIONS: [&str; 6] =
     [CONFIG_MAPS, PODS, SERVICES, QUOTAS, BUDGETS, "/apis/networking.k8s.io/v1/ipaddresses"];
 
@@ -35,9 +37,10 @@ pub(super) enum Fixture {
     /// The ConfigMaps `a`, `b` and `c`.
     ThreeConfigMaps,
     ImmutableConfigMap,
-    /// It has the finalizer `orphan`, which a delete in the background removes.
+    /// A ConfigMap with the finalizer `orphan`, which a delete with `Background` propagation
+    /// removes.
     OrphaningConfigMap,
-    /// A deleted ConfigMap that a finalizer keeps.
+    /// A ConfigMap whose deletion is blocked by a finalizer.
     TerminatingConfigMap,
     TerminatingNamespace,
     UnscheduledPod,
@@ -53,7 +56,7 @@ pub(super) enum Fixture {
     ServiceAccount,
     Deployment,
     Widget,
-    /// It has the namespace's name.
+    /// A CertificateSigningRequest that is named after the row's namespace.
     SigningRequest,
     /// The user `alice` may use this verb on all resources of the namespace.
     AliceMay(&'static str),
@@ -196,7 +199,7 @@ pub(super) fn binding_of_alice(kind: &str, name: &str) -> Value {
     json!({ "metadata": { "name": name }, "roleRef": { "kind": kind, "name": name }, "subjects": [{ "kind": "User", "name": "alice" }] })
 }
 
-/// A CRD with both subresources. Its schema allows up to 9 replicas, and its rule forbids 7.
+/// A CRD with `status` and `scale`. Its schema allows up to 9 replicas, and a CEL rule forbids 7.
 pub(super) fn definition(plural: &str, kind: &str) -> Value {
     let replicas = json!({ "type": "integer", "maximum": 9, "x-kubernetes-validations": [{ "rule": "self != 7" }] });
     let part = json!({ "type": "object", "properties": { "replicas": replicas } });

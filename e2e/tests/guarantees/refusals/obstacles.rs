@@ -48,13 +48,14 @@ fn row(name: &str, call: Call, status: u16) -> ObstacleRow {
     (name.to_owned(), call, status)
 }
 
-/// `options` points to the DeleteOptions in the body.
+/// Rows with unacceptable DeleteOptions. `options` is their JSON pointer in the request's body.
 fn wrong_delete_options(call: &Call, options: &str) -> Vec<ObstacleRow> {
     let with = |field, value: &str| with_field(call, &format!("{options}/{field}"), json!(value));
     vec![
         row("another UID", with("preconditions/uid", "other"), 409),
         row("an old resourceVersion", with("preconditions/resourceVersion", "1"), 409),
-        // In an eviction, kube-apiserver has marked the pod by then. This server has not.
+        // In an eviction, kube-apiserver marks the pod before it rejects this option. This server
+        // leaves the pod unchanged.
         row("an unknown propagationPolicy", with("propagationPolicy", "Sideways"), 422),
     ]
 }
@@ -111,7 +112,7 @@ pub(super) fn dry_run(call: &Call) -> Call {
 }
 
 fn with_dry_run(call: &Call, value: &str) -> Call {
-    // A DELETE with a body takes no options from its query.
+    // The server ignores the query options of a DELETE that has a body.
     if call.method == "DELETE" {
         with_field(call, "/dryRun", json!([value]))
     } else {
@@ -124,7 +125,7 @@ pub(super) fn with_query(call: &Call, parameter: &str) -> Call {
     Call { path: format!("{}{separator}{parameter}", call.path), ..call.clone() }
 }
 
-/// Sets a field of the body. A JSON patch gets an operation that sets it.
+/// Sets a field of the body. If the body is a JSON patch, appends an `add` operation instead.
 pub(super) fn with_field(call: &Call, pointer: &str, value: Value) -> Call {
     let mut call = call.clone();
     match &mut call.body {

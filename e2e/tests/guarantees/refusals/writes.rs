@@ -1,4 +1,5 @@
-//! A write for each verb and subresource, and for each kind whose writes change other objects.
+//! Valid writes: one for each verb and subresource, and for each kind whose writes change other
+//! objects.
 
 use e2e::case::Call;
 use serde_json::{Value, json};
@@ -55,7 +56,8 @@ pub(super) fn rows() -> Vec<ValidWrite> {
     let data = || json!({ "data": { "key": "new" } });
     let replicas = |part: &str| json!({ part: { "replicas": 2 } });
     let node_port = |port: u16| json!({ "type": "NodePort", "ports": [{ "port": 80, "nodePort": port }] });
-    // Services that name no address get none from the start of the range, here or on Kubernetes.
+    // No other Service gets this ClusterIP: as in Kubernetes, automatic allocation avoids the start
+    // of the range.
     let mut fixed_address = node_port(30001);
     fixed_address["clusterIP"] = json!("10.0.0.9");
     let external = json!({ "spec": { "type": "ExternalName", "externalName": "example.com" } });
@@ -112,7 +114,7 @@ pub(super) fn rows() -> Vec<ValidWrite> {
         row("patch a custom scale", &[Widget], call("PATCH", WIDGETS, "/scale", replicas("spec")), 200),
         row("orphan a custom resource's dependents", &[Widget], delete_with(WIDGETS, json!({ "propagationPolicy": "Orphan" })), 200),
         row("delete all custom resources", &[Widget], delete(WIDGETS), 200),
-        // This is the last row, because the server goes on to delete the custom resources.
+        // This row must be last, because the server then deletes all Widgets.
         row("delete a CRD", &[Widget], delete(&format!("{CRDS}/widgets.example.com")), 200),
     ]
 }

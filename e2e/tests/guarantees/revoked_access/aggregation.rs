@@ -1,5 +1,5 @@
-//! A removed rule stays removed if the aggregation controller has copied it just before, and a slow
-//! webhook lets that write land after the last manifest.
+//! A rule that `--load` removes stays revoked, even if the ClusterRole aggregation controller has
+//! just copied it and a slow webhook delays that write until after the last manifest.
 
 use std::path::Path;
 use std::sync::mpsc;
@@ -38,7 +38,8 @@ fn a_late_copy_of_a_removed_rule_grants_nothing() {
     store_stopped_webhook(&server.target, "corrections", &is_correction);
     drop(server);
 
-    // Applying an aggregated role empties it, so the controller copies the old parts again.
+    // Change the aggregated roles, because applying one empties its rules. The controller then
+    // copies the old rules again.
     for row in &mut rows {
         row.granting[1]["metadata"]["labels"] = json!({ "version": "2" });
     }
@@ -80,8 +81,8 @@ fn a_late_copy_does_not_land_in_a_role_that_is_no_longer_aggregated() {
     assert_eq!((rows[1].attempt)(&server.target), Access::Denied);
 }
 
-/// A webhook that leaves the controller's copies of the rule for Secrets waiting. They are stored once
-/// it is dropped.
+/// A webhook that never answers when the aggregation controller copies the rule for Secrets. It
+/// fails open, so these writes are stored once it is dropped.
 struct SlowWebhook {
     _webhook: Webhook,
     calls: mpsc::Receiver<()>,

@@ -1,4 +1,5 @@
-//! What keeps revoked access away during a restart does not keep the restart from completing.
+//! The safeguards that enforce revocations during a restart with `--load` must not keep that
+//! restart from completing.
 
 use std::path::Path;
 
@@ -25,7 +26,8 @@ fn status_of(target: &Target, path: &str) -> u16 {
     send(target, "GET", path, &Value::Null).0
 }
 
-/// A policy with this `spec`, and its binding. A parameter would be the ConfigMap `default/a`.
+/// Returns a policy with `spec`, and its binding. If the policy has a `paramKind`, the binding
+/// refers to the ConfigMap `default/a`.
 fn bound_policy(spec: &Value) -> [Value; 2] {
     let mut binding = json!({ "spec": { "policyName": "a", "validationActions": ["Deny"] } });
     if spec["paramKind"].is_object() {
@@ -38,7 +40,7 @@ fn bound_policy(spec: &Value) -> [Value; 2] {
     ]
 }
 
-/// What the controllers write for a new namespace and a new CRD.
+/// Admission rules that match the controllers' writes for a new namespace and a new CRD.
 fn controllers_writes() -> Value {
     writes_to(&["serviceaccounts", "customresourcedefinitions/status"])
 }
@@ -100,7 +102,7 @@ fn a_waiting_parameter_does_not_hold_up_the_account_of_an_overtaken_namespace() 
     assert_eq!(send(&server.target, "POST", &accounts, &account).0, 429);
 }
 
-/// Stores a webhook that must be asked for namespaces and CRDs, and allows them.
+/// Stores a webhook that is called for writes to namespaces and CRDs, and allows them.
 fn store_allowing_webhook(target: &Target, folder: &Path) -> Webhook {
     let webhook = Webhook::start(folder, |review| {
         Some(admission_review(&json!({ "uid": review["request"]["uid"], "allowed": true })))
@@ -113,8 +115,9 @@ fn store_allowing_webhook(target: &Target, folder: &Path) -> Webhook {
     webhook
 }
 
-/// Loads `rules` with a namespace and a CRD, for which a stored webhook must be asked. The rules answer
-/// the creation of any other service account with the status `denial`.
+/// Restarts with manifests for `rules`, a namespace and a CRD. The last two wait for a stored
+/// webhook, so `rules` take effect first. Asserts that the load completes, and that `rules` still
+/// reject another ServiceAccount with the status `denial`.
 fn load_rules_beside_a_webhook(stored: &[Value], rules: &[Value], denial: u16) {
     let folder = tempfile::tempdir().unwrap();
     let launch = launch_with_users(folder.path(), &[]);
@@ -142,7 +145,7 @@ fn load_rules_beside_a_webhook(stored: &[Value], rules: &[Value], denial: u16) {
     assert_eq!(send(&server.target, "POST", &accounts, &account).0, denial);
 }
 
-/// Restarts with the manifests `new`, which wait for a stopped webhook.
+/// Loads `old`, and then restarts with the manifests `new`, which a stopped webhook blocks.
 fn restart_with_waiting(launch: &Launch, old: &[Value], new: &[Value]) -> Program {
     let server = Program::start(&with_items(launch, old));
     server.wait_until_ready();
@@ -165,7 +168,8 @@ fn a_manifest_that_only_widens_a_limit_holds_up_no_pod() {
     let labelled = |labels| object("Namespace", "", json!({ "metadata": { "labels": labels } }));
     let level = |level: &str| labelled(json!({ "pod-security.kubernetes.io/enforce": level }));
 
-    // A namespace, its stored object, its waiting manifest, and the status of a new pod.
+    // Each row has a namespace, its stored object, its pending manifest, and the status code for
+    // creating a pod.
     let rows = [
         ("quota-raised", pods("9"), pods("10"), 201),
         ("quota-lowered", pods("10"), pods("9"), 429),
@@ -226,7 +230,7 @@ fn a_waiting_rule_for_deletions_holds_up_only_those_deletions() {
     let server = restart_with_waiting(&launch, &old, &new);
     let target = &server.target;
 
-    // The webhook may need its pod to run.
+    // Pods must still start, because the stopped webhook could be running in one.
     let path = path_of(&apply(target, &pod("webhook")));
     wait_for("a running pod").until(
         || send(target, "GET", &path, &Value::Null).1,

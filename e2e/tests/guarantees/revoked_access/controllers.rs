@@ -1,4 +1,4 @@
-//! A user cannot get past a waiting manifest by letting a built-in controller make the write.
+//! A user cannot bypass a pending `--load` manifest by having a built-in controller make the write.
 
 use e2e::target::Target;
 use eventually::wait_for;

@@ -1,4 +1,4 @@
-//! The rows in which access ends after a while: cached tokens and decisions, and reloaded files.
+//! The rows in which access ends after a delay: cached tokens and decisions, and reloaded files.
 
 use std::cell::RefCell;
 use std::fs;
@@ -21,7 +21,7 @@ use super::program::Program;
 use super::{Access, Attempt, Report, attempt, list_secrets};
 use crate::support::{Requests as _, Running, Webhook, kubeconfig_for, launch, send, with_flags};
 
-/// How long the server remembers a valid token. The webhooks' decisions expire sooner.
+/// How long the server caches a valid token. The webhooks in these rows have shorter cache TTLs.
 const TOKEN_CACHE_SECONDS: u32 = 10;
 /// Files are reread every five seconds or sooner, but a busy machine can delay that.
 const RELOAD_SECONDS_MAX: u32 = 25;
@@ -50,7 +50,7 @@ impl CredentialRow {
 }
 
 pub(super) fn run() -> Report {
-    // This server also lends its certificate to the webhook.
+    // The webhook reuses this server's serving certificate.
     let simulating = Running::with(&["--enable-bootstrap-token-auth", "--simulate-nodes=1"]);
     let has_revoked = Arc::new(AtomicBool::new(false));
     let webhook = start_webhook(simulating.folder(), Arc::clone(&has_revoked));
@@ -89,7 +89,8 @@ pub(super) fn run() -> Report {
         (row.revoke)(target);
     }
 
-    // Constant use must not prolong the access. A busy machine only makes these attempts later.
+    // Retry every second, because constant use must not extend the access. A busy machine can only
+    // delay the attempts, which does not fail the test.
     let mut seconds = 0;
     while !rows.is_empty() {
         sleep(Duration::from_secs(1));
@@ -117,7 +118,7 @@ fn token_rows(server: &Running) -> Vec<CredentialRow> {
     let secret = |name| object("Secret", name, json!({}));
     let node = |name| object("Node", name, json!({}));
 
-    // The token is bound to the object. One that is replaced comes back with another uid.
+    // Each token is bound to its row's object. A `replaced` object is recreated with a new UID.
     for (name, bound) in [
         ("account-deleted", account("a")),
         ("account-replaced", account("b")),
@@ -186,7 +187,8 @@ fn token_rows(server: &Running) -> Vec<CredentialRow> {
     rows
 }
 
-/// A Secret, and the service account token that the simulation has put into it.
+/// Creates a service account token Secret. Returns it with the token that the simulated controller
+/// has filled in.
 fn stored_token(server: &Running, name: &str) -> (Value, String) {
     use base64::prelude::{BASE64_STANDARD, Engine as _};
 
@@ -244,7 +246,7 @@ fn webhook_flag_rows(
     (Program::start(&with_flags(launch, &flags)), rows)
 }
 
-/// An `--authorization-config` that asks the webhook about the users that match a pattern.
+/// An `--authorization-config` that asks the webhook about users who match the regex `user`.
 fn authorization(folder: &Path, user: &str, authorized_ttl: &str) -> String {
     let webhook = json!({
         "timeout": "30s",
@@ -279,7 +281,8 @@ fn authentication(audience: &str) -> String {
     json!({ "apiVersion": "apiserver.config.k8s.io/v1", "kind": "AuthenticationConfiguration", "jwt": [jwt] }).to_string()
 }
 
-/// These rows come after the webhook has revoked the access of `alice`.
+/// The rows for reloaded files. They must be revoked after the webhook rows, because
+/// `decision-forgotten` needs the webhook to have stopped allowing `alice`.
 fn file_rows(launch: Launch) -> (Program, Vec<CredentialRow>) {
     let folder = launch.folder().to_owned();
     let data = Path::new(env!("CARGO_MANIFEST_DIR")).join("data");
@@ -322,7 +325,8 @@ fn authority(name: &str) -> CertifiedIssuer<'static, KeyPair> {
     CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap()
 }
 
-/// Authenticates as a client or as a front proxy, depending on the file that has the CA.
+/// Authenticates with a certificate from `authority`. The server treats it as a client or as a
+/// front proxy, depending on which CA file has `authority`.
 fn with_certificate(authority: &CertifiedIssuer<'_, KeyPair>, stays_connected: bool) -> Attempt {
     let key = KeyPair::generate().unwrap();
     let certificate = CertificateParams::default().signed_by(&key, authority).unwrap();

@@ -1,4 +1,4 @@
-//! The rows in which a stored object takes access away. That counts from the next request.
+//! The rows in which a change of a stored object revokes access, starting with the next request.
 
 use e2e::case::Call;
 use e2e::target::Target;
@@ -16,11 +16,12 @@ pub(super) struct ObjectRow {
     pub(super) granting: Vec<Value>,
     pub(super) revocation: Revocation,
     pub(super) attempt: Attempt,
-    /// What is right while the revoking manifest waits for a webhook.
+    /// The acceptable results while the revoking manifest waits for a webhook.
     pub(super) while_pending: &'static [Access],
-    /// A running server remembers the access for a while: see `credentials`.
+    /// Whether a running server caches the access for a while. `credentials` tests that delay.
     pub(super) is_cached: bool,
-    /// As in Kubernetes, a start restores the access, unless its manifests remove it.
+    /// Whether the access comes from a default role or binding. As in Kubernetes, each start
+    /// restores these, unless its manifests revoke the access.
     pub(super) is_default: bool,
 }
 
@@ -64,7 +65,7 @@ impl ObjectRow {
         Self { revocation: Revocation::Apply(self.granting.remove(0)), ..self }
     }
 
-    /// Moves another object to the front.
+    /// Makes the object at `index` the first one, which is the one that the revocation changes.
     fn about(mut self, index: usize) -> Self {
         self.granting.swap(0, index);
         Self { revocation: Revocation::Delete(self.granting[0].clone()), ..self }
@@ -91,7 +92,8 @@ pub(super) fn rows() -> Vec<ObjectRow> {
     rows
 }
 
-/// The last object of these rows gets a changed annotation.
+/// The rows whose binding is deleted through the API while manifests are pending. `with_manifests`
+/// changes an annotation of the last row's binding between the two starts.
 pub(super) fn deleted_during_a_wait() -> Vec<ObjectRow> {
     let row = |name| ObjectRow::new(name, vec![binding("ClusterRoleBinding", name, "edit")]);
     vec![row("unchanged-binding-deleted"), row("changed-binding-deleted")]
@@ -103,7 +105,8 @@ fn permission_rows() -> Vec<ObjectRow> {
     shared.granting[0]["subjects"].as_array_mut().unwrap().push(bystander.clone());
     let mut group = cluster_wide("group-replaced").about(1);
     group.granting[0]["subjects"][0]["kind"] = json!("Group");
-    // The unrelated webhook lets the part change, but not the copy of its rules.
+    // With this label, the webhook for `unrelated` objects blocks updates of the aggregated role,
+    // but not of the role that it aggregates.
     let mut copied = aggregated("copy-outdated");
     copied.granting[1]["metadata"]["labels"] = json!({ "unrelated": "" });
     let mut dumped =
@@ -159,7 +162,7 @@ fn permission_rows() -> Vec<ObjectRow> {
     ]
 }
 
-/// A default binding loses its group, and a default role its rules.
+/// Revokes the group of a default binding, and the rules of a default role.
 fn default_rows() -> [ObjectRow; 2] {
     let mut basic = binding("ClusterRoleBinding", "system:basic-user", "system:basic-user");
     basic["subjects"] = json!([{ "kind": "Group", "name": "system:authenticated" }]);
@@ -186,7 +189,7 @@ fn binding(kind: &str, user: &str, role: &str) -> Value {
     object(kind, user, json!({ "roleRef": role, "subjects": [{ "kind": "User", "name": user }] }))
 }
 
-/// A ClusterRole and its binding.
+/// A row that grants `rules` through a ClusterRole and its binding.
 fn with_rules(name: &'static str, rules: &[Value]) -> ObjectRow {
     let role = object("ClusterRole", name, json!({ "rules": rules }));
     ObjectRow::new(name, vec![role, binding("ClusterRoleBinding", name, name)])
@@ -196,13 +199,14 @@ fn cluster_wide(name: &'static str) -> ObjectRow {
     with_rules(name, &[rule("list", "secrets")])
 }
 
-/// A Role and its binding.
+/// A row that grants access through a Role and its binding.
 fn namespaced(name: &'static str) -> ObjectRow {
     let role = object("Role", name, json!({ "rules": [rule("list", "secrets")] }));
     ObjectRow::new(name, vec![role, binding("RoleBinding", name, name)])
 }
 
-/// A part, the aggregated role and its binding.
+/// A row with three objects: a ClusterRole with the rule (the "part"), the ClusterRole that
+/// aggregates the part, and a binding to the aggregated role.
 pub(super) fn aggregated(name: &'static str) -> ObjectRow {
     let labels = json!({ "part": name });
     let part = json!({ "metadata": { "labels": labels }, "rules": [rule("list", "secrets")] });
@@ -284,7 +288,7 @@ fn create_pod(namespace: &str) -> Call {
     json_call("POST", format!("{NAMESPACES}/{namespace}/pods?dryRun=All"), pod("a"))
 }
 
-/// These objects and their namespace, in which the administrator tries to create a pod.
+/// A row with `objects` and the namespace `name`, in which the administrator tries to create a pod.
 fn creating_a_pod(name: &'static str, mut objects: Vec<Value>) -> ObjectRow {
     for object in objects.iter_mut().filter(|object| object["apiVersion"] == "v1") {
         object["metadata"]["namespace"] = json!(name);
@@ -301,7 +305,7 @@ fn selecting(namespace: &str) -> Value {
     json!({ "matchLabels": { "kubernetes.io/metadata.name": namespace } })
 }
 
-/// A policy, its binding, its parameter and the namespace.
+/// A row with four objects: a policy, its binding, its parameter and the namespace that it selects.
 fn policy(name: &'static str, expression: &str) -> ObjectRow {
     let policy = json!({ "spec": {
         "paramKind": { "apiVersion": "v1", "kind": "ConfigMap" },
@@ -340,7 +344,7 @@ pub(super) fn delete_webhook(target: &Target, name: &str) {
     delete(target, &object("ValidatingWebhookConfiguration", name, json!({})));
 }
 
-/// A webhook that is down begins to fail closed.
+/// Revokes by changing the `failurePolicy` of a stopped webhook from `Ignore` to `Fail`.
 fn webhook(name: &'static str, kind: &str) -> ObjectRow {
     let entry = webhook_entry(json!({
         "clientConfig": missing_service(),
@@ -370,7 +374,7 @@ fn kubelet_row() -> ObjectRow {
     }
 }
 
-/// A Secret, and the token that it makes valid.
+/// Returns a bootstrap token Secret, and its bearer token.
 pub(super) fn bootstrap_token(id: &str) -> (Value, String) {
     let secret = json!({
         "metadata": { "namespace": "kube-system" },
@@ -388,7 +392,7 @@ fn bootstrap_token_row() -> ObjectRow {
     ObjectRow { attempt: attempt(&token, Call::of("GET", "/api")), is_cached: true, ..row }
 }
 
-/// The user loses the exemption from flow control.
+/// Revokes the user's exemption from API Priority and Fairness.
 fn flow_schema_row() -> ObjectRow {
     const NAME: &str = "flow-schema";
     let schema = json!({ "spec": {
@@ -407,7 +411,7 @@ fn flow_schema_row() -> ObjectRow {
         attempt: Box::new(move |target| {
             Access::granted_if(level_of(target, NAME) == level_of(target, "admintoken"))
         }),
-        // As the manual says, a stored FlowSchema classifies until its manifest is applied.
+        // The stored FlowSchema stays in effect until its manifest is applied.
         while_pending: &[Access::Granted, Access::Denied],
         ..ObjectRow::new(NAME, vec![object("FlowSchema", NAME, schema)])
             .setting("/spec/priorityLevelConfiguration/name", "catch-all")
@@ -439,7 +443,7 @@ pub(super) fn path_of(object: &Value) -> String {
     format!("{path}/{plural}/{name}")
 }
 
-/// Returns the stored object.
+/// Server-side applies `object`, and returns the stored result.
 pub(super) fn apply(target: &Target, object: &Value) -> Value {
     let path = format!("{}?fieldManager=test&force=true", path_of(object));
     let call = json_call("PATCH", path, object.clone())

@@ -1,4 +1,5 @@
-//! The operator behind a webhook keeps every write that the waiting manifests cannot affect.
+//! While manifests wait for a stopped webhook, the webhook's operator can still make every write
+//! that these manifests cannot affect.
 
 use serde_json::{Value, json};
 
@@ -26,7 +27,8 @@ fn secret(namespace: &str, name: &str) -> Value {
 
 #[test]
 fn an_operator_can_write_its_lease_and_its_certificate_unless_a_new_rule_covers_them() {
-    // A namespace, its waiting manifest, and the codes of a Lease, a changed Secret and a new Secret.
+    // Each row has a namespace, its pending manifest, and the status codes for creating a Lease,
+    // updating a Secret and creating a Secret.
     let rows = [
         ("exempted", labelled("exempted", "ignored"), [201, 200, 201]),
         ("other-label", labelled("other-label", "name"), [201, 200, 201]),

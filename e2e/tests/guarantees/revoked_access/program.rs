@@ -1,4 +1,4 @@
-//! A server that can be used before it is ready.
+//! A server process that tests can send requests to before it is ready.
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
@@ -19,7 +19,7 @@ pub(super) struct Program {
 }
 
 impl Program {
-    /// Returns as soon as the address is known.
+    /// Returns as soon as the server has written its kubeconfig, without waiting for `/readyz`.
     pub(super) fn start(launch: &Launch) -> Self {
         drop(fs::remove_file(launch.kubeconfig()));
         let log = launch.folder().join("stderr.log");

@@ -1,4 +1,4 @@
-//! A burst of cheap requests meets the limit of a small priority level.
+//! A burst of cheap requests exceeds the limit of a small priority level, and gets 429s.
 
 use super::clients::PROTOCOLS;
 use super::cluster::{Cluster, get_as, queuing, rejecting};
@@ -17,15 +17,15 @@ fn a_burst_of_gets_fills_a_small_level_and_no_default_level() {
     let mut table = Table::default();
 
     for protocol in PROTOCOLS {
-        // The first request stores the authorization webhook's decision, so the others never wait
-        // for it.
+        // The first request caches the authorization webhook's decision, so the burst never waits
+        // for the webhook.
         let burst_as = |user: &str| {
             let get = get_as(user, CHEAP_PATH);
             assert_eq!(protocol.burst(&cluster.server, &get, 1), [200]);
             protocol.burst(&cluster.server, &get, BURST)
         };
 
-        // One share is worth three seats.
+        // A level with one share gets three seats.
         for (reason, limited) in
             [("concurrency-limit", rejecting(1)), ("queue-full", queuing(1, 1, 1))]
         {

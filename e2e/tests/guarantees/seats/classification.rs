@@ -1,4 +1,4 @@
-//! Each attribute of a request reaches the choice of its FlowSchema, its level and its queues.
+//! Each attribute of a request counts when APF chooses its FlowSchema, priority level and queues.
 
 use std::collections::BTreeSet;
 
@@ -6,7 +6,7 @@ use e2e::case::{Call, Sender};
 use e2e::client::Client;
 use serde_json::{Value, json};
 
-use super::cluster::{Cluster, HeldRequest, as_user, get_as};
+use super::cluster::{Cluster, as_user, get_as};
 use super::table::{Table, assert_becomes};
 use crate::support::{FLOW_SCHEMAS, LEVELS, PODS, Requests as _};
 
@@ -17,7 +17,7 @@ const UNCLASSIFIED: &str = "";
 const DEPLOYMENTS: &str = "/apis/apps/v1/namespaces/a/deployments";
 const LEASE: &str = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/a";
 
-/// Requests, with the names of their FlowSchema and priority level.
+/// Each row has a name, a request, and the expected FlowSchema and priority level.
 fn rows() -> Vec<(&'static str, Call, &'static str)> {
     let with_token = |user: &str, path| Call::of("GET", path).sent_by(Sender::Named(user.into()));
     let anonymous = |method, path| Call::of(method, path).sent_by(Sender::Anonymous);
@@ -100,7 +100,7 @@ fn a_request_takes_its_seats_in_the_level_and_the_queues_of_its_flow() {
         ("X-Kubernetes-PF-PriorityLevel-UID", cluster.get(LEVELS).1),
     ];
 
-    // All rows share a connection, so that nothing may be remembered from the request before.
+    // All rows share a connection, to reveal any state that leaks from one request to the next.
     let mut client = Client::connect(cluster.server.target()).unwrap();
     let mut classify = |call: &Call| {
         let head = client.call(call).unwrap().head;
@@ -136,14 +136,17 @@ fn a_request_takes_its_seats_in_the_level_and_the_queues_of_its_flow() {
                 "spec": { "distinguisherMethod": { "type": method } },
             });
             cluster.call_ok("PATCH", &format!("{FLOW_SCHEMAS}/global-default"), patch);
-            // Kubernetes deals this hand to the flow `alice`, and takes its empty queues in turn.
+            // Kubernetes' shuffle sharding gives the flow `alice` these queues. Each request takes
+            // one that is still empty.
             let hand = ["55", "62", "126", "125", "105", "1"].map(str::to_owned);
             let held = [(); 6].map(|()| cluster.hold(&call));
             assert_becomes("the queues", BTreeSet::from(hand), || {
                 let lines = cluster.dump_where("dump_requests", "FlowDistingsher", "alice");
                 BTreeSet::from_iter(lines.iter().map(|line| line["QueueIndex"].clone()))
             });
-            held.into_iter().for_each(HeldRequest::end);
+            for request in held {
+                request.end();
+            }
         });
     }
 

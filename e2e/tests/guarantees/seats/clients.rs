@@ -29,7 +29,7 @@ pub(super) const PROTOCOLS: [Protocol; 2] = [Protocol::Http1, Protocol::Http2];
 
 /// A request on a connection of its own.
 pub(super) trait SentRequest {
-    /// Reads the response's headers.
+    /// Reads the response's headers, and returns its status code.
     fn status(&mut self) -> u16;
     /// Reads some of the response's body, and returns how many bytes that was.
     fn read_some(&mut self) -> usize;
@@ -82,9 +82,11 @@ fn burst_over_http1(server: &Running, message: &Message, count: usize) -> Vec<u1
         connections.push(connection);
     }
 
-    // The server is paused, so that all requests have arrived when it reads the first.
+    // Pause the server, so that all requests have arrived before it reads the first.
     server.signal(Signal::STOP);
-    connections.iter_mut().for_each(send);
+    for connection in &mut connections {
+        send(connection);
+    }
     server.signal(Signal::CONT);
     connections.iter_mut().map(status).collect()
 }
@@ -168,7 +170,7 @@ impl SentRequest for Http2Request {
     }
 }
 
-/// The connection has the protocol's default window of 64 KiB.
+/// Opens an HTTP/2 connection with the default flow control window of 64 KiB.
 async fn connect_http2(server: &Running) -> SendRequest<Bytes> {
     let authority = CertificateDer::from_pem_file(server.folder().join("data/pki/ca.crt"));
     let mut roots = RootCertStore::empty();

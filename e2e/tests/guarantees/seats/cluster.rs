@@ -1,4 +1,4 @@
-//! A server whose requests a test can hold on their seats, and its view of those seats.
+//! A server on which tests can pause requests while they hold seats, and inspect the APF state.
 
 use std::cell::Cell;
 use std::collections::BTreeMap;
@@ -16,11 +16,11 @@ use crate::support::{
     launch, webhook_entry, with_flags,
 };
 
-/// The resource of the large objects. The server creates none of these itself.
+/// The collection for large objects. The server creates no PodTemplates itself.
 pub(super) const TEMPLATES: &str = "/api/v1/namespaces/default/podtemplates";
-/// With its metadata, a template is just below three seats of 100,000 bytes.
+/// With its metadata, a template of this size is just under three seats, at 100,000 bytes per seat.
 pub(super) const TEMPLATE_BYTES: usize = 296_000;
-/// Together they are worth over 100 seats, and exceed the buffers of a socket.
+/// This many templates cost over 100 seats, and do not fit into a socket's buffers.
 pub(super) const TEMPLATE_COUNT: usize = 36;
 pub(super) const STREAMING_LIST: &str =
     "watch=1&sendInitialEvents=true&resourceVersionMatch=NotOlderThan&allowWatchBookmarks=true";
@@ -54,7 +54,7 @@ impl HeldRequest {
     }
 }
 
-/// A request that will be held when it has got its seats.
+/// A request that the mock will hold once the request has its seats.
 pub(super) struct PendingRequest {
     client: Box<dyn SentRequest>,
     expected: ExpectedCall,
@@ -92,7 +92,8 @@ impl Cluster {
         format!("name-{:04}", self.last_number.get())
     }
 
-    /// Creates an object. A busy machine may need several attempts under a short `--request-timeout`.
+    /// Creates an object. Retries after a 504, which a short `--request-timeout` can cause on a
+    /// busy machine.
     pub(super) fn store(&self, path: &str, name: &str, mut object: Value) {
         object["metadata"] = json!({ "name": name });
         let create = || self.send("POST", path, object.clone());
@@ -108,7 +109,7 @@ impl Cluster {
         }
     }
 
-    /// Makes the mock an aggregated server, and the admission webhook of Secrets and pods.
+    /// Registers the mock as an aggregated API server, and as a webhook for Secrets and pods.
     pub(super) fn register_mock(&self) {
         let MockServer { port, ca_bundle, .. } = &self.mock;
         let webhook = webhook_entry(json!({
@@ -173,14 +174,14 @@ impl Cluster {
         protocol: Protocol,
         call: &Call,
     ) -> PendingRequest {
-        // The marker also keeps the server from using a cached decision.
+        // The unique marker identifies the call, and also bypasses the authorization cache.
         let marker = self.unique_name();
         let expected = self.mock.intercept(path, &marker);
         let call = call.clone().with_header("Impersonate-Extra-Marker", &marker);
         PendingRequest { client: protocol.send(&self.server, &call), expected }
     }
 
-    /// Holds a request in its authorization.
+    /// Sends a request, and holds it in the authorization webhook, where it occupies its seats.
     #[track_caller]
     pub(super) fn hold(&self, call: &Call) -> HeldRequest {
         self.intercept(AUTHORIZE, Protocol::Http1, call).held()
@@ -227,7 +228,8 @@ impl Cluster {
         assert_becomes("the seats in use", 0, || self.seats_of(flow_schema));
     }
 
-    /// Neither the queues nor the gauges have a request left, but for the test's own.
+    /// Asserts that the queues and gauges show no request, except the test's own one for
+    /// `/metrics`.
     pub(super) fn assert_idle(&self) {
         let busy_queues = || {
             let mut queues = self.dump("dump_queues");
@@ -256,12 +258,12 @@ pub(super) fn get_as(user: &str, path: &str) -> Call {
     as_user(user, Call::of("GET", path))
 }
 
-/// A level without queues, which neither lends nor borrows.
+/// The `limited` spec of a priority level without queues, which neither lends nor borrows.
 pub(super) fn rejecting(shares: u32) -> Value {
     json!({ "nominalConcurrencyShares": shares, "borrowingLimitPercent": 0, "limitResponse": { "type": "Reject" } })
 }
 
-/// A level with queues of length 3, which neither lends nor borrows.
+/// The `limited` spec of a priority level with queues of length 3, which neither lends nor borrows.
 pub(super) fn queuing(shares: u32, queues: u32, hand_size: u32) -> Value {
     let mut level = rejecting(shares);
     let queuing = json!({ "queues": queues, "handSize": hand_size, "queueLengthLimit": 3 });

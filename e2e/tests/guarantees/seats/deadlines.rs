@@ -1,4 +1,4 @@
-//! What only the server's timers end: the seats of stalled requests, waits in queues, and loans.
+//! What only the server's timers can end: stalled requests, waits in queues, and loans of seats.
 //!
 //! kube-apiserver lets a client that does not read keep its seats. `docs/reference/limits.md`
 //! promises that this server does not.
@@ -29,7 +29,8 @@ fn a_stalled_request_returns_its_seats_at_its_deadline() {
     let mut table = Table::default();
     let stalled = stall_requests(&cluster, &mut table);
 
-    // No change of the configuration follows, so only the periodic adjustment can end the loan.
+    // The APF configuration no longer changes, so only the periodic adjustment of the seat limits
+    // can end the loan.
     let ask_lender = || cluster.status(&get_as("lender", "/version?timeout=1s"));
     table.row("an idle level lends its seats", || {
         let limit =
@@ -55,7 +56,8 @@ struct StalledRequest {
     _connections: Box<dyn Any>,
 }
 
-/// [`super::returns`] shows that these requests hold seats until their deadline.
+/// Starts one request for each way of stalling. The tests in [`super::returns`] show that such
+/// requests hold seats.
 fn stall_requests(cluster: &Cluster, table: &mut Table) -> Vec<StalledRequest> {
     let mut stalled = Vec::new();
     let mut stall = |name: &str, begin: &dyn Fn(&str) -> Box<dyn Any>| {
@@ -100,8 +102,8 @@ fn stall_requests(cluster: &Cluster, table: &mut Table) -> Vec<StalledRequest> {
     stalled
 }
 
-/// A request waits for a quarter of its timeout. A busy machine can only lengthen a wait, so the
-/// upper bounds compare the order of the server's own timers, and may take several attempts.
+/// A request waits in a queue for a quarter of its timeout. A busy machine can lengthen any wait,
+/// so upper bounds are checked, with retries, by the order in which the server's own timers fire.
 fn queue_wait_rows(cluster: &Cluster, table: &mut Table) {
     let jailed = |query: &str| get_as("jail", &format!("{PODS}?{query}"));
     let assert_empty = || assert_becomes("the queue's length", 0, || cluster.queue_length("jail"));

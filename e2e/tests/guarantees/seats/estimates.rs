@@ -1,4 +1,4 @@
-//! Each input of the work estimate reaches the estimator, and the estimate reaches the queues.
+//! The work estimator gets each of its inputs, and the priority levels use its estimate.
 
 use e2e::case::Call;
 use serde_json::json;
@@ -29,7 +29,8 @@ fn start(flags: &[&str]) -> Cluster {
     cluster
 }
 
-/// Repeats the request if needed, because objects are counted only from time to time.
+/// Repeats the request until the estimate matches, because the server counts objects only
+/// periodically.
 fn assert_estimate(cluster: &Cluster, user: &str, call: &Call, expected: Estimate<'_>) {
     let (initial_seats, final_seats, latency) = expected;
     assert_becomes("the estimate", [format!("{initial_seats} {final_seats} {latency}")], || {
@@ -102,7 +103,8 @@ fn a_read_takes_seats_for_the_bytes_that_it_loads() {
         assert_estimate(&cluster, UNCAPPED, &Call::of("DELETE", TEMPLATES), ONE_SEAT);
     });
 
-    // A level with queues caps a request at 15% of its nominal seats, and at those divided by its hand size.
+    // A level with queues caps a request at the lower of two limits: 15% of its nominal seats, and
+    // its nominal seats divided by its hand size.
     let largest = format!("{TEMPLATES}?{FROM_STORAGE}");
     for (level, seats) in
         [("global-default", 8), ("leader-election", 4), ("workload-low", 37), ("exempt", 100)]
@@ -120,7 +122,7 @@ fn a_read_takes_seats_for_the_bytes_that_it_loads() {
         assert_seats(&cluster, "anybody", &format!("{TEMPLATES}?{STREAMING_LIST}"), 8);
     });
     table.row("the caps follow a change of the levels", || {
-        // 55 of 300 shares are 110 seats, and leave 40 to `global-default`.
+        // The new level has 55 of 300 shares, which is 110 seats. `global-default` drops to 40.
         cluster.add_level("new", &queuing(55, 16, 10));
         assert_seats(&cluster, "new", &largest, 11);
         assert_seats(&cluster, "anybody", &largest, 6);
@@ -149,7 +151,8 @@ fn a_read_takes_seats_for_the_bytes_that_it_loads() {
 fn the_release_and_its_gates_choose_the_estimator() {
     let mut table = Table::default();
     let queries = [FROM_STORAGE, "resourceVersion=0", STREAMING_LIST, "watch=1"];
-    // Without sizes, a seat is 100 objects, and those from storage count twice.
+    // Without size-based estimates, a list takes one seat per 100 objects, and objects that are
+    // read from storage count twice.
     for (flag, count, bytes, seats) in [
         ("--emulated-version=1.33", 101, 1, [3, 2, 1, 1]),
         ("--emulated-version=1.34", 1, TEMPLATE_BYTES, [3, 3, 3, 1]),
@@ -222,7 +225,7 @@ fn a_write_takes_a_seat_for_every_ten_watches_that_it_notifies() {
     let watch = |count, path: &str| {
         open_watches(&cluster, Protocol::Http1, count, &format!("{path}watch=1&resourceVersion=0"))
     };
-    // kube-apiserver would also count the one watch of its own informer of pods.
+    // kube-apiserver would count one more watch: that of its own pod informer.
     let _watches = [
         watch(9, "/api/v1/pods?"),
         watch(1, &format!("{PODS}?labelSelector=a&")),
@@ -271,7 +274,7 @@ fn a_write_takes_a_seat_for_every_ten_watches_that_it_notifies() {
     });
 
     table.row("the next request waits for the additional latency", || {
-        // The level has three seats, and gives a request one.
+        // The level has three seats, and caps each request at one.
         cluster.add_level("narrow", &queuing(1, 1, 1));
         let [write, _second, _third] =
             [(); 3].map(|()| cluster.hold(&as_user("narrow", create.clone())));

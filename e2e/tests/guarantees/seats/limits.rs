@@ -1,4 +1,4 @@
-//! The flags and the priority levels decide how many requests execute, and how many wait.
+//! Flags and priority levels determine how many requests execute, and how many can wait.
 
 use e2e::case::Call;
 use serde_json::{Value, json};
@@ -73,7 +73,8 @@ impl TestLevel<'_> {
 
 #[test]
 fn a_level_has_the_seats_and_the_queues_of_its_configuration() {
-    // The built-in levels have 245 shares, so a small level gets one seat for each share.
+    // The total of 245 seats equals the built-in levels' shares, so a small level gets one seat per
+    // share.
     let cluster =
         Cluster::start(&["--max-requests-inflight=145", "--max-mutating-requests-inflight=100"]);
     let mut table = Table::default();
@@ -200,7 +201,7 @@ fn a_level_has_the_seats_and_the_queues_of_its_configuration() {
         let held = level.hold();
         let waiting = level.enqueue();
         assert_eq!(cluster.delete(&level.path()).0, 200);
-        // The write of this condition would remove an idle level too.
+        // Wait for the FlowSchema's `Dangling` condition. An idle level would be removed by then.
         let schema = format!("{FLOW_SCHEMAS}/{}", level.name);
         cluster.until(&schema, |_, schema| schema["status"]["conditions"][0]["status"] == "True");
         assert_eq!(cluster.status(&level.call()), 200);
@@ -242,7 +243,9 @@ fn without_priority_and_fairness_reads_and_writes_have_their_own_seats() {
             leaver.client.leave();
             assert_becomes("the status", 200, || cluster.status(&by_user(call)));
             cluster.hold(&by_user(call)).end();
-            held.into_iter().for_each(HeldRequest::end);
+            for request in held {
+                request.end();
+            }
         });
     }
 

@@ -1,5 +1,5 @@
-//! One mock for all that the server calls: authorization and admission webhooks, and an aggregated
-//! API server. It allows everything at once, except the calls that a test intercepts.
+//! One mock for everything that the server calls: authorization and admission webhooks, and an
+//! aggregated API server. It allows every call at once, unless a test intercepts the call.
 
 use std::io::{self, BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
@@ -70,7 +70,7 @@ impl MockServer {
 
 impl Drop for MockServer {
     fn drop(&mut self) {
-        // The listener ends at its first connection after the filters are gone.
+        // Drop the filters, and connect once to wake the listener thread, which then exits.
         self.filters = Arc::default();
         drop(TcpStream::connect(("127.0.0.1", self.port)));
     }
@@ -157,7 +157,7 @@ impl MockCall {
     }
 
     fn write(&mut self, text: &str) {
-        // The server hangs up if its own client has left.
+        // Ignore errors: the server closes this connection if its own client has disconnected.
         drop(self.stream.write_all(text.as_bytes()).and_then(|()| self.stream.flush()));
     }
 }

@@ -1,4 +1,4 @@
-//! A request holds its seats for as long as the server works for it, however it ends.
+//! A request holds its seats while the server works on it, and returns them however it ends.
 
 use e2e::case::Call;
 use serde_json::json;
@@ -19,7 +19,7 @@ pub(super) struct LargeResponse {
     pub(super) protocol: Protocol,
     pub(super) call: Call,
     seats: u64,
-    /// A little less than its size.
+    /// A little less than the size of the response.
     bytes: usize,
 }
 
@@ -62,7 +62,7 @@ pub(super) fn large_responses(cluster: &Cluster) -> Vec<LargeResponse> {
     }))
 }
 
-/// Requests that wait for the mock, each with the path that the server calls there.
+/// Requests that make the server call the mock, each with the path of that call.
 pub(super) fn waits_for_others() -> [(&'static str, Call); 3] {
     [
         (AUTHORIZE, Call::of("GET", PODS)),
@@ -131,7 +131,7 @@ fn large_response_rows(cluster: &Cluster, table: &mut Table) {
     });
 }
 
-/// The client stays connected, and reads only the headers.
+/// Small responses return their seats even if the client stays connected and reads only headers.
 fn small_response_rows(cluster: &Cluster, table: &mut Table) {
     let version = cluster.get(SECRETS).1["metadata"]["resourceVersion"].take();
     let version = version.as_str().unwrap();
@@ -196,7 +196,8 @@ fn waiting_rows(cluster: &Cluster, table: &mut Table) {
         });
     }
 
-    // The server finishes a commit that has begun, and only seats bound the number of those.
+    // The server finishes a commit even if the client disconnects. Such writes must keep their
+    // seats, because nothing else limits their number.
     table.row("a write that goes on without its client", || {
         let user = cluster.new_user();
         cluster.store(
@@ -205,7 +206,8 @@ fn waiting_rows(cluster: &Cluster, table: &mut Table) {
             json!({ "spec": { "containers": [{ "name": "a", "image": "a" }] } }),
         );
 
-        // A pod is marked and then removed, and admission sees both steps.
+        // Deleting a pod first sets its `deletionTimestamp` and then removes it. Admission sees
+        // both.
         let removal = cluster.mock.intercept(ADMIT, "deletionTimestamp");
         let mut client = cluster.begin(&as_user(&user, Call::of("DELETE", format!("{PODS}/a"))));
         let removal = removal.wait();

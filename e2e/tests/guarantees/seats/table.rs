@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use eventually::{Wait, wait_for};
 
-/// Shorter than the 30 s after which the server gives up on a webhook, which returns seats too.
+/// Shorter than the 30 s webhook timeout, which would also return the seats and so hide a leak.
 const PATIENCE: Duration = Duration::from_secs(25);
-/// One fault can fail many rows, and their waits add up.
+/// The shorter wait after a row has failed. One bug can fail many rows, and their waits add up.
 const PATIENCE_AFTER_FAILURE: Duration = Duration::from_secs(6);
 
 thread_local! {

@@ -1,4 +1,4 @@
-//! Runs commands on a sample, on disks of several sizes.
+//! Runs commands on a sample store, with various amounts of free disk space.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -12,11 +12,12 @@ use crate::support::server_binary;
 const REPORT_NO_FREE_MEMORY: &str =
     "echo 'MemAvailable: 1 kB' >meminfo; mount --bind meminfo /proc/meminfo";
 
-/// The free space on the store's disk. Unless that is ample, no other disk has room either.
+/// The free space on the store's disk. Except with `Ample` and `OnlyInTmp`, the temporary
+/// directories have no room for a copy of the store.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(super) enum Room {
     Ample,
-    /// Less than the reserve that the server keeps.
+    /// Room for one copy of the store, but less than the reserve that the server keeps.
     ForOneCopy,
     ForNoCopy,
     /// Like `ForNoCopy`, and there is no memory for a copy either.
@@ -28,7 +29,7 @@ pub(super) enum Room {
     NotOneByte,
 }
 
-/// A folder with the store in `data/objects`, and `tmp` for temporary files.
+/// A directory with the store in `data/objects`, and `tmp` for temporary files.
 pub(super) struct Machine {
     folder: TempDir,
 }
@@ -45,7 +46,8 @@ impl Machine {
         self.folder.path().join(name)
     }
 
-    /// Runs a shell command, in which `$SERVER` is the program.
+    /// Runs a shell command with the server binary in `$SERVER`, and with `room` on the store's
+    /// disk.
     pub(super) fn run(&self, room: Room, command: &str) -> Output {
         let free_kilobytes = match room {
             Room::Ample => return self.output(Command::new("sh").args(["-c", command])),
@@ -61,7 +63,8 @@ impl Machine {
         };
         let small_tmp = if room == Room::OnlyInTmp { "" } else { "tmp" };
 
-        // The mounts exist only in the script's own namespace.
+        // The mounts exist only in the script's namespace, so the script copies the store out
+        // again.
         let script = format!(
             r#"mv data/objects saved; mkdir data/objects
             mount -t tmpfs none data/objects
@@ -95,7 +98,7 @@ pub(super) fn can_mount(folder: &Path) -> bool {
     unshare.output().is_ok_and(|output| output.status.success())
 }
 
-/// Compiles the library that kills the program at a chosen step.
+/// Compiles the `LD_PRELOAD` library that kills the program at a chosen step.
 pub(super) fn killing_library(folder: &Path) -> PathBuf {
     let source = folder.join("kill_at_step.c");
     let library = source.with_extension("so");

@@ -16,9 +16,9 @@ pub(super) type StoreFiles = BTreeMap<PathBuf, Vec<u8>>;
 
 #[derive(Clone, Copy, PartialEq)]
 pub(super) enum Health {
-    /// It opens whole, although files or bytes that it does not need may be damaged.
+    /// The store opens with all its objects, although unused files or bytes may be damaged.
     Intact,
-    /// It has lost data, so every command must refuse it.
+    /// The store has lost data, so every command must refuse it.
     Broken,
 }
 
@@ -27,16 +27,16 @@ pub(super) struct Sample {
     pub(super) name: &'static str,
     pub(super) health: Health,
     pub(super) files: StoreFiles,
-    /// The test's own objects are in the namespace `shop`.
+    /// The output of `storage export`. The test's own objects are in the namespace `shop`.
     pub(super) export: String,
 }
 
 impl Sample {
-    /// A store whose log has two of sled's segments, with a snapshot in the second. Its server was
-    /// killed after a deletion.
+    /// Writes a store whose log spans two sled segments, with a snapshot in the second. The server
+    /// is killed after a deletion.
     pub(super) fn written() -> Self {
         let folder = tempfile::tempdir().unwrap();
-        // With small thresholds, a rewrite of the log would remove the snapshot.
+        // Turn off the small test thresholds, with which a log rewrite would remove the snapshot.
         let launch = launch(folder.path(), Backend::Sled).variable("APISERVER_TEST_SEED", "");
         let path = "/api/v1/namespaces/shop/configmaps";
         let mut server = start(&launch);
@@ -68,7 +68,7 @@ impl Sample {
         Self { name: "healthy", health: Health::Intact, files, export }
     }
 
-    /// The README of each `data/release-*` describes its stores.
+    /// Loads a store that a release wrote. The README of each `data/release-*` describes them.
     pub(super) fn released(name: &'static str) -> Self {
         let directory = e2e::binary::home().join("data").join(name);
         let objects = directory.join("data/objects");
@@ -108,7 +108,8 @@ impl Sample {
         }
     }
 
-    /// A start may rewrite the server's own objects, and the CA's certificate in each namespace.
+    /// Whether `export` has the test's objects unchanged, and no lower revision. Other objects are
+    /// ignored, because a start may rewrite the server's own objects and `kube-root-ca.crt`.
     pub(super) fn is_whole_after_start(&self, export: &str) -> bool {
         let is_own = |line: &&str| line.contains("/shop/") && !line.contains("/kube-root-ca.crt");
         let revision = |export: &str| {
@@ -120,8 +121,8 @@ impl Sample {
     }
 }
 
-/// The offsets of a text in a log. sled writes a record again whenever it splits the record's leaf,
-/// and uses only the last copy.
+/// The offsets of all occurrences of `text` in a log. sled writes a record again whenever it splits
+/// the record's leaf, and uses only the last copy.
 pub(super) fn offsets(log: &[u8], text: &str) -> Vec<usize> {
     let starts = (0..log.len()).filter(|start| log[*start] == text.as_bytes()[0]);
     starts.filter(|start| log[*start..].starts_with(text.as_bytes())).collect()

@@ -1,5 +1,5 @@
-//! A server under Valgrind, which counts the blocks of machine code that all its threads execute.
-//! Unlike time, that count does not change on a busy machine.
+//! Runs the server under Valgrind, which counts the blocks of machine code that its threads
+//! execute. Unlike elapsed time, this count does not depend on how busy the machine is.
 
 use std::cell::Cell;
 use std::fs;
@@ -24,7 +24,8 @@ pub(super) fn launch(binary: &Path, folder: &Path) -> Launch {
 
 pub(super) fn start(binary: &Path, folder: &Path) -> Server {
     let script = folder.join("counted");
-    // Valgrind runs one thread at a time. Without fair turns, a spin lock in sled's start can starve its holder.
+    // Valgrind runs one thread at a time. Without `--fair-sched`, a thread that waits for a spin
+    // lock during sled's start can starve the lock's holder.
     let text = "#!/bin/sh\nexec valgrind -q --tool=none --fair-sched=try \
                 --vgdb-prefix=\"$PWD/vgdb\" \"$COUNTED\" \"$@\"\n";
     crate::support::write_program(&script, text);
@@ -32,7 +33,7 @@ pub(super) fn start(binary: &Path, folder: &Path) -> Server {
     launch(&script, folder).variable("COUNTED", binary).start().unwrap()
 }
 
-/// The count since the start, once the controllers are at rest.
+/// Waits until the server is idle, and returns the number of blocks executed since its start.
 pub(super) fn blocks(server: &Server, folder: &Path) -> u64 {
     let last = Cell::new(0);
     let advance = || {
@@ -44,7 +45,8 @@ pub(super) fn blocks(server: &Server, folder: &Path) -> u64 {
     last.get()
 }
 
-/// Waits until a whole pause passes without work, so that no pass of a controller counts in another trial.
+/// Waits until the server stays idle for a whole `PAUSE`, so that no delayed controller pass is
+/// counted in the next trial.
 pub(super) fn outwait_pauses(blocks: &impl Fn() -> u64) {
     let work_in_pause = || {
         let before = blocks();
@@ -54,7 +56,7 @@ pub(super) fn outwait_pauses(blocks: &impl Fn() -> u64) {
     wait_for("the last pass").until(work_in_pause, |work| *work < 10 * IDLE_BLOCKS_MAX);
 }
 
-/// Whether any of its threads has a CPU or waits for one.
+/// Whether any thread of the server is running or runnable.
 fn is_running(server: &Server) -> bool {
     let threads = fs::read_dir(format!("/proc/{}/task", server.pid())).unwrap().flatten();
     let mut states = threads.filter_map(|it| fs::read_to_string(it.path().join("stat")).ok());

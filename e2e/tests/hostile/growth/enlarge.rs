@@ -2,13 +2,13 @@
 
 use serde_json::Value;
 
-/// Marks a name that its author is free to choose. Equal names change alike, so references stay intact.
+/// Marks a name that may vary. Equal names change in the same way, so references stay intact.
 const FREE: &str = "x-";
-/// Marks such a name in CEL, where a hyphen is not allowed.
+/// Marks a name that may vary in CEL, where a hyphen is not allowed.
 const FREE_IDENTIFIER: &str = "x_";
-/// Marks such a number.
+/// Marks a number that may vary.
 const FREE_NUMBER: usize = 1000;
-/// A string gains this much for each item that a list gains.
+/// A string grows by this many bytes for each item that a list gains.
 const BYTES_PER_ITEM: usize = 64;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -17,13 +17,14 @@ pub(super) enum Way {
     Repeated,
     /// Lists and maps get items with new names.
     Distinct,
-    /// As `Distinct`, and the original names get long.
+    /// Like `Distinct`, and the original names become long.
     Long,
-    /// As `Long`, also where validation rejects it. Defaults and admission run before that.
+    /// Like `Long`, even where validation rejects the result. Defaulting and admission run before
+    /// validation, so they still see it.
     Invalid,
 }
 
-/// The JSON pointers of all that can grow, except the fields named in `fixed`.
+/// The JSON pointers of all lists, maps and strings that can grow, except the fields in `fixed`.
 pub(super) fn places(value: &Value, at: &str, way: Way, fixed: &[String]) -> Vec<String> {
     let can_grow = match value {
         Value::Array(_) => true,
@@ -43,8 +44,8 @@ pub(super) fn places(value: &Value, at: &str, way: Way, fixed: &[String]) -> Vec
     found
 }
 
-/// Grows all these places at once, so that any product of two of them shows. New items are copies
-/// of the small originals, so the result's size is linear in `count`.
+/// Grows all `places` at once, to reveal any cost that is the product of two of their sizes. New
+/// items are copies of the small originals, so the result's size is linear in `count`.
 pub(super) fn enlarged(sample: &Value, places: &[String], way: Way, count: usize) -> Value {
     let mut object = sample.clone();
     for place in places {

@@ -1,5 +1,5 @@
-//! Finds costs that are the product of two parts of linked objects. See
-//! `docs/development/robustness.md`.
+//! Finds quadratic costs: work that grows with the product of the sizes of two parts of linked
+//! objects. See `docs/development/robustness.md`.
 //!
 //! # How it works
 //!
@@ -10,22 +10,24 @@
 //!    names too, and beyond what is valid.
 //! 3. The objects are created, updated and deleted. In between, a user and a node send a request
 //!    that is forbidden.
-//! 4. Valgrind counts the blocks of machine code that the server executes, in its controllers too.
-//!    The test fails if four times the items take more than five times the blocks, in six attempts.
-//! 5. A server restarts on the large objects of all samples. That may take no more than the first
-//!    start and their trials together.
+//! 4. Valgrind counts the blocks of machine code that the server executes, including its
+//!    controllers. The test fails if four times the items take more than five times the blocks in
+//!    each of six attempts.
+//! 5. A server restarts on the large objects of all samples. That may take no more work than the
+//!    first start and the trials with these objects together.
 //!
 //! Memory is not measured. It shows only as the work of filling it. The number of a CRD's versions
 //! stays fixed.
 //!
 //! # Adding a sample
 //!
-//! When the server begins to follow or evaluate a kind, add a sample to `e2e/data/growth.json`.
-//! Write `x-` in each name that may vary (`x_` in CEL), and `1000` for such a number.
-//! A list repeats its first item, or gets renamed copies of its last. Under `fixed`, name the
-//! fields that must not grow, each with the reason.
-//! Set `paced` if the kind's controller pauses between passes. To find the cause of a failure, move
-//! fields there until the sample passes.
+//! When the server begins to watch or evaluate a kind, add a sample to `e2e/data/growth.json`.
+//! Write `x-` in each name that may vary (`x_` in CEL), and `1000` for a number that may vary.
+//! A list repeats its first item, or gets renamed copies of its last. Set `paced` if the kind's
+//! controller pauses between passes.
+//!
+//! Under `fixed`, name the fields that must not grow, each with the reason. To find the cause of a
+//! failure, add fields to `fixed` until the sample passes.
 
 mod counted;
 mod enlarge;
@@ -42,19 +44,20 @@ use serde_json::{Value, json};
 use self::enlarge::{Way, enlarged, places};
 use crate::support::{Requests as _, json_call, server_binary};
 
-/// The items of the smallest trial, whose work is subtracted from that of the others.
+/// The number of items in the smallest run, whose work is subtracted from that of the larger runs.
 const BASE_ITEMS: usize = 8;
 const DEFAULT_ITEMS: usize = 240;
-/// The largest trial adds this many times the items of the middle one.
+/// The largest run adds this many times as many items as the middle run.
 const FACTOR: usize = 4;
-/// Leaves room for sorting. A product approaches the square of [`FACTOR`].
+/// The allowed ratio between the work of the largest and the middle run. It leaves room for
+/// sorting, whereas a quadratic cost approaches the square of [`FACTOR`].
 const RATIO_MAX: f64 = 5.0;
-/// Less work than this is not judged.
+/// The middle run counts as at least this much work, so that noise cannot produce a high ratio.
 const NOISE_BLOCKS: u64 = 2_000_000;
 /// A trial that exceeds the ratio is repeated, up to this many times in all.
 const ATTEMPTS: usize = 6;
 
-/// An object of a sample, which is a list of them.
+/// One object of a sample. A sample is a list of these.
 #[derive(Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Step {
@@ -65,7 +68,7 @@ struct Step {
     /// Fields that do not grow, each with the reason.
     #[serde(default)]
     fixed: BTreeMap<String, String>,
-    /// Whether its controller pauses between passes.
+    /// Whether the controller of this kind pauses between passes.
     #[serde(default)]
     paced: bool,
     #[serde(skip)]
@@ -117,7 +120,7 @@ impl Step {
 }
 
 impl<'a> Trial<'a> {
-    /// Asks the server which places of the sample may grow.
+    /// Finds out with dry runs which places of the sample the server allows to grow.
     fn plan(server: &Server, namespace: &'a str, mut steps: Vec<Step>, way: Way) -> Self {
         let client = &mut Client::connect(server.target()).unwrap();
         let mut paths = Vec::new();
@@ -149,7 +152,8 @@ impl<'a> Trial<'a> {
         let before = blocks();
         let paths = self.create(client, count);
 
-        // Timing would decide how many passes of a pausing controller the updates share.
+        // Skip the updates if a controller pauses between passes, because the number of its passes
+        // would depend on timing.
         let is_paced = self.way != Way::Invalid && self.steps.iter().any(|step| step.paced);
         let updated = if is_paced { &[] } else { paths.as_slice() };
         for path in updated {
@@ -158,13 +162,14 @@ impl<'a> Trial<'a> {
             require(client, &call.with_header("Content-Type", "application/merge-patch+json"));
         }
 
-        // A request that nothing allows is compared with every rule.
+        // A forbidden request is compared with every authorization rule.
         for user in ["alice", "node"] {
             let call = Call::of("GET", format!("/api/v1/namespaces/{}/secrets/s", self.namespace));
             assert_eq!(send(client, &call.sent_by(Sender::Named(user.to_owned()))).0, 403);
         }
 
-        // The controllers must see the objects before they go.
+        // Wait until the server is idle, so that the controllers see the objects before the
+        // deletion.
         blocks();
         if is_paced {
             counted::outwait_pauses(blocks);
@@ -201,7 +206,7 @@ fn no_cost_is_the_product_of_two_parts() {
     let blocks = || counted::blocks(&server, folder.path());
     let mut start_work_max = blocks();
 
-    // Aggregating the default roles would outweigh a sample's own.
+    // Delete the default aggregated roles, because aggregating them would outweigh a sample's work.
     let defaults = ["admin", "edit", "view"]
         .map(|it| format!("/apis/rbac.authorization.k8s.io/v1/clusterroles/{it}"));
     delete(&mut Client::connect(server.target()).unwrap(), &defaults);
@@ -219,7 +224,7 @@ fn no_cost_is_the_product_of_two_parts() {
             let trial = Trial::plan(&plain, name, steps.clone(), way);
             let work = |added| trial.work(&server, &blocks, BASE_ITEMS + added);
             if way == Way::Repeated {
-                // The first use of a kind builds its tables.
+                // Warm up: the first use of a kind builds its tables.
                 work(0);
             }
 
@@ -230,7 +235,8 @@ fn no_cost_is_the_product_of_two_parts() {
                 eprintln!("{name}, {way:?}: {base}, {small} and {large} blocks, ratio {ratio:.1}");
                 (ratio <= RATIO_MAX).then_some(large)
             };
-            // A controller may run once more in one trial than in another. A product shows every time.
+            // Retry, because a controller may make an extra pass in one run. A quadratic cost
+            // exceeds the ratio every time.
             match (0..ATTEMPTS).find_map(measure) {
                 None => findings.push(format!("{name}, {way:?}")),
                 Some(large) if way == Way::Long => {

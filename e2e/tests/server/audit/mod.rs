@@ -50,7 +50,7 @@ fn text<'s>(step: &'s Value, field: &str) -> &'s str {
 fn call(step: &Value) -> Call {
     let mut call = Call::of(text(step, "method"), text(step, "path"));
     call.sender = match text(step, "user") {
-        // `nobodys` sends a token that the server does not know; it is added below.
+        // The user `nobodys` sends an unknown token, which is added below.
         "" | "nobodys" => Sender::Anonymous,
         user => Sender::Named(user.to_owned()),
     };
@@ -96,7 +96,9 @@ fn every_event_is_as_kube_apiserver_wrote_it() {
     let server = start(folder.path(), text(&recorded, "policy"), &[]);
 
     let steps = recorded["steps"].as_array().unwrap();
-    steps.iter().for_each(|step| play(&server, step));
+    for step in steps {
+        play(&server, step);
+    }
 
     let all = |step: &Value| step["events"].as_array().map_or(0, Vec::len);
     let incomplete = || {

@@ -1,4 +1,4 @@
-//! What a shutdown does for clients that read slowly or not at all.
+//! Shutdown with auditing enabled, while clients read slowly or not at all.
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpListener;
@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 use super::{WAIT, start};
 use crate::support::{CONFIG_MAPS, Requests as _};
 
-/// Together they are larger than the buffers of a socket.
+/// The number of large objects. Together they exceed a socket's buffers.
 const OBJECTS: usize = 16;
 
 fn store_large_objects(server: &Server) {
@@ -32,8 +32,8 @@ fn policy(level: &str, verb: &str) -> String {
     json!({ "apiVersion": "audit.k8s.io/v1", "kind": "Policy", "rules": [rule] }).to_string()
 }
 
-/// Starts a slow audit webhook for one call. Returns its flag, and the request that it gets. If the server
-/// hangs up instead of waiting for the response, the request does not count as received.
+/// Starts an audit webhook that answers one call after a second. Returns the flag that configures
+/// it, and a channel for the request. The channel gets nothing if the server disconnects early.
 fn audit_webhook(folder: &Path) -> (String, mpsc::Receiver<String>) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let url = format!("http://{}", listener.local_addr().unwrap());
@@ -93,7 +93,7 @@ fn a_slow_client_gets_the_whole_of_an_audited_list() {
     server.signal(Signal::TERM);
     let connect = || server.target().address.tcp(Duration::from_secs(5)).map(drop);
     wait_for("the listener to close").until(connect, Result::is_err).unwrap_err();
-    // The client pauses for longer than the second that idle connections get.
+    // Pause for longer than the one second that a shutdown gives idle connections.
     std::thread::sleep(Duration::from_secs(2));
     let mut text = Vec::new();
     body.read_to_end(&mut text).unwrap();

@@ -1,4 +1,5 @@
-//! Which entries of a kubeconfig are a cluster's own, and where kubectl goes after a change.
+//! Which kubeconfig entries count as a cluster's own, and which context kubectl uses after a
+//! change.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -14,13 +15,13 @@ fn read(home: &Home, file: &str) -> Value {
     serde_json::from_str(&home.read(file)).unwrap()
 }
 
-/// Creates a cluster in the file `own`, which stays JSON, and returns that.
+/// Creates a cluster with the JSON file `own` as its kubeconfig, and returns that kubeconfig.
 fn create(home: &Home, command: &str) -> Value {
     home.ok(&format!("echo '{{}}' > own; {command} --kubeconfig own"));
     read(home, "own")
 }
 
-/// `own` with the fields of its three entries changed. Null removes one.
+/// Returns `own` with `changes` applied to its cluster, context and user. Null removes a field.
 fn edited(own: &Value, changes: &Value) -> Value {
     let mut edited = own.clone();
     for (body, fields) in changes.as_object().unwrap() {
@@ -39,7 +40,8 @@ fn with_other_host(own: &Value) -> String {
     own["clusters"][0]["cluster"]["server"].as_str().unwrap().replace("127.0.0.1", "docker")
 }
 
-/// Deletes the cluster with each edit in a file of its own, and checks which lists keep an entry.
+/// Writes an edited copy of `own` for each case, and deletes the cluster with all copies in
+/// `KUBECONFIG`. Asserts that only the lists that a case names keep their entry.
 fn check_delete(home: &Home, command: &str, own: &Value, cases: &[(Value, &[&str])]) {
     for (index, (changes, _)) in cases.iter().enumerate() {
         home.write(&index.to_string(), &edited(own, changes).to_string());
@@ -62,7 +64,8 @@ fn the_client_key_is_rsa_in_the_form_of_kubeadm() {
     let key = decoded(&own["users"][0]["user"]["client-key-data"]);
     assert!(key.starts_with("-----BEGIN RSA PRIVATE KEY-----\n"), "{key}");
     let der: String = key.lines().filter(|line| !line.starts_with('-')).collect();
-    // Version 0 and a modulus of 2048 bits, with no algorithm between them as in PKCS #8.
+    // PKCS #1: version 0 is directly followed by a 2048-bit modulus. PKCS #8 would have an
+    // algorithm identifier after the version.
     assert_eq!(STANDARD.decode(der).unwrap()[4..12], [2, 1, 0, 2, 0x82, 1, 1, 0]);
 }
 
@@ -99,9 +102,10 @@ fn edited_entries_are_restored_and_removed_unless_they_are_of_another_cluster() 
         let before = edited(&kept, changes);
         let export = "cd bin; kind export kubeconfig --kubeconfig ../own";
         home.write("own", &before.to_string());
-        match staying.is_empty() {
-            true => drop(home.ok(export)),
-            false => home.fails(export, "of another cluster"),
+        if staying.is_empty() {
+            home.ok(export);
+        } else {
+            home.fails(export, "of another cluster");
         }
         assert_eq!(
             read(&home, "own"),
@@ -142,7 +146,7 @@ fn an_entry_of_the_name_in_any_file_that_kubectl_merges_fails_create_and_export(
             }
         }
     }
-    // kubectl never reads these two together.
+    // `apart` is not in `KUBECONFIG`, so kubectl never merges it with `real`.
     home.ok("KUBECONFIG=real kind export kubeconfig -n b --kubeconfig apart");
     assert_eq!(home.read(CONFIG), PRODUCTION);
 }
@@ -166,7 +170,7 @@ fn delete_does_not_uncover_a_cluster_of_the_same_name() {
         assert_eq!((&read(&home, "own")["clusters"], &home.read("real")), (&json!([]), &real));
     }
 
-    // The user has chosen the other cluster, and stays on it.
+    // `real` comes first, so the current context already selects its cluster, and is kept.
     create(&home, "kind create cluster");
     home.write("real", &real.replace("current-context: kind-kind", ""));
     home.ok("KUBECONFIG=real:own kind delete cluster");
@@ -184,7 +188,8 @@ fn delete_without_the_variable_remembers_the_order_of_its_files() {
         assert_eq!(read(&home, "a")["current-context"], "kind-kind", "{create}");
     }
 
-    // Another file's context counts even if it leads nowhere for now.
+    // Clearing the current context would activate the one in `z`. That is avoided even though `z`
+    // names a context that does not exist.
     home.write("z", &json!({ "current-context": "gone" }).to_string());
     create(&home, "KUBECONFIG=own:z kind create cluster");
     home.ok("kind delete cluster");

@@ -1,4 +1,4 @@
-//! What callers of kind parse, and what they find in the cluster.
+//! The output of the `kind` commands, which scripts parse, and the objects in a new cluster.
 
 use e2e::case::Call;
 use e2e::http::Address;
@@ -24,7 +24,7 @@ nodes:
 - {role: worker, labels: {fast: true, size: 1.5, spot: null}}
 ";
 
-/// Returns what the command printed, and a function that gets a path.
+/// Runs `kind create cluster`. Returns its output, and a function that GETs an API path as JSON.
 pub(super) fn create(
     home: &Home,
     flags: &str,
@@ -145,7 +145,7 @@ fn the_identity_lease_is_renewed_only_with_heartbeats() {
         let first = wait_for("the identity Lease").until(&renewed, Value::is_string);
         (first, renewed)
     });
-    // The idle cluster started first, so its renewal would have come first.
+    // The idle cluster started first, so it would have renewed its Lease before the other one did.
     let (first, renewed) = beating;
     wait_for("a renewal").until(renewed, |time| *time != first);
     let (first, renewed) = idle;

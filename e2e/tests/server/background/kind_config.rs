@@ -1,4 +1,4 @@
-//! What kind's configuration file and its kubeadm patches make of a cluster.
+//! The effects of kind's configuration file and its kubeadm patches on a cluster.
 
 use base64::Engine as _;
 use eventually::wait_for;
@@ -14,7 +14,8 @@ fn start(home: &Home, release: &str, config: &str) -> (String, impl Fn(&str) -> 
     create(home, "", &format!("--config config --image kindest/node:v{release}.0"))
 }
 
-/// A cluster whose API server has these fields, and the directory `files` at `/in`.
+/// A kind configuration with `api_server` as the API server's `extraArgs`. It mounts the directory
+/// `files` at `/in`, and read-only at `/read-only`.
 fn with_files(api_server: &str) -> String {
     format!(
         "kubeadmConfigPatches:
@@ -214,7 +215,7 @@ kubeConfigFile: /in/kubeconfig";
         assert!(said.contains(&line), "{said}");
     }
 
-    // The log of the first cluster is taken for one.
+    // A second cluster recognises the first one's file as an audit log, and accepts it.
     home.ok("kind delete cluster; kind create cluster --config config && kind delete cluster");
     assert_eq!(home.files(STATE), [""; 0]);
 }
@@ -233,7 +234,8 @@ users: [{name: a, user: {tokenFile: token}}]";
     home.write("config", &format!("{HEAD}{config}"));
 
     let mut create = home.spawn("TMPDIR=$PWD/tmp exec kind create cluster --config config");
-    // This returns once the server has read the copy, and opens the file that it names.
+    // Opening the FIFO blocks until the server has read its copy of the webhook's kubeconfig and
+    // opens the token file.
     let _token = std::fs::File::options().write(true).open(home.path("files/token")).unwrap();
     create.kill().unwrap();
     create.wait().unwrap();

@@ -1,4 +1,4 @@
-//! The example of rules in docs/guide/kind.md, as the page gives it.
+//! Runs the `--simulate-state` example of `docs/guide/kind.md`, exactly as the page gives it.
 
 use e2e::case::Call;
 use e2e::http::Address;
@@ -29,7 +29,7 @@ fn an_image_is_missing_a_pod_is_slow_to_end_and_exec_is_refused() {
     for (name, image) in [("lost", "app:missing"), ("slow", "app"), ("web", "app")] {
         let metadata = json!({ "name": name, "labels": { "app": name } });
         let pod = json!({ "metadata": metadata, "spec": { "containers": [{ "name": "c", "image": image }] } });
-        // The default service account may come after the start.
+        // Retry, because the default ServiceAccount may not exist yet.
         let create = json_call("POST", PODS, pod);
         wait_for("the pod's creation").until(|| send(create.clone()), |it| it["kind"] == "Pod");
     }

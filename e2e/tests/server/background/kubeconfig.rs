@@ -95,7 +95,8 @@ fn comments_and_spelling_outlast_unusual_layouts() {
 fn an_access_control_list_is_neither_lost_nor_gained() {
     use rustix::fs::{XattrFlags, getxattr, setxattr};
 
-    // Tag, permissions and ID: the owner may write, user 1234 may read, and the group may not.
+    // POSIX ACL entries as (tag, permissions, ID): the owner may write, user 1234 may read, and the
+    // group may not.
     let entries = [(1_u16, 6_u16, !0_u32), (2, 4, 1234), (4, 0, !0), (16, 4, !0), (32, 0, !0)];
     let entries = entries.map(|(tag, may, id)| [u32::from(tag) | (u32::from(may) << 16), id]);
     let words = std::iter::once(2).chain(entries.into_iter().flatten());
@@ -194,7 +195,8 @@ fn delete_does_not_uncover_the_current_context_of_another_file() {
     home.ok("apiserver cluster delete a");
     assert!(home.read("first").ends_with("users: []\ncurrent-context: apiserver-a\n"));
 
-    // The flag names a file of the list by another path, and one of the commands lacks the list.
+    // `--kubeconfig` names a file that `KUBECONFIG` lists under another path, and only one of the
+    // two commands has `KUBECONFIG` set.
     let list = "KUBECONFIG=bin/../second:.kube/config";
     for (create, delete) in [(list, ""), ("", list)] {
         home.ok(&format!("rm -f second; {create} kind create cluster --kubeconfig second"));
@@ -228,7 +230,7 @@ fn the_file_is_the_one_that_kind_would_change() {
     assert_eq!(home.read(CONFIG), PRODUCTION);
 }
 
-/// With a command that only reads, so that a regression cannot change the account's real file.
+/// Uses a command that only reads, so that a regression cannot change the user's real kubeconfig.
 #[test]
 fn without_home_the_file_is_below_the_working_directory() {
     let home = Home::new();
@@ -264,7 +266,7 @@ fn a_create_that_the_kubeconfig_fails_has_not_opened_its_store() {
         assert!(!home.path("data").exists(), "{file}");
     }
 
-    // Root can write to any directory, and only root can mount.
+    // The permission rows need a user other than root, and the mount row needs root.
     home.ok("mkdir closed; ln -s ../new/config closed/link");
     if home.ok("chmod 500 closed; test -w closed || echo closed") == "closed\n" {
         for file in ["closed/config", "closed/new/config", "closed/link"] {
@@ -304,7 +306,7 @@ fn a_kill_in_the_middle_of_a_change_leaves_the_file_whole_and_blocks_no_later_co
     home.ok("kind create cluster --kubeconfig other");
     for command in ["kind export kubeconfig", "kind delete cluster"] {
         let before = home.read(CONFIG);
-        // The limit on file sizes kills the command when it has written a part of the new file.
+        // The file size limit kills the command after it has written part of the new file.
         let mut killed = home.spawn(&format!("ulimit -c 0; ulimit -f 8; exec {command}"));
         assert_eq!(killed.wait().unwrap().code(), None);
         assert_eq!((home.read(CONFIG), home.files(".kube").len()), (before, 3));
@@ -344,13 +346,13 @@ fn a_signal_waits_until_the_lock_is_removed() {
     home.ok("kind create cluster; touch real real.lock; ln -s real link");
     let hangup = cfg!(target_os = "linux").then_some(Signal::HUP);
     for signal in [Signal::TERM].into_iter().chain(hangup) {
-        // It holds the link's lock while it waits for that of the file.
+        // The command holds `link.lock` while it waits for `real.lock`.
         let mut export = home.spawn("exec kind export kubeconfig --kubeconfig link");
         wait_for("the link's lock")
             .until(|| home.path("link.lock").read_link(), Result::is_ok)
             .unwrap();
         os::kill(export.id(), signal).unwrap();
-        // The test itself may run under `nohup`.
+        // SIGHUP is ignored if the test itself runs under `nohup`.
         let code = export.wait().unwrap().code();
         assert!(code.is_none() || Some(signal) == hangup, "{code:?}");
         assert!(!home.path("link.lock").is_symlink());

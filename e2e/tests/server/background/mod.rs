@@ -1,4 +1,4 @@
-//! Clusters in the background: `apiserver cluster`, and the name `kind`.
+//! Background clusters, managed with `apiserver cluster` or by running the program as `kind`.
 
 mod entries;
 mod kind;
@@ -20,7 +20,8 @@ use crate::support::server_binary;
 const CONFIG: &str = ".kube/config";
 const STATE: &str = ".local/state/apiserver/clusters";
 
-/// With comments, unknown keys, and scalars that a YAML library would write differently.
+/// A user's kubeconfig with comments, unknown keys, and scalars that a YAML library would write
+/// differently.
 const PRODUCTION: &str = "\
 # Handle with care.
 apiVersion: v1
@@ -42,12 +43,12 @@ users:
       secret
 ";
 
-/// A kubeconfig after a cluster has come and gone.
+/// The kubeconfig `text` after a cluster was created and deleted, which clears `current-context`.
 fn without_current(text: &str) -> String {
     text.replace("current-context: prod", "current-context: \"\"")
 }
 
-/// A home directory with a kubeconfig. Its clusters end when it is removed.
+/// A temporary home directory with a kubeconfig. Its clusters' servers exit when it is removed.
 struct Home(TempDir);
 
 impl Home {
@@ -87,7 +88,7 @@ impl Home {
         shell.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap()
     }
 
-    /// The standard output of a script that succeeds.
+    /// Asserts that `script` succeeds, and returns its standard output.
     #[track_caller]
     fn ok(&self, script: &str) -> String {
         let output = self.spawn(script).wait_with_output().unwrap();
@@ -102,7 +103,8 @@ impl Home {
         assert!(String::from_utf8_lossy(&output.stderr).contains(error), "{script}: {output:?}");
     }
 
-    /// A cell of the first cluster in the list; empty if there is none.
+    /// Returns `column` of the first row of `cluster list`, or an empty string if there is no
+    /// cluster.
     fn listed(&self, column: &str) -> String {
         let list = self.ok("apiserver cluster list");
         let row = |index| list.lines().nth(index).unwrap_or_default().split_whitespace();

@@ -1,4 +1,4 @@
-//! No server is stranded, and no caller waits for one.
+//! A background server never outlives its cluster, and never blocks the command that started it.
 
 use std::fs;
 use std::os::unix::fs::MetadataExt as _;
@@ -15,7 +15,7 @@ use crate::wait_for_exit;
 fn the_server_is_detached_and_private_and_ends_with_its_state() {
     let home = Home::new();
     home.write("ns", "{apiVersion: v1, kind: Namespace, metadata: {name: a}}");
-    // This returns only if the server has no copy of the pipes.
+    // This returns only if the server has closed all inherited copies of the output pipes.
     home.ok("umask 0; apiserver cluster create a --load - --load /dev/fd/4 <ns 4<ns 3>&1 9>&2");
     let server = home.server();
     let id = Pid::from_raw(server.try_into().unwrap());

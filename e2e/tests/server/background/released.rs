@@ -1,4 +1,4 @@
-//! Clusters that releases created. `data/release-9e75e8b7/README.md` describes the files.
+//! Clusters that earlier releases created. `data/release-9e75e8b7/README.md` describes the files.
 
 use std::fs::{self, DirBuilder, File};
 use std::io::{self, Read as _};
@@ -101,8 +101,8 @@ fn stopped_clusters_are_replaced() {
     }
 }
 
-/// Stands in for the release's server: a process that holds a write lock on `ID.lock`. It is this
-/// test program, and ends with its input.
+/// Imitates the release's server with a process that holds a write lock on `ID.lock`. The process
+/// is this test program, and exits when its stdin is closed.
 fn hold_lock(home: &Home, name: &str) -> Child {
     let directory = format!("{STATE}/{name}");
     let lock = home.files(&directory).into_iter().find(|file| file.contains(".lock")).unwrap();
@@ -120,7 +120,9 @@ fn running_clusters_are_used_and_deleted() {
         io::copy(&mut io::stdin(), &mut io::sink()).unwrap();
         return;
     }
-    RELEASES.into_iter().for_each(use_and_delete_running_clusters);
+    for release in RELEASES {
+        use_and_delete_running_clusters(release);
+    }
 }
 
 fn use_and_delete_running_clusters(release: &str) {
@@ -141,7 +143,7 @@ fn use_and_delete_running_clusters(release: &str) {
         assert!(printed.contains(stored["user"]["client-key-data"].as_str().unwrap()), "{printed}");
     }
 
-    // This writes the record again.
+    // This rewrites the release's `cluster.json`.
     home.ok("kind export kubeconfig --name dev");
     assert!(home.read(CONFIG).contains("current-context: kind-dev"));
 
