@@ -29,7 +29,7 @@ pub(crate) fn names(server: &Server) -> Vec<String> {
 }
 
 #[track_caller]
-pub(crate) fn until_ready(server: &Server) {
+pub(crate) fn wait_until_ready(server: &Server) {
     server.wait_for_status("/readyz", 200);
 }
 

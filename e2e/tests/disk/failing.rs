@@ -9,7 +9,7 @@ use e2e::server::{Backend, Server};
 use eventually::wait_for;
 use serde_json::{Value, json};
 
-use crate::config_maps::{create, delete, failing, names, until_ready};
+use crate::config_maps::{create, delete, failing, names, wait_until_ready};
 use crate::support::{
     CONFIG_MAPS, CRDS, NAMESPACES, PODS, Requests as _, crd_version, json_call, launch, named,
     start,
@@ -18,12 +18,12 @@ use crate::support::{
 const ETCD: &str = "[-]etcd failed: reason withheld";
 const READINESS: &str = "[-]etcd-readiness failed: reason withheld";
 
-struct Faulty {
+struct FaultyServer {
     folder: tempfile::TempDir,
     server: Server,
 }
 
-impl Faulty {
+impl FaultyServer {
     fn start() -> Self {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("fault");
@@ -37,7 +37,7 @@ impl Faulty {
     }
 
     /// Kills the server and restarts it on the same directory without fault injection.
-    fn start_again(self) -> (tempfile::TempDir, Server) {
+    fn restart_without_faults(self) -> (tempfile::TempDir, Server) {
         drop(self.server);
         let server = start(&launch(self.folder.path(), Backend::Sled));
         (self.folder, server)
@@ -47,11 +47,11 @@ impl Faulty {
 #[test]
 fn after_a_failed_write_the_server_is_read_only_until_the_disk_recovers() {
     for fault in ["write-error", "short-write", "failed-sync", "corrupt-page"] {
-        let it = Faulty::start();
-        assert_eq!(create(&it.server, "before", 10).0, 201);
+        let faulty = FaultyServer::start();
+        assert_eq!(create(&faulty.server, "before", 10).0, 201);
 
-        it.set(fault);
-        let (status, response) = create(&it.server, "unsure", 10);
+        faulty.set(fault);
+        let (status, response) = create(&faulty.server, "unsure", 10);
         assert_eq!(
             (status, &response["reason"]),
             (503, &json!("ServiceUnavailable")),
@@ -61,15 +61,15 @@ fn after_a_failed_write_the_server_is_read_only_until_the_disk_recovers() {
 
         let names_store = |line: &str| line.contains("is read-only") && line.contains("objects");
         wait_for("the store's path in the log")
-            .until(|| it.server.log_tail(), |log| log.lines().any(names_store));
-        assert_eq!(delete(&it.server, "before"), 503, "{fault}");
-        assert_eq!(failing(&it.server, "/readyz"), [ETCD, READINESS], "{fault}");
-        assert_eq!(names(&it.server), ["before"], "{fault}");
+            .until(|| faulty.server.log_tail(), |log| log.lines().any(names_store));
+        assert_eq!(delete(&faulty.server, "before"), 503, "{fault}");
+        assert_eq!(failing(&faulty.server, "/readyz"), [ETCD, READINESS], "{fault}");
+        assert_eq!(names(&faulty.server), ["before"], "{fault}");
 
-        it.set("");
-        until_ready(&it.server);
-        assert_eq!(create(&it.server, "after", 10).0, 201, "{fault}");
-        let found = names(&it.server);
+        faulty.set("");
+        wait_until_ready(&faulty.server);
+        assert_eq!(create(&faulty.server, "after", 10).0, 201, "{fault}");
+        let found = names(&faulty.server);
         // An unacknowledged write may survive only if all of it was written and just the sync
         // failed.
         let expected: &[_] = match fault {
@@ -78,49 +78,50 @@ fn after_a_failed_write_the_server_is_read_only_until_the_disk_recovers() {
         };
         assert_eq!(found, expected, "{fault}");
 
-        let (_folder, server) = it.start_again();
+        let (_folder, server) = faulty.restart_without_faults();
         assert_eq!(names(&server), expected, "{fault}");
     }
 }
 
 #[test]
 fn a_server_whose_store_was_deleted_acknowledges_no_write() {
-    let it = Faulty::start();
-    assert_eq!(create(&it.server, "before", 10).0, 201);
-    std::fs::remove_file(it.folder.path().join("data/objects/db")).unwrap();
+    let faulty = FaultyServer::start();
+    assert_eq!(create(&faulty.server, "before", 10).0, 201);
+    std::fs::remove_file(faulty.folder.path().join("data/objects/db")).unwrap();
 
-    let (status, response) = create(&it.server, "after", 10);
+    let (status, response) = create(&faulty.server, "after", 10);
     assert_eq!(status, 503, "{response}");
     assert!(response.to_string().contains("objects/db was deleted"), "{response}");
-    assert_eq!(failing(&it.server, "/readyz"), [ETCD, READINESS]);
-    assert_eq!(names(&it.server), ["before"]);
+    assert_eq!(failing(&faulty.server, "/readyz"), [ETCD, READINESS]);
+    assert_eq!(names(&faulty.server), ["before"]);
 }
 
 #[test]
 fn a_full_disk_allows_deletes_and_returns_etcds_error() {
-    let it = Faulty::start();
-    assert_eq!(create(&it.server, "a", 10).0, 201);
-    assert_eq!(create(&it.server, "b", 10).0, 201);
+    let faulty = FaultyServer::start();
+    assert_eq!(create(&faulty.server, "a", 10).0, 201);
+    assert_eq!(create(&faulty.server, "b", 10).0, 201);
 
-    it.set("full-disk");
-    let (status, response) = create(&it.server, "c", 10);
+    faulty.set("full-disk");
+    let (status, response) = create(&faulty.server, "c", 10);
     assert_eq!(status, 500, "{response}");
     assert_eq!(response["message"], "etcdserver: mvcc: database space exceeded");
     assert_eq!(response.get("reason"), None);
-    assert_eq!(failing(&it.server, "/readyz"), [READINESS]);
-    assert_eq!(it.server.get("/livez").0, 200, "to restart it would not help");
-    assert_eq!(delete(&it.server, "b"), 200);
-    assert_eq!(names(&it.server), ["a"]);
+    assert_eq!(failing(&faulty.server, "/readyz"), [READINESS]);
+    assert_eq!(faulty.server.get("/livez").0, 200, "to restart it would not help");
+    assert_eq!(delete(&faulty.server, "b"), 200);
+    assert_eq!(names(&faulty.server), ["a"]);
 
-    it.set("");
-    until_ready(&it.server);
-    assert_eq!(create(&it.server, "c", 10).0, 201);
+    faulty.set("");
+    wait_until_ready(&faulty.server);
+    assert_eq!(create(&faulty.server, "c", 10).0, 201);
 }
 
 #[test]
 fn deletions_that_take_several_writes_finish_on_a_full_disk() {
-    let it = Faulty::start();
-    let send = |method, path: &str, body: Value| it.server.call(&json_call(method, path, body)).0;
+    let faulty = FaultyServer::start();
+    let send =
+        |method, path: &str, body: Value| faulty.server.call(&json_call(method, path, body)).0;
     let pod = json!({ "nodeName": "a", "containers": [{ "name": "a", "image": "a" }] });
     let schema = json!({ "type": "object" });
     let crd = json!({
@@ -140,16 +141,16 @@ fn deletions_that_take_several_writes_finish_on_a_full_disk() {
     let custom =
         json!({ "apiVersion": "example.com/v1", "kind": "A", "metadata": { "name": "a" } });
     wait_for("the custom resource")
-        .with_log(&|| it.server.log_tail())
+        .with_log(&|| faulty.server.log_tail())
         .until(|| send("POST", "/apis/example.com/v1/as", custom.clone()), |status| *status == 201);
-    it.set("full-disk");
+    faulty.set("full-disk");
 
     let [crd, namespace, pod, held] =
         [(CRDS, "as.example.com"), (NAMESPACES, "a"), (PODS, "a"), (CONFIG_MAPS, "a")]
             .map(|(path, name)| format!("{path}/{name}"));
 
     let holding = |finalizers: &[&str]| {
-        let mut object = it.server.get(&held).1;
+        let mut object = faulty.server.get(&held).1;
         object["metadata"]["finalizers"] = json!(finalizers);
         send("PUT", &held, object)
     };
@@ -158,21 +159,21 @@ fn deletions_that_take_several_writes_finish_on_a_full_disk() {
     for path in [&crd, &namespace, &pod, &held] {
         assert_eq!(send("DELETE", path, json!({})), 200, "{path}");
     }
-    assert_eq!(it.server.get(&pod).1["metadata"]["deletionGracePeriodSeconds"], 30);
+    assert_eq!(faulty.server.get(&pod).1["metadata"]["deletionGracePeriodSeconds"], 30);
     assert_eq!(send("DELETE", &pod, json!({ "gracePeriodSeconds": 0 })), 200);
     assert_eq!((holding(&["a.b/c"]), holding(&[])), (200, 200));
     for path in [&crd, &namespace, &pod, &held] {
-        it.server.wait_for_status(path, 404);
+        faulty.server.wait_for_status(path, 404);
     }
 
-    assert_eq!(create(&it.server, "b", 10).0, 500);
+    assert_eq!(create(&faulty.server, "b", 10).0, 500);
 }
 
 #[test]
 fn a_slow_disk_delays_writes_but_not_reads() {
-    let it = Faulty::start();
-    it.set("slow-sync 1500");
-    let server = &it.server;
+    let faulty = FaultyServer::start();
+    faulty.set("slow-sync 1500");
+    let server = &faulty.server;
     std::thread::scope(|scope| {
         let begin = e2e::clock::now();
         let writer = scope.spawn(|| create(server, "slow", 10).0);
@@ -181,7 +182,7 @@ fn a_slow_disk_delays_writes_but_not_reads() {
         assert!(!writer.is_finished() || begin.elapsed() > Duration::from_millis(1500));
         assert_eq!(writer.join().unwrap(), 201);
     });
-    it.set("");
+    faulty.set("");
     wait_for("the slow write").until(|| names(server), |names| *names == ["slow"]);
 }
 

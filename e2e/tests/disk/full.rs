@@ -7,7 +7,7 @@ use e2e::server::{Backend, Server};
 use eventually::wait_for;
 use serde_json::Value;
 
-use crate::config_maps::{create, delete, failing, names, overwrite, until_ready};
+use crate::config_maps::{create, delete, failing, names, overwrite, wait_until_ready};
 use crate::small_disk::SmallDisk;
 use crate::support::{launch, start};
 
@@ -42,7 +42,7 @@ fn hitting_the_file_size_limit_loses_no_data() {
     assert!(created.iter().all(|name| names(&server).contains(name)));
 
     limit(None);
-    until_ready(&server);
+    wait_until_ready(&server);
     assert_eq!(create(&server, "z", 200_000).0, 201);
     created.push("z".to_owned());
     let found = names(&server);
@@ -81,7 +81,7 @@ fn deletes_free_space_on_a_full_file_system() {
         assert_eq!(delete(&server, name), 200);
     }
 
-    until_ready(&server);
+    wait_until_ready(&server);
     wait_for("a write to succeed")
         .with_log(&|| server.log_tail())
         .until(|| create(&server, "again", 100_000), |(status, _)| *status == 201);
@@ -142,7 +142,7 @@ fn a_store_without_room_for_a_copy_starts_and_recovers_through_deletions() {
     for name in &created[1..] {
         assert_eq!(delete(&server, name), 200);
     }
-    until_ready(&server);
+    wait_until_ready(&server);
     assert_eq!(create(&server, "again", 200_000).0, 201);
     assert_eq!(names(&server), ["again", "n000"]);
 }

@@ -17,12 +17,12 @@ use crate::support::{launch, server_binary, start};
 
 /// A log of the server's syncs, renames and unlinks, written by `synced_copy.c`. The test adds a
 /// line for each acknowledged write.
-struct Recording {
+struct SyncRecording {
     folder: tempfile::TempDir,
     launch: Launch,
 }
 
-impl Recording {
+impl SyncRecording {
     fn new() -> Self {
         let folder = tempfile::tempdir().unwrap();
         let library = library(folder.path(), include_str!("synced_copy.c"));
@@ -45,7 +45,7 @@ impl Recording {
     fn assert_nothing_can_be_lost(&self) {
         let store = self.folder.path().canonicalize().unwrap().join("data/objects");
         let events = self.events();
-        let mut disk = Disk::default();
+        let mut disk = DiskModel::default();
         let mut expected = BTreeMap::new();
         let mut exports = BTreeMap::new();
 
@@ -81,14 +81,14 @@ type Files<'a> = BTreeMap<PathBuf, Option<&'a str>>;
 /// Models a disk after a power loss. Only synced contents survive, and each rename or unlink that
 /// was not synced may or may not survive.
 #[derive(Default)]
-struct Disk<'a> {
+struct DiskModel<'a> {
     /// Maps each inode to the copy of its last synced content.
     contents: BTreeMap<&'a str, &'a str>,
     /// Every mapping from paths to inodes that a power loss could leave.
-    namings: Vec<BTreeMap<PathBuf, &'a str>>,
+    path_maps: Vec<BTreeMap<PathBuf, &'a str>>,
 }
 
-impl<'a> Disk<'a> {
+impl<'a> DiskModel<'a> {
     fn apply(&mut self, event: &[&'a str]) {
         match *event {
             ["file", inode, copy] => {
@@ -96,21 +96,21 @@ impl<'a> Disk<'a> {
             }
             ["directory", path, ref entries @ ..] => {
                 let path = Path::new(path);
-                self.namings.resize_with(self.namings.len().max(1), BTreeMap::new);
-                for naming in &mut self.namings {
-                    naming.retain(|file, _| file.parent() != Some(path));
-                    naming.extend(entries.chunks(2).map(|entry| (path.join(entry[1]), entry[0])));
+                self.path_maps.resize_with(self.path_maps.len().max(1), BTreeMap::new);
+                for path_map in &mut self.path_maps {
+                    path_map.retain(|file, _| file.parent() != Some(path));
+                    path_map.extend(entries.chunks(2).map(|entry| (path.join(entry[1]), entry[0])));
                 }
-                self.namings.sort();
-                self.namings.dedup();
+                self.path_maps.sort();
+                self.path_maps.dedup();
             }
             ["rename" | "unlink", from, ref target @ ..] => {
-                for mut naming in self.namings.clone() {
-                    naming.remove(Path::new(from));
+                for mut path_map in self.path_maps.clone() {
+                    path_map.remove(Path::new(from));
                     if let [to, inode] = *target {
-                        naming.insert(to.into(), inode);
+                        path_map.insert(to.into(), inode);
                     }
-                    self.namings.push(naming);
+                    self.path_maps.push(path_map);
                 }
             }
             _ => panic!("{event:?}"),
@@ -118,10 +118,10 @@ impl<'a> Disk<'a> {
     }
 
     fn outcomes(&self) -> BTreeSet<Files<'a>> {
-        assert!(!self.namings.is_empty(), "the store's directory was never synced");
+        assert!(!self.path_maps.is_empty(), "the store's directory was never synced");
         let file =
             |(path, inode): (&PathBuf, &&str)| (path.clone(), self.contents.get(*inode).copied());
-        self.namings.iter().map(|naming| naming.iter().map(file).collect()).collect()
+        self.path_maps.iter().map(|path_map| path_map.iter().map(file).collect()).collect()
     }
 }
 
@@ -143,7 +143,7 @@ fn export(store: &Path, files: &Files<'_>) -> String {
 
 #[test]
 fn an_acknowledged_write_survives_a_power_loss() {
-    let recording = Recording::new();
+    let recording = SyncRecording::new();
     let server = start(&recording.launch);
     let write = |name| {
         assert_eq!(create(&server, name, if name < "c" { 300_000 } else { 10 }).0, 201);
@@ -169,7 +169,7 @@ fn an_acknowledged_write_survives_a_power_loss() {
 #[test]
 #[ignore = "slow: opens the store again for each step of a rewrite"]
 fn a_power_loss_at_any_step_of_a_rewrite_loses_nothing() {
-    let recording = Recording::new();
+    let recording = SyncRecording::new();
     let server = start(&recording.launch);
     assert_eq!(create(&server, "hot", 0).0, 201);
     for round in 0..12 {
@@ -190,7 +190,7 @@ fn a_power_loss_at_any_step_of_a_rewrite_loses_nothing() {
 
 #[test]
 fn the_blob_files_of_a_released_store_are_synced_by_a_start() {
-    let recording = Recording::new();
+    let recording = SyncRecording::new();
     let released = concat!(env!("CARGO_MANIFEST_DIR"), "/data/release-0eaf7a06/blobs/data");
     let mut unpack = Command::new("sh");
     unpack.args(["-c", r#"cp -R "$0" . && gunzip -r data"#, released]);

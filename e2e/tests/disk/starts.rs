@@ -46,7 +46,7 @@ fn run(folder: &Path, arguments: &[&str]) -> std::process::Output {
     Command::new(server_binary()).args(arguments).current_dir(folder).output().unwrap()
 }
 
-fn every_failure_changes_nothing(folder: &Path) {
+fn assert_failed_starts_change_nothing(folder: &Path) {
     for (name, text) in FILES {
         fs::write(folder.join(name), text).unwrap();
     }
@@ -96,7 +96,7 @@ fn every_failure_changes_nothing(folder: &Path) {
 
 #[test]
 fn a_first_start_that_fails_creates_nothing() {
-    every_failure_changes_nothing(tempfile::tempdir().unwrap().path());
+    assert_failed_starts_change_nothing(tempfile::tempdir().unwrap().path());
 }
 
 #[test]
@@ -105,7 +105,7 @@ fn a_later_start_that_fails_changes_nothing() {
     let folder = tempfile::tempdir().unwrap();
     drop(start(&launch(folder.path(), Backend::Sled)));
     assert!(run(folder.path(), &["storage", "export"]).status.success());
-    every_failure_changes_nothing(folder.path());
+    assert_failed_starts_change_nothing(folder.path());
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Revoked access ends within the documented time.
 //!
 //! `objects` has the rows in which a stored object revokes access. They run under each of the
-//! [`CONDITIONS`] that applies to them. `credentials` has the rows for tokens, cached webhook
+//! [`SCENARIOS`] that applies to them. `credentials` has the rows for tokens, cached webhook
 //! decisions and reloaded files.
 
 mod aggregation;
@@ -22,13 +22,13 @@ use eventually::wait_for;
 use serde_json::{Value, json};
 
 use self::objects::{ObjectRow, Revocation, object};
-use self::program::{Program, published_target};
+use self::program::{ServerProcess, published_target};
 use crate::support::{
     ROLES, SECRETS, WEBHOOKS, Webhook, admission_review, launch, send, webhook_entry, with_flags,
 };
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Condition {
+enum RevocationScenario {
     ThroughApi,
     /// A restart with `--load`, on a store without webhooks and policies.
     LoadWithoutRules,
@@ -45,15 +45,15 @@ enum Condition {
     RepeatedLoadWithWebhookDown,
 }
 
-const CONDITIONS: [Condition; 8] = [
-    Condition::ThroughApi,
-    Condition::LoadWithoutRules,
-    Condition::LoadWithRules,
-    Condition::LoadWithUnrelatedWebhookDown,
-    Condition::LoadWithWebhookDown,
-    Condition::LoadWithWebhookThatReadsTheApi,
-    Condition::RestartAfterUnfinishedLoad,
-    Condition::RepeatedLoadWithWebhookDown,
+const SCENARIOS: [RevocationScenario; 8] = [
+    RevocationScenario::ThroughApi,
+    RevocationScenario::LoadWithoutRules,
+    RevocationScenario::LoadWithRules,
+    RevocationScenario::LoadWithUnrelatedWebhookDown,
+    RevocationScenario::LoadWithWebhookDown,
+    RevocationScenario::LoadWithWebhookThatReadsTheApi,
+    RevocationScenario::RestartAfterUnfinishedLoad,
+    RevocationScenario::RepeatedLoadWithWebhookDown,
 ];
 
 /// A user who stays in a binding from which another user is removed, and so must keep access.
@@ -62,8 +62,8 @@ const BYSTANDER: &str = "bystander";
 #[test]
 fn access_that_was_taken_away_is_gone() {
     let mut threads = vec![("credentials".to_owned(), std::thread::spawn(credentials::run))];
-    for condition in CONDITIONS {
-        threads.push((format!("{condition:?}"), std::thread::spawn(move || run(condition))));
+    for scenario in SCENARIOS {
+        threads.push((format!("{scenario:?}"), std::thread::spawn(move || run(scenario))));
     }
 
     let mut failures = Vec::new();
@@ -112,9 +112,9 @@ fn list_secrets(token: &str) -> Attempt {
 
 /// The rows that have failed.
 #[derive(Default)]
-struct Report(Vec<String>);
+struct FailureReport(Vec<String>);
 
-impl Report {
+impl FailureReport {
     fn check(&mut self, row: &str, moment: &str, found: &Access, expected: &[Access]) {
         if !expected.contains(found) {
             self.0.push(format!("{row}, {moment}: {found:?} instead of {expected:?}"));
@@ -135,39 +135,40 @@ impl Report {
     }
 }
 
-fn run(condition: Condition) -> Report {
+fn run(scenario: RevocationScenario) -> FailureReport {
     let folder = tempfile::tempdir().unwrap();
     let mut rows = objects::rows();
-    rows.retain(|row| match condition {
-        Condition::ThroughApi => !row.is_cached && !row.is_default,
-        Condition::RestartAfterUnfinishedLoad if row.is_default => false,
-        Condition::LoadWithoutRules if row.has_admission_rules() => false,
+    rows.retain(|row| match scenario {
+        RevocationScenario::ThroughApi => !row.is_cached && !row.is_default,
+        RevocationScenario::RestartAfterUnfinishedLoad if row.is_default => false,
+        RevocationScenario::LoadWithoutRules if row.has_admission_rules() => false,
         _ => matches!(row.revocation, Revocation::Apply(_)),
     });
     let launch = launch_with_users(folder.path(), &rows);
-    let server = Program::start(&with_manifests(&launch, &rows, false));
+    let server = ServerProcess::start(&with_manifests(&launch, &rows, false));
     server.wait_until_ready();
-    let mut report = Report::default();
+    let mut report = FailureReport::default();
     report.check_all(&rows, &server.target, "at first", &[Access::Granted]);
 
-    if condition == Condition::ThroughApi {
+    if scenario == RevocationScenario::ThroughApi {
         for row in &rows {
             row.revocation.send(&server.target);
             report.check(row.name, "at once", &(row.attempt)(&server.target), &[Access::Denied]);
         }
         drop(server);
-        let server = Program::start(&launch);
+        let server = ServerProcess::start(&launch);
         report.check_all(&rows, &server.target, "after a kill", &[Access::Denied]);
         return report;
     }
 
-    let _webhook = store_webhook(condition, &server.target, &launch);
+    let _webhook = store_webhook(scenario, &server.target, &launch);
     drop(server);
-    let server = Program::start(&with_manifests(&launch, &rows, true));
+    let server = ServerProcess::start(&with_manifests(&launch, &rows, true));
 
     if matches!(
-        condition,
-        Condition::LoadWithWebhookDown | Condition::LoadWithWebhookThatReadsTheApi
+        scenario,
+        RevocationScenario::LoadWithWebhookDown
+            | RevocationScenario::LoadWithWebhookThatReadsTheApi
     ) {
         for row in &rows {
             let found = (row.attempt)(&server.target);
@@ -180,21 +181,23 @@ fn run(condition: Condition) -> Report {
         report.check_all(&rows, &server.target, "at once", &[Access::Denied]);
     }
 
-    if condition == Condition::RestartAfterUnfinishedLoad {
+    if scenario == RevocationScenario::RestartAfterUnfinishedLoad {
         drop(server);
-        let server = Program::start(&launch);
+        let server = ServerProcess::start(&launch);
         report.check_all(&rows, &server.target, "without --load", &[Access::Denied]);
         return report;
     }
 
-    if condition == Condition::RepeatedLoadWithWebhookDown {
+    if scenario == RevocationScenario::RepeatedLoadWithWebhookDown {
         let server = restart_with_late_defaults(server, &with_manifests(&launch, &rows, true));
         report.check_all(&rows, &server.target, "after the same --load", &[Access::Denied]);
         return report;
     }
 
-    if matches!(condition, Condition::LoadWithWebhookDown | Condition::LoadWithUnrelatedWebhookDown)
-    {
+    if matches!(
+        scenario,
+        RevocationScenario::LoadWithWebhookDown | RevocationScenario::LoadWithUnrelatedWebhookDown
+    ) {
         assert_eq!(send(&server.target, "GET", "/readyz", &Value::Null).0, 500);
         // The pending manifests must not recreate objects that are deleted while they wait.
         let deletions = objects::deleted_during_a_wait();
@@ -214,7 +217,7 @@ fn run(condition: Condition) -> Report {
 }
 
 /// Restarts the server, and lets it restore default roles and bindings only once it is ready.
-fn restart_with_late_defaults(server: Program, launch: &Launch) -> Program {
+fn restart_with_late_defaults(server: ServerProcess, launch: &Launch) -> ServerProcess {
     let marker = format!("{ROLES}/system:volume-scheduler");
     assert_eq!(send(&server.target, "DELETE", &marker, &json!({})).0, 200);
     let is_restoring = "request.userInfo.username == 'system:apiserver'";
@@ -226,7 +229,7 @@ fn restart_with_late_defaults(server: Program, launch: &Launch) -> Program {
     objects::store_webhook_entry(&server.target, "stored", &entry);
     drop(server);
 
-    let server = Program::start(launch);
+    let server = ServerProcess::start(launch);
     server.wait_until_ready();
     objects::delete_webhook(&server.target, "stored");
     // All blocked writes are retried at the same intervals, so it is enough to wait for one role.
@@ -285,9 +288,13 @@ fn with_items(launch: &Launch, items: &[Value]) -> Launch {
     launch.clone().flag("--load=manifests.json")
 }
 
-/// Stores the webhook configuration that `condition` needs, if any. It matches the writes of
+/// Stores the webhook configuration that `scenario` needs, if any. It matches the writes of
 /// `--load` and of ClusterRole aggregation, but not the rows' attempts.
-fn store_webhook(condition: Condition, target: &Target, launch: &Launch) -> Option<Webhook> {
+fn store_webhook(
+    scenario: RevocationScenario,
+    target: &Target,
+    launch: &Launch,
+) -> Option<Webhook> {
     let is_of_start = "request.options.?fieldManager.orValue('') in \
                        ['apiserver-load', 'clusterrole-aggregation-controller']";
     let mut entry = webhook_entry(json!({
@@ -297,12 +304,13 @@ fn store_webhook(condition: Condition, target: &Target, launch: &Launch) -> Opti
     }));
 
     let mut running = None;
-    match condition {
-        Condition::LoadWithWebhookDown => {}
-        Condition::LoadWithUnrelatedWebhookDown | Condition::RestartAfterUnfinishedLoad => {
+    match scenario {
+        RevocationScenario::LoadWithWebhookDown => {}
+        RevocationScenario::LoadWithUnrelatedWebhookDown
+        | RevocationScenario::RestartAfterUnfinishedLoad => {
             entry["objectSelector"] = json!({ "matchLabels": { "unrelated": "" } });
         }
-        Condition::LoadWithWebhookThatReadsTheApi => {
+        RevocationScenario::LoadWithWebhookThatReadsTheApi => {
             let kubeconfig = launch.kubeconfig();
             let webhook = Webhook::start(launch.folder(), move |review| {
                 let access = list_secrets(BYSTANDER)(&published_target(&kubeconfig)?);

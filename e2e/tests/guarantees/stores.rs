@@ -11,18 +11,18 @@ mod samples;
 use std::path::{Path, PathBuf};
 use std::process::Output;
 
-use self::Action::{Check, Compact, Export, Mistake, Start};
-use self::machine::Room::{
+use self::StoreCommand::{Check, Compact, Export, Mistake, Start};
+use self::machine::FreeSpace::{
     Ample, ForNoCopy, ForNoCopyInMemory, ForNoCopyWithoutProc, ForOneCopy, NotOneByte, OnlyInTmp,
 };
-use self::machine::{Machine, Room, can_mount, killing_library};
-use self::samples::Health::{Broken, Intact};
+use self::machine::{FreeSpace, StoreSandbox, can_mount, killing_library};
+use self::samples::StoreHealth::{Broken, Intact};
 use self::samples::{Sample, offsets, read_files};
 
 const SEGMENT_BYTES: usize = 2 << 20;
 
 #[derive(Debug, Clone, Copy, PartialEq)]
-enum Action {
+enum StoreCommand {
     Start,
     Export,
     Check,
@@ -31,7 +31,7 @@ enum Action {
     Mistake(&'static str),
 }
 
-impl Action {
+impl StoreCommand {
     fn command(self) -> &'static str {
         match self {
             Start => r#""$SERVER" run --data-dir=data -- true"#,
@@ -43,7 +43,7 @@ impl Action {
     }
 }
 
-const MISTAKES: [Action; 3] = [
+const MISTAKES: [StoreCommand; 3] = [
     Mistake(r#""$SERVER" storage export -f data/objects/db"#),
     Mistake(
         r#"mv data/objects/db log; ln -s "$PWD/log" data/objects/db; "$SERVER" storage export -f log"#,
@@ -51,10 +51,10 @@ const MISTAKES: [Action; 3] = [
     Mistake(r#""$SERVER" storage export -f saved; "$SERVER" storage import -f saved"#),
 ];
 
-struct Row<'a> {
+struct CommandRow<'a> {
     sample: &'a Sample,
-    room: Room,
-    action: Action,
+    room: FreeSpace,
+    action: StoreCommand,
     /// Whether the command is also killed before each of its renames, removals and syncs.
     is_killed: bool,
 }
@@ -115,9 +115,14 @@ fn no_command_makes_a_store_worse() {
     ];
 
     let mut rows = Vec::new();
-    let mut add = |sample, rooms: &[Room], actions: &[Action], is_killed| {
+    let mut add = |sample, rooms: &[FreeSpace], actions: &[StoreCommand], is_killed| {
         for &room in rooms {
-            rows.extend(actions.iter().map(|&action| Row { sample, room, action, is_killed }));
+            rows.extend(actions.iter().map(|&action| CommandRow {
+                sample,
+                room,
+                action,
+                is_killed,
+            }));
         }
     };
     add(&healthy, &[Ample], &[Compact], true);
@@ -154,8 +159,9 @@ fn no_command_makes_a_store_worse() {
         rows.retain(|row| row.room == Ample);
     }
     let library = killing_library(folder.path());
-    let run =
-        |rows: &[Row<'_>]| Vec::from_iter(rows.iter().filter_map(|row| row.failure(&library)));
+    let run = |rows: &[CommandRow<'_>]| {
+        Vec::from_iter(rows.iter().filter_map(|row| row.failure(&library)))
+    };
     let (killed, others): (Vec<_>, Vec<_>) = rows.into_iter().partition(|row| row.is_killed);
     let failures = std::thread::scope(|scope| {
         let killing = scope.spawn(|| run(&killed));
@@ -171,13 +177,13 @@ fn a_killed_command_leaves_no_object_in_the_temporary_directory() {
         return eventually::skip("needs a small disk, and `unshare -rm` cannot mount one");
     }
     let sample = Sample::released("release-cc9a9dee");
-    if Machine::with(&sample).run(Ample, "stat -f -c %T tmp").stdout == b"tmpfs\n" {
+    if StoreSandbox::with(&sample).run(Ample, "stat -f -c %T tmp").stdout == b"tmpfs\n" {
         return eventually::skip("needs a temporary directory that is not in memory");
     }
     let library = killing_library(folder.path());
     let library = library.display();
     for action in [Start, Export] {
-        let machine = Machine::with(&sample);
+        let machine = StoreSandbox::with(&sample);
         let command = action.command();
         let script = format!(r#"LD_PRELOAD='{library}' KILL_BELOW="$TMPDIR" {command}"#);
         let output = machine.run(OnlyInTmp, &script);
@@ -196,7 +202,7 @@ fn a_start_tries_a_store_with_blob_files_in_no_temporary_directory() {
     let folder = tempfile::tempdir().unwrap();
     let library = killing_library(folder.path());
     let sample = Sample::released("release-0eaf7a06/blobs");
-    let machine = Machine::with(&sample);
+    let machine = StoreSandbox::with(&sample);
     // With all these names taken, the trial copy cannot be made beside the log.
     let script = format!(
         r#"(cd data/objects; touch db.trial db.trial-2 db.trial-3)
@@ -210,7 +216,7 @@ fn a_start_tries_a_store_with_blob_files_in_no_temporary_directory() {
     assert!(sample.is_whole_after_start(&String::from_utf8_lossy(&export)));
 }
 
-impl Row<'_> {
+impl CommandRow<'_> {
     fn failure(&self, library: &Path) -> Option<String> {
         let result = if self.is_killed { self.kill_at_each_step(library) } else { self.run() };
         let why = result.err()?;
@@ -224,8 +230,8 @@ impl Row<'_> {
     }
 
     fn run(&self) -> Result<(), String> {
-        let machine = Machine::with(self.sample);
-        self.judge(&machine, &machine.run(self.room, self.action.command()))
+        let machine = StoreSandbox::with(self.sample);
+        self.check_outcome(&machine, &machine.run(self.room, self.action.command()))
     }
 
     fn kill_at_each_step(&self, library: &Path) -> Result<(), String> {
@@ -233,12 +239,12 @@ impl Row<'_> {
         let library = library.display();
         let mut step = 1;
         loop {
-            let machine = Machine::with(self.sample);
+            let machine = StoreSandbox::with(self.sample);
             let script = format!("LD_PRELOAD='{library}' KILL_AT_STEP={step} {command}");
             let output = machine.run(self.room, &script);
             // A shell reports SIGKILL as 137.
             if output.status.code().is_some_and(|code| code != 137) {
-                self.judge(&machine, &output)?;
+                self.check_outcome(&machine, &output)?;
                 return require(step > 1, "it was never killed");
             }
             let checked = self.check_whole(&machine, self.room);
@@ -258,7 +264,7 @@ impl Row<'_> {
         }
     }
 
-    fn judge(&self, machine: &Machine, output: &Output) -> Result<(), String> {
+    fn check_outcome(&self, machine: &StoreSandbox, output: &Output) -> Result<(), String> {
         let before = &self.sample.files;
         let after = read_files(&machine.path("data/objects"));
 
@@ -309,7 +315,7 @@ impl Row<'_> {
         }
     }
 
-    fn check_whole(&self, machine: &Machine, room: Room) -> Result<(), String> {
+    fn check_whole(&self, machine: &StoreSandbox, room: FreeSpace) -> Result<(), String> {
         let output = machine.run(room, Export.command());
         let error = String::from_utf8_lossy(&output.stderr);
         require(output.status.success(), &format!("the store no longer opens: {error}"))?;

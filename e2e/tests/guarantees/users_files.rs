@@ -17,7 +17,7 @@ const KUBECONFIG: &str = "data/kubeconfig";
 
 /// What becomes of the file.
 #[derive(Debug, Clone, Copy, PartialEq)]
-enum Fate {
+enum FileOutcome {
     /// The file is unchanged, and the command fails with an error that names it.
     Refused,
     /// The file is unchanged, and the command succeeds.
@@ -27,14 +27,14 @@ enum Fate {
 
 /// Derives the file's new content from the generated one. May also change other files in the
 /// directory.
-type Content = fn(&Path, &str) -> Vec<u8>;
+type MakeContent = fn(&Path, &str) -> Vec<u8>;
 
 /// A row's name, its command, the file, the file's content, and the expected outcome.
-type Row = (&'static str, &'static str, &'static str, Content, Fate);
+type FileRow = (&'static str, &'static str, &'static str, MakeContent, FileOutcome);
 
-const ENCRYPTED: Content = |_, _| b"$ANSIBLE_VAULT;1.1;AES256\n6231336539\n".to_vec();
-const OWN_KEY: Content = |_, _| rcgen::KeyPair::generate().unwrap().serialize_pem().into();
-const UNCHANGED: Content = |_, ours| ours.into();
+const ENCRYPTED: MakeContent = |_, _| b"$ANSIBLE_VAULT;1.1;AES256\n6231336539\n".to_vec();
+const OWN_KEY: MakeContent = |_, _| rcgen::KeyPair::generate().unwrap().serialize_pem().into();
+const UNCHANGED: MakeContent = |_, ours| ours.into();
 
 fn run(folder: &Path, arguments: &str) -> Output {
     let mut command = Command::new(server_binary());
@@ -44,7 +44,7 @@ fn run(folder: &Path, arguments: &str) -> Output {
 
 /// Runs `first`, and then all rows in the same directory. After each row, the generated content is
 /// restored unless the command has replaced the file.
-fn check(first: &str, rows: &[Row]) {
+fn check(first: &str, rows: &[FileRow]) {
     let folder = tempfile::tempdir().unwrap();
     let output = run(folder.path(), first);
     assert!(output.status.success(), "{output:?}");
@@ -59,14 +59,14 @@ fn check(first: &str, rows: &[Row]) {
         let output = run(folder.path(), command);
         let is_named = String::from_utf8_lossy(&output.stderr).contains(file);
         let fate = match (fs::read(&path).is_ok_and(|it| it == content), output.status.success()) {
-            (true, false) => is_named.then_some(Fate::Refused),
-            (true, true) => Some(Fate::Kept),
-            (false, has_succeeded) => has_succeeded.then_some(Fate::Replaced),
+            (true, false) => is_named.then_some(FileOutcome::Refused),
+            (true, true) => Some(FileOutcome::Kept),
+            (false, has_succeeded) => has_succeeded.then_some(FileOutcome::Replaced),
         };
         if fate != Some(*expected) {
             failures.push(format!("{name}: {fate:?} instead of {expected:?}: {output:?}"));
         }
-        if fate != Some(Fate::Replaced) {
+        if fate != Some(FileOutcome::Replaced) {
             fs::write(&path, generated).unwrap();
         }
     }
@@ -75,10 +75,12 @@ fn check(first: &str, rows: &[Row]) {
 
 #[test]
 fn a_kubeconfig_is_replaced_only_if_it_was_generated_or_is_named() {
-    let refused = |name, content: Content| (name, START, KUBECONFIG, content, Fate::Refused);
-    let replaced = |name, content: Content| (name, START, KUBECONFIG, content, Fate::Replaced);
+    let refused =
+        |name, content: MakeContent| (name, START, KUBECONFIG, content, FileOutcome::Refused);
+    let replaced =
+        |name, content: MakeContent| (name, START, KUBECONFIG, content, FileOutcome::Replaced);
 
-    let rows: &[Row] = &[
+    let rows: &[FileRow] = &[
         refused("encrypted", ENCRYPTED),
         refused("binary", |_, _| b"\0GITCRYPT\0\xff\xfe".to_vec()),
         refused("with a syntax error", |_, ours| format!("{ours}\n\t[").into()),
@@ -100,39 +102,39 @@ fn a_kubeconfig_is_replaced_only_if_it_was_generated_or_is_named() {
             let lines = ours.lines().filter(|line| !line.contains("certificate-authority"));
             lines.collect::<Vec<_>>().join("\n").into()
         }),
-        ("named by the flag", NAMED, KUBECONFIG, ENCRYPTED, Fate::Replaced),
+        ("named by the flag", NAMED, KUBECONFIG, ENCRYPTED, FileOutcome::Replaced),
     ];
     check(START, rows);
 }
 
 #[test]
 fn a_key_is_replaced_only_if_it_was_generated() {
-    let beside_empty_certificate: Content = |folder, ours| {
+    let beside_empty_certificate: MakeContent = |folder, ours| {
         fs::write(folder.join("data/pki/client-node.crt"), "").unwrap();
         OWN_KEY(folder, ours)
     };
-    let without_certificate: Content = |folder, ours| {
+    let without_certificate: MakeContent = |folder, ours| {
         fs::remove_file(folder.join("data/pki/ca.crt")).unwrap();
         OWN_KEY(folder, ours)
     };
 
     let serving = "data/pki/apiserver.key";
-    let rows: &[Row] = &[
-        ("the user's", START, serving, OWN_KEY, Fate::Kept),
-        ("encrypted", START, "data/pki/client-admin.key", ENCRYPTED, Fate::Kept),
+    let rows: &[FileRow] = &[
+        ("the user's", START, serving, OWN_KEY, FileOutcome::Kept),
+        ("encrypted", START, "data/pki/client-admin.key", ENCRYPTED, FileOutcome::Kept),
         (
             "an empty certificate",
             START,
             "data/pki/client-node.key",
             beside_empty_certificate,
-            Fate::Kept,
+            FileOutcome::Kept,
         ),
         (
             "a CA without a certificate",
             START,
             "data/pki/ca.key",
             without_certificate,
-            Fate::Refused,
+            FileOutcome::Refused,
         ),
         // The previous row has removed the certificate.
         (
@@ -140,10 +142,10 @@ fn a_key_is_replaced_only_if_it_was_generated() {
             START,
             "data/pki/ca.key",
             UNCHANGED,
-            Fate::Replaced,
+            FileOutcome::Replaced,
         ),
-        ("empty", START, serving, |_, _| Vec::new(), Fate::Replaced),
-        ("generated", RENEW, serving, UNCHANGED, Fate::Replaced),
+        ("empty", START, serving, |_, _| Vec::new(), FileOutcome::Replaced),
+        ("generated", RENEW, serving, UNCHANGED, FileOutcome::Replaced),
     ];
     check(START, rows);
 }
@@ -153,10 +155,10 @@ fn the_version_file_of_an_assets_directory_is_replaced_only_if_it_holds_a_versio
     let with = "envtest-assets a --emulated-version=1.34";
     let without = "envtest-assets a";
     let file = "a/emulated-version";
-    let rows: &[Row] = &[
-        ("overwritten", with, file, ENCRYPTED, Fate::Refused),
-        ("removed", without, file, ENCRYPTED, Fate::Refused),
-        ("from a later release", with, file, |_, _| b"1.99\n".to_vec(), Fate::Replaced),
+    let rows: &[FileRow] = &[
+        ("overwritten", with, file, ENCRYPTED, FileOutcome::Refused),
+        ("removed", without, file, ENCRYPTED, FileOutcome::Refused),
+        ("from a later release", with, file, |_, _| b"1.99\n".to_vec(), FileOutcome::Replaced),
     ];
     check(with, rows);
 }

@@ -54,7 +54,7 @@ fn connections_per_address_are_limited() {
     assert_eq!(held.len(), 5);
 
     let rejected = victim.tcp();
-    assert_eq!(until_closed(rejected), b"");
+    assert_eq!(read_until_closed(rejected), b"");
 
     drop(held);
     // The server notices the closed connections asynchronously.

@@ -253,7 +253,7 @@ fn invalid_frames_end_the_connection() {
         let mut connection = victim.http_2();
         let _sent = connection.write_all(&frame(kind, flags, stream, &payload));
         let _flushed = connection.flush();
-        let _response = until_closed(connection);
+        let _response = read_until_closed(connection);
     }
 
     victim.assert_healthy();

@@ -68,7 +68,7 @@ impl Victim {
         let mut connection = self.connect();
         // The server may close the connection before it has read everything.
         let _sent = connection.write_all(bytes).and_then(|()| connection.flush());
-        until_closed(connection)
+        read_until_closed(connection)
     }
 
     fn assert_healthy(mut self) {
@@ -81,7 +81,7 @@ impl Victim {
 }
 
 /// Reads until the peer closes the connection. Panics on timeout.
-fn until_closed(mut from: impl std::io::Read) -> Vec<u8> {
+fn read_until_closed(mut from: impl std::io::Read) -> Vec<u8> {
     let mut all = Vec::new();
     if let Err(why) = from.read_to_end(&mut all) {
         assert!(!is_timeout(&why), "neither answered nor closed after {TIMEOUT_SECONDS} s");
@@ -189,7 +189,7 @@ fn headers_that_never_end_do_not_hold_a_connection_for_ever() {
     let response = victim.server.response(&Call::of("GET", FLOW_SCHEMAS));
     assert_eq!(response.head.status, 200, "slow clients keep others waiting");
     for connection in slow {
-        let response = until_closed(connection);
+        let response = read_until_closed(connection);
         assert!(response.is_empty() || response.starts_with(b"HTTP/1.1 4"));
     }
     victim.assert_healthy();
@@ -204,7 +204,7 @@ fn a_half_closed_connection_gets_its_response_or_is_closed() {
     connection.write_all(&request.to_bytes(&target.address)).unwrap();
     connection.flush().unwrap();
     connection.socket().shutdown(Shutdown::Write).unwrap();
-    let response = until_closed(connection);
+    let response = read_until_closed(connection);
     assert!(response.is_empty() || response.starts_with(b"HTTP/1.1 200"));
     victim.assert_healthy();
 }
@@ -224,7 +224,7 @@ fn a_client_that_leaves_in_the_middle_of_a_body_creates_nothing() {
         connection.write_all(&bytes[..sent]).unwrap();
         connection.flush().unwrap();
         connection.socket().shutdown(Shutdown::Write).unwrap();
-        let response = until_closed(connection);
+        let response = read_until_closed(connection);
         assert!(response.is_empty() || response.starts_with(b"HTTP/1.1 4"), "after {sent} bytes");
     }
 
@@ -248,7 +248,7 @@ fn a_connection_that_is_not_tls_is_closed() {
         // The server may close the connection before it has read everything.
         let _sent = socket.write_all(&bytes);
         let _shut = socket.shutdown(Shutdown::Write);
-        let _response = until_closed(socket);
+        let _response = read_until_closed(socket);
     }
     victim.assert_healthy();
 }

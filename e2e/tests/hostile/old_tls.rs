@@ -43,7 +43,7 @@ fn send_hello(victim: &Victim, minor: u8) -> Vec<u8> {
     let mut socket = victim.tcp();
     socket.write_all(&hello(minor)).unwrap();
     socket.shutdown(Shutdown::Write).unwrap();
-    until_closed(socket)
+    read_until_closed(socket)
 }
 
 #[test]

@@ -66,7 +66,7 @@ fn the_connection_ends_where_a_body_is_too_long_or_never_comes() {
         let _sent = connection.get_mut().write_all(body.as_bytes());
         let _flushed = connection.get_mut().flush();
         assert_eq!(read_rejection(&mut connection).as_deref(), Some("close"), "{headers}");
-        assert_eq!(until_closed(connection), b"", "{headers}");
+        assert_eq!(read_until_closed(connection), b"", "{headers}");
     }
     victim.assert_healthy();
 }

@@ -8,7 +8,9 @@ use e2e::clock::{Deadline, now};
 use eventually::wait_for;
 use serde_json::{Value, json};
 
-use crate::loaded::{Loaded, PROMPTLY, Stop, as_user, at_full_size, flow_schema, level};
+use crate::loaded::{
+    LoadedServer, PROMPT_TIMEOUT, StopFlag, as_user, at_full_size, flow_schema, level,
+};
 use crate::support::{FLOW_SCHEMAS, LEVELS, Requests as _, json_call};
 
 /// The interval between edits.
@@ -34,7 +36,7 @@ impl Random {
 }
 
 /// Creates, updates or deletes a random priority level or FlowSchema.
-fn edit(loaded: &Loaded, random: &mut Random) {
+fn edit(loaded: &LoadedServer, random: &mut Random) {
     let (path, name, spec) = if random.below(2) == 0 {
         let queues = [0, 1, 8, 64][random.below(4) as usize];
         let shares = random.below(40) as u32;
@@ -95,8 +97,8 @@ fn request(random: &mut Random) -> Call {
 #[test]
 fn random_edits_under_load_leave_no_request_stuck() {
     let mut loaded =
-        Loaded::start(&["--max-requests-inflight=30", "--max-mutating-requests-inflight=10"]);
-    let stop = Stop::default();
+        LoadedServer::start(&["--max-requests-inflight=30", "--max-mutating-requests-inflight=10"]);
+    let stop = StopFlag::default();
     let responses = AtomicUsize::new(0);
     let clients = if at_full_size() { 64 } else { 16 };
     let mut edits = 0;
@@ -141,19 +143,19 @@ fn random_edits_under_load_leave_no_request_stuck() {
     let dump = Call::of("GET", "/debug/api_priority_and_fairness/dump_priority_levels");
     let dump = || String::from_utf8(loaded.server.response(&dump).body).unwrap();
     wait_for("the deleted levels to go")
-        .within(PROMPTLY)
+        .within(PROMPT_TIMEOUT)
         .until(dump, |dump| !dump.contains("level-"));
 }
 
 /// The UID of the FlowSchema that matched a request.
-fn matched_schema(loaded: &Loaded, call: &Call) -> Option<String> {
+fn matched_schema(loaded: &LoadedServer, call: &Call) -> Option<String> {
     let response = loaded.server.response(call);
     response.head.header("x-kubernetes-pf-flowschema-uid").map(str::to_owned)
 }
 
 #[test]
 fn an_edit_applies_to_the_next_request() {
-    let loaded = Loaded::start(&[]);
+    let loaded = LoadedServer::start(&[]);
     // Add FlowSchemas that each reconfiguration has to process too.
     for number in 0..if at_full_size() { 500 } else { 50 } {
         let spec = flow_schema(&["nobody"], "exempt", 9000);

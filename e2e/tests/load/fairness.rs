@@ -5,7 +5,7 @@ use std::time::Duration;
 use e2e::case::{Call, Sender};
 use e2e::clock::now;
 
-use crate::loaded::{Loaded, Stop, at_full_size, hammer, level, sleep_for};
+use crate::loaded::{LoadedServer, StopFlag, at_full_size, hammer, level, sleep_for};
 use crate::support::{FLOW_SCHEMAS, LEVELS};
 
 const WAITED: &str = "apiserver_flowcontrol_request_wait_duration_seconds";
@@ -22,12 +22,12 @@ fn heavy_concurrency() -> usize {
 
 #[test]
 fn a_mouse_that_shares_a_level_with_an_elephant_waits_about_one_service_time() {
-    let mut loaded = Loaded::start(&[]);
+    let mut loaded = LoadedServer::start(&[]);
     loaded.create(LEVELS, "shared", &level(1, 64));
     loaded.route("elephant", &["elephant"], "shared", 600);
     loaded.route("mouse", &["mouse"], "shared", 601);
 
-    let stop = Stop::default();
+    let stop = StopFlag::default();
     let (elephant_codes, mouse_codes) = std::thread::scope(|scope| {
         let _stop = stop.at_end();
         let loaded = &loaded;
@@ -68,14 +68,14 @@ fn a_mouse_that_shares_a_level_with_an_elephant_waits_about_one_service_time() {
 #[test]
 fn a_saturated_level_does_not_delay_others() {
     let mut loaded =
-        Loaded::start(&["--max-requests-inflight=20", "--max-mutating-requests-inflight=10"]);
+        LoadedServer::start(&["--max-requests-inflight=20", "--max-mutating-requests-inflight=10"]);
     let account = "system:serviceaccount:default:busy";
     let lease = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/kube-scheduler";
     let lease = Call::of("GET", lease).sent_by(Sender::Named("sched".to_owned()));
     let exempt = format!("{FLOW_SCHEMAS}/exempt");
     let exempt = Call::of("GET", exempt).sent_by(Sender::Named("node".to_owned()));
 
-    let stop = Stop::default();
+    let stop = StopFlag::default();
     std::thread::scope(|scope| {
         let _stop = stop.at_end();
         let loaded = &loaded;

@@ -17,18 +17,18 @@ use crate::support::{FLOW_SCHEMAS, Requests as _, Running, json_call};
 const REQUEST_SECONDS: u64 = 90;
 /// The time limit for what normally takes milliseconds. It is shorter than the server's one-minute
 /// timeouts and periodic passes, which could otherwise produce the awaited result and hide a bug.
-pub(crate) const PROMPTLY: Duration = Duration::from_secs(30);
+pub(crate) const PROMPT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Whether to run the full load. A binary in `APISERVER_BINARY` is assumed to be a release build.
 pub(crate) fn at_full_size() -> bool {
     std::env::var_os("APISERVER_BINARY").is_some()
 }
 
-pub(crate) struct Loaded {
+pub(crate) struct LoadedServer {
     pub(crate) server: Running,
 }
 
-impl Loaded {
+impl LoadedServer {
     /// Starts a server with `AlwaysAllow`, so that any user can send load.
     pub(crate) fn start(flags: &[&str]) -> Self {
         let flags = [&["--authorization-mode=AlwaysAllow"], flags].concat();
@@ -49,7 +49,7 @@ impl Loaded {
     /// Waits until a FlowSchema's `Dangling` condition is false, which shows that it is in effect.
     fn wait_in_use(&self, name: &str) {
         let get = Call::of("GET", format!("{FLOW_SCHEMAS}/{name}"));
-        wait_for(&format!("{name} to be in use")).within(PROMPTLY).until(
+        wait_for(&format!("{name} to be in use")).within(PROMPT_TIMEOUT).until(
             || self.server.call(&get).1,
             |schema| schema["status"]["conditions"][0]["status"] == "False",
         );
@@ -79,7 +79,7 @@ impl Loaded {
 
     /// Asserts that the server is alive, has not panicked, and has no queued or executing requests.
     pub(crate) fn assert_idle(&mut self) {
-        wait_for("an idle server").within(PROMPTLY).until(
+        wait_for("an idle server").within(PROMPT_TIMEOUT).until(
             || Vec::from_iter(self.metrics().busy().iter().map(ToString::to_string)),
             Vec::is_empty,
         );
@@ -133,7 +133,7 @@ pub(crate) fn level(shares: u32, queues: u32) -> Value {
 
 /// A client that sends requests in sequence over one connection.
 pub(crate) struct Client<'a> {
-    loaded: &'a Loaded,
+    loaded: &'a LoadedServer,
     connection: BufReader<Connection>,
 }
 
@@ -152,7 +152,7 @@ impl Client<'_> {
 }
 
 /// A request that holds its seat, because the server has read its headers and waits for its body.
-pub(crate) struct HeldBack<'a, 'b> {
+pub(crate) struct HeldRequest<'a, 'b> {
     client: &'a mut Client<'b>,
     body: Vec<u8>,
 }
@@ -160,7 +160,7 @@ pub(crate) struct HeldBack<'a, 'b> {
 impl<'b> Client<'b> {
     /// Sends a request's headers and waits for `100 Continue`, which shows that it has a seat. If
     /// the server responds instead, returns the status code as the error.
-    pub(crate) fn begin(&mut self, user: &str) -> Result<HeldBack<'_, 'b>, u16> {
+    pub(crate) fn begin(&mut self, user: &str) -> Result<HeldRequest<'_, 'b>, u16> {
         let review = json!({
             "apiVersion": "authorization.k8s.io/v1",
             "kind": "SelfSubjectAccessReview",
@@ -184,7 +184,7 @@ impl<'b> Client<'b> {
             line.clear();
             self.connection.read_line(&mut line).unwrap();
         }
-        Ok(HeldBack { client: self, body })
+        Ok(HeldRequest { client: self, body })
     }
 
     /// Sends a request that holds its seat for `service`. Returns the status code.
@@ -204,7 +204,7 @@ impl<'b> Client<'b> {
     }
 }
 
-impl HeldBack<'_, '_> {
+impl HeldRequest<'_, '_> {
     /// Sends the body, and returns the status code.
     pub(crate) fn finish(self) -> u16 {
         self.client.write(&self.body);
@@ -220,9 +220,9 @@ pub(crate) fn as_user(call: Call, name: &str) -> Call {
 /// Repeats `call` on each of `connections` connections until `stop` is set. Returns all status
 /// codes.
 pub(crate) fn hammer(
-    loaded: &Loaded,
+    loaded: &LoadedServer,
     connections: usize,
-    stop: &Stop,
+    stop: &StopFlag,
     call: impl Fn(&mut Client<'_>) -> u16 + Sync,
 ) -> Vec<u16> {
     std::thread::scope(|scope| {
@@ -245,9 +245,9 @@ pub(crate) fn hammer(
 /// A flag that tells threads to stop. Use `at_end` to set it on a panic too, or the test would
 /// hang.
 #[derive(Default)]
-pub(crate) struct Stop(AtomicBool);
+pub(crate) struct StopFlag(AtomicBool);
 
-impl Stop {
+impl StopFlag {
     pub(crate) fn is_set(&self) -> bool {
         self.0.load(Ordering::Relaxed)
     }
@@ -258,7 +258,7 @@ impl Stop {
 
     /// Returns a guard that sets the flag when it is dropped.
     pub(crate) fn at_end(&self) -> impl Drop + '_ {
-        struct AtEnd<'a>(&'a Stop);
+        struct AtEnd<'a>(&'a StopFlag);
         impl Drop for AtEnd<'_> {
             fn drop(&mut self) {
                 self.0.set();

@@ -4,12 +4,12 @@ use e2e::case::Call;
 use eventually::wait_for;
 use serde_json::json;
 
-use crate::loaded::{Loaded, as_user, level};
+use crate::loaded::{LoadedServer, as_user, level};
 use crate::support::LEVELS;
 
 #[test]
 fn the_log_says_once_why_a_level_has_no_seats() {
-    let loaded = Loaded::start(&[]);
+    let loaded = LoadedServer::start(&[]);
     let mut lender = level(10, 1);
     lender["limited"]["lendablePercent"] = json!(100);
     for (name, spec, cause) in

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use e2e::case::Call;
 use serde_json::json;
 
-use crate::loaded::{Loaded, as_user, at_full_size, level};
+use crate::loaded::{LoadedServer, as_user, at_full_size, level};
 use crate::support::{CONFIG_MAPS, LEVELS, json_call};
 
 const REQUESTS_EACH: usize = 3;
@@ -22,7 +22,7 @@ struct Responses {
 }
 
 /// Sends the requests of `clients` distinct users over a shared set of connections.
-fn storm(loaded: &Loaded, clients: usize, responses: &Responses) {
+fn storm(loaded: &LoadedServer, clients: usize, responses: &Responses) {
     let connections = clients.min(CONNECTIONS);
 
     std::thread::scope(|scope| {
@@ -53,7 +53,7 @@ fn storm(loaded: &Loaded, clients: usize, responses: &Responses) {
 #[test]
 fn clients_that_ignore_retry_after_cost_no_memory_and_every_request_is_counted() {
     // The requests that hold the seats must outlast the storms, however slow the machine is.
-    let mut loaded = Loaded::start(&["--request-timeout=30m"]);
+    let mut loaded = LoadedServer::start(&["--request-timeout=30m"]);
     loaded.create(LEVELS, "narrow", &level(1, 0));
     loaded.route("anybody", &[], "narrow", 500);
     let clients = if at_full_size() { 10_000 } else { 600 };
@@ -111,7 +111,7 @@ fn clients_that_ignore_retry_after_cost_no_memory_and_every_request_is_counted()
 
 #[test]
 fn a_client_that_sends_a_large_body_before_it_reads_gets_retry_after() {
-    let loaded = Loaded::start(&[]);
+    let loaded = LoadedServer::start(&[]);
     loaded.create(LEVELS, "narrow", &level(1, 0));
     loaded.route("writer", &["writer"], "narrow", 500);
     let mut holders: Vec<_> = (0..10).map(|_| loaded.client()).collect();

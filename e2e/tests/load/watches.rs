@@ -7,19 +7,19 @@ use e2e::http::Timeouts;
 use eventually::wait_for;
 use serde_json::json;
 
-use crate::loaded::{Loaded, PROMPTLY, as_user, level};
+use crate::loaded::{LoadedServer, PROMPT_TIMEOUT, as_user, level};
 use crate::support::{LEVELS, Requests as _, json_call};
 
 const ANNOTATION_BYTES: usize = 200 << 10;
 /// Together these objects exceed the socket buffers.
 const OBJECTS: usize = 64;
 
-fn executing(loaded: &Loaded) -> f64 {
+fn executing(loaded: &LoadedServer) -> f64 {
     let gauge = "apiserver_flowcontrol_current_executing_requests";
     loaded.metrics().sum(gauge, &[("priority_level", "watching")])
 }
 
-fn create_large_objects(loaded: &Loaded) {
+fn create_large_objects(loaded: &LoadedServer) {
     for number in 0..OBJECTS {
         let object = json!({
             "metadata": {
@@ -35,7 +35,7 @@ fn create_large_objects(loaded: &Loaded) {
 #[test]
 fn watches_that_are_not_read_hold_no_copies_of_all_objects() {
     const WATCHES: usize = 20;
-    let loaded = Loaded::start(&[]);
+    let loaded = LoadedServer::start(&[]);
     create_large_objects(&loaded);
     let before = loaded.resident_kilobytes();
     let watch = Call::of("GET", format!("{LEVELS}?watch=1"));
@@ -80,7 +80,7 @@ fn a_watch_holds_its_seat_until_its_initial_events_are_read() {
 
     drop(events);
     let watches = || loaded.metrics().sum("apiserver_longrunning_requests", &running);
-    wait_for("the end of the watch").within(PROMPTLY).until(watches, |count| *count == 1.0);
+    wait_for("the end of the watch").within(PROMPT_TIMEOUT).until(watches, |count| *count == 1.0);
     loaded.assert_idle();
 }
 
@@ -104,16 +104,18 @@ fn a_watch_of_events_frees_its_seats_before_anything_is_read() {
 }
 
 /// Starts a server with large objects, and a priority level for the user `watcher` alone.
-fn with_level_of_watcher() -> Loaded {
-    let loaded = Loaded::start(&[]);
+fn with_level_of_watcher() -> LoadedServer {
+    let loaded = LoadedServer::start(&[]);
     create_large_objects(&loaded);
     loaded.create(LEVELS, "watching", &level(1, 64));
     loaded.route("watcher", &["watcher"], "watching", 600);
     loaded
 }
 
-fn assert_freed(loaded: &Loaded) {
-    wait_for("a free seat").within(PROMPTLY).until(|| executing(loaded), |count| *count == 0.0);
+fn assert_freed(loaded: &LoadedServer) {
+    wait_for("a free seat")
+        .within(PROMPT_TIMEOUT)
+        .until(|| executing(loaded), |count| *count == 0.0);
 }
 
 fn contains(text: &[u8], part: &[u8]) -> bool {
@@ -125,7 +127,7 @@ fn watches_of_one_change_each_get_it_in_their_own_form() {
     const JSON: &str = "application/json";
     const PROTOBUF: &str = "application/vnd.kubernetes.protobuf";
     const TABLE: &str = "application/json;as=Table;g=meta.k8s.io;v=v1";
-    let loaded = Loaded::start(&[]);
+    let loaded = LoadedServer::start(&[]);
     let path = |version| {
         format!("/apis/autoscaling/{version}/namespaces/default/horizontalpodautoscalers")
     };

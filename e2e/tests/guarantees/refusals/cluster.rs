@@ -34,14 +34,14 @@ pub(super) struct Cluster {
     objects: BTreeMap<String, Value>,
 }
 
-pub(super) struct Outcome {
+pub(super) struct RequestOutcome {
     pub(super) status: u16,
     message: Value,
     /// The objects that were created, updated or deleted, as `resource/name`.
     pub(super) changes: Vec<String>,
 }
 
-impl fmt::Display for Outcome {
+impl fmt::Display for RequestOutcome {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(formatter, "got {} and changed {:?} ({})", self.status, self.changes, self.message)
     }
@@ -101,10 +101,10 @@ impl Cluster {
         Err(format!("expected {status} and {changes:?}, but {outcome}"))
     }
 
-    pub(super) fn observe(&mut self, call: &Call) -> Outcome {
+    pub(super) fn observe(&mut self, call: &Call) -> RequestOutcome {
         let (status, response) = self.send(call);
         let mut outcome =
-            Outcome { status, message: response["message"].clone(), changes: Vec::new() };
+            RequestOutcome { status, message: response["message"].clone(), changes: Vec::new() };
         let revision = self.read_revision();
         if revision == self.revision {
             return outcome;

@@ -12,8 +12,8 @@ use super::objects::{
     ObjectRow, Revocation, aggregated, delete_webhook, missing_service, object,
     store_webhook_entry, writes_to,
 };
-use super::program::Program;
-use super::{Access, Report, launch_with_users, with_manifests};
+use super::program::ServerProcess;
+use super::{Access, FailureReport, launch_with_users, with_manifests};
 use crate::support::{ROLES, Webhook, send, webhook_entry};
 
 const IS_CONTROLLER: &str = "request.userInfo.username.endsWith('aggregation-controller')";
@@ -29,7 +29,7 @@ fn a_late_copy_of_a_removed_rule_grants_nothing() {
     ];
     let folder = tempfile::tempdir().unwrap();
     let launch = launch_with_users(folder.path(), &rows);
-    let server = Program::start(&with_manifests(&launch, &rows, false));
+    let server = ServerProcess::start(&with_manifests(&launch, &rows, false));
     wait_for_copies(&server.target, &rows);
     let slow = SlowWebhook::store(&server.target, folder.path());
     let is_part = "request.name.endsWith('-part')";
@@ -43,14 +43,14 @@ fn a_late_copy_of_a_removed_rule_grants_nothing() {
     for row in &mut rows {
         row.granting[1]["metadata"]["labels"] = json!({ "version": "2" });
     }
-    let server = Program::start(&with_manifests(&launch, &rows, true));
+    let server = ServerProcess::start(&with_manifests(&launch, &rows, true));
     slow.wait_for_calls(rows.len());
     delete_webhook(&server.target, "parts");
     server.wait_until_ready();
     drop(slow);
     wait_for_copies(&server.target, &rows);
 
-    let mut report = Report::default();
+    let mut report = FailureReport::default();
     for row in &rows {
         report.check(row.name, "at the end", &(row.attempt)(&server.target), &[Access::Denied]);
     }
@@ -65,14 +65,14 @@ fn a_late_copy_does_not_land_in_a_role_that_is_no_longer_aggregated() {
     // Without the controller the roles stay empty, so the next start begins to fill them at once.
     let without_controller = e2e::internal::without_flag(launch.clone(), "--controllers=*")
         .flag("--controllers=*,-clusterrole-aggregation");
-    let server = Program::start(&with_manifests(&without_controller, &rows, false));
+    let server = ServerProcess::start(&with_manifests(&without_controller, &rows, false));
     let slow = SlowWebhook::store(&server.target, folder.path());
     let is_manifest = format!("request.name == 'plain' && !{IS_CONTROLLER}");
     store_stopped_webhook(&server.target, "manifest", &is_manifest);
     drop(server);
 
     rows[1].revocation = Revocation::Apply(object("ClusterRole", "plain", json!({ "rules": [] })));
-    let server = Program::start(&with_manifests(&launch, &rows, true));
+    let server = ServerProcess::start(&with_manifests(&launch, &rows, true));
     slow.wait_for_calls(rows.len());
     delete_webhook(&server.target, "manifest");
     server.wait_until_ready();

@@ -11,8 +11,8 @@ use serde_json::{Value, json};
 use super::objects::{
     apply, delete_webhook, missing_service, object, path_of, pod, store_webhook_entry, writes_to,
 };
-use super::program::Program;
-use super::{Condition, launch_with_users, store_webhook, with_items};
+use super::program::ServerProcess;
+use super::{RevocationScenario, launch_with_users, store_webhook, with_items};
 use crate::support::{
     NAMESPACES, Webhook, admission_review, crd, crd_version, send, webhook_entry,
 };
@@ -75,7 +75,7 @@ fn a_stopped_webhook_does_not_block_the_namespace_and_the_crd_that_it_overtakes(
 fn a_waiting_parameter_does_not_hold_up_the_account_of_an_overtaken_namespace() {
     let folder = tempfile::tempdir().unwrap();
     let launch = launch_with_users(folder.path(), &[]);
-    let server = Program::start(&launch);
+    let server = ServerProcess::start(&launch);
     let _webhook = store_allowing_webhook(&server.target, folder.path());
     let entry = webhook_entry(
         json!({ "clientConfig": missing_service(), "rules": writes_to(&["configmaps"]) }),
@@ -93,7 +93,7 @@ fn a_waiting_parameter_does_not_hold_up_the_account_of_an_overtaken_namespace() 
         "matchConstraints": { "resourceRules": controllers_writes() },
         "validations": [{ "expression": "true" }],
     })));
-    let server = Program::start(&with_items(&launch, &manifests));
+    let server = ServerProcess::start(&with_items(&launch, &manifests));
     wait_for("the stopped webhook's pod")
         .until(|| status_of(&server.target, &path_of(&manifests[1])), |code| *code == 200);
 
@@ -121,7 +121,7 @@ fn store_allowing_webhook(target: &Target, folder: &Path) -> Webhook {
 fn load_rules_beside_a_webhook(stored: &[Value], rules: &[Value], denial: u16) {
     let folder = tempfile::tempdir().unwrap();
     let launch = launch_with_users(folder.path(), &[]);
-    let server = Program::start(&launch);
+    let server = ServerProcess::start(&launch);
     let _webhook = store_allowing_webhook(&server.target, folder.path());
     for rule in stored {
         apply(&server.target, rule);
@@ -135,7 +135,7 @@ fn load_rules_beside_a_webhook(stored: &[Value], rules: &[Value], denial: u16) {
         json!({ "apiVersion": "example.com/v1", "kind": "Widget", "metadata": { "name": "a" } }),
     ];
     manifests.extend_from_slice(rules);
-    let server = Program::start(&with_items(&launch, &manifests));
+    let server = ServerProcess::start(&with_items(&launch, &manifests));
     server.wait_until_ready();
     assert_eq!(status_of(&server.target, &path_of(&manifests[1])), 200);
     assert_eq!(status_of(&server.target, "/apis/example.com/v1/namespaces/default/widgets/a"), 200);
@@ -146,12 +146,12 @@ fn load_rules_beside_a_webhook(stored: &[Value], rules: &[Value], denial: u16) {
 }
 
 /// Loads `old`, and then restarts with the manifests `new`, which a stopped webhook blocks.
-fn restart_with_waiting(launch: &Launch, old: &[Value], new: &[Value]) -> Program {
-    let server = Program::start(&with_items(launch, old));
+fn restart_with_waiting(launch: &Launch, old: &[Value], new: &[Value]) -> ServerProcess {
+    let server = ServerProcess::start(&with_items(launch, old));
     server.wait_until_ready();
-    store_webhook(Condition::LoadWithWebhookDown, &server.target, launch);
+    store_webhook(RevocationScenario::LoadWithWebhookDown, &server.target, launch);
     drop(server);
-    Program::start(&with_items(launch, new))
+    ServerProcess::start(&with_items(launch, new))
 }
 
 #[test]

@@ -5,8 +5,8 @@ use eventually::wait_for;
 use serde_json::{Value, json};
 
 use super::objects::{ObjectRow, admission_rows, pod};
-use super::program::Program;
-use super::{Access, Condition, launch_with_users, store_webhook, with_manifests};
+use super::program::ServerProcess;
+use super::{Access, RevocationScenario, launch_with_users, store_webhook, with_manifests};
 use crate::support::{NAMESPACES, WEBHOOKS, names, send};
 
 #[test]
@@ -16,12 +16,12 @@ fn simulated_pods_wait_for_the_manifests_that_restrict_them() {
     rows.retain(|row| row.while_pending.contains(&Access::Postponed) && row.name != "schema");
     let folder = tempfile::tempdir().unwrap();
     let launch = launch_with_users(folder.path(), &rows).flag("--simulate-nodes=1");
-    let server = Program::start(&with_manifests(&launch, &rows, false));
+    let server = ServerProcess::start(&with_manifests(&launch, &rows, false));
     server.wait_until_ready();
-    store_webhook(Condition::LoadWithWebhookDown, &server.target, &launch);
+    store_webhook(RevocationScenario::LoadWithWebhookDown, &server.target, &launch);
     drop(server);
 
-    let server = Program::start(&with_manifests(&launch, &rows, true));
+    let server = ServerProcess::start(&with_manifests(&launch, &rows, true));
     let target = &server.target;
     for row in &rows {
         create_replica_set(target, row.name, "forbidden", "1");

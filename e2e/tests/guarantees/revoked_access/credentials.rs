@@ -17,8 +17,8 @@ use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, 
 use serde_json::{Value, json};
 
 use super::objects::{apply, bootstrap_token, delete, object, path_of, pod};
-use super::program::Program;
-use super::{Access, Attempt, Report, attempt, list_secrets};
+use super::program::ServerProcess;
+use super::{Access, Attempt, FailureReport, attempt, list_secrets};
 use crate::support::{Requests as _, Running, Webhook, kubeconfig_for, launch, send, with_flags};
 
 /// How long the server caches a valid token. The webhooks in these rows have shorter cache TTLs.
@@ -49,7 +49,7 @@ impl CredentialRow {
     }
 }
 
-pub(super) fn run() -> Report {
+pub(super) fn run() -> FailureReport {
     // The webhook reuses this server's serving certificate.
     let simulating = Running::with(&["--enable-bootstrap-token-auth", "--simulate-nodes=1"]);
     let has_revoked = Arc::new(AtomicBool::new(false));
@@ -80,7 +80,7 @@ pub(super) fn run() -> Report {
         rows.extend(own_rows.iter().map(|row| (&server.target, row)));
     }
 
-    let mut report = Report::default();
+    let mut report = FailureReport::default();
     for (target, row) in &rows {
         report.check(row.name, "at first", &(row.attempt)(target), &[Access::Granted]);
     }
@@ -230,7 +230,7 @@ fn revoked_by_webhook(
 fn webhook_flag_rows(
     launch: Launch,
     has_revoked: &Arc<AtomicBool>,
-) -> (Program, Vec<CredentialRow>) {
+) -> (ServerProcess, Vec<CredentialRow>) {
     let flags = [
         "--authentication-token-webhook-config-file=webhook",
         "--authentication-token-webhook-cache-ttl=3s",
@@ -243,7 +243,7 @@ fn webhook_flag_rows(
         revoked_by_webhook("token-webhook", authenticate("unknown"), has_revoked),
         revoked_by_webhook("authorization-webhook", list_secrets("alicetoken"), has_revoked),
     ];
-    (Program::start(&with_flags(launch, &flags)), rows)
+    (ServerProcess::start(&with_flags(launch, &flags)), rows)
 }
 
 /// An `--authorization-config` that asks the webhook about users who match the regex `user`.
@@ -266,11 +266,11 @@ fn authorization(folder: &Path, user: &str, authorized_ttl: &str) -> String {
 fn webhook_ttl_rows(
     launch: Launch,
     has_revoked: &Arc<AtomicBool>,
-) -> (Program, Vec<CredentialRow>) {
+) -> (ServerProcess, Vec<CredentialRow>) {
     let folder = launch.folder();
     fs::write(folder.join("authorization"), authorization(folder, "alice", "3s")).unwrap();
     let row = revoked_by_webhook("configured-webhook", list_secrets("alicetoken"), has_revoked);
-    (Program::start(&launch.flag("--authorization-config=authorization")), vec![row])
+    (ServerProcess::start(&launch.flag("--authorization-config=authorization")), vec![row])
 }
 
 fn authentication(audience: &str) -> String {
@@ -283,7 +283,7 @@ fn authentication(audience: &str) -> String {
 
 /// The rows for reloaded files. They must be revoked after the webhook rows, because
 /// `decision-forgotten` needs the webhook to have stopped allowing `alice`.
-fn file_rows(launch: Launch) -> (Program, Vec<CredentialRow>) {
+fn file_rows(launch: Launch) -> (ServerProcess, Vec<CredentialRow>) {
     let folder = launch.folder().to_owned();
     let data = Path::new(env!("CARGO_MANIFEST_DIR")).join("data");
     let [client_ca, proxy_ca, next_client_ca, next_proxy_ca] = ["a", "b", "c", "d"].map(authority);
@@ -315,7 +315,7 @@ fn file_rows(launch: Launch) -> (Program, Vec<CredentialRow>) {
         ("decision-forgotten", list_secrets("alicetoken"), &authorizers, without_bob),
     ]
     .map(|(name, attempt, file, content)| CredentialRow::reloaded(name, attempt, file, content));
-    (Program::start(&launch), rows.into())
+    (ServerProcess::start(&launch), rows.into())
 }
 
 fn authority(name: &str) -> CertifiedIssuer<'static, KeyPair> {

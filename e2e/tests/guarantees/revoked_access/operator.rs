@@ -4,7 +4,7 @@
 use serde_json::{Value, json};
 
 use super::objects::{apply, missing_service, object, path_of, writes_to};
-use super::program::Program;
+use super::program::ServerProcess;
 use super::{launch_with_users, with_items};
 use crate::support::{send, webhook_entry};
 
@@ -42,7 +42,7 @@ fn an_operator_can_write_its_lease_and_its_certificate_unless_a_new_rule_covers_
     let stored = rows.iter().flat_map(|(name, ..)| {
         [object("Namespace", name, json!({})), quota(name, "9", "9"), secret(name, "tls")]
     });
-    let server = Program::start(&with_items(&launch, &Vec::from_iter(stored)));
+    let server = ServerProcess::start(&with_items(&launch, &Vec::from_iter(stored)));
     server.wait_until_ready();
 
     let entries = [
@@ -67,7 +67,7 @@ fn an_operator_can_write_its_lease_and_its_certificate_unless_a_new_rule_covers_
     drop(server);
 
     let manifests = rows.each_ref().map(|(_, manifest, _)| manifest.clone());
-    let server = Program::start(&with_items(&launch, &manifests));
+    let server = ServerProcess::start(&with_items(&launch, &manifests));
     let found = rows.each_ref().map(|(name, ..)| {
         let leases = format!("/apis/coordination.k8s.io/v1/namespaces/{name}/leases");
         let writes = [
@@ -109,7 +109,7 @@ fn a_waiting_parameter_blocks_no_lease_in_a_namespace_that_its_policy_exempts_by
     let folder = tempfile::tempdir().unwrap();
     let launch = launch_with_users(folder.path(), &[]);
     let stored = namespaces.map(|name| labelled(name, "guarded"));
-    let server = Program::start(&with_items(&launch, &stored));
+    let server = ServerProcess::start(&with_items(&launch, &stored));
     server.wait_until_ready();
 
     for manifest in [
@@ -122,7 +122,7 @@ fn a_waiting_parameter_blocks_no_lease_in_a_namespace_that_its_policy_exempts_by
     }
     drop(server);
 
-    let server = Program::start(&with_items(&launch, &[parameter("new")]));
+    let server = ServerProcess::start(&with_items(&launch, &[parameter("new")]));
     let codes = namespaces.map(|name| {
         let leases = format!("/apis/coordination.k8s.io/v1/namespaces/{name}/leases");
         send(&server.target, "POST", &leases, &json!({ "metadata": { "name": "leader" } })).0

@@ -12,13 +12,13 @@ use serde_json::Value;
 
 use crate::support::{KillOnDrop, send, server_binary};
 
-pub(super) struct Program {
+pub(super) struct ServerProcess {
     pub(super) target: Target,
     log: PathBuf,
     _process: KillOnDrop,
 }
 
-impl Program {
+impl ServerProcess {
     /// Returns as soon as the server has written its kubeconfig, without waiting for `/readyz`.
     pub(super) fn start(launch: &Launch) -> Self {
         drop(fs::remove_file(launch.kubeconfig()));

@@ -2,7 +2,7 @@
 
 use super::clients::PROTOCOLS;
 use super::cluster::{Cluster, get_as, queuing, rejecting};
-use super::table::{Table, soon};
+use super::table::{TestTable, wait_briefly_for};
 
 const BURST: usize = 64;
 const CHEAP_PATH: &str = "/api/v1/namespaces/default";
@@ -14,7 +14,7 @@ fn count(statuses: &[u16], status: u16) -> usize {
 #[test]
 fn a_burst_of_gets_fills_a_small_level_and_no_default_level() {
     let cluster = Cluster::start(&[]);
-    let mut table = Table::default();
+    let mut table = TestTable::default();
 
     for protocol in PROTOCOLS {
         // The first request caches the authorization webhook's decision, so the burst never waits
@@ -33,7 +33,7 @@ fn a_burst_of_gets_fills_a_small_level_and_no_default_level() {
                 let level = cluster.unique_name();
                 cluster.add_level(&level, &limited);
 
-                let statuses = soon("a burst with many 429s")
+                let statuses = wait_briefly_for("a burst with many 429s")
                     .until(|| burst_as(&level), |statuses| count(statuses, 429) >= BURST / 4);
                 assert!(count(&statuses, 200) >= 3, "{statuses:?}");
                 assert_eq!(count(&statuses, 200) + count(&statuses, 429), BURST);

@@ -7,7 +7,7 @@ use e2e::client::Client;
 use serde_json::{Value, json};
 
 use super::cluster::{Cluster, as_user, get_as};
-use super::table::{Table, assert_becomes};
+use super::table::{TestTable, assert_becomes};
 use crate::support::{FLOW_SCHEMAS, LEVELS, PODS, Requests as _};
 
 const BY_DEFAULT: &str = "global-default global-default";
@@ -112,7 +112,7 @@ fn a_request_takes_its_seats_in_the_level_and_the_queues_of_its_flow() {
         Vec::from_iter(names).join(" ")
     };
 
-    let mut table = Table::default();
+    let mut table = TestTable::default();
     for (name, call, expected) in rows() {
         table.row(name, || assert_eq!(classify(&call), expected));
     }

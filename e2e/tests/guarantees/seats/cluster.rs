@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use super::clients::{Protocol, SentRequest};
 use super::mock::{ADMIT, AGGREGATED, AUTHORIZE, ExpectedCall, MockCall, MockServer};
-use super::table::{assert_becomes, soon};
+use super::table::{assert_becomes, wait_briefly_for};
 use crate::support::{
     API_SERVICES, FLOW_SCHEMAS, LEVELS, Requests, Running, SERVICES, WEBHOOKS, kubeconfig_for,
     launch, webhook_entry, with_flags,
@@ -236,7 +236,7 @@ impl Cluster {
             queues.retain(|queue| queue["SeatsInUse"] != "0" || queue["PendingRequests"] != "0");
             queues
         };
-        soon("empty queues").until(busy_queues, Vec::is_empty);
+        wait_briefly_for("empty queues").until(busy_queues, Vec::is_empty);
 
         for (gauge, expected) in [
             ("executing_seats", 1),

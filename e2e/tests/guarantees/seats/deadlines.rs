@@ -12,8 +12,8 @@ use serde_json::json;
 use super::clients::{PROTOCOLS, Protocol};
 use super::cluster::{Cluster, as_user, get_as, queuing};
 use super::mock::{AGGREGATED, AUTHORIZE};
-use super::returns::{create_without_body, large_responses, waits_for_others};
-use super::table::{Table, assert_becomes, soon};
+use super::returns::{create_without_body, large_responses, requests_that_call_the_mock};
+use super::table::{TestTable, assert_becomes, wait_briefly_for};
 use crate::support::{PODS, Requests as _};
 
 #[test]
@@ -26,7 +26,7 @@ fn a_stalled_request_returns_its_seats_at_its_deadline() {
     lender["lendablePercent"] = json!(100);
     cluster.add_level("lender", &lender);
 
-    let mut table = Table::default();
+    let mut table = TestTable::default();
     let stalled = stall_requests(&cluster, &mut table);
 
     // The APF configuration no longer changes, so only the periodic adjustment of the seat limits
@@ -58,7 +58,7 @@ struct StalledRequest {
 
 /// Starts one request for each way of stalling. The tests in [`super::returns`] show that such
 /// requests hold seats.
-fn stall_requests(cluster: &Cluster, table: &mut Table) -> Vec<StalledRequest> {
+fn stall_requests(cluster: &Cluster, table: &mut TestTable) -> Vec<StalledRequest> {
     let mut stalled = Vec::new();
     let mut stall = |name: &str, begin: &dyn Fn(&str) -> Box<dyn Any>| {
         table.row(name, || {
@@ -87,7 +87,7 @@ fn stall_requests(cluster: &Cluster, table: &mut Table) -> Vec<StalledRequest> {
         });
     }
 
-    for (path, call) in waits_for_others() {
+    for (path, call) in requests_that_call_the_mock() {
         stall(&format!("{path} never responds"), &|user| {
             Box::new(cluster.intercept(path, Protocol::Http1, &as_user(user, call.clone())))
         });
@@ -104,7 +104,7 @@ fn stall_requests(cluster: &Cluster, table: &mut Table) -> Vec<StalledRequest> {
 
 /// A request waits in a queue for a quarter of its timeout. A busy machine can lengthen any wait,
 /// so upper bounds are checked, with retries, by the order in which the server's own timers fire.
-fn queue_wait_rows(cluster: &Cluster, table: &mut Table) {
+fn queue_wait_rows(cluster: &Cluster, table: &mut TestTable) {
     let jailed = |query: &str| get_as("jail", &format!("{PODS}?{query}"));
     let assert_empty = || assert_becomes("the queue's length", 0, || cluster.queue_length("jail"));
 
@@ -115,7 +115,7 @@ fn queue_wait_rows(cluster: &Cluster, table: &mut Table) {
     ] {
         table.row(name, || {
             let before = e2e::clock::now();
-            let head = soon("a 429")
+            let head = wait_briefly_for("a 429")
                 .until(|| cluster.response(&jailed(query)).head, |head| head.status == 429);
             assert!(
                 before.elapsed() >= Duration::from_millis(milliseconds),

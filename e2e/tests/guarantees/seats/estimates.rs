@@ -9,7 +9,7 @@ use super::cluster::{
     rejecting,
 };
 use super::mock::AGGREGATED;
-use super::table::{Table, assert_becomes};
+use super::table::{TestTable, assert_becomes};
 use crate::support::{CRDS, DEFAULT, LEVELS, PODS, Requests as _, SECRETS, crd, crd_version};
 
 /// The user of a level without queues. Such a level does not cap the seats of a request.
@@ -60,7 +60,7 @@ fn a_read_takes_seats_for_the_bytes_that_it_loads() {
     cluster.store(SECRETS, "large", json!({ "data": { "a": "x".repeat(760_000) } }));
     cluster.store(SECRETS, "empty", json!({}));
 
-    let mut table = Table::default();
+    let mut table = TestTable::default();
     for (name, query, seats) in [
         ("a selector loads half of the objects", "continue=a&limit=1&labelSelector=a", 54),
         ("so does a field selector", "continue=a&limit=1&fieldSelector=a%3Db", 54),
@@ -149,7 +149,7 @@ fn a_read_takes_seats_for_the_bytes_that_it_loads() {
 
 #[test]
 fn the_release_and_its_gates_choose_the_estimator() {
-    let mut table = Table::default();
+    let mut table = TestTable::default();
     let queries = [FROM_STORAGE, "resourceVersion=0", STREAMING_LIST, "watch=1"];
     // Without size-based estimates, a list takes one seat per 100 objects, and objects that are
     // read from storage count twice.
@@ -174,7 +174,7 @@ fn the_release_and_its_gates_choose_the_estimator() {
 #[test]
 fn a_list_of_small_events_takes_the_seats_of_the_largest_objects() {
     const EVENTS: &str = "/api/v1/namespaces/default/events";
-    let mut table = Table::default();
+    let mut table = TestTable::default();
     for (release, from_cache, from_storage, capped) in
         [("1.33", 1, 1, 1), ("1.34", 10, 30, 8), ("1.37", 10, 30, 8)]
     {
@@ -237,7 +237,7 @@ fn a_write_takes_a_seat_for_every_ten_watches_that_it_notifies() {
         watch(101, &format!("{TEMPLATES}?")),
     ];
 
-    let mut table = Table::default();
+    let mut table = TestTable::default();
     let watched = &*format!("{PODS}/watched");
     for (name, method, path, expected) in [
         ("nine watches", "POST", "/api/v1/namespaces/other/pods", ONE_SEAT),

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use super::clients::{PROTOCOLS, Protocol};
 use super::cluster::{Cluster, HeldRequest, PendingRequest, as_user, get_as, queuing, rejecting};
 use super::mock::AUTHORIZE;
-use super::table::{Table, assert_becomes, soon};
+use super::table::{TestTable, assert_becomes, wait_briefly_for};
 use crate::support::{FLOW_SCHEMAS, LEVELS, PODS, Requests as _};
 
 /// The priority level of one row.
@@ -77,7 +77,7 @@ fn a_level_has_the_seats_and_the_queues_of_its_configuration() {
     // share.
     let cluster =
         Cluster::start(&["--max-requests-inflight=145", "--max-mutating-requests-inflight=100"]);
-    let mut table = Table::default();
+    let mut table = TestTable::default();
 
     table.row("the limits of a built-in level", || {
         assert_becomes("the limits", [100, 10, 345], || {
@@ -113,7 +113,8 @@ fn a_level_has_the_seats_and_the_queues_of_its_configuration() {
     row("many rejections raise Retry-After", rejecting(1), &|level| {
         let _held = level.hold();
         let reject = || cluster.response(&level.call()).head;
-        soon("Retry-After: 2").until(reject, |head| head.header("Retry-After") == Some("2"));
+        wait_briefly_for("Retry-After: 2")
+            .until(reject, |head| head.header("Retry-After") == Some("2"));
     });
 
     row("a level borrows up to its limit", rejecting(2), &|level| {
@@ -209,7 +210,7 @@ fn a_level_has_the_seats_and_the_queues_of_its_configuration() {
         assert_eq!(quiescing(), ["true"]);
         held.end();
         waiting.held().end();
-        soon("the level to go").until(quiescing, Vec::is_empty);
+        wait_briefly_for("the level to go").until(quiescing, Vec::is_empty);
     });
 
     table.row("all seats are returned", || cluster.assert_idle());
@@ -227,7 +228,7 @@ fn without_priority_and_fairness_reads_and_writes_have_their_own_seats() {
     let write = Call::of("DELETE", PODS);
     let by_user = |call: &Call| as_user("anybody", call.clone());
 
-    let mut table = Table::default();
+    let mut table = TestTable::default();
     for (name, call, seats, other) in [("reads", &read, 3, &write), ("writes", &write, 2, &read)] {
         table.row(name, || {
             let mut held = Vec::from_iter((0..seats).map(|_| cluster.hold(&by_user(call))));

@@ -8,7 +8,7 @@ use super::cluster::{
     Cluster, STREAMING_LIST, TEMPLATE_BYTES, TEMPLATE_COUNT, TEMPLATES, as_user, get_as,
 };
 use super::mock::{ADMIT, AGGREGATED, AUTHORIZE};
-use super::table::{Table, assert_becomes};
+use super::table::{TestTable, assert_becomes};
 use crate::support::{CONFIG_MAPS, PODS, Requests as _, SECRETS, json_call, named};
 
 const CONFIG_MAP_BYTES: usize = 1_000_000;
@@ -63,7 +63,7 @@ pub(super) fn large_responses(cluster: &Cluster) -> Vec<LargeResponse> {
 }
 
 /// Requests that make the server call the mock, each with the path of that call.
-pub(super) fn waits_for_others() -> [(&'static str, Call); 3] {
+pub(super) fn requests_that_call_the_mock() -> [(&'static str, Call); 3] {
     [
         (AUTHORIZE, Call::of("GET", PODS)),
         (ADMIT, json_call("POST", format!("{SECRETS}?dryRun=All"), named("a"))),
@@ -91,7 +91,7 @@ fn read_at_least(client: &mut dyn SentRequest, bytes: usize) -> usize {
 fn seats_are_held_until_the_client_has_its_response_or_leaves() {
     let cluster = Cluster::start(&[]);
     cluster.register_mock();
-    let mut table = Table::default();
+    let mut table = TestTable::default();
     large_response_rows(&cluster, &mut table);
     small_response_rows(&cluster, &mut table);
     waiting_rows(&cluster, &mut table);
@@ -99,7 +99,7 @@ fn seats_are_held_until_the_client_has_its_response_or_leaves() {
     table.assert_all_passed();
 }
 
-fn large_response_rows(cluster: &Cluster, table: &mut Table) {
+fn large_response_rows(cluster: &Cluster, table: &mut TestTable) {
     let responses = large_responses(cluster);
     let counted = || cluster.metric_sum("resource_objects", &["podtemplates"]);
     assert_becomes("the count of objects", TEMPLATE_COUNT as u64, counted);
@@ -132,7 +132,7 @@ fn large_response_rows(cluster: &Cluster, table: &mut Table) {
 }
 
 /// Small responses return their seats even if the client stays connected and reads only headers.
-fn small_response_rows(cluster: &Cluster, table: &mut Table) {
+fn small_response_rows(cluster: &Cluster, table: &mut TestTable) {
     let version = cluster.get(SECRETS).1["metadata"]["resourceVersion"].take();
     let version = version.as_str().unwrap();
     let watch = |query: &str| Call::of("GET", format!("{SECRETS}?watch=1&{query}"));
@@ -160,9 +160,9 @@ fn small_response_rows(cluster: &Cluster, table: &mut Table) {
     }
 }
 
-fn waiting_rows(cluster: &Cluster, table: &mut Table) {
+fn waiting_rows(cluster: &Cluster, table: &mut TestTable) {
     for protocol in PROTOCOLS {
-        for (path, call) in waits_for_others() {
+        for (path, call) in requests_that_call_the_mock() {
             table.row(&format!("the client leaves during a call to {path}, {protocol:?}"), || {
                 let user = cluster.new_user();
                 let mut held = cluster.intercept(path, protocol, &as_user(&user, call)).held();

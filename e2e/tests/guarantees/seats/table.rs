@@ -17,11 +17,11 @@ thread_local! {
 }
 
 #[derive(Default)]
-pub(super) struct Table {
+pub(super) struct TestTable {
     failures: Vec<String>,
 }
 
-impl Table {
+impl TestTable {
     pub(super) fn row(&mut self, name: &str, check: impl FnOnce()) {
         if let Err(panic) = catch_unwind(AssertUnwindSafe(check)) {
             let message = panic.downcast_ref::<String>().map_or("see above", String::as_str);
@@ -42,7 +42,7 @@ pub(super) fn patience() -> Duration {
 }
 
 #[track_caller]
-pub(super) fn soon(what: &str) -> Wait<'_> {
+pub(super) fn wait_briefly_for(what: &str) -> Wait<'_> {
     wait_for(what).within(patience())
 }
 
@@ -52,5 +52,6 @@ pub(super) fn assert_becomes<T: Debug + PartialEq<E>, E: Debug>(
     expected: E,
     read: impl FnMut() -> T,
 ) {
-    soon(&format!("{what} to be {expected:?}")).until(read, move |found| *found == expected);
+    wait_briefly_for(&format!("{what} to be {expected:?}"))
+        .until(read, move |found| *found == expected);
 }

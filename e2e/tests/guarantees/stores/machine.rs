@@ -15,7 +15,7 @@ const REPORT_NO_FREE_MEMORY: &str =
 /// The free space on the store's disk. Except with `Ample` and `OnlyInTmp`, the temporary
 /// directories have no room for a copy of the store.
 #[derive(Debug, Clone, Copy, PartialEq)]
-pub(super) enum Room {
+pub(super) enum FreeSpace {
     Ample,
     /// Room for one copy of the store, but less than the reserve that the server keeps.
     ForOneCopy,
@@ -30,11 +30,11 @@ pub(super) enum Room {
 }
 
 /// A directory with the store in `data/objects`, and `tmp` for temporary files.
-pub(super) struct Machine {
+pub(super) struct StoreSandbox {
     folder: TempDir,
 }
 
-impl Machine {
+impl StoreSandbox {
     pub(super) fn with(sample: &Sample) -> Self {
         let machine = Self { folder: tempfile::tempdir().unwrap() };
         sample.write_to(&machine.path("data/objects"));
@@ -48,20 +48,20 @@ impl Machine {
 
     /// Runs a shell command with the server binary in `$SERVER`, and with `room` on the store's
     /// disk.
-    pub(super) fn run(&self, room: Room, command: &str) -> Output {
+    pub(super) fn run(&self, room: FreeSpace, command: &str) -> Output {
         let free_kilobytes = match room {
-            Room::Ample => return self.output(Command::new("sh").args(["-c", command])),
-            Room::ForOneCopy => 40 << 10,
-            Room::NotOneByte => 0,
+            FreeSpace::Ample => return self.output(Command::new("sh").args(["-c", command])),
+            FreeSpace::ForOneCopy => 40 << 10,
+            FreeSpace::NotOneByte => 0,
             _ => 5 << 10,
         };
 
         let limit_memory = match room {
-            Room::ForNoCopyInMemory | Room::OnlyInTmp => REPORT_NO_FREE_MEMORY,
-            Room::ForNoCopyWithoutProc => "mount -t tmpfs none /proc",
+            FreeSpace::ForNoCopyInMemory | FreeSpace::OnlyInTmp => REPORT_NO_FREE_MEMORY,
+            FreeSpace::ForNoCopyWithoutProc => "mount -t tmpfs none /proc",
             _ => "",
         };
-        let small_tmp = if room == Room::OnlyInTmp { "" } else { "tmp" };
+        let small_tmp = if room == FreeSpace::OnlyInTmp { "" } else { "tmp" };
 
         // The mounts exist only in the script's namespace, so the script copies the store out
         // again.

@@ -15,7 +15,7 @@ use crate::support::{NAMESPACES, Requests as _, launch, named, start, storage};
 pub(super) type StoreFiles = BTreeMap<PathBuf, Vec<u8>>;
 
 #[derive(Clone, Copy, PartialEq)]
-pub(super) enum Health {
+pub(super) enum StoreHealth {
     /// The store opens with all its objects, although unused files or bytes may be damaged.
     Intact,
     /// The store has lost data, so every command must refuse it.
@@ -25,7 +25,7 @@ pub(super) enum Health {
 #[derive(Clone)]
 pub(super) struct Sample {
     pub(super) name: &'static str,
-    pub(super) health: Health,
+    pub(super) health: StoreHealth,
     pub(super) files: StoreFiles,
     /// The output of `storage export`. The test's own objects are in the namespace `shop`.
     pub(super) export: String,
@@ -65,7 +65,7 @@ impl Sample {
         let files = read_files(&folder.path().join("data/objects"));
         let export = storage(&launch, &["export"]);
         assert!(export.contains(data["a"].as_str().unwrap()) && !export.contains("/shop/deleted"));
-        Self { name: "healthy", health: Health::Intact, files, export }
+        Self { name: "healthy", health: StoreHealth::Intact, files, export }
     }
 
     /// Loads a store that a release wrote. The README of each `data/release-*` describes them.
@@ -75,14 +75,14 @@ impl Sample {
         let packed = read_files(&objects).into_keys();
         let files = packed.map(|file| (file.with_extension(""), unpack(&objects.join(file))));
         let export = String::from_utf8(unpack(&directory.join("export.jsonl.gz"))).unwrap();
-        Self { name, health: Health::Intact, files: files.collect(), export }
+        Self { name, health: StoreHealth::Intact, files: files.collect(), export }
     }
 
     /// A variant with a change to the first file whose path begins with `file`, or to a new file.
     pub(super) fn with(
         &self,
         name: &'static str,
-        health: Health,
+        health: StoreHealth,
         file: &str,
         change: impl FnOnce(&mut Vec<u8>),
     ) -> Self {
@@ -93,7 +93,7 @@ impl Sample {
     }
 
     /// A variant without the files whose paths begin with `prefix`.
-    pub(super) fn without(&self, name: &'static str, health: Health, prefix: &str) -> Self {
+    pub(super) fn without(&self, name: &'static str, health: StoreHealth, prefix: &str) -> Self {
         let mut sample = Self { name, health, ..self.clone() };
         sample.files.retain(|path, _| !path.to_str().unwrap().starts_with(prefix));
         sample

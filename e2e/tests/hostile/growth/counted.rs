@@ -47,7 +47,7 @@ pub(super) fn blocks(server: &Server, folder: &Path) -> u64 {
 
 /// Waits until the server stays idle for a whole `PAUSE`, so that no delayed controller pass is
 /// counted in the next trial.
-pub(super) fn outwait_pauses(blocks: &impl Fn() -> u64) {
+pub(super) fn wait_for_delayed_passes(blocks: &impl Fn() -> u64) {
     let work_in_pause = || {
         let before = blocks();
         std::thread::sleep(PAUSE);

@@ -12,7 +12,7 @@ const FREE_NUMBER: usize = 1000;
 const BYTES_PER_ITEM: usize = 64;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Way {
+pub(super) enum GrowthMode {
     /// Lists repeat their items.
     Repeated,
     /// Lists and maps get items with new names.
@@ -25,11 +25,13 @@ pub(super) enum Way {
 }
 
 /// The JSON pointers of all lists, maps and strings that can grow, except the fields in `fixed`.
-pub(super) fn places(value: &Value, at: &str, way: Way, fixed: &[String]) -> Vec<String> {
+pub(super) fn places(value: &Value, at: &str, way: GrowthMode, fixed: &[String]) -> Vec<String> {
     let can_grow = match value {
         Value::Array(_) => true,
         Value::Object(members) => members.keys().any(|key| is_free(key)),
-        Value::String(text) => is_free(text) && matches!(way, Way::Long | Way::Invalid),
+        Value::String(text) => {
+            is_free(text) && matches!(way, GrowthMode::Long | GrowthMode::Invalid)
+        }
         _ => false,
     };
     let is_fixed = fixed.iter().any(|field| at.ends_with(&format!("/{field}")));
@@ -46,7 +48,7 @@ pub(super) fn places(value: &Value, at: &str, way: Way, fixed: &[String]) -> Vec
 
 /// Grows all `places` at once, to reveal any cost that is the product of two of their sizes. New
 /// items are copies of the small originals, so the result's size is linear in `count`.
-pub(super) fn enlarged(sample: &Value, places: &[String], way: Way, count: usize) -> Value {
+pub(super) fn enlarged(sample: &Value, places: &[String], way: GrowthMode, count: usize) -> Value {
     let mut object = sample.clone();
     for place in places {
         let original = sample.pointer(place).unwrap();
@@ -54,7 +56,7 @@ pub(super) fn enlarged(sample: &Value, places: &[String], way: Way, count: usize
         for number in 1..=count {
             match (&mut *grown, original) {
                 (Value::String(text), _) => text.push_str(&"a".repeat(BYTES_PER_ITEM)),
-                (Value::Array(items), Value::Array(own)) if way == Way::Repeated => {
+                (Value::Array(items), Value::Array(own)) if way == GrowthMode::Repeated => {
                     items.extend(own.first().cloned());
                 }
                 (Value::Array(items), Value::Array(own)) => {

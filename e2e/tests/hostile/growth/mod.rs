@@ -41,7 +41,7 @@ use eventually::wait_for;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use self::enlarge::{Way, enlarged, places};
+use self::enlarge::{GrowthMode, enlarged, places};
 use crate::support::{Requests as _, json_call, server_binary};
 
 /// The number of items in the smallest run, whose work is subtracted from that of the larger runs.
@@ -60,7 +60,7 @@ const ATTEMPTS: usize = 6;
 /// One object of a sample. A sample is a list of these.
 #[derive(Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Step {
+struct SampleObject {
     /// The collection, with `NS` for the sample's namespace.
     to: String,
     user: Option<String>,
@@ -76,10 +76,10 @@ struct Step {
 }
 
 /// One sample, which grows in one way.
-struct Trial<'a> {
+struct GrowthTrial<'a> {
     namespace: &'a str,
-    steps: Vec<Step>,
-    way: Way,
+    steps: Vec<SampleObject>,
+    way: GrowthMode,
 }
 
 fn send(client: &mut Client, call: &Call) -> (u16, String) {
@@ -88,51 +88,58 @@ fn send(client: &mut Client, call: &Call) -> (u16, String) {
     (response.head.status, String::from_utf8_lossy(start).into_owned())
 }
 
-fn require(client: &mut Client, call: &Call) {
+fn assert_succeeds(client: &mut Client, call: &Call) {
     // A new CRD is served a moment later.
     let (code, text) =
         wait_for("the resource").until(|| send(client, call), |(code, _)| *code != 404);
     assert!(code < 300, "{} got {code}: {text}", call.method);
 }
 
-impl Step {
+impl SampleObject {
     fn post(&self, query: &str, object: Value) -> Call {
         let user = Sender::Named(self.user.as_deref().unwrap_or("admin").to_owned());
         json_call("POST", format!("{}{query}", self.to), object).sent_by(user)
     }
 
-    fn dry_run(&self, client: &mut Client, way: Way, count: usize) -> u16 {
+    fn dry_run(&self, client: &mut Client, way: GrowthMode, count: usize) -> u16 {
         let object = enlarged(&self.object, &self.growing, way, count);
         send(client, &self.post("?dryRun=All", object)).0
     }
 
     /// Returns the object's path, unless it is a review.
-    fn create(&self, client: &mut Client, way: Way, count: usize) -> Option<String> {
-        let valid_count = if way == Way::Invalid { 0 } else { count };
+    fn create(&self, client: &mut Client, way: GrowthMode, count: usize) -> Option<String> {
+        let valid_count = if way == GrowthMode::Invalid { 0 } else { count };
         let object = enlarged(&self.object, &self.growing, way, valid_count);
         let path = object["metadata"]["name"].as_str().map(|name| format!("{}/{name}", self.to));
-        require(client, &self.post("", object));
-        if way == Way::Invalid {
+        assert_succeeds(client, &self.post("", object));
+        if way == GrowthMode::Invalid {
             self.dry_run(client, way, count);
         }
         path
     }
 }
 
-impl<'a> Trial<'a> {
+impl<'a> GrowthTrial<'a> {
     /// Finds out with dry runs which places of the sample the server allows to grow.
-    fn plan(server: &Server, namespace: &'a str, mut steps: Vec<Step>, way: Way) -> Self {
+    fn plan(
+        server: &Server,
+        namespace: &'a str,
+        mut steps: Vec<SampleObject>,
+        way: GrowthMode,
+    ) -> Self {
         let client = &mut Client::connect(server.target()).unwrap();
         let mut paths = Vec::new();
+
         for step in &mut steps {
             step.to = step.to.replace("NS", &format!("namespaces/{namespace}"));
             if step.user.is_none() {
-                require(client, &step.post("?dryRun=All", step.object.clone()));
+                assert_succeeds(client, &step.post("?dryRun=All", step.object.clone()));
             }
+
             let fixed: Vec<_> = step.fixed.keys().cloned().collect();
             for place in places(&step.object, "", way, &fixed) {
                 step.growing.push(place);
-                if way != Way::Invalid && step.dry_run(client, way, BASE_ITEMS) >= 300 {
+                if way != GrowthMode::Invalid && step.dry_run(client, way, BASE_ITEMS) >= 300 {
                     step.growing.pop();
                 }
             }
@@ -154,12 +161,15 @@ impl<'a> Trial<'a> {
 
         // Skip the updates if a controller pauses between passes, because the number of its passes
         // would depend on timing.
-        let is_paced = self.way != Way::Invalid && self.steps.iter().any(|step| step.paced);
+        let is_paced = self.way != GrowthMode::Invalid && self.steps.iter().any(|step| step.paced);
         let updated = if is_paced { &[] } else { paths.as_slice() };
         for path in updated {
             let patch = Body::Json(json!({ "metadata": { "annotations": { "changed": "yes" } } }));
             let call = Call::of("PATCH", path).with_body(patch);
-            require(client, &call.with_header("Content-Type", "application/merge-patch+json"));
+            assert_succeeds(
+                client,
+                &call.with_header("Content-Type", "application/merge-patch+json"),
+            );
         }
 
         // A forbidden request is compared with every authorization rule.
@@ -172,7 +182,7 @@ impl<'a> Trial<'a> {
         // deletion.
         blocks();
         if is_paced {
-            counted::outwait_pauses(blocks);
+            counted::wait_for_delayed_passes(blocks);
         }
         delete(client, &paths);
         blocks() - before
@@ -181,7 +191,7 @@ impl<'a> Trial<'a> {
 
 fn delete(client: &mut Client, paths: &[String]) {
     for path in paths.iter().rev() {
-        require(client, &Call::of("DELETE", format!("{path}?gracePeriodSeconds=0")));
+        assert_succeeds(client, &Call::of("DELETE", format!("{path}?gracePeriodSeconds=0")));
         wait_for("the deletion")
             .until(|| send(client, &Call::of("GET", path)), |(code, _)| *code == 404);
     }
@@ -196,7 +206,7 @@ fn no_cost_is_the_product_of_two_parts() {
     let items = std::env::var("GROWTH_ITEMS").map_or(DEFAULT_ITEMS, |it| it.parse().unwrap());
     let chosen = std::env::var("GROWTH_SAMPLES").ok();
     let text = std::fs::read(e2e::binary::home().join("data/growth.json")).unwrap();
-    let mut samples: BTreeMap<String, Vec<Step>> = serde_json::from_slice(&text).unwrap();
+    let mut samples: BTreeMap<String, Vec<SampleObject>> = serde_json::from_slice(&text).unwrap();
     samples.retain(|name, _| chosen.as_ref().is_none_or(|it| it.split(',').any(|it| it == name)));
     assert!(!samples.is_empty(), "no sample is named {chosen:?}");
 
@@ -220,10 +230,12 @@ fn no_cost_is_the_product_of_two_parts() {
             let call = Call::of("POST", "/api/v1/namespaces").with_body(namespace);
             server.response(&call);
         }
-        for way in [Way::Repeated, Way::Distinct, Way::Long, Way::Invalid] {
-            let trial = Trial::plan(&plain, name, steps.clone(), way);
+        for way in
+            [GrowthMode::Repeated, GrowthMode::Distinct, GrowthMode::Long, GrowthMode::Invalid]
+        {
+            let trial = GrowthTrial::plan(&plain, name, steps.clone(), way);
             let work = |added| trial.work(&server, &blocks, BASE_ITEMS + added);
-            if way == Way::Repeated {
+            if way == GrowthMode::Repeated {
                 // Warm up: the first use of a kind builds its tables.
                 work(0);
             }
@@ -239,7 +251,7 @@ fn no_cost_is_the_product_of_two_parts() {
             // exceeds the ratio every time.
             match (0..ATTEMPTS).find_map(measure) {
                 None => findings.push(format!("{name}, {way:?}")),
-                Some(large) if way == Way::Long => {
+                Some(large) if way == GrowthMode::Long => {
                     start_work_max += large;
                     kept.push(trial);
                 }

@@ -31,11 +31,11 @@ pub(super) fn create(
     arguments: &str,
 ) -> (String, impl Fn(&str) -> Value + use<>) {
     std::fs::copy(e2e::binary::home().join("data/tokens.csv"), home.path("tokens")).unwrap();
-    let said = home.ok(&format!(
+    let printed = home.ok(&format!(
         "APISERVER_FLAGS='--token-auth-file=tokens {flags}' kind create cluster {arguments} 2>&1"
     ));
     let target = Target::new(Address::parse(&home.listed("SERVER")).unwrap(), TOKENS);
-    (said, move |path: &str| {
+    (printed, move |path: &str| {
         serde_json::from_slice(&target.call(&Call::of("GET", path)).unwrap().body).unwrap()
     })
 }
@@ -44,8 +44,8 @@ pub(super) fn create(
 fn a_configured_cluster_has_its_nodes_and_system_pods_when_create_returns() {
     let home = Home::new();
     home.write("config", &format!("{HEAD}{THREE_NODES}"));
-    let (said, get) = create(&home, "", "--config - --wait 1m --retain -v 3 <config");
-    assert!(said.contains("WARNING: extraPortMappings has no effect"), "{said}");
+    let (printed, get) = create(&home, "", "--config - --wait 1m --retain -v 3 <config");
+    assert!(printed.contains("WARNING: extraPortMappings has no effect"), "{printed}");
     let pods = get("/api/v1/namespaces/kube-system/pods?fieldSelector=status.phase=Running");
     let owner = |pod: &Value| pod["metadata"]["ownerReferences"][0].clone();
     let owners: Vec<_> = pods["items"].as_array().unwrap().iter().map(owner).collect();
@@ -85,8 +85,8 @@ fn a_single_node_takes_pods_and_the_variable_overrides_the_image() {
     let home = Home::new();
     let image = "--image kindest/node:v1.21.1";
     home.fails(&format!("kind create cluster {image}"), "APISERVER_FLAGS=--emulated-version=");
-    let (said, get) = create(&home, "--emulated-version=1.35", &format!("-q {image}"));
-    assert_eq!(said, "This cluster is a simulation by apiserver. It runs no containers.\n");
+    let (printed, get) = create(&home, "--emulated-version=1.35", &format!("-q {image}"));
+    assert_eq!(printed, "This cluster is a simulation by apiserver. It runs no containers.\n");
     let node = get("/api/v1/nodes/kind-control-plane");
     let id = "kind://docker/kind/kind-control-plane";
     let range = "10.244.0.0/24";
@@ -127,8 +127,9 @@ fn names_and_flags_are_read_as_by_kind() {
 #[test]
 fn the_assets_come_first_on_the_path_and_replace_no_real_kind() {
     let home = Home::new();
-    let said = home.ok(r#"eval "$(apiserver kind-assets 'a b')"; command -v kind; kind version"#);
-    assert!(said.contains("/a b/kind\nkind v0."), "{said}");
+    let printed =
+        home.ok(r#"eval "$(apiserver kind-assets 'a b')"; command -v kind; kind version"#);
+    assert!(printed.contains("/a b/kind\nkind v0."), "{printed}");
     home.write("kind", "the real one");
     home.fails("apiserver kind-assets .", "is another program and is not replaced");
     assert_eq!(home.read("kind"), "the real one");

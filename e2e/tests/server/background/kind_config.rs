@@ -59,7 +59,7 @@ nodes:
 
     for release in ["1.35", "1.36"] {
         let home = Home::new();
-        let (said, get) = start(&home, release, config);
+        let (printed, get) = start(&home, release, config);
         let role =
             json!([{ "key": "node-role.kubernetes.io/control-plane", "effect": "NoSchedule" }]);
         for (name, pool, range, taints) in [
@@ -82,11 +82,11 @@ nodes:
         }
 
         assert!(
-            said.contains("kind-worker does not read its patch of InitConfiguration"),
-            "{said}"
+            printed.contains("kind-worker does not read its patch of InitConfiguration"),
+            "{printed}"
         );
-        assert!(said.contains("nodeRegistration.kubeletExtraArgs.v has no effect"), "{said}");
-        assert!(!said.contains("node-labels"), "{said}");
+        assert!(printed.contains("nodeRegistration.kubeletExtraArgs.v has no effect"), "{printed}");
+        assert!(!printed.contains("node-labels"), "{printed}");
         assert!(home.ok("kind get nodes").ends_with("kind-worker2\n"));
     }
 }
@@ -110,13 +110,13 @@ kubeadmConfigPatchesJSON6902:
         [("1.35", "v1beta4", [true, false, true]), ("1.36", "v1beta3", [false, true, false])]
     {
         let home = Home::new();
-        let (said, get) = start(&home, release, config);
+        let (printed, get) = start(&home, release, config);
         let groups = get("/apis").to_string();
         assert_eq!(
             ["events.k8s.io/v1", "autoscaling/v1", "node.k8s.io/v1"].map(|it| groups.contains(it)),
             served
         );
-        assert!(said.contains(&format!("kubeadm.k8s.io/{unused} is not applied")), "{said}");
+        assert!(printed.contains(&format!("kubeadm.k8s.io/{unused} is not applied")), "{printed}");
     }
 }
 
@@ -149,11 +149,11 @@ fn a_file_cannot_give_the_server_a_certificate_for_kubelets() {
     let home = Home::new();
     let flags = "{kubelet-client-certificate: /in/a, kubelet-client-key: b, \
         kubelet-certificate-authority: /etc/kubernetes/pki/ca.crt}";
-    let (said, _) = start(&home, "1.35", &with_files(flags));
+    let (printed, _) = start(&home, "1.35", &with_files(flags));
     for flag in ["client-certificate", "client-key", "certificate-authority"] {
-        assert!(said.contains(&format!("extraArgs.kubelet-{flag} has no effect")), "{said}");
+        assert!(printed.contains(&format!("extraArgs.kubelet-{flag} has no effect")), "{printed}");
     }
-    assert!(!said.contains("The API server reads"), "{said}");
+    assert!(!printed.contains("The API server reads"), "{printed}");
 }
 
 #[test]
@@ -202,9 +202,9 @@ kubeConfigFile: /in/kubeconfig";
     );
 
     home.write("config", &format!("{HEAD}{config}"));
-    let (said, get) = create(&home, "", "--config config");
-    assert!(said.contains("extraArgs.bind-address has no effect"), "{said}");
-    assert!(!said.contains("extraMounts"), "{said}");
+    let (printed, get) = create(&home, "", "--config config");
+    assert!(printed.contains("extraArgs.bind-address has no effect"), "{printed}");
+    assert!(!printed.contains("extraMounts"), "{printed}");
     get("/api/v1/namespaces/audited");
     wait_for("the audit event")
         .until(|| home.read("files/logs/audit"), |log| log.contains("/namespaces/audited"));
@@ -212,7 +212,7 @@ kubeConfigFile: /in/kubeconfig";
     let files = home.path("files").canonicalize().unwrap();
     for (verb, file) in [("reads", "token"), ("writes", "logs/audit")] {
         let line = format!("The API server {verb} {}\n", files.join(file).display());
-        assert!(said.contains(&line), "{said}");
+        assert!(printed.contains(&line), "{printed}");
     }
 
     // A second cluster recognises the first one's file as an audit log, and accepts it.
@@ -273,8 +273,8 @@ plugins:
     defaults: {enforce: baseline}";
     home.write("files/admission", admission);
     let config = with_files("{admission-control-config-file: /in/admission}");
-    let (said, get) = start(&home, "1.34", &config);
-    assert!(said.contains("kube-system lacks the pods that are forbidden"), "{said}");
+    let (printed, get) = start(&home, "1.34", &config);
+    assert!(printed.contains("kube-system lacks the pods that are forbidden"), "{printed}");
     let pods = get("/api/v1/namespaces/kube-system/pods?labelSelector=tier=control-plane");
     assert_eq!(pods["items"], json!([]));
     assert_eq!(get("/api/v1/nodes/kind-control-plane")["spec"]["taints"], Value::Null);
@@ -286,8 +286,8 @@ fn an_image_that_names_no_release_gets_the_default() {
     let default = create(&home, "", "").1("/version")["minor"].take();
     for image in ["kindest/node:latest", "localhost:5000/node@sha256:0a", "node:0.1.0"] {
         home.ok("kind delete cluster");
-        let (said, get) = create(&home, "", &format!("--image {image}"));
-        assert!(said.contains("names no Kubernetes release"), "{said}");
+        let (printed, get) = create(&home, "", &format!("--image {image}"));
+        assert!(printed.contains("names no Kubernetes release"), "{printed}");
         assert_eq!(get("/version")["minor"], default);
     }
 }
@@ -310,7 +310,7 @@ kubeadmConfigPatches:
     extraArgs: {controllers: '*,-nodeipam', cluster-signing-duration: 10m, cluster-signing-cert-file: /a.crt}";
 
     let home = Home::new();
-    let (said, _) = start(&home, "1.36", config);
+    let (printed, _) = start(&home, "1.36", config);
     for warning in [
         "a pod's first address are IPv4",
         "last value of a key",
@@ -320,9 +320,9 @@ kubeadmConfigPatches:
         "certificateValidityPeriod has no",
         "caCertificateValidityPeriod has no",
     ] {
-        assert!(said.contains(warning), "{said}");
+        assert!(printed.contains(warning), "{printed}");
     }
-    assert!(said.contains("kubernetesVersion stable names no supported release"), "{said}");
+    assert!(printed.contains("kubernetesVersion stable names no supported release"), "{printed}");
 }
 
 #[test]
@@ -338,9 +338,9 @@ fn a_patched_kubernetes_version_is_served() {
         ("v1.20.0", "--emulated-version=1.35", "35"),
     ] {
         patch(version);
-        let (said, get) = create(&home, flags, "--config config --image node:latest");
+        let (printed, get) = create(&home, flags, "--config config --image node:latest");
         assert_eq!(get("/version")["minor"], minor);
-        assert!(!said.contains("names no"), "{said}");
+        assert!(!printed.contains("names no"), "{printed}");
         home.ok("kind delete cluster");
     }
 }
@@ -353,10 +353,10 @@ kubeadmConfigPatches:
 - '{kind: KubeletConfiguration, maxPods: many}'
 - '{kind: InitConfiguration, nodeRegistration: {kubeletExtraArgs: {max-pods: few}}}'";
     let home = Home::new();
-    let (said, get) = start(&home, "1.34", config);
+    let (printed, get) = start(&home, "1.34", config);
     assert_eq!(get("/version")["minor"], "34");
     for warning in ["so 1.34 is served", "maxPods is not a", "max-pods \"few\" is not a"] {
-        assert!(said.contains(warning), "{said}");
+        assert!(printed.contains(warning), "{printed}");
     }
 }
 
@@ -368,8 +368,8 @@ kubeadmConfigPatches:
 - '{kind: JoinConfiguration, nodeRegistration: {kubeletExtraArgs: {max-pods: "1"}}}'
 nodes: [{role: control-plane}, {role: worker}]"#;
     let home = Home::new();
-    let (said, get) = start(&home, "1.34", config);
-    assert!(!said.contains("no effect"), "{said}");
+    let (printed, get) = start(&home, "1.34", config);
+    assert!(!printed.contains("no effect"), "{printed}");
     for (node, pods) in [("control-plane", "250"), ("worker", "1")] {
         let node = get(&format!("/api/v1/nodes/kind-{node}"));
         assert_eq!(node["status"]["allocatable"]["pods"], pods);
@@ -385,8 +385,8 @@ fn a_cluster_starts_without_the_controllers_that_its_config_turns_off() {
              controllerManager: {{extraArgs: {{controllers: \"{list}\"}}}}}}']"
         );
         let home = Home::new();
-        let (said, get) = start(&home, "1.35", &config);
-        assert!(!said.contains("no effect"), "{said}");
+        let (printed, get) = start(&home, "1.35", &config);
+        assert!(!printed.contains("no effect"), "{printed}");
         assert_eq!(get("/api/v1/pods?labelSelector=k8s-app")["items"], json!([]));
         assert!(get("/api/v1/nodes/kind-control-plane")["spec"]["podCIDR"].is_null());
     }
@@ -423,8 +423,8 @@ fn a_path_that_is_not_mounted_is_neither_read_nor_written() {
     }
 
     let flags = format!("{{audit-policy-file: /in/policy, audit-log-path: '{log}'}}");
-    let (said, get) = start(&home, "1.34", &with_files(&flags));
-    assert!(said.contains("log is not mounted") && !said.contains("auditID"), "{said}");
+    let (printed, get) = start(&home, "1.34", &with_files(&flags));
+    assert!(printed.contains("log is not mounted") && !printed.contains("auditID"), "{printed}");
     get("/api/v1/namespaces/audited");
     let log = || home.read(&format!("{STATE}/kind/apiserver.log"));
     wait_for("the audit event").until(log, |log| log.contains("/namespaces/audited"));
@@ -440,8 +440,8 @@ fn without_an_image_the_newest_version_that_has_the_feature_gates_is_served() {
         home.write("config", &format!("{HEAD}{config}"));
         let with_image = "kind create cluster --config config --image kindest/node:v1.37.0";
         home.fails(with_image, "unrecognized feature gate: GangScheduling");
-        let (said, get) = create(&home, "", "--config config");
-        assert!(said.contains("--image kindest/node:v1.36.0"), "{said}");
+        let (printed, get) = create(&home, "", "--config config");
+        assert!(printed.contains("--image kindest/node:v1.36.0"), "{printed}");
         assert_eq!(get("/version")["minor"], "36");
     }
 }

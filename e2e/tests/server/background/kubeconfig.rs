@@ -176,8 +176,8 @@ fn a_real_kind_cluster_of_the_same_name_is_left_alone() {
     home.write("real", &real);
     for files in ["real", ".kube/config:real"] {
         home.fails(&format!("KUBECONFIG={files} kind create cluster"), "of another cluster");
-        let said = home.ok(&format!("KUBECONFIG={files} kind delete cluster 2>&1"));
-        assert!(said.contains("was not created by apiserver"), "{said}");
+        let printed = home.ok(&format!("KUBECONFIG={files} kind delete cluster 2>&1"));
+        assert!(printed.contains("was not created by apiserver"), "{printed}");
     }
     assert_eq!((home.read("real"), home.read(CONFIG)), (real.clone(), PRODUCTION.into()));
 
@@ -219,13 +219,13 @@ fn the_file_is_the_one_that_kind_would_change() {
     .into_iter()
     .enumerate()
     {
-        let said = home.ok(&format!(
+        let printed = home.ok(&format!(
             "mkdir {index}; cd {index}; env {environment} XDG_STATE_HOME=$HOME/.local/state \
              kind export kubeconfig -q 2>&1; find . -type f"
         ));
         let warning = "WARNING: kubectl reads no kubeconfig, because KUBECONFIG names no file\n";
         let warning = if environment.ends_with("=:") { warning } else { "" };
-        assert_eq!(said, format!("{warning}./{file}\n"), "{environment}");
+        assert_eq!(printed, format!("{warning}./{file}\n"), "{environment}");
     }
     assert_eq!(home.read(CONFIG), PRODUCTION);
 }
@@ -236,10 +236,10 @@ fn without_home_the_file_is_below_the_working_directory() {
     let home = Home::new();
     home.write(CONFIG, &PRODUCTION.replace("prod", "kind-only-here"));
     for environment in ["-u HOME", "HOME="] {
-        let said = home.ok(&format!(
+        let printed = home.ok(&format!(
             "env {environment} XDG_STATE_HOME=$HOME/state kind delete cluster -n only-here 2>&1"
         ));
-        assert!(said.contains("was not created by apiserver"), "{said}");
+        assert!(printed.contains("was not created by apiserver"), "{printed}");
     }
 }
 
@@ -371,8 +371,8 @@ fn a_signal_waits_until_the_lock_is_removed() {
 #[test]
 fn a_context_that_another_file_overrides_gives_a_warning() {
     let home = Home::new();
-    let said = home.ok("KUBECONFIG=.kube/config:a kind create cluster -q --kubeconfig a 2>&1");
-    assert!(said.contains("kubectl still uses the current context of"), "{said}");
+    let printed = home.ok("KUBECONFIG=.kube/config:a kind create cluster -q --kubeconfig a 2>&1");
+    assert!(printed.contains("kubectl still uses the current context of"), "{printed}");
     assert_eq!(home.ok("KUBECONFIG=a:.kube/config kind export kubeconfig -q 2>&1"), "");
 }
 
