@@ -47,6 +47,7 @@ fn build(own: &Path) -> Result<PathBuf, Error> {
     if std::env::var_os(SKIP_BUILD).is_some() {
         return Ok(programs.join("apiserver"));
     }
+
     let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
     let profile = match programs.file_name().and_then(|name| name.to_str()) {
         None | Some("debug") => "dev",
@@ -59,6 +60,7 @@ fn build(own: &Path) -> Result<PathBuf, Error> {
         true => &["--workspace", "--bin", "apiserver", "--test", "documentation"],
         false => &["--package", "apiserver"],
     };
+
     let mut command = Command::new(cargo);
     // Remove the variables that cargo set for this process, or build scripts would run again.
     for (name, _) in std::env::vars_os() {

@@ -211,6 +211,7 @@ impl Run<'_> {
         let kills_start =
             self.rng.percent(STARTS_PERCENT) && self.report.kills() + 1 < self.plan.kills;
         let while_starting = self.random_startup_delay().filter(|_| kills_start);
+
         let jobs = (0..OBJECT_BYTES.len()).flat_map(|at| [Job::Write(at), Job::Watch(at)]);
         let clients: Vec<_> =
             jobs.map(|job| Client { job, user: 0, pause: Duration::ZERO }).collect();
@@ -225,11 +226,13 @@ impl Run<'_> {
             std::thread::sleep(later);
             servers.kill_and_restart(0, while_starting)
         });
+
         let findings = stage.take_findings();
         if !findings.is_empty() {
             return Err(wrong(findings.join("\n")));
         }
         played?;
+
         self.count(stage)?;
         self.report.serving += 1;
         after_each(&self.report);
@@ -251,6 +254,7 @@ impl Run<'_> {
         report.resumed += tally.get(Count::Resumed);
         report.resumed_after_kill += narrow(Count::ResumedAfterFailure);
         report.expired_after_kill += narrow(Count::ExpiredAfterFailure);
+
         let store = stage.servers.launch().folder().join("data/objects");
         report.disk_bytes =
             report.disk_bytes.max(usage::folder_bytes(&store).map_err(Error::file(&store))?);

@@ -44,6 +44,7 @@ pub fn record(cluster: &Cluster, plan: &Classification, output: &Path) -> Result
         let requests = (0..plan.requests).map(|_| random::request(&mut rng)).collect();
         lines += &observe(cluster, plan, &format!("random-{seed}"), requests)?;
     }
+
     for path in &plan.manifests {
         let text = std::fs::read_to_string(path).map_err(Error::file(path))?;
         let documents = text.split("\n---").filter(|document| document.contains("apiVersion"));
@@ -51,6 +52,7 @@ pub fn record(cluster: &Cluster, plan: &Classification, output: &Path) -> Result
         let name = path.file_name().unwrap_or_default().to_string_lossy();
         lines += &observe(cluster, plan, &name, Vec::new())?;
     }
+
     cluster.configure(&[])?;
     write_gzip(output, lines.as_bytes())
 }
@@ -64,9 +66,11 @@ fn observe(
     let (objects, names) = cluster.dump()?;
     let metrics = cluster.metrics()?;
     let mut witnesses = witnesses(&plan.program, &objects)?;
+
     let all = requests.iter_mut().chain(&mut witnesses);
     let sent = all.map(|request| Ok((send(cluster, request, &names)?, request)));
     let sent = sent.collect::<Result<Vec<_>, Error>>()?;
+
     // A request is logged when its handler has ended.
     std::thread::sleep(Duration::from_millis(500));
     let logged = cluster.logged_requests()?;
@@ -74,6 +78,7 @@ fn observe(
         let seats = logged.get(&id).and_then(|line| field(line, "apf_iseats")?.parse::<u64>().ok());
         request["seats"] = json!(seats);
     }
+
     let line = json!({
         "name": name, "objects": objects, "metrics": metrics,
         "requests": requests, "witnesses": witnesses,
@@ -91,6 +96,7 @@ fn witnesses(program: &Path, objects: &Value) -> Result<Vec<Value>, Error> {
     let output = output(&mut lint)?;
     let report: Value = serde_json::from_slice(&output.stdout)
         .map_err(|_| Error::program("apf lint", String::from_utf8_lossy(&output.stderr)))?;
+
     let findings = items(&report["findings"]).iter();
     let witnesses = findings.filter_map(|finding| finding.get("witness")).map(|witness| {
         let fields = ["user", "groups", "method", "uri"];
@@ -111,14 +117,17 @@ fn send(
     if method == "DELETE" {
         uri += "?dryRun=All";
     }
+
     let call = Call::of(&method, uri).with_header("Impersonate-User", &text(&request["user"]));
     let mut message = cluster.target.message(&call)?;
     let groups = items(&request["groups"]).iter();
     message.headers.extend(groups.map(|group| ("Impersonate-Group".to_owned(), text(group))));
+
     // Only the head is read, since a watch may be allowed.
     let mut connection = cluster.target.address.connect(Timeouts::of_seconds(60))?;
     crate::target::send(&mut connection, &message.to_bytes(&cluster.target.address))?;
     let head = crate::http::read_head(&mut std::io::BufReader::new(connection))?;
+
     let name = |header| json!(head.header(header).and_then(|uid| names.get(uid)));
     request["schema"] = name("x-kubernetes-pf-flowschema-uid");
     request["level"] = name("x-kubernetes-pf-prioritylevel-uid");

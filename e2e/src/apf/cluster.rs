@@ -60,6 +60,7 @@ impl Cluster {
                 json!({ "metadata": { "name": name }, "data": { "a": "x".repeat(10_000) } });
             self.text(&Call::json("POST", path, &object))?;
         }
+
         let size = "apiserver_resource_size_estimate_bytes{group=\"\",resource=\"configmaps\"} ";
         let is_large = |line: &str| {
             line.strip_prefix(size).and_then(|bytes| bytes.parse().ok()).unwrap_or(0.0) > 9000.0
@@ -80,6 +81,7 @@ impl Cluster {
                 }
             }
         }
+
         // Let the server drop the deleted levels, so that a recreated one starts without seat
         // demand.
         std::thread::sleep(Duration::from_millis(500));
@@ -89,6 +91,7 @@ impl Cluster {
             let call = call.with_header("Content-Type", "application/yaml");
             self.text(&call.with_body(Body::Text(document.clone())))?;
         }
+
         let is_seen = |schema: &Value| schema["status"]["conditions"].is_array();
         let in_use = || self.list(RESOURCES[0]).ok()?.iter().all(is_seen).then_some(());
         poll(Duration::from_secs(60), Duration::from_millis(200), in_use)

@@ -54,10 +54,12 @@ pub fn record(
     for file in manifests {
         documents.extend(read(file)?.split("\n---\n").map(str::to_owned));
     }
+
     cluster.configure(&documents)?;
     let clients = connect(cluster)?;
     let start = read(&cluster.audit_log)?.len();
     send(clients, &plan(&load))?;
+
     let log = read(&cluster.audit_log)?;
     write_gzip(&output.with_extension("audit.jsonl.gz"), &log.as_bytes()[start..])?;
     let state =

@@ -44,18 +44,22 @@ pub fn record(
         .ok_or_else(|| Error::program(name, "not borrowing, wide-lists or watched-writes"))?;
     webhook::start(webhook_port)?;
     cluster.fill()?;
+
     let plan = plan(&scenario);
     let audit_log = || std::fs::read(&cluster.audit_log).map_err(Error::file(&cluster.audit_log));
     for (variant, objects) in ["a", "b"].into_iter().zip(&scenario.configurations) {
         cluster.configure(&objects.iter().map(Value::to_string).collect::<Vec<_>>())?;
+
         let clients = connect(cluster)?;
         let start = audit_log()?.len();
         let watch = |_| cluster.target.open(&Call::get(WATCHED), Timeouts::of_seconds(600));
         let watches = (0..scenario.watches).map(watch).collect::<Result<Vec<_>, _>>()?;
+
         let served = send(clients, &plan)?;
         let metrics = cluster.metrics()?;
         let log = audit_log()?;
         drop(watches);
+
         write_gzip(&folder.join(format!("{name}-{variant}.audit.jsonl.gz")), &log[start..])?;
         let state = json!({
             "objects": cluster.dump()?.0,
@@ -67,6 +71,7 @@ pub fn record(
             state.to_string().as_bytes(),
         )?;
     }
+
     cluster.configure(&[])
 }
 
@@ -132,6 +137,7 @@ pub(super) fn send<'a>(
         }
         Ok(served)
     };
+
     Ok(all_at_once(clients, work).into_iter().collect::<Result<Vec<_>, Error>>()?.concat())
 }
 
@@ -144,10 +150,12 @@ fn median_waits(served: &[(&str, String)], logged: &BTreeMap<String, String>) ->
     };
     let wait =
         |line: &String| Some(seconds(line, "latency")? - seconds(line, "apf_execution_time")?);
+
     let mut waits: BTreeMap<&str, Vec<f64>> = BTreeMap::new();
     for (user, id) in served {
         waits.entry(user).or_default().extend(logged.get(id).and_then(wait));
     }
+
     Value::from_iter(waits.into_iter().map(|(user, mut waits)| {
         waits.sort_by(f64::total_cmp);
         (user, waits.get(waits.len() / 2).copied())

@@ -105,6 +105,7 @@ fn rule(rng: &mut SeededRng) -> Value {
             })
         })
         .collect();
+
     let mut rule = json!({ "subjects": subjects, "resourceRules": resource_rules });
     if resource_rules.is_empty() || rng.percent(40) {
         let verbs = some_of(rng, &["get", "get", "create", "delete"]);
@@ -139,6 +140,7 @@ pub(super) fn object(kind: &str, name: &str, spec: &Value) -> Value {
 pub(super) fn configuration(rng: &mut SeededRng) -> Vec<Value> {
     let levels = ["one", "two", "three", "exempt", "workload-low", "catch-all", "missing"];
     let mut objects: Vec<_> = levels[..3].iter().map(|name| level(rng, name)).collect();
+
     for number in 0..5 + rng.below(56) {
         let mut spec = json!({
             "matchingPrecedence": rng.pick(&[2, 100, 450, 900, 1000, 1000, 5000, 9000, 9900, 9999]),
@@ -179,6 +181,7 @@ fn resource_request(rng: &mut SeededRng) -> (&'static str, String) {
         path += &format!("/namespaces/{}", rng.pick(&NAMESPACES));
     }
     path += &format!("/{resource}");
+
     let subresource = rng.pick(&["", "", "", "", "/status", "/status", "/scale", "/log"]);
     let named = format!("{path}/ci{subresource}");
     match *rng.pick(&[&VERBS[..], &["list", "get"]].concat()) {

@@ -64,6 +64,7 @@ pub(super) fn named(name: &str) -> Option<Scenario> {
         seconds,
         service_millis,
     };
+
     let (configurations, streams, watches) = match name {
         // `batch` borrows seats, and `web` later reclaims those that it lent.
         "borrowing" => (
@@ -94,5 +95,6 @@ pub(super) fn named(name: &str) -> Option<Scenario> {
         ),
         _ => return None,
     };
+
     Some(Scenario { configurations, streams, watches })
 }

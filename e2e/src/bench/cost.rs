@@ -73,6 +73,7 @@ fn rounds_of_two(plan: &Plan, numbers: Range<u32>) -> Result<Vec<Round>, Error> 
     let [with, without] = &folders;
     let with = start(plan, with.path(), "true")?;
     let without = start(plan, without.path(), "false")?;
+
     let per_second = |server: &Server, turn: Duration| {
         load::run(server.target(), load::Kind::GetSame, plan.connections, turn)
             .map(|load| load.per_second)
@@ -81,6 +82,7 @@ fn rounds_of_two(plan: &Plan, numbers: Range<u32>) -> Result<Vec<Round>, Error> 
     // Warm up: the first requests are slower.
     per_second(&with, turn)?;
     per_second(&without, turn)?;
+
     let mut rounds = Vec::new();
     for number in numbers {
         // Alternate which server goes first.

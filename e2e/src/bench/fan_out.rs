@@ -85,6 +85,7 @@ pub(super) fn measure(program: &Program, plan: &Plan) -> Result<FanOut, Error> {
     let version = create_settled(target, NAME)?;
     std::thread::sleep(IDLE_WAIT);
     let idle_kilobytes = running.resident_kilobytes();
+
     std::thread::scope(|scope| {
         let (ready, watching) = sync_channel(plan.watchers);
         let mut watchers = Vec::new();
@@ -98,9 +99,11 @@ pub(super) fn measure(program: &Program, plan: &Plan) -> Result<FanOut, Error> {
             watchers.push(watcher);
         }
         drop(ready);
+
         wait_for_watches(&watching, plan.watchers)?;
         std::thread::sleep(IDLE_WAIT);
         let watched_kilobytes = running.resident_kilobytes();
+
         let stopwatch = running.stopwatch()?;
         let begin = now();
         write(target, plan.events)?;
@@ -152,8 +155,10 @@ fn watch(
     if head.status != 200 {
         return Err(Error::Http(format!("{} instead of a watch", head.status)));
     }
+
     // The receiver is gone if another watcher failed.
     let _sent = ready.send(());
+
     let mut lines = BufReader::with_capacity(BUFFER_BYTES, body);
     let mut line = Vec::new();
     for number in 0..events {

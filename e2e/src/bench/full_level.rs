@@ -68,6 +68,7 @@ fn configure(target: &Target) -> Result<(), Error> {
             }],
         }],
     });
+
     for (path, spec) in [(LEVELS, level), (FLOW_SCHEMAS, schema)] {
         let object = json!({ "metadata": { "name": NAME }, "spec": spec });
         target.require(&Call::json("POST", path, &object))?;

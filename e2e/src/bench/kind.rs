@@ -38,10 +38,12 @@ pub fn measure(plan: &Plan, idle: Duration) -> Result<String, Error> {
         ours.push(Home::new(&plan.server)?.create()?.took);
         theirs.extend(plan.baseline.as_ref().map(start_control_plane).transpose()?);
     }
+
     let [ours, theirs] = [ours, theirs].map(|mut times| {
         times.sort();
         percentile(&times, 50)
     });
+
     let mut report = format!(
         "kind create cluster, 3 nodes and {SYSTEM_PODS} running pods, median of {}: {}\n",
         plan.starts,
@@ -64,16 +66,19 @@ fn measure_idle(program: &Path, idle: Duration) -> Result<String, Error> {
     let plain = Launch::new(program, data.path(), Backend::Memory);
     // The default, which `Launch` turns off.
     let plain = plain.flag("--feature-gates=APIServerIdentity=true").start()?;
+
     // All resources share one revision, which each write raises by one.
     let revision = |target: &Target| {
         let found = version(&target.require(&Call::get(RUNNING))?);
         let found = found.and_then(|text| text.parse::<u64>().ok());
         found.ok_or_else(|| Error::Http("a list has no resourceVersion".to_owned()))
     };
+
     // Events and endpoints follow the pods.
     std::thread::sleep(idle / 10);
     let before = [revision(&cluster.target)?, revision(plain.target())?];
     std::thread::sleep(idle);
+
     let memory = |id| usage::kilobytes(id, "VmRSS").map_or("unknown".to_owned(), megabytes);
     Ok(format!(
         "idle for {idle:?}: {} writes, {}; a plain server in memory: {} writes, {}",
@@ -122,6 +127,7 @@ impl<'a> Home<'a> {
         let start = now();
         self.run("kind", "create cluster --config=config")?;
         let took = now() - start;
+
         let list = self.run("apiserver", "cluster list")?;
         let mut cells = list.split_whitespace().rev();
         let process = cells.next().and_then(|id| id.parse().ok());
@@ -149,6 +155,7 @@ fn start_control_plane(baseline: &Baseline) -> Result<Duration, Error> {
     let start = now();
     let program = Program::KubeApiserver { baseline: baseline.clone(), replicas: 1 };
     let running = program.start(folder.path())?;
+
     let path = folder.path().join("kubeconfig");
     write_kubeconfig(&path, running.target(), "admin")?;
     let mut others = Vec::new();
@@ -162,6 +169,7 @@ fn start_control_plane(baseline: &Baseline) -> Result<Duration, Error> {
         let server = start_on_free_port(&binary, &folder.path().join(name), &flags)?;
         others.push((name, server, Call::get(check).sent_by(Sender::Anonymous)));
     }
+
     running.wait_for_timed_start()?;
     for (name, server, check) in &others {
         let passes = || server.target().call(check).ok().filter(|it| it.head.status == 200);

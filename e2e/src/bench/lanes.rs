@@ -50,10 +50,12 @@ pub(super) fn run(
         let socket = lane.connection.socket().try_clone();
         sockets.push(socket.map_err(Error::io("polling"))?);
     }
+
     let mut watched: Vec<_> = sockets.iter().map(|s| PollFd::new(s, PollFlags::IN)).collect();
     let timeout = Timespec { tv_sec: TIMEOUT_SECONDS.cast_signed(), tv_nsec: 0 };
     let mut latencies = Vec::new();
     let mut buffer = vec![0; READ_BYTES];
+
     while lanes.iter().any(|lane| lane.active) {
         let ready = poll(&mut watched, Some(&timeout));
         if ready.map_err(|why| Error::io("polling")(why.into()))? == 0 {

@@ -52,6 +52,7 @@ pub(super) fn measure(plan: &Plan) -> Result<Lists, Error> {
     let running = Program::ours(plan).start(folder.path())?;
     running.open()?;
     let target = running.target();
+
     let created = load::run_to(target, Kind::Create, plan.connections, plan.objects)?;
     let list = target.require(&Call::get(format!("{FLOW_SCHEMAS}?limit=1")))?;
     let objects = list["metadata"]["remainingItemCount"].as_u64().unwrap_or_default() + 1;
@@ -59,6 +60,7 @@ pub(super) fn measure(plan: &Plan) -> Result<Lists, Error> {
     if objects < plan.objects {
         return Err(Error::Http(format!("only {objects} objects exist")));
     }
+
     let kinds = [
         ("JSON", "application/json", ""),
         ("protobuf", "application/vnd.kubernetes.protobuf", ""),

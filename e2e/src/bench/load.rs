@@ -168,6 +168,7 @@ impl<'a> Trial<'a> {
             }
             Kind::Rejected => Prepared::FullLevel { _seats: full_level::fill(target)? },
         };
+
         let requests = Requests { target, kind, number: 0, end: End::After(0) };
         let lanes = lanes::open(target, connections)?;
         Ok(Self { requests, lanes, prepared, took: Duration::ZERO, latencies: Vec::new() })

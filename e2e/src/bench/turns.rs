@@ -28,6 +28,7 @@ pub(super) fn measure(plan: &Plan) -> Result<Vec<Report>, Error> {
     let started = programs.iter().zip(starts(&programs, plan.starts)?);
     let contenders = started.map(|(program, starts)| Contender::new(program, starts));
     let mut contenders = contenders.collect::<Result<Vec<_>, _>>()?;
+
     for kind in Kind::ALL {
         let loads = loads(&contenders, kind, plan)?;
         for (Contender { running, report, .. }, load) in contenders.iter_mut().zip(loads) {
@@ -60,6 +61,7 @@ fn loads(contenders: &[Contender], kind: Kind, plan: &Plan) -> Result<Vec<Load>,
         let trial = running.during(|| Trial::new(running.target(), kind, plan.connections))?;
         trials.push((running, trial));
     }
+
     let length = plan.each.min(kind.length_max());
     for _ in 0..length.as_millis().div_ceil(TURN.as_millis()) {
         for (running, trial) in &mut trials {
@@ -76,6 +78,7 @@ impl Contender {
         running.open()?;
         std::thread::sleep(SETTLING);
         running.pause()?;
+
         starts.sort_unstable();
         let report = Report {
             name: program.name(),

@@ -32,6 +32,7 @@ fn walk(folder: &Path, found: &mut Vec<PathBuf>) -> Result<(), Error> {
         .collect::<Result<Vec<_>, _>>()
         .map_err(Error::file(folder))?;
     paths.sort();
+
     let (folders, files): (Vec<_>, Vec<_>) = paths.into_iter().partition(|path| path.is_dir());
     found.extend(files.into_iter().filter(|file| file.extension().is_some_and(|e| e == "json")));
     folders.iter().try_for_each(|folder| walk(folder, found))
@@ -52,6 +53,7 @@ pub fn load(path: &Path) -> Result<Vec<Case>, Error> {
         Value::Array(cases) => cases,
         one => vec![one],
     };
+
     let read = |value: Value| {
         let name = value["name"].as_str().unwrap_or("a case without a name").to_owned();
         case(value).map_err(|why| wrong(&format!(": {name}"), why))

@@ -130,6 +130,7 @@ fn retry(fields: &mut Fields) -> Result<Option<Retry>, Why> {
     if let Some(name) = fields.optional("flowSchema")? {
         until.push(Condition::FlowSchema(name));
     }
+
     let seconds = fields.or("seconds", 0.0)?;
     fields.done()?;
     Ok(Some(Retry { seconds, until }))

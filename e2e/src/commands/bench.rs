@@ -220,6 +220,7 @@ impl Bench {
             each: self.rows.row_seconds,
             runs: self.cluster.runs.unwrap_or(SURVEY_RUNS),
         };
+
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
         print_line(&format!(
             "{cores} cores, {} connections, client and server together",
@@ -232,6 +233,7 @@ impl Bench {
                 print_line(OLD_ETCD);
             }
         }
+
         self.only.iter().try_for_each(|part| part.measure(&plan, &self.cluster, &shapes))?;
         Ok(ExitCode::SUCCESS)
     }
@@ -242,6 +244,7 @@ impl Part {
         let small = Size { pods: size(flags.pods), nodes: size(flags.nodes) };
         let runs = flags.runs.unwrap_or(NonZeroUsize::MIN);
         let comparison = Comparison { others: flags.also.clone(), runs };
+
         match self {
             Self::Isolation => shapes.isolation(print_line)?,
             Self::Survey => shapes.survey(print_line)?,

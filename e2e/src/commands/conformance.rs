@@ -61,17 +61,20 @@ impl Conformance {
         let plan =
             Plan { areas: self.area.clone(), only: self.only.clone(), jobs: self.jobs, patience };
         self.check_settings(&plan)?;
+
         let subject = self.subject();
         if subject.as_ref().is_err_and(|why| why.to_string().contains("unknown flag: --data-dir")) {
             print_error("For a program that takes kube-apiserver's flags, use --kube-apiserver.");
         }
         let subject = subject?;
+
         if self.record {
             print_error(&format!("Recording {subject}"));
             let summary = conformance::record(&subject, &plan)?;
             print_line(&summary.to_string());
             return Ok(ExitCode::from(u8::from(!summary.is_complete())));
         }
+
         print_error(&format!("Checking {subject}"));
         let is_success = conformance::run(&subject, &plan, &progress)?;
         Ok(ExitCode::from(u8::from(!is_success)))

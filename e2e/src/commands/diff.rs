@@ -99,6 +99,7 @@ impl Diff {
                 .flag(format!("--emulated-version={version}"))
                 .flag(format!("--feature-gates={gates}"));
         }
+
         let (oracle, kube_apiserver);
         let reference =
             if let (Some(binary), Some(release)) = (&self.oracle, &self.emulated_version) {
@@ -109,6 +110,7 @@ impl Diff {
                 kube_apiserver.target()
             };
         let candidate = launch.start()?;
+
         let mut plan = Plan {
             seed: self.seed,
             manifests: self.manifests,
@@ -120,6 +122,7 @@ impl Diff {
         if self.oracle.is_some() {
             Oracle::complete(&mut plan, self.sequences);
         }
+
         let candidate = candidate.target();
         let save = self.save.as_deref();
         let release = self.emulated_version.unwrap_or_default();
@@ -143,6 +146,7 @@ impl Diff {
             };
             (report.to_string(), save.map(|folder| report.save(folder)), report.is_clean())
         };
+
         print_line(text.trim_end());
         saved.transpose()?;
         Ok(ExitCode::from(u8::from(!is_clean)))

@@ -41,17 +41,20 @@ impl Ratchet {
                 why: "already has entries; the list may only shrink".to_owned(),
             });
         }
+
         let outcomes = self.replay()?;
         let cases = outcomes.iter().flat_map(|file| &file.cases);
         let (agreeing, steps) = cases.fold((0, 0), |(agreeing, steps), case| {
             (agreeing + case.agreeing(), steps + case.steps.len())
         });
+
         let new =
             if self.init { List::init(&outcomes, &self.reason) } else { old.shrunk(&outcomes) };
         if !self.check {
             std::fs::write(&path, new.to_string())
                 .map_err(|source| Error::File { path, source })?;
         }
+
         let mismatches = if self.check { old.check(&outcomes) } else { new.check(&outcomes) };
         for mismatch in &mismatches {
             print_line(&mismatch.to_string());

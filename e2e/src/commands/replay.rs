@@ -72,6 +72,7 @@ impl Replay {
                 }
             })?;
         }
+
         print_line(&format!("steps agreeing: {} of {}", totals.agreeing, totals.steps));
         let skipped = match totals.skipped {
             0 => String::new(),

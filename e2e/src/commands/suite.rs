@@ -44,10 +44,12 @@ impl Suite {
         let real = self.assets.canonicalize().map_err(io("reading --assets"))?;
         std::os::unix::fs::symlink(real, &sides[0].1).map_err(io("linking to --assets"))?;
         self.install(&sides[1].1)?;
+
         std::fs::create_dir_all(&self.logs).map_err(io("creating --logs"))?;
         let checkout = self.checkout.canonicalize().map_err(io("reading the checkout"))?;
         let project =
             Project { checkout, program: self.command.remove(0), arguments: self.command };
+
         let mut runs = [Vec::new(), Vec::new()];
         for number in 1..=self.runs {
             for ((name, assets), runs) in sides.iter().zip(&mut runs) {
@@ -56,6 +58,7 @@ impl Suite {
                 runs.push(run);
             }
         }
+
         let differences = project::differences(&runs[0], &runs[1]);
         differences.iter().for_each(|line| print_line(line));
         print_line(&format!(

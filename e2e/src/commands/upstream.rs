@@ -54,6 +54,7 @@ impl Upstream {
             print_error("there is no such spec");
             return Ok(ExitCode::FAILURE);
         }
+
         let folder = Folder::new()?;
         let plan = Plan {
             server: self.server_binary.map_or_else(binary::server, Ok)?,
@@ -65,11 +66,13 @@ impl Upstream {
         };
         let report = upstream::run(&plan)?;
         print_line(&report.to_string());
+
         if self.grow {
             let new = claims.grow(&report);
             std::fs::write(&list, claims.to_string()).map_err(file_error)?;
             print_line(&format!("{} more claimed", new.len()));
         }
+
         let broken = [missing, claims.broken_by(&report)].concat();
         for name in &broken {
             print_error(&format!("claimed, and did not pass: {name}"));

@@ -75,6 +75,7 @@ pub fn run(subject: &Subject, plan: &Plan, progress: &Arc<Progress>) -> Result<b
     let groups = GROUPS.iter().filter(|group| plan.includes(group.area));
     let jobs: Vec<_> =
         recordings.map(Box::new).map(Job::Replay).chain(groups.map(Job::Play)).collect();
+
     progress.of_run(subject.to_string(), || {
         let results = in_parallel(&jobs, plan.jobs.get(), |job| match job {
             Job::Replay(recording) => replayed::check(subject, recording, plan, progress),

@@ -55,6 +55,7 @@ impl Progress {
         self.report.lock().subject = subject;
         let shared = Arc::clone(self);
         let _hook = on_interrupt(move || drop(shared.write_junit()));
+
         let outcome = std::thread::scope(|scope| {
             let (_working, ended) = sync_channel::<()>(0);
             scope.spawn(move || {
@@ -65,6 +66,7 @@ impl Progress {
             });
             work()
         });
+
         self.report.lock().is_finished = outcome.is_ok();
         let written = self.write_junit();
         outcome?;

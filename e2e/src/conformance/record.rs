@@ -54,10 +54,12 @@ pub fn record(subject: &Subject, plan: &Plan) -> Result<Summary, Error> {
         .filter(|recording| plan.includes(recording.notes.area) && plan.selects(&recording.path))
         .filter(|recording| is_origin(recording) || recording.notes.origin == Origin::Default)
         .collect();
+
     if recordings.is_empty() {
         let why = format!("no selected file is recorded from Kubernetes {}", subject.version);
         return Err(Error::program("--record", why));
     }
+
     let mut overlay = Overlay::load(subject.version)?;
     let results = in_parallel(&recordings, plan.jobs.get(), |recording| {
         record_file(subject, recording, overlay.files.get(&recording.path))
@@ -122,6 +124,7 @@ fn confirmed_differences(
     if first == *earlier {
         return Ok(first);
     }
+
     let second = differences(subject, recording, cases)?;
     for case in cases {
         for (number, step) in case.steps.iter().enumerate() {
@@ -147,6 +150,7 @@ fn differences(
 ) -> Result<Responses, Error> {
     let server = subject.start(recording.setup)?;
     let mut responses = Responses::new();
+
     for case in cases {
         for step in observe(server.target(), case, subject.kubectl.as_ref()) {
             match (&step.observation, step.key) {
@@ -178,6 +182,7 @@ fn save_in_file(path: &Path, responses: Responses) -> Result<String, Error> {
     if changed == 0 {
         return Ok("unchanged".to_owned());
     }
+
     let text = std::fs::read(path).map_err(Error::file(path))?;
     let mut document: Value = serde_json::from_slice(&text)
         .map_err(|why| Error::Case { place: path.display().to_string(), why: why.to_string() })?;
@@ -190,6 +195,7 @@ fn save_in_file(path: &Path, responses: Responses) -> Result<String, Error> {
             }
         }
     }
+
     write_json(path, &document)?;
     Ok(format!("{changed} responses changed"))
 }

@@ -26,6 +26,7 @@ pub(super) fn check(
     if !cases.iter().any(|case| plan.selects(&name(case))) {
         return Ok(());
     }
+
     let not_recorded = if recording.holds_for(subject) {
         BTreeSet::new()
     } else if let Some(differences) = Overlay::load(subject.version)?.files.remove(&recording.path)
@@ -41,6 +42,7 @@ pub(super) fn check(
             .obstacle(subject, case)
             .or_else(|| is_unknown.then(|| why_not_expected(subject, recording)))
     };
+
     let known = known_differences(subject)?;
     let server = LazyCell::new(|| subject.start(recording.setup));
     let replay = |case: &Case| match &*server {
@@ -98,6 +100,7 @@ fn judge<'a>(
             None => failures.push(failure),
         }
     }
+
     match excuse {
         _ if !failures.is_empty() => Verdict::Failed(failures),
         Some(reason) => Verdict::Skipped(format!("known difference: {reason}")),

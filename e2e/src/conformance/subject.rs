@@ -145,6 +145,7 @@ impl Subject {
             kubectl: Tool::find()
                 .and_then(|tool| Some(Tool { path: find_program(&tool.path)?, ..tool })),
         };
+
         let server = subject.start(Setup::with_flags(&[]))?;
         let get = |path: &str| server.target().call(&Call::get(path));
         let reported = get("/version")?.json();
@@ -155,6 +156,7 @@ impl Subject {
             Error::program("the server", "/version has no minor version; give --kubernetes-version")
         })?;
         subject.git_version = reported["gitVersion"].as_str().unwrap_or("no version").to_owned();
+
         // This project's server exports some of Go's metrics, but has no garbage collector.
         subject.is_go =
             get("/metrics").is_ok_and(|it| it.text().contains("\ngo_gc_duration_seconds"));
@@ -185,6 +187,7 @@ impl Subject {
                 flags.push("--storage-backend=memory".to_owned());
             }
         }
+
         let mut server = self.program.serve(&flags)?;
         if needs_controllers && !self.is_ours() {
             server

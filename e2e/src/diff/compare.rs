@@ -185,6 +185,7 @@ pub(super) fn differences([reference, candidate]: &[Outcome; 2]) -> Vec<Differen
         (true, true) => objects("", Some(&reference.body), Some(&candidate.body), &mut found),
         (false, false) => causes(&reference.causes(), &candidate.causes(), &mut found),
     }
+
     let lacks =
         |outcome: &Outcome, text: &str| !outcome.warnings.iter().any(|w| same_text(w, text));
     for warning in reference.warnings.iter().filter(|text| lacks(candidate, text)) {
@@ -203,6 +204,7 @@ fn causes(reference: &BTreeSet<Cause>, candidate: &BTreeSet<Cause>, found: &mut 
             |a: &Cause| others.iter().any(|b| alike(a, b) && same_text(&a.message, &b.message));
         these.difference(others).filter(|cause| !is_in(cause)).cloned().collect()
     };
+
     let mut added = only(candidate, reference);
     for cause in only(reference, candidate) {
         let (class, other) = match added.iter().position(|other| alike(&cause, other)) {

@@ -42,6 +42,7 @@ impl ControlPlane {
             .kill_on_drop(true)
             .spawn()
             .unwrap();
+
         let mut lines = BufReader::new(process.stdout.take().unwrap()).lines();
         let ready = async {
             while let Some(line) = lines.next_line().await.unwrap() {

@@ -56,10 +56,12 @@ async fn applies_conflict_until_they_are_forced() {
         params.force = force;
         api.patch("rs-applied", &params, &Patch::Apply(applied(precedence))).await
     };
+
     assert_eq!(precedence(&apply("one", 9000, false).await.unwrap()), Some(9000));
     let conflict = refusal(apply("two", 8000, false).await);
     assert_eq!((conflict.code, conflict.reason.as_str()), (409, "Conflict"));
     assert!(conflict.message.contains(".spec.matchingPrecedence"), "{}", conflict.message);
+
     let forced = apply("two", 8000, true).await.unwrap();
     assert_eq!(precedence(&forced), Some(8000));
     let managers: Vec<_> = forced.managed_fields().iter().map(|e| e.manager.clone()).collect();
@@ -149,6 +151,7 @@ async fn under_run_no_request_reaches_the_users_cluster() {
         flow_schemas().await.get("catch-all").await.unwrap();
         return;
     }
+
     let own = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = own.local_addr().unwrap();
     let home = tempfile::tempdir().unwrap();
@@ -158,11 +161,13 @@ async fn under_run_no_request_reaches_the_users_cluster() {
         "contexts": [{"name": "own", "context": {"cluster": "own"}}]});
     std::fs::create_dir(home.path().join(".kube")).unwrap();
     std::fs::write(home.path().join(".kube/config"), kubeconfig.to_string()).unwrap();
+
     let mut run = tokio::process::Command::new(std::env::var_os("APISERVER_BINARY").unwrap());
     run.args(["run", "--"]).arg(std::env::current_exe().unwrap()).args(["--exact", NAME]);
     run.env_clear().env(NAME, "1").env("HOME", home.path()).env("KUBE_RS_DEBUG_OVERRIDE_URL", &url);
     run.env("KUBERNETES_SERVICE_HOST", "127.0.0.1");
     run.env("KUBERNETES_SERVICE_PORT", address.port().to_string());
+
     let output = tokio::select! {
         _ = own.accept() => panic!("the user's own cluster got a connection"),
         output = run.kill_on_drop(true).output() => output.unwrap(),

@@ -36,6 +36,7 @@ async fn a_watch_goes_on_from_any_version_that_was_seen() {
     let list = api.list(&ListParams::default().labels("test=resumed")).await.unwrap();
     let mut version = list.metadata.resource_version.unwrap();
     change(&api, "resumed").await;
+
     // Resume with a new watch after each event: none may be repeated or lost.
     let mut seen = Vec::new();
     while seen.last() != Some(&"deleted rs-resumed-0".to_owned()) {
@@ -55,6 +56,7 @@ async fn a_watch_goes_on_from_any_version_that_was_seen() {
         version = later;
         seen.push(format!("{what} {}", object.name_any()));
     }
+
     let count = |text: &str| seen.iter().filter(|line| *line == text).count();
     assert_eq!((count("added rs-resumed-0"), count("added rs-resumed-1")), (1, 1));
     assert!(count("modified rs-resumed-0") >= 1 && count("modified rs-resumed-1") >= 1);
@@ -77,6 +79,7 @@ async fn reflects(config: watcher::Config, test: &str) {
     let api = flow_schemas().await;
     let before = format!("rs-{test}-before");
     api.create(&PostParams::default(), &flow_schema(&before, test)).await.unwrap();
+
     let (store, writer) = reflector::store();
     let stream = watch(api.clone(), config.labels(&format!("test={test}")));
     let task = tokio::spawn(
@@ -87,8 +90,10 @@ async fn reflects(config: watcher::Config, test: &str) {
     );
     timeout(PATIENCE, store.wait_until_ready()).await.expect("not ready").unwrap();
     assert!(store.get(&ObjectRef::new(&before)).is_some());
+
     change(&api, test).await;
     delete(&api, &before).await;
+
     let agree = async || {
         let list = api.list(&ListParams::default().labels(&format!("test={test}"))).await.unwrap();
         let versions = |objects: &mut dyn Iterator<Item = &FlowSchema>| {
@@ -104,6 +109,7 @@ async fn reflects(config: watcher::Config, test: &str) {
     });
     assert!(agreed.await.is_ok(), "{:?}", store.state());
     assert_eq!(store.state().len(), 1);
+
     task.abort();
     delete(&api, &format!("rs-{test}-1")).await;
 }
@@ -149,6 +155,7 @@ async fn a_predicate_lets_only_new_generations_through() {
         .applied_objects()
         .predicate_filter(predicates::generation, PredicateConfig::default());
     let mut stream = pin!(stream);
+
     let name = "rs-generations";
     let written = async {
         api.create(&PostParams::default(), &flow_schema(name, "generations")).await.unwrap();
@@ -165,6 +172,7 @@ async fn a_predicate_lets_only_new_generations_through() {
         }
         generations
     };
+
     let (generations, ()) = futures::join!(seen, written);
     assert!(generations == [Some(1), Some(2)] || generations == [Some(2)], "{generations:?}");
     delete(&api, name).await;

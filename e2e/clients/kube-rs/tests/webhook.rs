@@ -42,6 +42,7 @@ async fn start_webhook() -> String {
         .with_no_client_auth()
         .with_single_cert(vec![made.cert.der().clone()], key);
     let acceptor = TlsAcceptor::from(Arc::new(tls.unwrap()));
+
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("https://{}/mutate", listener.local_addr().unwrap());
     tokio::spawn(async move {
@@ -50,6 +51,7 @@ async fn start_webhook() -> String {
             tokio::spawn(http1::Builder::new().serve_connection(stream, service_fn(mutate)));
         }
     });
+
     let rule = json!({
         "apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"], "resources": ["configmaps"],
     });

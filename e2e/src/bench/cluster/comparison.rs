@@ -70,6 +70,7 @@ impl Comparison {
                 figure.value = values[(runs.len() - 1) / 2].midpoint(values[runs.len() / 2]);
             }
         }
+
         if runs.len() > 1 {
             table.title += &format!(", medians of {} runs", runs.len());
         }

@@ -91,6 +91,7 @@ impl Driver {
         let request = |number| self.request("GET", path(number));
         let stopwatch = self.running.stopwatch()?;
         let mut sent = 0;
+
         loop {
             let mut requests = Requests { target: self.target(), calls: (0..count).map(request) };
             sent += lanes::run(&mut lanes, 200, &mut requests)?.len();

@@ -31,12 +31,14 @@ pub(super) fn run(program: &Program, size: Size) -> Result<Vec<Figure>, Error> {
     driver.create_pods(0..size.pods)?;
     // The first patch of a pod adds a manager, and so costs more than the later ones.
     driver.patch_pods(size.pods, &mut [])?;
+
     let mut figures = Vec::new();
     for (step, count) in PACES {
         let pace = Pace { step, count: count.min(size.pods) };
         let name = |what: &str| format!("{step} at a time: {what}");
         let time = |what: &str, value| Figure::new(name(what), value, Unit::ProcessorMilliseconds);
         let (patch, _) = pace.patch(&mut driver, &mut [])?;
+
         let mut watched = |http| {
             let mut watchers = driver.watch_all(pace.count, http)?;
             let (cost, mark) = pace.patch(&mut driver, &mut watchers)?;
@@ -45,12 +47,14 @@ pub(super) fn run(program: &Program, size: Size) -> Result<Vec<Figure>, Error> {
         let (http_1, mark, event) = watched(Http::One)?;
         let floor = pace.send(Sender::start(&event)?, &mark)?;
         let (http_2, ..) = watched(Http::Two)?;
+
         figures.extend([time("the patch alone", patch), time("the floor", floor)]);
         for (http, cost) in [("HTTP/1.1", http_1), ("HTTP/2", http_2)] {
             let ratio = name(&format!("{http} over the floor"));
             figures.extend([time(http, cost), Figure::new(ratio, cost / floor, Unit::Ratio)]);
         }
     }
+
     Ok(figures)
 }
 

@@ -50,6 +50,7 @@ impl Body {
             (":path", &call.path),
         ];
         let headers = target.message(call)?.headers;
+
         let mut block = Vec::new();
         for (name, value) in
             pseudo.into_iter().chain(headers.iter().map(|(name, value)| (&**name, &**value)))
@@ -61,6 +62,7 @@ impl Body {
                 block.extend(text.bytes());
             }
         }
+
         let request = [
             PREFACE,
             &frame(SETTINGS, 0, 0, &STREAM_WINDOW),
@@ -70,6 +72,7 @@ impl Body {
         let client = Introduction { protocols: vec!["h2"], identity: None };
         let mut connection = target.address.connect_as(timeouts, &client)?;
         connection.write_all(&request.concat()).map_err(Error::io("sending"))?;
+
         let mut body = Self { connection, payload: Cursor::default(), unrefilled: 0 };
         body.next_frame(HEADERS).map_err(Error::io("reading"))?;
         match std::mem::take(body.payload.get_mut()).first() {

@@ -159,6 +159,7 @@ pub(super) fn crd() -> Value {
             "weight": { "type": "integer", "default": 1 },
         },
     });
+
     let spec = json!({
         "type": "object",
         "x-kubernetes-validations": [{ "rule": "self.minReplicas <= self.maxReplicas" }],
@@ -174,6 +175,7 @@ pub(super) fn crd() -> Value {
             },
         },
     });
+
     let properties = json!({ "spec": spec, "status": status_schema() });
     let schema = json!({ "type": "object", "properties": properties });
     json!({

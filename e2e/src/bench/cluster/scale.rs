@@ -30,11 +30,13 @@ pub(super) fn run(
             format!("{pods} pods are no more than {base}"),
         ));
     }
+
     let folder = Folder::new()?;
     let mut driver = Driver::new(driver::start(program, folder.path(), size)?, size, encoding)?;
     let writes = WRITES.min(base).min(pods - base);
     let small = grow(&mut driver, 0, base, writes)?;
     let large = grow(&mut driver, base, pods, writes)?;
+
     let compared = |name: &str, small: f64, large: f64| {
         let growth = if small > 0.0 { large / small } else { f64::NAN };
         [
@@ -43,6 +45,7 @@ pub(super) fn run(
             Figure::new(format!("{name}, large over small"), growth, Unit::Ratio),
         ]
     };
+
     let for_a_pod = large.kilobytes.saturating_sub(small.kilobytes) as f64 / (pods - base) as f64;
     let mut figures = Vec::from(compared("create", small.create, large.create));
     figures.extend(compared("watched patch", small.patch, large.patch));

@@ -73,10 +73,12 @@ fn serve() -> io::Result<()> {
     let (tls, _) = self_signed_tls(provider)?;
     let mut lines = io::stdin().lines();
     let event = lines.next().ok_or(io::ErrorKind::UnexpectedEof)?? + "\n";
+
     let listener = TcpListener::bind("127.0.0.1:0")?;
     writeln!(io::stdout(), "https://{}", listener.local_addr()?)?;
     let streams = listener.incoming().take(FULL_WATCHES).map(|socket| answer(socket?, &tls));
     let mut streams = streams.collect::<io::Result<Vec<_>>>()?;
+
     for count in lines {
         let events = event.repeat(count?.parse().map_err(io::Error::other)?);
         for stream in &mut streams {

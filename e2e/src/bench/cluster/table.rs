@@ -77,6 +77,7 @@ impl Table {
         write!(f, "  {:width$}", "")?;
         self.columns.iter().try_for_each(|(server, _)| write!(f, "{server:>25}"))?;
         writeln!(f, "{}", if others.is_empty() { "" } else { "  times better" })?;
+
         for (row, own) in ours.iter().enumerate() {
             write!(f, "  {:width$}", own.name)?;
             let cells: Vec<_> =

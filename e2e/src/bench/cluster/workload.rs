@@ -57,18 +57,21 @@ pub(super) fn run(program: &Program, size: Size, encoding: Encoding) -> Result<E
     let folder = Folder::new()?;
     let mut driver = Driver::new(driver::start(program, folder.path(), size)?, size, encoding)?;
     let idle = driver.running.resident_kilobytes();
+
     let mut figures = creates(&driver)?;
     let with_pods = driver.running.resident_kilobytes();
     check_first_pod(&driver)?;
     figures.extend(reads(&driver)?);
     figures.extend(patches(&mut driver)?);
     figures.push(time("apply a custom resource", applies(&driver)?));
+
     let at_the_end = driver.running.resident_kilobytes();
     let of_etcd = driver.running.etcd_kilobytes();
     let restart = restart(program, &driver, folder.path())?;
     figures.push(time("update a custom resource's status", status_updates(&driver)?));
     figures.push(time("create objects of mixed shapes", mixed_creates(&driver)?));
     figures.push(time("delete a pod", deletions(&driver)?));
+
     let for_a_pod = with_pods.saturating_sub(idle) as f64 / size.pods as f64;
     figures.extend([
         Figure::memory("memory without pods", idle),
@@ -162,6 +165,7 @@ fn applies(driver: &Driver) -> Result<f64, Error> {
             Call::patch(format!("{path}?fieldManager=bench"), APPLY_PATCH, &site)
         }
     };
+
     let count = SITES.min(driver.size.pods);
     driver.write(0..count, 201, apply(5))?;
     driver.write(0..count, 200, apply(6))

@@ -43,6 +43,7 @@ impl Shapes {
                 rows.extend(failures.note(load.name, &side.name, row));
             }
         }
+
         let header = [
             "objects",
             "server",
@@ -62,10 +63,12 @@ impl Load {
         server.running.open()?;
         let target = server.running.target();
         let folder = server.folder.path();
+
         let mut session = Session::new(target, USER, 0);
         for index in 0..self.secrets {
             session.create(SECRETS, &objects::secret(index, self.bytes))?;
         }
+
         let stopwatch = server.running.stopwatch()?;
         let disk_peaks = all_at_once(0..CLIENTS, |client| {
             let mut session = Session::new(target, USER, client);
@@ -75,6 +78,7 @@ impl Load {
             })
         });
         let disk_peaks = disk_peaks.into_iter().collect::<Result<Vec<_>, Error>>()?;
+
         Ok(vec![
             self.name.to_owned(),
             side.name.clone(),

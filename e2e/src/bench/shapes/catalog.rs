@@ -75,6 +75,7 @@ fn pod_lists(count: usize) -> Vec<Shape> {
     let of_node = format!("?fieldSelector=spec.nodeName%3Dnode-0,{unfinished}&limit=500");
     let sixth = "?labelSelector=sixth%3D0";
     let on_node = count.div_ceil(GROUPS).min(PAGE);
+
     vec![
         pods.page(TABLE.gzip()).by(KUBECTL_GET),
         pods.page(TABLE).by("kubectl get --disable-compression"),
@@ -107,6 +108,7 @@ fn built_in_lists(pods: usize) -> Vec<Shape> {
     let of_pod =
         "?fieldSelector=involvedObject.name%3Dpod-0,involvedObject.namespace%3Ddefault&limit=500";
     let of_release = "?labelSelector=name%3Drelease-0,owner%3Dhelm";
+
     vec![
         stored(Collection::Deployments).page(TABLE.gzip()).by(KUBECTL_GET),
         stored(Collection::Nodes).page(TABLE.gzip()).by(KUBECTL_GET),
@@ -219,6 +221,7 @@ fn reviews() -> Vec<Shape> {
     };
     let allowed = JSON.containing("\"allowed\":true");
     let get_pods = || json!({ "verb": "get", "resource": "pods" });
+
     vec![
         Shape::new("create a token", move |session| {
             session.read(token_request(), JSON.containing("\"token\":"), 0)
@@ -277,6 +280,7 @@ fn updates(count: usize) -> Vec<Shape> {
     let pods = stored(Collection::Pods);
     let deployments = stored(Collection::Deployments);
     let secrets = stored(Collection::Secrets);
+
     vec![
         pods.label().by("kubectl label"),
         stored(Collection::Widgets).label().by("kubectl label"),

@@ -21,6 +21,7 @@ impl Shapes {
         let small = self.growing_lists(self.objects)?;
         let large = self.growing_lists(many)?;
         let collections: BTreeSet<_> = small.iter().filter_map(|shape| shape.needs).collect();
+
         let mut failures = Failures::default();
         for side in &self.own_sides(&[Mode::Default])? {
             let servers = [side.start()?];
@@ -28,16 +29,19 @@ impl Shapes {
             let mut costs = |shapes: &[Shape]| -> Vec<_> {
                 shapes.iter().map(|shape| self.costs(shape, &servers, &mut failures)[0]).collect()
             };
+
             stored::prepare(running, collections.iter().copied(), self.objects)?;
             let before = costs(&small);
             for collection in &collections {
                 collection.fill(running.target(), self.objects..many, many)?;
             }
             let after = costs(&large);
+
             let ratio = |row: usize| Some(after[row]? / before[row]?);
             let mut order: Vec<_> = (0..small.len()).collect();
             let rank = |row| ratio(row).unwrap_or(f64::INFINITY);
             order.sort_by(|a, b| rank(*b).total_cmp(&rank(*a)));
+
             let cells = |row: usize| {
                 vec![small[row].name.clone(), cell(before[row]), cell(after[row]), cell(ratio(row))]
             };

@@ -103,12 +103,14 @@ impl Shapes {
         let modes = [Mode::Default, Mode::Cluster];
         let mut sides = self.own_sides(if self.etcd.is_some() { &modes } else { &modes[..1] })?;
         sides.extend(self.reference_side());
+
         let beside_writes = loads::beside_large_writes(self.objects).into_iter();
         let beside_renewals = loads::beside_renewals(self.objects).into_iter();
         let rows =
             beside_writes.map(|load| (load, true)).chain(beside_renewals.map(|load| (load, false)));
         let rows = self.select(rows.collect(), |(load, _)| &load.name)?;
         let loads = |wanted| rows.iter().filter(move |row| row.1 == wanted).map(|row| &row.0);
+
         print(&stored::describe(self.objects));
         let mut failures = Failures::default();
         let mut worst = Vec::new();
@@ -119,6 +121,7 @@ impl Shapes {
                 rows.iter().filter_map(|row| row.0.needs),
                 self.objects,
             )?;
+
             let mut run = Run {
                 running: &server.running,
                 side: &side.name,
@@ -130,6 +133,7 @@ impl Shapes {
             run.large_writes(loads(true));
             worst.extend(run.renewals(loads(false)));
         }
+
         if !worst.is_empty() {
             let header = ["server", "worst load", "99th percentile, ms", "refused under all loads"];
             print(&markdown::table("The worst row of each server", &header, &worst));
@@ -154,6 +158,7 @@ impl Run<'_> {
         for number in 0..RENEWING_CONNECTIONS {
             manager.create(LEASES, &objects::lease(&format!("leader-{number}")))?;
         }
+
         let level = |user, path: &str| {
             let head = self.session(user, 0).send(PROTOBUF.request("GET", path))?;
             Ok::<_, Error>(head.header("x-kubernetes-pf-prioritylevel-uid").map(str::to_owned))
@@ -175,6 +180,7 @@ impl Run<'_> {
         let mut table = Table::new(&["median, ms", "99th percentile, ms"]);
         let mut tails = Vec::new();
         let mut refused = 0;
+
         for load in loads {
             let victims = self.victims(&renewal, 0..RENEWING_CONNECTIONS);
             let outcome = victims.and_then(|victims| self.under_load(load, &renewal, victims));
@@ -187,6 +193,7 @@ impl Run<'_> {
             tails.push((tail, &load.name));
             refused += outcome.victim.errors.len();
         }
+
         table.print(&format!("Lease renewals, {}", self.side), self.print);
         let (tail, name) = tails.into_iter().max_by(|a, b| a.0.total_cmp(&b.0))?;
         Some(vec![self.side.to_owned(), name.clone(), number(tail), refused.to_string()])
@@ -239,6 +246,7 @@ impl Run<'_> {
         load.check(&mut self.session(USER, 0))?;
         let senders =
             (0..self.shapes.connections).map(|number| self.session(USER, number)).collect();
+
         self.running.reset_server_peak()?;
         let start = now();
         let end = Deadline::after(self.each());
@@ -249,6 +257,7 @@ impl Run<'_> {
             std::thread::sleep(self.each() / 20);
             (Tally::of(victim, victims, PAUSE, end), join(load))
         });
+
         let (load, took) = load;
         Ok(Outcome { victim, load, took, peak_kilobytes: self.running.server_kilobytes("VmHWM") })
     }

@@ -15,6 +15,7 @@ use crate::harness::JSON_PATCH;
 pub(super) fn beside_renewals(count: usize) -> Vec<Shape> {
     let pods = Stored::new(Collection::Pods, count);
     let reports = Stored::new(Collection::Reports, count);
+
     vec![
         Shape::new("no load", |_| {
             std::thread::sleep(Duration::from_millis(100));

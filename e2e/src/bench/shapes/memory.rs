@@ -27,6 +27,7 @@ impl Shapes {
         let mut shapes = catalog::all(self.objects);
         shapes.retain(|shape| shape.is_list);
         let shapes = self.select(shapes, |shape| &shape.name)?;
+
         let mut failures = Failures::default();
         let mut header = vec!["request".to_owned()];
         let mut rows: Vec<_> = shapes.iter().map(|shape| (shape, Vec::new())).collect();
@@ -42,11 +43,13 @@ impl Shapes {
                 megabytes.push(failures.note(&shape.name, &side.name, added));
             }
         }
+
         let rank = |megabytes: &[Option<f64>]| megabytes[0].unwrap_or(f64::INFINITY);
         rows.sort_by(|a, b| rank(&b.1).total_cmp(&rank(&a.1)));
         let cells = |(shape, megabytes): (&Shape, Vec<_>)| {
             std::iter::once(shape.name.clone()).chain(megabytes.into_iter().map(cell)).collect()
         };
+
         let title = format!("Memory that {} concurrent lists add at their peak", self.connections);
         print(&stored::describe(self.objects));
         print(&markdown::table(&title, &header, &rows.into_iter().map(cells).collect::<Vec<_>>()));
@@ -56,11 +59,13 @@ impl Shapes {
     fn added_megabytes(&self, shape: &Shape, running: &Running) -> Result<f64, Error> {
         let target = running.target();
         shape.needs.iter().try_for_each(|collection| collection.wait_until_served(target))?;
+
         let delay = self.each.unwrap_or(READ_DELAY);
         // The server returns what it needed only for its start.
         std::thread::sleep(delay);
         running.reset_server_peak()?;
         let before = running.server_kilobytes("VmRSS");
+
         let outcomes = all_at_once(0..self.connections, |number| {
             let mut session = Session::new(target, USER, number);
             session.read_delay = delay;
@@ -94,11 +99,14 @@ impl Shapes {
             std::thread::sleep(self.each.unwrap_or(Duration::from_secs(10)));
             server.running.server_kilobytes("VmRSS")
         };
+
         stored::prepare(&server.running, [], pods)?;
         let empty = resident();
         let per_pod = || number(resident().saturating_sub(empty) as f64 / pods as f64);
+
         Collection::Pods.fill(target, 0..pods, pods)?;
         let stored = per_pod();
+
         let list = Stored::new(Collection::Pods, pods).all_pages(TABLE.gzip());
         list.check(&mut Session::new(target, USER, 0))?;
         Ok(vec![side.name.clone(), stored, per_pod()])

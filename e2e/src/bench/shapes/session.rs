@@ -114,6 +114,7 @@ impl Session {
                 let Response { head, body } = self.exchange(call, START_BYTES)?;
                 if is_compressed(&head) { decompress(&body, START_BYTES / 2)? } else { body }
             };
+
             if first + PAGE < objects {
                 let missing = || Error::Http(format!("no continue token for {path}"));
                 let token = CONTINUE.captures(&start).ok_or_else(missing)?;
@@ -229,6 +230,7 @@ impl Session {
         let mut wire = self.wire.take().map_or_else(|| Wire::connect(&self.target), Ok)?;
         let head = wire.request(&self.target, &call)?;
         std::thread::sleep(self.read_delay);
+
         let mut reader = BodyReader::new(&mut wire, &head, &call.method)?;
         let mut body = Vec::new();
         let failed = Error::io("reading a body");
@@ -237,6 +239,7 @@ impl Session {
         if head.header("connection") != Some("close") {
             self.wire = Some(wire);
         }
+
         if !(200..300).contains(&head.status) {
             let start = String::from_utf8_lossy(&body[..body.len().min(400)]);
             let Call { method, path, .. } = call;

@@ -137,12 +137,14 @@ pub(super) fn prepare(
     running.open()?;
     let target = running.target();
     let mut admin = Session::new(target, "admin", 0);
+
     let binding = json!({
         "metadata": { "name": "bench-controller-manager" },
         "roleRef": { "kind": "ClusterRole", "name": "cluster-admin" },
         "subjects": [{ "kind": "User", "name": "system:kube-controller-manager" }],
     });
     admin.create("/apis/rbac.authorization.k8s.io/v1/clusterrolebindings", &binding)?;
+
     admin.create("/api/v1/namespaces", &json!({ "metadata": { "name": "writes" } }))?;
     for namespace in ["/api/v1/namespaces/default", WRITES] {
         // An apply, because a controller of the server may create it too.
@@ -150,12 +152,14 @@ pub(super) fn prepare(
         let account = json!({ "apiVersion": "v1", "kind": "ServiceAccount", "metadata": metadata });
         admin.apply(&format!("{namespace}/serviceaccounts/default"), account.to_string())?;
     }
+
     for definition in objects::definitions() {
         admin.create(Collection::Definitions.path(), &definition)?;
     }
     for plural in ["widgets", "reports", "routes"] {
         wait_for(target, CONTROLLER_MANAGER, &format!("{CUSTOM_WRITES}/{plural}"))?;
     }
+
     for collection in collections.into_iter().collect::<BTreeSet<_>>() {
         collection.fill(target, 0..collection.count(pods), pods)?;
     }

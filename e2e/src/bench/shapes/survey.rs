@@ -33,6 +33,7 @@ impl Shapes {
         let mut sides = self.own_sides(&[Mode::Default])?;
         let own = sides.len();
         sides.extend(self.reference_side());
+
         let mut servers = Vec::new();
         for side in &sides {
             let server = side.start()?;
@@ -40,9 +41,11 @@ impl Shapes {
             stored::prepare(&server.running, collections, self.objects)?;
             servers.push(server);
         }
+
         let mut failures = Failures::default();
         let row = |shape| Row { shape, costs: self.costs(shape, &servers, &mut failures), own };
         let rows = shapes.iter().map(row).collect();
+
         let names: Vec<_> = sides.iter().map(|side| side.name.as_str()).collect();
         print(&stored::describe(self.objects));
         let title =
@@ -66,11 +69,13 @@ impl Shapes {
             };
             return servers.iter().map(measure).collect();
         }
+
         let begin = |server: &Started<'_>| {
             let mut session = Session::new(server.running.target(), USER, 0);
             shape.check(&mut session).map(|()| (session, Vec::new()))
         };
         let mut measurements: Vec<_> = servers.iter().map(begin).collect();
+
         for _ in 0..self.runs.get() {
             for (server, measurement) in servers.iter().zip(&mut measurements) {
                 let Ok((session, costs)) = measurement else { continue };
@@ -80,6 +85,7 @@ impl Shapes {
                 }
             }
         }
+
         let medians = measurements.into_iter().map(|runs| runs.map(|(_, costs)| median(costs)));
         let note = |(server, median): (&Started<'_>, _)| {
             failures.note(&shape.name, &server.side.name, median)
@@ -156,6 +162,7 @@ fn report(title: &str, names: &[&str], own: usize, mut rows: Vec<Row<'_>>) -> St
     let mut header = vec!["request".to_owned(), "sent by".to_owned()];
     header.extend(names.iter().map(|name| format!("{name}, ms")));
     header.extend(compared.iter().map(|name| format!("{name}, times cheaper")));
+
     let cells = |row: &Row<'_>| {
         let mut cells = vec![row.shape.name.clone(), row.shape.clients.to_owned()];
         cells.extend(row.costs.iter().copied().map(cell));
@@ -163,6 +170,7 @@ fn report(title: &str, names: &[&str], own: usize, mut rows: Vec<Row<'_>>) -> St
         cells
     };
     let mut text = markdown::table(title, &header, &rows.iter().map(cells).collect::<Vec<_>>());
+
     for (server, name) in compared.iter().enumerate() {
         let ratios: Vec<_> = rows.iter().filter_map(|row| row.ratio(server)).collect();
         let below = |limit| ratios.iter().filter(|ratio| **ratio < limit).count();

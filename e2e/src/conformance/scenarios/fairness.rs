@@ -66,6 +66,7 @@ fn light_flow_overtakes(checker: &Checker<'_>) -> Outcome {
     };
     let senders: Vec<_> = (0..LIGHT_REQUESTS).map(send).collect();
     light.wait_until(Load { executing: 0, waiting: LIGHT_REQUESTS })?;
+
     while light.load()?.waiting > 0 {
         if heavy.held.len() == seats + 1 {
             let expected = "the light flow gets seats while the heavy flow has a backlog";
@@ -75,6 +76,7 @@ fn light_flow_overtakes(checker: &Checker<'_>) -> Outcome {
         // The light flow's requests end by themselves, until the heavy flow has all seats again.
         heavy.wait_until(Load { executing: seats, waiting: heavy.held.len() - seats })?;
     }
+
     for response in senders.into_iter().filter_map(|sender| sender.join().ok()) {
         Reply::new(&light.call, response.map_err(unanswered(&light.call))?).code(201)?;
     }
@@ -89,8 +91,10 @@ fn equal_levels_dispatch_equally(checker: &Checker<'_>) -> Outcome {
     add_level(checker, quiet, 1, &queue(50))?;
     let seats = seats(checker, quiet)?;
     let before = [dispatched(checker, crowded)?, dispatched(checker, quiet)?];
+
     let mut flows = [(crowded, 10 * seats), (quiet, seats)]
         .map(|(level, clients)| (Flow::new(checker, level, "client"), clients));
+
     for _ in 0..ROUNDS {
         for (flow, clients) in &mut flows {
             flow.hold(*clients - flow.held.len())?;
@@ -100,9 +104,11 @@ fn equal_levels_dispatch_equally(checker: &Checker<'_>) -> Outcome {
             (0..seats).try_for_each(|_| flow.finish_oldest())?;
         }
     }
+
     for (flow, clients) in &mut flows {
         flow.hold(*clients - flow.held.len())?;
     }
+
     let expected = ((ROUNDS + 1) * seats) as f64;
     checker.eventually(|| {
         let counts =
@@ -119,9 +125,11 @@ fn seat_utilization_is_measured(checker: &Checker<'_>) -> Outcome {
     let [full, light] = ["used-fully", "used-lightly"];
     add_level(checker, full, 1, &queue(50))?;
     add_level(checker, light, 4, &queue(50))?;
+
     let mut flows = [Flow::new(checker, full, "heavy"), Flow::new(checker, light, "light")];
     flows[0].hold(seats(checker, full)? + 5)?;
     flows[1].hold(LIGHT_CLIENTS)?;
+
     let share = LIGHT_CLIENTS as f64 / seats(checker, light)? as f64;
     for (level, expected) in [(full, 1.0), (light, share)] {
         // The histogram counts nanoseconds, and sums the utilization in each of them.
@@ -154,9 +162,11 @@ fn disputed_status(checker: &Checker<'_>) -> Outcome {
         checker.create(FLOW_SCHEMAS, &json!({ "metadata": { "name": name }, "spec": spec }))?;
         checker.wait_for(&format!("{FLOW_SCHEMAS}/{name}"), &dangling("False"))
     };
+
     let path = format!("{FLOW_SCHEMAS}/disputed");
     let minute = Deadline::after(MINUTE);
     add("disputed")?;
+
     let mut writes = 1;
     while writes <= STATUS_WRITES {
         checker.patch(&format!("{path}/status"), &dangling("True"))?;
@@ -168,6 +178,7 @@ fn disputed_status(checker: &Checker<'_>) -> Outcome {
         }
         writes += 1;
     }
+
     if writes > STATUS_WRITES && minute.passed() {
         return Err(Stop::Skipped("the machine is too slow for seven writes in a minute".into()));
     }
@@ -210,6 +221,7 @@ fn add_level(checker: &Checker<'_>, name: &str, shares: u32, response: &Value) -
 fn add_limited_level(checker: &Checker<'_>, name: &str, limited: &Value) -> Outcome {
     let spec = json!({ "type": "Limited", "limited": limited });
     let level = checker.create(LEVELS, &json!({ "metadata": { "name": name }, "spec": spec }))?;
+
     let spec = json!({
         "matchingPrecedence": 500,
         "priorityLevelConfiguration": { "name": name },
@@ -222,6 +234,7 @@ fn add_limited_level(checker: &Checker<'_>, name: &str, limited: &Value) -> Outc
         }],
     });
     checker.create(FLOW_SCHEMAS, &json!({ "metadata": { "name": name }, "spec": spec }))?;
+
     checker.eventually(|| {
         let reply = checker.send(&request(name, "probe"))?;
         let uid = reply.head.header("x-kubernetes-pf-prioritylevel-uid");

@@ -76,6 +76,7 @@ fn diff(kubectl: &Kubectl<'_>) -> Outcome {
         });
         write_file(kubectl.file("web.json"), web.to_string()).map_err(could_not_run("kubectl"))
     };
+
     save("old")?;
     kubectl.prints("apply -f web.json", 0, &["created"])?;
     kubectl.prints("diff -f web.json", 0, &[])?;
@@ -177,6 +178,7 @@ impl<'a> Kubectl<'a> {
                 None => fail(&request, "the address of the proxy", output.as_str()),
             }
         })?;
+
         let response = get(&address).unwrap_or_else(|why| why.to_string());
         if response.contains("APIVersions") && response.contains("\"v1\"") {
             return Ok(());

@@ -138,10 +138,12 @@ impl Group {
         if scenarios.is_empty() {
             return Ok(());
         }
+
         let server = LazyCell::new(|| subject.start(self.setup));
         let checker = LazyCell::new(|| {
             server.as_ref().map(|server| Checker::new(subject, server.target(), plan.patience))
         });
+
         let decide = |scenario: &Scenario| {
             if let Some(why) = self.obstacle(subject, scenario.needs) {
                 return Verdict::Skipped(why);
@@ -153,6 +155,7 @@ impl Group {
                 Err(why) => Verdict::server_did_not_start(why),
             }
         };
+
         let run = |scenario| Check::run(self.area, self.check_name(scenario), || decide(scenario));
         progress.add(self.name, scenarios.iter().map(run));
         Ok(())

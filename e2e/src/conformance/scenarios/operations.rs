@@ -70,6 +70,7 @@ pub(super) fn scenarios() -> Result<Vec<Scenario>, Error> {
             scenarios.push(Scenario::new(scenario_name, steps).needing(needs));
         }
     }
+
     let known: Vec<_> = scenarios.iter().map(|scenario| scenario.name.clone()).collect();
     let complete = move |checker: &Checker<'_>| nothing_else_is_served(checker, &known);
     scenarios.push(Scenario::new("all-discovered-resources", complete));
@@ -89,6 +90,7 @@ fn nothing_else_is_served(checker: &Checker<'_>, known: &[String]) -> Outcome {
     let groups = checker.get("/apis")?.json;
     let versions = items(&groups["groups"]).iter().flat_map(|group| items(&group["versions"]));
     let versions = versions.filter_map(|version| version["groupVersion"].as_str());
+
     let mut unknown = Vec::new();
     // The samples of CRDs and APIServices may not have left discovery yet.
     for api_version in versions.filter(|version| !version.contains("example.com")).chain(["v1"]) {
@@ -105,6 +107,7 @@ fn nothing_else_is_served(checker: &Checker<'_>, known: &[String]) -> Outcome {
             }
         }
     }
+
     if unknown.is_empty() {
         return Ok(());
     }
@@ -132,6 +135,7 @@ impl<'a> Resource<'a> {
             checker.get("/apis")?.has(&json!({ "groups": [listed] }))?;
             checker.get(&format!("/apis/{group}"))?.has(&listed)?;
         }
+
         let mut verbs = VERBS.to_vec();
         if plural != "namespaces" {
             verbs.push("deletecollection");
@@ -139,6 +143,7 @@ impl<'a> Resource<'a> {
         let expected = json!({ "resources": [{ "name": plural, "verbs": verbs }] });
         let discovery = checker.get(&prefix(api_version))?.has(&expected)?;
         let entry = entry(&discovery, plural)?;
+
         let namespace = checker.namespace()?;
         Ok(Self { checker, sample, api_version, plural, discovery, entry, namespace })
     }
@@ -372,12 +377,14 @@ impl<'a> Resource<'a> {
             _ => &["get", "patch", "update"],
         };
         self.discovery.equal(&format!("verbs of {name}"), &json!(verbs), &entry["verbs"])?;
+
         for verb in verbs.iter().filter(|verb| **verb != "get") {
             let object_name = format!("{name}-{verb}");
             let created = self.create(&self.object(&object_name))?.json;
             let path = self.path(&created);
             // From here on, `created` is stale.
             checker.patch(&path, &marked("merge"))?;
+
             let sample = &self.sample.subresources[name];
             let write = self.filled(&sample.write, &object_name);
             match *verb {
@@ -387,6 +394,7 @@ impl<'a> Resource<'a> {
             if name == "eviction" {
                 return checker.wait_until_gone(&path);
             }
+
             let result = sample.result.as_ref().unwrap_or(&write);
             checker.get(&path)?.has(result)?;
             if verbs.contains(&"get") {
@@ -428,9 +436,11 @@ impl<'a> Resource<'a> {
             "patch" => checker.patch(to, change),
             _ => checker.try_update(from, to, change)?.code(200),
         };
+
         if verb == "update" {
             self.refuses_stale_writes(from, &part, write, created)?;
         }
+
         let Sample { change, immutable, subresources, .. } = self.sample;
         let is_protected =
             subresources[name].protected_since.is_none_or(|first| checker.subject.version >= first);
@@ -438,9 +448,11 @@ impl<'a> Resource<'a> {
             let reply = send(&path, &path, write)?;
             reply.holds("the status is ignored", !includes(&reply.json, write))?;
         }
+
         if name != "status" {
             return send(from, &part, write)?.has(write).map(drop);
         }
+
         let other_spec =
             [&subresources[name].ignored, change, immutable].into_iter().flatten().next();
         let mut both = other_spec.cloned().unwrap_or_default();

@@ -62,6 +62,7 @@ fn play(checker: &Checker<'_>, steps: &[Value], mut variables: Variables) -> Out
         let (url, bundle) = serve_json_over_tls(review).map_err(could_not_run("a webhook"))?;
         variables.insert("webhook".into(), json!({ "url": url, "caBundle": bundle }));
     }
+
     for written in steps {
         let text = filled(written, &variables);
         let step: Step = serde_json::from_str(&text).map_err(could_not_run(&text))?;
@@ -99,6 +100,7 @@ impl Step {
         if let Some(user) = &self.user {
             call = call.with_header("Impersonate-User", user);
         }
+
         let success = if method == "POST" { 201 } else { 200 };
         let mut reply = checker.send(&call)?.code(self.code.unwrap_or(success))?;
         if let Some(count) = self.count {

@@ -75,6 +75,7 @@ fn in_versions(versions: &[&'static str], needs: Needs) -> Result<Vec<Scenario>,
     let text = std::fs::read(&path).map_err(Error::file(&path))?;
     let Cases { cases } = serde_json::from_slice(&text)
         .map_err(|why| Error::Case { place: path.display().to_string(), why: why.to_string() })?;
+
     let mut scenarios = Vec::new();
     for case in cases.into_iter().map(Rc::new) {
         for &version in versions {
@@ -100,6 +101,7 @@ impl Case {
             let reply = checker.post(&format!("{collection}?dryRun=All"), &object)?;
             return self.judge(reply, version, if self.exists_on_server { 409 } else { 201 });
         }
+
         let old = self.old_object.as_ref().unwrap_or(&self.object);
         let path = format!("{collection}/{}", old["metadata"]["name"].as_str().unwrap_or_default());
         if !self.exists_on_server {
@@ -108,9 +110,11 @@ impl Case {
         if self.old_meta.is_some() {
             checker.delete(&path)?;
         }
+
         let subresource = if self.operation == Operation::Status { "/status" } else { "" };
         let update = Call::json("PUT", format!("{path}{subresource}?dryRun=All"), &object);
         let reply = checker.send(&update)?;
+
         if !self.exists_on_server {
             checker.patch(&path, &json!({ "metadata": { "finalizers": null } }))?;
             if self.old_meta.is_none() {
@@ -128,6 +132,7 @@ impl Case {
         let name = reply.json["details"]["name"].as_str().unwrap_or_default();
         let prefix = self.object["metadata"]["generateName"].as_str();
         let suffix = prefix.and_then(|prefix| name.strip_prefix(prefix)).unwrap_or_default();
+
         let lines = |causes: &[Value]| {
             let line = |cause: &Value| {
                 let [field, reason, message] = ["field", "reason", "message"]
@@ -140,6 +145,7 @@ impl Case {
             }
             json!(lines)
         };
+
         let actual = lines(items(&reply.json["details"]["causes"]));
         let expected: Vec<_> = self.expected.iter().map(|cause| cause_in(cause, version)).collect();
         reply.equal("causes", &lines(&expected), &actual)
@@ -219,6 +225,7 @@ fn embedded_fields_type(checker: &Checker<'_>) -> Outcome {
         },
     });
     checker.create("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", &definition)?;
+
     let create = |fields_type: &str| {
         let metadata = json!({ "name": "inner", "managedFields": managed_fields(fields_type) });
         let wrapper = json!({
@@ -229,6 +236,7 @@ fn embedded_fields_type(checker: &Checker<'_>) -> Outcome {
         });
         checker.post("/apis/example.com/v1/wrappers?dryRun=All", &wrapper)
     };
+
     checker.eventually(|| create("FieldsV1")?.code(201))?;
     let cause = json!({
         "field": "inner.metadata.managedFields[0].fieldsType",

@@ -116,6 +116,7 @@ pub(super) fn send(target: &Target) -> Result<Map<String, Value>, Error> {
     let mut recorder =
         Recorder { traffic, client, webhooks: Webhooks::default(), results: Map::new() };
     recorder.configure_webhooks()?;
+
     for (number, step) in traffic.cases.iter().enumerate() {
         let (_, path) = step.method_and_path();
         let path = format!("{}{path}", if path.starts_with('/') { "" } else { DEFAULT_NAMESPACE });
@@ -126,6 +127,7 @@ pub(super) fn send(target: &Target) -> Result<Map<String, Value>, Error> {
             &step.call(&path, &Value::Null, stored),
         )?;
     }
+
     let has_crd =
         |groups: &Value| items(&groups["groups"]).iter().any(|it| it["name"] == "example.com");
     let groups = recorder.get_until("/apis", has_crd)?;
@@ -159,6 +161,7 @@ impl Recorder<'_> {
         let entries = items(&list["resources"]);
         let routes: BTreeSet<String> = entries.iter().flat_map(writing_routes).collect();
         let mut unreached = routes.clone();
+
         for resource in entries.iter().filter_map(|entry| Resource::of(api_version, entry)) {
             let is_of_kind =
                 |seed: &&Value| seed["apiVersion"] == api_version && seed["kind"] == resource.kind;
@@ -172,6 +175,7 @@ impl Recorder<'_> {
                 self.record(&format!("route {number}"), step, &step.call(&path, seed, stored))?;
             }
         }
+
         if unreached.is_empty() {
             return Ok(());
         }

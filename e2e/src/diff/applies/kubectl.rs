@@ -37,10 +37,12 @@ impl Kubectl {
         if objects.is_empty() {
             return Ok(BTreeMap::new());
         }
+
         let home = self.home.path();
         let manifests = self.home.path().join("manifests.json");
         let text: String = objects.iter().map(|object| object.to_string() + "\n").collect();
         write_file(&manifests, text)?;
+
         let mut command = Command::new(&self.binary);
         command
             .env_clear()
@@ -53,6 +55,7 @@ impl Kubectl {
             .arg("--filename")
             .arg(manifests);
         let output = output(&mut command)?;
+
         // kubectl fails whenever an object is rejected, so only its silence is an error.
         let seen = self.relay.take();
         if seen.is_empty() {

@@ -59,6 +59,7 @@ impl Author<'_> {
         let mut second =
             if self.rng.percent(OTHER_SEED_PERCENT) { self.seed(slot) } else { first.clone() };
         second["metadata"]["name"] = first["metadata"]["name"].clone();
+
         let stores_mutants = !self.subject.resource.configures_server();
         let mut drawn = Vec::new();
         for _ in 0..=self.rng.index(FIELDS_MAX) {
@@ -69,6 +70,7 @@ impl Author<'_> {
             second = self.mutated(second, &field, INVALID_PERCENT)?;
             drawn.push(field);
         }
+
         let mut drift = None;
         if stores_mutants && self.rng.percent(DRIFT_PERCENT) {
             let mutate = |object, field: &Vec<usize>| self.mutated(object, field, 0);
@@ -111,6 +113,7 @@ impl Author<'_> {
             let mut mutant = object.clone();
             let edits = mutate::edits(schema, self.examples, object.clone(), field, self.rng);
             edits.iter().for_each(|edit| edit.apply(&mut mutant));
+
             // kubectl would address another object, or retry a conflict for seconds.
             let identity = |object: &Value| {
                 let fields = ["name", "namespace", "uid", "resourceVersion"];

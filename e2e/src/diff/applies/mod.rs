@@ -45,12 +45,15 @@ pub fn run(
     super::compare_with(reference, candidate, plan, |pair, mut subjects, end, report| {
         let examples = explore::check_seeds(pair, &mut subjects, report)?;
         pair.clear()?;
+
         // The figures are those of the applies alone.
         report.kinds.clear();
         subjects.retain_mut(keep_applicable);
+
         let total: usize = subjects.iter().map(weight).sum();
         let share = |subject| plan.count.map(|count| (count * weight(subject)).div_ceil(total));
         let mut left: Vec<_> = subjects.iter().map(share).collect();
+
         let mut rng = SeededRng::new(plan.seed);
         let mut is_busy = true;
         while std::mem::take(&mut is_busy) {
@@ -68,6 +71,7 @@ pub fn run(
                 Batch { pair, kubectls: &kubectls, subject, report }.play(&histories)?;
             }
         }
+
         report.count_fields(&subjects);
         Ok(())
     })
@@ -110,6 +114,7 @@ impl Batch<'_> {
         let manifests: Vec<_> = histories.iter().map(|history| &*history.first).collect();
         // They are known to be valid, and kubectl would parse the OpenAPI again for each.
         let mut seen = self.apply(&manifests, &["--validate=false"])?;
+
         let mut created = Vec::new();
         for history in histories {
             let path = self.path(history);
@@ -120,6 +125,7 @@ impl Batch<'_> {
                 self.count(&self.trial(&sent, Operation::Store), outcomes);
                 continue;
             }
+
             if let Some(drift) = &history.drift {
                 let outcomes = self.pair.both(&Call::patch(path, MERGE_PATCH, drift))?;
                 if outcomes[0].is_accepted() != outcomes[1].is_accepted() {
@@ -143,6 +149,7 @@ impl Batch<'_> {
         }
         let manifests: Vec<_> = histories.iter().map(|history| &history.second).collect();
         let mut seen = self.apply(&manifests, if is_dry { &["--dry-run=server"] } else { &[] })?;
+
         for history in histories {
             let path = self.path(history);
             let Some([reference, candidate]) = self.take(&mut seen, &path) else { continue };

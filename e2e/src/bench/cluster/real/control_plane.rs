@@ -55,19 +55,23 @@ fn measure(
     let measured = Measured { server: running.replicas[0].pid(), etcd, etcd_url: &etcd_url };
     let (failed, failures) = sync_channel(1);
     let mut plane = ControlPlane { running, client: None, failures };
+
     plane.wait(
         "the default ServiceAccount exists",
         "/api/v1/namespaces/default/serviceaccounts",
         |list| list["items"][0].is_object(),
     )?;
+
     for number in 0..size.nodes {
         kubelet::start(&plane.running.target().address, number, size, &failed)?;
     }
+
     // A new node is tainted until the controller manager has seen that it is ready.
     for number in 0..size.nodes {
         let path = format!("/api/v1/nodes/{}", kubelet::name(number));
         plane.wait("the node has no taint", &path, |node| node["spec"]["taints"].is_null())?;
     }
+
     // A server may close it while the cluster is idle.
     plane.client = None;
     measured.measure(idle, || deployments::make_roll_and_delete(&mut plane, size.pods))
@@ -89,9 +93,11 @@ fn start(
         "--enable-admission-plugins=NodeRestriction".to_owned(),
         "--service-cluster-ip-range=10.96.0.0/12".to_owned(),
     ];
+
     let program = Program::ClusterMode { binary: server.into(), etcd: baseline.etcd.clone() };
     let mut running = program.start_with(folder, &flags)?;
     running.wait_until_ready()?;
+
     // As under kubeadm, they elect a leader, and each controller has its own ServiceAccount.
     let accounts = Some("--use-service-account-credentials");
     for (name, user, own) in

@@ -30,17 +30,20 @@ pub(super) fn make_roll_and_delete(plane: &mut ControlPlane, pods: usize) -> Res
         plane.call(&Call::json("POST", DEPLOYMENTS, &deployment(name, *replicas)))?;
     }
     wait_until_available(plane, &apps)?;
+
     let restart =
         json!({ "spec": { "template": { "metadata": { "annotations": { "round": "2" } } } } });
     for (name, _) in &apps {
         plane.call(&Call::patch(format!("{DEPLOYMENTS}/{name}"), STRATEGIC_PATCH, &restart))?;
     }
     wait_until_available(plane, &apps)?;
+
     for (name, _) in &apps {
         for collection in [DEPLOYMENTS, SERVICES] {
             plane.call(&Call::of("DELETE", format!("{collection}/{name}")))?;
         }
     }
+
     // The Service `kubernetes` and its slice stay, and have no such label.
     let labelled = [SERVICES, SLICES].map(|all| format!("{all}?labelSelector=app&limit=1"));
     let others = [DEPLOYMENTS, REPLICA_SETS, PODS].map(|all| format!("{all}?limit=1"));

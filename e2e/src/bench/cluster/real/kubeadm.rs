@@ -30,6 +30,7 @@ pub(super) fn run(
     }
     command.arg(server).arg("--").arg(own).arg("bench-kubeadm");
     command.args([pods.to_string(), idle.as_secs().to_string()]);
+
     // The cluster's logs go there, and stay only after a failure.
     let mut folder = Folder::new()?;
     let printed = stdout_of(command.env("TMPDIR", folder.path())).inspect_err(|_| {
@@ -53,14 +54,17 @@ pub fn measure_inside(pods: usize, idle: Duration) -> Result<String, Error> {
         command.arg("--kubeconfig").arg(state.join("kubeconfig")).current_dir(&state);
         stdout_of(command.args(arguments.split(' '))).map(drop)
     };
+
     for condition in ["create", "condition=Ready"] {
         kubectl(&format!(
             "-n kube-system wait --for={condition} pod/kube-apiserver-node {TIMEOUT}"
         ))?;
     }
+
     let printed = stdout_of(&mut Command::new("server-pids"))?;
     let pids: Vec<u32> = printed.split_whitespace().filter_map(|pid| pid.parse().ok()).collect();
     let [server, etcd] = pids[..] else { return Err(Error::program("server-pids", printed)) };
+
     let path = state.join("deployment.json");
     write_file(&path, deployment())?;
     let rolled_out = format!("rollout status deployment/web {TIMEOUT}");
@@ -73,6 +77,7 @@ pub fn measure_inside(pods: usize, idle: Duration) -> Result<String, Error> {
         &rolled_out,
         &format!("delete deployment web --cascade=foreground {TIMEOUT}"),
     ];
+
     let measured = Measured { server, etcd, etcd_url: ETCD_URL };
     let usage = measured.measure(idle, || steps.into_iter().try_for_each(kubectl))?;
     Ok(json!(usage).to_string())

@@ -113,6 +113,7 @@ impl Kubelet {
     fn run_pods(&self) -> Result<(), Error> {
         let path = format!("{}&watch=1&resourceVersion=0", pods_of_node(self.number));
         let (mut stages, mut pace) = (BTreeMap::<String, Stage>::new(), Pace::new(RETRY));
+
         // A server may end a watch. The next one begins with all pods of the node.
         loop {
             pace.wait();
@@ -221,6 +222,7 @@ impl Kubelet {
                 (json!({ "phase": "Succeeded" }), json!({ "terminated": ended }))
             }
         };
+
         let runs = matches!(stage, Stage::Running(_));
         let mut container = json!({
             "name": CONTAINER, "image": image(CONTAINER), "imageID": "", "state": state,
@@ -229,6 +231,7 @@ impl Kubelet {
         if stage != Stage::Creating {
             container["containerID"] = id.into();
         }
+
         let kinds = ["PodReadyToStartContainers", "Initialized", "Ready", "ContainersReady"];
         let condition = |kind: &str| {
             let holds = if runs || kind == "Initialized" { "True" } else { "False" };

@@ -51,6 +51,7 @@ impl Measured<'_> {
             stopwatches: [self.server, self.etcd].map(Stopwatch::from_process_start),
             calls: [0.0; 2],
         };
+
         let up = self.end_phase(&mut meter, &etcd)?;
         std::thread::sleep(idle);
         let idle = self.end_phase(&mut meter, &etcd)?;
@@ -58,6 +59,7 @@ impl Measured<'_> {
         rollout()?;
         let rollout_took = now() - start;
         let rollout = self.end_phase(&mut meter, &etcd)?;
+
         let version = etcd.require(&Call::get("/version").sent_by(Sender::Anonymous))?;
         let memory = |process| usage::kilobytes(process, "VmRSS").unwrap_or_default();
         Ok(Usage {

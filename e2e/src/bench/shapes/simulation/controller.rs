@@ -103,6 +103,7 @@ impl<'a> Controller<'a> {
         let latest =
             || self.target.require(&get("limit=1")).map(|it| version(&it).unwrap_or_default());
         let mut seen = latest()?;
+
         while !self.stop.load(Ordering::Relaxed) {
             let watch = get(&format!("watch=1&timeoutSeconds=3&resourceVersion={seen}"));
             for line in BufReader::new(self.target.open(&watch, TIMEOUTS)?.1).lines() {

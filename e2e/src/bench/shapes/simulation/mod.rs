@@ -68,9 +68,11 @@ fn measure(binary: &Path, nodes: usize, workloads: &Workloads) -> Result<Vec<Vec
     let pods = workloads.pods() as f64;
     allow(target)?;
     workloads.prepare(target)?;
+
     let peak = || usage::kilobytes(server.pid(), "VmHWM").unwrap_or_default() as f64;
     let idle = peak();
     let controller = Controller::new(target);
+
     let measure_phase = |phase: &Phase| {
         let begin = now();
         let stopwatch = Stopwatch::start([server.pid()])?;
@@ -84,6 +86,7 @@ fn measure(binary: &Path, nodes: usize, workloads: &Workloads) -> Result<Vec<Vec
         let cells = [format!("{phase:?}")].into_iter().chain(cost.map(number));
         Ok(cells.chain(controller.take_cells()).collect())
     };
+
     std::thread::scope(|scope| {
         let served = scope.spawn(|| controller.run());
         let rows: Result<_, Error> = workloads.phases().iter().map(measure_phase).collect();

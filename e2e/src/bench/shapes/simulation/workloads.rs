@@ -112,6 +112,7 @@ impl Workloads {
             let namespace = json!({ "metadata": { "name": format!("n{number}") } });
             target.require(&Call::json("POST", "/api/v1/namespaces", &namespace))?;
         }
+
         let label = json!({ "metadata": { "labels": { "pool": "even" } } });
         for number in (0..self.nodes).step_by(2).filter(|_| self.row.variant == Variant::Affinity) {
             target.require(&patch(format!("/api/v1/nodes/node-{number}"), &label))?;
@@ -130,6 +131,7 @@ impl Workloads {
                 .collect(),
         };
         requests.iter().try_for_each(|request| target.require(request).map(drop))?;
+
         if matches!(phase, Phase::Deletion) {
             let terminating = "/api/v1/namespaces?fieldSelector=status.phase%3DTerminating";
             return wait_for(target, terminating, <[Value]>::is_empty);
@@ -154,6 +156,7 @@ impl Workloads {
                 all.iter().filter(|pod| pod["status"]["conditions"].is_array()).count() == pods
             });
         }
+
         let is_done = |workload: &Value| {
             let all = |field: &str| workload["status"][field] == self.replicas;
             match self.row.plural {
@@ -166,6 +169,7 @@ impl Workloads {
             }
         };
         wait_for(target, &self.path(namespace, self.row.plural), |all| all.iter().all(is_done))?;
+
         wait_for(target, &self.path(namespace, "endpointslices"), |slices| {
             let endpoints = slices.iter().filter_map(|it| it["endpoints"].as_array()).flatten();
             let ready = endpoints.map(|endpoint| endpoint["conditions"]["ready"] == true);
@@ -201,6 +205,7 @@ impl Workloads {
             "name": "app", "image": "app:1", "env": Value::from_iter(variables),
             "resources": { "requests": { "cpu": "10m" } },
         });
+
         let selector = json!({ "matchLabels": { "app": name } });
         let replicas = self.replicas;
         let mut pod = json!({ "containers": [container] });
@@ -213,6 +218,7 @@ impl Workloads {
         } else if self.row.variant == Variant::Waiting {
             pod["nodeSelector"] = json!({ "pool": "absent" });
         }
+
         let mut spec = match self.row.plural {
             "jobs" => {
                 pod["restartPolicy"] = "Never".into();
@@ -224,6 +230,7 @@ impl Workloads {
             }
             _ => json!({ "selector": selector, "replicas": replicas }),
         };
+
         spec["template"] =
             json!({ "metadata": { "labels": { "app": name, "tier": "web" } }, "spec": pod });
         spec
