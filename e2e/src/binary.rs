@@ -53,9 +53,9 @@ fn build(own: &Path) -> Result<PathBuf, Error> {
         None | Some("debug") => "dev",
         Some(profile) => profile,
     };
-    // Features depend on the selected targets. Selecting any test, here the smallest, gives the
-    // features of `cargo test --workspace`, which has already built the binary; any others would
-    // rebuild it.
+    // Cargo's features depend on the selected targets. Selecting any test (here the smallest)
+    // gives the features of `cargo test --workspace`, which has already built the binary. With
+    // other features, Cargo would rebuild it.
     let selection: &[&str] = match own.parent().is_some_and(|folder| folder.ends_with("deps")) {
         true => &["--workspace", "--bin", "apiserver", "--test", "documentation"],
         false => &["--package", "apiserver"],

@@ -1,4 +1,4 @@
-//! The only place that reads the clock. Time is real here, because the tests use real processes.
+//! Deadlines, polling and pacing. They use real time, because the tests run real processes.
 
 use std::time::{Duration, Instant};
 
@@ -68,12 +68,13 @@ pub fn poll<T>(
     repeat(wait, [pause; 2], || attempt().ok_or(())).ok()
 }
 
-/// Repeats `attempt` with growing pauses until it succeeds. After `limit`, its last error is the result.
+/// Repeats `attempt` with growing pauses until it succeeds. Once `limit` has passed, returns its
+/// last error.
 pub(crate) fn retry<T, E>(limit: Duration, attempt: impl FnMut() -> Result<T, E>) -> Result<T, E> {
     repeat(limit, [FIRST_PAUSE, LONGEST_PAUSE], attempt)
 }
 
-/// Like [`retry`], for a condition. `what` completes "waiting for".
+/// Like [`retry`], for a condition. The error after `limit` says "waiting for `what`".
 pub(crate) fn wait_until(
     what: &str,
     limit: Duration,

@@ -38,12 +38,12 @@ const LATER_MAX_MICROS: u64 = 20_000;
 /// The time limit for the writes before a kill.
 const CHANGES_WAIT: Duration = Duration::from_secs(120);
 
-/// How often a kill while serving is followed by one during the next start, and by one during the
-/// first start on an empty folder.
+/// The chance that a kill while serving is followed by a kill during the next start.
 const STARTS_PERCENT: u64 = 15;
+/// The chance that a kill while serving is followed by a new store, whose first start is killed.
 const FIRST_STARTS_PERCENT: u64 = 10;
 
-/// Frequent enough that many kills interrupt a compaction.
+/// Compactions are frequent, so that many kills interrupt one.
 const COMPACTION_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The limit on the store's size: ample for a few megabytes of objects plus uncollected garbage.
@@ -140,10 +140,10 @@ fn run_with(
 
 struct Run<'a> {
     plan: &'a Plan,
-    /// Set if the kills are aimed at rewrites.
+    /// Set if the kills are timed to interrupt rewrites of the store's log.
     rewrites: Option<&'a mut RewriteKills>,
     rng: SeededRng,
-    /// `None` before the first start.
+    /// How long the last start on a new store took; `None` before the first.
     start_time: Option<Duration>,
     report: Report,
 }
@@ -200,7 +200,7 @@ impl Run<'_> {
         Ok(stage)
     }
 
-    /// Plays a round in which the server is killed and started again.
+    /// Runs the clients for one round, during which the server is killed and started again.
     fn kill_serving(
         &mut self,
         stage: &mut Stage,
@@ -243,7 +243,8 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// Adds a round to the report, and checks what only this test can expect.
+    /// Adds a round's counts to the report. Fails if a watch expired without a kill, or if the
+    /// store is too large.
     fn count(&mut self, stage: &Stage) -> Result<(), Error> {
         let report = &mut self.report;
         let tally = stage.shared.tally.take();

@@ -29,7 +29,7 @@ pub struct Classification {
     pub manifests: Vec<PathBuf>,
 }
 
-/// Writes a line of JSON for each configuration.
+/// Writes one line of JSON for each configuration to the gzip file `output`.
 ///
 /// # Errors
 ///
@@ -71,7 +71,7 @@ fn observe(
     let sent = all.map(|request| Ok((send(cluster, request, &names)?, request)));
     let sent = sent.collect::<Result<Vec<_>, Error>>()?;
 
-    // A request is logged when its handler has ended.
+    // The server logs a request only after its handler has ended, so wait for the last lines.
     std::thread::sleep(Duration::from_millis(500));
     let logged = cluster.logged_requests()?;
     for (id, request) in sent {
@@ -86,7 +86,8 @@ fn observe(
     Ok(format!("{line}\n"))
 }
 
-/// The witness requests of lint's findings, without the predicted classification.
+/// The example requests ("witnesses") in the findings of `apf lint`, without the classification
+/// that it predicts for them.
 fn witnesses(program: &Path, objects: &Value) -> Result<Vec<Value>, Error> {
     let folder = Folder::new()?;
     let file = folder.path().join("objects");
@@ -123,7 +124,7 @@ fn send(
     let groups = items(&request["groups"]).iter();
     message.headers.extend(groups.map(|group| ("Impersonate-Group".to_owned(), text(group))));
 
-    // Only the head is read, since a watch may be allowed.
+    // Read only the response's head, because the body of a watch does not end.
     let mut connection = cluster.target.address.connect(Timeouts::of_seconds(60))?;
     crate::target::send(&mut connection, &message.to_bytes(&cluster.target.address))?;
     let head = crate::http::read_head(&mut std::io::BufReader::new(connection))?;

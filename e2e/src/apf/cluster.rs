@@ -37,7 +37,7 @@ pub struct Cluster {
     pub target: Target,
     /// The file with the server's standard error at `-v=3`.
     pub server_log: PathBuf,
-    /// Its audit log.
+    /// The server's audit log.
     pub audit_log: PathBuf,
 }
 
@@ -51,7 +51,7 @@ impl Cluster {
         }
     }
 
-    /// Stores the ConfigMaps, and waits until the server has measured them.
+    /// Creates large ConfigMaps, and waits until the server's metrics show their estimated size.
     pub(super) fn fill(&self) -> Result<(), Error> {
         let path = "/api/v1/namespaces/default/configmaps";
         for number in 0..CONFIG_MAPS {

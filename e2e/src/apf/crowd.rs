@@ -1,5 +1,5 @@
-//! Records a load whose requests compete for the server's processors: nothing sets their service
-//! times.
+//! Records a load whose requests compete for the server's CPUs. Unlike in `load`, no webhook sets
+//! their service times.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -21,7 +21,7 @@ struct Load {
     streams: Vec<Stream>,
 }
 
-/// Poisson arrivals of bursts.
+/// One user's requests to one path, in bursts that arrive as a Poisson process.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 struct Stream {
@@ -29,13 +29,14 @@ struct Stream {
     path: String,
     per_second: f64,
     burst: Option<u32>,
-    /// Sent in turn with PUT. Without any, the request is a GET.
+    /// The bodies of PUT requests, used in rotation. If there are none, the requests are GETs.
     #[serde(default)]
     bodies: Vec<Value>,
 }
 
-/// Sends the load of a JSON file under the bootstrap objects and `manifests`. Writes the audit log
-/// to `OUTPUT.audit.jsonl.gz`, and the load, objects and metrics to `OUTPUT.json.gz`.
+/// Sends the load that a JSON file describes, with the bootstrap APF objects and `manifests` in
+/// force. Writes the audit log to `OUTPUT.audit.jsonl.gz`, and the load, objects and metrics to
+/// `OUTPUT.json.gz`.
 ///
 /// # Errors
 ///

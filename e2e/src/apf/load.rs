@@ -20,7 +20,8 @@ use crate::rng::SeededRng;
 
 /// More than the number of requests that can be queued and executing at once.
 const CONNECTIONS: usize = 400;
-/// A request sent later than this fails the recording: the load is no longer an open loop.
+/// The recording fails if a request is sent this much later than planned, because the load would
+/// no longer be an open loop.
 const LATE: Duration = Duration::from_millis(500);
 
 pub(super) struct Planned<'a> {
@@ -29,7 +30,8 @@ pub(super) struct Planned<'a> {
     pub(super) call: Call,
 }
 
-/// Writes `NAME-a` and `NAME-b`: the audit log, and the objects, metrics and median waits.
+/// Records the scenario `name` under its configurations `a` and `b`. For each, writes the audit log
+/// (`NAME-a.audit.jsonl.gz`) and the objects, metrics and median waits (`NAME-a.json.gz`).
 ///
 /// # Errors
 ///
@@ -113,7 +115,8 @@ pub(super) fn connect(cluster: &Cluster) -> Result<Vec<Client>, Error> {
     clients.collect()
 }
 
-/// Returns the user and audit ID of each request that was served.
+/// Sends each request at its planned time. Returns the user and audit ID of each request that was
+/// served, and not rejected with a 429.
 pub(super) fn send<'a>(
     clients: Vec<Client>,
     plan: &[Planned<'a>],

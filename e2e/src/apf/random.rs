@@ -119,7 +119,7 @@ fn level(rng: &mut SeededRng, name: &str) -> Value {
     let queuing = json!({ "queues": 16, "handSize": 1 + rng.below(6), "queueLengthLimit": 20 });
     let mut limited = json!({
         "nominalConcurrencyShares": 5 + rng.below(120),
-        // A level that has lent all its seats would keep the recorder waiting.
+        // Well below 100, because requests to a level that has lent all its seats would wait.
         "lendablePercent": rng.below(60),
         "limitResponse": match rng.percent(30) {
             true => json!({ "type": "Reject" }),
@@ -136,7 +136,8 @@ pub(super) fn object(kind: &str, name: &str, spec: &Value) -> Value {
     json!({ "apiVersion": API_VERSION, "kind": kind, "metadata": { "name": name }, "spec": spec })
 }
 
-/// Three levels and up to 60 FlowSchemas, with ties and missing levels.
+/// Three priority levels and 5 to 60 FlowSchemas, which may have equal precedences or name a level
+/// that does not exist.
 pub(super) fn configuration(rng: &mut SeededRng) -> Vec<Value> {
     let levels = ["one", "two", "three", "exempt", "workload-low", "catch-all", "missing"];
     let mut objects: Vec<_> = levels[..3].iter().map(|name| level(rng, name)).collect();
@@ -156,7 +157,8 @@ pub(super) fn configuration(rng: &mut SeededRng) -> Vec<Value> {
     objects
 }
 
-/// A request in the format of a lint witness: `user`, `groups`, `method` and `uri`.
+/// A random request, in the format of the example requests of `apf lint`: `user`, `groups`,
+/// `method` and `uri`.
 pub(super) fn request(rng: &mut SeededRng) -> Value {
     let user = match rng.percent(40) {
         true => {

@@ -66,7 +66,7 @@ pub(super) fn named(name: &str) -> Option<Scenario> {
     };
 
     let (configurations, streams, watches) = match name {
-        // `batch` borrows seats, and `web` later reclaims those that it lent.
+        // `batch` borrows the idle seats of `web`, which reclaims them when its own load begins.
         "borrowing" => (
             [200, 400].map(|limit| [level("batch", 3, 0, limit), level("web", 7, 90, 0)].concat()),
             vec![

@@ -1,5 +1,5 @@
-//! An authorization webhook that sleeps. Authorization follows flow control, so it sets the time
-//! for which any request holds its seats.
+//! An authorization webhook that sleeps. Authorization runs after flow control, so the sleep sets
+//! how long a request holds its seats.
 
 use std::io;
 use std::net::{TcpListener, TcpStream};

@@ -11,7 +11,7 @@ use crate::harness::{Process, Program, Running};
 use crate::os::{self, Signal};
 use crate::usage;
 
-/// Short, because a start is timed.
+/// The interval of polling `/readyz`. It is short, because it adds to the measured start-up time.
 const READY_POLL: Duration = Duration::from_millis(1);
 
 impl Program {
@@ -43,7 +43,7 @@ impl Program {
 }
 
 impl Running {
-    /// Like [`Self::wait_until_ready`], and returns without a delay.
+    /// Like [`Self::wait_until_ready`], but polls more often, so that the start can be timed.
     pub(super) fn wait_for_timed_start(&self) -> Result<(), Error> {
         self.wait_until_served("/readyz", READY_POLL)
     }
@@ -65,17 +65,17 @@ impl Running {
         self.kilobytes("VmHWM")
     }
 
-    /// A line of the first replica's memory, such as `VmRSS`, in kilobytes.
+    /// A memory figure of the first replica, such as `VmRSS`, in kilobytes.
     pub(super) fn server_kilobytes(&self, line: &str) -> u64 {
         usage::kilobytes(self.replicas[0].pid(), line).unwrap_or_default()
     }
 
-    /// Lets the first replica's `VmHWM` start again from its current size.
+    /// Resets the first replica's peak memory (`VmHWM`) to its current resident memory.
     pub(super) fn reset_server_peak(&self) -> Result<(), Error> {
         os::reset_peak_memory(self.replicas[0].pid()).map_err(Error::io("resetting peak memory"))
     }
 
-    /// Starts to measure the processor time of all its processes.
+    /// Starts to measure the CPU time of all processes.
     pub(super) fn stopwatch(&self) -> Result<Stopwatch, Error> {
         Stopwatch::start(self.pids())
     }

@@ -21,7 +21,7 @@ const ROUNDS: u32 = 9;
 /// Each server's turn lasts `Plan::each` divided by this.
 const TURN_DIVISOR: u32 = 20;
 
-/// GETs per second with Priority and Fairness and without.
+/// GETs per second with and without API Priority and Fairness.
 #[derive(Debug, Clone)]
 pub struct Cost {
     rounds: Vec<Round>,

@@ -28,7 +28,8 @@ const BUFFER_BYTES: usize = 16 << 10;
 
 const NAME: &str = "bench-fan-out";
 
-/// What it costs to send events to many watchers. Each watcher was checked to get each event once, in order.
+/// The cost of sending events to many watchers. Each watcher was checked to get each event once, in
+/// order.
 #[derive(Debug, Clone)]
 pub struct FanOut {
     server: &'static str,
@@ -38,7 +39,7 @@ pub struct FanOut {
     took: Duration,
     /// From the first write until the last one was acknowledged.
     wrote: Duration,
-    /// What the server used during `took`, with etcd's for kube-apiserver.
+    /// The server's CPU time during `took`. For kube-apiserver it includes etcd's.
     cpu_time: Duration,
     idle_kilobytes: u64,
     watched_kilobytes: u64,
@@ -46,7 +47,8 @@ pub struct FanOut {
 }
 
 impl FanOut {
-    /// The CPU time for one event to one watcher. Events per second would measure the one writer.
+    /// The CPU time to send one event to one watcher. Events per second would say little, because
+    /// the single writer limits them.
     fn microseconds_per_event(&self) -> f64 {
         let delivered = u32::try_from(self.watchers * self.events).unwrap_or(u32::MAX);
         self.cpu_time.as_secs_f64() * 1e6 / f64::from(delivered)
@@ -141,7 +143,8 @@ fn write(target: &Target, events: usize) -> Result<(), Error> {
     Ok(())
 }
 
-/// Watches from `version`, and checks that all events arrive once and in order. Returns the open watch.
+/// Watches from `version`, and checks that all events arrive once and in order. Returns the open
+/// watch.
 fn watch(
     target: &Target,
     version: &str,
@@ -172,7 +175,8 @@ fn watch(
     Ok(lines)
 }
 
-/// Whether `line` is the event with this number. Parsing each line would benchmark the parser.
+/// Whether `line` is the event with this number. It is not parsed, because the benchmark would then
+/// measure the client's JSON parser.
 fn is_event(line: &[u8], number: usize) -> bool {
     let annotation = format!(r#""annotations":{{"number":"{number}"}}"#);
     line.starts_with(br#"{"type":"MODIFIED","#)

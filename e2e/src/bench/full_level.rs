@@ -23,7 +23,7 @@ pub(super) fn request() -> Call {
 }
 
 /// Fills the level, so that [`request`] is rejected while the returned connections stay open. One
-/// of them holds the level's only seat with a request that lacks its last byte.
+/// of them holds the level's only seat with a request whose last byte is never sent.
 pub(super) fn fill(target: &Target) -> Result<Vec<Connection>, Error> {
     configure(target)?;
     let mut held = Vec::new();

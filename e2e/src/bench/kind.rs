@@ -1,4 +1,5 @@
-//! `kind create cluster` beside the start of Kubernetes' control plane, and what an idle cluster uses.
+//! Compares the time of `kind create cluster` with the start of Kubernetes' control plane, and
+//! measures the writes and memory of an idle cluster.
 
 use std::fs;
 use std::os::unix::process::CommandExt as _;
@@ -23,10 +24,11 @@ use crate::{binary, usage};
 const CONFIG: &str = "kind: Cluster\napiVersion: kind.x-k8s.io/v1alpha4\n\
                       nodes: [{role: control-plane}, {role: worker}, {role: worker}]";
 const RUNNING: &str = "/api/v1/namespaces/kube-system/pods?fieldSelector=status.phase=Running";
-/// Four of the control plane, two of CoreDNS, and two on each node.
+/// Four control plane pods, two CoreDNS pods, and two DaemonSet pods on each of the three nodes.
 const SYSTEM_PODS: usize = 12;
 
-/// Measures the starts in turns, then a cluster that is idle for that long, and returns a report.
+/// Alternately times `kind create cluster` and the start of the baseline's control plane. Then
+/// measures a cluster that is idle for `idle`, and returns a report.
 ///
 /// # Errors
 ///
@@ -64,7 +66,7 @@ fn measure_idle(program: &Path, idle: Duration) -> Result<String, Error> {
     let data = Folder::new()?;
     let cluster = home.create()?;
     let plain = Launch::new(program, data.path(), Backend::Memory);
-    // The default, which `Launch` turns off.
+    // The gate is on by default, but `Launch` turns it off.
     let plain = plain.flag("--feature-gates=APIServerIdentity=true").start()?;
 
     // All resources share one revision, which each write raises by one.
@@ -74,7 +76,7 @@ fn measure_idle(program: &Path, idle: Duration) -> Result<String, Error> {
         found.ok_or_else(|| Error::Http("a list has no resourceVersion".to_owned()))
     };
 
-    // Events and endpoints follow the pods.
+    // Wait for the Events and endpoints that are written after the pods have started.
     std::thread::sleep(idle / 10);
     let before = [revision(&cluster.target)?, revision(plain.target())?];
     std::thread::sleep(idle);
@@ -89,7 +91,7 @@ fn measure_idle(program: &Path, idle: Duration) -> Result<String, Error> {
     ))
 }
 
-/// An empty home directory. Its cluster is deleted on drop.
+/// A temporary home directory for `kind`. The cluster created in it is deleted on drop.
 struct Home<'a> {
     program: &'a Path,
     directory: Folder,
@@ -143,13 +145,14 @@ impl<'a> Home<'a> {
 
 impl Drop for Home<'_> {
     fn drop(&mut self) {
-        // If this fails, the server ends when the directory is gone.
+        // If this fails, the server still exits once its directory is removed.
         drop(self.run("kind", "delete cluster"));
     }
 }
 
-/// The time until all four programs, started together, pass their health checks. There is no
-/// leader election, and no node or pod is waited for.
+/// Starts etcd, kube-apiserver, kube-controller-manager and kube-scheduler together, and returns
+/// the time until all pass their health checks. Leader election is off, and no node or pod is
+/// waited for.
 fn start_control_plane(baseline: &Baseline) -> Result<Duration, Error> {
     let folder = Folder::new()?;
     let start = now();

@@ -46,7 +46,7 @@ pub struct Load {
     pub name: &'static str,
     /// Requests per second that got the expected response.
     pub per_second: f64,
-    /// Their latencies, shortest first.
+    /// The requests' latencies, shortest first.
     pub latencies: Vec<Duration>,
 }
 
@@ -66,7 +66,8 @@ impl Kind {
         }
     }
 
-    /// The longest time for which this load can run on each of two servers.
+    /// How long this load can run on each of two servers. The load of 429s must end while the
+    /// priority level is still full.
     pub(super) fn length_max(self) -> Duration {
         if self == Self::Rejected { full_level::FULL_FOR / 2 } else { Duration::MAX }
     }
@@ -163,7 +164,9 @@ impl<'a> Trial<'a> {
                 Prepared::Applied(version(&target.require(&apply())?))
             }
             Kind::Patch => {
-                (0..PATCHED).try_for_each(|number| create_config_map(target, &patched(number)))?;
+                for number in 0..PATCHED {
+                    create_config_map(target, &patched(number))?;
+                }
                 Prepared::Nothing
             }
             Kind::Rejected => Prepared::FullLevel { _seats: full_level::fill(target)? },

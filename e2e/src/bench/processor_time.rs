@@ -5,7 +5,7 @@ use std::time::Duration;
 use crate::error::Error;
 use crate::os;
 
-/// Measures the CPU time that some processes use from its start on.
+/// Measures the CPU time that some processes have used since the stopwatch was started.
 pub(super) struct Stopwatch(Vec<(u32, Duration)>);
 
 impl Stopwatch {
@@ -14,7 +14,7 @@ impl Stopwatch {
         processes.into_iter().map(read).collect::<Result<_, _>>().map(Self)
     }
 
-    /// Also counts what the process has used so far.
+    /// A stopwatch that counts all CPU time since the process started.
     pub(super) fn from_process_start(process: u32) -> Self {
         Self(vec![(process, Duration::ZERO)])
     }
@@ -41,7 +41,8 @@ mod tests {
         let work = move || while read(ClockId::CLOCK_THREAD_CPUTIME_ID) < WORK {};
         std::thread::spawn(work).join().unwrap();
 
-        // The work of other tests is on both sides, so it cannot stand in for that of the thread.
+        // Compare with the process's clock, not with `WORK`: the CPU time of other tests could
+        // exceed `WORK` and hide that the thread is not counted.
         let all_threads = read(ClockId::CLOCK_PROCESS_CPUTIME_ID);
         let used = Stopwatch::from_process_start(std::process::id()).used().unwrap();
         assert!(used >= all_threads, "{used:?} of {all_threads:?}");

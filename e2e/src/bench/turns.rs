@@ -10,10 +10,11 @@ use crate::clock::now;
 use crate::error::Error;
 use crate::harness::{Folder, Program, Running};
 
-/// Much longer than a request, because concurrency drops to one at the end of a turn.
+/// How long one server is measured at a time. It is much longer than a request, because
+/// concurrency drops to one at the end of a turn.
 const TURN: Duration = Duration::from_millis(500);
 
-/// Time for background work after startup to finish. kube-apiserver needs a few seconds more.
+/// The wait for a server's background work after start-up. kube-apiserver needs a few seconds more.
 const SETTLING: Duration = Duration::from_secs(2);
 
 /// A server that is paused between its turns.

@@ -15,8 +15,8 @@ use crate::text::Trim;
 pub struct Case {
     /// The case's name, unique within its file.
     pub name: String,
-    /// Whether resourceVersions that were equal in the recording must be equal. False for `rv:
-    /// any`.
+    /// Whether resourceVersions that were equal in the recording must be equal in the replay.
+    /// `"rv": "any"` turns this off.
     pub follow_versions: bool,
     /// The steps, in order.
     pub steps: Vec<Step>,
@@ -58,7 +58,7 @@ pub enum Action {
     Finish(Finish),
     /// Sends a number of whole requests at once and counts the statuses.
     Burst(Burst),
-    /// Waits that many seconds.
+    /// Waits for this number of seconds.
     Sleep(f64),
     /// Runs kubectl.
     Kubectl(Kubectl),
@@ -192,7 +192,7 @@ pub struct Collect {
     pub select: Option<Vec<String>>,
     /// Whether the events are sorted before comparing.
     pub sort: bool,
-    /// Whether to also compare if the server has ended the watch.
+    /// Whether the comparison includes whether the server has ended the watch.
     pub ended: bool,
 }
 
@@ -205,7 +205,7 @@ pub struct Begin {
     pub call: Call,
     /// The number of copies to send.
     pub count: usize,
-    /// How long the server gets to seat or queue them, in seconds.
+    /// How long to wait for the server to execute or queue the requests, in seconds.
     pub settle_seconds: f64,
 }
 
@@ -232,17 +232,17 @@ pub struct Burst {
 pub struct Kubectl {
     /// The user in the kubeconfig.
     pub sender: Sender,
-    /// Its arguments.
+    /// The command-line arguments.
     pub args: Vec<String>,
-    /// Its standard input.
+    /// The standard input.
     pub stdin: String,
-    /// Files in its working directory: name and content.
+    /// Files to create in kubectl's working directory, as name and content.
     pub files: Vec<(String, String)>,
     /// The value of `KUBE_EDITOR`, for `kubectl edit`.
     pub editor: String,
     /// The time limit, in seconds.
     pub seconds: f64,
-    /// Whether only its exit code is compared.
+    /// Whether only the exit code is compared.
     pub exit_code_only: bool,
     /// Whether runs of spaces and tabs are collapsed before comparing.
     pub squeeze: bool,

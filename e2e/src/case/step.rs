@@ -1,4 +1,4 @@
-//! Steps, read from JSON.
+//! Parses the steps of a recorded case from JSON.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;

@@ -133,7 +133,7 @@ fn seconds(flag: &str) -> Result<Duration, String> {
 
 fn column(flag: &str) -> Result<(&'static str, PathBuf), String> {
     let (name, path) = flag.split_once('=').ok_or("expected NAME=PATH")?;
-    // Checked now, because its turn comes after minutes.
+    // Fail early, because the binary may not be started until minutes later.
     std::fs::metadata(path).map_err(|why| format!("{path}: {why}"))?;
     Ok((name.to_owned().leak(), path.into()))
 }
@@ -234,7 +234,9 @@ impl Bench {
             }
         }
 
-        self.only.iter().try_for_each(|part| part.measure(&plan, &self.cluster, &shapes))?;
+        for part in &self.only {
+            part.measure(&plan, &self.cluster, &shapes)?;
+        }
         Ok(ExitCode::SUCCESS)
     }
 }

@@ -40,7 +40,7 @@ impl Suite {
     pub(crate) fn run(mut self) -> Result<ExitCode, Error> {
         let folder = Folder::new()?;
         let sides = ["kube-apiserver", "apiserver"].map(|name| (name, folder.path().join(name)));
-        // Through a link, so that only the processes of this run are measured.
+        // Processes are measured by their path, so a temporary link tells this run's from others.
         let real = self.assets.canonicalize().map_err(io("reading --assets"))?;
         std::os::unix::fs::symlink(real, &sides[0].1).map_err(io("linking to --assets"))?;
         self.install(&sides[1].1)?;
@@ -60,7 +60,9 @@ impl Suite {
         }
 
         let differences = project::differences(&runs[0], &runs[1]);
-        differences.iter().for_each(|line| print_line(line));
+        for line in &differences {
+            print_line(line);
+        }
         print_line(&format!(
             "{} results differ; the output is in {}",
             differences.len(),

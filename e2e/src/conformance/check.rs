@@ -41,11 +41,11 @@ impl fmt::Display for Area {
     }
 }
 
-/// A recorded case or a scenario, and how it ended.
+/// A recorded case or a scenario, with its result.
 #[derive(Debug)]
 pub(super) struct Check {
     pub(super) area: Area,
-    /// The case file or group, a slash, and the case or scenario.
+    /// `FILE/CASE` for a recorded case, and `GROUP/SCENARIO` for a scenario.
     pub(super) name: String,
     pub(super) verdict: Verdict,
     pub(super) took: Duration,
@@ -61,7 +61,7 @@ impl Check {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Verdict {
     Passed,
-    /// Never empty.
+    /// Holds at least one failure.
     Failed(Vec<Failure>),
     /// Holds the reason.
     Skipped(String),
@@ -73,7 +73,7 @@ impl Verdict {
     }
 }
 
-/// A response that is not the expected one. Each part may have several lines.
+/// An unexpected response. Each field may have several lines.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Failure {
     pub(super) request: String,
@@ -102,7 +102,7 @@ impl fmt::Display for Failure {
     }
 }
 
-/// A request as a failure shows it: the request line with the user, the headers and the body.
+/// Formats a request for a failure report: the request line with the user, headers and body.
 pub(super) fn describe(call: &Call) -> String {
     let user = match &call.sender {
         Sender::Anonymous => "anonymous",
@@ -110,7 +110,9 @@ pub(super) fn describe(call: &Call) -> String {
     };
     let mut lines = vec![format!("{} {} (as {user})", call.method, call.path)];
     for (name, value) in &call.headers {
-        lines.extend(value.iter().map(|value| format!("{name}: {value}")));
+        if let Some(value) = value {
+            lines.push(format!("{name}: {value}"));
+        }
     }
     match &call.body {
         Body::None => {}

@@ -1,4 +1,4 @@
-//! Compares two responses, and reduces them to the places in which they differ.
+//! Compares two responses, and reports only the fields in which they differ.
 
 use std::sync::LazyLock;
 
@@ -15,15 +15,15 @@ const BUILD_FIELDS: [&str; 6] =
 static PRINTED_VERSION: LazyLock<Regex> =
     LazyLock::new(|| compile(r"(Server Version: v1\.\d+)\S*"));
 
-/// The expected and the actual values of the places that differ, with one JSON pointer a line.
-/// `None` if the responses agree. Details of the server's build are not compared.
+/// The expected and the actual values of the fields that differ, one per line with its JSON
+/// pointer. `None` if the responses agree. Details of the server's build are not compared.
 pub(super) fn sides(expected: &Value, actual: &Value) -> Option<(String, String)> {
     let mut sides = Sides::default();
     sides.compare("", Some(&of_any_build(expected)), Some(&of_any_build(actual)));
     (!sides.expected.is_empty()).then(|| (sides.expected.join("\n"), sides.actual.join("\n")))
 }
 
-/// Up to 1.33, the messages of some errors print Go pointers, which differ in every process.
+/// Masks Go pointers. Up to 1.33 some error messages print them, and they differ in every process.
 pub(super) fn without_pointers(response: &Value) -> Value {
     static POINTER: LazyLock<Regex> = LazyLock::new(|| compile(r"\)\(0x[0-9a-f]{6,}\)"));
     let text = response.to_string();
@@ -58,7 +58,7 @@ impl Sides {
             (Some(Value::Object(expected)), Some(Value::Object(actual))) => {
                 let added = actual.keys().filter(|name| !expected.contains_key(*name));
                 for name in expected.keys().chain(added) {
-                    // The names of a step's `select` are pointers themselves.
+                    // If the step has a `select`, the keys are JSON pointers, with a leading slash.
                     let at = format!("{at}/{}", name.trim_start_matches('/'));
                     self.compare(&at, expected.get(name), actual.get(name));
                 }

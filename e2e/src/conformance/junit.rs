@@ -11,8 +11,8 @@ use super::report::{Counts, Report};
 
 type Xml = Writer<Vec<u8>>;
 
-/// One test suite for each area. A run that has not finished gets one more with an error, so that
-/// it cannot pass for a success.
+/// The JUnit document, with one test suite for each area. An unfinished run gets an extra suite
+/// with an error, so that it is not mistaken for a success.
 pub(super) fn document(report: &Report) -> io::Result<Vec<u8>> {
     let mut xml = Writer::new_with_indent(Vec::new(), ' ', 2);
     xml.write_event(Event::Decl(BytesDecl::new("1.0", Some("UTF-8"), None)))?;

@@ -1,7 +1,7 @@
 //! `cargo conformance`: checks an API server with the recorded cases and with scenarios.
 //!
-//! Each case file and each group of scenarios gets a new server, so they run in any order and at
-//! the same time. No address or kubeconfig is ever taken from the user.
+//! Each case file and each group of scenarios gets a new server, so they can run in any order and
+//! in parallel. The checks never take a server's address or a kubeconfig from the user.
 
 mod check;
 mod difference;
@@ -36,7 +36,7 @@ use crate::harness::in_parallel;
 /// Which checks to run.
 #[derive(Debug, Clone)]
 pub struct Plan {
-    /// The areas; all of them if it is empty.
+    /// The areas to check. Empty means all areas.
     pub areas: Vec<Area>,
     /// Only checks whose name contains this text.
     pub only: String,
@@ -68,8 +68,8 @@ enum Job {
 ///
 /// # Errors
 ///
-/// If this project's data cannot be read, or the plan selects nothing. A server that fails is a
-/// result, not an error.
+/// If the case files or `data/conformance` cannot be read, or the plan selects nothing. A failure
+/// of the server is reported as a failed check, not as an error.
 pub fn run(subject: &Subject, plan: &Plan, progress: &Arc<Progress>) -> Result<bool, Error> {
     let recordings = Recording::all()?.into_iter().filter(|file| plan.includes(file.notes.area));
     let groups = GROUPS.iter().filter(|group| plan.includes(group.area));

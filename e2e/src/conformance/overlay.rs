@@ -1,4 +1,4 @@
-//! The responses in which one Kubernetes version differs from those in the case files.
+//! An overlay holds the responses in which one Kubernetes version differs from the case files.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
@@ -18,11 +18,12 @@ pub(super) type Responses = BTreeMap<String, BTreeMap<usize, Value>>;
 #[derive(Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
 pub(super) struct Overlay {
-    /// By the path of the case file. A file is absent if it was not recorded for this version.
+    /// The differences by the path of the case file. A file that was not recorded for this version
+    /// has no entry.
     pub(super) files: BTreeMap<String, Differences>,
 }
 
-/// What one kube-apiserver responded differently in one case file.
+/// The responses of one kube-apiserver that differ from one case file.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub(super) struct Differences {

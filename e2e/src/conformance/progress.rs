@@ -1,4 +1,4 @@
-//! Collects the results of a run, and tells the user of them as they come.
+//! Collects the results of a run, and prints them as they arrive.
 //!
 //! After Ctrl-C or SIGTERM, the JUnit file has the results so far, and an error that says that the
 //! run did not finish.
@@ -18,10 +18,11 @@ use super::report::{Report, failure_text};
 use crate::error::Error;
 use crate::harness::{halt_if_interrupted, on_interrupt, write_file};
 
-/// Some cases wait a minute for a timer of the server, which must not look like a hang.
+/// How often the running checks are printed. Some cases wait a minute for a timer in the server,
+/// which must not look like a hang.
 const REMINDER_PERIOD: Duration = Duration::from_secs(10);
 
-/// Where the results of a run go.
+/// Collects the results of a run for the terminal and the JUnit file.
 #[derive(Debug)]
 pub struct Progress {
     junit: Option<PathBuf>,
@@ -31,13 +32,13 @@ pub struct Progress {
 }
 
 impl Progress {
-    /// Replaces the JUnit file at once, so that an old report cannot pass for a new one.
+    /// Overwrites the JUnit file at once, so that an old report is not mistaken for this run's.
     ///
     /// # Errors
     ///
     /// If that file cannot be written.
     pub fn new(junit: Option<PathBuf>, verbose: bool) -> Result<Arc<Self>, Error> {
-        // A pipe or a terminal would get two documents.
+        // A pipe or a terminal cannot be overwritten, so it gets only the final document.
         let is_stream = junit.iter().any(|path| path.exists() && !path.is_file() && !path.is_dir());
         let progress = Self { junit, verbose, report: Mutex::default(), running: Mutex::default() };
         if !is_stream {
@@ -46,7 +47,8 @@ impl Progress {
         Ok(Arc::new(progress))
     }
 
-    /// Does the `work` of a run, reports its results, and returns whether it is a success.
+    /// Runs `work`, which adds the checks. Then prints the report, and returns whether the run
+    /// succeeded.
     pub(super) fn of_run(
         self: &Arc<Self>,
         subject: String,
@@ -75,7 +77,7 @@ impl Progress {
         written.map(|()| self.report.lock().is_success())
     }
 
-    /// Takes the checks of one server, which run as they are taken.
+    /// Adds the results of one server's checks. The iterator is lazy: advancing it runs a check.
     pub(super) fn add(&self, job: &str, checks: impl Iterator<Item = Check>) {
         self.running.lock().insert(job.to_owned());
         for check in checks {

@@ -17,7 +17,7 @@ use crate::error::Error;
 use crate::harness::{halt_if_interrupted, in_parallel};
 use crate::replay::{Observation, StepKey, observe};
 
-/// What became of each case file.
+/// The outcome of recording each case file.
 #[derive(Debug)]
 pub struct Summary {
     lines: Vec<String>,
@@ -38,8 +38,9 @@ impl fmt::Display for Summary {
     }
 }
 
-/// Records the case files that came from this Kubernetes version into themselves, and the
-/// cases of the default version into its overlay. A file that fails stays as it is.
+/// Records the responses of a kube-apiserver. Case files that were recorded from its Kubernetes
+/// version are updated in place. For the files of the default version, the differences go into the
+/// overlay of the server's version. A file whose recording fails stays unchanged.
 ///
 /// # Errors
 ///
@@ -83,8 +84,8 @@ pub fn record(subject: &Subject, plan: &Plan) -> Result<Summary, Error> {
     Ok(summary)
 }
 
-/// Records the cases that can run, and keeps what was recorded `earlier` for the others. Also
-/// returns a note about those others.
+/// Records the cases that can run, and keeps the `earlier` responses of the skipped cases. Also
+/// returns a note on the skipped cases.
 fn record_file(
     subject: &Subject,
     recording: &Recording,
@@ -113,7 +114,7 @@ fn record_file(
 }
 
 /// The responses that differ from the case file. Unless they equal the `earlier` ones, a second
-/// new server must give them too, so that an accident of timing is not recorded.
+/// new server must confirm them, so that a response that depends on timing is not recorded.
 fn confirmed_differences(
     subject: &Subject,
     recording: &Recording,
@@ -216,7 +217,7 @@ fn save_in_overlay(
     Ok(format!("recorded; {differing}"))
 }
 
-/// Replaces a file in one step, with JSON that is indented as in the case files.
+/// Replaces a file atomically, with JSON that is indented as in the case files.
 fn write_json(path: &Path, value: &impl Serialize) -> Result<(), Error> {
     let write = || {
         let mut text = Vec::new();

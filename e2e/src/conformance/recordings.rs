@@ -26,7 +26,7 @@ pub(super) struct Recording {
     pub(super) notes: Notes,
 }
 
-/// An entry of `recordings.yaml`, which explains the fields.
+/// An entry of `recordings.yaml`. That file explains the fields.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub(super) struct Notes {
@@ -44,7 +44,7 @@ pub(super) struct Notes {
     varying_steps: BTreeMap<String, Vec<usize>>,
 }
 
-/// Which kube-apiserver gave a file's responses.
+/// The Kubernetes version from which a case file was recorded.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) enum Origin {
@@ -58,7 +58,7 @@ pub(super) enum Origin {
 }
 
 impl Recording {
-    /// The files of all suites, in the order of their notes.
+    /// The case files of all suites, in the order of their entries in `recordings.yaml`.
     pub(super) fn all() -> Result<Vec<Self>, Error> {
         let notes: Vec<Notes> = read_data("recordings")?;
         let mut all = Vec::new();
@@ -76,7 +76,8 @@ impl Recording {
         Ok(all.into_iter().map(|(_, recording)| recording).collect())
     }
 
-    /// The file's cases, without expectations that this server need not meet.
+    /// Loads the file's cases. The steps in `varyingSteps` are compared only on this project's
+    /// server at the default version.
     pub(super) fn cases(&self, subject: &Subject) -> Result<Vec<Case>, Error> {
         let mut cases = case::load(&self.file())?;
         if !subject.is_ours() || subject.version != DEFAULT_VERSION {
@@ -108,7 +109,7 @@ impl Recording {
         }
     }
 
-    /// Whether the responses in the file itself are expected of this server.
+    /// Whether `subject` must give the responses in the file itself, without an overlay.
     pub(super) fn holds_for(&self, subject: &Subject) -> bool {
         match self.notes.origin {
             _ if subject.version == self.version() => true,
@@ -118,7 +119,7 @@ impl Recording {
         }
     }
 
-    /// Why a case cannot run with the programs at hand; `None` if it can.
+    /// Why a case cannot run with this server, kubectl and etcd; `None` if it can.
     pub(super) fn obstacle(&self, subject: &Subject, case: &Case) -> Option<String> {
         if case.needs_kubectl() && !subject.kubectl.as_ref().is_some_and(Tool::is_recorded) {
             let found = match subject.kubectl.as_ref().map(|kubectl| kubectl.version) {

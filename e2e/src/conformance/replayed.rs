@@ -53,7 +53,8 @@ pub(super) fn check(
         }
     };
 
-    // A case may rely on what the cases before it have left, so those run even if not selected.
+    // A case may rely on objects that earlier cases have left, so earlier cases run even if they
+    // are not selected.
     let last = cases.iter().rposition(|case| plan.selects(&name(case)) && obstacle(case).is_none());
     let (needed, rest) = cases.split_at(last.map_or(0, |last| last + 1));
     let skipped = rest.iter().filter(|case| plan.selects(&name(case)));
@@ -73,7 +74,7 @@ fn why_not_expected(subject: &Subject, recording: &Recording) -> String {
     }
 }
 
-/// The steps in which this project's server is known to differ. No other server is excused.
+/// The steps in which this project's server is known to differ. For other servers there are none.
 fn known_differences(subject: &Subject) -> Result<Ratchet, Error> {
     if !subject.is_ours() {
         return Ok(Ratchet::default());
@@ -108,8 +109,8 @@ fn judge<'a>(
     }
 }
 
-/// A known difference excuses neither a missing response, nor another status code than the
-/// `listed` one, or else the recorded one.
+/// Whether the step got a response with the `listed` status code or, if none is listed, with the
+/// recorded one. Only then does a known difference excuse the step.
 fn has_status(step: &ObservedStep<'_>, listed: Option<u16>) -> bool {
     let Observation::Response(actual) = &step.observation else { return false };
     match listed {

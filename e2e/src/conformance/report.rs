@@ -5,7 +5,7 @@ use std::fmt;
 
 use super::check::{Area, Check, Verdict};
 
-/// Without `--verbose`, a failed check shows only this much of its first failure.
+// Without `--verbose`, a failed check shows only its first failure, cut to these limits.
 const SHOWN_LINES_OF_A_PART: usize = 8;
 const SHOWN_CHARACTERS: usize = 240;
 
@@ -45,7 +45,8 @@ impl fmt::Display for Counts {
 }
 
 impl Report {
-    /// Keeps the checks sorted, so that the report does not depend on which server was faster.
+    /// Inserts a check in sorted order, so that the report does not depend on which server was
+    /// faster.
     pub(super) fn add(&mut self, check: Check) {
         let place =
             self.checks.partition_point(|it| (it.area, &it.name) <= (check.area, &check.name));
@@ -102,7 +103,7 @@ impl Report {
     }
 }
 
-/// What is printed when a check fails; `None` if it has not.
+/// The text to print for a failed check; `None` if the check did not fail.
 pub(super) fn failure_text(check: &Check, verbose: bool) -> Option<String> {
     let Verdict::Failed(failures) = &check.verdict else { return None };
     let all: Vec<_> = failures.iter().map(ToString::to_string).collect();
@@ -114,7 +115,8 @@ pub(super) fn failure_text(check: &Check, verbose: bool) -> Option<String> {
     Some(format!("FAILED {} ({})\n{details}", check.name, check.area))
 }
 
-/// Cuts long lines, and each of the three parts of a failure if it has many lines.
+/// Truncates long lines, and limits the number of lines of a failure's request, expected and actual
+/// parts.
 fn shortened(failure: &str) -> String {
     let mut out = String::new();
     let mut lines_in_part = 0;

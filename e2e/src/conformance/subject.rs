@@ -48,10 +48,10 @@ pub(super) fn find_program(path: &Path) -> Option<PathBuf> {
     std::path::absolute(candidates.into_iter().find(|candidate| candidate.is_file())?).ok()
 }
 
-/// What a job needs from its server.
+/// How the server for a case file or a group of scenarios is started.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Setup {
-    /// Flags that both kinds of program take.
+    /// Flags that both this project's server and kube-apiserver accept.
     pub(super) flags: &'static [&'static str],
     /// The storage of this project's server.
     pub(super) backend: Backend,
@@ -60,9 +60,10 @@ pub(super) struct Setup {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Controllers {
-    /// Those that the program runs by default. kube-apiserver has none.
+    /// The controllers that the server runs by default. kube-apiserver has none.
     Default,
-    /// This project's own with its simulated ones, or else kube-controller-manager.
+    /// This project's server also runs the controllers of `--simulate-nodes`. Any other server gets
+    /// a kube-controller-manager.
     Running,
 }
 
@@ -101,11 +102,12 @@ impl Subject {
         Self::identify(binary.clone(), Program::Ours(binary), requested)
     }
 
-    /// A program that takes kube-apiserver's flags, with the etcd beside it unless one is named.
+    /// A program that takes kube-apiserver's flags. Unless `etcd` is given, the etcd in the same
+    /// directory is used, or else the one on the PATH.
     ///
     /// # Errors
     ///
-    /// If either does not start, or no version is reported although none was requested.
+    /// If the program or etcd does not start, or the version is neither requested nor reported.
     pub fn other(
         binary: &Path,
         etcd: Option<&Path>,

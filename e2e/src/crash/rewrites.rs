@@ -1,4 +1,5 @@
-//! Aims the kills of the crash test at the steps of a rewrite, which show in the store's directory.
+//! Times the crash test's kills to interrupt each step of a rewrite of the store's log. The current
+//! step is recognized by the files in the store's directory.
 
 use std::fmt;
 use std::path::Path;
@@ -9,14 +10,14 @@ use crate::clock::poll;
 use crate::error::Error;
 use crate::robustness::servers::Servers;
 
-/// A cleanup can take less than a millisecond.
+/// The polling interval. It is short, because a cleanup can take less than a millisecond.
 const POLL: Duration = Duration::from_micros(20);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Step {
     /// The new log is being written.
     Copy,
-    /// It has replaced the old one, and its directory is being removed.
+    /// The new log has replaced the old one, and the rewrite's directory is being removed.
     Cleanup,
 }
 
@@ -38,13 +39,14 @@ impl RewriteKills {
     ///
     /// # Errors
     ///
-    /// Those of that function.
+    /// The same as [`crate::crash::run`].
     pub fn run(plan: &Plan, after_each: impl FnMut(&Report)) -> Result<(Report, Self), Error> {
         let mut kills = Self::default();
         Ok((run_with(plan, Some(&mut kills), after_each)?, kills))
     }
 
-    /// Kills the server at the next step in turn. A copy may go on for the time `later` first.
+    /// Waits for a step of a rewrite, and kills the server. Calls alternate between the two steps.
+    /// During a copy, the kill is delayed by up to `later`.
     pub(super) fn kill(&mut self, servers: &mut Servers, later: Duration) -> Result<(), Error> {
         let store = servers.launch().folder().join("data/objects");
         let wanted = Step::ALL[self.0.len() % Step::ALL.len()];

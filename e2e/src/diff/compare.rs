@@ -12,7 +12,8 @@ use crate::http::Response;
 use crate::normalise::compile;
 
 /// Matches values that each server generates itself: UIDs, the current time (mutants use years
-/// before 2024), cluster IPs, node ports, tokens, and the addresses and versions in printed Go values.
+/// before 2024), generated names, cluster IPs, node ports, tokens, and the addresses and
+/// resourceVersions in printed Go values.
 static GENERATED: LazyLock<Regex> = LazyLock::new(|| {
     compile(concat!(
         r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}|20(2[4-9]|[3-9][0-9])-[0-9-]{5}T[0-9:.]+Z|",
@@ -21,7 +22,7 @@ static GENERATED: LazyLock<Regex> = LazyLock::new(|| {
     ))
 });
 
-/// The parts of a message that come from the mutant.
+/// Matches the parts of a message that come from the mutant, such as quoted values and numbers.
 static VALUES: LazyLock<Regex> = LazyLock::new(|| {
     compile(r#"(?s)"(\\.|[^"\\])*"|\{.*\}|\[[^ ]*\]|-?[0-9][0-9.]*|(spec|template|jobTemplate)\."#)
 });
@@ -32,7 +33,7 @@ static INDEXES: LazyLock<Regex> = LazyLock::new(|| compile(r"\[[^\]]*\]|/[0-9]+"
 const SIGNATURE_CHARS: usize = 90;
 
 /// The number of trailing segments of a field path that go into a signature. It is small, so that
-/// kinds which share a type share groups.
+/// a difference in a type that several kinds share has one signature.
 const SIGNATURE_PARTS: usize = 2;
 
 /// How two responses differ, worst first.
@@ -259,7 +260,8 @@ pub(super) fn objects(at: &str, a: Option<&Value>, b: Option<&Value>, found: &mu
     }
 }
 
-/// Deleting a Namespace leaves its finalizers in the order of a Go map.
+/// Whether this is a terminating Namespace with unsorted finalizers. kube-apiserver's delete leaves
+/// them in the order of a Go map.
 fn has_unsorted_finalizers(object: &Value) -> bool {
     let metadata = &object["metadata"];
     object["status"]["phase"] == "Terminating"

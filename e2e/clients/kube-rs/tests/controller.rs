@@ -1,5 +1,5 @@
-//! A controller against a server of its own: a derived custom resource, a finalizer, owned objects by
-//! server-side apply, and a status.
+//! Runs a controller against a server of its own. It uses a derived custom resource, a finalizer,
+//! server-side apply of owned objects, and the status subresource.
 
 use std::sync::Arc;
 use std::time::Duration;

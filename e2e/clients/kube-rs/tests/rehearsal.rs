@@ -1,4 +1,5 @@
-//! The recipes of `manifests/rehearsal` against kube-rs, `$REHEARSAL_ROUNDS` times or once.
+//! Tests kube-rs against the Faults in `manifests/rehearsal`, each `$REHEARSAL_ROUNDS` times
+//! (default: once).
 
 use std::pin::pin;
 use std::time::Duration;
@@ -128,7 +129,7 @@ async fn an_expired_watch() {
     .await;
 }
 
-/// kube-rs has no leader election of its own, so this is the renewal that one would make.
+/// kube-rs has no leader election, so the test renews the Lease as an elector would.
 #[tokio::test]
 async fn a_starved_lease_renewal() {
     rehearse("starved-leader-election", async |rehearsal| {

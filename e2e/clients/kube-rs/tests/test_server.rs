@@ -5,7 +5,7 @@ use k8s_openapi::api::core::v1::ConfigMap;
 use kube::api::{ListParams, PostParams};
 use tokio::net::TcpListener;
 
-// The example of the crate's front page.
+// The example from the top-level documentation of the `apiserver` crate.
 include!("../../../../apiserver/src/start/test_server/example.rs");
 
 /// A priority level that serves one request at a time, for the group `jailed`.
@@ -31,7 +31,7 @@ spec:
     resourceRules: [{apiGroups: ['*'], resources: ['*'], verbs: ['*'], namespaces: ['*']}]
 ";
 
-/// A webhook that holds every create of a ConfigMap while its socket is silent.
+/// A webhook that blocks every create of a ConfigMap, because the test's socket never responds.
 const WEBHOOK: &str = "
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingWebhookConfiguration

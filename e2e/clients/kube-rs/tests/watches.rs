@@ -18,7 +18,7 @@ async fn next<T>(stream: &mut (impl Stream<Item = T> + Unpin)) -> T {
     timeout(PATIENCE, stream.next()).await.expect("nothing comes").expect("the stream has ended")
 }
 
-/// Creates, changes and deletes two objects of a test.
+/// Creates and patches two FlowSchemas labelled with `test`, then deletes the first.
 async fn change(api: &Api<FlowSchema>, test: &str) {
     for number in 0..2 {
         let name = format!("rs-{test}-{number}");

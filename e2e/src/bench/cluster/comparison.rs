@@ -1,4 +1,4 @@
-//! Several builds of this server in one table, as medians of several runs.
+//! Compares several builds of this server in one table, whose cells are medians of several runs.
 
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
@@ -9,21 +9,22 @@ use crate::bench::Plan;
 use crate::error::Error;
 use crate::harness::Program;
 
-/// What is measured besides the servers of a [`Plan`], and how often.
+/// The builds to measure besides the servers of a [`Plan`], and the number of runs.
 #[derive(Debug, Clone)]
 pub struct Comparison {
     /// More binaries of this server, each with the name of its column.
     pub others: Vec<(&'static str, PathBuf)>,
-    /// Each run measures every server once, so that a slow minute does not fall on one alone.
+    /// The number of runs. Each measures every server once, so that a slow period of the machine
+    /// does not affect only one server.
     pub runs: NonZeroUsize,
 }
 
 impl Comparison {
-    /// Like [`super::workload()`].
+    /// Like [`super::workload()`], but with a column for each build.
     ///
     /// # Errors
     ///
-    /// The same.
+    /// If a server does not start, or a response or an event is not the expected one.
     pub fn workload(
         &self,
         plan: &Plan,
@@ -37,8 +38,8 @@ impl Comparison {
         })
     }
 
-    /// Compares what watches cost each build with the cost of only sending their bytes. The running
-    /// program must be `e2e`.
+    /// Compares the CPU time that each build spends on watches with the time needed only to send
+    /// their bytes. The running program must be `e2e`, because it is started again as the sender.
     ///
     /// # Errors
     ///

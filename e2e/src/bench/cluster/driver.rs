@@ -1,4 +1,4 @@
-//! One server under the workload: sends requests and measures its processor time.
+//! Sends the workload's requests to one server, and measures the server's CPU time.
 
 use std::ops::Range;
 use std::path::Path;
@@ -25,7 +25,7 @@ pub(super) const FULL_WATCHES: usize = 100;
 /// Reads are repeated until they have used this much CPU time.
 const READ_TIME: Duration = Duration::from_millis(500);
 
-/// No controller manager runs to create the service accounts that this plugin requires.
+/// No kube-controller-manager runs, so nothing creates the ServiceAccounts that the plugin needs.
 const FLAGS: [&str; 1] = ["--disable-admission-plugins=ServiceAccount"];
 
 /// Starts a server for the workload; it may not respond yet.
@@ -40,8 +40,8 @@ pub(super) fn start(program: &Program, folder: &Path, size: Size) -> Result<Runn
     program.start_with(folder, &flags)
 }
 
-/// A ready server with the namespaces of the workload. Measurements return the milliseconds of
-/// processor time for one request.
+/// A ready server with the namespaces of the workload. The methods that measure return the server's
+/// CPU time per request, in milliseconds.
 pub(super) struct Driver {
     pub(super) running: Running,
     pub(super) size: Size,
@@ -74,7 +74,7 @@ impl Driver {
         Call::of(method, path).with_header("Accept", self.encoding.media_type())
     }
 
-    /// Measures one request for each number.
+    /// Measures `request` for each of `numbers`. Every response must have the code `status`.
     pub(super) fn write(
         &self,
         numbers: Range<usize>,
@@ -124,7 +124,7 @@ impl Driver {
         Ok(each(stopwatch.used()?, count))
     }
 
-    /// A mark that no patch has had yet.
+    /// Returns a new text for the next round of patches, by which watchers recognize its events.
     pub(super) fn next_round(&mut self) -> Result<Mark, Error> {
         self.rounds += 1;
         Mark::new(&format!("round {}", self.rounds)).map_err(|why| Error::Http(why.to_string()))
@@ -153,7 +153,9 @@ impl Driver {
     /// `patched`.
     pub(super) fn watch_nodes(&self, patched: usize) -> Result<Vec<Watcher>, Error> {
         let mut events = vec![0; self.size.nodes];
-        (0..patched).for_each(|number| events[self.pod(number).node] += 1);
+        for number in 0..patched {
+            events[self.pod(number).node] += 1;
+        }
         self.watch((0..).map(objects::pods_of_node).zip(events), Http::One)
     }
 
@@ -185,7 +187,7 @@ impl Driver {
         self.target().require(&Call::get(self.pod(0).path()))
     }
 
-    /// Connections, spread over the replicas.
+    /// Opens the connections for concurrent requests, spread over the replicas.
     pub(super) fn lanes(&self) -> Result<Vec<Lane>, Error> {
         self.running.targets().cycle().take(CONNECTIONS).map(Lane::open).collect()
     }

@@ -1,8 +1,10 @@
-//! Compares the cost of watches with its floor: a process that only encrypts and sends their bytes.
+//! Compares the CPU time of watches with a lower bound, the "floor": the CPU time of a process that
+//! only encrypts and sends the same bytes.
 //!
-//! Both work in steps. A step is a few concurrent patches, and ends when every watch has read their
-//! events. The floor sends a step to a connection in one write, which no server can beat. The
-//! patches' own cost is measured at the same pace without watches, and subtracted.
+//! Both are measured in steps. For the server, a step is a few concurrent patches, and ends when
+//! every watch has read their events. The floor process sends a step's events to each connection in
+//! one write, which no server can beat. The cost of the patches themselves is measured at the same
+//! pace without watches, and subtracted.
 
 use std::ops::Range;
 
@@ -15,7 +17,7 @@ use crate::bench::processor_time::Stopwatch;
 use crate::error::Error;
 use crate::harness::{Folder, Program};
 
-/// The patches of one step, and of a whole measurement.
+/// For each measurement, the number of patches per step and in total.
 const PACES: [(usize, usize); 2] = [(1, 300), (driver::CONNECTIONS, PODS)];
 const PODS: usize = 800;
 
@@ -29,7 +31,7 @@ pub(super) fn run(program: &Program, size: Size) -> Result<Vec<Figure>, Error> {
     let running = driver::start(program, folder.path(), size)?;
     let mut driver = Driver::new(running, size, Encoding::Json)?;
     driver.create_pods(0..size.pods)?;
-    // The first patch of a pod adds a manager, and so costs more than the later ones.
+    // A pod's first patch adds a managedFields entry, and so costs more than the later ones.
     driver.patch_pods(size.pods, &mut [])?;
 
     let mut figures = Vec::new();
@@ -65,7 +67,7 @@ struct Pace {
 }
 
 impl Pace {
-    /// The cost of a patch with its events, and what these contain.
+    /// Returns the CPU time of one patch with its events, and the mark that the events contain.
     fn patch(self, driver: &mut Driver, watchers: &mut [Watcher]) -> Result<(f64, Mark), Error> {
         let mark = driver.next_round()?;
         let mut lanes = driver.lanes()?;

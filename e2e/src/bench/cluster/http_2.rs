@@ -1,7 +1,7 @@
 //! Enough of an HTTP/2 client to read one response, with the flow control of Go's client.
 //!
-//! Go sends window updates after every 4 KiB, which the server must read. The crate h2 sends them
-//! only after megabytes, so `http::Multiplexed` would make watches look cheaper than they are.
+//! Go sends window updates after every 4 KiB, and the server must read them. The `h2` crate sends
+//! them only after megabytes, so `http::Multiplexed` would make watches look cheaper than they are.
 
 use std::io::{self, Cursor, Read, Write as _};
 
@@ -32,7 +32,7 @@ const CONNECTION_WINDOW: u32 = 1 << 30;
 /// The windows are refilled once this much was read.
 const REFILL_BYTES: u32 = 4 << 10;
 
-/// The endless body of a GET on a connection of its own.
+/// The response body of a watch, on a connection of its own.
 pub(super) struct Body {
     connection: Connection,
     payload: Cursor<Vec<u8>>,

@@ -1,11 +1,12 @@
-//! The objects of many applications. No two have the same fields, so no server can reuse
-//! managedFields.
+//! The manifests of many applications. No two objects have the same set of fields, so a server
+//! cannot reuse one's managedFields for another.
 
 use serde_json::{Value, json};
 
 use super::objects::{NAMESPACES, json_container};
 
-/// The API version, kind, resource, and the fields for an application's name and number.
+/// API version, kind, resource, and a function that builds the object's own fields from an
+/// application's name and number.
 type Kind = (&'static str, &'static str, &'static str, fn(&str, usize) -> Value);
 
 const KINDS: [Kind; 6] = [
@@ -57,13 +58,13 @@ fn job(name: &str, app: usize) -> Value {
     json!({ "spec": { "backoffLimit": 2, "template": template(name, app, "Never") } })
 }
 
-/// It is headless, because an address would be a second write.
+/// A headless Service, because allocating a ClusterIP would be a second write.
 fn service(name: &str, app: usize) -> Value {
     let port = json!({ "name": "http", "port": 1024 + app, "targetPort": name });
     json!({ "spec": { "clusterIP": "None", "selector": { "app": name }, "ports": [port] } })
 }
 
-/// One to eight values, which are valid base64.
+/// The `data` of a ConfigMap or a Secret: one to eight values, which are valid base64.
 fn settings(name: &str, app: usize) -> Value {
     let data = (0..=app % 8).map(|key| (format!("{name}-{key}.conf"), "abcd".repeat(32)));
     json!({ "data": Value::from_iter(data) })

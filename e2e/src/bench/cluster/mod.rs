@@ -58,8 +58,8 @@ impl Encoding {
     }
 }
 
-/// Runs the workload on each server of the plan in sequence. The last figure is the memory in use
-/// once `rest` has passed after deleting all pods.
+/// Runs the workload on each server of the plan in sequence. The last figure is the server's memory
+/// after all pods were deleted and it has then been idle for `rest`.
 ///
 /// # Errors
 ///

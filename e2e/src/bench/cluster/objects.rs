@@ -219,7 +219,7 @@ fn status_schema() -> Value {
     json!({ "type": "object", "properties": properties })
 }
 
-/// The path and the body of an operator's status update: the whole site as it was read.
+/// The path and the body of an operator's status update, which sends back the whole Site.
 pub(super) fn site_with_status(mut site: Value, replicas: usize) -> (String, Value) {
     let ready = json!({
         "type": "Ready",

@@ -54,7 +54,7 @@ impl Message {
     }
 }
 
-/// The object in a body such as [`Message::into_body`] returns.
+/// Extracts the object from a body in the format of [`Message::into_body`].
 pub(crate) fn object_of(body: &[u8]) -> Option<&[u8]> {
     field(body.strip_prefix(MAGIC)?, &[2])
 }

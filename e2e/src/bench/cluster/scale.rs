@@ -6,7 +6,7 @@ use super::{Encoding, Size};
 use crate::error::Error;
 use crate::harness::{Folder, Program};
 
-/// The most creates and patches that are measured at each size.
+/// The maximum number of creates, and of patches, that are measured at each size.
 const WRITES: usize = 2_000;
 
 /// The measurements at one cluster size.
@@ -58,8 +58,8 @@ pub(super) fn run(
     Ok(figures)
 }
 
-/// Creates pods until there are `to`, measures the last creates, and then patches while all nodes
-/// watch.
+/// Grows the cluster to `to` pods, and measures the last `writes` creates. Then measures as many
+/// patches while all nodes watch.
 fn grow(driver: &mut Driver, from: usize, to: usize, writes: usize) -> Result<Stage, Error> {
     driver.create_pods(from..to - writes)?;
     let create = driver.create_pods(to - writes..to)?;

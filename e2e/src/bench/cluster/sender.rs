@@ -1,8 +1,8 @@
-//! The process that is the floor of a fan-out: one thread, blocking sockets, no HTTP framing, and the
-//! server's TLS library and cipher.
+//! The process whose CPU time is the lower bound ("floor") for sending watch events. It has one
+//! thread, blocking sockets, no HTTP framing, and the server's TLS library and cipher.
 //!
-//! It prints its URL. Its first line of input is an event, and each later one says how many copies
-//! to send to every connection.
+//! It reads an event as its first line of input, and prints its URL. Each later line says how many
+//! copies of the event to send to every connection.
 
 use std::io::{self, BufRead as _, BufReader, Write as _};
 use std::net::{TcpListener, TcpStream};
@@ -26,7 +26,7 @@ pub(super) struct Sender {
 }
 
 impl Sender {
-    /// `event` ends with a newline.
+    /// Starts the process. `event` must end with a newline.
     pub(super) fn start(event: &[u8]) -> Result<Self, Error> {
         let e2e = std::env::current_exe().map_err(Error::io("finding the running program"))?;
         let mut command = Command::new(&e2e);
@@ -36,7 +36,7 @@ impl Sender {
         sender.tell(event).map(|()| sender)
     }
 
-    /// Waits until it listens.
+    /// Waits until the process listens, and returns its address.
     pub(super) fn target(&mut self) -> Result<Target, Error> {
         let url =
             self.process.take_stdout().and_then(|out| BufReader::new(out).lines().next()?.ok());
@@ -58,7 +58,7 @@ impl Sender {
     }
 }
 
-/// Runs as that process until its input ends.
+/// The main function of `e2e bench-floor`: sends events until standard input ends.
 ///
 /// # Errors
 ///

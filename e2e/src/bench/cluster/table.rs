@@ -66,7 +66,7 @@ impl fmt::Display for Table {
 }
 
 impl Table {
-    /// All but the title, with `text` for each cell.
+    /// Writes the table without its title. `text` formats each cell.
     pub(super) fn write_rows(
         &self,
         f: &mut fmt::Formatter<'_>,
@@ -75,14 +75,19 @@ impl Table {
         let Some(((_, ours), others)) = self.columns.split_first() else { return Ok(()) };
         let width = ours.iter().map(|figure| figure.name.len()).max().unwrap_or_default();
         write!(f, "  {:width$}", "")?;
-        self.columns.iter().try_for_each(|(server, _)| write!(f, "{server:>25}"))?;
+        for (server, _) in &self.columns {
+            write!(f, "{server:>25}")?;
+        }
         writeln!(f, "{}", if others.is_empty() { "" } else { "  times better" })?;
 
         for (row, own) in ours.iter().enumerate() {
             write!(f, "  {:width$}", own.name)?;
             let cells: Vec<_> =
                 self.columns.iter().filter_map(|(_, figures)| figures.get(row)).collect();
-            cells.iter().try_for_each(|cell| write!(f, "{:>25}", text(cell)))?;
+            for cell in &cells {
+                write!(f, "{:>25}", text(cell))?;
+            }
+
             // Each server is compared with the last one.
             if let [first @ .., last] = &cells[..]
                 && !first.is_empty()

@@ -11,7 +11,7 @@ use crate::harness::join;
 use crate::http::Timeouts;
 use crate::target::Target;
 
-/// How long a watcher waits for its next event, which may be the last of a phase.
+/// How long a watcher waits for its next event, which may come only at the end of a phase.
 const EVENT_WAIT: Duration = Duration::from_secs(600);
 
 /// The stack size of a watcher thread. Each watcher that expects events gets one.
@@ -24,7 +24,8 @@ pub(super) enum Http {
     Two,
 }
 
-/// A text without special characters that the events of one phase contain.
+/// Finds the text by which the events of one round of patches are recognized. The text must have
+/// no regex metacharacters.
 pub(super) type Mark = regex::bytes::Regex;
 
 pub(super) struct Watcher {
@@ -59,7 +60,7 @@ impl Watcher {
         Ok(Self { body: BufReader::new(body), event: Vec::new(), encoding, events })
     }
 
-    /// Reads its next events, each of which must contain `mark`.
+    /// Reads one event for each of `numbers`. Each event must contain `mark`.
     pub(super) fn receive(&mut self, numbers: Range<usize>, mark: &Mark) -> Result<(), Error> {
         for number in numbers {
             self.next().map_err(Error::io("reading an event"))?;

@@ -16,7 +16,7 @@ use crate::clock::{now, poll};
 use crate::error::Error;
 use crate::harness::{APPLY_PATCH, Folder, Program, wait_until};
 
-/// The maximum number of requests in each phase. A small cluster gets one per pod.
+// The maximum number of requests in each phase. A smaller cluster gets fewer.
 const PATCHES: usize = 2_000;
 const PATCHES_UNDER_NODE_WATCHES: usize = 2_000;
 const PATCHES_UNDER_FULL_WATCHES: usize = 300;
@@ -25,8 +25,8 @@ const SITES: usize = 1_500;
 const GETS: usize = 2_000;
 const LISTS: usize = 200;
 
-/// The patches under full watches are repeated with new watches, because in one long phase
-/// kube-apiserver would end those that fall behind.
+/// The patches under unfiltered watches are split into rounds with new watches, because in one long
+/// round kube-apiserver would end the watches that fall behind.
 const FULL_WATCH_ROUNDS: usize = 3;
 
 /// Makes lists come from the watch cache. With etcd 3.4, kube-apiserver reads other lists from
@@ -96,10 +96,10 @@ fn creates(driver: &Driver) -> Result<Vec<Figure>, Error> {
     Ok(vec![time("create a pod", whole), time("create a pod, without etcd", whole - of_etcd)])
 }
 
-/// Fails unless the stored pod is the one that JSON describes, whatever encoding created it.
+/// Checks that the first pod was stored as if it had been created with JSON.
 fn check_first_pod(driver: &Driver) -> Result<(), Error> {
     let stored = driver.first_pod()?;
-    // Another namespace, so that the name is free.
+    // The dry run uses the next pod's namespace, where the first pod's name is free.
     let dry_run = Call::of("POST", format!("{}?dryRun=All", driver.pod(1).collection()))
         .with_header("Content-Type", Encoding::Json.media_type())
         .with_body(Body::Bytes(driver.pod(0).body(Encoding::Json)));
@@ -152,7 +152,8 @@ fn patches(driver: &mut Driver) -> Result<[Figure; 4], Error> {
     ])
 }
 
-/// Measures applies that change existing custom resources. These have no protobuf encoding.
+/// Measures server-side applies that change existing custom resources. They use JSON, because
+/// custom resources have no protobuf encoding.
 fn applies(driver: &Driver) -> Result<f64, Error> {
     let target = driver.target();
     target.require(&Call::json("POST", CRDS, &objects::crd()))?;
@@ -171,7 +172,7 @@ fn applies(driver: &Driver) -> Result<f64, Error> {
     driver.write(0..count, 200, apply(6))
 }
 
-/// Measures the first status of each custom resource that was applied, and a change of it.
+/// Measures two status updates of each custom resource: one adds the status, and one changes it.
 fn status_updates(driver: &Driver) -> Result<f64, Error> {
     let round = |replicas| {
         let sites = driver.target().require(&Call::get(ALL_SITES))?;
@@ -183,7 +184,7 @@ fn status_updates(driver: &Driver) -> Result<f64, Error> {
     Ok(round(1)?.midpoint(round(2)?))
 }
 
-/// Manifests are sent as JSON in either encoding.
+/// Measures creates of several kinds. The request bodies are JSON, whatever the driver's encoding.
 fn mixed_creates(driver: &Driver) -> Result<f64, Error> {
     driver.write(0..MIXED_CREATES.min(driver.size.pods), 201, |number| {
         let (path, object) = manifest(number);

@@ -1,4 +1,4 @@
-//! The CPU time, memory and disk space of a server whose objects are overwritten again and again.
+//! The CPU time, memory and disk space of a server whose objects are patched continuously.
 
 use super::markdown::{self, number};
 use super::session::Session;
@@ -16,7 +16,7 @@ struct Load {
     name: &'static str,
     secrets: usize,
     bytes: usize,
-    /// Multiplied by `--stored`, this is the number of patches.
+    /// The number of patches, as a multiple of `--stored`.
     length: usize,
 }
 
@@ -27,7 +27,7 @@ const LOADS: [Load; 3] = [
 ];
 
 impl Shapes {
-    /// Measures each server while clients patch a fixed set of Secrets in turn.
+    /// Measures each server while clients patch a fixed set of Secrets in rotation.
     ///
     /// # Errors
     ///

@@ -1,6 +1,6 @@
-//! The rows of the survey, each with the clients that send it. The headers and queries are those of
-//! kubectl 1.34, Helm 4.2, k9s 0.50, and kube-controller-manager and kube-scheduler 1.34. Those of
-//! controller-runtime are read from its source.
+//! The request shapes that the survey measures, one per row, each with the clients that send it.
+//! The headers and queries are those of kubectl 1.34, Helm 4.2, k9s 0.50, and
+//! kube-controller-manager and kube-scheduler 1.34. controller-runtime's are taken from its source.
 
 use serde_json::json;
 
@@ -13,7 +13,6 @@ use super::session::{PAGE, turn};
 use super::shape::{Shape, Stored};
 use super::stored::{CUSTOM_WRITES, Collection, LEASES, WRITES};
 use crate::case::Body;
-use crate::error::Error;
 use crate::harness::{MERGE_PATCH, STRATEGIC_PATCH};
 
 const KUBECTL_GET: &str = "kubectl get";
@@ -21,7 +20,8 @@ const RUNTIME: &str = "controller-runtime";
 const MANAGER: &str = "controller manager";
 const CONTROL_PLANE: &str = "controller manager, scheduler";
 
-/// The row is there because the shape is expensive, or completes a comparison.
+/// Marks a request that no surveyed client sends. It is measured because it is expensive, or
+/// completes a comparison.
 const NONE: &str = "none surveyed";
 
 /// All rows, for a server with `pods` pods. Reads come first, since writes enlarge the objects.
@@ -42,8 +42,8 @@ pub(super) fn all(pods: usize) -> Vec<Shape> {
     groups.into_iter().flatten().collect()
 }
 
-/// These rows precede all other lists, because a list of whole objects leaves their protobuf in the
-/// cache, from which the metadata could be copied.
+/// Lists of metadata only. They run before all other lists, because a list of whole objects leaves
+/// their protobuf encoding in the server's cache, from which the metadata could be copied.
 fn metadata_lists(count: usize) -> Vec<Shape> {
     let stored = |collection| Stored::new(collection, count);
     let pods = stored(Collection::Pods);
@@ -366,17 +366,17 @@ fn creations(pods: usize) -> Vec<Shape> {
         .by("kubectl expose, kubectl delete"),
         Shape::new("create 20 ConfigMaps and delete the collection", |session| {
             let path = format!("{WRITES}/configmaps");
-            (0..20).try_for_each(|_| -> Result<(), Error> {
+            for _ in 0..20 {
                 let metadata = json!({ "name": turn(), "labels": { "kept": "no" } });
-                session.create(&path, &json!({ "metadata": metadata }))
-            })?;
+                session.create(&path, &json!({ "metadata": metadata }))?;
+            }
             session.delete(&format!("{path}?labelSelector=kept%3Dno"))
         })
         .by(NONE),
         apply_report(pods).by("kubectl apply --server-side, Helm"),
         apply_config_map(pods).by("kubectl apply --server-side, Helm"),
         apply_route(pods).by("kubectl apply --server-side, Helm"),
-        // Last, because a server goes on working on a changed CRD after its response.
+        // This row is last, because a server keeps working on a changed CRD after it has responded.
         Shape::new("apply a large CRD", move |session| {
             let path = format!("{}/operators.example.test", Collection::Definitions.path());
             session.apply(&path, objects::large_definition("operators", pods).to_string())
@@ -385,7 +385,7 @@ fn creations(pods: usize) -> Vec<Shape> {
     ]
 }
 
-/// With 1,000 pods the body has 220 kB.
+/// Applies a large custom resource. With 1,000 pods its body has 220 kB.
 pub(super) fn apply_report(pods: usize) -> Shape {
     let findings = objects::findings(pods * 5 / 2);
     Shape::new("apply a large custom resource", move |session| {
@@ -394,7 +394,7 @@ pub(super) fn apply_report(pods: usize) -> Shape {
     })
 }
 
-/// With 1,000 pods it has 5,000 keys, and each apply changes them all.
+/// Applies a ConfigMap and changes all its values. With 1,000 pods it has 5,000 keys.
 pub(super) fn apply_config_map(pods: usize) -> Shape {
     let data = (0..5 * pods).map(|number| (format!("key-{number}"), json!("VALUE")));
     let data: serde_json::Map<_, _> = data.collect();

@@ -1,4 +1,4 @@
-//! The forms in which clients ask for objects, and the check that a response has that form.
+//! The response formats that clients ask for ("forms"), and the check that a response has its form.
 
 use std::collections::BTreeSet;
 use std::sync::LazyLock;
@@ -39,7 +39,7 @@ pub(super) const TABLE: Form = Form::new(
     "\"kind\":\"Table\"",
 );
 
-/// For gets and watches.
+/// PartialObjectMetadata in protobuf, for gets and watches.
 pub(super) const METADATA: Form = Form::new(
     "metadata in protobuf",
     "application/vnd.kubernetes.protobuf;as=PartialObjectMetadata;g=meta.k8s.io;v=v1,\
@@ -54,7 +54,7 @@ pub(super) const METADATA_LIST: Form = Form {
     ..METADATA
 };
 
-/// For gets and watches.
+/// PartialObjectMetadata in JSON, for gets and watches.
 pub(super) const JSON_METADATA: Form = Form::new(
     "metadata in JSON",
     "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1",
@@ -74,7 +74,7 @@ pub(super) const DISCOVERY: Form = Form::new(
     "APIGroupDiscoveryList",
 );
 
-/// kube-apiserver sends this JSON document as `text/plain`.
+/// Any `Content-Type` passes, because kube-apiserver sends this JSON document as `text/plain`.
 pub(super) const OPENAPI_INDEX: Form = Form::new("JSON", "application/json, */*", "", "");
 
 pub(super) const OPENAPI_PROTOBUF: Form = Form::new(
@@ -104,7 +104,7 @@ impl Form {
         Self { name, accept, accepts_gzip: false, media_type, mark }
     }
 
-    /// Go clients accept gzip unless they turn it off, as the control plane's components do.
+    /// Also accepts gzip. Go clients do so by default, but the control plane's components do not.
     pub(super) const fn gzip(self) -> Self {
         Self { accepts_gzip: true, ..self }
     }

@@ -11,7 +11,8 @@ use crate::error::Error;
 const FACTOR: usize = 10;
 
 impl Shapes {
-    /// Measures this server's lists of pods and custom resources, and again with ten times as many.
+    /// Measures this server's lists of pods and custom resources, then repeats that with ten times
+    /// as many objects.
     ///
     /// # Errors
     ///

@@ -1,5 +1,5 @@
-//! How long kube-controller-manager's requests take while a user in another priority level keeps
-//! the server busy.
+//! Measures the latency of kube-controller-manager's requests (the "victim") while a user in
+//! another priority level keeps the server busy (the "load").
 
 use std::time::Duration;
 
@@ -18,16 +18,16 @@ use crate::harness::{Running, all_at_once, join};
 /// How long each load lasts by default.
 const EACH: Duration = Duration::from_millis(2_500);
 
-/// Several connections renew, so that some share a server's thread with the load.
+/// Several connections renew Leases, so that some share a server thread with the load.
 const RENEWING_CONNECTIONS: usize = 4;
 
 /// The pause after each request of the victim, and after a failed request of the load.
 const PAUSE: Duration = Duration::from_millis(50);
 
-/// The requests of some connections.
+/// The latencies and errors of the requests of one or more sessions.
 #[derive(Default)]
 struct Tally {
-    /// Of all requests, also the failed ones, shortest first.
+    /// The latencies of all requests, including failed ones. Sorted once all sessions have ended.
     times: Vec<Duration>,
     errors: Vec<Error>,
 }
@@ -61,11 +61,11 @@ impl Tally {
     }
 }
 
-/// One load on one server.
+/// The result of one load on one server.
 struct Outcome {
     victim: Tally,
     load: Tally,
-    /// Until the load's last response.
+    /// The time until the load's last response.
     took: Duration,
     peak_kilobytes: u64,
 }
@@ -83,7 +83,7 @@ impl Outcome {
         ]
     }
 
-    /// The first error of the victim and of the load, as items of a list.
+    /// The first error of the victim and of the load, as Markdown list items.
     fn notes(&self, row: &str) -> String {
         let tallies = [("refusal", &self.victim), ("error of the load", &self.load)];
         let note = |(what, tally): (&str, &Tally)| {
@@ -142,7 +142,7 @@ impl Shapes {
     }
 }
 
-/// The rows of one server.
+/// Measures all loads on one server.
 struct Run<'a> {
     running: &'a Running,
     side: &'a str,
@@ -152,7 +152,8 @@ struct Run<'a> {
 }
 
 impl Run<'_> {
-    /// Also checks that the two users are in different priority levels.
+    /// Creates the Leases to renew, and checks that victim and load are in different priority
+    /// levels.
     fn create_leases(&self) -> Result<(), Error> {
         let mut manager = self.session(CONTROLLER_MANAGER, 0);
         for number in 0..RENEWING_CONNECTIONS {
@@ -171,7 +172,8 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// Prints the table of renewals, and returns the server's row for the table of worst rows.
+    /// Measures Lease renewals under each load, and prints their table. Returns the server's row
+    /// for the summary, which names the load with the highest 99th percentile.
     fn renewals<'s>(&mut self, loads: impl Iterator<Item = &'s Shape>) -> Option<Vec<String>> {
         let renewal = Shape::new("renewal", |session| {
             session.remembered = None;
@@ -215,7 +217,7 @@ impl Run<'_> {
     }
 
     fn alone_and_under_load(&self, load: &Shape, write: &Shape) -> Result<(f64, Outcome), Error> {
-        // The load's sessions have the lower numbers, and so write to other objects.
+        // A session's number selects its object, so give the victim one that the load does not use.
         let victim = || self.victims(write, self.shapes.connections..self.shapes.connections + 1);
         let mut alone = Tally::of(write, victim()?, PAUSE, Deadline::after(self.each() / 2));
         match alone.errors.pop() {
@@ -253,7 +255,7 @@ impl Run<'_> {
         let (victim, load) = std::thread::scope(|scope| {
             let load =
                 scope.spawn(|| (Tally::of(load, senders, Duration::ZERO, end), start.elapsed()));
-            // The load's first requests must have arrived.
+            // Give the load's first requests time to arrive.
             std::thread::sleep(self.each() / 20);
             (Tally::of(victim, victims, PAUSE, end), join(load))
         });
@@ -271,7 +273,7 @@ impl Run<'_> {
     }
 }
 
-/// A row for each load: some figures of the victim, and then the columns of [`Outcome`].
+/// A table with a row for each load: the victim's figures, then the columns of [`Outcome`].
 struct Table {
     header: Vec<&'static str>,
     rows: Vec<Vec<String>>,

@@ -1,4 +1,4 @@
-//! What an ordinary user sends in the benchmark of isolation.
+//! The loads that an ordinary user sends in the isolation benchmark.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use super::shape::{Shape, Stored};
 use super::stored::Collection;
 use crate::harness::JSON_PATCH;
 
-/// The loads beside which a Lease is renewed, for a server with `count` pods.
+/// The loads under which Lease renewals are measured, for a server with `count` pods.
 pub(super) fn beside_renewals(count: usize) -> Vec<Shape> {
     let pods = Stored::new(Collection::Pods, count);
     let reports = Stored::new(Collection::Reports, count);
@@ -39,12 +39,12 @@ pub(super) fn beside_renewals(count: usize) -> Vec<Shape> {
         apply_route(count),
         Shape::document("OpenAPI v2", "/openapi/v2", JSON.gzip(), "PodSpec"),
         Shape::document("/metrics", "/metrics", TEXT.gzip(), "apiserver_request_total"),
-        // Last, because a server goes on working on a changed CRD after its response.
+        // This load is last, because a server keeps working on a changed CRD after its response.
         change_schema(reports),
     ]
 }
 
-/// The loads beside which another priority level sends large writes.
+/// The loads under which large writes of another priority level are measured.
 pub(super) fn beside_large_writes(pods: usize) -> Vec<Shape> {
     let loads = [apply_report(pods), Stored::new(Collection::Reports, pods).list(TABLE)];
     let renamed = loads.map(|mut load| {
@@ -54,13 +54,14 @@ pub(super) fn beside_large_writes(pods: usize) -> Vec<Shape> {
     renamed.into()
 }
 
-/// Every pod passes all of its terms but the last, also after a server has sorted them by key.
+/// A label selector in which only the last term fails to match a pod, so that all terms are
+/// evaluated. That term stays last if a server sorts the terms by key.
 fn long_selector(pods: usize) -> String {
     let terms: String = (0..pods.min(1_000)).map(|number| format!("!label-{number},")).collect();
     format!("?labelSelector={terms}zone")
 }
 
-/// A dry run, so that each request finds the objects again.
+/// Deletes the collection as a dry run, so that each request finds the same objects.
 fn delete_collection(reports: Stored) -> Shape {
     reports.shape("delete all large custom resources, dry run", move |session| {
         let path = format!("{}?dryRun=All", Collection::Reports.path());
@@ -68,7 +69,7 @@ fn delete_collection(reports: Stored) -> Shape {
     })
 }
 
-/// A changed schema makes a server read all objects of the CRD again.
+/// Changes a CRD's schema, which makes a server read all its custom resources again, and gets one.
 fn change_schema(reports: Stored) -> Shape {
     reports.shape("change the schema of large custom resources, and get one", move |session| {
         let path = format!("{}/reports.example.test", Collection::Definitions.path());

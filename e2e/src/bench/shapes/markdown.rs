@@ -3,7 +3,7 @@
 /// The cell of a measurement that failed.
 pub(super) const FAILED: &str = "failed";
 
-/// A table with a line before it, and an empty line after each.
+/// Formats the title, an empty line, and the table.
 pub(super) fn table(title: &str, header: &[impl AsRef<str>], rows: &[Vec<String>]) -> String {
     let header: Vec<_> = header.iter().map(AsRef::as_ref).collect();
     let mut text = format!("{title}\n\n| {} |\n", header.join(" | "));

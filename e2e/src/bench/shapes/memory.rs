@@ -37,7 +37,7 @@ impl Shapes {
             let collections = shapes.iter().filter_map(|shape| shape.needs);
             stored::prepare(&server.running, collections, self.objects)?;
             for (shape, megabytes) in &mut rows {
-                // Memory that an earlier row has freed would hide what this one needs.
+                // Restart, because reusing memory that an earlier row freed would hide this row's.
                 server = server.restart()?;
                 let added = self.added_megabytes(shape, &server.running);
                 megabytes.push(failures.note(&shape.name, &side.name, added));
@@ -58,10 +58,12 @@ impl Shapes {
 
     fn added_megabytes(&self, shape: &Shape, running: &Running) -> Result<f64, Error> {
         let target = running.target();
-        shape.needs.iter().try_for_each(|collection| collection.wait_until_served(target))?;
+        if let Some(collection) = shape.needs {
+            collection.wait_until_served(target)?;
+        }
 
         let delay = self.each.unwrap_or(READ_DELAY);
-        // The server returns what it needed only for its start.
+        // Give the server time to free the memory that it needed only during start-up.
         std::thread::sleep(delay);
         running.reset_server_peak()?;
         let before = running.server_kilobytes("VmRSS");

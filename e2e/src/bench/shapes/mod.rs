@@ -1,5 +1,6 @@
 //! Benchmarks that are built from request shapes: what each shape costs, and how much it delays
 //! another user. A shape is a verb with its encoding, its options and the objects that it touches.
+//! Each shape is a row of the report, and each server in the comparison is a "side".
 
 mod busy;
 mod catalog;
@@ -60,7 +61,7 @@ impl Shapes {
         self.rows.is_empty() || self.rows.iter().any(|text| name.contains(&text.to_lowercase()))
     }
 
-    /// Fails if no row is selected, and lists the names that exist.
+    /// Keeps the rows that `--row` selects. If there is none, the error names all rows.
     fn select<T>(&self, rows: Vec<T>, name: impl Fn(&T) -> &str) -> Result<Vec<T>, Error> {
         if !rows.iter().any(|row| self.selects(name(row))) {
             let names: Vec<_> = rows.iter().map(name).collect();
@@ -71,7 +72,7 @@ impl Shapes {
     }
 }
 
-/// The rows that could not be measured. They end the benchmark only after the other rows.
+/// The rows that could not be measured. The benchmark fails only after it has run the other rows.
 #[derive(Default)]
 struct Failures(Vec<String>);
 

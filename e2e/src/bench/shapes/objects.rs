@@ -84,7 +84,7 @@ pub(super) fn event(name: &str, namespace: &str, number: usize) -> Value {
     })
 }
 
-/// A Helm release, which is compressed data in base64.
+/// A Secret like a Helm release. Random bytes in base64 stand for the compressed release.
 pub(super) fn secret(number: usize, bytes: usize) -> Value {
     let mut random = SeededRng::new(number as u64);
     let words = std::iter::repeat_with(|| random.below(u64::MAX).to_le_bytes());
@@ -112,7 +112,7 @@ pub(super) fn widget(name: &str) -> Value {
     })
 }
 
-/// The findings of a vulnerability scanner's report as JSON text, about 94 bytes for each.
+/// The findings of a vulnerability scanner's report as JSON text, about 90 bytes for each.
 pub(super) fn findings(count: usize) -> String {
     let finding = |number| {
         format!(
@@ -140,7 +140,7 @@ pub(super) fn route(name: &str, hosts: usize) -> Value {
     })
 }
 
-/// The most hosts that a [`route`] may have.
+/// The maximum number of hosts in a [`route`].
 pub(super) const HOSTS_MAX: usize = 250;
 
 /// The CRDs of [`widget`], [`report`] and [`route`].
@@ -192,7 +192,7 @@ fn with_spec(properties: &Value) -> Value {
     object(&json!({ "spec": object(properties) }))
 }
 
-/// A CRD with one printer column, which stores v1 and also serves v2.
+/// A CRD with one printer column. Its storage version is v1, and it also serves v2.
 fn definition(plural: &str, kind: &str, schema: &Value, column: &str) -> Value {
     let version = |name| {
         json!({

@@ -1,5 +1,5 @@
-//! One client, which sends one request after the other. Every status is checked. Bodies are
-//! discarded, unless the session is asked to check them or needs them for its next request.
+//! A client that sends one request at a time. It checks every status code, and discards response
+//! bodies unless it is asked to check them or needs them for its next request.
 
 use std::io::{self, Read as _};
 use std::sync::LazyLock;
@@ -29,8 +29,8 @@ static TURN: LazyLock<Regex> = LazyLock::new(|| pattern("turn-[0-9]{9}"));
 static INITIAL_EVENTS_END: LazyLock<Regex> = LazyLock::new(|| pattern("initial-events-end"));
 static CONTINUE: LazyLock<Regex> = LazyLock::new(|| pattern(r#""continue":"([^"]+)""#));
 
-/// A text that no request has had, so that no write is a no-op. All have the same length, so one
-/// can replace another in protobuf.
+/// A new text on each call, so that no write is a no-op. All have the same length, so one can
+/// replace another in encoded protobuf.
 pub(super) fn turn() -> String {
     static NEXT: AtomicUsize = AtomicUsize::new(0);
     format!("turn-{:09}", NEXT.fetch_add(1, Ordering::Relaxed))
@@ -65,7 +65,7 @@ impl Session {
         }
     }
 
-    /// The next request opens a new connection.
+    /// Closes the connection, so that the next request opens a new one.
     pub(super) fn disconnect(&mut self) {
         self.wire = None;
     }
@@ -163,15 +163,15 @@ impl Session {
         self.write("PATCH", &path, APPLY_PATCH, body)
     }
 
-    /// Sets a label to a new [`turn`], and returns that.
+    /// Sets a label of the object at `path` to a new [`turn`], and returns the label's value.
     pub(super) fn label(&mut self, path: &str) -> Result<String, Error> {
         let turn = turn();
         let patch = json!({ "metadata": { "labels": { "turn": turn } } });
         self.write("PATCH", path, MERGE_PATCH, patch.to_string()).map(|()| turn)
     }
 
-    /// Replaces the [`turn`] in an object with a PUT. The object is read first, unless it is
-    /// remembered from the last update.
+    /// Replaces the [`turn`] in an object with a new one, by a PUT. The object is read first,
+    /// unless it is remembered from the last update.
     pub(super) fn update(&mut self, path: &str, form: Form) -> Result<(), Error> {
         let old = match self.remembered.take() {
             Some(object) => object,
@@ -203,7 +203,7 @@ impl Session {
         Ok(())
     }
 
-    /// Waits until each watch has the event with `turn`.
+    /// Reads each watch's next event, which must contain `turn`.
     pub(super) fn receive(&mut self, turn: &str) -> Result<(), Error> {
         for watch in &mut self.watches {
             if watch.find(&TURN, |_| ())? != turn.as_bytes() {

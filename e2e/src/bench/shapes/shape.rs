@@ -6,7 +6,7 @@ use super::session::{PAGE, Session};
 use super::stored::Collection;
 use crate::error::Error;
 
-/// How many watches receive each event in a row of watches.
+/// The number of watches that receive each event in the shapes that watch.
 const WATCHES: usize = 10;
 
 type Requests = dyn Fn(&mut Session) -> Result<(), Error> + Sync;
@@ -14,9 +14,9 @@ type Requests = dyn Fn(&mut Session) -> Result<(), Error> + Sync;
 /// One row of a benchmark: a request, or a few that belong together.
 pub(super) struct Shape {
     pub(super) name: String,
-    /// The real clients that send it.
+    /// The real clients that send this shape.
     pub(super) clients: &'static str,
-    /// The stored objects that it needs.
+    /// The collection that must be stored before this shape is sent.
     pub(super) needs: Option<Collection>,
     pub(super) is_list: bool,
     /// Whether the survey measures only its first request.
@@ -39,7 +39,7 @@ impl Shape {
         }
     }
 
-    /// A GET of something else than stored objects, whose response contains `mark`.
+    /// A GET of a document, such as discovery or OpenAPI. The response must contain `mark`.
     pub(super) fn document(what: &str, path: &'static str, form: Form, mark: &'static str) -> Self {
         Self::new(format!("get {what}: {}", form.name()), move |session| {
             let call = form.request("GET", path);
@@ -54,7 +54,7 @@ impl Shape {
         Self { clients, ..self }
     }
 
-    /// Makes this a row that the survey sends once. The other measurements of lists skip it.
+    /// Makes the survey measure only the first request. The other list benchmarks skip this shape.
     pub(super) fn first_request(self) -> Self {
         let name = format!("{}, first request", self.name);
         Self { name, is_list: false, is_sent_once: true, ..self }
@@ -68,7 +68,7 @@ impl Shape {
         (self.send)(session)
     }
 
-    /// Sends it once and checks the content of the responses, which is too slow for a measurement.
+    /// Sends the shape once and checks the response bodies, which is too slow during a measurement.
     pub(super) fn check(&self, session: &mut Session) -> Result<(), Error> {
         session.checks_bodies = true;
         let outcome = self.send(session);
@@ -90,7 +90,7 @@ impl Stored {
         Self { collection, count: collection.count(pods), is_other_version: false }
     }
 
-    /// A custom resource in the version that is not stored.
+    /// The same custom resources in v2, which is not their storage version.
     pub(super) fn in_other_version(self) -> Self {
         Self { is_other_version: true, ..self }
     }
@@ -109,7 +109,7 @@ impl Stored {
         format!("{}{}", if self.is_other_version { "other version, " } else { "" }, form.name())
     }
 
-    /// Any shape that needs this collection.
+    /// A shape with arbitrary requests that needs this collection.
     pub(super) fn shape(
         self,
         name: impl Into<String>,
@@ -140,7 +140,7 @@ impl Stored {
         self.select(" for an informer", "?limit=500&resourceVersion=0", self.count, form)
     }
 
-    /// A list with a query, which returns `found` objects. `how` follows the noun in the name.
+    /// A list with `query`, which must return `found` objects. `how` is added to the row's name.
     pub(super) fn select(self, how: &str, query: &str, found: usize, form: Form) -> Shape {
         let path = self.path() + query;
         self.any_list("list", how, form, move |session| {
@@ -172,14 +172,14 @@ impl Stored {
         Shape { is_list: true, ..self.shape(name, send) }
     }
 
-    /// A small patch, whatever the size of the object.
+    /// A patch of one label, which is small whatever the size of the object.
     pub(super) fn label(self) -> Shape {
         self.shape(format!("label a {}", self.collection.noun()), move |session| {
             session.label(&self.object(session)).map(drop)
         })
     }
 
-    /// A patch of a label, and its event on several watches.
+    /// A patch of one label, which ends when several watches have received its event.
     pub(super) fn watch(self, form: Form) -> Shape {
         let noun = self.collection.noun();
         let name = format!("label a {noun} under {WATCHES} watches: {}", self.form_name(form));

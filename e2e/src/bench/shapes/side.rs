@@ -25,7 +25,7 @@ pub(super) struct Side {
 }
 
 impl Shapes {
-    /// Each binary of this server in each mode. `usual` applies if no mode was chosen.
+    /// Each binary of this server in each mode. `usual` has the modes to use if none was chosen.
     pub(super) fn own_sides(&self, usual: &[Mode]) -> Result<Vec<Side>, Error> {
         let modes = if self.modes.is_empty() { usual } else { &self.modes };
         let others = self.others.iter().map(|(name, path)| (format!("{name}: "), path));
@@ -86,7 +86,8 @@ impl Started<'_> {
     }
 }
 
-/// All servers get the same kinds of keys, which decide the cost of a handshake and of a token.
+/// The flags for the serving certificate and the service account key. All servers get the same key
+/// types, because these decide the cost of a TLS handshake and of signing a token.
 fn common_flags(folder: &Path) -> Result<Vec<String>, Error> {
     let mut flags = certificate_flags(folder, ["tls-cert-file", "tls-private-key-file"])?;
     let key = folder.join("tokens.key");

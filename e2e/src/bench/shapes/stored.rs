@@ -49,7 +49,7 @@ impl Collection {
         }
     }
 
-    /// What the rows call one of its objects.
+    /// The noun for one of its objects in the names of rows.
     pub(super) fn noun(self) -> &'static str {
         match self {
             Self::Definitions => "large CRD",
@@ -128,7 +128,8 @@ pub(super) fn describe(pods: usize) -> String {
     )
 }
 
-/// Gives a new server its users' permissions, the CRDs, and these collections.
+/// Prepares a new server: grants the benchmark's users their permissions, creates the namespace
+/// `writes` and the CRDs, and fills `collections`.
 pub(super) fn prepare(
     running: &Running,
     collections: impl IntoIterator<Item = Collection>,
@@ -147,7 +148,7 @@ pub(super) fn prepare(
 
     admin.create("/api/v1/namespaces", &json!({ "metadata": { "name": "writes" } }))?;
     for namespace in ["/api/v1/namespaces/default", WRITES] {
-        // An apply, because a controller of the server may create it too.
+        // Use an apply, because the server's own controller may have created the ServiceAccount.
         let metadata = json!({ "name": "default" });
         let account = json!({ "apiVersion": "v1", "kind": "ServiceAccount", "metadata": metadata });
         admin.apply(&format!("{namespace}/serviceaccounts/default"), account.to_string())?;

@@ -16,10 +16,11 @@ use crate::harness::Running;
 /// How long each run of a shape lasts by default.
 const EACH: Duration = Duration::from_millis(250);
 
-/// A server that is still busy after this many pauses is measured anyway.
+/// How many pauses [`wait_until_idle`] waits at most. A server that is still busy is measured
+/// anyway.
 const PAUSES_MAX: usize = 20;
 
-/// The milliseconds of each server; `None` if it failed.
+/// The CPU time on each server in milliseconds, or `None` where the measurement failed.
 type Costs = Vec<Option<f64>>;
 
 impl Shapes {
@@ -118,7 +119,7 @@ fn wait_until_idle(running: &Running, pause: Duration) -> Result<(), Error> {
     Ok(())
 }
 
-/// Repeats a shape for the time `each`, and returns the milliseconds of CPU time of one.
+/// Repeats a shape for the time `each`, and returns the CPU time per repetition in milliseconds.
 fn cost(
     shape: &Shape,
     running: &Running,
@@ -138,7 +139,7 @@ fn cost(
 struct Row<'a> {
     shape: &'a Shape,
     costs: Costs,
-    /// How many of the servers are this one. kube-apiserver follows them, if it is measured.
+    /// How many entries of `costs` belong to this server. kube-apiserver's, if any, follows them.
     own: usize,
 }
 
@@ -148,7 +149,8 @@ impl Row<'_> {
         Some((*self.costs.get(self.own)?)? / self.costs[server]?)
     }
 
-    /// Sorts failures first, and then the worst ratio or else the highest cost.
+    /// The sort key. Failures come first, then the worst ratios or, without kube-apiserver, the
+    /// highest costs.
     fn rank(&self) -> f64 {
         let has_reference = self.costs.len() > self.own;
         let rank = if has_reference { self.ratio(0) } else { self.costs[0].map(|cost| -cost) };

@@ -12,12 +12,13 @@ use crate::error::Error;
 use crate::http::{BodyReader, Connection, Head, Timeouts, read_head};
 use crate::target::{Target, send};
 
-/// Longer than the servers' own timeout for a request.
+/// The timeout of a read. It is longer than the servers' own request timeout.
 const WAIT: Duration = Duration::from_secs(90);
 
 const READ_BYTES: usize = 64 << 10;
 
-/// Longer than any mark that a stream is searched for.
+/// How many bytes a search keeps between reads, to find a match that two reads split. It must be
+/// longer than any match.
 const OVERLAP_BYTES: usize = 32;
 
 pub(super) struct Wire {
@@ -84,7 +85,8 @@ impl Stream {
         Self { body: Box::new(body), buffer: vec![0; READ_BYTES], unsearched: Vec::new() }
     }
 
-    /// Reads up to the next match of `mark`, and returns the match. `seen` gets all that is read.
+    /// Reads up to the next match of `mark`, and returns the match. `seen` is called with all bytes
+    /// that are read.
     pub(super) fn find(
         &mut self,
         mark: &Regex,

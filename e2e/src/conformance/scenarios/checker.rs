@@ -39,7 +39,7 @@ pub(super) fn unanswered(call: &Call) -> impl FnOnce(Error) -> Stop {
     move |why| Stop::Failed(Failure::new(describe(call), "a response", why.to_string()))
 }
 
-/// For `map_err`: the failure of a step that could not even begin.
+/// For `map_err`: the failure of a step that could not be started.
 pub(super) fn could_not_run<E: Display>(what: &str) -> impl FnOnce(E) -> Stop {
     move |why| Stop::Failed(Failure::new(what, "it runs", why.to_string()))
 }
@@ -84,15 +84,15 @@ impl<'a> Checker<'a> {
         self.try_patch(path, MERGE_PATCH, patch)?.code(200)
     }
 
-    /// Reads `from`, merges `change` into it, and puts it to `to`. A conflict with a controller is
-    /// retried.
+    /// Gets the object at `from`, merges `change` into it, and sends it to `to` with a PUT. A 409
+    /// is retried, because a controller may have written in between.
     pub(super) fn try_update(&self, from: &str, to: &str, change: &Value) -> Outcome<Reply> {
         let attempt = || {
             let mut object = self.get(from)?.json;
             merge(&mut object, change);
             self.send(&Call::json("PUT", to, &object))
         };
-        // Only a conflict is worth another attempt, so all other results pass as a value.
+        // `eventually` retries every `Err`, so wrap all results other than a 409 in `Ok`.
         self.eventually(|| match attempt() {
             Ok(reply) if reply.head.status == 409 => reply.code(200).map(Ok),
             other => Ok(other),
@@ -121,7 +121,7 @@ impl<'a> Checker<'a> {
         Ok(name)
     }
 
-    /// Repeats `attempt` until it succeeds. If the time is up, its last failure is the result.
+    /// Repeats `attempt` until it succeeds. After the timeout, returns its last failure.
     pub(super) fn eventually<T>(&self, attempt: impl FnMut() -> Outcome<T>) -> Outcome<T> {
         retry(self.patience(), attempt).map_err(|stop| match stop {
             Stop::Failed(failure) => self.timed_out(failure),
@@ -133,7 +133,8 @@ impl<'a> Checker<'a> {
         self.patience.get()
     }
 
-    /// Shortens the later waits, so that a broken server does not take hours.
+    /// Adds the timeout to `failure`, and shortens later timeouts, so that checking a broken server
+    /// does not take hours.
     pub(super) fn timed_out(&self, mut failure: Failure) -> Stop {
         let waited = self.patience.replace(LEAST_PATIENCE.max(self.patience() / 6));
         failure.expected += &format!("\nwithin {waited:.0?}");
@@ -141,7 +142,7 @@ impl<'a> Checker<'a> {
     }
 }
 
-/// A response with its request. Each assertion passes the reply on.
+/// A response with its request. Most assertions return the reply, so that they can be chained.
 #[derive(Debug)]
 pub(super) struct Reply {
     request: String,
@@ -178,7 +179,7 @@ impl Reply {
         fail(self.request, expected.to_string(), actual.to_string())
     }
 
-    /// Requires a part of the message of a Status.
+    /// Requires a Status whose message contains `part`.
     pub(super) fn says(self, part: &str) -> Outcome<Self> {
         if self.json["message"].as_str().is_some_and(|message| message.contains(part)) {
             return Ok(self);
@@ -186,7 +187,7 @@ impl Reply {
         fail(self.request, format!("a message with {part:?}"), self.text)
     }
 
-    /// Requires that something that was computed from the response has the expected value.
+    /// Requires that `actual`, a value derived from the response, equals `expected`.
     pub(super) fn equal(&self, what: &str, expected: &Value, actual: &Value) -> Outcome {
         if expected == actual {
             return Ok(());
@@ -209,8 +210,9 @@ pub(super) fn name_of(object: &Value) -> &str {
     object["metadata"]["name"].as_str().unwrap_or_default()
 }
 
-/// Whether `actual` has all that `expected` names. Other fields and other items of a list are
-/// allowed, because servers add defaults. Null stands for an absent field.
+/// Whether `actual` contains every field and list item of `expected`. Additional ones are allowed,
+/// because servers add defaults. In `expected`, null requires an absent field, and `[]` an empty or
+/// absent list.
 pub(super) fn includes(actual: &Value, expected: &Value) -> bool {
     match expected {
         Value::Object(fields) => fields.iter().all(|(name, value)| includes(&actual[name], value)),

@@ -1,7 +1,8 @@
 //! Isolation, fairness and metrics of priority levels.
 //!
-//! No scenario here measures a rate. A request lacks its last byte until the scenario finishes it,
-//! so it keeps its seat or its place in a queue, and the results do not depend on the machine's speed.
+//! No scenario here measures a rate. A request's last byte is held back until the scenario finishes
+//! it, so it keeps its seat or its place in a queue, and the results do not depend on the machine's
+//! speed.
 
 pub(super) mod borrowing;
 
@@ -20,7 +21,7 @@ const LEVELS: &str = "/apis/flowcontrol.apiserver.k8s.io/v1/prioritylevelconfigu
 const FLOW_SCHEMAS: &str = "/apis/flowcontrol.apiserver.k8s.io/v1/flowschemas";
 const DUMP: &str = "/debug/api_priority_and_fairness/dump_requests";
 
-/// A server may write the status of one FlowSchema this many times in a minute.
+/// How often a server may write the status of one FlowSchema in a minute.
 const STATUS_WRITES: usize = 6;
 const MINUTE: Duration = Duration::from_secs(60);
 
@@ -47,7 +48,7 @@ fn full_level_beside_another(checker: &Checker<'_>) -> Outcome {
     Ok(())
 }
 
-/// In a level that rejects, flows have no queues and so no protection from each other. This one queues.
+/// The level queues, because in a level that rejects, flows have no protection from each other.
 fn light_flow_overtakes(checker: &Checker<'_>) -> Outcome {
     const BACKLOG: usize = 40;
     const LIGHT_REQUESTS: usize = 3;
@@ -73,7 +74,8 @@ fn light_flow_overtakes(checker: &Checker<'_>) -> Outcome {
             return fail(format!("GET {DUMP}"), expected, "the heavy flow's backlog went first");
         }
         heavy.finish_oldest()?;
-        // The light flow's requests end by themselves, until the heavy flow has all seats again.
+        // The light flow's requests are complete and end by themselves. Wait until the heavy flow
+        // has all seats again.
         heavy.wait_until(Load { executing: seats, waiting: heavy.held.len() - seats })?;
     }
 
@@ -101,7 +103,9 @@ fn equal_levels_dispatch_equally(checker: &Checker<'_>) -> Outcome {
             flow.wait_until(Load { executing: seats, waiting: *clients - seats })?;
         }
         for (flow, _) in &mut flows {
-            (0..seats).try_for_each(|_| flow.finish_oldest())?;
+            for _ in 0..seats {
+                flow.finish_oldest()?;
+            }
         }
     }
 
@@ -132,7 +136,8 @@ fn seat_utilization_is_measured(checker: &Checker<'_>) -> Outcome {
 
     let share = LIGHT_CLIENTS as f64 / seats(checker, light)? as f64;
     for (level, expected) in [(full, 1.0), (light, share)] {
-        // The histogram counts nanoseconds, and sums the utilization in each of them.
+        // The histogram's count is in nanoseconds and its sum is weighted by them, so their ratio
+        // is the mean utilization.
         let read = || {
             let metrics = checker.get("/metrics")?;
             let part = |suffix| {
@@ -154,7 +159,7 @@ fn seat_utilization_is_measured(checker: &Checker<'_>) -> Outcome {
     Ok(())
 }
 
-/// The scenario plays a second server that disagrees about the condition `Dangling`.
+/// The scenario acts as a second server that disagrees about the condition `Dangling`.
 fn disputed_status(checker: &Checker<'_>) -> Outcome {
     let dangling = |status: &str| json!({ "status": { "conditions": [{ "type": "Dangling", "status": status }] } });
     let add = |name: &str| {
@@ -170,7 +175,8 @@ fn disputed_status(checker: &Checker<'_>) -> Outcome {
     let mut writes = 1;
     while writes <= STATUS_WRITES {
         checker.patch(&format!("{path}/status"), &dangling("True"))?;
-        // Once two later FlowSchemas have a status, the pass that saw the patch has ended.
+        // Once two later FlowSchemas have a status, the controller has finished the sync in which
+        // it saw the patch.
         add(&format!("marker-{writes}-a"))?;
         add(&format!("marker-{writes}-b"))?;
         if !includes(&checker.get(&path)?.json, &dangling("False")) {
@@ -192,13 +198,14 @@ fn disputed_status(checker: &Checker<'_>) -> Outcome {
     )
 }
 
-/// Each flow gets one queue, so its requests leave in the order in which they came.
+/// A `limitResponse` that gives each flow one queue, so that its requests are dispatched in order.
 fn queue(length: usize) -> Value {
     let queuing = json!({ "queues": 128, "handSize": 1, "queueLengthLimit": length });
     json!({ "type": "Queue", "queuing": queuing })
 }
 
-/// A request that any user may send, from a user in the group that has the level's name.
+/// A request that needs no permissions. It impersonates `user` in the group `level`, which selects
+/// the priority level of that name.
 fn request(level: &str, user: &str) -> Call {
     let review = json!({ "spec": { "nonResourceAttributes": { "path": "/", "verb": "get" } } });
     Call::json("POST", "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews", &review)
@@ -256,7 +263,7 @@ fn value(metrics: &Reply, metric: &str, level: &str) -> Outcome<f64> {
 }
 
 fn seats(checker: &Checker<'_>, level: &str) -> Outcome<usize> {
-    /// No level of these scenarios gets more of the default 600 seats.
+    /// No level in these scenarios gets more seats than this, out of the default 600.
     const MOST: usize = 30;
     let seats = value(&checker.get("/metrics")?, "nominal_limit_seats", level)? as usize;
     if (1..=MOST).contains(&seats) {
@@ -275,13 +282,13 @@ struct Load {
     waiting: usize,
 }
 
-/// One user's requests in one level. Dropping it closes their connections.
+/// One user's requests in one priority level. Dropping the flow closes their connections.
 struct Flow<'a> {
     checker: &'a Checker<'a>,
     level: &'a str,
     user: &'a str,
     call: Call,
-    /// The oldest comes first.
+    /// The unfinished requests, oldest first.
     held: VecDeque<PartialRequest>,
 }
 
@@ -290,7 +297,8 @@ impl<'a> Flow<'a> {
         Self { checker, level, user, call: request(level, user), held: VecDeque::new() }
     }
 
-    /// Begins more requests. Each has reached the level before the next is sent.
+    /// Sends `count` more requests without their last byte. Each has reached the level before the
+    /// next is sent.
     fn hold(&mut self, count: usize) -> Outcome {
         self.wait_until_all_are_known()?;
         for _ in 0..count {
@@ -306,7 +314,7 @@ impl<'a> Flow<'a> {
         Reply::new(&self.call, oldest.finish()).code(201).map(drop)
     }
 
-    /// What the server's debug dump says about this flow.
+    /// Counts this flow's executing and waiting requests in the server's `dump_requests`.
     fn load(&self) -> Outcome<Load> {
         let mut load = Load::default();
         for row in self.checker.get(DUMP)?.text.lines() {

@@ -163,7 +163,7 @@ impl<'a> Kubectl<'a> {
         fail(format!("kubectl {arguments}"), expected, format!("{status}\n{output}"))
     }
 
-    /// Starts a proxy, and requires the API's versions from the address that it prints.
+    /// Starts `kubectl proxy`, and requires that `GET /api` works at the address that it prints.
     fn proxies(&self, arguments: &str, get: impl Fn(&str) -> std::io::Result<String>) -> Outcome {
         let start = || Process::spawn(&mut self.command(arguments)?);
         let _proxy = start().map_err(could_not_run("kubectl"))?;

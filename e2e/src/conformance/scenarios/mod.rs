@@ -32,7 +32,7 @@ pub(super) struct Group {
     scenarios: fn() -> Result<Vec<Scenario>, Error>,
 }
 
-/// Without a controller manager, no namespace has the service account that this plugin asks for.
+/// Without kube-controller-manager, no namespace has the ServiceAccount that this plugin requires.
 const NO_SERVICE_ACCOUNTS: Setup =
     Setup::with_flags(&["--disable-admission-plugins=ServiceAccount"]);
 
@@ -47,7 +47,8 @@ pub(super) static GROUPS: [Group; 9] = [
     Group {
         name: "fairness",
         area: Area::ApfEnforcement,
-        // A request may wait in a queue for a quarter of this, which is enough on a busy machine.
+        // A request may wait in a queue for a quarter of the timeout. A minute is enough on a busy
+        // machine.
         setup: Setup::with_flags(&["--request-timeout=4m"]),
         scenarios: || Ok(fairness::scenarios()),
     },
@@ -111,7 +112,8 @@ enum Needs {
     Since(Version),
     /// Exactly this Kubernetes version, from which its expectations were recorded.
     Exactly(Version),
-    /// This project's server as this version, which can serve the removed flowcontrol versions.
+    /// This project's server at this Kubernetes version, where it can serve the removed beta
+    /// versions of the flowcontrol API.
     BetaVersions(Version),
     Kubectl,
 }

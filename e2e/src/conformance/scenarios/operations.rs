@@ -23,10 +23,10 @@ const TABLE: &str = "application/json;as=Table;v=v1;g=meta.k8s.io";
 
 const VERBS: [&str; 7] = ["create", "delete", "get", "list", "patch", "update", "watch"];
 
-/// Subresources that talk to a container.
+/// Subresources that connect to a kubelet or a container, and so need a real node.
 const NEED_A_NODE: [&str; 5] = ["attach", "exec", "log", "portforward", "proxy"];
 
-/// An entry of `samples.yaml`, which explains the fields.
+/// An entry of `samples.yaml`. That file explains the fields.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Sample {
@@ -85,14 +85,15 @@ fn can(entry: &Value, verb: &str) -> bool {
     items(&entry["verbs"]).iter().any(|known| known == verb)
 }
 
-/// Names the stored resources and their subresources that have no sample.
+/// Passes if every stored resource and subresource in discovery has a sample. Otherwise the check
+/// is skipped, with the names of those that have none.
 fn nothing_else_is_served(checker: &Checker<'_>, known: &[String]) -> Outcome {
     let groups = checker.get("/apis")?.json;
     let versions = items(&groups["groups"]).iter().flat_map(|group| items(&group["versions"]));
     let versions = versions.filter_map(|version| version["groupVersion"].as_str());
 
     let mut unknown = Vec::new();
-    // The samples of CRDs and APIServices may not have left discovery yet.
+    // Skip the groups that the sample CRDs and APIServices added: they may still be in discovery.
     for api_version in versions.filter(|version| !version.contains("example.com")).chain(["v1"]) {
         let list = checker.get(&prefix(api_version))?.json;
         for entry in items(&list["resources"]) {
@@ -123,7 +124,7 @@ struct Resource<'a> {
     /// The discovery document of the group version.
     discovery: Reply,
     entry: Value,
-    /// Also the value of the label by which its objects are selected.
+    /// The scenario's namespace. Its name is also the value of the label that selects the objects.
     namespace: String,
 }
 
@@ -187,8 +188,8 @@ impl<'a> Resource<'a> {
         self.checker.create(&self.collection(), object)?.has(object)
     }
 
-    /// Creates a namesake of an object in the namespace `default`, with the same label. Returns its
-    /// path, or `None` if the resource has no namespaces.
+    /// Creates an object with the same name and labels in the namespace `default`. Returns its
+    /// path, or `None` if the resource is cluster-scoped.
     fn create_twin(&self, object: &Value) -> Outcome<Option<String>> {
         if self.entry["namespaced"] != true {
             return Ok(None);
@@ -200,7 +201,8 @@ impl<'a> Resource<'a> {
         Ok(Some(moved(self.path(object))))
     }
 
-    /// Creates two objects, changes the first in every way, deletes both, and checks what a watch saw.
+    /// Creates two objects, changes the first with each patch type and a PUT, deletes both, and
+    /// checks the events that a watch received.
     fn lifecycle(&self) -> Outcome {
         let checker = self.checker;
         let names = self.sample.names.clone().unwrap_or(["first".into(), "second".into()]);
@@ -273,14 +275,15 @@ impl<'a> Resource<'a> {
         object
     }
 
-    /// Requires a row for each of the two objects, and the sample's cells in that of the `first`.
+    /// Requires a Table with a row for each of the two objects. The row of `first` must have the
+    /// sample's cells.
     fn check_table(&self, selected: &str, first: &Value) -> Outcome {
         let table =
             self.checker.send(&Call::get(selected).with_header("Accept", TABLE))?.code(200)?;
         let [columns, rows] = ["columnDefinitions", "rows"].map(|part| items(&table.json[part]));
         table.equal("rows", &json!(2), &json!(rows.len()))?;
         let row = rows.iter().find(|row| includes(&row["object"], first)).unwrap_or(&Value::Null);
-        // The row of an IPAddress has a cell too many.
+        // The row of an IPAddress has one cell more than there are columns.
         table.holds("each column has a cell", items(&row["cells"]).len() >= columns.len())?;
         let name = ("Name".to_owned(), json!(name_of(&row["object"])));
         self.sample.row.clone().into_iter().chain([name]).try_for_each(|(name, expected)| {
@@ -316,7 +319,7 @@ impl<'a> Resource<'a> {
         checker.patch(path, &json!({ "metadata": { "labels": { "merge": null } } }))?;
         checker.get(&by_new_label)?.lists(&[])?;
 
-        // The update takes the sample's change back.
+        // The update reverts the sample's change.
         let mut update = marked("update");
         if let Some(change) = &self.sample.change {
             merge(&mut update, &original_values(created, change));
@@ -331,7 +334,8 @@ impl<'a> Resource<'a> {
         Ok(())
     }
 
-    /// Sends `change` to the path `to` in every way, on condition of the resourceVersion of `old`.
+    /// Requires a 409 for a PUT and for each patch type that sends `change` to the path `to` with
+    /// the stale resourceVersion of `old`. The PUT's object is read from `from`.
     fn refuses_stale_writes(&self, from: &str, to: &str, change: &Value, old: &Value) -> Outcome {
         let version = &old["metadata"]["resourceVersion"];
         let mut change = change.clone();
@@ -382,7 +386,7 @@ impl<'a> Resource<'a> {
             let object_name = format!("{name}-{verb}");
             let created = self.create(&self.object(&object_name))?.json;
             let path = self.path(&created);
-            // From here on, `created` is stale.
+            // This patch makes the resourceVersion of `created` stale.
             checker.patch(&path, &marked("merge"))?;
 
             let sample = &self.sample.subresources[name];
@@ -468,7 +472,8 @@ impl<'a> Resource<'a> {
         self.finish_deletion(path)
     }
 
-    /// Removes the finalizers that kube-controller-manager would, and waits for the object to go.
+    /// Removes the finalizers that kube-controller-manager would remove, and waits until the object
+    /// is gone.
     fn finish_deletion(&self, path: &str) -> Outcome {
         self.checker.eventually(|| {
             let reply = self.checker.send(&Call::get(path))?;

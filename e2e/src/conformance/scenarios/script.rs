@@ -79,9 +79,9 @@ fn play(checker: &Checker<'_>, steps: &[Value], mut variables: Variables) -> Out
     Ok(())
 }
 
-/// The JSON text of a step, with the values of its variables.
+/// The JSON text of a step, with each `$variable` replaced by its value.
 fn filled(step: &Value, variables: &Variables) -> String {
-    // Backwards, so that `$name` cannot replace the start of `$namespace`.
+    // Go through the names in reverse order, so that `$namespace` is replaced before `$name`.
     variables.iter().rev().fold(step.to_string(), |text, (name, value)| {
         let value = value.to_string();
         let text = text.replace(&format!("\"${name}\""), &value);

@@ -6,7 +6,7 @@ use super::GROUPS;
 use crate::binary::home;
 use crate::upstream::Claims;
 
-/// The specs of the table that `claimed.txt` does not list.
+/// How many specs of the table may be missing from `claimed.txt`.
 const NOT_CLAIMED: usize = 9;
 
 fn read(path: &str) -> String {
@@ -45,7 +45,7 @@ fn every_spec_of_the_table_has_scenarios_that_exist() {
     assert!(page.contains(&format!("these {} specs", specs.len())), "there are {}", specs.len());
     assert!(page.contains(&format!("that {partial} are checked only in part")), "{partial} are");
 
-    // The names of the other list were copied separately, so a misspelt name shows here.
+    // The names in `claimed.txt` were copied separately, so a misspelt name shows as unclaimed.
     let claims = Claims::parse(&read("upstream/claimed.txt"));
     let unclaimed: Vec<_> = specs.iter().filter(|spec| !claims.contains(spec)).collect();
     assert!(unclaimed.len() <= NOT_CLAIMED, "{unclaimed:#?}");

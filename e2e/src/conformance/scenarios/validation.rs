@@ -22,7 +22,7 @@ const GROUP: &str = "flowcontrol.apiserver.k8s.io";
 const SHARES: &str = "nominalConcurrencyShares";
 const V1BETA2_SHARES: &str = "assuredConcurrencyShares";
 
-/// The other versions forbid this annotation. `cases-versions` has its cases in v1beta3.
+/// An annotation that only v1beta3 allows. Its cases for v1beta3 are in `cases-versions`.
 const V1BETA3_ONLY: &str = "flowcontrol.k8s.io/v1beta3-preserve-zero-concurrency-shares";
 
 /// In a recorded message, this stands for the suffix of a generated name.
@@ -42,7 +42,7 @@ struct Case {
     operation: Operation,
     object: Value,
     old_object: Option<Value>,
-    /// If it is set, the old object is being deleted.
+    /// If this is set, the old object is terminating: it is deleted before the update.
     old_meta: Option<Value>,
     #[serde(default)]
     exists_on_server: bool,
@@ -152,7 +152,8 @@ impl Case {
     }
 }
 
-/// A cause of v1 as another version words it. The case `plc-negative-shares` has both differences.
+/// Converts a cause of v1 to another version. The beta versions have another message for the
+/// shares, and v1beta2 also another field name. The case `plc-negative-shares` shows both.
 fn cause_in(cause: &Value, version: &str) -> Value {
     let mut cause = cause.clone();
     if version != "v1" && cause["field"] == format!("spec.limited.{SHARES}") {
@@ -188,7 +189,8 @@ fn managed_fields(fields_type: &str) -> Value {
     }])
 }
 
-/// In an object's own metadata, the server discards such entries before validation sees them.
+/// In an object's own metadata, the server discards a managedFields entry with a wrong `fieldsType`
+/// before validation sees it.
 fn fields_type_is_not_stored(checker: &Checker<'_>) -> Outcome {
     let collection = format!("/apis/{GROUP}/v1/flowschemas");
     let path = format!("{collection}/fields-type");

@@ -29,8 +29,8 @@ impl<'a> Watch<'a> {
         Ok(Self { checker, request: describe(&call), body })
     }
 
-    /// Requires these events in this order. Controllers may cause others in between, but every
-    /// object must have the metadata in `scope`.
+    /// Requires the `expected` events in this order. Controllers may cause other events in between,
+    /// but every event's object must have the metadata in `scope`.
     pub(super) fn saw(self, scope: &Value, mut expected: &[Value]) -> Outcome {
         let mut lines = BufReader::new(self.body).lines().map_while(Result::ok);
         let mut seen = Vec::new();

@@ -1,7 +1,7 @@
 //! Compares what a mutating and a validating webhook see of the same writes on two servers.
 //!
-//! Generated values only have to be present. Repeated identical reviews count once, and the writes
-//! of a server's own controllers are left out.
+//! Values that a server generates, such as UIDs, only have to be present. Repeated identical
+//! reviews count once, and the writes of a server's own controllers are left out.
 
 mod traffic;
 mod webhooks;
@@ -24,11 +24,11 @@ use crate::target::Target;
 pub struct Reviews(Map<String, Value>);
 
 impl Reviews {
-    /// Sends the traffic to a new and disposable server.
+    /// Sends the requests of `traffic.yaml` to a server, which must be new and disposable.
     ///
     /// # Errors
     ///
-    /// If the server does not respond, or has a writing route that the traffic does not reach.
+    /// If the server does not respond, or its discovery lists a write that no request covers.
     pub fn of(target: &Target) -> Result<Self, Error> {
         traffic::send(target).map(Self)
     }
@@ -61,7 +61,7 @@ impl Reviews {
         Ok(vec![path])
     }
 
-    /// One line for each field in which a candidate differs from this, the reference.
+    /// One line for each field in which `candidate` differs from these reviews, the reference.
     #[must_use]
     pub fn compare(&self, candidate: &Self) -> Vec<String> {
         let mut found = Vec::new();

@@ -69,7 +69,7 @@ impl Step {
         self.send.split_once(' ').unwrap_or((&self.send, ""))
     }
 
-    /// Its verb and resource as discovery names them, such as `patch pods/status`.
+    /// The step's verb and resource as discovery names them, such as `patch pods/status`.
     fn route(&self, plural: &str) -> String {
         let (method, path) = self.method_and_path();
         let verb = match method {
@@ -96,7 +96,9 @@ impl Step {
             Some(Source::Stored) => stored,
             None => Value::Null,
         };
-        self.body.iter().for_each(|change| merge(&mut body, change));
+        if let Some(change) = &self.body {
+            merge(&mut body, change);
+        }
         let body = if body.is_null() { Body::None } else { Body::Text(body.to_string()) };
         Call::of(method, path).with_header("Content-Type", media_type).with_body(body)
     }
@@ -194,8 +196,9 @@ impl Recorder<'_> {
         Ok(())
     }
 
-    /// Reads an object, once it has its condition and the watch cache has it too. Otherwise kube-apiserver
-    /// would first admit the next write against an older state.
+    /// Reads an object, after waiting until it has the condition that `traffic.yaml` names for its
+    /// kind and the watch cache has caught up. Otherwise kube-apiserver would first run admission
+    /// for the next write against an older state.
     fn settled(&mut self, path: &str) -> Result<Value, Error> {
         let conditions = &self.traffic.conditions;
         let object = self.get_until(path, |object| {
@@ -226,7 +229,7 @@ impl Recorder<'_> {
     }
 }
 
-/// The routes of an entry in discovery, in the form of [`Step::route`].
+/// The write verbs of a resource in discovery, each in the form of [`Step::route`].
 fn writing_routes(entry: &Value) -> impl Iterator<Item = String> {
     let name = entry["name"].as_str().unwrap_or_default();
     let verbs = items(&entry["verbs"]).iter().filter_map(Value::as_str);

@@ -1,4 +1,4 @@
-//! A mutating and a validating webhook that match everything, and keep what they are sent.
+//! A mutating and a validating webhook that match every request, and record the AdmissionReviews.
 
 use std::sync::Arc;
 
@@ -15,7 +15,7 @@ pub(super) const PHASES: [&str; 2] = ["mutating", "validating"];
 
 #[derive(Default)]
 struct Current {
-    /// What the mutating webhook returns, unless it is null.
+    /// The JSON patch that the mutating webhook returns, or null for none.
     patch: Value,
     reviews: Vec<(&'static str, Value)>,
 }
@@ -58,7 +58,7 @@ impl Current {
     fn respond(&mut self, phase: &'static str, review: &mut Value) {
         let mut request = review["request"].take();
         review["response"] = json!({"uid": request["uid"].take(), "allowed": true});
-        // The server's own controllers write at any time.
+        // Ignore the writes of the server's own controllers, which can come at any time.
         if request["userInfo"]["username"] != "admin" {
             return;
         }

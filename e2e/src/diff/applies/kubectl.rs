@@ -56,7 +56,8 @@ impl Kubectl {
             .arg(manifests);
         let output = output(&mut command)?;
 
-        // kubectl fails whenever an object is rejected, so only its silence is an error.
+        // kubectl exits with an error whenever an object is rejected, so ignore its exit code. It
+        // has failed only if it sent no request.
         let seen = self.relay.take();
         if seen.is_empty() {
             let why = format!("sent no request: {}", String::from_utf8_lossy(&output.stderr));

@@ -12,7 +12,7 @@ use crate::diff::trial::{Operation, Trial};
 use crate::error::Error;
 use crate::rng::SeededRng;
 
-/// The most fields that are mutated in both manifests.
+/// The maximum number of fields that are mutated. Both manifests mutate the same fields.
 const FIELDS_MAX: usize = 3;
 
 /// How often a field is mutated in search of a valid object.
@@ -27,13 +27,13 @@ const OTHER_SEED_PERCENT: u64 = 20;
 /// The percentage of objects that another client changes between the applies.
 const DRIFT_PERCENT: u64 = 30;
 
-/// Kinds whose names follow from their content.
+/// Kinds whose names are determined by their content, so that a seed cannot be renamed.
 const FIXED_NAMES: [&str; 3] = ["APIService", "CustomResourceDefinition", "IPAddress"];
 
-/// The seeds use runs of at most this many node ports.
+/// A seed uses at most this many consecutive node ports.
 const NODE_PORTS: usize = 3;
 
-/// What happens to one object.
+/// The writes to one object: two manifests that are applied, and perhaps a patch in between.
 pub(super) struct History {
     pub(super) first: Rc<Value>,
     /// What another client merges into the object after the first apply.
@@ -53,7 +53,7 @@ pub(super) struct Author<'a> {
 }
 
 impl Author<'_> {
-    /// The history of the object at place `slot` of a batch.
+    /// Generates the history of the object at index `slot` of a batch.
     pub(super) fn history(&mut self, slot: usize) -> Result<History, Error> {
         let mut first = self.seed(slot);
         let mut second =
@@ -93,7 +93,7 @@ impl Author<'_> {
         seed
     }
 
-    /// The schema indexes of the next field.
+    /// Picks the next field to mutate, and returns its path as indexes into the schema.
     fn draw(&mut self) -> Vec<usize> {
         let decks = &mut self.subject.decks;
         let weighted = decks.iter().enumerate().flat_map(|(at, deck)| vec![at; deck.weight]);
@@ -101,7 +101,8 @@ impl Author<'_> {
         decks[at].draw(self.rng)
     }
 
-    /// Mutates a field so that kube-apiserver would create the object, or else leaves it.
+    /// Mutates a field so that kube-apiserver would still create the object. With a chance of
+    /// `invalid_percent`, a mutant is kept unchecked. If no try succeeds, the object is unchanged.
     fn mutated(
         &mut self,
         object: Value,
@@ -112,9 +113,12 @@ impl Author<'_> {
             let schema = &self.subject.schema;
             let mut mutant = object.clone();
             let edits = mutate::edits(schema, self.examples, object.clone(), field, self.rng);
-            edits.iter().for_each(|edit| edit.apply(&mut mutant));
+            for edit in &edits {
+                edit.apply(&mut mutant);
+            }
 
-            // kubectl would address another object, or retry a conflict for seconds.
+            // These fields must not change, or kubectl would address another object, or retry a
+            // conflict for seconds.
             let identity = |object: &Value| {
                 let fields = ["name", "namespace", "uid", "resourceVersion"];
                 let metadata = fields.map(|name| &object["metadata"][name]);
@@ -144,7 +148,11 @@ impl Author<'_> {
 
 fn shift_node_ports(value: &mut Value, by: usize) {
     match value {
-        Value::Array(items) => items.iter_mut().for_each(|item| shift_node_ports(item, by)),
+        Value::Array(items) => {
+            for item in items {
+                shift_node_ports(item, by);
+            }
+        }
         Value::Object(fields) => {
             for (name, field) in fields {
                 match field.as_u64().filter(|_| name.ends_with("odePort")) {

@@ -1,5 +1,6 @@
-//! kubectl's client-side apply of one mutant over another. kubectl computes its patch from each
-//! server's own OpenAPI and object, so this also checks that a server does what it publishes.
+//! Compares two servers under kubectl's client-side apply of one mutant over another. kubectl
+//! computes its patch from each server's own OpenAPI and object, so this also checks that a server
+//! merges patches as its OpenAPI says.
 
 mod kubectl;
 mod manifests;
@@ -27,14 +28,14 @@ use crate::harness::MERGE_PATCH;
 use crate::rng::SeededRng;
 use crate::target::Target;
 
-/// The most objects in one run of kubectl.
+/// The maximum number of objects in one run of kubectl.
 const BATCH: usize = 32;
 
 /// Like [`super::run`], but the kubectl at `binary` applies the mutants.
 ///
 /// # Errors
 ///
-/// The same, and if kubectl does not run.
+/// The same as [`super::run`], and if kubectl does not run.
 pub fn run(
     binary: &Path,
     reference: &Target,
@@ -46,7 +47,7 @@ pub fn run(
         let examples = explore::check_seeds(pair, &mut subjects, report)?;
         pair.clear()?;
 
-        // The figures are those of the applies alone.
+        // Discard the counts of the seed checks, so that the report counts only the applies.
         report.kinds.clear();
         subjects.retain_mut(keep_applicable);
 
@@ -64,7 +65,9 @@ pub fn run(
                 if size == 0 || end.is_some_and(Deadline::passed) {
                     continue;
                 }
-                (*left, is_busy) = (left.map(|left| left - size), true);
+                *left = left.map(|left| left - size);
+                is_busy = true;
+
                 let mut author = Author { pair, examples: &examples, rng: &mut rng, subject };
                 let histories = (0..size).map(|slot| author.history(slot));
                 let histories = histories.collect::<Result<Vec<_>, _>>()?;
@@ -77,7 +80,8 @@ pub fn run(
     })
 }
 
-/// Keeps the fields of a manifest, and the seeds that may be stored. Returns whether any are left.
+/// Keeps only the fields that a create can set, and the seeds that are safe to store. Returns
+/// whether the kind can still be applied.
 fn keep_applicable(subject: &mut Subject) -> bool {
     let stores_any = !subject.resource.configures_server();
     subject.seeds.retain(|seed| stores_any || seed.is_built_in);
@@ -85,7 +89,7 @@ fn keep_applicable(subject: &mut Subject) -> bool {
     subject.resource.is_stored && !subject.seeds.is_empty() && !subject.decks.is_empty()
 }
 
-/// A kind's share of the applies. Those that need a run of kubectl for each object get few.
+/// A kind's share of the applies. Kinds that need a run of kubectl for each object get few.
 fn weight(subject: &Subject) -> usize {
     if has_fixed_name(subject) { 1 } else { 6 }
 }
@@ -104,15 +108,19 @@ impl Batch<'_> {
         self.update(&created)?;
         for history in histories {
             let path = self.path(history);
-            SIDES.into_iter().try_for_each(|side| self.pair.remove(side, &path))?;
+            for side in SIDES {
+                self.pair.remove(side, &path)?;
+            }
         }
         Ok(())
     }
 
-    /// Applies the first manifests and the drift. Returns the objects that both servers have alike.
+    /// Applies the first manifests, then another client's patches. Returns the histories on which
+    /// both servers agree so far.
     fn create<'h>(&mut self, histories: &'h [History]) -> Result<Vec<&'h History>, Error> {
         let manifests: Vec<_> = histories.iter().map(|history| &*history.first).collect();
-        // They are known to be valid, and kubectl would parse the OpenAPI again for each.
+        // The manifests are known to be valid, and to validate them kubectl would parse the OpenAPI
+        // again for each.
         let mut seen = self.apply(&manifests, &["--validate=false"])?;
 
         let mut created = Vec::new();
@@ -140,7 +148,7 @@ impl Batch<'_> {
         Ok(created)
     }
 
-    /// Applies the second manifests, and compares kubectl's patches with what they stored.
+    /// Applies the second manifests, and compares the objects that the servers then store.
     fn update(&mut self, histories: &[&History]) -> Result<(), Error> {
         // A mutant that configures the server is never stored.
         let is_dry = self.subject.resource.configures_server();

@@ -1,4 +1,5 @@
-//! Stands between kubectl and a server, because kubectl prints neither status codes nor causes.
+//! A proxy between kubectl and a server that records the responses, because kubectl prints neither
+//! status codes nor causes.
 
 use std::collections::BTreeMap;
 use std::io::{self, BufReader, Write as _};
@@ -14,10 +15,10 @@ use crate::error::Error;
 use crate::http::{Message, Response, read_request};
 use crate::target::Target;
 
-/// More requests than one run of kubectl sends.
+/// The capacity for recorded requests, which is more than one run of kubectl sends.
 const NOTED_MAX: usize = 4096;
 
-/// The headers that depend on a connection or on how its bytes are encoded.
+/// The headers that are not forwarded, because they describe a connection or a body's encoding.
 const OWN_HEADERS: [&str; 5] =
     ["accept-encoding", "connection", "content-length", "host", "transfer-encoding"];
 
@@ -39,7 +40,8 @@ impl Relay {
     pub(super) fn start(target: &Target) -> Result<Self, Error> {
         let listener = TcpListener::bind(("127.0.0.1", 0)).map_err(Error::io("relaying"))?;
         let address = listener.local_addr().map_err(Error::io("relaying"))?;
-        let (target, (notes, noted)) = (target.clone(), sync_channel(NOTED_MAX));
+        let target = target.clone();
+        let (notes, noted) = sync_channel(NOTED_MAX);
         std::thread::spawn(move || {
             for stream in listener.incoming().flatten() {
                 let target = target.clone();

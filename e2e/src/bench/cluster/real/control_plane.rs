@@ -1,4 +1,4 @@
-//! The phases under kube-controller-manager, kube-scheduler and simulated kubelets.
+//! Measures a server that serves kube-controller-manager, kube-scheduler and simulated kubelets.
 
 use std::fs;
 use std::path::Path;
@@ -19,13 +19,14 @@ use crate::clock::poll;
 use crate::error::Error;
 use crate::harness::{Folder, Program, Running, file_flag};
 
-/// The limit of each single wait.
+/// The timeout of each wait.
 const WAIT: Duration = Duration::from_secs(600);
 
-/// Long enough that the questions add little to the server's work.
+/// The polling interval, long enough that polling adds little to the server's work.
 const POLL: Duration = Duration::from_millis(250);
 
-/// By default a controller sends 20 requests a second, and the scheduler 50.
+/// Raises the clients' rate limits, which default to 20 requests a second for a controller and 50
+/// for the scheduler.
 const RATE_LIMITS: [&str; 2] = ["--kube-api-qps=300", "--kube-api-burst=300"];
 
 pub(super) fn run(
@@ -72,12 +73,13 @@ fn measure(
         plane.wait("the node has no taint", &path, |node| node["spec"]["taints"].is_null())?;
     }
 
-    // A server may close it while the cluster is idle.
+    // Reconnect later, because the server may close the connection while the cluster is idle.
     plane.client = None;
     measured.measure(idle, || deployments::make_roll_and_delete(&mut plane, size.pods))
 }
 
-/// Both servers get the same name and flags, which put this one into cluster mode.
+/// Starts the control plane. This server and kube-apiserver get the same program name and flags,
+/// which put this server into cluster mode.
 fn start(
     server: &Path,
     baseline: &Baseline,
@@ -98,7 +100,8 @@ fn start(
     let mut running = program.start_with(folder, &flags)?;
     running.wait_until_ready()?;
 
-    // As under kubeadm, they elect a leader, and each controller has its own ServiceAccount.
+    // As under kubeadm, both components use leader election, and each controller has its own
+    // ServiceAccount.
     let accounts = Some("--use-service-account-credentials");
     for (name, user, own) in
         [("kube-controller-manager", "kcm", accounts), ("kube-scheduler", "sched", None)]
@@ -109,12 +112,13 @@ fn start(
     Ok(running)
 }
 
-/// Dropping it kills its processes, which ends the kubelets.
+/// A running control plane. Dropping it kills its processes, which also ends the kubelets' threads.
 pub(super) struct ControlPlane {
     running: Running,
-    /// The administrator's. A connection for each request would cost the server a handshake.
+    /// The administrator's connection. It is reused, because each new one costs the server a TLS
+    /// handshake.
     client: Option<Client>,
-    /// Of the kubelets.
+    /// Receives the errors of the simulated kubelets.
     failures: Receiver<Error>,
 }
 
@@ -126,7 +130,7 @@ impl ControlPlane {
         self.client.insert(client).call(call)?.require(call)
     }
 
-    /// Waits until what a GET of `path` returns is `wanted`. Fails at once if a process has ended or
+    /// Polls `path` until the response satisfies `wanted`. Fails at once if a process has ended or
     /// a kubelet has failed.
     pub(super) fn wait(
         &mut self,

@@ -1,4 +1,4 @@
-//! Deployments behind Services: made, rolled and deleted, each step until its outcome is complete.
+//! Creates, restarts and deletes Deployments with Services, and waits for each step to complete.
 
 use serde_json::{Value, json};
 
@@ -44,7 +44,7 @@ pub(super) fn make_roll_and_delete(plane: &mut ControlPlane, pods: usize) -> Res
         }
     }
 
-    // The Service `kubernetes` and its slice stay, and have no such label.
+    // The Service `kubernetes` and its EndpointSlice stay. They have no label `app`.
     let labelled = [SERVICES, SLICES].map(|all| format!("{all}?labelSelector=app&limit=1"));
     let others = [DEPLOYMENTS, REPLICA_SETS, PODS].map(|all| format!("{all}?limit=1"));
     for path in others.iter().chain(&labelled) {

@@ -1,5 +1,5 @@
-//! The phases in a cluster of `e2e/cluster/run`. Its processes and network can only be seen from
-//! inside, so this program starts itself there.
+//! Measures a server in a kubeadm cluster that `e2e/cluster/run` starts. The cluster's processes
+//! and network are visible only from inside, so this program runs itself there.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -16,7 +16,8 @@ const ETCD_URL: &str = "http://127.0.0.1:2379";
 
 const TIMEOUT: &str = "--timeout=10m";
 
-/// Without `etcd`, the cluster has its default one.
+/// Starts a cluster with `server`, and measures it. If `etcd` is `None`, the cluster uses its
+/// default etcd.
 pub(super) fn run(
     server: &Path,
     etcd: Option<&Path>,
@@ -31,7 +32,7 @@ pub(super) fn run(
     command.arg(server).arg("--").arg(own).arg("bench-kubeadm");
     command.args([pods.to_string(), idle.as_secs().to_string()]);
 
-    // The cluster's logs go there, and stay only after a failure.
+    // The cluster writes its logs to this directory, which is kept only after a failure.
     let mut folder = Folder::new()?;
     let printed = stdout_of(command.env("TMPDIR", folder.path())).inspect_err(|_| {
         folder.keep();
@@ -46,7 +47,7 @@ pub(super) fn run(
 ///
 /// Outside such a cluster, and if a step fails.
 pub fn measure_inside(pods: usize, idle: Duration) -> Result<String, Error> {
-    // Not `KUBECONFIG`, which elsewhere is the user's own cluster.
+    // `KUBECONFIG` is not used, because outside the test cluster it names the user's own cluster.
     let outside = || Error::program("e2e bench-kubeadm", "it runs only under e2e/cluster/run");
     let state = PathBuf::from(std::env::var_os("CLUSTER_STATE").ok_or_else(outside)?);
     let kubectl = |arguments: &str| {

@@ -1,5 +1,5 @@
 //! A simulated kubelet. It registers its node, renews its Lease, and reports that its pods start
-//! and stop at once.
+//! and stop without delay.
 
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
@@ -29,10 +29,11 @@ const RENEWAL: Duration = Duration::from_secs(10);
 /// The pause before a request is repeated, and the least time between two watches.
 const RETRY: Duration = Duration::from_millis(500);
 
-/// The Node authorizer may learn of a pod later than its kubelet does.
+/// How long a 403 is retried, because the Node authorizer may learn of a pod after its kubelet.
 const AUTHORIZER_WAIT: Duration = Duration::from_secs(20);
 
-/// Every timestamp of a status. The controllers go by when they saw a change.
+/// The value of every timestamp in a status. The controllers use the time at which they saw a
+/// change instead.
 const TIME: &str = "2026-01-01T00:00:00Z";
 
 const FIRST_NODE: Ipv4Addr = Ipv4Addr::new(10, 1, 0, 1);
@@ -47,15 +48,15 @@ pub(super) fn token_line(number: usize) -> String {
     format!("{0},system:node:{0},{0},system:nodes\n", name(number))
 }
 
-/// Registers the node, and leaves two threads that run until a request fails, as it does once the
-/// server has ended.
+/// Registers the node, and starts two threads: one renews the Lease, and one runs the pods. Both
+/// end when a request fails, for example because the server has exited.
 pub(super) fn start(
     server: &Address,
     number: usize,
     size: Size,
     failed: &SyncSender<Error>,
 ) -> Result<(), Error> {
-    // `admin` is only the name of a request's default sender.
+    // Requests are sent as `admin` by default, so give that name the kubelet's token.
     let target = Target::new(server.clone(), &format!("admin={}", name(number)));
     let client = Mutex::new(Client::connect(&target)?);
     let kubelet = Arc::new(Kubelet { number, size, target, client });
@@ -92,7 +93,7 @@ enum Stage {
 impl Kubelet {
     fn renew_lease(&self) -> Result<(), Error> {
         let name = name(self.number);
-        // Nodes of a real cluster do not renew in step.
+        // Spread the nodes' renewals over the interval, as in a real cluster.
         std::thread::sleep(RENEWAL.mul_f64(self.number as f64 / self.size.nodes as f64));
         let mut call = Call::of("POST", LEASES);
         let mut metadata = Message::of(1, &name).as_ref().to_vec();
@@ -112,7 +113,8 @@ impl Kubelet {
 
     fn run_pods(&self) -> Result<(), Error> {
         let path = format!("{}&watch=1&resourceVersion=0", pods_of_node(self.number));
-        let (mut stages, mut pace) = (BTreeMap::<String, Stage>::new(), Pace::new(RETRY));
+        let mut stages = BTreeMap::<String, Stage>::new();
+        let mut pace = Pace::new(RETRY);
 
         // A server may end a watch. The next one begins with all pods of the node.
         loop {
@@ -146,7 +148,7 @@ impl Kubelet {
         Ok(Stage::Stopped)
     }
 
-    /// A kubelet reads a pod before each patch of its status.
+    /// Patches the pod's status for `stage`. Like a real kubelet, it first reads the pod.
     fn report(&self, pod: &Pod, stage: Stage) -> Result<Stage, Error> {
         if self.send(Call::get(&pod.path))?.is_some() {
             let status = self.status(pod, stage);
@@ -158,7 +160,7 @@ impl Kubelet {
         Ok(stage)
     }
 
-    /// The body of the response, or `None` if the object is gone: others may delete a pod too.
+    /// Returns the response's body, or `None` if the object is gone: other clients delete pods too.
     fn send(&self, call: Call) -> Result<Option<Vec<u8>>, Error> {
         let call = call.with_header("Accept", Encoding::Protobuf.media_type());
         let deadline = Deadline::after(AUTHORIZER_WAIT);
@@ -200,7 +202,7 @@ impl Kubelet {
         })
     }
 
-    /// The fields that change with this stage.
+    /// The fields of the pod's status that change when it enters `stage`.
     fn status(&self, pod: &Pod, stage: Stage) -> Value {
         let id = format!("containerd://{}", pod.uid);
         let (mut status, state) = match stage {

@@ -39,8 +39,8 @@ pub(super) struct Measured<'a> {
 }
 
 impl Measured<'_> {
-    /// Call this once the cluster is up: the first phase is all that the processes have used so far.
-    /// The second is `idle` long, and the third is `rollout`.
+    /// Measures three phases: the start of the cluster, an idle period of `idle`, and `rollout`.
+    /// Call this once the cluster is up, because all usage so far counts as the first phase.
     pub(super) fn measure(
         &self,
         idle: Duration,
@@ -71,9 +71,12 @@ impl Measured<'_> {
         })
     }
 
-    /// The stopwatches do not run while etcd writes its metrics.
+    /// Returns the usage since the last phase ended. The CPU time that etcd needs to serve its
+    /// metrics is counted in neither phase.
     fn end_phase(&self, meter: &mut Meter, etcd: &Target) -> Result<Phase, Error> {
-        let used = (meter.stopwatches[0].used()?, meter.stopwatches[1].used()?);
+        let server_time = meter.stopwatches[0].used()?;
+        let etcd_time = meter.stopwatches[1].used()?;
+
         let metrics = etcd.call(&Call::get("/metrics").sent_by(Sender::Anonymous))?;
         let metrics = metrics.text();
         let calls = [handled(&metrics, "Range")?, handled(&metrics, "Txn")?];
@@ -81,15 +84,15 @@ impl Measured<'_> {
         let transactions = calls[1] - meter.calls[1];
         let stopwatches = [Stopwatch::start([self.server])?, Stopwatch::start([self.etcd])?];
         *meter = Meter { stopwatches, calls };
-        Ok(Phase { server: used.0, etcd: used.1, ranges, transactions })
+        Ok(Phase { server: server_time, etcd: etcd_time, ranges, transactions })
     }
 }
 
 /// The readings at the start of a phase.
 struct Meter {
-    /// Of the server and of etcd.
+    /// The stopwatches for the server's and for etcd's CPU time.
     stopwatches: [Stopwatch; 2],
-    /// Ranges and transactions.
+    /// The number of Range and of Txn calls that etcd had handled.
     calls: [f64; 2],
 }
 

@@ -1,4 +1,4 @@
-//! What a server and its etcd use while Kubernetes' own components are the clients.
+//! The CPU time and memory of a server and its etcd, with Kubernetes' own components as clients.
 
 mod control_plane;
 mod deployments;
@@ -18,7 +18,7 @@ use crate::error::Error;
 
 const PHASES: [&str; 3] = ["until the cluster is up", "idle", "pods made, rolled and deleted"];
 
-/// [`Unit`] is released, so a count cannot have a variant of its own.
+/// The unit of a count. [`Unit`] is public API, where a new variant would be a breaking change.
 const COUNT: Unit = Unit::Ratio;
 
 /// The figures of each server in each phase.
@@ -41,7 +41,8 @@ impl Comparison {
     ///
     /// # Errors
     ///
-    /// If the plan has no baseline, a program ends, or pods do not become available or do not go.
+    /// If the plan has no baseline, a process exits, or pods do not become available or are not
+    /// deleted.
     pub fn control_plane(&self, plan: &Plan, size: Size, idle: Duration) -> Result<Phases, Error> {
         let missing =
             || Error::program("the part control-plane", "it needs --kube-apiserver and --etcd");

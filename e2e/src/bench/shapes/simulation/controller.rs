@@ -1,4 +1,5 @@
-//! A user's controller: informers on pods and nodes, a Lease, a status write for each Deployment, and lists.
+//! A client that acts like a user's controller. It watches pods and nodes, renews a Lease, writes
+//! the status of each Deployment once, and lists all pods periodically.
 
 use std::collections::BTreeSet;
 use std::io::{BufRead as _, BufReader};
@@ -76,7 +77,7 @@ impl<'a> Controller<'a> {
         all_at_once(jobs, |job| job(self)).into_iter().collect()
     }
 
-    /// What was measured since the last call.
+    /// The table cells for what was measured since the last call.
     pub(super) fn take_cells(&self) -> [String; 4] {
         let Measured { renewals, status_writes, lists, forced_lists } =
             std::mem::take(&mut *self.measured.lock());
@@ -88,12 +89,13 @@ impl<'a> Controller<'a> {
         [cell(renewals, 1e3), cell(status_writes, 1e3), cell(lists, 1.0), forced_lists.to_string()]
     }
 
-    /// Returns whether to go on.
+    /// Sleeps for `time`. Returns false, early, if `stop` is set.
     fn pause(&self, time: Duration) -> bool {
         poll(time, RENEWAL_INTERVAL, || self.stop.load(Ordering::Relaxed).then_some(())).is_none()
     }
 
-    /// Watches, and resumes every few seconds. So a watch history that is too short shows as a 410.
+    /// Watches `path`, and resumes with a new watch every few seconds, so that a watch history
+    /// that is too short shows as a 410.
     fn inform(
         &self,
         path: &str,

@@ -1,4 +1,5 @@
-//! What a pod costs on simulated nodes, and how a user's controller is served meanwhile.
+//! Measures the cost of a pod on simulated nodes, and the latencies that a user's controller sees
+//! during a rollout.
 
 mod controller;
 mod workloads;

@@ -11,7 +11,7 @@ use crate::error::Error;
 use crate::harness::STRATEGIC_PATCH;
 use crate::target::Target;
 
-/// The most that Kubernetes supports.
+/// Kubernetes' scalability threshold for the pods in one namespace.
 const PODS_PER_NAMESPACE: usize = 3_000;
 const WAIT_MAX: Duration = Duration::from_mins(30);
 
@@ -31,11 +31,11 @@ enum Variant {
     Updated,
     /// All pods of a namespace are behind one Service.
     OneService,
-    /// The pods select half of the nodes, and two of one workload must not share a node.
+    /// The pods select half of the nodes, and have anti-affinity to the pods of their workload.
     Affinity,
     /// Each workload has one pod.
     OnePod,
-    /// A tenth of the pods are created, and no node suits them.
+    /// Only a tenth of the pods are created, and their node selector matches no node.
     Waiting,
 }
 
@@ -130,7 +130,9 @@ impl Workloads {
                 .map(|number| Call::of("DELETE", format!("/api/v1/namespaces/n{number}")))
                 .collect(),
         };
-        requests.iter().try_for_each(|request| target.require(request).map(drop))?;
+        for request in &requests {
+            target.require(request)?;
+        }
 
         if matches!(phase, Phase::Deletion) {
             let terminating = "/api/v1/namespaces?fieldSelector=status.phase%3DTerminating";

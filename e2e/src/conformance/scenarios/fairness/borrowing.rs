@@ -9,7 +9,7 @@ use super::super::Scenario;
 use super::super::checker::{Checker, Outcome, fail};
 use super::{DUMP, Flow, Load, add_limited_level, queue, seats};
 
-/// The server has 20 seats, and a request may wait in a queue through several adjustments.
+/// Gives the server 20 seats, and a timeout that lets a request wait through several adjustments.
 pub(in super::super) const FLAGS: &[&str] =
     &["--max-requests-inflight=10", "--max-mutating-requests-inflight=10", "--request-timeout=10m"];
 
@@ -41,7 +41,8 @@ fn borrows_and_gives_back(checker: &Checker<'_>) -> Outcome {
     lender.hold(2 * nominal)?;
     lender.wait_until(Load { executing: nominal, waiting: nominal })?;
 
-    // A level gives seats back as its requests end. If it kept them, none would be left waiting.
+    // The borrower gives seats back as its requests end. If it kept them, none of its requests
+    // would be left waiting.
     for _ in borrowed..nominal {
         borrower.finish_oldest()?;
     }
