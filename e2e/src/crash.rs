@@ -131,14 +131,14 @@ fn run_with(
 ) -> Result<Report, Error> {
     let rng = SeededRng::new(plan.seed);
     let report = Report::default();
-    let mut run = Run { plan, rewrites, rng, start_time: None, report };
+    let mut run = CrashRun { plan, rewrites, rng, start_time: None, report };
     while run.report.kills() < plan.kills {
         run.use_new_store(&mut after_each)?;
     }
     Ok(run.report)
 }
 
-struct Run<'a> {
+struct CrashRun<'a> {
     plan: &'a Plan,
     /// Set if the kills are timed to interrupt rewrites of the store's log.
     rewrites: Option<&'a mut RewriteKills>,
@@ -148,7 +148,7 @@ struct Run<'a> {
     report: Report,
 }
 
-impl Run<'_> {
+impl CrashRun<'_> {
     /// Kills the server while it creates a store, and then some more times on that store.
     fn use_new_store(&mut self, after_each: &mut impl FnMut(&Report)) -> Result<(), Error> {
         let setup = Setup::sled(COMPACTION_INTERVAL);
@@ -218,7 +218,7 @@ impl Run<'_> {
         let played = stage.play(&clients, self.rng.below(u64::MAX), |servers, shared| {
             let has_enough = || (shared.tally.get(Count::Acknowledged) >= enough).then_some(());
             poll(CHANGES_WAIT, Duration::from_micros(200), has_enough)
-                .ok_or_else(|| wrong("writes are no longer acknowledged"))?;
+                .ok_or_else(|| server_error("writes are no longer acknowledged"))?;
             if let Some(rewrites) = &mut self.rewrites {
                 rewrites.kill(servers, later)?;
                 return servers.restart(0, while_starting);
@@ -229,7 +229,7 @@ impl Run<'_> {
 
         let findings = stage.take_findings();
         if !findings.is_empty() {
-            return Err(wrong(findings.join("\n")));
+            return Err(server_error(findings.join("\n")));
         }
         played?;
 
@@ -260,15 +260,15 @@ impl Run<'_> {
         report.disk_bytes =
             report.disk_bytes.max(usage::folder_bytes(&store).map_err(Error::file(&store))?);
         if tally.get(Count::Expired) > 0 {
-            return Err(wrong("a watch expired within seconds, and without a kill"));
+            return Err(server_error("a watch expired within seconds, and without a kill"));
         }
         if report.disk_bytes > DISK_BYTES_MAX {
-            return Err(wrong(format!("{} bytes on disk", report.disk_bytes)));
+            return Err(server_error(format!("{} bytes on disk", report.disk_bytes)));
         }
         Ok(())
     }
 }
 
-fn wrong(why: impl Into<String>) -> Error {
+fn server_error(why: impl Into<String>) -> Error {
     Error::program("the server", why)
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use super::cluster::{Cluster, field, write_gzip};
+use super::cluster::{Cluster, log_field, write_gzip};
 use super::random;
 use crate::case::Call;
 use crate::error::Error;
@@ -75,7 +75,8 @@ fn observe(
     std::thread::sleep(Duration::from_millis(500));
     let logged = cluster.logged_requests()?;
     for (id, request) in sent {
-        let seats = logged.get(&id).and_then(|line| field(line, "apf_iseats")?.parse::<u64>().ok());
+        let seats =
+            logged.get(&id).and_then(|line| log_field(line, "apf_iseats")?.parse::<u64>().ok());
         request["seats"] = json!(seats);
     }
 

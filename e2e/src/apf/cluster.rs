@@ -141,13 +141,13 @@ impl Cluster {
     /// The server's log line for each request, by audit ID.
     pub(super) fn logged_requests(&self) -> Result<BTreeMap<String, String>, Error> {
         let log = std::fs::read(&self.server_log).map_err(Error::file(&self.server_log))?;
-        let by_id = |line: &str| Some((field(line, "audit-ID")?.to_owned(), line.to_owned()));
+        let by_id = |line: &str| Some((log_field(line, "audit-ID")?.to_owned(), line.to_owned()));
         Ok(String::from_utf8_lossy(&log).lines().filter_map(by_id).collect())
     }
 }
 
 /// The value of `name=value` in a line of the server's log.
-pub(super) fn field<'l>(line: &'l str, name: &str) -> Option<&'l str> {
+pub(super) fn log_field<'l>(line: &'l str, name: &str) -> Option<&'l str> {
     let (_, rest) = line.split_once(&format!(" {name}="))?;
     Some(rest.split(' ').next()?.trim_matches('"'))
 }

@@ -8,7 +8,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::cluster::{Cluster, write_gzip};
-use super::load::{Planned, connect, pause, send};
+use super::load::{PlannedRequest, connect, poisson_interval, send};
 use crate::case::Call;
 use crate::error::Error;
 use crate::rng::SeededRng;
@@ -68,11 +68,11 @@ pub fn record(
     write_gzip(&output.with_extension("json.gz"), state.to_string().as_bytes())
 }
 
-fn plan(load: &Load) -> Vec<Planned<'_>> {
+fn plan(load: &Load) -> Vec<PlannedRequest<'_>> {
     let mut rng = SeededRng::new(load.seed);
     let mut plan = Vec::new();
     for Stream { user, path, per_second, burst, bodies } in &load.streams {
-        let mut at = pause(&mut rng, *per_second);
+        let mut at = poisson_interval(&mut rng, *per_second);
         let mut bodies = bodies.iter().cycle();
         while at < load.seconds {
             for number in 0..burst.unwrap_or(1) {
@@ -81,11 +81,16 @@ fn plan(load: &Load) -> Vec<Planned<'_>> {
                     None => Call::get(path),
                 };
                 let at = Duration::from_secs_f64(at) + Duration::from_millis(2) * number;
-                plan.push(Planned { at, user, call: call.with_header("Impersonate-User", user) });
+                plan.push(PlannedRequest {
+                    at,
+                    user,
+                    call: call.with_header("Impersonate-User", user),
+                });
             }
-            at += pause(&mut rng, *per_second);
+            at += poisson_interval(&mut rng, *per_second);
         }
     }
+
     plan.sort_by_key(|planned| planned.at);
     plan
 }

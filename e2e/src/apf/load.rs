@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use super::cluster::{Cluster, field, write_gzip};
+use super::cluster::{Cluster, log_field, write_gzip};
 use super::scenarios::{self, Scenario, WATCHED};
 use super::webhook::{self, SLEEP_HEADER};
 use crate::case::{Body, Call};
@@ -24,7 +24,7 @@ const CONNECTIONS: usize = 400;
 /// no longer be an open loop.
 const LATE: Duration = Duration::from_millis(500);
 
-pub(super) struct Planned<'a> {
+pub(super) struct PlannedRequest<'a> {
     pub(super) at: Duration,
     pub(super) user: &'a str,
     pub(super) call: Call,
@@ -78,7 +78,7 @@ pub fn record(
 }
 
 /// Poisson arrivals, the same for every configuration.
-fn plan(scenario: &Scenario) -> Vec<Planned<'static>> {
+fn plan(scenario: &Scenario) -> Vec<PlannedRequest<'static>> {
     let mut rng = SeededRng::new(2);
     let mut plan = Vec::new();
     for stream in &scenario.streams {
@@ -93,8 +93,8 @@ fn plan(scenario: &Scenario) -> Vec<Planned<'static>> {
             if call.method == "POST" {
                 call.body = Body::Json(json!({ "metadata": { "name": "new" } }));
             }
-            plan.push(Planned { at: Duration::from_secs_f64(at), user: stream.user, call });
-            at += pause(&mut rng, stream.per_second);
+            plan.push(PlannedRequest { at: Duration::from_secs_f64(at), user: stream.user, call });
+            at += poisson_interval(&mut rng, stream.per_second);
         }
     }
     plan.sort_by_key(|planned| planned.at);
@@ -102,7 +102,7 @@ fn plan(scenario: &Scenario) -> Vec<Planned<'static>> {
 }
 
 /// The seconds between two Poisson arrivals.
-pub(super) fn pause(rng: &mut SeededRng, per_second: f64) -> f64 {
+pub(super) fn poisson_interval(rng: &mut SeededRng, per_second: f64) -> f64 {
     -((rng.below(1 << 30) + 1) as f64 / f64::from(1 << 30)).ln() / per_second
 }
 
@@ -119,13 +119,14 @@ pub(super) fn connect(cluster: &Cluster) -> Result<Vec<Client>, Error> {
 /// served, and not rejected with a 429.
 pub(super) fn send<'a>(
     clients: Vec<Client>,
-    plan: &[Planned<'a>],
+    plan: &[PlannedRequest<'a>],
 ) -> Result<Vec<(&'a str, String)>, Error> {
     let start = now() + Duration::from_secs(1);
     let next = AtomicUsize::new(0);
     let work = |mut client: Client| {
         let mut served = Vec::new();
-        while let Some(Planned { at, user, call }) = plan.get(next.fetch_add(1, Ordering::Relaxed))
+        while let Some(PlannedRequest { at, user, call }) =
+            plan.get(next.fetch_add(1, Ordering::Relaxed))
         {
             std::thread::sleep((start + *at).saturating_duration_since(now()));
             if now() > start + *at + LATE {
@@ -147,7 +148,7 @@ pub(super) fn send<'a>(
 /// The median queue wait of each user. A request's wait is its latency minus its execution time.
 fn median_waits(served: &[(&str, String)], logged: &BTreeMap<String, String>) -> Value {
     let seconds = |line: &str, name| {
-        let text = field(line, name)?;
+        let text = log_field(line, name)?;
         let (number, unit) = text.strip_suffix("ms").map_or((text, 1.0), |number| (number, 1e-3));
         Some(number.trim_end_matches('s').parse::<f64>().ok()? * unit)
     };

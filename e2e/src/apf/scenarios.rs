@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use super::random::object;
 
 /// Requests that arrive at a fixed average rate, regardless of responses (an open loop).
-pub(super) struct Stream {
+pub(super) struct RequestStream {
     pub(super) user: &'static str,
     /// The name of the user's group, and also of the FlowSchema and the priority level.
     pub(super) level: &'static str,
@@ -19,7 +19,7 @@ pub(super) struct Stream {
 
 pub(super) struct Scenario {
     pub(super) configurations: [Vec<Value>; 2],
-    pub(super) streams: Vec<Stream>,
+    pub(super) streams: Vec<RequestStream>,
     /// The number of watches of [`WATCHED`] that stay open during the load.
     pub(super) watches: usize,
 }
@@ -56,7 +56,7 @@ fn level(name: &str, shares: u32, lendable: u32, borrowing: u32) -> Vec<Value> {
 }
 
 pub(super) fn named(name: &str) -> Option<Scenario> {
-    let stream = |user, level, request, per_second, seconds, service_millis| Stream {
+    let stream = |user, level, request, per_second, seconds, service_millis| RequestStream {
         user,
         level,
         request,

@@ -36,7 +36,7 @@ pub(super) fn flow_schema(name: &str) -> Value {
 }
 
 /// Binds [`USER`] to `cluster-admin`, and waits until the binding takes effect.
-pub(super) fn allow(target: &Target) -> Result<(), Error> {
+pub(super) fn grant_cluster_admin(target: &Target) -> Result<(), Error> {
     let binding = json!({
         "apiVersion": "rbac.authorization.k8s.io/v1",
         "kind": "ClusterRoleBinding",

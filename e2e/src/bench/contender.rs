@@ -4,7 +4,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use super::Plan;
-use super::common::allow;
+use super::common::grant_cluster_admin;
 use super::processor_time::Stopwatch;
 use crate::error::Error;
 use crate::harness::{Process, Program, Running};
@@ -50,9 +50,9 @@ impl Running {
 
     /// Waits until the server is ready, and grants the benchmark user all permissions. That is an
     /// ordinary user, so all load passes through API Priority and Fairness and RBAC.
-    pub(super) fn open(&self) -> Result<(), Error> {
+    pub(super) fn wait_and_grant_access(&self) -> Result<(), Error> {
         self.wait_until_ready()?;
-        allow(self.target())
+        grant_cluster_admin(self.target())
     }
 
     /// The resident memory of all processes, in kilobytes.
@@ -99,7 +99,10 @@ impl Running {
     }
 
     /// Resumes the paused server, runs `work`, and pauses the server again.
-    pub(super) fn during<T>(&self, work: impl FnOnce() -> Result<T, Error>) -> Result<T, Error> {
+    pub(super) fn while_resumed<T>(
+        &self,
+        work: impl FnOnce() -> Result<T, Error>,
+    ) -> Result<T, Error> {
         self.signal(Signal::CONT)?;
         let outcome = work()?;
         self.pause().map(|()| outcome)

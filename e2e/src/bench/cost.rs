@@ -6,7 +6,7 @@ use std::ops::Range;
 use std::path::Path;
 use std::time::Duration;
 
-use super::common::{allow, median};
+use super::common::{grant_cluster_admin, median};
 use super::{Plan, load};
 use crate::error::Error;
 use crate::harness::Folder;
@@ -75,7 +75,7 @@ fn rounds_of_two(plan: &Plan, numbers: Range<u32>) -> Result<Vec<Round>, Error> 
     let without = start(plan, without.path(), "false")?;
 
     let per_second = |server: &Server, turn: Duration| {
-        load::run(server.target(), load::Kind::GetSame, plan.connections, turn)
+        load::run(server.target(), load::RequestKind::GetSame, plan.connections, turn)
             .map(|load| load.per_second)
     };
     let turn = plan.each / TURN_DIVISOR;
@@ -102,7 +102,7 @@ fn start(plan: &Plan, folder: &Path, on: &str) -> Result<Server, Error> {
     let server = Launch::new(&plan.server, folder, Backend::Memory)
         .flag(format!("--enable-priority-and-fairness={on}"))
         .start()?;
-    allow(server.target())?;
+    grant_cluster_admin(server.target())?;
     load::create_same(server.target())?;
     Ok(server)
 }

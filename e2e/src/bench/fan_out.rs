@@ -82,7 +82,7 @@ pub(super) fn measure(program: &Program, plan: &Plan) -> Result<FanOut, Error> {
     raise_descriptor_limit()?;
     let folder = Folder::new()?;
     let running = program.start(folder.path())?;
-    running.open()?;
+    running.wait_and_grant_access()?;
     let target = running.target();
     let version = create_settled(target, NAME)?;
     std::thread::sleep(IDLE_WAIT);

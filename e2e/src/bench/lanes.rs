@@ -17,7 +17,7 @@ const TIMEOUT_SECONDS: u64 = 60;
 
 const READ_BYTES: usize = 64 << 10;
 
-pub(super) trait Source {
+pub(super) trait RequestSource {
     /// Puts the next serialized request into `bytes`, which still holds the connection's previous
     /// one. `time` is the current time. Returns false if there are no more requests.
     fn next(&mut self, bytes: &mut Vec<u8>, time: Instant) -> Result<bool, Error>;
@@ -42,7 +42,7 @@ pub(super) fn open(target: &Target, connections: usize) -> Result<Vec<Lane>, Err
 pub(super) fn run(
     lanes: &mut [Lane],
     expected: u16,
-    source: &mut impl Source,
+    source: &mut impl RequestSource,
 ) -> Result<Vec<Duration>, Error> {
     let mut sockets: Vec<TcpStream> = Vec::with_capacity(lanes.len());
     for lane in &mut *lanes {
@@ -81,7 +81,7 @@ impl Lane {
         Ok(Self { connection, request, begin: now(), received, active: true })
     }
 
-    fn send(&mut self, source: &mut impl Source) -> Result<(), Error> {
+    fn send(&mut self, source: &mut impl RequestSource) -> Result<(), Error> {
         self.begin = now();
         self.active = source.next(&mut self.request, self.begin)?;
         if self.active {
@@ -96,7 +96,7 @@ impl Lane {
         &mut self,
         buffer: &mut [u8],
         expected: u16,
-        source: &mut impl Source,
+        source: &mut impl RequestSource,
         latencies: &mut Vec<Duration>,
     ) -> Result<(), Error> {
         self.connection.read_at_once(buffer, &mut self.received).map_err(Error::io("reading"))?;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::Plan;
 use super::common::{FLOW_SCHEMAS, USER};
-use super::load::{self, Kind};
+use super::load::{self, RequestKind};
 use super::report::{megabytes, milliseconds, percentile};
 use crate::case::Call;
 use crate::clock::now;
@@ -50,10 +50,10 @@ impl fmt::Display for Lists {
 pub(super) fn measure(plan: &Plan) -> Result<Lists, Error> {
     let folder = Folder::new()?;
     let running = Program::ours(plan).start(folder.path())?;
-    running.open()?;
+    running.wait_and_grant_access()?;
     let target = running.target();
 
-    let created = load::run_to(target, Kind::Create, plan.connections, plan.objects)?;
+    let created = load::run_to(target, RequestKind::Create, plan.connections, plan.objects)?;
     let list = target.require(&Call::get(format!("{FLOW_SCHEMAS}?limit=1")))?;
     let objects = list["metadata"]["remainingItemCount"].as_u64().unwrap_or_default() + 1;
     let objects = usize::try_from(objects).unwrap_or(usize::MAX);

@@ -6,7 +6,7 @@ use serde_json::json;
 
 use super::common::{CONFIG_MAPS, FLOW_SCHEMAS, USER, create_settled, flow_schema, version};
 use super::full_level;
-use super::lanes::{self, Lane, Source};
+use super::lanes::{self, Lane, RequestSource};
 use crate::case::Call;
 use crate::clock::now;
 use crate::error::Error;
@@ -19,12 +19,12 @@ const APPLIED: &str = "bench-applied";
 /// Patches rotate over this many objects, so that connections rarely conflict.
 const PATCHED: u64 = 64;
 
-/// The name of the ConfigMap for [`Kind::GetSame`].
+/// The name of the ConfigMap for [`RequestKind::GetSame`].
 const SAME: &str = "bench-same";
 const SAME_BYTES: usize = 1000;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Kind {
+pub(super) enum RequestKind {
     Get,
     /// Gets a ConfigMap, whose size does not depend on APF. FlowSchemas are larger with APF on,
     /// because its controller writes their status.
@@ -50,7 +50,7 @@ pub struct Load {
     pub latencies: Vec<Duration>,
 }
 
-impl Kind {
+impl RequestKind {
     /// The kinds in the order in which they run. Creates come last, because they add objects.
     pub(super) const ALL: [Self; 6] =
         [Self::Get, Self::List, Self::Apply, Self::Patch, Self::Rejected, Self::Create];
@@ -101,7 +101,7 @@ impl Kind {
     }
 }
 
-/// Creates the ConfigMap for [`Kind::GetSame`], which is about as large as a FlowSchema.
+/// Creates the ConfigMap for [`RequestKind::GetSame`], which is about as large as a FlowSchema.
 pub(super) fn create_same(target: &Target) -> Result<(), Error> {
     create_config_map(target, SAME)
 }
@@ -129,7 +129,7 @@ fn apply() -> Call {
 }
 
 #[derive(Debug, Clone, Copy)]
-enum End {
+enum LoadEnd {
     At(Instant),
     /// After this many requests in total.
     After(u64),
@@ -156,33 +156,39 @@ enum Prepared {
 
 impl<'a> Trial<'a> {
     /// Creates the objects that the requests need, and opens the connections.
-    pub(super) fn new(target: &'a Target, kind: Kind, connections: usize) -> Result<Self, Error> {
+    pub(super) fn new(
+        target: &'a Target,
+        kind: RequestKind,
+        connections: usize,
+    ) -> Result<Self, Error> {
         let prepared = match kind {
-            Kind::Get | Kind::GetSame | Kind::List | Kind::Create => Prepared::Nothing,
-            Kind::Apply => {
+            RequestKind::Get | RequestKind::GetSame | RequestKind::List | RequestKind::Create => {
+                Prepared::Nothing
+            }
+            RequestKind::Apply => {
                 create_settled(target, APPLIED)?;
                 Prepared::Applied(version(&target.require(&apply())?))
             }
-            Kind::Patch => {
+            RequestKind::Patch => {
                 for number in 0..PATCHED {
                     create_config_map(target, &patched(number))?;
                 }
                 Prepared::Nothing
             }
-            Kind::Rejected => Prepared::FullLevel { _seats: full_level::fill(target)? },
+            RequestKind::Rejected => Prepared::FullLevel { _seats: full_level::fill(target)? },
         };
 
-        let requests = Requests { target, kind, number: 0, end: End::After(0) };
+        let requests = Requests { target, kind, number: 0, end: LoadEnd::After(0) };
         let lanes = lanes::open(target, connections)?;
         Ok(Self { requests, lanes, prepared, took: Duration::ZERO, latencies: Vec::new() })
     }
 
     /// Sends requests for `length`.
     pub(super) fn turn(&mut self, length: Duration) -> Result<(), Error> {
-        self.send(End::At(now() + length))
+        self.send(LoadEnd::At(now() + length))
     }
 
-    fn send(&mut self, end: End) -> Result<(), Error> {
+    fn send(&mut self, end: LoadEnd) -> Result<(), Error> {
         self.requests.end = end;
         let begin = now();
         let expected = self.requests.kind.expected();
@@ -208,7 +214,7 @@ impl<'a> Trial<'a> {
 /// Sends one kind of request for the duration `length`.
 pub(super) fn run(
     target: &Target,
-    kind: Kind,
+    kind: RequestKind,
     connections: usize,
     length: Duration,
 ) -> Result<Load, Error> {
@@ -220,31 +226,33 @@ pub(super) fn run(
 /// Sends a fixed number of requests of one kind.
 pub(super) fn run_to(
     target: &Target,
-    kind: Kind,
+    kind: RequestKind,
     connections: usize,
     requests: usize,
 ) -> Result<Load, Error> {
     let mut trial = Trial::new(target, kind, connections)?;
-    trial.send(End::After(u64::try_from(requests).unwrap_or(u64::MAX)))?;
+    trial.send(LoadEnd::After(u64::try_from(requests).unwrap_or(u64::MAX)))?;
     trial.end()
 }
 
 /// Generates requests of one kind until `end`.
 struct Requests<'a> {
     target: &'a Target,
-    kind: Kind,
+    kind: RequestKind,
     number: u64,
-    end: End,
+    end: LoadEnd,
 }
 
-impl Source for Requests<'_> {
+impl RequestSource for Requests<'_> {
     fn next(&mut self, bytes: &mut Vec<u8>, time: Instant) -> Result<bool, Error> {
         let over = match self.end {
-            End::At(end) => time >= end,
-            End::After(requests) => self.number >= requests,
+            LoadEnd::At(end) => time >= end,
+            LoadEnd::After(requests) => self.number >= requests,
         };
         // A request that never changes is serialized only once per connection.
-        if !over && (bytes.is_empty() || matches!(self.kind, Kind::Create | Kind::Patch)) {
+        if !over
+            && (bytes.is_empty() || matches!(self.kind, RequestKind::Create | RequestKind::Patch))
+        {
             let message = self.target.message(&self.kind.call(self.number))?;
             *bytes = message.to_bytes(&self.target.address);
         }

@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use super::load::{Kind, Load, Trial};
+use super::load::{Load, RequestKind, Trial};
 use super::{Plan, Report};
 use crate::clock::now;
 use crate::error::Error;
@@ -30,7 +30,7 @@ pub(super) fn measure(plan: &Plan) -> Result<Vec<Report>, Error> {
     let contenders = started.map(|(program, starts)| Contender::new(program, starts));
     let mut contenders = contenders.collect::<Result<Vec<_>, _>>()?;
 
-    for kind in Kind::ALL {
+    for kind in RequestKind::ALL {
         let loads = loads(&contenders, kind, plan)?;
         for (Contender { running, report, .. }, load) in contenders.iter_mut().zip(loads) {
             report.loads.push(load);
@@ -56,27 +56,28 @@ fn starts(programs: &[Program], count: usize) -> Result<Vec<Vec<Duration>>, Erro
 }
 
 /// Measures one kind of request on each server.
-fn loads(contenders: &[Contender], kind: Kind, plan: &Plan) -> Result<Vec<Load>, Error> {
+fn loads(contenders: &[Contender], kind: RequestKind, plan: &Plan) -> Result<Vec<Load>, Error> {
     let mut trials = Vec::new();
     for Contender { running, .. } in contenders {
-        let trial = running.during(|| Trial::new(running.target(), kind, plan.connections))?;
+        let trial =
+            running.while_resumed(|| Trial::new(running.target(), kind, plan.connections))?;
         trials.push((running, trial));
     }
 
     let length = plan.each.min(kind.length_max());
     for _ in 0..length.as_millis().div_ceil(TURN.as_millis()) {
         for (running, trial) in &mut trials {
-            running.during(|| trial.turn(TURN))?;
+            running.while_resumed(|| trial.turn(TURN))?;
         }
     }
-    trials.into_iter().map(|(running, trial)| running.during(|| trial.end())).collect()
+    trials.into_iter().map(|(running, trial)| running.while_resumed(|| trial.end())).collect()
 }
 
 impl Contender {
     fn new(program: &Program, mut starts: Vec<Duration>) -> Result<Self, Error> {
         let folder = Folder::new()?;
         let running = program.start(folder.path())?;
-        running.open()?;
+        running.wait_and_grant_access()?;
         std::thread::sleep(SETTLING);
         running.pause()?;
 

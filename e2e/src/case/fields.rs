@@ -5,14 +5,14 @@ use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 
 /// A parse error message.
-pub(super) type Why = String;
+pub(super) type ParseError = String;
 
 /// The fields that have not been read yet.
 pub(super) struct Fields(Map<String, Value>);
 
 impl Fields {
     /// Fails unless `value` is an object.
-    pub(super) fn of(value: Value) -> Result<Self, Why> {
+    pub(super) fn of(value: Value) -> Result<Self, ParseError> {
         match value {
             Value::Object(fields) => Ok(Self(fields)),
             other => Err(format!("{other} is not an object")),
@@ -25,7 +25,10 @@ impl Fields {
     }
 
     /// Takes a field that may be missing or null.
-    pub(super) fn optional<T: DeserializeOwned>(&mut self, name: &str) -> Result<Option<T>, Why> {
+    pub(super) fn optional<T: DeserializeOwned>(
+        &mut self,
+        name: &str,
+    ) -> Result<Option<T>, ParseError> {
         match self.raw(name) {
             None => Ok(None),
             Some(value) => serde_json::from_value(value).map_err(|why| format!("{name}: {why}")),
@@ -33,11 +36,15 @@ impl Fields {
     }
 
     /// Takes a field, or returns `default` if it is missing or null.
-    pub(super) fn or<T: DeserializeOwned>(&mut self, name: &str, default: T) -> Result<T, Why> {
+    pub(super) fn or<T: DeserializeOwned>(
+        &mut self,
+        name: &str,
+        default: T,
+    ) -> Result<T, ParseError> {
         Ok(self.optional(name)?.unwrap_or(default))
     }
 
-    pub(super) fn required<T: DeserializeOwned>(&mut self, name: &str) -> Result<T, Why> {
+    pub(super) fn required<T: DeserializeOwned>(&mut self, name: &str) -> Result<T, ParseError> {
         self.optional(name)?.ok_or_else(|| format!("{name} is missing"))
     }
 
@@ -45,7 +52,7 @@ impl Fields {
     pub(super) fn pairs<T: DeserializeOwned>(
         &mut self,
         name: &str,
-    ) -> Result<Vec<(String, T)>, Why> {
+    ) -> Result<Vec<(String, T)>, ParseError> {
         let fields: Map<String, Value> = self.or(name, Map::new())?;
         let read = |(key, value)| match serde_json::from_value(value) {
             Ok(value) => Ok((key, value)),
@@ -55,7 +62,7 @@ impl Fields {
     }
 
     /// Fails if a field was not read.
-    pub(super) fn done(self) -> Result<(), Why> {
+    pub(super) fn done(self) -> Result<(), ParseError> {
         match self.0.keys().next() {
             None => Ok(()),
             Some(name) => Err(format!("unknown field {name}")),

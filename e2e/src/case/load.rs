@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 
-use super::fields::{Fields, Why};
+use super::fields::{Fields, ParseError};
 use super::{Case, step};
 use crate::error::Error;
 
@@ -45,8 +45,10 @@ fn walk(folder: &Path, found: &mut Vec<PathBuf>) -> Result<(), Error> {
 /// [`Error::File`] or [`Error::Case`].
 pub fn load(path: &Path) -> Result<Vec<Case>, Error> {
     let text = std::fs::read(path).map_err(Error::file(path))?;
-    let wrong =
-        |place: &str, why: Why| Error::Case { place: format!("{}{place}", path.display()), why };
+    let wrong = |place: &str, why: ParseError| Error::Case {
+        place: format!("{}{place}", path.display()),
+        why,
+    };
     let document: Value =
         serde_json::from_slice(&text).map_err(|why| wrong("", why.to_string()))?;
     let cases = match document {
@@ -61,7 +63,7 @@ pub fn load(path: &Path) -> Result<Vec<Case>, Error> {
     cases.into_iter().map(read).collect()
 }
 
-fn case(value: Value) -> Result<Case, Why> {
+fn case(value: Value) -> Result<Case, ParseError> {
     let mut fields = Fields::of(value)?;
     let _about: Option<String> = fields.optional("about")?;
     let steps: Vec<Value> = fields.required("steps")?;
@@ -76,7 +78,10 @@ fn case(value: Value) -> Result<Case, Why> {
     Ok(case)
 }
 
-fn numbered<T>(values: Vec<Value>, read: fn(Value) -> Result<T, Why>) -> Result<Vec<T>, Why> {
+fn numbered<T>(
+    values: Vec<Value>,
+    read: fn(Value) -> Result<T, ParseError>,
+) -> Result<Vec<T>, ParseError> {
     let read = |(number, value)| read(value).map_err(|why| format!("step {number}: {why}"));
     values.into_iter().enumerate().map(read).collect()
 }

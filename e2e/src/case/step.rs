@@ -4,14 +4,14 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::Value;
 
-use super::fields::{Fields, Why};
+use super::fields::{Fields, ParseError};
 use super::{
     Action, Begin, Body, Burst, Call, Collect, Compare, Condition, Finish, Kubectl, Look, Open,
     Request, Retry, Sender, Step,
 };
 use crate::text::Trim;
 
-pub(super) fn step(value: Value) -> Result<Step, Why> {
+pub(super) fn step(value: Value) -> Result<Step, ParseError> {
     let mut fields = Fields::of(value)?;
     let expect = fields.raw("expect");
     let action = action(&mut fields)?;
@@ -19,14 +19,14 @@ pub(super) fn step(value: Value) -> Result<Step, Why> {
     Ok(Step { action, expect })
 }
 
-pub(super) fn cleanup(value: Value) -> Result<Call, Why> {
+pub(super) fn cleanup(value: Value) -> Result<Call, ParseError> {
     let mut fields = Fields::of(value)?;
     let call = call(&mut fields)?;
     fields.done()?;
     Ok(call)
 }
 
-fn action(fields: &mut Fields) -> Result<Action, Why> {
+fn action(fields: &mut Fields) -> Result<Action, ParseError> {
     let kind: String = fields.or("do", "request".to_owned())?;
     Ok(match kind.as_str() {
         "request" => Action::Request(Box::new(request(fields)?)),
@@ -42,7 +42,7 @@ fn action(fields: &mut Fields) -> Result<Action, Why> {
     })
 }
 
-fn request(fields: &mut Fields) -> Result<Request, Why> {
+fn request(fields: &mut Fields) -> Result<Request, ParseError> {
     Ok(Request {
         call: call(fields)?,
         look: look(fields)?,
@@ -51,12 +51,12 @@ fn request(fields: &mut Fields) -> Result<Request, Why> {
     })
 }
 
-fn call(fields: &mut Fields) -> Result<Call, Why> {
+fn call(fields: &mut Fields) -> Result<Call, ParseError> {
     let method = fields.required("method")?;
     call_with(method, fields)
 }
 
-fn call_with(method: String, fields: &mut Fields) -> Result<Call, Why> {
+fn call_with(method: String, fields: &mut Fields) -> Result<Call, ParseError> {
     Ok(Call {
         method,
         path: fields.required("path")?,
@@ -66,12 +66,12 @@ fn call_with(method: String, fields: &mut Fields) -> Result<Call, Why> {
     })
 }
 
-fn sender(fields: &mut Fields) -> Result<Sender, Why> {
+fn sender(fields: &mut Fields) -> Result<Sender, ParseError> {
     let name: String = fields.or("as", "admin".to_owned())?;
     Ok(if name == "anonymous" { Sender::Anonymous } else { Sender::Named(name) })
 }
 
-fn body(fields: &mut Fields) -> Result<Body, Why> {
+fn body(fields: &mut Fields) -> Result<Body, ParseError> {
     if let Some(value) = fields.raw("body") {
         return Ok(Body::Json(value));
     }
@@ -87,7 +87,7 @@ fn body(fields: &mut Fields) -> Result<Body, Why> {
     }
 }
 
-fn look(fields: &mut Fields) -> Result<Look, Why> {
+fn look(fields: &mut Fields) -> Result<Look, ParseError> {
     let compare: String = fields.or("compare", "body".to_owned())?;
     Ok(Look {
         compare: match compare.as_str() {
@@ -106,14 +106,14 @@ fn look(fields: &mut Fields) -> Result<Look, Why> {
     })
 }
 
-fn trim(fields: &mut Fields) -> Result<Trim, Why> {
+fn trim(fields: &mut Fields) -> Result<Trim, ParseError> {
     let grep: Option<String> = fields.optional("grep")?;
     let replace: Vec<(String, String)> = fields.or("replace", Vec::new())?;
     Trim::new(grep.as_deref(), &replace, fields.or("sortLines", false)?)
         .map_err(|why| why.to_string())
 }
 
-fn retry(fields: &mut Fields) -> Result<Option<Retry>, Why> {
+fn retry(fields: &mut Fields) -> Result<Option<Retry>, ParseError> {
     let Some(value) = fields.optional("retryUntil")? else { return Ok(None) };
     let mut fields = Fields::of(value)?;
     let mut until = Vec::new();
@@ -136,7 +136,7 @@ fn retry(fields: &mut Fields) -> Result<Option<Retry>, Why> {
     Ok(Some(Retry { seconds, until }))
 }
 
-fn open(fields: &mut Fields) -> Result<Open, Why> {
+fn open(fields: &mut Fields) -> Result<Open, ParseError> {
     Ok(Open {
         id: fields.required("id")?,
         call: call_with("GET".to_owned(), fields)?,
@@ -144,7 +144,7 @@ fn open(fields: &mut Fields) -> Result<Open, Why> {
     })
 }
 
-fn collect(fields: &mut Fields) -> Result<Collect, Why> {
+fn collect(fields: &mut Fields) -> Result<Collect, ParseError> {
     Ok(Collect {
         id: fields.required("id")?,
         events: fields.optional("events")?,
@@ -155,7 +155,7 @@ fn collect(fields: &mut Fields) -> Result<Collect, Why> {
     })
 }
 
-fn begin(fields: &mut Fields) -> Result<Begin, Why> {
+fn begin(fields: &mut Fields) -> Result<Begin, ParseError> {
     let begin = Begin {
         id: fields.required("id")?,
         call: call(fields)?,
@@ -168,7 +168,7 @@ fn begin(fields: &mut Fields) -> Result<Begin, Why> {
     }
 }
 
-fn finish(fields: &mut Fields) -> Result<Finish, Why> {
+fn finish(fields: &mut Fields) -> Result<Finish, ParseError> {
     let ids = match fields.optional("ids")? {
         Some(ids) => ids,
         None => vec![fields.required("id")?],
@@ -176,7 +176,7 @@ fn finish(fields: &mut Fields) -> Result<Finish, Why> {
     Ok(Finish { ids, look: look(fields)? })
 }
 
-fn kubectl(fields: &mut Fields) -> Result<Kubectl, Why> {
+fn kubectl(fields: &mut Fields) -> Result<Kubectl, ParseError> {
     let exit_code_only = match fields.optional::<String>("compare")?.as_deref() {
         None | Some("body" | "text") => false,
         Some("rc") => true,

@@ -47,19 +47,19 @@ pub(super) struct Check {
     pub(super) area: Area,
     /// `FILE/CASE` for a recorded case, and `GROUP/SCENARIO` for a scenario.
     pub(super) name: String,
-    pub(super) verdict: Verdict,
+    pub(super) verdict: CheckResult,
     pub(super) took: Duration,
 }
 
 impl Check {
-    pub(super) fn run(area: Area, name: String, decide: impl FnOnce() -> Verdict) -> Self {
+    pub(super) fn run(area: Area, name: String, decide: impl FnOnce() -> CheckResult) -> Self {
         let start = now();
         Self { area, name, verdict: decide(), took: now() - start }
     }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Verdict {
+pub(super) enum CheckResult {
     Passed,
     /// Holds at least one failure.
     Failed(Vec<Failure>),
@@ -67,7 +67,7 @@ pub(super) enum Verdict {
     Skipped(String),
 }
 
-impl Verdict {
+impl CheckResult {
     pub(super) fn server_did_not_start(why: &impl fmt::Display) -> Self {
         Self::Failed(vec![Failure::new("start the server", "it becomes ready", why.to_string())])
     }

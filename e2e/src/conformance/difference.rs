@@ -17,9 +17,9 @@ static PRINTED_VERSION: LazyLock<Regex> =
 
 /// The expected and the actual values of the fields that differ, one per line with its JSON
 /// pointer. `None` if the responses agree. Details of the server's build are not compared.
-pub(super) fn sides(expected: &Value, actual: &Value) -> Option<(String, String)> {
+pub(super) fn differing_values(expected: &Value, actual: &Value) -> Option<(String, String)> {
     let mut sides = Sides::default();
-    sides.compare("", Some(&of_any_build(expected)), Some(&of_any_build(actual)));
+    sides.compare("", Some(&without_build_details(expected)), Some(&without_build_details(actual)));
     (!sides.expected.is_empty()).then(|| (sides.expected.join("\n"), sides.actual.join("\n")))
 }
 
@@ -30,7 +30,7 @@ pub(super) fn without_pointers(response: &Value) -> Value {
     serde_json::from_str(&POINTER.replace_all(&text, ")(<pointer>)")).unwrap_or_default()
 }
 
-fn of_any_build(response: &Value) -> Value {
+fn without_build_details(response: &Value) -> Value {
     let mut response = without_pointers(response);
     if let Some(Value::Object(body)) = response.get_mut("json") {
         for (name, value) in body {
@@ -109,7 +109,7 @@ mod tests {
     fn only_the_places_that_differ_are_shown() {
         let expected = json!({"status": 429, "json": {"same": 1, "items": [1, 2]}});
         let actual = json!({"status": 200, "json": {"same": 1, "items": [1], "/new": null}});
-        let (expected, actual) = sides(&expected, &actual).unwrap();
+        let (expected, actual) = differing_values(&expected, &actual).unwrap();
         assert_eq!(expected, "/status = 429\n/json/items/1 = 2\n/json/new is absent");
         assert_eq!(actual, "/status = 200\n/json/items/1 is absent\n/json/new = null");
     }
@@ -117,14 +117,14 @@ mod tests {
     #[test]
     fn builds_of_one_minor_version_agree() {
         let response = |version: &str| json!({"json": {"gitVersion": version}, "stdout": format!("Server Version: {version}")});
-        assert_eq!(sides(&response("v1.34.3"), &response("v1.34.9+own")), None);
-        assert!(sides(&response("v1.34.3"), &response("v1.35.3")).is_some());
+        assert_eq!(differing_values(&response("v1.34.3"), &response("v1.34.9+own")), None);
+        assert!(differing_values(&response("v1.34.3"), &response("v1.35.3")).is_some());
     }
 
     #[test]
     fn a_text_is_compared_by_line() {
         let (expected, actual) =
-            sides(&json!({"text": "a\nb\n"}), &json!({"text": "a\n"})).unwrap();
+            differing_values(&json!({"text": "a\nb\n"}), &json!({"text": "a\n"})).unwrap();
         assert_eq!(expected, "/text has the line \"b\\n\"");
         assert_eq!(actual, "/text has no such line");
     }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use quick_xml::Writer;
 use quick_xml::events::{BytesDecl, BytesText, Event};
 
-use super::check::{Check, Verdict};
+use super::check::{Check, CheckResult};
 use super::report::{Counts, Report};
 
 type Xml = Writer<Vec<u8>>;
@@ -16,7 +16,9 @@ type Xml = Writer<Vec<u8>>;
 pub(super) fn document(report: &Report) -> io::Result<Vec<u8>> {
     let mut xml = Writer::new_with_indent(Vec::new(), ' ', 2);
     xml.write_event(Event::Decl(BytesDecl::new("1.0", Some("UTF-8"), None)))?;
-    let root = xml.create_element("testsuites").with_attribute(("name", &*legal(&report.subject)));
+    let root = xml
+        .create_element("testsuites")
+        .with_attribute(("name", &*legal_xml_text(&report.subject)));
     root.write_inner_content(|xml| {
         report.areas().try_for_each(|(area, checks)| suite(xml, &area.to_string(), checks))?;
         if report.is_finished { Ok(()) } else { unfinished(xml) }
@@ -41,9 +43,9 @@ fn case(xml: &mut Xml, suite: &str, check: &Check) -> io::Result<()> {
     let attributes = [("classname", suite), ("name", check.name.as_str()), ("time", time.as_str())];
     let case = xml.create_element("testcase").with_attributes(attributes);
     match &check.verdict {
-        Verdict::Passed => case.write_empty(),
-        Verdict::Skipped(why) => case.write_inner_content(|xml| note(xml, "skipped", why, "")),
-        Verdict::Failed(failures) => case.write_inner_content(|xml| {
+        CheckResult::Passed => case.write_empty(),
+        CheckResult::Skipped(why) => case.write_inner_content(|xml| note(xml, "skipped", why, "")),
+        CheckResult::Failed(failures) => case.write_inner_content(|xml| {
             let message = failures.first().and_then(|first| first.request.lines().next());
             let details: Vec<_> = failures.iter().map(ToString::to_string).collect();
             note(xml, "failure", message.unwrap_or_default(), &details.join("\n"))
@@ -63,8 +65,9 @@ fn unfinished(xml: &mut Xml) -> io::Result<()> {
 }
 
 fn note(xml: &mut Xml, element: &str, message: &str, text: &str) -> io::Result<()> {
-    let element = xml.create_element(element).with_attribute(("message", &*legal(message)));
-    element.write_text_content(BytesText::new(&legal(text))).map(drop)
+    let element =
+        xml.create_element(element).with_attribute(("message", &*legal_xml_text(message)));
+    element.write_text_content(BytesText::new(&legal_xml_text(text))).map(drop)
 }
 
 fn seconds(time: Duration) -> String {
@@ -72,7 +75,7 @@ fn seconds(time: Duration) -> String {
 }
 
 /// Replaces the characters that XML cannot hold, not even as references.
-fn legal(text: &str) -> String {
+fn legal_xml_text(text: &str) -> String {
     text.replace(
         |it| matches!(it, '\0'..='\u{8}' | '\u{b}'..='\u{1f}' | '\u{fffe}' | '\u{ffff}'),
         "\u{fffd}",

@@ -59,7 +59,7 @@ impl Plan {
 }
 
 /// The checks that share one server.
-enum Job {
+enum ServerJob {
     Replay(Box<Recording>),
     Play(&'static Group),
 }
@@ -73,13 +73,16 @@ enum Job {
 pub fn run(subject: &Subject, plan: &Plan, progress: &Arc<Progress>) -> Result<bool, Error> {
     let recordings = Recording::all()?.into_iter().filter(|file| plan.includes(file.notes.area));
     let groups = GROUPS.iter().filter(|group| plan.includes(group.area));
-    let jobs: Vec<_> =
-        recordings.map(Box::new).map(Job::Replay).chain(groups.map(Job::Play)).collect();
+    let jobs: Vec<_> = recordings
+        .map(Box::new)
+        .map(ServerJob::Replay)
+        .chain(groups.map(ServerJob::Play))
+        .collect();
 
-    progress.of_run(subject.to_string(), || {
+    progress.run_and_report(subject.to_string(), || {
         let results = in_parallel(&jobs, plan.jobs.get(), |job| match job {
-            Job::Replay(recording) => replayed::check(subject, recording, plan, progress),
-            Job::Play(group) => group.check(subject, plan, progress),
+            ServerJob::Replay(recording) => replayed::check(subject, recording, plan, progress),
+            ServerJob::Play(group) => group.check(subject, plan, progress),
         });
         results.into_iter().collect::<Result<(), _>>()?;
         if progress.is_empty() {

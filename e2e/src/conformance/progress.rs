@@ -49,7 +49,7 @@ impl Progress {
 
     /// Runs `work`, which adds the checks. Then prints the report, and returns whether the run
     /// succeeded.
-    pub(super) fn of_run(
+    pub(super) fn run_and_report(
         self: &Arc<Self>,
         subject: String,
         work: impl FnOnce() -> Result<(), Error>,

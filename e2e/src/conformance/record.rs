@@ -8,7 +8,7 @@ use serde::Serialize;
 use serde_json::Value;
 
 use super::Plan;
-use super::difference::{sides, without_pointers};
+use super::difference::{differing_values, without_pointers};
 use super::overlay::{Differences, Overlay, Responses};
 use super::recordings::{Origin, Recording};
 use super::subject::Subject;
@@ -94,7 +94,7 @@ fn record_file(
     let (cases, skipped): (Vec<_>, Vec<_>) = recording
         .cases(subject)?
         .into_iter()
-        .partition(|case| recording.obstacle(subject, case).is_none());
+        .partition(|case| recording.skip_reason(subject, case).is_none());
     let earlier_responses = earlier.map(|earlier| earlier.responses.clone()).unwrap_or_default();
     let (kept, replaced): (Responses, Responses) = earlier_responses
         .into_iter()
@@ -102,7 +102,7 @@ fn record_file(
     let mut responses = confirmed_differences(subject, recording, &cases, &replaced)?;
     responses.extend(kept);
 
-    let note = match skipped.first().and_then(|case| recording.obstacle(subject, case)) {
+    let note = match skipped.first().and_then(|case| recording.skip_reason(subject, case)) {
         Some(why) => format!("; skipped {} of its cases: {why}", skipped.len()),
         None => String::new(),
     };
@@ -135,7 +135,9 @@ fn confirmed_differences(
                     .and_then(|steps| steps.get(&number))
                     .or(step.expect.as_ref())
             });
-            if let Some((one, other)) = one.zip(other).and_then(|(one, other)| sides(one, other)) {
+            if let Some((one, other)) =
+                one.zip(other).and_then(|(one, other)| differing_values(one, other))
+            {
                 let why = format!("two servers responded differently\n{one}\n{other}");
                 return Err(Error::program(format!("{}, step {number}", case.name), why));
             }
@@ -161,7 +163,7 @@ fn differences(
                 (Observation::Response(response), StepKey::Step(number))
                     if step
                         .expected()
-                        .is_some_and(|expected| sides(expected, response).is_some()) =>
+                        .is_some_and(|expected| differing_values(expected, response).is_some()) =>
                 {
                     let mut response = without_pointers(response);
                     response.sort_all_objects();

@@ -120,7 +120,7 @@ impl Recording {
     }
 
     /// Why a case cannot run with this server, kubectl and etcd; `None` if it can.
-    pub(super) fn obstacle(&self, subject: &Subject, case: &Case) -> Option<String> {
+    pub(super) fn skip_reason(&self, subject: &Subject, case: &Case) -> Option<String> {
         if case.needs_kubectl() && !subject.kubectl.as_ref().is_some_and(Tool::is_recorded) {
             let found = match subject.kubectl.as_ref().map(|kubectl| kubectl.version) {
                 Some((major, minor)) => format!("found {major}.{minor}"),

@@ -3,7 +3,7 @@
 use std::cell::LazyCell;
 use std::collections::BTreeSet;
 
-use super::check::{Check, Failure, Verdict, describe};
+use super::check::{Check, CheckResult, Failure, describe};
 use super::difference;
 use super::overlay::Overlay;
 use super::recordings::{DEFAULT_VERSION, Origin, Recording};
@@ -36,17 +36,17 @@ pub(super) fn check(
     } else {
         cases.iter().map(|case| case.name.clone()).collect()
     };
-    let obstacle = |case: &Case| {
+    let skip_reason = |case: &Case| {
         let is_unknown = not_recorded.contains(&case.name);
         recording
-            .obstacle(subject, case)
+            .skip_reason(subject, case)
             .or_else(|| is_unknown.then(|| why_not_expected(subject, recording)))
     };
 
     let known = known_differences(subject)?;
     let server = LazyCell::new(|| subject.start(recording.setup));
     let replay = |case: &Case| match &*server {
-        Err(why) => Verdict::server_did_not_start(why),
+        Err(why) => CheckResult::server_did_not_start(why),
         Ok(server) => {
             let observed = observe(server.target(), case, subject.kubectl.as_ref());
             judge(&observed, |step| known.excuse(&recording.path, &case.name, step.key))
@@ -55,11 +55,12 @@ pub(super) fn check(
 
     // A case may rely on objects that earlier cases have left, so earlier cases run even if they
     // are not selected.
-    let last = cases.iter().rposition(|case| plan.selects(&name(case)) && obstacle(case).is_none());
+    let last =
+        cases.iter().rposition(|case| plan.selects(&name(case)) && skip_reason(case).is_none());
     let (needed, rest) = cases.split_at(last.map_or(0, |last| last + 1));
     let skipped = rest.iter().filter(|case| plan.selects(&name(case)));
     let checks = needed.iter().chain(skipped).map(|case| {
-        let decide = || obstacle(case).map_or_else(|| replay(case), Verdict::Skipped);
+        let decide = || skip_reason(case).map_or_else(|| replay(case), CheckResult::Skipped);
         Check::run(recording.notes.area, name(case), decide)
     });
     progress.add(recording.name(), checks.filter(|check| plan.selects(&check.name)));
@@ -91,7 +92,7 @@ fn known_differences(subject: &Subject) -> Result<Ratchet, Error> {
 fn judge<'a>(
     observed: &[ObservedStep<'_>],
     known: impl Fn(&ObservedStep<'_>) -> Option<(&'a str, Option<u16>)>,
-) -> Verdict {
+) -> CheckResult {
     let mut failures = Vec::new();
     let mut excuse = None;
     for step in observed {
@@ -103,9 +104,9 @@ fn judge<'a>(
     }
 
     match excuse {
-        _ if !failures.is_empty() => Verdict::Failed(failures),
-        Some(reason) => Verdict::Skipped(format!("known difference: {reason}")),
-        None => Verdict::Passed,
+        _ if !failures.is_empty() => CheckResult::Failed(failures),
+        Some(reason) => CheckResult::Skipped(format!("known difference: {reason}")),
+        None => CheckResult::Passed,
     }
 }
 
@@ -124,7 +125,7 @@ fn failure(step: &ObservedStep<'_>) -> Option<Failure> {
     let (expected, actual) = match &step.observation {
         Observation::NotReached => return None,
         Observation::Broken(why) => ("a response".to_owned(), why.clone()),
-        Observation::Response(actual) => difference::sides(step.expected()?, actual)?,
+        Observation::Response(actual) => difference::differing_values(step.expected()?, actual)?,
     };
     let request = step.sent.as_ref().map_or_else(|| step.label(), describe);
     Some(Failure::new(format!("step {}: {request}", step.key), expected, actual))

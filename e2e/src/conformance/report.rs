@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use super::check::{Area, Check, Verdict};
+use super::check::{Area, Check, CheckResult};
 
 // Without `--verbose`, a failed check shows only its first failure, cut to these limits.
 const SHOWN_LINES_OF_A_PART: usize = 8;
@@ -29,9 +29,9 @@ impl Counts {
         let mut counts = Self::default();
         for check in checks {
             match check.verdict {
-                Verdict::Passed => counts.passed += 1,
-                Verdict::Failed(_) => counts.failed += 1,
-                Verdict::Skipped(_) => counts.skipped += 1,
+                CheckResult::Passed => counts.passed += 1,
+                CheckResult::Failed(_) => counts.failed += 1,
+                CheckResult::Skipped(_) => counts.skipped += 1,
             }
         }
         counts
@@ -64,7 +64,8 @@ impl Report {
 
     /// The reasons for skips, the names of the failed checks, and a table by area.
     pub(super) fn text(&self, verbose: bool) -> String {
-        let failed = self.checks.iter().filter(|check| matches!(check.verdict, Verdict::Failed(_)));
+        let failed =
+            self.checks.iter().filter(|check| matches!(check.verdict, CheckResult::Failed(_)));
         let failed = failed.flat_map(|check| ["Failed ", check.name.as_str(), "\n"]).collect();
         let parts = [self.skips(verbose), failed, self.table(), self.counts().to_string()];
         parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join("\n")
@@ -86,7 +87,7 @@ impl Report {
     fn skips(&self, verbose: bool) -> String {
         let mut by_reason = BTreeMap::<&str, Vec<&str>>::new();
         for check in &self.checks {
-            if let Verdict::Skipped(reason) = &check.verdict {
+            if let CheckResult::Skipped(reason) = &check.verdict {
                 by_reason.entry(reason).or_default().push(&check.name);
             }
         }
@@ -105,7 +106,7 @@ impl Report {
 
 /// The text to print for a failed check; `None` if the check did not fail.
 pub(super) fn failure_text(check: &Check, verbose: bool) -> Option<String> {
-    let Verdict::Failed(failures) = &check.verdict else { return None };
+    let CheckResult::Failed(failures) = &check.verdict else { return None };
     let all: Vec<_> = failures.iter().map(ToString::to_string).collect();
     let first = shortened(all.first()?);
     let mut details = all.join("\n");
@@ -138,7 +139,7 @@ mod tests {
     use super::super::junit;
     use super::*;
 
-    fn report(checks: Vec<(Area, &str, Verdict)>) -> Report {
+    fn report(checks: Vec<(Area, &str, CheckResult)>) -> Report {
         let mut report = Report { subject: "a <server>".to_owned(), ..Report::default() };
         for (area, name, verdict) in checks {
             report.add(Check::run(area, name.into(), || verdict));
@@ -149,10 +150,10 @@ mod tests {
     fn mixed() -> Report {
         let failure = Failure::new("GET /x\nAccept: \"a\"", "/status = 429", "/status = 200\u{1}");
         report(vec![
-            (Area::Kubectl, "k/a", Verdict::Skipped("needs kubectl".to_owned())),
-            (Area::Watches, "w/a", Verdict::Passed),
-            (Area::Kubectl, "k/b", Verdict::Skipped("needs kubectl".to_owned())),
-            (Area::Watches, "w/b", Verdict::Failed(vec![failure])),
+            (Area::Kubectl, "k/a", CheckResult::Skipped("needs kubectl".to_owned())),
+            (Area::Watches, "w/a", CheckResult::Passed),
+            (Area::Kubectl, "k/b", CheckResult::Skipped("needs kubectl".to_owned())),
+            (Area::Watches, "w/b", CheckResult::Failed(vec![failure])),
         ])
     }
 
@@ -175,7 +176,7 @@ kubectl                       0       0        2
     #[test]
     fn a_long_failure_keeps_all_three_parts() {
         let failure = Failure::new("line\n".repeat(100), "x".repeat(1000), "y");
-        let check = Check::run(Area::Kinds, "a".into(), || Verdict::Failed(vec![failure]));
+        let check = Check::run(Area::Kinds, "a".into(), || CheckResult::Failed(vec![failure]));
         let text = failure_text(&check, false).unwrap();
         assert!(text.len() < 700 && text.contains("x…\n  actual:   y\n  --verbose"), "{text}");
         assert!(failure_text(&check, true).unwrap().len() > 2000);
@@ -184,8 +185,8 @@ kubectl                       0       0        2
     #[test]
     fn a_run_succeeds_only_if_something_passed_and_nothing_failed() {
         assert!(!mixed().is_success());
-        assert!(!report(vec![(Area::Kinds, "a", Verdict::Skipped("why".into()))]).is_success());
-        assert!(report(vec![(Area::Kinds, "a", Verdict::Passed)]).is_success());
+        assert!(!report(vec![(Area::Kinds, "a", CheckResult::Skipped("why".into()))]).is_success());
+        assert!(report(vec![(Area::Kinds, "a", CheckResult::Passed)]).is_success());
     }
 
     #[test]

@@ -5,7 +5,7 @@ use std::fmt;
 use std::path::Path;
 use std::time::Duration;
 
-use super::{CHANGES_WAIT, Plan, Report, run_with, wrong};
+use super::{CHANGES_WAIT, Plan, Report, run_with, server_error};
 use crate::clock::poll;
 use crate::error::Error;
 use crate::robustness::servers::Servers;
@@ -14,14 +14,14 @@ use crate::robustness::servers::Servers;
 const POLL: Duration = Duration::from_micros(20);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Step {
+enum RewriteStep {
     /// The new log is being written.
     Copy,
     /// The new log has replaced the old one, and the rewrite's directory is being removed.
     Cleanup,
 }
 
-impl Step {
+impl RewriteStep {
     const ALL: [Self; 2] = [Self::Copy, Self::Cleanup];
 
     fn of(store: &Path) -> Option<Self> {
@@ -32,7 +32,7 @@ impl Step {
 
 /// The step that each kill has interrupted, if any.
 #[derive(Debug, Default)]
-pub struct RewriteKills(Vec<Option<Step>>);
+pub struct RewriteKills(Vec<Option<RewriteStep>>);
 
 impl RewriteKills {
     /// Like [`crate::crash::run`], but a serving server is killed during a rewrite.
@@ -49,16 +49,16 @@ impl RewriteKills {
     /// During a copy, the kill is delayed by up to `later`.
     pub(super) fn kill(&mut self, servers: &mut Servers, later: Duration) -> Result<(), Error> {
         let store = servers.launch().folder().join("data/objects");
-        let wanted = Step::ALL[self.0.len() % Step::ALL.len()];
-        let is_at_step = || Step::of(&store) == Some(wanted);
+        let wanted = RewriteStep::ALL[self.0.len() % RewriteStep::ALL.len()];
+        let is_at_step = || RewriteStep::of(&store) == Some(wanted);
         servers.check_health()?;
         poll(CHANGES_WAIT, POLL, || is_at_step().then_some(()))
-            .ok_or_else(|| wrong(format!("no rewrite was seen at the step {wanted:?}")))?;
-        if wanted == Step::Copy {
+            .ok_or_else(|| server_error(format!("no rewrite was seen at the step {wanted:?}")))?;
+        if wanted == RewriteStep::Copy {
             poll(later, POLL, || (!is_at_step()).then_some(()));
         }
         servers.kill(0);
-        self.0.push(Step::of(&store));
+        self.0.push(RewriteStep::of(&store));
         Ok(())
     }
 }
@@ -66,7 +66,7 @@ impl RewriteKills {
 impl fmt::Display for RewriteKills {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let count = |step| self.0.iter().filter(|killed| **killed == Some(step)).count();
-        let [copy, cleanup] = Step::ALL.map(count);
+        let [copy, cleanup] = RewriteStep::ALL.map(count);
         write!(f, "rewrites killed: {copy} while copying, {cleanup} while cleaning up")
     }
 }

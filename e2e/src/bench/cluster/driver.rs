@@ -10,7 +10,7 @@ use super::objects::{self, NAMESPACES, POD_MARK, Pod};
 use super::watchers::{Http, Mark, Watcher, receive_during};
 use super::{Encoding, Size};
 use crate::bench::common::version;
-use crate::bench::lanes::{self, Lane, Source};
+use crate::bench::lanes::{self, Lane, RequestSource};
 use crate::case::{Body, Call};
 use crate::error::Error;
 use crate::harness::{Program, Running, STRATEGIC_PATCH};
@@ -82,7 +82,7 @@ impl Driver {
         request: impl Fn(usize) -> Call,
     ) -> Result<f64, Error> {
         let count = numbers.len();
-        Ok(each(self.send(numbers, status, request)?, count))
+        Ok(milliseconds_per_request(self.send(numbers, status, request)?, count))
     }
 
     /// Measures GETs of the paths for `0..count`.
@@ -97,7 +97,7 @@ impl Driver {
             sent += lanes::run(&mut lanes, 200, &mut requests)?.len();
             let used = stopwatch.used()?;
             if used >= READ_TIME {
-                return Ok(each(used, sent));
+                return Ok(milliseconds_per_request(used, sent));
             }
         }
     }
@@ -121,7 +121,7 @@ impl Driver {
         let mut lanes = self.lanes()?;
         let stopwatch = self.running.stopwatch()?;
         receive_during(watchers, &mark, || self.send_patches(&mut lanes, 0..count, &mark))?;
-        Ok(each(stopwatch.used()?, count))
+        Ok(milliseconds_per_request(stopwatch.used()?, count))
     }
 
     /// Returns a new text for the next round of patches, by which watchers recognize its events.
@@ -216,7 +216,7 @@ pub(super) fn count_pods(target: &Target, list: &Call) -> Result<usize, Error> {
     }
 }
 
-pub(super) fn each(time: Duration, requests: usize) -> f64 {
+pub(super) fn milliseconds_per_request(time: Duration, requests: usize) -> f64 {
     time.as_secs_f64() * 1_000.0 / requests.max(1) as f64
 }
 
@@ -226,7 +226,7 @@ struct Requests<'a, I> {
     calls: I,
 }
 
-impl<I: Iterator<Item = Call>> Source for Requests<'_, I> {
+impl<I: Iterator<Item = Call>> RequestSource for Requests<'_, I> {
     fn next(&mut self, bytes: &mut Vec<u8>, _: Instant) -> Result<bool, Error> {
         let Some(call) = self.calls.next() else { return Ok(false) };
         *bytes = self.target.message(&call)?.to_bytes(&self.target.address);

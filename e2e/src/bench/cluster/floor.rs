@@ -8,8 +8,8 @@
 
 use std::ops::Range;
 
-use super::driver::{self, Driver, FULL_WATCHES, each};
-use super::sender::Sender;
+use super::driver::{self, Driver, FULL_WATCHES, milliseconds_per_request};
+use super::sender::FloorProcess;
 use super::table::{Figure, Unit};
 use super::watchers::{Http, Mark, Watcher};
 use super::{Encoding, Size};
@@ -36,7 +36,7 @@ pub(super) fn run(program: &Program, size: Size) -> Result<Vec<Figure>, Error> {
 
     let mut figures = Vec::new();
     for (step, count) in PACES {
-        let pace = Pace { step, count: count.min(size.pods) };
+        let pace = PatchPace { step, count: count.min(size.pods) };
         let name = |what: &str| format!("{step} at a time: {what}");
         let time = |what: &str, value| Figure::new(name(what), value, Unit::ProcessorMilliseconds);
         let (patch, _) = pace.patch(&mut driver, &mut [])?;
@@ -47,7 +47,7 @@ pub(super) fn run(program: &Program, size: Size) -> Result<Vec<Figure>, Error> {
             Ok::<_, Error>((cost - patch, mark, watchers[0].last_event().to_vec()))
         };
         let (http_1, mark, event) = watched(Http::One)?;
-        let floor = pace.send(Sender::start(&event)?, &mark)?;
+        let floor = pace.send(FloorProcess::start(&event)?, &mark)?;
         let (http_2, ..) = watched(Http::Two)?;
 
         figures.extend([time("the patch alone", patch), time("the floor", floor)]);
@@ -61,12 +61,12 @@ pub(super) fn run(program: &Program, size: Size) -> Result<Vec<Figure>, Error> {
 }
 
 #[derive(Clone, Copy)]
-struct Pace {
+struct PatchPace {
     step: usize,
     count: usize,
 }
 
-impl Pace {
+impl PatchPace {
     /// Returns the CPU time of one patch with its events, and the mark that the events contain.
     fn patch(self, driver: &mut Driver, watchers: &mut [Watcher]) -> Result<(f64, Mark), Error> {
         let mark = driver.next_round()?;
@@ -75,7 +75,7 @@ impl Pace {
         Ok((self.measure(&driver.running.stopwatch()?, watchers, &mark, patch)?, mark))
     }
 
-    fn send(self, mut sender: Sender, mark: &Mark) -> Result<f64, Error> {
+    fn send(self, mut sender: FloorProcess, mark: &Mark) -> Result<f64, Error> {
         let target = sender.target()?;
         let open = |_| Watcher::open(&target, "/", Encoding::Json, Http::One, self.count);
         let mut watchers = (0..FULL_WATCHES).map(open).collect::<Result<Vec<_>, _>>()?;
@@ -94,6 +94,6 @@ impl Pace {
             cause(events.clone())?;
             watchers.iter_mut().try_for_each(|watcher| watcher.receive(events.clone(), mark))?;
         }
-        Ok(each(stopwatch.used()?, self.count))
+        Ok(milliseconds_per_request(stopwatch.used()?, self.count))
     }
 }

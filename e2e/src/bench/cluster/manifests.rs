@@ -7,14 +7,14 @@ use super::objects::{NAMESPACES, json_container};
 
 /// API version, kind, resource, and a function that builds the object's own fields from an
 /// application's name and number.
-type Kind = (&'static str, &'static str, &'static str, fn(&str, usize) -> Value);
+type ManifestKind = (&'static str, &'static str, &'static str, fn(&str, usize) -> Value);
 
-const KINDS: [Kind; 6] = [
+const KINDS: [ManifestKind; 6] = [
     ("apps/v1", "Deployment", "deployments", deployment),
     ("batch/v1", "Job", "jobs", job),
     ("v1", "Service", "services", service),
-    ("v1", "ConfigMap", "configmaps", settings),
-    ("v1", "Secret", "secrets", settings),
+    ("v1", "ConfigMap", "configmaps", config_data),
+    ("v1", "Secret", "secrets", config_data),
     ("networking.k8s.io/v1", "Ingress", "ingresses", ingress),
 ];
 
@@ -65,7 +65,7 @@ fn service(name: &str, app: usize) -> Value {
 }
 
 /// The `data` of a ConfigMap or a Secret: one to eight values, which are valid base64.
-fn settings(name: &str, app: usize) -> Value {
+fn config_data(name: &str, app: usize) -> Value {
     let data = (0..=app % 8).map(|key| (format!("{name}-{key}.conf"), "abcd".repeat(32)));
     json!({ "data": Value::from_iter(data) })
 }

@@ -10,7 +10,7 @@ use crate::harness::{Folder, Program};
 const WRITES: usize = 2_000;
 
 /// The measurements at one cluster size.
-struct Stage {
+struct CostsAtSize {
     create: f64,
     patch: f64,
     /// Resident memory with all nodes watching.
@@ -60,10 +60,10 @@ pub(super) fn run(
 
 /// Grows the cluster to `to` pods, and measures the last `writes` creates. Then measures as many
 /// patches while all nodes watch.
-fn grow(driver: &mut Driver, from: usize, to: usize, writes: usize) -> Result<Stage, Error> {
+fn grow(driver: &mut Driver, from: usize, to: usize, writes: usize) -> Result<CostsAtSize, Error> {
     driver.create_pods(from..to - writes)?;
     let create = driver.create_pods(to - writes..to)?;
     let mut watchers = driver.watch_nodes(writes)?;
     let patch = driver.patch_pods(writes, &mut watchers)?;
-    Ok(Stage { create, patch, kilobytes: driver.running.resident_kilobytes() })
+    Ok(CostsAtSize { create, patch, kilobytes: driver.running.resident_kilobytes() })
 }

@@ -20,12 +20,12 @@ use crate::http::{Address, read_request, self_signed_tls};
 use crate::target::{TOKENS, Target};
 
 /// The running process, which is killed on drop.
-pub(super) struct Sender {
+pub(super) struct FloorProcess {
     process: Process,
     input: Option<ChildStdin>,
 }
 
-impl Sender {
+impl FloorProcess {
     /// Starts the process. `event` must end with a newline.
     pub(super) fn start(event: &[u8]) -> Result<Self, Error> {
         let e2e = std::env::current_exe().map_err(Error::io("finding the running program"))?;

@@ -4,7 +4,7 @@ use std::io;
 use std::path::Path;
 use std::time::Duration;
 
-use super::driver::{self, Driver, FULL_WATCHES, count_pods, each};
+use super::driver::{self, Driver, FULL_WATCHES, count_pods, milliseconds_per_request};
 use super::manifests::manifest;
 use super::objects::{self, Pod, pods_of_app, pods_of_node};
 use super::table::{Figure, Unit};
@@ -37,13 +37,13 @@ const CRDS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 const ALL_SITES: &str = "/apis/example.test/v1/sites";
 
 /// A server whose pods were all deleted.
-pub(super) struct Emptied {
+pub(super) struct EmptiedServer {
     driver: Driver,
     figures: Vec<Figure>,
     _folder: Folder,
 }
 
-impl Emptied {
+impl EmptiedServer {
     /// Waits for `rest`, samples memory once more, and returns all figures.
     pub(super) fn rest(mut self, rest: Duration) -> Vec<Figure> {
         std::thread::sleep(rest);
@@ -53,7 +53,11 @@ impl Emptied {
     }
 }
 
-pub(super) fn run(program: &Program, size: Size, encoding: Encoding) -> Result<Emptied, Error> {
+pub(super) fn run(
+    program: &Program,
+    size: Size,
+    encoding: Encoding,
+) -> Result<EmptiedServer, Error> {
     let folder = Folder::new()?;
     let mut driver = Driver::new(driver::start(program, folder.path(), size)?, size, encoding)?;
     let idle = driver.running.resident_kilobytes();
@@ -81,7 +85,7 @@ pub(super) fn run(program: &Program, size: Size, encoding: Encoding) -> Result<E
         Figure::memory("memory at the end, without etcd", at_the_end.saturating_sub(of_etcd)),
     ]);
     figures.extend(restart);
-    Ok(Emptied { driver, figures, _folder: folder })
+    Ok(EmptiedServer { driver, figures, _folder: folder })
 }
 
 fn time(name: impl Into<String>, milliseconds: f64) -> Figure {
@@ -92,7 +96,7 @@ fn creates(driver: &Driver) -> Result<Vec<Figure>, Error> {
     let pods = driver.size.pods;
     let etcd = driver.running.etcd_stopwatch()?;
     let whole = driver.create_pods(0..pods)?;
-    let of_etcd = each(etcd.used()?, pods);
+    let of_etcd = milliseconds_per_request(etcd.used()?, pods);
     Ok(vec![time("create a pod", whole), time("create a pod, without etcd", whole - of_etcd)])
 }
 

@@ -12,7 +12,7 @@ use crate::usage::folder_bytes;
 const SECRETS: &str = "/api/v1/namespaces/default/secrets";
 const CLIENTS: usize = 4;
 
-struct Load {
+struct SecretLoad {
     name: &'static str,
     secrets: usize,
     bytes: usize,
@@ -20,10 +20,10 @@ struct Load {
     length: usize,
 }
 
-const LOADS: [Load; 3] = [
-    Load { name: "100 Secrets of 5 kB", secrets: 100, bytes: 5_000, length: 8 },
-    Load { name: "1,000 Secrets of 20 kB", secrets: 1_000, bytes: 20_000, length: 8 },
-    Load { name: "4 Secrets of 400 kB", secrets: 4, bytes: 400_000, length: 1 },
+const LOADS: [SecretLoad; 3] = [
+    SecretLoad { name: "100 Secrets of 5 kB", secrets: 100, bytes: 5_000, length: 8 },
+    SecretLoad { name: "1,000 Secrets of 20 kB", secrets: 1_000, bytes: 20_000, length: 8 },
+    SecretLoad { name: "4 Secrets of 400 kB", secrets: 4, bytes: 400_000, length: 1 },
 ];
 
 impl Shapes {
@@ -57,10 +57,10 @@ impl Shapes {
     }
 }
 
-impl Load {
+impl SecretLoad {
     fn measure(&self, side: &Side, patches: usize) -> Result<Vec<String>, Error> {
         let server = side.start()?;
-        server.running.open()?;
+        server.running.wait_and_grant_access()?;
         let target = server.running.target();
         let folder = server.folder.path();
 

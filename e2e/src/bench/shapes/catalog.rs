@@ -9,7 +9,7 @@ use super::form::{
     OPENAPI_PROTOBUF, PROTOBUF, TABLE, TEXT, YAML,
 };
 use super::objects::{self, GROUPS};
-use super::session::{PAGE, turn};
+use super::session::{PAGE, unique_marker};
 use super::shape::{Shape, Stored};
 use super::stored::{CUSTOM_WRITES, Collection, LEASES, WRITES};
 use crate::case::Body;
@@ -299,7 +299,7 @@ fn updates(count: usize) -> Vec<Shape> {
             .by("kubectl apply --server-side, Helm"),
         deployments
             .shape("restart a Deployment with a strategic merge patch", move |session| {
-                let metadata = json!({ "annotations": { "restarted": turn() } });
+                let metadata = json!({ "annotations": { "restarted": unique_marker() } });
                 let patch = json!({ "spec": { "template": { "metadata": metadata } } });
                 session.write(
                     "PATCH",
@@ -322,8 +322,9 @@ fn updates(count: usize) -> Vec<Shape> {
             .shape("update a Deployment's status: protobuf", move |session| {
                 let path = deployments.object(session) + "/status";
                 if session.remembered.is_none() {
-                    let condition =
-                        json!({ "type": "Available", "status": "True", "message": turn() });
+                    let condition = json!({
+                        "type": "Available", "status": "True", "message": unique_marker(),
+                    });
                     let patch = json!({ "status": { "conditions": [condition] } });
                     session.write("PATCH", &path, MERGE_PATCH, patch.to_string())?;
                 }
@@ -343,11 +344,12 @@ fn updates(count: usize) -> Vec<Shape> {
 fn creations(pods: usize) -> Vec<Shape> {
     vec![
         Shape::new("create an event", |session| {
-            session.create(&format!("{WRITES}/events"), &objects::event(&turn(), "writes", 0))
+            session
+                .create(&format!("{WRITES}/events"), &objects::event(&unique_marker(), "writes", 0))
         })
         .by(CONTROL_PLANE),
         Shape::new("create, bind and delete a pod", |session| {
-            let name = turn();
+            let name = unique_marker();
             let metadata = json!({ "name": name });
             let pod = json!({ "metadata": metadata, "spec": objects::pod_spec() });
             session.create(&format!("{WRITES}/pods"), &pod)?;
@@ -357,7 +359,7 @@ fn creations(pods: usize) -> Vec<Shape> {
         })
         .by(CONTROL_PLANE),
         Shape::new("create and delete a Service", |session| {
-            let name = turn();
+            let name = unique_marker();
             let service =
                 json!({ "metadata": { "name": name }, "spec": { "ports": [{ "port": 80 }] } });
             session.create(&format!("{WRITES}/services"), &service)?;
@@ -367,7 +369,7 @@ fn creations(pods: usize) -> Vec<Shape> {
         Shape::new("create 20 ConfigMaps and delete the collection", |session| {
             let path = format!("{WRITES}/configmaps");
             for _ in 0..20 {
-                let metadata = json!({ "name": turn(), "labels": { "kept": "no" } });
+                let metadata = json!({ "name": unique_marker(), "labels": { "kept": "no" } });
                 session.create(&path, &json!({ "metadata": metadata }))?;
             }
             session.delete(&format!("{path}?labelSelector=kept%3Dno"))
@@ -404,7 +406,7 @@ pub(super) fn apply_config_map(pods: usize) -> Shape {
     let template = template.to_string();
     Shape::new("apply a ConfigMap with many keys", move |session| {
         let name = format!("applied-{}", session.number);
-        let body = template.replacen("NAME", &name, 1).replace("VALUE", &turn());
+        let body = template.replacen("NAME", &name, 1).replace("VALUE", &unique_marker());
         session.apply(&format!("{WRITES}/configmaps/{name}"), body)
     })
 }

@@ -26,13 +26,13 @@ const PAUSE: Duration = Duration::from_millis(50);
 
 /// The latencies and errors of the requests of one or more sessions.
 #[derive(Default)]
-struct Tally {
+struct RequestTally {
     /// The latencies of all requests, including failed ones. Sorted once all sessions have ended.
     times: Vec<Duration>,
     errors: Vec<Error>,
 }
 
-impl Tally {
+impl RequestTally {
     /// Sends `shape` on each session until `end`, at least once.
     fn of(shape: &Shape, sessions: Vec<Session>, pause: Duration, end: Deadline) -> Self {
         let mut sum = Self::default();
@@ -62,15 +62,15 @@ impl Tally {
 }
 
 /// The result of one load on one server.
-struct Outcome {
-    victim: Tally,
-    load: Tally,
+struct LoadOutcome {
+    victim: RequestTally,
+    load: RequestTally,
     /// The time until the load's last response.
     took: Duration,
     peak_kilobytes: u64,
 }
 
-impl Outcome {
+impl LoadOutcome {
     const COLUMNS: [&str; 4] = ["refused", "load per second", "load's errors", "peak MB"];
 
     fn cells(&self) -> [String; 4] {
@@ -86,7 +86,7 @@ impl Outcome {
     /// The first error of the victim and of the load, as Markdown list items.
     fn notes(&self, row: &str) -> String {
         let tallies = [("refusal", &self.victim), ("error of the load", &self.load)];
-        let note = |(what, tally): (&str, &Tally)| {
+        let note = |(what, tally): (&str, &RequestTally)| {
             Some(format!("\n- First {what} in \"{row}\": {}", tally.errors.first()?))
         };
         tallies.into_iter().filter_map(note).collect()
@@ -122,7 +122,7 @@ impl Shapes {
                 self.objects,
             )?;
 
-            let mut run = Run {
+            let mut run = IsolationRun {
                 running: &server.running,
                 side: &side.name,
                 shapes: self,
@@ -143,7 +143,7 @@ impl Shapes {
 }
 
 /// Measures all loads on one server.
-struct Run<'a> {
+struct IsolationRun<'a> {
     running: &'a Running,
     side: &'a str,
     shapes: &'a Shapes,
@@ -151,7 +151,7 @@ struct Run<'a> {
     print: Print,
 }
 
-impl Run<'_> {
+impl IsolationRun<'_> {
     /// Creates the Leases to renew, and checks that victim and load are in different priority
     /// levels.
     fn create_leases(&self) -> Result<(), Error> {
@@ -179,7 +179,7 @@ impl Run<'_> {
             session.remembered = None;
             session.update(&format!("{LEASES}/leader-{}", session.number), PROTOBUF)
         });
-        let mut table = Table::new(&["median, ms", "99th percentile, ms"]);
+        let mut table = LoadTable::new(&["median, ms", "99th percentile, ms"]);
         let mut tails = Vec::new();
         let mut refused = 0;
 
@@ -203,7 +203,8 @@ impl Run<'_> {
 
     fn large_writes<'s>(&mut self, loads: impl Iterator<Item = &'s Shape>) {
         let write = catalog::apply_report(self.shapes.objects);
-        let mut table = Table::new(&["median alone, ms", "median under load, ms", "times as long"]);
+        let mut table =
+            LoadTable::new(&["median alone, ms", "median under load, ms", "times as long"]);
         for load in loads {
             let outcome = self.alone_and_under_load(load, &write);
             let Some((alone, outcome)) = self.failures.note(&load.name, self.side, outcome) else {
@@ -216,10 +217,14 @@ impl Run<'_> {
         table.print(&format!("Large writes, {}", self.side), self.print);
     }
 
-    fn alone_and_under_load(&self, load: &Shape, write: &Shape) -> Result<(f64, Outcome), Error> {
+    fn alone_and_under_load(
+        &self,
+        load: &Shape,
+        write: &Shape,
+    ) -> Result<(f64, LoadOutcome), Error> {
         // A session's number selects its object, so give the victim one that the load does not use.
         let victim = || self.victims(write, self.shapes.connections..self.shapes.connections + 1);
-        let mut alone = Tally::of(write, victim()?, PAUSE, Deadline::after(self.each() / 2));
+        let mut alone = RequestTally::of(write, victim()?, PAUSE, Deadline::after(self.each() / 2));
         match alone.errors.pop() {
             Some(error) => Err(error),
             None => Ok((alone.milliseconds(50), self.under_load(load, write, victim()?)?)),
@@ -244,7 +249,7 @@ impl Run<'_> {
         load: &Shape,
         victim: &Shape,
         victims: Vec<Session>,
-    ) -> Result<Outcome, Error> {
+    ) -> Result<LoadOutcome, Error> {
         load.check(&mut self.session(USER, 0))?;
         let senders =
             (0..self.shapes.connections).map(|number| self.session(USER, number)).collect();
@@ -253,15 +258,20 @@ impl Run<'_> {
         let start = now();
         let end = Deadline::after(self.each());
         let (victim, load) = std::thread::scope(|scope| {
-            let load =
-                scope.spawn(|| (Tally::of(load, senders, Duration::ZERO, end), start.elapsed()));
+            let load = scope
+                .spawn(|| (RequestTally::of(load, senders, Duration::ZERO, end), start.elapsed()));
             // Give the load's first requests time to arrive.
             std::thread::sleep(self.each() / 20);
-            (Tally::of(victim, victims, PAUSE, end), join(load))
+            (RequestTally::of(victim, victims, PAUSE, end), join(load))
         });
 
         let (load, took) = load;
-        Ok(Outcome { victim, load, took, peak_kilobytes: self.running.server_kilobytes("VmHWM") })
+        Ok(LoadOutcome {
+            victim,
+            load,
+            took,
+            peak_kilobytes: self.running.server_kilobytes("VmHWM"),
+        })
     }
 
     fn session(&self, user: &str, number: usize) -> Session {
@@ -273,20 +283,20 @@ impl Run<'_> {
     }
 }
 
-/// A table with a row for each load: the victim's figures, then the columns of [`Outcome`].
-struct Table {
+/// A table with a row for each load: the victim's figures, then the columns of [`LoadOutcome`].
+struct LoadTable {
     header: Vec<&'static str>,
     rows: Vec<Vec<String>>,
     notes: String,
 }
 
-impl Table {
+impl LoadTable {
     fn new(figures: &[&'static str]) -> Self {
-        let header = [&["load"], figures, &Outcome::COLUMNS].concat();
+        let header = [&["load"], figures, &LoadOutcome::COLUMNS].concat();
         Self { header, rows: Vec::new(), notes: String::new() }
     }
 
-    fn push(&mut self, load: &Shape, figures: &[f64], outcome: &Outcome) {
+    fn push(&mut self, load: &Shape, figures: &[f64], outcome: &LoadOutcome) {
         let mut row = vec![load.name.clone()];
         row.extend(figures.iter().copied().map(number));
         row.extend(outcome.cells());

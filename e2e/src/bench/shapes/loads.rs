@@ -6,7 +6,7 @@ use serde_json::json;
 
 use super::catalog::{apply_config_map, apply_report, apply_route};
 use super::form::{JSON, METADATA_LIST, TABLE, TEXT, YAML};
-use super::session::turn;
+use super::session::unique_marker;
 use super::shape::{Shape, Stored};
 use super::stored::Collection;
 use crate::harness::JSON_PATCH;
@@ -73,7 +73,7 @@ fn delete_collection(reports: Stored) -> Shape {
 fn change_schema(reports: Stored) -> Shape {
     reports.shape("change the schema of large custom resources, and get one", move |session| {
         let path = format!("{}/reports.example.test", Collection::Definitions.path());
-        let properties = json!({ turn(): { "type": "string" } });
+        let properties = json!({ unique_marker(): { "type": "string" } });
         let pointer = "/spec/versions/0/schema/openAPIV3Schema/properties";
         let patch = json!([{ "op": "add", "path": pointer, "value": properties }]);
         session.write("PATCH", &path, JSON_PATCH, patch.to_string())?;

@@ -3,7 +3,7 @@
 use base64::Engine as _;
 use serde_json::{Map, Value, json};
 
-use super::session::turn;
+use super::session::unique_marker;
 use crate::rng::SeededRng;
 
 /// Pods are spread over this many nodes, Secrets over as many Helm releases, and events over as
@@ -48,7 +48,7 @@ pub(super) fn running(message: &str) -> Value {
 
 pub(super) fn deployment(name: &str) -> Value {
     let labels = json!({ "app": "web" });
-    let metadata = json!({ "labels": labels, "annotations": { "restarted": turn() } });
+    let metadata = json!({ "labels": labels, "annotations": { "restarted": unique_marker() } });
     json!({
         "apiVersion": "apps/v1",
         "kind": "Deployment",
@@ -90,7 +90,7 @@ pub(super) fn secret(number: usize, bytes: usize) -> Value {
     let words = std::iter::repeat_with(|| random.below(u64::MAX).to_le_bytes());
     let data: Vec<u8> = words.flatten().take(bytes / 4 * 3).collect();
     let release = format!("release-{}", number % GROUPS);
-    let labels = json!({ "owner": "helm", "name": release, "turn": turn() });
+    let labels = json!({ "owner": "helm", "name": release, "turn": unique_marker() });
     json!({
         "metadata": { "name": name(number), "labels": labels },
         "stringData": { "release": base64::engine::general_purpose::STANDARD.encode(data) },
@@ -98,7 +98,7 @@ pub(super) fn secret(number: usize, bytes: usize) -> Value {
 }
 
 pub(super) fn lease(name: &str) -> Value {
-    let spec = json!({ "holderIdentity": turn(), "leaseDurationSeconds": 15 });
+    let spec = json!({ "holderIdentity": unique_marker(), "leaseDurationSeconds": 15 });
     json!({ "metadata": { "name": name }, "spec": spec })
 }
 
@@ -125,13 +125,15 @@ pub(super) fn findings(count: usize) -> String {
 /// A large custom resource as JSON text, which is cheaper for the client than a `Value`.
 pub(super) fn report(name: &str, findings: &str) -> String {
     let head = r#""apiVersion":"example.test/v1","kind":"Report""#;
-    let report = format!(r#"{{"scan":"{}","items":{findings}}}"#, turn().replace("turn", "scan"));
+    let report =
+        format!(r#"{{"scan":"{}","items":{findings}}}"#, unique_marker().replace("turn", "scan"));
     format!(r#"{{{head},"metadata":{{"name":"{name}"}},"report":{report}}}"#)
 }
 
 /// A custom resource whose CEL rule compares each of its hosts with all others.
 pub(super) fn route(name: &str, hosts: usize) -> Value {
-    let hosts: Vec<_> = (1..hosts).map(|number| format!("host-{number}")).chain([turn()]).collect();
+    let hosts: Vec<_> =
+        (1..hosts).map(|number| format!("host-{number}")).chain([unique_marker()]).collect();
     json!({
         "apiVersion": "example.test/v1",
         "kind": "Route",
@@ -175,7 +177,7 @@ pub(super) fn large_definition(plural: &str, fields: usize) -> Value {
         (format!("field{number}"), json!({ "type": "string", "description": description }))
     };
     let mut schema = with_spec(&(0..fields).map(field).collect::<Map<_, _>>().into());
-    schema["description"] = json!(turn());
+    schema["description"] = json!(unique_marker());
     let kind = format!("Kind{}", plural.replace('-', ""));
     let mut definition = definition(plural, &kind, &schema, ".metadata.generation");
     if let Some(versions) = definition["spec"]["versions"].as_array_mut() {

@@ -31,7 +31,7 @@ static CONTINUE: LazyLock<Regex> = LazyLock::new(|| pattern(r#""continue":"([^"]
 
 /// A new text on each call, so that no write is a no-op. All have the same length, so one can
 /// replace another in encoded protobuf.
-pub(super) fn turn() -> String {
+pub(super) fn unique_marker() -> String {
     static NEXT: AtomicUsize = AtomicUsize::new(0);
     format!("turn-{:09}", NEXT.fetch_add(1, Ordering::Relaxed))
 }
@@ -163,21 +163,21 @@ impl Session {
         self.write("PATCH", &path, APPLY_PATCH, body)
     }
 
-    /// Sets a label of the object at `path` to a new [`turn`], and returns the label's value.
+    /// Sets a label of the object at `path` to a new [`unique_marker`], and returns the marker.
     pub(super) fn label(&mut self, path: &str) -> Result<String, Error> {
-        let turn = turn();
+        let turn = unique_marker();
         let patch = json!({ "metadata": { "labels": { "turn": turn } } });
         self.write("PATCH", path, MERGE_PATCH, patch.to_string()).map(|()| turn)
     }
 
-    /// Replaces the [`turn`] in an object with a new one, by a PUT. The object is read first,
-    /// unless it is remembered from the last update.
+    /// Replaces the [`unique_marker`] in an object with a new one, by a PUT. The object is read
+    /// first, unless it is remembered from the last update.
     pub(super) fn update(&mut self, path: &str, form: Form) -> Result<(), Error> {
         let old = match self.remembered.take() {
             Some(object) => object,
             None => self.fetch(form.request("GET", path))?.body,
         };
-        let new = TURN.replace_all(&old, turn().as_bytes()).into_owned();
+        let new = TURN.replace_all(&old, unique_marker().as_bytes()).into_owned();
         if new == old {
             return Err(Error::Http(format!("an update of {path} would change nothing")));
         }

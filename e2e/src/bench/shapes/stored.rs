@@ -135,7 +135,7 @@ pub(super) fn prepare(
     collections: impl IntoIterator<Item = Collection>,
     pods: usize,
 ) -> Result<(), Error> {
-    running.open()?;
+    running.wait_and_grant_access()?;
     let target = running.target();
     let mut admin = Session::new(target, "admin", 0);
 

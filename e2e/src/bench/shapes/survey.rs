@@ -44,7 +44,8 @@ impl Shapes {
         }
 
         let mut failures = Failures::default();
-        let row = |shape| Row { shape, costs: self.costs(shape, &servers, &mut failures), own };
+        let row =
+            |shape| SurveyRow { shape, costs: self.costs(shape, &servers, &mut failures), own };
         let rows = shapes.iter().map(row).collect();
 
         let names: Vec<_> = sides.iter().map(|side| side.name.as_str()).collect();
@@ -136,14 +137,14 @@ fn cost(
     Ok(stopwatch.used()?.as_secs_f64() * 1_000.0 / f64::from(sent))
 }
 
-struct Row<'a> {
+struct SurveyRow<'a> {
     shape: &'a Shape,
     costs: Costs,
     /// How many entries of `costs` belong to this server. kube-apiserver's, if any, follows them.
     own: usize,
 }
 
-impl Row<'_> {
+impl SurveyRow<'_> {
     /// How many times cheaper than kube-apiserver a server is.
     fn ratio(&self, server: usize) -> Option<f64> {
         Some((*self.costs.get(self.own)?)? / self.costs[server]?)
@@ -158,14 +159,14 @@ impl Row<'_> {
     }
 }
 
-fn report(title: &str, names: &[&str], own: usize, mut rows: Vec<Row<'_>>) -> String {
+fn report(title: &str, names: &[&str], own: usize, mut rows: Vec<SurveyRow<'_>>) -> String {
     rows.sort_by(|a, b| a.rank().total_cmp(&b.rank()));
     let compared = if names.len() > own { &names[..own] } else { &[] };
     let mut header = vec!["request".to_owned(), "sent by".to_owned()];
     header.extend(names.iter().map(|name| format!("{name}, ms")));
     header.extend(compared.iter().map(|name| format!("{name}, times cheaper")));
 
-    let cells = |row: &Row<'_>| {
+    let cells = |row: &SurveyRow<'_>| {
         let mut cells = vec![row.shape.name.clone(), row.shape.clients.to_owned()];
         cells.extend(row.costs.iter().copied().map(cell));
         cells.extend((0..compared.len()).map(|server| cell(row.ratio(server))));
@@ -195,7 +196,7 @@ mod tests {
 
     fn lines(names: &[&str], costs: [&[Option<f64>]; 3]) -> Vec<String> {
         let shapes = ["a", "b", "c"].map(|name| Shape::new(name, |_| Ok(())).by("x"));
-        let rows = shapes.iter().zip(costs).map(|(shape, costs)| Row {
+        let rows = shapes.iter().zip(costs).map(|(shape, costs)| SurveyRow {
             shape,
             costs: costs.into(),
             own: 1,

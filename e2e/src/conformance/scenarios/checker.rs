@@ -19,29 +19,29 @@ const LEAST_PATIENCE: Duration = Duration::from_secs(1);
 
 /// Why a scenario ended early.
 #[derive(Debug)]
-pub(super) enum Stop {
+pub(super) enum ScenarioStop {
     Failed(Failure),
     Skipped(String),
 }
 
-pub(super) type Outcome<T = ()> = Result<T, Stop>;
+pub(super) type Outcome<T = ()> = Result<T, ScenarioStop>;
 
 pub(super) fn fail<T>(
     request: impl Into<String>,
     expected: impl Into<String>,
     actual: impl Into<String>,
 ) -> Outcome<T> {
-    Err(Stop::Failed(Failure::new(request, expected, actual)))
+    Err(ScenarioStop::Failed(Failure::new(request, expected, actual)))
 }
 
 /// For `map_err`: the failure of a request that got no response.
-pub(super) fn unanswered(call: &Call) -> impl FnOnce(Error) -> Stop {
-    move |why| Stop::Failed(Failure::new(describe(call), "a response", why.to_string()))
+pub(super) fn unanswered(call: &Call) -> impl FnOnce(Error) -> ScenarioStop {
+    move |why| ScenarioStop::Failed(Failure::new(describe(call), "a response", why.to_string()))
 }
 
 /// For `map_err`: the failure of a step that could not be started.
-pub(super) fn could_not_run<E: Display>(what: &str) -> impl FnOnce(E) -> Stop {
-    move |why| Stop::Failed(Failure::new(what, "it runs", why.to_string()))
+pub(super) fn could_not_run<E: Display>(what: &str) -> impl FnOnce(E) -> ScenarioStop {
+    move |why| ScenarioStop::Failed(Failure::new(what, "it runs", why.to_string()))
 }
 
 /// Checks the responses of one server.
@@ -124,8 +124,8 @@ impl<'a> Checker<'a> {
     /// Repeats `attempt` until it succeeds. After the timeout, returns its last failure.
     pub(super) fn eventually<T>(&self, attempt: impl FnMut() -> Outcome<T>) -> Outcome<T> {
         retry(self.patience(), attempt).map_err(|stop| match stop {
-            Stop::Failed(failure) => self.timed_out(failure),
-            skipped @ Stop::Skipped(_) => skipped,
+            ScenarioStop::Failed(failure) => self.timed_out(failure),
+            skipped @ ScenarioStop::Skipped(_) => skipped,
         })
     }
 
@@ -135,10 +135,10 @@ impl<'a> Checker<'a> {
 
     /// Adds the timeout to `failure`, and shortens later timeouts, so that checking a broken server
     /// does not take hours.
-    pub(super) fn timed_out(&self, mut failure: Failure) -> Stop {
+    pub(super) fn timed_out(&self, mut failure: Failure) -> ScenarioStop {
         let waited = self.patience.replace(LEAST_PATIENCE.max(self.patience() / 6));
         failure.expected += &format!("\nwithin {waited:.0?}");
-        Stop::Failed(failure)
+        ScenarioStop::Failed(failure)
     }
 }
 

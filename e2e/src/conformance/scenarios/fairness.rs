@@ -12,7 +12,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use super::Scenario;
-use super::checker::{Checker, Outcome, Reply, Stop, fail, includes, unanswered};
+use super::checker::{Checker, Outcome, Reply, ScenarioStop, fail, includes, unanswered};
 use crate::case::Call;
 use crate::clock::Deadline;
 use crate::replay::partial::PartialRequest;
@@ -141,7 +141,7 @@ fn seat_utilization_is_measured(checker: &Checker<'_>) -> Outcome {
         let read = || {
             let metrics = checker.get("/metrics")?;
             let part = |suffix| {
-                value(&metrics, &format!("priority_level_seat_utilization_{suffix}"), level)
+                metric_value(&metrics, &format!("priority_level_seat_utilization_{suffix}"), level)
             };
             Ok((part("sum")?, part("count")?))
         };
@@ -186,7 +186,9 @@ fn disputed_status(checker: &Checker<'_>) -> Outcome {
     }
 
     if writes > STATUS_WRITES && minute.passed() {
-        return Err(Stop::Skipped("the machine is too slow for seven writes in a minute".into()));
+        return Err(ScenarioStop::Skipped(
+            "the machine is too slow for seven writes in a minute".into(),
+        ));
     }
     if (2..=STATUS_WRITES).contains(&writes) {
         return Ok(());
@@ -252,7 +254,7 @@ fn add_limited_level(checker: &Checker<'_>, name: &str, limited: &Value) -> Outc
 }
 
 /// The value of a flowcontrol metric for a level that has one series of it.
-fn value(metrics: &Reply, metric: &str, level: &str) -> Outcome<f64> {
+fn metric_value(metrics: &Reply, metric: &str, level: &str) -> Outcome<f64> {
     let name = format!("apiserver_flowcontrol_{metric}{{");
     let label = format!("priority_level=\"{level}\"");
     let line = metrics.text.lines().find(|line| line.starts_with(&name) && line.contains(&label));
@@ -265,7 +267,7 @@ fn value(metrics: &Reply, metric: &str, level: &str) -> Outcome<f64> {
 fn seats(checker: &Checker<'_>, level: &str) -> Outcome<usize> {
     /// No level in these scenarios gets more seats than this, out of the default 600.
     const MOST: usize = 30;
-    let seats = value(&checker.get("/metrics")?, "nominal_limit_seats", level)? as usize;
+    let seats = metric_value(&checker.get("/metrics")?, "nominal_limit_seats", level)? as usize;
     if (1..=MOST).contains(&seats) {
         return Ok(seats);
     }
@@ -273,7 +275,7 @@ fn seats(checker: &Checker<'_>, level: &str) -> Outcome<usize> {
 }
 
 fn dispatched(checker: &Checker<'_>, level: &str) -> Outcome<f64> {
-    value(&checker.get("/metrics")?, "dispatched_requests_total", level)
+    metric_value(&checker.get("/metrics")?, "dispatched_requests_total", level)
 }
 
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]

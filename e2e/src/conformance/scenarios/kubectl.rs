@@ -11,7 +11,7 @@ use std::time::Duration;
 use serde_json::json;
 
 use super::super::subject::find_program;
-use super::checker::{Checker, Outcome, Stop, could_not_run, fail};
+use super::checker::{Checker, Outcome, ScenarioStop, could_not_run, fail};
 use super::{Needs, Scenario};
 use crate::error::Error;
 use crate::harness::{Folder, Process, write_file, write_kubeconfig};
@@ -62,7 +62,7 @@ fn server_side_dry_run(kubectl: &Kubectl<'_>) -> Outcome {
 
 fn diff(kubectl: &Kubectl<'_>) -> Outcome {
     if find_program("diff".as_ref()).is_none() {
-        return Err(Stop::Skipped("needs diff on the PATH".to_owned()));
+        return Err(ScenarioStop::Skipped("needs diff on the PATH".to_owned()));
     }
     let save = |image: &str| {
         let labels = json!({ "app": "web" });

@@ -18,8 +18,8 @@ mod watch;
 
 use std::cell::LazyCell;
 
-use self::checker::{Checker, Outcome, Stop};
-use super::check::{Area, Check, Verdict};
+use self::checker::{Checker, Outcome, ScenarioStop};
+use super::check::{Area, Check, CheckResult};
 use super::subject::{Controllers, Setup, Subject, Version};
 use super::{Plan, Progress};
 use crate::error::Error;
@@ -147,14 +147,14 @@ impl Group {
         });
 
         let decide = |scenario: &Scenario| {
-            if let Some(why) = self.obstacle(subject, scenario.needs) {
-                return Verdict::Skipped(why);
+            if let Some(why) = self.skip_reason(subject, scenario.needs) {
+                return CheckResult::Skipped(why);
             }
             match checker.as_ref().map(&scenario.steps) {
-                Ok(Ok(())) => Verdict::Passed,
-                Ok(Err(Stop::Failed(failure))) => Verdict::Failed(vec![failure]),
-                Ok(Err(Stop::Skipped(reason))) => Verdict::Skipped(reason),
-                Err(why) => Verdict::server_did_not_start(why),
+                Ok(Ok(())) => CheckResult::Passed,
+                Ok(Err(ScenarioStop::Failed(failure))) => CheckResult::Failed(vec![failure]),
+                Ok(Err(ScenarioStop::Skipped(reason))) => CheckResult::Skipped(reason),
+                Err(why) => CheckResult::server_did_not_start(why),
             }
         };
 
@@ -168,7 +168,7 @@ impl Group {
     }
 
     /// Why a scenario cannot run; `None` if it can.
-    fn obstacle(&self, subject: &Subject, needs: Needs) -> Option<String> {
+    fn skip_reason(&self, subject: &Subject, needs: Needs) -> Option<String> {
         if self.setup.controllers == Controllers::Running && !subject.has_controllers() {
             return Some("needs kube-controller-manager in the server's folder".to_owned());
         }

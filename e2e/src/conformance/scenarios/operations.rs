@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use super::super::read_data;
 use super::super::subject::Version;
-use super::checker::{Checker, Outcome, Reply, Stop, includes, name_of};
+use super::checker::{Checker, Outcome, Reply, ScenarioStop, includes, name_of};
 use super::watch::Watch;
 use super::{Needs, Scenario};
 use crate::case::Call;
@@ -112,7 +112,7 @@ fn nothing_else_is_served(checker: &Checker<'_>, known: &[String]) -> Outcome {
     if unknown.is_empty() {
         return Ok(());
     }
-    Err(Stop::Skipped(format!("samples.yaml has no object for {}", unknown.join(", "))))
+    Err(ScenarioStop::Skipped(format!("samples.yaml has no object for {}", unknown.join(", "))))
 }
 
 /// A resource as discovery describes it, in a namespace of its own.

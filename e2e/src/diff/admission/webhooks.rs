@@ -14,14 +14,14 @@ use crate::http::serve_json_over_tls;
 pub(super) const PHASES: [&str; 2] = ["mutating", "validating"];
 
 #[derive(Default)]
-struct Current {
+struct WebhookState {
     /// The JSON patch that the mutating webhook returns, or null for none.
     patch: Value,
     reviews: Vec<(&'static str, Value)>,
 }
 
 #[derive(Clone, Default)]
-pub(super) struct Webhooks(Arc<Mutex<Current>>);
+pub(super) struct Webhooks(Arc<Mutex<WebhookState>>);
 
 impl Webhooks {
     /// Starts the webhook of a phase on loopback, and returns the request that configures it.
@@ -47,14 +47,14 @@ impl Webhooks {
         patch: &Value,
         send: impl FnOnce() -> T,
     ) -> (T, Map<String, Value>) {
-        *self.0.lock() = Current { patch: patch.clone(), reviews: Vec::new() };
+        *self.0.lock() = WebhookState { patch: patch.clone(), reviews: Vec::new() };
         let sent = send();
         let reviews = std::mem::take(&mut self.0.lock().reviews).into_iter().zip(1..);
         (sent, reviews.map(|((phase, review), at)| (format!("{at}-{phase}"), review)).collect())
     }
 }
 
-impl Current {
+impl WebhookState {
     fn respond(&mut self, phase: &'static str, review: &mut Value) {
         let mut request = review["request"].take();
         review["response"] = json!({"uid": request["uid"].take(), "allowed": true});

@@ -6,7 +6,7 @@ use std::process::Command;
 
 use serde_json::Value;
 
-use super::relay::{Relay, Seen};
+use super::relay::{Relay, SeenRequest};
 use crate::error::Error;
 use crate::harness::{Folder, output, write_file, write_kubeconfig};
 use crate::http::Address;
@@ -33,7 +33,7 @@ impl Kubectl {
         &self,
         objects: &[&Value],
         flags: &[&str],
-    ) -> Result<BTreeMap<String, Seen>, Error> {
+    ) -> Result<BTreeMap<String, SeenRequest>, Error> {
         if objects.is_empty() {
             return Ok(BTreeMap::new());
         }

@@ -45,14 +45,14 @@ pub(super) fn has_fixed_name(subject: &Subject) -> bool {
     FIXED_NAMES.contains(&subject.resource.kind.as_str())
 }
 
-pub(super) struct Author<'a> {
+pub(super) struct ManifestAuthor<'a> {
     pub(super) pair: &'a mut Pair,
     pub(super) examples: &'a Examples,
     pub(super) rng: &'a mut SeededRng,
     pub(super) subject: &'a mut Subject,
 }
 
-impl Author<'_> {
+impl ManifestAuthor<'_> {
     /// Generates the history of the object at index `slot` of a batch.
     pub(super) fn history(&mut self, slot: usize) -> Result<History, Error> {
         let mut first = self.seed(slot);

@@ -13,8 +13,8 @@ use std::rc::Rc;
 use serde_json::Value;
 
 use self::kubectl::Kubectl;
-use self::manifests::{Author, History, has_fixed_name};
-use self::relay::Seen;
+use self::manifests::{History, ManifestAuthor, has_fixed_name};
+use self::relay::SeenRequest;
 use super::compare::{Outcome, differences};
 use super::edit::{Edit, Segment};
 use super::pair::{Exchange, Pair, SIDES};
@@ -68,7 +68,8 @@ pub fn run(
                 *left = left.map(|left| left - size);
                 is_busy = true;
 
-                let mut author = Author { pair, examples: &examples, rng: &mut rng, subject };
+                let mut author =
+                    ManifestAuthor { pair, examples: &examples, rng: &mut rng, subject };
                 let histories = (0..size).map(|slot| author.history(slot));
                 let histories = histories.collect::<Result<Vec<_>, _>>()?;
                 Batch { pair, kubectls: &kubectls, subject, report }.play(&histories)?;
@@ -178,13 +179,17 @@ impl Batch<'_> {
         &self,
         manifests: &[&Value],
         flags: &[&str],
-    ) -> Result<[BTreeMap<String, Seen>; 2], Error> {
+    ) -> Result<[BTreeMap<String, SeenRequest>; 2], Error> {
         let [reference, candidate] = self.kubectls;
         Ok([reference.apply(manifests, flags)?, candidate.apply(manifests, flags)?])
     }
 
     /// kubectl's last request about an object to each server; `None` if it did not get that far.
-    fn take(&mut self, seen: &mut [BTreeMap<String, Seen>; 2], path: &str) -> Option<[Seen; 2]> {
+    fn take(
+        &mut self,
+        seen: &mut [BTreeMap<String, SeenRequest>; 2],
+        path: &str,
+    ) -> Option<[SeenRequest; 2]> {
         let [reference, candidate] = seen.each_mut().map(|seen| seen.remove(path));
         if reference.is_none() || candidate.is_none() {
             self.report.notes.push(format!("{path}: kubectl sent no request"));

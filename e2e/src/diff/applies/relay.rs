@@ -24,7 +24,7 @@ const OWN_HEADERS: [&str; 5] =
 
 /// A request about one object, and its response.
 #[derive(Debug)]
-pub(super) struct Seen {
+pub(super) struct SeenRequest {
     /// The body; `None` for a read.
     pub(super) sent: Option<Value>,
     pub(super) outcome: Outcome,
@@ -33,7 +33,7 @@ pub(super) struct Seen {
 /// Listens on loopback until the process ends, and passes each request on as `admin`.
 pub(super) struct Relay {
     pub(super) address: SocketAddr,
-    noted: Receiver<(String, Seen)>,
+    noted: Receiver<(String, SeenRequest)>,
 }
 
 impl Relay {
@@ -53,7 +53,7 @@ impl Relay {
     }
 
     /// The last request for each object's path since the previous call.
-    pub(super) fn take(&self) -> BTreeMap<String, Seen> {
+    pub(super) fn take(&self) -> BTreeMap<String, SeenRequest> {
         let mut last = BTreeMap::new();
         last.extend(self.noted.try_iter());
         last
@@ -63,7 +63,7 @@ impl Relay {
 fn serve(
     mut stream: &TcpStream,
     target: &Target,
-    notes: &SyncSender<(String, Seen)>,
+    notes: &SyncSender<(String, SeenRequest)>,
 ) -> io::Result<()> {
     stream.set_nodelay(true)?;
     let mut client = Client::connect(target).map_err(io::Error::other)?;
@@ -99,7 +99,7 @@ fn encoded(response: &Response) -> Vec<u8> {
     [head.as_bytes(), b"\r\n", &response.body].concat()
 }
 
-fn note(request: &Message, outcome: Outcome) -> (String, Seen) {
+fn note(request: &Message, outcome: Outcome) -> (String, SeenRequest) {
     let sent: Option<Value> =
         request.body.as_ref().and_then(|body| serde_json::from_slice(body).ok());
     let path = request.path.split('?').next().unwrap_or_default();
@@ -108,5 +108,5 @@ fn note(request: &Message, outcome: Outcome) -> (String, Seen) {
         Some(name) => format!("{path}/{name}"),
         None => path.to_owned(),
     };
-    (path, Seen { sent, outcome })
+    (path, SeenRequest { sent, outcome })
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use super::meter::{Measured, Usage};
+use super::meter::{MeasuredProcesses, Usage};
 use super::{deployments, kubelet};
 use crate::bench::Baseline;
 use crate::bench::cluster::Size;
@@ -53,7 +53,8 @@ fn measure(
     let running = start(server, baseline, size.nodes, folder)?;
     let etcd = running.etcd.as_ref().map(|etcd| (etcd.process.id(), etcd.url.clone()));
     let (etcd, etcd_url) = etcd.unwrap_or_default();
-    let measured = Measured { server: running.replicas[0].pid(), etcd, etcd_url: &etcd_url };
+    let measured =
+        MeasuredProcesses { server: running.replicas[0].pid(), etcd, etcd_url: &etcd_url };
     let (failed, failures) = sync_channel(1);
     let mut plane = ControlPlane { running, client: None, failures };
 

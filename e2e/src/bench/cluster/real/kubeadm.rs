@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use super::meter::{Measured, Usage};
+use super::meter::{MeasuredProcesses, Usage};
 use crate::binary::home;
 use crate::error::Error;
 use crate::harness::{Folder, stdout_of, write_file};
@@ -79,7 +79,7 @@ pub fn measure_inside(pods: usize, idle: Duration) -> Result<String, Error> {
         &format!("delete deployment web --cascade=foreground {TIMEOUT}"),
     ];
 
-    let measured = Measured { server, etcd, etcd_url: ETCD_URL };
+    let measured = MeasuredProcesses { server, etcd, etcd_url: ETCD_URL };
     let usage = measured.measure(idle, || steps.into_iter().try_for_each(kubectl))?;
     Ok(json!(usage).to_string())
 }

@@ -84,7 +84,7 @@ struct Kubelet {
 
 /// What a kubelet reports about a pod.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Stage {
+enum PodStage {
     Creating,
     Running(Ipv4Addr),
     Stopped,
@@ -113,7 +113,7 @@ impl Kubelet {
 
     fn run_pods(&self) -> Result<(), Error> {
         let path = format!("{}&watch=1&resourceVersion=0", pods_of_node(self.number));
-        let mut stages = BTreeMap::<String, Stage>::new();
+        let mut stages = BTreeMap::<String, PodStage>::new();
         let mut pace = Pace::new(RETRY);
 
         // A server may end a watch. The next one begins with all pods of the node.
@@ -126,12 +126,15 @@ impl Kubelet {
                     Error::Http(format!("the event {:?}", String::from_utf8_lossy(event)))
                 })?;
                 let stage = match (stages.get(&pod.uid), pod.is_terminating) {
-                    (Some(Stage::Stopped), _) | (Some(_), false) => continue,
+                    (Some(PodStage::Stopped), _) | (Some(_), false) => continue,
                     (_, true) => self.stop(&pod)?,
                     (None, false) => {
-                        self.report(&pod, Stage::Creating)?;
+                        self.report(&pod, PodStage::Creating)?;
                         let earlier = stages.len() * self.size.nodes;
-                        self.report(&pod, Stage::Running(nth(FIRST_POD, earlier + self.number)))?
+                        self.report(
+                            &pod,
+                            PodStage::Running(nth_address(FIRST_POD, earlier + self.number)),
+                        )?
                     }
                 };
                 stages.insert(pod.uid, stage);
@@ -139,17 +142,17 @@ impl Kubelet {
         }
     }
 
-    fn stop(&self, pod: &Pod) -> Result<Stage, Error> {
-        self.report(pod, Stage::Stopped)?;
+    fn stop(&self, pod: &Pod) -> Result<PodStage, Error> {
+        self.report(pod, PodStage::Stopped)?;
         // No grace period, and the UID as a precondition.
         let options = Message::default().number(1, 0_u8).with(2, Message::of(1, &pod.uid));
         let body = options.into_body("v1", "DeleteOptions");
         self.send(with_protobuf(Call::of("DELETE", &pod.path), body))?;
-        Ok(Stage::Stopped)
+        Ok(PodStage::Stopped)
     }
 
     /// Patches the pod's status for `stage`. Like a real kubelet, it first reads the pod.
-    fn report(&self, pod: &Pod, stage: Stage) -> Result<Stage, Error> {
+    fn report(&self, pod: &Pod, stage: PodStage) -> Result<PodStage, Error> {
         if self.send(Call::get(&pod.path))?.is_some() {
             let status = self.status(pod, stage);
             let patch = json!({ "metadata": { "uid": pod.uid }, "status": status });
@@ -197,26 +200,28 @@ impl Kubelet {
                 "capacity": room,
                 "allocatable": room,
                 "conditions": [ready],
-                "addresses": [{ "type": "InternalIP", "address": nth(FIRST_NODE, self.number) }],
+                "addresses": [
+                    { "type": "InternalIP", "address": nth_address(FIRST_NODE, self.number) },
+                ],
             },
         })
     }
 
     /// The fields of the pod's status that change when it enters `stage`.
-    fn status(&self, pod: &Pod, stage: Stage) -> Value {
+    fn status(&self, pod: &Pod, stage: PodStage) -> Value {
         let id = format!("containerd://{}", pod.uid);
         let (mut status, state) = match stage {
-            Stage::Creating => {
-                let host = nth(FIRST_NODE, self.number);
+            PodStage::Creating => {
+                let host = nth_address(FIRST_NODE, self.number);
                 let status =
                     json!({ "hostIP": host, "hostIPs": [{ "ip": host }], "startTime": TIME });
                 (status, json!({ "waiting": { "reason": "ContainerCreating" } }))
             }
-            Stage::Running(ip) => (
+            PodStage::Running(ip) => (
                 json!({ "phase": "Running", "podIP": ip, "podIPs": [{ "ip": ip }] }),
                 json!({ "running": { "startedAt": TIME } }),
             ),
-            Stage::Stopped => {
+            PodStage::Stopped => {
                 let ended = json!({
                     "exitCode": 0, "reason": "Completed", "containerID": id,
                     "startedAt": TIME, "finishedAt": TIME,
@@ -225,12 +230,12 @@ impl Kubelet {
             }
         };
 
-        let runs = matches!(stage, Stage::Running(_));
+        let runs = matches!(stage, PodStage::Running(_));
         let mut container = json!({
             "name": CONTAINER, "image": image(CONTAINER), "imageID": "", "state": state,
             "lastState": {}, "ready": runs, "started": runs, "restartCount": 0,
         });
-        if stage != Stage::Creating {
+        if stage != PodStage::Creating {
             container["containerID"] = id.into();
         }
 
@@ -273,6 +278,6 @@ fn with_protobuf(call: Call, body: Vec<u8>) -> Call {
     call.with_header("Content-Type", Encoding::Protobuf.media_type()).with_body(Body::Bytes(body))
 }
 
-fn nth(first: Ipv4Addr, number: usize) -> Ipv4Addr {
+fn nth_address(first: Ipv4Addr, number: usize) -> Ipv4Addr {
     Ipv4Addr::from_bits(first.to_bits().saturating_add(u32::try_from(number).unwrap_or(u32::MAX)))
 }

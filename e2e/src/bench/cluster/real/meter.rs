@@ -32,13 +32,13 @@ pub(super) struct Phase {
 }
 
 /// The processes to measure.
-pub(super) struct Measured<'a> {
+pub(super) struct MeasuredProcesses<'a> {
     pub(super) server: u32,
     pub(super) etcd: u32,
     pub(super) etcd_url: &'a str,
 }
 
-impl Measured<'_> {
+impl MeasuredProcesses<'_> {
     /// Measures three phases: the start of the cluster, an idle period of `idle`, and `rollout`.
     /// Call this once the cluster is up, because all usage so far counts as the first phase.
     pub(super) fn measure(
@@ -47,7 +47,7 @@ impl Measured<'_> {
         rollout: impl FnOnce() -> Result<(), Error>,
     ) -> Result<Usage, Error> {
         let etcd = Target::new(Address::parse(self.etcd_url)?, "");
-        let mut meter = Meter {
+        let mut meter = PhaseStart {
             stopwatches: [self.server, self.etcd].map(Stopwatch::from_process_start),
             calls: [0.0; 2],
         };
@@ -73,23 +73,23 @@ impl Measured<'_> {
 
     /// Returns the usage since the last phase ended. The CPU time that etcd needs to serve its
     /// metrics is counted in neither phase.
-    fn end_phase(&self, meter: &mut Meter, etcd: &Target) -> Result<Phase, Error> {
+    fn end_phase(&self, meter: &mut PhaseStart, etcd: &Target) -> Result<Phase, Error> {
         let server_time = meter.stopwatches[0].used()?;
         let etcd_time = meter.stopwatches[1].used()?;
 
         let metrics = etcd.call(&Call::get("/metrics").sent_by(Sender::Anonymous))?;
         let metrics = metrics.text();
-        let calls = [handled(&metrics, "Range")?, handled(&metrics, "Txn")?];
+        let calls = [handled_grpc_calls(&metrics, "Range")?, handled_grpc_calls(&metrics, "Txn")?];
         let ranges = calls[0] - meter.calls[0];
         let transactions = calls[1] - meter.calls[1];
         let stopwatches = [Stopwatch::start([self.server])?, Stopwatch::start([self.etcd])?];
-        *meter = Meter { stopwatches, calls };
+        *meter = PhaseStart { stopwatches, calls };
         Ok(Phase { server: server_time, etcd: etcd_time, ranges, transactions })
     }
 }
 
 /// The readings at the start of a phase.
-struct Meter {
+struct PhaseStart {
     /// The stopwatches for the server's and for etcd's CPU time.
     stopwatches: [Stopwatch; 2],
     /// The number of Range and of Txn calls that etcd had handled.
@@ -97,7 +97,7 @@ struct Meter {
 }
 
 /// How many calls of a gRPC method etcd has answered, with any code.
-fn handled(metrics: &str, method: &str) -> Result<f64, Error> {
+fn handled_grpc_calls(metrics: &str, method: &str) -> Result<f64, Error> {
     let label = format!("grpc_method=\"{method}\"");
     let series = metrics.lines().filter_map(|line| line.strip_prefix("grpc_server_handled_total{"));
     let series = series.filter(|line| line.contains(&label));
@@ -116,7 +116,7 @@ mod tests {
                        grpc_server_handled_total{grpc_code=\"Canceled\",grpc_method=\"Range\"} 2\n\
                        grpc_server_handled_total{grpc_code=\"OK\",grpc_method=\"DeleteRange\"} 4\n\
                        grpc_server_started_total{grpc_method=\"Range\"} 8\n";
-        assert_eq!(handled(metrics, "Range").unwrap(), 1_000_002.0);
-        assert!(handled(metrics, "Txn").is_err());
+        assert_eq!(handled_grpc_calls(metrics, "Range").unwrap(), 1_000_002.0);
+        assert!(handled_grpc_calls(metrics, "Txn").is_err());
     }
 }

@@ -27,7 +27,7 @@ const RENEWAL_INTERVAL: Duration = Duration::from_millis(100);
 const LIST_INTERVAL: Duration = Duration::from_secs(20);
 
 #[derive(Default)]
-struct Measured {
+struct Measurements {
     renewals: Vec<Duration>,
     status_writes: Vec<Duration>,
     lists: Vec<Duration>,
@@ -57,7 +57,7 @@ struct Metadata {
 pub(super) struct Controller<'a> {
     target: &'a Target,
     pub(super) stop: AtomicBool,
-    measured: Mutex<Measured>,
+    measured: Mutex<Measurements>,
 }
 
 impl<'a> Controller<'a> {
@@ -79,7 +79,7 @@ impl<'a> Controller<'a> {
 
     /// The table cells for what was measured since the last call.
     pub(super) fn take_cells(&self) -> [String; 4] {
-        let Measured { renewals, status_writes, lists, forced_lists } =
+        let Measurements { renewals, status_writes, lists, forced_lists } =
             std::mem::take(&mut *self.measured.lock());
         let cell = |mut times: Vec<Duration>, per_second: f64| {
             times.sort_unstable();

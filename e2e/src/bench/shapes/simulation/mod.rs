@@ -12,7 +12,7 @@ use self::workloads::{Phase, ROWS, Workloads};
 use super::markdown::{number, table};
 use super::{Failures, Print, Shapes};
 use crate::bench::cluster::Size;
-use crate::bench::common::allow;
+use crate::bench::common::grant_cluster_admin;
 use crate::bench::processor_time::Stopwatch;
 use crate::clock::now;
 use crate::error::Error;
@@ -67,7 +67,7 @@ fn measure(binary: &Path, nodes: usize, workloads: &Workloads) -> Result<Vec<Vec
         .start()?;
     let target = server.target();
     let pods = workloads.pods() as f64;
-    allow(target)?;
+    grant_cluster_admin(target)?;
     workloads.prepare(target)?;
 
     let peak = || usage::kilobytes(server.pid(), "VmHWM").unwrap_or_default() as f64;

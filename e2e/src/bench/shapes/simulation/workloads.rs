@@ -25,7 +25,7 @@ pub(super) enum Phase {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Variant {
+enum WorkloadVariant {
     Plain,
     /// The image is changed before the deletion.
     Updated,
@@ -39,39 +39,55 @@ enum Variant {
     Waiting,
 }
 
-pub(super) struct Row {
+pub(super) struct WorkloadRow {
     pub(super) name: &'static str,
     plural: &'static str,
-    variant: Variant,
+    variant: WorkloadVariant,
 }
 
-pub(super) const ROWS: &[Row] = &[
-    Row { name: "Deployments of 100", plural: "deployments", variant: Variant::Plain },
-    Row { name: "rolling update", plural: "deployments", variant: Variant::Updated },
-    Row { name: "one large Service", plural: "deployments", variant: Variant::OneService },
-    Row { name: "affinity", plural: "deployments", variant: Variant::Affinity },
-    Row { name: "DaemonSets", plural: "daemonsets", variant: Variant::Plain },
-    Row { name: "StatefulSets", plural: "statefulsets", variant: Variant::Plain },
-    Row { name: "Jobs", plural: "jobs", variant: Variant::Plain },
-    Row { name: "one-pod Deployments", plural: "deployments", variant: Variant::OnePod },
-    Row { name: "one-pod Jobs", plural: "jobs", variant: Variant::OnePod },
-    Row { name: "waiting pods", plural: "deployments", variant: Variant::Waiting },
+pub(super) const ROWS: &[WorkloadRow] = &[
+    WorkloadRow {
+        name: "Deployments of 100",
+        plural: "deployments",
+        variant: WorkloadVariant::Plain,
+    },
+    WorkloadRow {
+        name: "rolling update",
+        plural: "deployments",
+        variant: WorkloadVariant::Updated,
+    },
+    WorkloadRow {
+        name: "one large Service",
+        plural: "deployments",
+        variant: WorkloadVariant::OneService,
+    },
+    WorkloadRow { name: "affinity", plural: "deployments", variant: WorkloadVariant::Affinity },
+    WorkloadRow { name: "DaemonSets", plural: "daemonsets", variant: WorkloadVariant::Plain },
+    WorkloadRow { name: "StatefulSets", plural: "statefulsets", variant: WorkloadVariant::Plain },
+    WorkloadRow { name: "Jobs", plural: "jobs", variant: WorkloadVariant::Plain },
+    WorkloadRow {
+        name: "one-pod Deployments",
+        plural: "deployments",
+        variant: WorkloadVariant::OnePod,
+    },
+    WorkloadRow { name: "one-pod Jobs", plural: "jobs", variant: WorkloadVariant::OnePod },
+    WorkloadRow { name: "waiting pods", plural: "deployments", variant: WorkloadVariant::Waiting },
 ];
 
 pub(super) struct Workloads {
-    row: &'static Row,
+    row: &'static WorkloadRow,
     nodes: usize,
     count: usize,
     replicas: usize,
 }
 
 impl Workloads {
-    pub(super) fn new(row: &'static Row, Size { pods, nodes }: Size) -> Self {
-        let pods = if row.variant == Variant::Waiting { pods.div_ceil(10) } else { pods };
+    pub(super) fn new(row: &'static WorkloadRow, Size { pods, nodes }: Size) -> Self {
+        let pods = if row.variant == WorkloadVariant::Waiting { pods.div_ceil(10) } else { pods };
         let replicas = match (row.plural, row.variant) {
-            (_, Variant::OnePod) => 1,
+            (_, WorkloadVariant::OnePod) => 1,
             ("daemonsets", _) => nodes,
-            (_, Variant::Affinity) => pods.min(100).min(nodes.div_ceil(2)),
+            (_, WorkloadVariant::Affinity) => pods.min(100).min(nodes.div_ceil(2)),
             ("deployments", _) => pods.min(100),
             _ => pods.min(PODS_PER_NAMESPACE),
         };
@@ -84,9 +100,9 @@ impl Workloads {
 
     pub(super) fn phases(&self) -> &'static [Phase] {
         match self.row.variant {
-            Variant::Updated => &[Phase::Rollout, Phase::Update, Phase::Deletion],
-            Variant::OnePod => &[Phase::Rollout],
-            Variant::Waiting => &[Phase::Rollout, Phase::Growth],
+            WorkloadVariant::Updated => &[Phase::Rollout, Phase::Update, Phase::Deletion],
+            WorkloadVariant::OnePod => &[Phase::Rollout],
+            WorkloadVariant::Waiting => &[Phase::Rollout, Phase::Growth],
             _ => &[Phase::Rollout, Phase::Deletion],
         }
     }
@@ -114,7 +130,9 @@ impl Workloads {
         }
 
         let label = json!({ "metadata": { "labels": { "pool": "even" } } });
-        for number in (0..self.nodes).step_by(2).filter(|_| self.row.variant == Variant::Affinity) {
+        for number in
+            (0..self.nodes).step_by(2).filter(|_| self.row.variant == WorkloadVariant::Affinity)
+        {
             target.require(&patch(format!("/api/v1/nodes/node-{number}"), &label))?;
         }
         Ok(())
@@ -153,7 +171,7 @@ impl Workloads {
 
     fn wait_until_rolled_out(&self, target: &Target, namespace: usize) -> Result<(), Error> {
         let pods = (namespace..self.count).step_by(self.namespaces()).count() * self.replicas;
-        if self.row.variant == Variant::Waiting {
+        if self.row.variant == WorkloadVariant::Waiting {
             return wait_for(target, &self.path(namespace, "pods"), |all| {
                 all.iter().filter(|pod| pod["status"]["conditions"].is_array()).count() == pods
             });
@@ -190,7 +208,9 @@ impl Workloads {
             )
         };
         let selector = match self.row.variant {
-            Variant::OneService => (number < self.namespaces()).then(|| json!({ "tier": "web" })),
+            WorkloadVariant::OneService => {
+                (number < self.namespaces()).then(|| json!({ "tier": "web" }))
+            }
             _ => (self.row.plural != "jobs").then(|| json!({ "app": name })),
         };
         let service =
@@ -211,13 +231,13 @@ impl Workloads {
         let selector = json!({ "matchLabels": { "app": name } });
         let replicas = self.replicas;
         let mut pod = json!({ "containers": [container] });
-        if self.row.variant == Variant::Affinity {
+        if self.row.variant == WorkloadVariant::Affinity {
             let term =
                 json!({ "labelSelector": selector, "topologyKey": "kubernetes.io/hostname" });
             pod["affinity"]["podAntiAffinity"] =
                 json!({ "requiredDuringSchedulingIgnoredDuringExecution": [term] });
             pod["nodeSelector"] = json!({ "pool": "even" });
-        } else if self.row.variant == Variant::Waiting {
+        } else if self.row.variant == WorkloadVariant::Waiting {
             pod["nodeSelector"] = json!({ "pool": "absent" });
         }
 
