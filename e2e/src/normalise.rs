@@ -94,6 +94,7 @@ impl Symbols {
         {
             sort(causes);
         }
+
         let mut walked = Map::new();
         for (key, value) in fields {
             let value = self.walk(value, Some(&key));

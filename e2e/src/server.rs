@@ -50,6 +50,7 @@ impl Launch {
             flags: Vec::new(),
             variables: Vec::new(),
         };
+
         launch
             .flag("--secure-port=0")
             .flag("--bind-address=127.0.0.1")

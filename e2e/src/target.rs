@@ -69,12 +69,14 @@ impl Target {
             headers.retain(|(given, _)| given != name);
             headers.extend(value.iter().map(|value| (name.clone(), value.clone())));
         }
+
         let body = match &call.body {
             Body::None => None,
             Body::Json(value) => Some(ascii(value, Members::AsTheyStand).into_bytes()),
             Body::Text(text) => Some(text.clone().into_bytes()),
             Body::Bytes(bytes) => Some(bytes.clone()),
         };
+
         let mut message =
             Message { method: call.method.clone(), path: call.path.clone(), headers, body };
         if matches!(call.body, Body::Json(_)) {

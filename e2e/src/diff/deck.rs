@@ -31,6 +31,7 @@ impl Deck {
                 decks[usize::from(is_shared)].entry(&field.label).or_default().push(id);
             }
         }
+
         let deck = |labels: BTreeMap<_, _>, share: usize| Self {
             operation,
             schema: Rc::clone(schema),

@@ -90,11 +90,13 @@ pub(super) fn resources(pair: &mut Pair, side: Side) -> Result<Vec<Resource>, Er
     let groups = pair.get(if is_oracle { Side::Candidate } else { side }, "/apis")?.body;
     let versions = items(&groups["groups"]).iter().flat_map(|group| items(&group["versions"]));
     let versions = versions.filter_map(|version| version["groupVersion"].as_str());
+
     let mut resources = Vec::new();
     for api_version in std::iter::once("v1").chain(versions) {
         if is_oracle && !pair.get(Side::Reference, &prefix(api_version))?.is_accepted() {
             continue;
         }
+
         let list = pair.get(side, &prefix(api_version))?.body;
         let all = items(&list["resources"]);
         for entry in all {
@@ -104,6 +106,7 @@ pub(super) fn resources(pair: &mut Pair, side: Side) -> Result<Vec<Resource>, Er
             if plural == "bindings" || !has_verb(entry, "create") {
                 continue;
             }
+
             let is_served = |subresource: &Operation| {
                 let name = format!("{plural}/{}", subresource.name());
                 all.iter().any(|entry| entry["name"] == name)
@@ -112,6 +115,7 @@ pub(super) fn resources(pair: &mut Pair, side: Side) -> Result<Vec<Resource>, Er
             resources.push(Resource { subresources, ..resource });
         }
     }
+
     resources.sort_by_key(Resource::title);
     Ok(resources)
 }

@@ -40,6 +40,7 @@ impl Edit {
             Segment::Key(key) => value.get_mut(key),
             Segment::Index(index) => value.get_mut(index),
         });
+
         match (parent, last, self.value.clone()) {
             (Some(Value::Object(fields)), Segment::Key(key), Some(value)) => {
                 fields.insert(key.clone(), value);

@@ -54,6 +54,7 @@ impl Examples {
         if !known.is_empty() && field.shape != Shape::Boolean && rng.percent(85) {
             return rng.pick(known).clone();
         }
+
         let children = field.children.iter();
         match field.shape {
             Shape::List => children.map(|id| self.make(schema, *id, depth, rng)).collect(),

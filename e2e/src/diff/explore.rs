@@ -109,6 +109,7 @@ pub(super) fn check_seeds(
                 operation: if stores { Operation::Store } else { Operation::Create },
                 edits: Vec::new(),
             };
+
             let status =
                 seed.object.get("status").filter(|_| stores && resource.has(Operation::Status));
             let status = status.map(|status| Trial {
@@ -120,6 +121,7 @@ pub(super) fn check_seeds(
                     value: Some(status.clone()),
                 }],
             });
+
             let mut is_valid = true;
             for trial in std::iter::once(create).chain(status) {
                 let Some(Exchange { outcomes, .. }) = send(pair, &trial, report)? else { continue };
@@ -128,6 +130,7 @@ pub(super) fn check_seeds(
                     report.rejected_seeds.push(outcomes[0].message().to_owned());
                 }
             }
+
             if is_valid {
                 examples.learn(&subject.schema, 0, &seed.object);
                 subject.seeds.push(seed);
@@ -145,11 +148,13 @@ impl Explorer<'_> {
         if seeds.iter().any(|at| subject.seeds[*at].is_built_in) && self.rng.percent(50) {
             seeds.retain(|at| subject.seeds[*at].is_built_in);
         }
+
         let chosen = *self.rng.pick(&seeds);
         let mut seed = Rc::clone(&subject.seeds[chosen].object);
         if self.rng.percent(30) {
             seed = without_status(&seed);
         }
+
         let resource = Rc::clone(&subject.resource);
         let mut trial = Trial { resource, seed, operation, edits: Vec::new() };
         for _ in 0..BATCH.min(self.left) {
@@ -159,12 +164,14 @@ impl Explorer<'_> {
                 let store = Trial { operation: Operation::Store, edits: Vec::new(), ..trial };
                 return send(self.pair, &store, self.report).map(|_| ());
             };
+
             let deck = &mut subject.decks[deck];
             let occurrences = deck.draw(&mut self.rng);
             let body = trial.unedited(&stored);
             trial.edits =
                 mutate::edits(&deck.schema, &self.examples, body, &occurrences, &mut self.rng);
             self.left -= 1;
+
             let exchange = send(self.pair, &trial, self.report)?;
             if exchange.is_some_and(|e| e.outcomes.iter().all(|outcome| outcome.is_accepted())) {
                 self.promote(subject, &trial);

@@ -24,6 +24,7 @@ impl Manifests {
             }
             return Ok(());
         }
+
         let mut paths = Vec::new();
         for entry in std::fs::read_dir(path).map_err(Error::file(path))? {
             let entry = entry.map_err(Error::file(path))?;
@@ -36,6 +37,7 @@ impl Manifests {
                 paths.push(path);
             }
         }
+
         paths.sort();
         paths.iter().try_for_each(|path| self.read(path))
     }

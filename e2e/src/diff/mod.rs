@@ -88,9 +88,11 @@ fn compare_with(
         true => known::KnownChanges::default(),
         false => known::KnownChanges::load()?,
     };
+
     let mut report = Report::new(versions, plan.seed, known);
     let subjects = seeds::gather(&mut pair, plan, &mut report)?;
     send(&mut pair, subjects, mutants_end, &mut report)?;
+
     // The cheap step comes first for all groups, in case time runs out.
     let has_time = |_: &&mut report::Group| !end.is_some_and(Deadline::passed);
     for group in report.groups.values_mut().take_while(has_time) {
@@ -99,6 +101,7 @@ fn compare_with(
     for group in report.groups.values_mut().take_while(has_time) {
         shrink::values(&mut pair, group, plan.shrink_steps)?;
     }
+
     pair.clear()?;
     Ok(report)
 }

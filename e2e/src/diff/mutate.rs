@@ -34,10 +34,12 @@ pub(super) fn edits(
     let present: Vec<_> = occurrences.iter().copied().filter(has_parent).collect();
     let occurrences = if present.is_empty() || rng.percent(25) { occurrences } else { &present };
     let field = *rng.pick(occurrences);
+
     let mut mutant = Mutant { schema, examples, rng, object, edits: Vec::new() };
     let chain = schema.chain(field);
     let path = mutant.reach(Path::new(), &chain);
     mutant.change(field, path.clone());
+
     // Fields that constrain each other are mostly siblings, sometimes a level or two apart.
     let up = *mutant.rng.pick(&[1, 1, 1, 2, 3]);
     if chain.len() > up && mutant.rng.percent(PAIR_PERCENT) {
@@ -81,10 +83,12 @@ impl Mutant<'_> {
             if at + 1 == chain.len() {
                 break;
             }
+
             let current = get(&self.object, &path).filter(|value| !value.is_null());
             if current.is_some_and(|value| contains_chain(schema, value, next)) {
                 continue;
             }
+
             // A second member of a union would be rejected before its own rules run, so sometimes
             // replace the whole union with an example that has the wanted member.
             let fitting = examples.of(&schema.0[id].label).iter();
@@ -119,6 +123,7 @@ impl Mutant<'_> {
                 (keys.cloned().map(Segment::Key).collect(), Segment::Key(new))
             }
         };
+
         let leads = |segment: &Segment| {
             segment.of(parent).is_some_and(|value| contains_chain(self.schema, value, next))
         };

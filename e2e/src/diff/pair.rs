@@ -120,6 +120,7 @@ impl Pair {
         if trial.operation == Operation::Store {
             return Ok(Some(Exchange { outcomes: self.store(trial)?, request }));
         }
+
         let [reference, candidate] = SIDES.map(|side| {
             let mut call = request.clone();
             let ready = self.stored.as_ref().and_then(|stored| stored.ready.as_ref());
@@ -140,6 +141,7 @@ impl Pair {
             self.clear()?;
             return Ok(Some(Rc::new(Value::Null)));
         }
+
         let is_current =
             |stored: &Stored| stored.ready.is_some() && Rc::ptr_eq(&stored.trial.seed, &trial.seed);
         if !self.stored.as_ref().is_some_and(is_current) {
@@ -209,6 +211,7 @@ impl Pair {
         if self.send(side, &delete)?.body["metadata"]["deletionTimestamp"].is_null() {
             return Ok(());
         }
+
         let release = Call::patch(path, MERGE_PATCH, &json!({"metadata": {"finalizers": null}}));
         let mut released = self.send(side, &release)?;
         if released.body["kind"] == "Namespace" {
@@ -217,6 +220,7 @@ impl Pair {
             self.send(side, &finalize.with_body(Body::Json(released.body.take())))?;
             self.send(side, &delete)?;
         }
+
         // If the object is not deleted, the next create reports that as a difference.
         if released.is_accepted() {
             self.wait(side, path, |outcome| (outcome.code == 404).then_some(()))?;

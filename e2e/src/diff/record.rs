@@ -30,6 +30,7 @@ pub(super) fn case(name: &str, version: &str, group: &Group) -> Value {
         served["retryUntil"] = json!({"status": 200, "seconds": 20});
         steps.push(served);
     }
+
     if trial.operation.needs_stored_object() {
         steps.push(status_step(&trial.store(), 201));
         steps.extend(trial.store_status().map(|call| status_step(&call, 200)));
@@ -40,6 +41,7 @@ pub(super) fn case(name: &str, version: &str, group: &Group) -> Value {
         read["capture"] = json!({"uid": "/metadata/uid", "rv": "/metadata/resourceVersion"});
         steps.push(read);
     }
+
     steps.push(differing_step(&group.exchange, &group.difference));
     let about = format!("{}, as version {version} responds", group.heading());
     json!([{"about": about, "name": name, "rv": "any", "steps": steps}])
@@ -64,6 +66,7 @@ pub(super) fn differing_step(exchange: &Exchange, difference: &Difference) -> Va
     let field = difference.field.as_str();
     let mut step = status_step(&exchange.request, reference.code);
     let mut symbols = Symbols::new(false);
+
     let pointer = match difference.class {
         Class::Rejects | Class::Code => return step,
         Class::Warnings => {
@@ -79,6 +82,7 @@ pub(super) fn differing_step(exchange: &Exchange, difference: &Difference) -> Va
         _ if reference.body["details"]["causes"].is_array() => "/details/causes",
         Class::Accepts | Class::Causes | Class::Wording => "/message",
     };
+
     let selected = select(&reference.body, &[pointer.to_owned()]);
     step["compare"] = json!("body");
     step["keepHeaders"] = json!([]);

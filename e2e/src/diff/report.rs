@@ -114,6 +114,7 @@ impl Report {
             self.closed_connections += 1;
             return;
         }
+
         let kind = &trial.resource.kind;
         let mut found = BTreeMap::new();
         let request = std::cell::LazyCell::new(|| trial.describe());
@@ -123,12 +124,14 @@ impl Report {
                 None => found.extend([(difference.signature(), difference)]),
             }
         }
+
         let tally = self.kinds.entry(trial.resource.title()).or_default();
         tally.sent += 1;
         tally.rejected += usize::from(!exchange.outcomes[0].is_accepted());
         if let Some((class, _)) = found.keys().next() {
             *tally.differing.entry(*class).or_default() += 1;
         }
+
         for (signature, difference) in found {
             let group = self.groups.entry(signature).or_insert_with(|| Group {
                 difference: difference.clone(),
@@ -248,6 +251,7 @@ impl fmt::Display for Report {
         for (change, count) in &self.explained {
             line(f, "known", &format!("{count} times: {change}"))?;
         }
+
         writeln!(f, "\n{} groups of differences", self.groups.len())?;
         for (name, group) in self.named_groups() {
             let state = match group.state {

@@ -106,6 +106,7 @@ impl<'a> Builder<'a> {
         if depth >= MAX_RECURSION || SERVER_OWNED.contains(&label.as_str()) {
             return;
         }
+
         let id = self.fields.len();
         let shape = shape(schema, name);
         let owner = name.map_or_else(|| label.clone(), str::to_owned);
@@ -119,6 +120,7 @@ impl<'a> Builder<'a> {
         if id != 0 {
             self.fields[parent].children.push(id);
         }
+
         self.open.push(name.unwrap_or_default());
         match shape {
             Shape::List => self.add(&schema["items"], id, Step::ListItem, owner + "[]", true),

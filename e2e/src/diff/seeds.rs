@@ -48,6 +48,7 @@ pub(super) fn gather(
     seeds.retain(|seed| {
         !seed.object["metadata"]["name"].as_str().is_some_and(|name| crds.contains_key(name))
     });
+
     let shared = discovery::resources(pair, Side::Reference)?;
     let mut resources = discovery::resources(pair, Side::Candidate)?;
     let is_named = |r: &Resource, name: &String| names_match(name, [&r.kind, &r.plural, r.group()]);
@@ -57,11 +58,13 @@ pub(super) fn gather(
         return Err(Error::program("apiserver", why));
     }
     resources.retain(|r| plan.kinds.is_empty() || plan.kinds.iter().any(|name| is_named(r, name)));
+
     let mut subjects = Vec::new();
     let mut documents = BTreeMap::new();
     for mut resource in resources {
         let title = resource.title();
         resource.crd = crds.get(&format!("{}.{}", resource.plural, resource.group())).cloned();
+
         let is_of_kind = |seed: &&Seed| {
             seed.object["kind"] == resource.kind
                 && seed.object["apiVersion"] == resource.api_version
@@ -71,6 +74,7 @@ pub(super) fn gather(
             false => adapted(&seed.object),
         };
         let seeds: Vec<_> = seeds.iter().filter(is_of_kind).filter_map(usable).collect();
+
         let theirs = shared.iter().find(|other| other.title() == title);
         resource.subresources.retain(|each| theirs.is_some_and(|theirs| theirs.has(*each)));
         if theirs.is_none() {
@@ -139,6 +143,7 @@ fn install_crds(
             let version = seed.object["apiVersion"].as_str().and_then(|v| v.split_once('/'));
             seed.object["kind"] == kind && version.is_some_and(|(other, _)| other == group)
         };
+
         if crd["kind"] != "CustomResourceDefinition"
             || crd["apiVersion"] != "apiextensions.k8s.io/v1"
             || installed.contains_key(name)
@@ -147,6 +152,7 @@ fn install_crds(
         {
             continue;
         }
+
         let mut crd = crd.clone();
         if let Some(Value::Object(spec)) = crd.get_mut("spec") {
             // Otherwise the servers would call the conversion webhook.
@@ -158,6 +164,7 @@ fn install_crds(
             report.notes.push(format!("CRD {name}: {side:?} rejects it: {why}"));
             continue;
         }
+
         for version in items(&crd["spec"]["versions"]).iter().filter(|v| v["served"] == true) {
             let path = format!("/apis/{group}/{}", version["name"].as_str().unwrap_or_default());
             for side in SIDES {
@@ -193,11 +200,13 @@ fn subject(
             Rc::new(schema)
         }
     };
+
     let mut operations = vec![Operation::Create];
     if resource.is_stored {
         operations.extend([Operation::Update, Operation::Apply]);
         operations.extend(&resource.subresources);
     }
+
     let deck = |operation| {
         let (api_version, kind) = match operation {
             Operation::Binding => ("v1", "Binding"),
@@ -208,6 +217,7 @@ fn subject(
         };
         Some(Deck::both(operation, &Rc::new(Schema::of(document, api_version, kind)?)))
     };
+
     let decks =
         operations.into_iter().filter_map(deck).flatten().filter(|deck| deck.size() > 0).collect();
     Ok(Some(Subject { resource: Rc::new(resource), schema, seeds, decks }))

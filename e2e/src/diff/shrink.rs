@@ -28,6 +28,7 @@ pub(super) fn edits(pair: &mut Pair, group: &mut Group) -> Result<(), Error> {
         group.state = State::NotRepeated;
         return Ok(());
     }
+
     for at in (0..edits).rev() {
         let mut trial = shrinker.group.trial.clone();
         trial.edits.remove(at);
@@ -74,16 +75,19 @@ impl Shrinker<'_> {
                 self.adopt(trial)
             })?;
         }
+
         self.steps += kept;
         let start = self.group.trial.clone();
         // Removing a selector could make a stored webhook or policy match later requests.
         if start.resource.configures_server() && start.operation != Operation::Create {
             return Ok(());
         }
+
         let mut needed: Vec<Path> = start.edits.iter().map(|edit| edit.path.clone()).collect();
         for keys in [&["apiVersion"][..], &["kind"], &["metadata", "name"]] {
             needed.push(keys.iter().map(|key| Segment::Key((*key).to_owned())).collect());
         }
+
         prune(&start.seed, &needed, |removed| {
             let mut trial = start.clone();
             trial.seed = Rc::new(without(&start.seed, removed, &mut Path::new()));

@@ -142,6 +142,7 @@ impl Trial {
         {
             metadata.shift_remove("generateName");
         }
+
         let object = self.object_path();
         let subresource = format!("{object}/{}?dryRun=All", self.operation.name());
         let call = match self.operation {
@@ -175,11 +176,13 @@ pub(super) fn pin_addresses(seed: &mut Value) {
     if spec["type"] != "ExternalName" && is_unset(&spec["clusterIP"]) {
         spec["clusterIP"] = json!("10.0.0.10");
     }
+
     let is_balanced = spec["type"] == "LoadBalancer";
     let is_checked = is_balanced && spec["externalTrafficPolicy"] == "Local";
     if is_checked && is_unset(&spec["healthCheckNodePort"]) {
         spec["healthCheckNodePort"] = json!(30_009);
     }
+
     if (spec["type"] == "NodePort" || is_balanced && spec["allocateLoadBalancerNodePorts"] != false)
         && let Some(Value::Array(ports)) = spec.get_mut("ports")
     {

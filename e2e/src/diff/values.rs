@@ -99,6 +99,7 @@ pub(super) fn edge_case(field: &Field, current: Value, rng: &mut SeededRng) -> V
     if !field.edges.is_empty() && rng.percent(40) {
         return rng.pick(&field.edges).clone();
     }
+
     match (field.shape, current) {
         (Shape::List, Value::Array(items)) if !items.is_empty() => repeated(items, rng),
         (Shape::Map, Value::Object(mut entries)) => {

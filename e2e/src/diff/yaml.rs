@@ -37,6 +37,7 @@ fn value(document: &Document, id: i32, depth: usize, seen: &mut usize) -> Result
     if depth > MAX_DEPTH || *seen > MAX_NODES {
         return Err(YamlError::Size);
     }
+
     let data = |id| document.get_node(id).map(|node| &node.data);
     Ok(match data(id) {
         Some(NodeData::Scalar { value, style: ScalarStyle::Plain }) => plain(value),

@@ -91,10 +91,12 @@ pub fn handle_interrupts() -> Result<(), Error> {
     if os::ignores_hangup() == Some(false) {
         handled.push(SIGHUP);
     }
+
     let mut signals = Signals::new(&handled).map_err(&failed)?;
     for signal in handled {
         signal_hook::flag::register(signal, Arc::clone(&IS_INTERRUPTED)).map_err(&failed)?;
     }
+
     std::thread::spawn(move || {
         let Some(signal) = signals.forever().next() else { return };
         let mut cleanup = CLEANUP.lock();
@@ -104,6 +106,7 @@ pub fn handle_interrupts() -> Result<(), Error> {
         }
         let _never_returns = signal_hook::low_level::emulate_default_handler(signal);
     });
+
     HAS_HANDLER.store(true, Ordering::SeqCst);
     Ok(())
 }

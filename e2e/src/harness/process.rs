@@ -63,6 +63,7 @@ impl Process {
             1 => Command::new(program),
             _ => Command::new(std::path::absolute(program).map_err(Error::file(program))?),
         };
+
         for name in std::env::vars_os().filter_map(|(name, _)| name.into_string().ok()) {
             if ["APISERVER_FLAGS", "APISERVER_DEFAULT_FLAGS", "KUBECONFIG"].contains(&name.as_str())
                 || (name.starts_with("ETCD_") && name != "ETCD_UNSUPPORTED_ARCH")
@@ -70,6 +71,7 @@ impl Process {
                 command.env_remove(name);
             }
         }
+
         command.current_dir(log.with_file_name(".")).stdin(Stdio::null()).stdout(Stdio::null());
         command.stderr(File::create(log).map_err(Error::file(log))?);
         let mut process = Self::spawn(complete(&mut command))?;
@@ -153,11 +155,13 @@ pub(crate) fn output(command: &mut Command) -> Result<Output, Error> {
     let mut errors = tempfile::tempfile().map_err(&failed)?;
     command.stdin(Stdio::null()).stdout(Stdio::piped());
     let process = Process::spawn(command.stderr(errors.try_clone().map_err(&failed)?))?;
+
     let mut stdout = Vec::new();
     let mut stderr = Vec::new();
     if let Some(mut pipe) = process.take_stdout() {
         io::copy(&mut pipe, &mut stdout).map_err(&failed)?;
     }
+
     let status = process.finish(READY_WAIT)?;
     errors.rewind().and_then(|()| errors.read_to_end(&mut stderr)).map_err(&failed)?;
     Ok(Output { status, stdout, stderr })

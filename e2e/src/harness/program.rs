@@ -67,6 +67,7 @@ impl Program {
             Self::KubeApiserver { baseline, replicas } => (Some(&baseline.etcd), *replicas),
         };
         let etcd = etcd.map(|binary| Etcd::start(binary, &folder)).transpose()?;
+
         let replica = |number| {
             let Some(Etcd { url, .. }) = &etcd else { return self.start_replica(&folder, flags) };
             let own = folder.join(format!("replica-{number}"));
@@ -75,6 +76,7 @@ impl Program {
             }
             self.start_replica(&own, &[flags, &[format!("--etcd-servers={url}")]].concat())
         };
+
         let replicas = (0..count).map(replica).collect::<Result<_, _>>()?;
         Ok(Running { components: Vec::new(), replicas, etcd, folder, temporary: None })
     }

@@ -29,6 +29,7 @@ pub(crate) fn in_parallel<I: Send, T: Send>(
         let own = std::iter::from_fn(|| waiting.lock().next());
         own.map(|(number, item)| (number, work(item))).collect::<Vec<_>>()
     });
+
     let mut done: Vec<_> = parts.into_iter().flatten().collect();
     done.sort_by_key(|(number, _)| *number);
     done.into_iter().map(|(_, result)| result).collect()

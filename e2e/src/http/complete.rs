@@ -20,6 +20,7 @@ pub fn answered(bytes: &[u8]) -> Result<Option<u16>, Error> {
     let mut response = Response::new(&mut headers);
     let parsed = response.parse(bytes).map_err(|why| wrong(why.to_string()))?;
     let (Status::Complete(head), Some(status)) = (parsed, response.code) else { return Ok(None) };
+
     let value = |name: &str| {
         let mut headers = response.headers.iter();
         headers.find(|header| header.name.eq_ignore_ascii_case(name)).map(|header| header.value)

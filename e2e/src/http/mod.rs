@@ -51,6 +51,7 @@ impl Message {
         {
             message.default_header("Content-Length", length.to_string());
         }
+
         let mut head = format!("{} {} HTTP/1.1\r\n", message.method, message.path);
         for (name, value) in &message.headers {
             head.extend([name, ": ", value, "\r\n"]);

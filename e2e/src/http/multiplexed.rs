@@ -38,11 +38,13 @@ impl Multiplexed {
             tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
         let tls = Introduction { protocols: vec!["h2"], identity: None }.config();
         let tls = TlsConnector::from(tls.map_err(io::Error::other)?);
+
         let requests = block_on(&runtime, async {
             let socket = TcpStream::connect(address.authority()).await?;
             socket.set_nodelay(true)?;
             let name = ServerName::from(socket.peer_addr()?.ip());
             let (mut incoming, outgoing) = socket.into_split();
+
             let (delayed, mut in_transit) = tokio::io::duplex(BYTES_IN_TRANSIT);
             tokio::spawn(async move {
                 let mut buffer = vec![0; BYTES_IN_TRANSIT];
@@ -52,6 +54,7 @@ impl Multiplexed {
                 }
                 io::Result::Ok(())
             });
+
             let stream = tls.connect(name, tokio::io::join(delayed, outgoing)).await?;
             let handshake = h2::client::Builder::new()
                 .initial_window_size(STREAM_WINDOW)
@@ -62,6 +65,7 @@ impl Multiplexed {
             tokio::spawn(connection);
             Ok(requests)
         })?;
+
         Ok(Self { requests, url: address.url(), latency, runtime: Arc::new(runtime) })
     }
 
@@ -77,6 +81,7 @@ impl Multiplexed {
         let request = http::Request::builder().method(&*method).uri(format!("{}{path}", self.url));
         let request = headers.iter().fold(request, |it, (name, value)| it.header(name, value));
         let request = request.body(()).map_err(io::Error::other)?;
+
         let exchange = async {
             let mut requests = self.requests.clone().ready().await?;
             let (response, mut stream) = requests.send_request(request, body.is_none())?;
@@ -88,6 +93,7 @@ impl Multiplexed {
             response.await
         };
         let response = block_on(&self.runtime, async { exchange.await.map_err(io::Error::other) })?;
+
         let (parts, stream) = response.into_parts();
         let headers = parts
             .headers

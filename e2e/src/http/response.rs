@@ -61,6 +61,7 @@ fn one_head(from: &mut impl BufRead) -> Result<Head, Error> {
         (Some(version), Some(Ok(status))) if version.starts_with("HTTP/1.") => status,
         _ => return Err(http(format!("it starts with {first:?}"))),
     };
+
     let mut headers = Vec::new();
     loop {
         let line = line(from, &mut left)?;
@@ -164,12 +165,14 @@ impl<R: BufRead> Read for BodyReader<R> {
             let size = self.next_chunk(left.is_none())?;
             self.framing = if size == 0 { Framing::Length(0) } else { Framing::Chunks(Some(size)) };
         }
+
         let (Framing::Length(left) | Framing::Chunks(Some(left))) = &mut self.framing else {
             return self.from.read(buffer);
         };
         if *left == 0 || buffer.is_empty() {
             return Ok(0);
         }
+
         let most = buffer.len().min(usize::try_from(*left).unwrap_or(usize::MAX));
         let read = self.from.read(&mut buffer[..most])?;
         if read == 0 {

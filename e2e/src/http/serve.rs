@@ -23,6 +23,7 @@ pub(crate) fn read_request(reader: &mut impl BufRead) -> io::Result<Option<Messa
     let path = words.next().unwrap_or_default();
     let mut headers = Vec::new();
     let mut body = None;
+
     for line in lines {
         let line = line?;
         let Some((name, value)) = line.split_once(':') else { break };
@@ -31,6 +32,7 @@ pub(crate) fn read_request(reader: &mut impl BufRead) -> io::Result<Option<Messa
         }
         headers.push((name.to_owned(), value.trim().to_owned()));
     }
+
     if let Some(body) = &mut body {
         reader.read_exact(body)?;
     }
@@ -47,6 +49,7 @@ pub(crate) fn serve_json(
     while let Some(request) = read_request(&mut reader)? {
         let mut review: Value = serde_json::from_slice(&request.body.unwrap_or_default())?;
         respond(&mut review);
+
         let body = review.to_string();
         let is_last = request.path.starts_with("/close");
         let connection = if is_last { "Connection: close\r\n" } else { "" };

@@ -267,6 +267,7 @@ impl Connection {
                 stream.read(buffer)
             }),
         };
+
         match read {
             // Treat a close without TLS `close_notify` as the end of the stream.
             Err(why) if why.kind() == io::ErrorKind::UnexpectedEof => Ok(0),

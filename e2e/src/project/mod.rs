@@ -57,11 +57,13 @@ impl Project {
             .stderr(output.try_clone().map_err(Error::file(log))?)
             .stdout(output);
         let command = OVERRIDES.iter().fold(&mut command, Command::env_remove);
+
         let mut servers = Meter::new(assets);
         // After an interrupt, envtest's servers are found through the tests, so Ctrl-C must not end those first.
         if handles_interrupts() {
             command.process_group(0);
         }
+
         let mut temporary = Folder::new()?;
         command.env("TMPDIR", temporary.path());
         let process = Process::spawn(command).map_err(|why| failed(why.to_string()))?;
@@ -72,6 +74,7 @@ impl Project {
             servers.sample(assets);
             std::thread::sleep(SAMPLE_PERIOD);
         };
+
         // What the tests have left there is the user's, for example the logs of a failure.
         let _unless_used = std::fs::remove_dir(temporary.keep());
         if servers.peak_kilobytes == 0 {
@@ -80,6 +83,7 @@ impl Project {
                 log.display()
             )));
         }
+
         let output = std::fs::read(log).map_err(Error::file(log))?;
         let (mut verdicts, specs) = results::read(&String::from_utf8_lossy(&output));
         verdicts.extend((!status.success()).then(|| ("the command".to_owned(), Verdict::Failed)));

@@ -42,6 +42,7 @@ fn entry(line: &str) -> Option<Entry> {
         None => (head, None),
     };
     let [file, case, steps] = head.split(' ').collect::<Vec<_>>()[..] else { return None };
+
     let mut keys = BTreeSet::new();
     for part in steps.split(',') {
         if part == "cleanup" {
@@ -56,6 +57,7 @@ fn entry(line: &str) -> Option<Entry> {
         }
         keys.extend((first..=last).map(StepKey::Step));
     }
+
     let [file, case, reason] = [file, case, reason].map(str::to_owned);
     Some(Entry { file, case, steps: keys, status, reason })
 }
@@ -87,6 +89,7 @@ fn ranges(steps: &BTreeSet<StepKey>) -> String {
             (StepKey::Step(number), _) => ranges.push((*number, *number)),
         }
     }
+
     let range = |(first, last): (usize, usize)| {
         if first == last { first.to_string() } else { format!("{first}-{last}") }
     };

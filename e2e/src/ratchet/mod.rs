@@ -146,6 +146,7 @@ impl Ratchet {
                 steps.extend(&entry.steps);
             }
         }
+
         let mut mismatches = Vec::new();
         for file in outcomes {
             for case in &file.cases {

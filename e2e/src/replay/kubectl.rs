@@ -74,6 +74,7 @@ pub(super) fn run(
     let variables = &state.variables;
     let user = if let case::Sender::Named(name) = &step.sender { name } else { "anonymous" };
     write_kubeconfig(&folder.path().join("config"), target, user)?;
+
     for (name, content) in &step.files {
         let path = folder.path().join(name);
         write_file(&path, variables.text(content)?)?;
@@ -81,6 +82,7 @@ pub(super) fn run(
     let stdin = streams.path().join("stdin");
     write_file(&stdin, variables.text(&step.stdin)?)?;
     let args = step.args.iter().map(|arg| variables.text(arg)).collect::<Result<Vec<_>, _>>()?;
+
     let [stdout, stderr] = ["stdout", "stderr"].map(|name| streams.path().join(name));
     let create = |path: &Path| File::create(path).map_err(Error::file(path));
     let mut command = Command::new(&tool.path);
@@ -94,11 +96,13 @@ pub(super) fn run(
         .stdin(File::open(&stdin).map_err(Error::file(&stdin))?)
         .stdout(Stdio::from(create(&stdout)?))
         .stderr(Stdio::from(create(&stderr)?));
+
     let status = Process::spawn(&mut command)?.finish(Duration::from_secs_f64(step.seconds))?;
     let code = status.code().map_or(Value::Null, Value::from);
     if step.exit_code_only {
         return Ok(json!({ "rc": code }));
     }
+
     let mut output = |path: &Path, is_stdout: bool| {
         let raw = std::fs::read(path).map_err(Error::file(path))?;
         let text = String::from_utf8_lossy(&raw)

@@ -53,15 +53,18 @@ impl CaseState {
         let headers = self.headers(target, look, &response.head)?;
         let body = decompressed(response)?;
         let parsed = serde_json::from_slice(&body).ok().filter(|value| *value != Value::Null);
+
         for (name, at) in &look.capture {
             let value = parsed.as_ref().and_then(|value| pointer(value, at));
             self.variables.capture(name, value);
         }
+
         let status = response.head.status;
         let mut out = Map::from_iter([("status".to_owned(), status.into())]);
         if look.compare == Compare::Status {
             return Ok(out.into());
         }
+
         out.insert("headers".to_owned(), headers);
         let (key, value) = match (look.compare, parsed) {
             (Compare::Headers, _) => return Ok(out.into()),
@@ -98,6 +101,7 @@ impl CaseState {
             };
             kept.insert(name, value.into());
         }
+
         if !warnings.is_empty() {
             kept.insert("warning".to_owned(), warnings.into());
         }

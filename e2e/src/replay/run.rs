@@ -98,6 +98,7 @@ pub(crate) fn observe<'a>(
         created: Vec::new(),
         settling: Settling::default(),
     };
+
     let mut observed = Vec::new();
     let mut broken = false;
     for (number, step) in case.steps.iter().enumerate() {
@@ -123,6 +124,7 @@ pub(crate) fn observe<'a>(
             observed.push(ObservedStep { key, step: Some(step), sent, observation });
         }
     }
+
     if let Err(why) = run.clean_up(&case.cleanup) {
         let observation = Observation::Broken(why.to_string());
         observed.push(ObservedStep { key: StepKey::Cleanup, step: None, sent: None, observation });
@@ -173,6 +175,7 @@ impl Run<'_> {
                 response = self.target.call(&call)?;
             }
         }
+
         if call.method != "GET" {
             std::thread::sleep(PACE);
             self.settling.after(self.target, &call, &response);
@@ -183,6 +186,7 @@ impl Run<'_> {
             let collection = call.path.split('?').next().unwrap_or_default();
             self.created.extend(name.map(|name| (collection.to_owned(), name.to_owned())));
         }
+
         self.state.normalise(self.target, &request.look, &response)
     }
 
@@ -218,6 +222,7 @@ impl Run<'_> {
         let stream = self.streams.get(&step.id).ok_or_else(missing)?;
         let wait = Duration::from_secs_f64(step.seconds);
         let lines = stream.collect(step.events, wait);
+
         let symbols = &mut self.state.symbols;
         let read = |line: Vec<u8>| {
             let event = serde_json::from_slice(&line)
@@ -231,6 +236,7 @@ impl Run<'_> {
         if step.sort {
             sort(&mut events);
         }
+
         let mut out = normalised::events(stream.head().as_ref(), &events);
         if step.ended {
             out["ended"] = stream.ends_within(wait).into();
@@ -279,6 +285,7 @@ impl Run<'_> {
         if created {
             self.settling.wait(self.target);
         }
+
         for call in cleanup {
             let call = self.state.variables.call(call)?;
             let response = self.target.call(&call)?;

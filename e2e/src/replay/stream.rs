@@ -79,6 +79,7 @@ impl Stream {
         let timeouts = Timeouts { each: READ_TIMEOUT, whole: None };
         let mut connection = target.address.connect(timeouts)?;
         send(&mut connection, &message.to_bytes(&target.address))?;
+
         let socket = connection.socket().try_clone().map_err(Error::io("opening a stream"))?;
         let shared = Arc::new(Shared::default());
         let reader = std::thread::spawn({
@@ -91,6 +92,7 @@ impl Stream {
                 }
             }
         });
+
         let stream = Self { shared, socket, reader: Some(reader) };
         let settle = settle.unwrap_or(SETTLE);
         stream.shared.wait(settle, |state| state.head.is_some());
@@ -142,6 +144,7 @@ fn read(connection: Connection, shared: &Shared) -> Result<(), Error> {
     let streams = head.status == 200;
     let body = BodyReader::new(from, &head, "GET")?;
     shared.change(|state| state.head = Some(head));
+
     let mut body = BufReader::new(body);
     if !streams {
         let mut whole = Vec::new();
@@ -149,6 +152,7 @@ fn read(connection: Connection, shared: &Shared) -> Result<(), Error> {
         shared.change(|state| state.lines.push(whole));
         return Ok(());
     }
+
     loop {
         let mut line = Vec::new();
         let read = (&mut body).take(MAX_LINE_BYTES).read_until(b'\n', &mut line);

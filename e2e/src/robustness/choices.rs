@@ -107,6 +107,7 @@ pub(super) fn scenario(plan: &Plan, rng: &mut SeededRng) -> Scenario {
         Collection { is_converted, ..collection(number, kind, plan.megabytes, rng) }
     };
     let collections: Vec<_> = (0..OBJECT_BYTES.len()).map(collection).collect();
+
     let most = plan.megabytes * CROWD_PER_MEGABYTE;
     let mut count = |most: usize| most / rng.pick(&COUNT_DIVISORS);
     let roles = count(most);
@@ -123,6 +124,7 @@ pub(super) fn scenario(plan: &Plan, rng: &mut SeededRng) -> Scenario {
         webhook_timeout_seconds: *rng.pick(&WEBHOOK_TIMEOUT_SECONDS),
         do_webhooks_close: rng.percent(percent::CLOSING_WEBHOOKS),
     };
+
     let hot_loop = rng.percent(percent::HOT_LOOP).then(|| *rng.pick(&HOT_COLLECTIONS));
     Scenario { setup, collections, configuration, hot_loop, has_control: true, has_http_2: true }
 }
@@ -231,6 +233,7 @@ fn mixed(scenario: &Scenario, number: usize, packages: usize, rng: &mut SeededRn
     let mut round = Round::default();
     let busy_user = rng.index(USERS.len());
     let collections = &scenario.collections;
+
     if rng.percent(percent::BUSY_USER) {
         let count = *rng.pick(&CLIENTS_OF_BUSY_USER);
         let (count, job) = match rng.percent(percent::BUSY_USER_WRITES) {
@@ -239,10 +242,12 @@ fn mixed(scenario: &Scenario, number: usize, packages: usize, rng: &mut SeededRn
         };
         round.add_busy(count, job, busy_user);
     }
+
     for job in (0..collections.len()).flat_map(|at| [Job::Write(at), Job::Read(at), Job::Watch(at)])
     {
         round.add(job, None, rng);
     }
+
     let contend = Job::Contend(rng.index(collections.len()));
     let mut optional =
         vec![contend, Job::Churn, Job::Elect, Job::Operate, Job::Install { packages }];
@@ -256,6 +261,7 @@ fn mixed(scenario: &Scenario, number: usize, packages: usize, rng: &mut SeededRn
         round.add(job, None, rng);
         round.summary.push(format!("{job:?}"));
     }
+
     round.failure = failure(&scenario.setup, number, rng);
     round.summary.extend(round.failure.map(|failure| format!("{failure:?}")));
     round

@@ -48,6 +48,7 @@ impl Connections {
         let shared = session.shared;
         let key = (session.user, session.replica);
         let mut all = self.0.lock();
+
         let kept = all.remove(&key).filter(|it| it.epoch == epoch && !it.idle.passed());
         let closed = kept.as_ref().and_then(|it| it.connection.why_closed());
         if let Some(why) = &closed
@@ -55,6 +56,7 @@ impl Connections {
         {
             shared.report(Property::Connection, session.user, why);
         }
+
         let connection = match kept {
             Some(kept) if closed.is_none() => kept.connection,
             _ => {
@@ -62,6 +64,7 @@ impl Connections {
                 Arc::new(Multiplexed::connect(address, latency).map_err(Error::io("connecting"))?)
             }
         };
+
         let idle = Deadline::after(IDLE_MAX);
         all.insert(key, Open { connection: Arc::clone(&connection), epoch, idle });
         Ok(connection)

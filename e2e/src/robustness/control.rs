@@ -79,6 +79,7 @@ impl Control {
         let object = json!({ "metadata": { "name": "work" }, "data": data });
         let work = post("/api/v1/namespaces/default/configmaps?dryRun=All", &object);
         let mut client = Client::connect(self.server.target())?;
+
         let mut time = |call: &Call| {
             let begin = now();
             match client.call(call)?.head.status {
@@ -86,6 +87,7 @@ impl Control {
                 status => Err(Error::Http(format!("{} got {status}", call.path))),
             }
         };
+
         for number in 0.. {
             let begin = now();
             let renewal = apply(&lease("default", round.number, number));
@@ -137,6 +139,7 @@ impl Control {
                 );
             }
         }
+
         let renewals = std::mem::take(&mut *self.renewals.lock()).into_iter();
         let renewals: Vec<_> = renewals
             .map(|(begin, took)| (took, limit(&samples, begin, took, RENEWAL), begin - begun))
@@ -144,12 +147,14 @@ impl Control {
         let describe = |(took, limit, at): &(Duration, Duration, Duration)| {
             format!("a Lease renewal took {took:.2?} of {limit:.2?}, from {at:.1?} into the round")
         };
+
         let late: Vec<_> = renewals.iter().filter(|(took, limit, _)| took > limit).collect();
         let is_far_beyond = late.iter().any(|(took, limit, _)| *took > *limit * FAR_BEYOND);
         if (late.len() > 1 || is_far_beyond) && has_usual_thresholds() {
             late.into_iter()
                 .for_each(|it| shared.report(Property::Isolation, "Leases", describe(it)));
         }
+
         let worst = renewals
             .iter()
             .max_by_key(|(took, limit, _)| took.as_nanos() * 1_000 / limit.as_nanos().max(1));

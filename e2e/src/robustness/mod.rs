@@ -110,6 +110,7 @@ fn play(
     stage.load()?;
     let mut memory = MemoryBound::default();
     let mut disk = DiskBound::default();
+
     let mut play_round = |stage: &mut Stage, round: Round, wait: &dyn Fn(&Shared)| {
         print(&format!("round {}: {round}", stage.rounds + 1));
         let installers = round.clients.iter().filter(|it| matches!(it.job, Job::Install { .. }));
@@ -118,6 +119,7 @@ fn play(
         stage.play(&round.clients, rng.below(u64::MAX), |servers, shared| {
             std::thread::sleep(ROUND / 2);
             memory.observe(servers);
+
             match round.failure {
                 Some(Failure::Kill { replica, also_while_starting }) => {
                     servers.kill_and_restart(replica, also_while_starting)?;
@@ -125,6 +127,7 @@ fn play(
                 Some(Failure::RestartEtcd) => servers.restart_etcd()?,
                 None => {}
             }
+
             std::thread::sleep(ROUND / 2);
             wait(shared);
             let is_installed = || shared.tally.get(Count::Installations) >= installations;
@@ -132,6 +135,7 @@ fn play(
             shared.tally.take_latencies();
             Ok(())
         })?;
+
         memory.observe(&stage.servers);
         let mut figures = vec![stage.timing.clone(), memory.check(&stage.shared, &round.clients)];
         figures.extend(disk.check(&stage.shared, &stage.servers));
@@ -139,6 +143,7 @@ fn play(
         print_findings(plan, stage, print);
         Ok::<_, Error>(())
     };
+
     // What grows with the rate of writes grows fastest without other clients. It also shows best at the
     // start, before the bound has to allow for memory that the allocator keeps after other requests.
     if let Some(at) = stage.shared.scenario.hot_loop {
@@ -146,9 +151,11 @@ fn play(
         let wait = |shared: &Shared| resources::wait_for_many_writes(shared, begin, plan.lasts / 2);
         play_round(stage, choices::alone(1, Job::HotLoop(at)), &wait)?;
     }
+
     for round in rounds {
         play_round(stage, round, &|_| {})?;
     }
+
     clients::catch_up(&stage.shared, rng)?;
     let megabytes = resources::write_beyond_disk_bound(&stage.shared, plan.lasts)?;
     if let Some(figure) = disk.check(&stage.shared, &stage.servers) {

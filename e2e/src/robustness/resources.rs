@@ -72,6 +72,7 @@ impl MemoryBound {
         let requests = clients.iter().map(|it| in_use(scenario, it.job)).sum::<usize>();
         let requests = requests.max(self.requests);
         self.requests = requests.min(self.peak);
+
         let live =
             scenario.collections.iter().map(size).sum::<usize>() + scenario.configuration.bytes();
         let by_kind = shared.written.lock().clone();
@@ -81,6 +82,7 @@ impl MemoryBound {
         let history =
             (watched.min(ALL_WATCH_HISTORIES_BYTES) + written.min(STORE_HISTORY_BYTES)) * 3 / 2;
         let bound = BASE_BYTES + live * STORED + history + requests;
+
         let [peak, bound, live, written] =
             [self.peak, bound, live, written].map(|it| it / MEGABYTE);
         let text = format!(
@@ -197,11 +199,13 @@ pub(super) fn check_rest(shared: &Shared, servers: &Servers, rest: Duration) -> 
     let mut session = Session::admin(shared);
     let deadline = Deadline::after(PATIENCE);
     let begin = now();
+
     let setup = &shared.scenario.setup;
     // Each compaction writes a mark.
     let compactions = (rest * 3 / 2).div_duration_f64(setup.compaction_interval) as u64;
     let allowed = compactions * setup.replicas() as u64
         + if setup.is_on_etcd() { WRITES_PER_SECOND_ON_ETCD * rest.as_secs() } else { 0 };
+
     let mut write = || {
         let object = json!({
             "apiVersion": "v1", "kind": "ConfigMap",
@@ -213,6 +217,7 @@ pub(super) fn check_rest(shared: &Shared, servers: &Servers, rest: Duration) -> 
     };
     let cpu_time =
         || servers.running().filter_map(|it| os::processor_time(it.pid())).sum::<Duration>();
+
     loop {
         let first = write()?;
         let before = cpu_time();

@@ -134,6 +134,7 @@ impl Servers {
                 flags.extend(["--data-dir=", "--kubeconfig-out="].map(str::to_owned));
             }
         }
+
         let backend =
             if matches!(setup.store, Store::Memory) { Backend::Memory } else { Backend::Sled };
         let replica = |number| {
@@ -142,6 +143,7 @@ impl Servers {
             Ok((flags.iter().fold(Launch::new(&program, &own, backend), Launch::flag), None))
         };
         let replicas: Vec<_> = (0..setup.replicas()).map(replica).collect::<Result<_, Error>>()?;
+
         let targets = replicas.iter().map(|_| RwLock::new(None)).collect();
         let addresses = Arc::new(Addresses { targets, epoch: AtomicU64::new(0) });
         Ok(Self { replicas, etcd, binary: binary.to_owned(), addresses })
@@ -236,6 +238,7 @@ fn common_flags(setup: &Setup, folder: &Path) -> Result<Vec<String>, Error> {
         format!("--max-mutating-requests-inflight={}", setup.seats / 3),
     ];
     flags.extend(setup.collects_garbage.then(|| "--controllers=*".to_owned()));
+
     if let Some(Audit { level, mode }) = setup.audit {
         let policy = json!({
             "apiVersion": "audit.k8s.io/v1", "kind": "Policy", "rules": [{ "level": level }],
@@ -244,6 +247,7 @@ fn common_flags(setup: &Setup, folder: &Path) -> Result<Vec<String>, Error> {
         flags.push(format!("--audit-log-mode={mode}"));
         flags.extend(["--audit-log-path=audit.log", "--audit-log-maxbackup=1"].map(str::to_owned));
     }
+
     if let Some(provider) = setup.encryption {
         let keys = json!({ "keys": [{ "name": "a", "secret": STANDARD.encode([7; 32]) }] });
         let configuration = json!({

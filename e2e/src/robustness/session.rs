@@ -82,6 +82,7 @@ impl<'a> Session<'a> {
         if Connections::latency(self).is_some() {
             return self.send_and_read(call, expected, 0);
         }
+
         let epoch = self.shared.addresses.epoch();
         let begin = now();
         let kept = self.connection.take().filter(|it| {
@@ -89,18 +90,21 @@ impl<'a> Session<'a> {
                 && it.requests < REQUESTS_PER_CONNECTION
                 && it.opened.elapsed() < CONNECTION_AGE_MAX
         });
+
         let connect = || {
             let client = Client::connect(&self.target()?);
             let client = client.map_err(|why| self.broken(call, &why, epoch, begin))?;
             Ok::<_, Failed>(Connection { client, epoch, opened: begin, requests: 0 })
         };
         let mut connection = kept.map_or_else(connect, Ok)?;
+
         connection.requests += 1;
         let response = connection.client.call(&self.signed(call));
         let response = response.map_err(|why| self.broken(call, &why, epoch, begin))?;
         if response.head.header("connection") != Some("close") {
             self.connection = Some(connection);
         }
+
         self.shared.tally.record_response(begin.elapsed());
         self.judge(call, &response.head, &response.body, expected, (epoch, begin))?;
         Ok(response)
@@ -124,6 +128,7 @@ impl<'a> Session<'a> {
         let epoch = self.shared.addresses.epoch();
         let begin = now();
         let (head, mut stream) = self.open(call, expected)?;
+
         let mut body = Vec::new();
         let mut read = || {
             for _ in 0..pauses {
@@ -146,6 +151,7 @@ impl<'a> Session<'a> {
         let begin = now();
         let target = self.target()?;
         let signed = self.signed(call);
+
         let open = || -> Result<(Head, Box<dyn Read>), Error> {
             if Connections::latency(self).is_none() {
                 let (head, body) = target.open(&signed, STREAM_TIMEOUTS)?;
@@ -154,6 +160,7 @@ impl<'a> Session<'a> {
             let connection = self.shared.connections.of(self, &target.address, epoch)?;
             connection.open(target.message(&signed)?).map_err(Error::io("HTTP/2"))
         };
+
         let (head, mut stream) = open().map_err(|why| self.broken(call, &why, epoch, begin))?;
         let mut body = Vec::new();
         if !expected.contains(&head.status) {
@@ -217,6 +224,7 @@ impl<'a> Session<'a> {
         if expected.contains(&head.status) {
             return Ok(());
         }
+
         let text = String::from_utf8_lossy(body);
         let is_on_etcd = self.shared.scenario.setup.is_on_etcd();
         Err(match head.status {

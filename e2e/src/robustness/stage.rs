@@ -206,6 +206,7 @@ impl Stage {
             stop: AtomicBool::new(false),
             ended: Mutex::default(),
         };
+
         let epoch = shared.addresses.epoch();
         let before = shared.expiry_counts();
         let played = std::thread::scope(|scope| {
@@ -217,27 +218,32 @@ impl Stage {
                 });
                 scope.spawn(move || control.renew_leases(shared, round));
             }
+
             let mut working = Vec::new();
             for client in clients {
                 let rng = SeededRng::new(rng.below(u64::MAX));
                 let thread = scope.spawn(move || client.run(shared, round, rng));
                 working.extend((!matches!(client.job, Job::Watch(_))).then_some(thread));
             }
+
             let done = meanwhile(&mut self.servers, shared);
             round.stop.store(true, Ordering::Relaxed);
             let joined = working.into_iter().try_for_each(|thread| thread.join().map_err(panicked));
             let done = done.and(joined).and_then(|()| self.servers.check_health());
+
             let since_timeout = shared.last_timeout.lock().map(|at| at.elapsed());
             std::thread::sleep(LATE_COMMIT.saturating_sub(since_timeout.unwrap_or(LATE_COMMIT)));
             let done = done.and_then(|()| clients::write_markers(shared, round));
             *round.ended.lock() = Some(now());
             done
         });
+
         let suspects = std::mem::take(&mut *shared.suspects.lock());
         if let Some(control) = &self.control {
             self.timing = control.judge(shared, round.begun, suspects);
         }
         played?;
+
         let after = shared.expiry_counts();
         let setup = &shared.scenario.setup;
         let must_keep_history = after.bytes - before.bytes < KEPT_BYTES
@@ -249,6 +255,7 @@ impl Stage {
             let example = format!("{} lists or watches got a 410", after.gone - before.gone);
             shared.report(Property::Agreement, "a round with few writes", example);
         }
+
         (0..self.histories.len()).try_for_each(|at| self.check(at))?;
         configuration::check_denied(shared)
     }

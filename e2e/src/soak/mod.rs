@@ -71,6 +71,7 @@ pub fn run(plan: &Plan, on_sample: &mut dyn FnMut(&Sample)) -> Result<Soak, Erro
         let why = format!("the run must be longer than the warm-up of {} s", WARM_UP_MIN.as_secs());
         return Err(Error::program("soak", why));
     }
+
     let setup = Setup::sled(Duration::from_secs(10));
     let folder = Folder::new()?;
     let servers = Servers::new(&plan.server, &setup, folder.path())?;
@@ -80,6 +81,7 @@ pub fn run(plan: &Plan, on_sample: &mut dyn FnMut(&Sample)) -> Result<Soak, Erro
     let mut stage =
         Stage::start(servers, Scenario::new(setup, collections.collect(), configuration))?;
     stage.load()?;
+
     let begin = now();
     let end = Deadline::after(plan.lasts);
     let clients = clients(plan);
@@ -87,6 +89,7 @@ pub fn run(plan: &Plan, on_sample: &mut dyn FnMut(&Sample)) -> Result<Soak, Erro
     let mut samples = Vec::new();
     let mut surprises = Vec::new();
     let mut seed = 0;
+
     while !end.passed() {
         seed += 1;
         stage.play(&clients, seed, |servers, shared| {
@@ -102,6 +105,7 @@ pub fn run(plan: &Plan, on_sample: &mut dyn FnMut(&Sample)) -> Result<Soak, Erro
         })?;
         surprises.extend(stage.take_findings());
     }
+
     let [requests, watches] =
         [Count::Responses, Count::Watches].map(|it| stage.shared.tally.get(it));
     Ok(Soak { samples, requests, watches, surprises })

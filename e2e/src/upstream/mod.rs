@@ -82,6 +82,7 @@ fn run_part(plan: &Plan, folder: &Path, specs: &[String]) -> Result<Report, Erro
     let launch = SERVER_FLAGS.into_iter().fold(launch, Launch::flag);
     let server = launch.start()?;
     nodes::create(server.target())?;
+
     let report = folder.join("report.json");
     let log = folder.join("specs.log");
     let output = File::create(&log).map_err(Error::file(&log))?;
@@ -89,6 +90,7 @@ fn run_part(plan: &Plan, folder: &Path, specs: &[String]) -> Result<Report, Erro
     let mut command = command(plan, specs, &launch.kubeconfig(), &report);
     let temporary = Folder::new()?;
     command.env("TMPDIR", temporary.path()).stdout(output).stderr(errors);
+
     // The exit status is ignored: the report has the results, and failed specs are not an error.
     Process::spawn(&mut command)?.finish(Duration::MAX)?;
     let text = std::fs::read(&report).map_err(|why| {

@@ -105,6 +105,7 @@ fn spec(report: SpecReport) -> Option<Spec> {
         // Suite setup and teardown nodes are reported only if they fail.
         return None;
     }
+
     let mut name = report.container_hierarchy_texts.unwrap_or_default().join(" ");
     name.push(' ');
     name.push_str(if report.leaf_node_text.is_empty() {

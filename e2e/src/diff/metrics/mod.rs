@@ -72,11 +72,13 @@ impl Observed {
             name.starts_with("apiserver_longrunning_requests{")
                 && *value > before.samples.get(name).copied().unwrap_or_default()
         };
+
         let after = poll(SETTLE_MAX, SETTLE_POLL, || match Scrape::of(target) {
             Ok(scrape) if scrape.samples.iter().any(is_running) => None,
             scrape => Some(scrape),
         });
         let after = after.ok_or_else(|| Error::Http("a watch is never counted".to_owned()))??;
+
         let samples = after.samples.iter().filter_map(|(sample, value)| {
             Some((
                 sample.clone(),
@@ -122,6 +124,7 @@ impl Observed {
         let expected = self.metrics();
         let found = candidate.metrics();
         let mut result = Comparison { samples: self.samples.len(), ..Comparison::default() };
+
         for (name, stability) in &expected {
             let is_promised = matches!(*stability, "STABLE" | "BETA");
             let counts = if is_promised { &mut result.promised } else { &mut result.others };
@@ -132,9 +135,11 @@ impl Observed {
                 result.differences.push(format!("{name} is {stability} and missing"));
             }
         }
+
         for name in found.keys().filter(|name| !expected.contains_key(*name) && **name != STALLS) {
             result.differences.push(format!("{name} is not in kube-apiserver"));
         }
+
         let properties = self.properties.iter().filter_map(|(key, expected)| {
             let name = key.split(' ').next()?;
             found.contains_key(name).then(|| (key, Some(expected), candidate.properties.get(key)))
@@ -142,6 +147,7 @@ impl Observed {
         let samples: BTreeSet<_> = self.samples.keys().chain(candidate.samples.keys()).collect();
         let samples =
             samples.into_iter().map(|key| (key, self.samples.get(key), candidate.samples.get(key)));
+
         for (key, expected, found) in
             properties.chain(samples).filter(|(_, one, other)| one != other)
         {

@@ -45,6 +45,7 @@ impl Scrape {
         let kind = lines.next().unwrap_or_default();
         let level = help.split_once('[').and_then(|(_, rest)| rest.split_once("] "));
         let (stability, help) = level.unwrap_or(("none", help));
+
         let mut names = Vec::new();
         let mut buckets = Vec::new();
         for (sample, value) in lines.filter_map(|line| line.rsplit_once(' ')) {
@@ -58,6 +59,7 @@ impl Scrape {
             names = labels.iter().map(|(name, _)| *name).collect();
             self.samples.insert(sample.to_owned(), value.parse().unwrap_or(f64::NAN));
         }
+
         let is_promised = matches!(stability, "STABLE" | "BETA");
         let properties = [
             ("stability", Some(stability.to_owned())),

@@ -64,6 +64,7 @@ impl Step {
         if let Some(user) = &self.user {
             call.sender = Sender::Named(user.clone());
         }
+
         let response = target.call(&call)?;
         let status = response.head.status;
         let text = response.text();

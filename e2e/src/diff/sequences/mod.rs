@@ -44,6 +44,7 @@ pub fn run(reference: &Target, candidate: &Target, plan: &Plan) -> Result<Report
     let has_time = || !end.is_some_and(Deadline::passed);
     let mut pair = Pair::connect(reference, candidate)?;
     let versions = pair.versions()?;
+
     let mut notes = super::Report::new(versions.clone(), plan.seed, Default::default());
     let subjects =
         seeds::gather(&mut pair, &Plan { kinds: Vec::new(), ..plan.clone() }, &mut notes)?;
@@ -51,6 +52,7 @@ pub fn run(reference: &Target, candidate: &Target, plan: &Plan) -> Result<Report
     let mut player = Player::new(pair, plan.seed)?;
     let mut rng = SeededRng::new(plan.seed);
     let mut report = Report::new(versions, plan.seed);
+
     for _ in (0..plan.count.unwrap_or(DEFAULT_COUNT)).take_while(|_| has_time()) {
         let sequence = scenarios.draw(&mut rng)?;
         let mut played = player.play(&sequence, Pace::Fast)?;
@@ -61,6 +63,7 @@ pub fn run(reference: &Target, candidate: &Target, plan: &Plan) -> Result<Report
         }
         report.count(&sequence, played);
     }
+
     for (signature, group) in report.groups.iter_mut().take_while(|_| has_time()) {
         shrink(&mut player, signature, &mut group.sequence, &mut group.finding, plan.shrink_steps)?;
     }

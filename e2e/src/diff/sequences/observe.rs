@@ -65,6 +65,7 @@ pub(super) fn events(
 ) -> Option<Outcome> {
     let version = |object: &Value| object["metadata"]["resourceVersion"].clone();
     let mut events = serde_json::Map::new();
+
     if version(&before.body) != version(&after.body) {
         let (head, body) = target.open(watch, Timeouts::of_seconds(EVENT_SECONDS)).ok()?;
         for line in BufReader::new(body).lines().map_while(Result::ok) {

@@ -84,11 +84,13 @@ impl Player {
             ("$caBundle", &self.converter.ca_bundle),
         ];
         let get = substituted(&Call::get("$object"), &variables);
+
         let create =
             Call::json("POST", "/api/v1/namespaces", &json!({"metadata": {"name": namespace}}));
         // The candidate's code, because the oracle has no namespaces.
         let code = self.pair.both(&create)?[1].code;
         let history = vec![Sent { request: create, code, settles: false }];
+
         let mut run = Run {
             stored: self.pair.both(&get)?,
             created: vec![format!("/api/v1/namespaces/{namespace}")],
@@ -99,12 +101,14 @@ impl Player {
             pace,
             get,
         };
+
         for (index, step) in sequence.steps.iter().enumerate() {
             run.step(index, step)?;
             if run.played.findings.iter().any(Finding::is_substantial) {
                 break;
             }
         }
+
         for path in run.created.iter().rev() {
             SIDES.into_iter().try_for_each(|side| run.pair.remove(side, path))?;
         }
@@ -134,12 +138,14 @@ impl Run<'_> {
             ))
         });
         let [Some(request), Some(other)] = requests else { return Ok(()) };
+
         let [reference, candidate] = SIDES.map(|side| {
             let call = addressed([&request, &other][side as usize], &self.stored[side as usize]);
             self.pair.send(side, &call).map(observe::with_claims)
         });
         let outcomes = [reference?, candidate?];
         self.note_created(&request, &outcomes);
+
         let is_write = request.method != "GET";
         let settles =
             is_write && outcomes[0].is_accepted() && (step.settles || self.sequence.is_controlled);
@@ -151,6 +157,7 @@ impl Run<'_> {
         if settles {
             std::thread::sleep(Duration::from_millis(self.pace as u64));
         }
+
         self.compare(index, View::Response, request, outcomes);
         if is_write { self.observe(index) } else { Ok(()) }
     }
@@ -160,10 +167,12 @@ impl Run<'_> {
         if before == self.stored {
             return Ok(());
         }
+
         self.compare(index, View::Stored, self.get.clone(), self.stored.clone());
         let table = observe::table_request(&self.get.path);
         let rows = self.pair.both(&table)?.map(observe::rows);
         self.compare(index, View::Table, table, rows);
+
         // How many writes a controller needs is no part of the API.
         if self.sequence.is_controlled || !before[0].is_accepted() {
             return Ok(());

@@ -105,6 +105,7 @@ impl fmt::Display for Report {
             "{} differed once, and agreed when repeated with longer pauses",
             self.not_repeated
         )?;
+
         for (name, heading, Group { count, finding, .. }) in self.named_groups() {
             writeln!(f, "\n{name}: {heading}, {count} times")?;
             for Sent { request, code, .. } in finding.history.iter().skip(1) {

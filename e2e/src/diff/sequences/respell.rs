@@ -35,6 +35,7 @@ impl Edits {
             let edit = |other: String| Edit { path: path.clone(), value: Some(other.into()) };
             self.quantities.extend(in_other_units(text).map(edit));
         }
+
         for &child in &schema.0[id].children {
             match &schema.0[child].step {
                 Step::Property(name) if id == 0 && name == "metadata" => {}

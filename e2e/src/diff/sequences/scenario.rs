@@ -87,13 +87,16 @@ impl Scenarios {
         for file in FILES {
             written.append(&mut read(file)?);
         }
+
         for scenario in &mut written {
             let subject = subjects.iter().find(|it| scenario.seed["kind"] == it.resource.kind);
             scenario.schema = subject.map(|subject| Rc::clone(&subject.schema));
         }
+
         let stored = subjects.iter().filter(|subject| subject.resource.is_stored);
         let mut of_seeds: Vec<_> =
             stored.flat_map(|subject| of_subject(subject, &common)).collect();
+
         let is_known = |name: &&String| written.iter().chain(&of_seeds).any(|it| it.name == **name);
         if let Some(name) = wanted.iter().find(|name| !is_known(name)) {
             return Err(Error::program("e2e", format!("no kind or scenario is named {name}")));
@@ -111,6 +114,7 @@ impl Scenarios {
         let collection = choose_text(&scenario.collection, rng);
         let seed = choose(&scenario.seed, rng);
         let name = seed["metadata"]["name"].as_str().unwrap_or_default().to_owned();
+
         let mut steps = Vec::new();
         for index in 0..scenario.setup.len() + STEPS {
             let is_common = !scenario.only_own_steps && rng.percent(COMMON_PERCENT);
@@ -122,6 +126,7 @@ impl Scenarios {
                 steps.push(step);
             }
         }
+
         Ok(Sequence {
             scenario: scenario.name.clone(),
             collection,
@@ -141,10 +146,12 @@ fn of_subject(subject: &Subject, common: &Common) -> Vec<Scenario> {
     {
         steps.extend(more.iter().filter(|_| resource.has(subresource)).cloned());
     }
+
     let account = json!({"metadata": {"name": "default"}, "automountServiceAccountToken": false});
     let account = Template::from([("POST $core/serviceaccounts".to_owned(), account)]);
     let setup =
         (resource.kind == "Pod").then_some(account).into_iter().chain([common.create.clone()]);
+
     let usable = subject.seeds.iter().filter(|it| it.is_built_in || !resource.configures_server());
     let scenario = |mut seed: Value| {
         pin_addresses(&mut seed);

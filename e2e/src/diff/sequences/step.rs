@@ -49,6 +49,7 @@ impl Step {
             "STRATEGIC" => (patch(STRATEGIC_PATCH), Source::Given),
             _ => return Err(format!("unknown verb {verb}")),
         };
+
         let mut settles = false;
         for option in words {
             match option {
@@ -68,6 +69,7 @@ impl Step {
                 _ => return Err(format!("unknown option {option}")),
             }
         }
+
         if verb == "APPLY" && body["metadata"]["name"].is_null() {
             body["metadata"]["name"] =
                 path.split('?').next().and_then(|path| path.rsplit('/').next()).into();

@@ -25,15 +25,18 @@ impl Worker<'_, '_> {
         let set = |label: &str| {
             merge_patch(&path, &json!({ "metadata": { "labels": { label: value.to_string() } } }))
         };
+
         shared.note_written(collection.kind, collection.bytes);
         if self.rng.percent(20) {
             return self.session.leave(&set("left"), 0, Duration::from_millis(self.rng.below(20)));
         }
+
         let (call, mut due) =
             (set(&label).with_header("Accept", METADATA), round.counters.lock().clone());
         let Ok(response) = self.session.send(&call, &[200]) else { return };
         round.counters.lock().insert(label.clone(), value);
         due.insert(label, value);
+
         let labels = &response.json()["metadata"]["labels"];
         if let Some((label, value)) =
             due.iter().find(|(label, value)| number(&labels[*label]) < Some(**value))

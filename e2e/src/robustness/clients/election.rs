@@ -63,6 +63,7 @@ impl Verb {
         let version = &metadata["resourceVersion"];
         let name = metadata["name"].as_str().unwrap_or_default();
         let labels = json!({ "holder": number.to_string() });
+
         let changed = |object: &Value| {
             let mut object = object.clone();
             object["metadata"]["resourceVersion"] = version.clone();
@@ -78,6 +79,7 @@ impl Verb {
             }
             object
         };
+
         let scale = json!({
             "apiVersion": "autoscaling/v1", "kind": "Scale",
             "metadata": { "name": name, "resourceVersion": version }, "spec": { "replicas": number },
@@ -87,6 +89,7 @@ impl Verb {
             { "op": "add", "path": "/metadata/labels", "value": labels },
         ]);
         let options = json!({ "preconditions": { "resourceVersion": version } });
+
         match self {
             Self::Create => post(collection_of(manifest), manifest),
             Self::Update => Call::json("PUT", path, &changed(stored)),
@@ -123,10 +126,12 @@ pub(super) fn elect(session: &mut Session<'_>, rng: &mut SeededRng) -> Result<()
     };
     let padding = *rng.pick(&PADDING_BYTES);
     manifest["metadata"]["annotations"] = json!({ "padding": "a".repeat(padding) });
+
     let user = *rng.pick(&USERS);
     let get = Call::get(path_of(&manifest));
     let mut candidates = [(); CANDIDATES]
         .map(|()| Session::new(shared, user, rng.index(shared.scenario.setup.replicas())));
+
     let mut stored = Value::Null;
     for ballot in 1..=BALLOTS {
         let verbs = Verb::all_for(&stored);
@@ -140,12 +145,14 @@ pub(super) fn elect(session: &mut Session<'_>, rng: &mut SeededRng) -> Result<()
                 let response = session.send(&call, &[200, 201, 404, 409, conflict])?;
                 Ok::<_, Failed>((verb, response.head.status, revision(&response.json())))
             });
+
         shared.note_small_writes(1, padding);
         let Some(outcomes) = of_participants(outcomes) else { break };
         let before = revision(&stored);
         let read = session.insist(&get, &[200, 404])?;
         stored = if read.head.status == 200 { read.json() } else { Value::Null };
         shared.tally.add(Count::Ballots, u64::from(outcomes.len() > 1));
+
         let is_right = if outcomes.is_empty() {
             revision(&stored) == before
         } else {
@@ -157,6 +164,7 @@ pub(super) fn elect(session: &mut Session<'_>, rng: &mut SeededRng) -> Result<()
             shared.report(Property::Conditional, &manifest["kind"], example);
         }
     }
+
     session.insist(&Call::of("DELETE", get.path), &[200, 404]).map(drop)
 }
 

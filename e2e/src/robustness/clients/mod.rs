@@ -103,6 +103,7 @@ impl Client {
         let habit = rng.below(u64::MAX);
         let is_stopped = || round.stop.load(Ordering::Relaxed);
         let report = |why| shared.report(Property::Responds, format!("{:?}", self.job), why);
+
         while !is_stopped() {
             // Building large requests for a replica that is down would take the CPU from its start.
             if shared.addresses.target(session.replica).is_none()
@@ -111,6 +112,7 @@ impl Client {
                 std::thread::sleep(Duration::from_millis(20));
                 continue;
             }
+
             let next = Deadline::after(self.pause);
             let rng = &mut rng;
             match self.job {

@@ -40,9 +40,11 @@ pub(super) fn operate(session: &mut Session<'_>, rng: &mut SeededRng) -> Result<
     let policies: &[_] =
         if collects_garbage { &["Background", "Foreground", "Orphan"] } else { &["Background"] };
     shared.note_small_writes(MEMBERS * WRITES_PER_MEMBER, 0);
+
     for _ in 0..MEMBERS {
         family.push(Member::create(session, &family, rng)?);
     }
+
     while !family.is_empty() {
         // The earlier members have more dependents.
         let at = rng.index(family.len().div_ceil(2));
@@ -53,6 +55,7 @@ pub(super) fn operate(session: &mut Session<'_>, rng: &mut SeededRng) -> Result<
         if collects_garbage {
             propagate(&mut family, policy == "Orphan");
         }
+
         // The outer error is worth another pass, and the inner one is final.
         let settled = shared.retry(|| {
             let pending = family.iter_mut().filter_map(|it| it.reconcile(session).transpose());
@@ -69,6 +72,7 @@ pub(super) fn operate(session: &mut Session<'_>, rng: &mut SeededRng) -> Result<
             );
             break;
         }
+
         family.retain(|it| !it.must_go);
         shared.tally.add(Count::Cascades, 1);
     }
@@ -99,12 +103,14 @@ impl Member {
         let count = earlier.len().min(*rng.pick(&OWNERS));
         let mut owners: Vec<_> = (0..count).map(|_| &rng.pick(earlier).reference).collect();
         owners.dedup();
+
         let mut object = Collection::new(0, kind, 0, 0).skeleton(version, &name);
         object["metadata"] = json!({
             "name": name, "namespace": OPERATED, "ownerReferences": owners,
             "finalizers": is_held.then_some(FINALIZER).as_slice(),
         });
         let stored = session.insist(&apply(&object), &[200, 201])?.json();
+
         let reference = json!({
             "apiVersion": version, "kind": object["kind"], "name": name,
             "uid": stored["metadata"]["uid"], "blockOwnerDeletion": rng.pick(&[false, true]),
@@ -119,6 +125,7 @@ impl Member {
         let mut send = |call: Call, expected: &[u16]| {
             session.insist(&call, expected).map_err(|why| why.to_string())
         };
+
         let path = &self.path;
         let response = send(Call::get(&self.path), &[200, 404])?;
         let metadata = &response.json()["metadata"];
@@ -127,12 +134,14 @@ impl Member {
         let finalizers = &metadata["finalizers"];
         let owners = &metadata["ownerReferences"];
         let own = items(finalizers).iter().position(|it| it == FINALIZER);
+
         if (is_gone || is_going) && !self.must_go {
             return Err(format!("{path} was deleted too"));
         }
         if self.is_held && own.is_none() {
             return Err(format!("{path} was not held by its finalizer"));
         }
+
         if is_going && let Some(at) = own {
             if self.has_status && self.is_held {
                 let status = json!({ "status": { "observedGeneration": metadata["generation"] } });
@@ -145,6 +154,7 @@ impl Member {
             self.is_held = false;
             send(Call::patch(path, JSON_PATCH, &release), &[200, 404, 409, 422])?;
         }
+
         let has_its_owners = items(owners).iter().map(|it| &it["uid"]).eq(&self.owners);
         let is_settled = if self.must_go { is_gone } else { has_its_owners };
         Ok((!is_settled)

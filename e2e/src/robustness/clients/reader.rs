@@ -151,6 +151,7 @@ impl Listed {
             return Err(format!("a page has revision {at}"));
         }
         self.revision = at;
+
         let version = query.content_version(collection);
         let items = items(&page["items"]);
         if query.freshness != Freshness::Any && (1..items.len()).contains(&query.limit) {
@@ -164,6 +165,7 @@ impl Listed {
             }
             name.clone_into(&mut self.last_name);
         }
+
         Ok(page["metadata"]["continue"].as_str().unwrap_or_default().to_owned())
     }
 }
@@ -180,6 +182,7 @@ pub(super) fn list(
         format!("{} in {:?}", session.describe(&query.page(collection, "")), query.format);
     let mut listed = Listed::default();
     let mut token = String::new();
+
     loop {
         let can_expire = !token.is_empty() || matches!(query.freshness, Freshness::Exactly(_));
         let call = query.page(collection, &token);
@@ -192,6 +195,7 @@ pub(super) fn list(
             shared.note_gone(collection.kind);
             return Err(Failed::Rejected);
         }
+
         let page = query.format.decode(&response, collection.kind);
         token = listed.add_page(collection, query, page).map_err(|why| {
             shared.report(Property::Stored, collection, format!("{request}: {why}"));
@@ -201,6 +205,7 @@ pub(super) fn list(
             break;
         }
     }
+
     shared.tally.add(Count::Reads, 1);
     let revision = Some(listed.revision);
     let objects = listed.objects.clone();
@@ -247,11 +252,13 @@ impl Worker<'_, '_> {
         if self.rng.percent(25) {
             return self.get(version, index);
         }
+
         let (base, newest) = {
             let mut history = self.history.lock();
             (history.base, history.moment().newest)
         };
         let earlier = base + self.rng.below(newest - base + 1);
+
         let rng = &mut *self.rng;
         let others = [Freshness::Any, Freshness::NotOlderThan(newest), Freshness::Exactly(earlier)];
         let scope = match rng.below(6) {
@@ -266,6 +273,7 @@ impl Worker<'_, '_> {
             is_slow: rng.percent(10),
             ..Query::new(version, scope, format).with_any_selectors(rng)
         };
+
         if rng.percent(10) {
             self.session.leave(
                 &query.page(collection, ""),

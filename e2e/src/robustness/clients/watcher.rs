@@ -37,11 +37,13 @@ impl Worker<'_, '_> {
         let shared = self.session.shared;
         let mut position = None;
         let mut epoch = shared.addresses.epoch();
+
         loop {
             if round.ended.lock().is_some_and(|ended| ended.elapsed() > SILENCE_MAX * 2) {
                 let example = format!("no watch from revision {position:?} delivers an event");
                 return shared.report(Property::Agreement, self.collection, example);
             }
+
             std::thread::sleep(pause);
             self.session.move_to(self.rng.index(shared.scenario.setup.replicas()));
             let is_resumed = position.is_some();
@@ -58,12 +60,14 @@ impl Worker<'_, '_> {
                 }
                 position = Some(listed.revision);
             }
+
             let before = position;
             let opening = shared.addresses.epoch();
             let end = self.watch(round, &query, &mut position).unwrap_or_else(|why| {
                 shared.report(Property::Agreement, self.collection, why);
                 End::Finished
             });
+
             let has_failed = epoch % 2 == 1 || epoch != opening;
             if matches!(end, End::Expired) {
                 position = None;
@@ -101,6 +105,7 @@ impl Worker<'_, '_> {
         let call = query.format.watch(format!(
             "{path}&watch=1&allowWatchBookmarks=true&timeoutSeconds={seconds}&{from}"
         ));
+
         let (request, sent) = (self.session.describe(&call), self.history.lock().moment());
         let Ok((head, body)) = self.session.open(&call, &[200, 410]) else {
             return Ok(End::Interrupted);
@@ -108,6 +113,7 @@ impl Worker<'_, '_> {
         if head.status == 410 {
             return Ok(End::Expired);
         }
+
         let mut events = BufReader::with_capacity(1 << 16, body);
         let tally = &self.session.shared.tally;
         tally.add(Count::Watches, 1);
@@ -136,6 +142,7 @@ impl Worker<'_, '_> {
                 revision
             }
         };
+
         let mut stream = Stream {
             request: request.clone(),
             scope: query.scope,
@@ -192,12 +199,14 @@ impl Worker<'_, '_> {
                 let stall = Duration::from_millis(self.rng.below(longest));
                 poll(stall, Duration::from_millis(100), || *round.ended.lock());
             }
+
             let waiting = now();
             let event = query.format.next_event(events, self.collection.kind)?;
             if round.ended.lock().is_some_and(|ended| ended.max(waiting).elapsed() > SILENCE_MAX) {
                 return Err(format!("it is stuck at revision {}", stream.reached));
             }
             let Some(event) = event else { break };
+
             let object = &event["object"];
             let kind = match event["type"].as_str() {
                 Some("ADDED") => Some(EventType::Added),
@@ -207,6 +216,7 @@ impl Worker<'_, '_> {
                 Some("ERROR") => return error(object),
                 other => return Err(format!("an event has the type {other:?}")),
             };
+
             let at = revision(object).unwrap_or_default();
             if at < stream.reached + u64::from(kind.is_some()) {
                 return Err(format!(
@@ -214,11 +224,13 @@ impl Worker<'_, '_> {
                     event["type"], stream.reached
                 ));
             }
+
             if let Some(kind) = kind {
                 let read = self.collection.read(object, query.content_version(self.collection))?;
                 stream.events.extend(read.map(|(index, seen)| (kind, index, seen)));
             }
             stream.reached = at;
+
             let metadata = &object["metadata"];
             let is_marker = metadata["name"] == MARKER
                 && number(&metadata["labels"]["round"]) == Some(round.number);

@@ -103,6 +103,7 @@ impl Worker<'_, '_> {
             let _reported = self.session.send(&call, &[200, 404, 409]);
             return std::thread::sleep(Duration::from_millis(10));
         };
+
         let verb = if stored.is_some() { verb } else { *self.rng.pick(&OF_ABSENT) }
             .for_kind(collection.kind);
         let sent = history.moment();
@@ -119,6 +120,7 @@ impl Worker<'_, '_> {
             self.session.leave(&call, 1, Duration::ZERO);
             return self.history.lock().withdraw(index);
         }
+
         let response = self.session.send(&call, &[verb.expected(stored.is_some())]);
         if matches!(verb, Verb::DryRun | Verb::OutdatedPatch) || response == Err(Failed::Rejected) {
             return self.history.lock().withdraw(index);
@@ -126,6 +128,7 @@ impl Worker<'_, '_> {
         let Ok(response) = response else { return };
         shared.tally.add(Count::Acknowledged, 1);
         shared.note_written(collection.kind, collection.bytes_of(index));
+
         let seen = match verb {
             Verb::Delete | Verb::DeleteCollection => Ok(None),
             _ => collection.read(&response.json(), (verb != Verb::Relabel).then_some(version)),
@@ -153,6 +156,7 @@ impl Worker<'_, '_> {
         let all = collection.path(version);
         let revision = stored.map_or(0, |it| it.revision);
         let one = format!("{all}/{name}");
+
         let filled = |mut object: Value| {
             let schema = self.session.shared.generations.schema(self.session.shared);
             collection.fill(&mut object, version, index, stamp.step, schema);
@@ -163,6 +167,7 @@ impl Worker<'_, '_> {
             object["metadata"]["resourceVersion"] = json!(revision.to_string());
             object
         };
+
         match verb {
             Verb::Create => post(all, &whole()),
             Verb::CreateInProtobuf => formats::post_in_protobuf(all, &whole()),
@@ -212,6 +217,7 @@ pub(in crate::robustness) fn load(shared: &Shared, at: usize) -> Result<History,
         let create = post(collection.path(version), &object).with_header("Accept", METADATA);
         session.insist(&create, &[201, 409])?;
     }
+
     let unchecked = Mutex::new(History::new(0, &Objects::new(), 0));
     let (objects, revision) = list_all(&mut session, collection, &unchecked)?;
     if objects.len() != collection.objects {

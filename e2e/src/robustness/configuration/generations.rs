@@ -105,6 +105,7 @@ pub(in crate::robustness) fn change(shared: &Shared, rule: Rule, rng: &mut Seede
     let mut admin = Session::admin(shared);
     let epoch = shared.addresses.epoch();
     admin.move_to(rng.index(replicas));
+
     for (instance, generation) in
         (previous + 1..=generation).flat_map(|it| [(first, it), (second, it)])
     {
@@ -118,6 +119,7 @@ pub(in crate::robustness) fn change(shared: &Shared, rule: Rule, rng: &mut Seede
         }
     }
     shared.tally.add(Count::Changes, 1);
+
     let begin = now();
     let mut waited = Duration::ZERO;
     let order = (0..replicas).flat_map(|replica| [(replica, second), (replica, first)]);
@@ -137,6 +139,7 @@ pub(in crate::robustness) fn change(shared: &Shared, rule: Rule, rng: &mut Seede
             }
         }
     }
+
     if !shared.addresses.has_failed_since(epoch) {
         let may_move = rule.needs_controller() && shared.scenario.setup.is_on_etcd();
         shared.suspects.lock().push(Suspect {
@@ -174,6 +177,7 @@ fn probe(
     let replica = session.replica;
     let probe = instance.probe(mark, bytes, variant);
     let due = shared.generations.due(instance, replica);
+
     let begin = now();
     let denial = if let Sign::Denied(status) = probe.sign { status } else { 200 };
     let response = session.send(&probe.call, &[200, 201, 409, denial]).ok()?;
@@ -183,12 +187,14 @@ fn probe(
     if status == 409 {
         return None;
     }
+
     shared.tally.add(Count::Probes, 1);
     let Progress { sent, uid, .. } = shared.generations.with(instance, |it| it.clone());
     let is_reached = probe.is_reached(&response, &uid);
     let request = session.describe(&probe.call);
     let example =
         format!("{request}, with mark {mark} and {bytes} bytes: {status} after {took:.2?}");
+
     if is_reached && mark > sent {
         let body = response.text();
         shared.report(Property::InForce, name, format!("{example}, in generation {sent}: {body}"));
@@ -213,6 +219,7 @@ fn probe(
             shared.report(property, name, example);
         }
     }
+
     if status < 300 {
         let kind = if instance.rule == Rule::Schema { Kind::Widget } else { Kind::ConfigMap };
         shared.note_written(kind, bytes);

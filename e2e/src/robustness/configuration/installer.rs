@@ -58,6 +58,7 @@ impl<'a> Package<'a> {
         let name = format!("package-{number}");
         let kind = format!("Part{number}");
         let setup = &shared.scenario.setup;
+
         let rule = json!({ "verbs": ["get"], "apiGroups": [""], "resources": [name] });
         let mut bound = binding("ClusterRoleBinding", &name);
         bound["subjects"][0]["name"] = json!(name);
@@ -68,6 +69,7 @@ impl<'a> Package<'a> {
         let role = manifest(RBAC, "ClusterRole", &name, json!({ "rules": [rule] }));
         let mut manifests = vec![definition(&kind, &json!({}), false), role, bound];
         manifests.extend(policy(&name, &constraints, "false"));
+
         let has_namespace = rng.percent(NAMESPACE_PERCENT) && setup.runs_controllers();
         manifests.extend(has_namespace.then(|| manifest("v1", "Namespace", &name, json!({}))));
         let object = |at| {
@@ -76,6 +78,7 @@ impl<'a> Package<'a> {
         };
         let objects: Vec<_> = (0..=rng.index(2 * size)).map(object).collect();
         shared.note_small_writes((manifests.len() + objects.len()) * WRITES_PER_OBJECT, 0);
+
         let session = Session::new(shared, ADMIN, rng.index(setup.replicas()));
         Self {
             session,

@@ -85,6 +85,7 @@ pub(super) fn install(shared: &Shared) -> Result<(), Error> {
     let scenario = &shared.scenario;
     let mut admin = Session::admin(shared);
     let configuration = &scenario.configuration;
+
     let data = scenario.collections.iter().map(|it| it.namespace.as_str());
     let writable: Vec<_> = data.chain([LEASES, COUNTED, OPERATED, PROBED]).collect();
     let mut manifests: Vec<_> = writable
@@ -99,6 +100,7 @@ pub(super) fn install(shared: &Shared) -> Result<(), Error> {
     let quota = json!({ "spec": { "hard": { "count/secrets": SECRETS_MAX.to_string() } } });
     manifests.push(namespaced(COUNTED, manifest("v1", "ResourceQuota", "secrets", quota)));
     manifests.push(namespaced(PROBED, manifest("v1", "ConfigMap", PATCHED, json!({}))));
+
     manifests.extend(LEVELS.iter().chain(&[RENEWER]).map(|name| level(name, 30, 16)));
     let levels = USERS.into_iter().zip(configuration.levels.map(|at| LEVELS[at]));
     let subject = |user| json!({ "kind": "User", "user": { "name": user } });
@@ -108,6 +110,7 @@ pub(super) fn install(shared: &Shared) -> Result<(), Error> {
             .map(|(user, level)| flow_schema(user, 500, level, &subject(user), &json!(["*"]))),
     );
     manifests.extend(shared.webhooks.manifests());
+
     for (name, verbs) in [
         ("read", json!(["get", "list", "watch"])),
         ("write", json!(["*"])),
@@ -124,9 +127,11 @@ pub(super) fn install(shared: &Shared) -> Result<(), Error> {
     manifests.extend(
         writable.iter().map(|namespace| namespaced(namespace, binding("RoleBinding", "write"))),
     );
+
     for manifest in &manifests {
         admin.insist(&apply(manifest), &[200, 201])?;
     }
+
     let has_webhooks = shared.webhooks.is_running();
     let object =
         json!({ "metadata": { "name": "a", "labels": { "mutate": "true", "step": "1" } } });
@@ -140,6 +145,7 @@ pub(super) fn install(shared: &Shared) -> Result<(), Error> {
                 !has_webhooks || it.json()["metadata"]["labels"]["mutated"] == "1"
             })
     })?;
+
     configuration.rules.iter().try_for_each(|rule| generations::install(shared, *rule))?;
     for manifest in configuration.crowd.manifests() {
         admin.insist(&apply(&manifest), &[200, 201])?;

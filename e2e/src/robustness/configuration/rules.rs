@@ -129,6 +129,7 @@ impl Instance {
         }]);
         let name = if self.rule == Rule::Binding { self.marked(generation) } else { name };
         let bound = namespaced(GUARDED, binding("RoleBinding", &name));
+
         match self.rule {
             Rule::Schema => vec![self.schema(shared, generation)],
             Rule::Policy => policy(
@@ -223,6 +224,7 @@ impl Instance {
             call: post(collection_of(object), object),
             sign: Sign::Denied(status),
         };
+
         match self.rule {
             Rule::Schema => {
                 object["apiVersion"] = json!(format!("{GROUP}/v{}", 1 + mark % 2));

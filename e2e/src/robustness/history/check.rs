@@ -48,9 +48,11 @@ impl History {
         // A replica that lags may show the state before this round, which is forgotten.
         let is_recent = |read: &&Read| read.is_consistent || read.revision >= Some(self.base);
         let reads: Vec<_> = reads.iter().filter(is_recent).collect();
+
         // All copies are matched first, because they tell the revisions that no response has told.
         let delivered: Vec<_> = streams.iter().map(|stream| self.match_events(stream)).collect();
         let matched: Vec<_> = reads.iter().map(|read| self.match_objects(read)).collect();
+
         let mut wrong = Vec::new();
         for (read, matched) in reads.iter().zip(matched) {
             if let Err(why) = matched.and_then(|()| self.check_read(read)) {
@@ -62,11 +64,13 @@ impl History {
                 ));
             }
         }
+
         for (stream, delivered) in streams.iter().zip(delivered) {
             if let Err(why) = delivered.and_then(|delivered| self.check_gaps(stream, &delivered)) {
                 wrong.push((Property::Agreement, format!("{}: {why}", stream.request)));
             }
         }
+
         let mut used = BTreeSet::new();
         let mut revisions = self.changes.iter().flatten().filter_map(|it| it.revision);
         let repeated = revisions.find(|revision| !used.insert(*revision));
@@ -152,10 +156,12 @@ impl History {
         if read.is_consistent && read.revision.is_some_and(|it| it < read.sent.newest) {
             return Err(format!("a client had seen revision {} before", read.sent.newest));
         }
+
         let must_show = |change: &Change| {
             (read.is_consistent && change.acknowledged.is_some_and(|tick| tick < read.sent.tick))
                 || read.revision.is_some_and(|revision| change.latest() <= revision)
         };
+
         for (index, changes) in self.changes.iter().enumerate() {
             // Any state from the last that the read must show to the last that it can is right.
             let first = changes.iter().rposition(must_show).unwrap_or(0);
