@@ -10,7 +10,7 @@ use crate::error::Error;
 use crate::harness::Folder;
 use crate::server::{Backend, Launch, Server};
 
-/// A server whose temporary folder is deleted on drop.
+/// A server with a temporary folder, which is deleted on drop.
 pub struct Fresh {
     server: Server,
     // Declared last, so that it is dropped after the server.

@@ -30,7 +30,7 @@ pub mod robustness {
     pub use crate::robustness::{Plan, run};
 }
 
-/// Takes out a default flag that conflicts with another one.
+/// Removes a default flag from `launch`, for a test whose own flags conflict with it.
 #[must_use]
 pub fn without_flag(launch: crate::server::Launch, flag: &str) -> crate::server::Launch {
     launch.without_flag(flag)

@@ -31,7 +31,7 @@ pub fn select(value: &Value, pointers: &[String]) -> Value {
     pointers.iter().map(pick).collect::<Map<_, _>>().into()
 }
 
-/// Merges as a JSON merge patch without nulls does.
+/// Merges `change` into `object` like a JSON merge patch, except that a null is stored as a value.
 pub(crate) fn merge(object: &mut Value, change: &Value) {
     match (object, change) {
         (Value::Object(fields), Value::Object(changes)) => {

@@ -154,8 +154,9 @@ fn time_symbol(time: &Captures<'_>) -> String {
     format!("<time>{}", &padding[..kept])
 }
 
-/// The order of managedFields depends on the second in which each entry was written. Entries in the right
-/// order get the order that they would have within one second. A wrong order stays as it is.
+/// The order of managedFields depends on the second in which each entry was written. If the entries
+/// are correctly sorted, this reorders them as if all were written in the same second. A wrong
+/// order is left alone, so that the comparison shows it.
 fn order_as_in_one_second(entries: &mut [Value]) {
     let key = |entry: &Value, time: &str| {
         let text = |field| entry[field].as_str().unwrap_or_default();

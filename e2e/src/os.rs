@@ -21,12 +21,14 @@ pub fn kill(process: u32, signal: Signal) -> io::Result<()> {
     Ok(rustix::process::kill_process(pid(process)?, signal)?)
 }
 
-/// Kills a process and all that descend from it, also those in process groups of their own.
+/// Kills a process and all its descendants, even if they are in other process groups.
 pub(crate) fn kill_with_descendants(process: u32) {
-    // A stopped process starts no child and reaps none, so the IDs of its children stay theirs.
+    // A stopped process cannot start or reap children, so their IDs cannot be reused meanwhile.
     let _stopped = kill(process, Signal::STOP);
     let children = children(process);
-    children.split_whitespace().filter_map(|id| id.parse().ok()).for_each(kill_with_descendants);
+    for child in children.split_whitespace().filter_map(|id| id.parse().ok()) {
+        kill_with_descendants(child);
+    }
     let _killed = kill(process, Signal::KILL);
 }
 
@@ -106,7 +108,8 @@ pub(crate) fn reset_peak_memory(_process: u32) -> io::Result<()> {
     Ok(())
 }
 
-/// The exact CPU time of a process, including its threads that have ended; `None` without such a process.
+/// The exact CPU time of a process, including its threads that have ended. `None` if there is no
+/// such process.
 #[cfg(target_os = "linux")]
 pub(crate) fn processor_time(process: u32) -> Option<Duration> {
     let process = nix::unistd::Pid::from_raw(process.try_into().ok()?);

@@ -65,7 +65,8 @@ impl Launch {
             .path_flag("--token-auth-file", &home().join("data/tokens.csv"))
     }
 
-    /// Adds a flag. If a flag is repeated, the last one wins.
+    /// Adds a flag. If a flag is repeated, the last one usually wins, but the values of a list such
+    /// as `--authorization-mode` add up.
     #[must_use]
     pub fn flag(mut self, flag: impl Into<OsString>) -> Self {
         self.flags.push(flag.into());
@@ -235,7 +236,7 @@ impl Server {
     }
 }
 
-// `Process` would do this too, but the impl is released.
+// `Process` kills itself on drop too, but this impl is part of the released API.
 impl Drop for Server {
     fn drop(&mut self) {
         self.process.kill();

@@ -16,7 +16,7 @@ pub struct Suite {
     pub path: &'static str,
     /// Server flags in addition to the default ones.
     pub flags: &'static [&'static str],
-    /// The storage backend. The suites alternate, so that both backends are covered.
+    /// The storage backend. It varies between the suites, so that both backends are covered.
     pub backend: Backend,
 }
 
@@ -25,8 +25,9 @@ pub static SUITES: [Suite; 6] = [
     Suite { path: "cases", flags: &[], backend: Backend::Sled },
     Suite {
         path: "cases-slow",
-        // The widths of lists were recorded before the server had counted the new objects. A long
-        // period would not do: after three minutes a count is stale, which makes lists wide.
+        // The APF seats of lists were recorded before the server had counted the new objects, so
+        // counting is turned off. A long period would not do: after three minutes a count is stale,
+        // and lists then take many seats.
         flags: &["--etcd-count-metric-poll-period=0"],
         backend: Backend::Memory,
     },

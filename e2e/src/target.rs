@@ -67,7 +67,9 @@ impl Target {
         }
         for (name, value) in &call.headers {
             headers.retain(|(given, _)| given != name);
-            headers.extend(value.iter().map(|value| (name.clone(), value.clone())));
+            if let Some(value) = value {
+                headers.push((name.clone(), value.clone()));
+            }
         }
 
         let body = match &call.body {

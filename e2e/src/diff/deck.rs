@@ -1,5 +1,5 @@
-//! The order in which an operation's fields are mutated: shuffled, and without repeats until every
-//! field was drawn.
+//! A deck deals the fields that an operation's mutants change. The order is random, and no field
+//! is repeated until every field has been drawn.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -21,7 +21,7 @@ pub(super) struct Deck {
 }
 
 impl Deck {
-    /// One deck for the kind's own fields, and one for the metadata that all kinds share.
+    /// Returns one deck for the kind's own fields, and one for the metadata that all kinds share.
     pub(super) fn both(operation: Operation, schema: &Rc<Schema>) -> [Self; 2] {
         let mut decks = [(); 2].map(|()| BTreeMap::<&str, Vec<usize>>::new());
         for (id, field) in schema.0.iter().enumerate().skip(1) {
@@ -41,7 +41,7 @@ impl Deck {
             drawn: 0,
         };
         let [own, shared] = decks;
-        // Apply has most of its rules in common with update.
+        // Apply gets a lower weight, because it shares most of its rules with update.
         [deck(own, if operation == Operation::Apply { 4 } else { 16 }), deck(shared, 1)]
     }
 

@@ -1,4 +1,4 @@
-//! The resources that a server can create.
+//! Discovers the resources that a server can create.
 
 use serde_json::Value;
 
@@ -29,7 +29,8 @@ fn has_verb(entry: &Value, verb: &str) -> bool {
 }
 
 impl Resource {
-    /// The resource of an entry in discovery, still without subresources; `None` if it is one itself.
+    /// Reads an entry of a discovery document, and leaves `subresources` empty. Returns `None` if
+    /// the entry is itself a subresource.
     pub(super) fn of(api_version: &str, entry: &Value) -> Option<Self> {
         Some(Self {
             api_version: api_version.to_owned(),
@@ -54,7 +55,7 @@ impl Resource {
         self.subresources.contains(&subresource)
     }
 
-    /// The namespace of its objects, if they have one.
+    /// The namespace in which objects are created, or `None` for a cluster-scoped resource.
     pub(super) fn namespace(&self) -> Option<&'static str> {
         self.namespaced.then_some(match self.kind.as_str() {
             // Use another namespace: admission caches these objects, and would apply them to the
@@ -75,7 +76,8 @@ impl Resource {
     }
 
     /// Whether a stored object configures the server, or the server's own controllers write to it.
-    /// Only built-in seeds of these kinds are stored: another could make the server call a webhook.
+    /// Only built-in seeds of these kinds are stored, because a seed from the user's manifests
+    /// could make the server call a webhook.
     pub(super) fn configures_server(&self) -> bool {
         let groups = ["admissionregistration", "apiextensions", "apiregistration", "flowcontrol"];
         (self.crd.is_none() && groups.iter().any(|group| self.group().starts_with(group)))
@@ -85,7 +87,8 @@ impl Resource {
 
 /// Discovers the creatable resources of all group versions.
 pub(super) fn resources(pair: &mut Pair, side: Side) -> Result<Vec<Resource>, Error> {
-    // The oracle lists no groups. Only those that it serves are then of interest on either side.
+    // The oracle (`e2e/oracle`) does not list its groups. So take the candidate's list, and skip
+    // the group versions that the oracle does not serve.
     let is_oracle = pair.get(Side::Reference, "/api/v1")?.code == 404;
     let groups = pair.get(if is_oracle { Side::Candidate } else { side }, "/apis")?.body;
     let versions = items(&groups["groups"]).iter().flat_map(|group| items(&group["versions"]));

@@ -14,7 +14,8 @@ const MAX_EXAMPLES: usize = 48;
 /// From this depth on, a generated object has only its required fields.
 const OPTIONAL_DEPTH: usize = 3;
 
-/// The seeds' values by field label, so that a Pod's volumes serve a Deployment too.
+/// The values found in the seeds, by field label. A label is the same in all kinds, so a Pod's
+/// volumes are also examples for a Deployment.
 #[derive(Debug, Default)]
 pub(super) struct Examples(BTreeMap<String, Vec<Value>>);
 

@@ -14,7 +14,7 @@ use crate::clock::Deadline;
 use crate::error::Error;
 use crate::rng::SeededRng;
 
-/// The number of consecutive mutants per seed and operation, which amortizes storing the seed.
+/// How many mutants in a row share a seed and an operation, so that the seed is stored less often.
 const BATCH: usize = 16;
 
 /// Accepted mutants become seeds until a kind has this many.
@@ -51,7 +51,7 @@ pub(super) fn run(
     Ok(())
 }
 
-/// The seeds that an operation can start from.
+/// The indexes of the seeds that an operation can start from.
 fn usable(subject: &Subject, operation: Operation) -> impl Iterator<Item = usize> {
     let stores_any = !operation.needs_stored_object() || !subject.resource.configures_server();
     (0..subject.seeds.len()).filter(move |at| stores_any || subject.seeds[*at].is_built_in)
@@ -88,11 +88,14 @@ fn without_status(seed: &Rc<Value>) -> Rc<Value> {
 
 fn send(pair: &mut Pair, trial: &Trial, report: &mut Report) -> Result<Option<Exchange>, Error> {
     let exchange = pair.run(trial)?;
-    exchange.iter().for_each(|exchange| report.count(trial, exchange));
+    if let Some(exchange) = &exchange {
+        report.count(trial, exchange);
+    }
     Ok(exchange)
 }
 
-/// Sends each seed unchanged, and keeps those that both servers accept. Returns their values.
+/// Sends each seed unchanged, and keeps the seeds that both servers accept. Returns their field
+/// values as examples.
 pub(super) fn check_seeds(
     pair: &mut Pair,
     subjects: &mut [Subject],
@@ -160,7 +163,8 @@ impl Explorer<'_> {
         for _ in 0..BATCH.min(self.left) {
             let Some(stored) = self.pair.prepare(&trial)? else {
                 subject.seeds.remove(chosen);
-                // The rejection may be a difference that a dry run does not show.
+                // A server refused to store the seed. Compare the responses to a real create,
+                // because a dry run may not show the difference.
                 let store = Trial { operation: Operation::Store, edits: Vec::new(), ..trial };
                 return send(self.pair, &store, self.report).map(|_| ());
             };
@@ -180,7 +184,7 @@ impl Explorer<'_> {
         Ok(())
     }
 
-    /// Turns some accepted mutants into seeds, so that later mutants build on them and update them.
+    /// Turns some accepted mutants into seeds, so that later mutants can start from them.
     fn promote(&mut self, subject: &mut Subject, trial: &Trial) {
         let metadata = Segment::Key("metadata".to_owned());
         if !matches!(trial.operation, Operation::Create | Operation::Status)
@@ -191,7 +195,9 @@ impl Explorer<'_> {
             return;
         }
         let mut object = (*trial.seed).clone();
-        trial.edits.iter().for_each(|edit| edit.apply(&mut object));
+        for edit in &trial.edits {
+            edit.apply(&mut object);
+        }
         if object.to_string().len() <= MAX_SEED_BYTES {
             subject.seeds.push(Seed { object: Rc::new(object), is_built_in: false });
         }

@@ -42,7 +42,7 @@ impl KnownChanges {
         Ok(Self(changes))
     }
 
-    /// The change that explains a difference, with its source.
+    /// Returns the known change that explains a difference, as `CHANGE (SOURCE)`.
     pub(super) fn explain(
         &self,
         kind: &str,

@@ -19,7 +19,11 @@ impl Manifests {
     pub(super) fn read(&mut self, path: &Path) -> Result<(), Error> {
         if !path.is_dir() {
             match yaml::documents(&std::fs::read(path).map_err(Error::file(path))?) {
-                Ok(documents) => documents.into_iter().for_each(|document| self.add(document)),
+                Ok(documents) => {
+                    for document in documents {
+                        self.add(document);
+                    }
+                }
                 Err(why) => self.unreadable.push((path.into(), why.to_string())),
             }
             return Ok(());
@@ -45,7 +49,9 @@ impl Manifests {
     fn add(&mut self, mut document: Value) {
         let is_list = document["kind"].as_str().is_some_and(|kind| kind.ends_with("List"));
         if is_list && let Some(Value::Array(items)) = document.get_mut("items").map(Value::take) {
-            items.into_iter().for_each(|item| self.add(item));
+            for item in items {
+                self.add(item);
+            }
         } else if document["kind"].is_string() && document["apiVersion"].is_string() {
             self.objects.push(document);
         }

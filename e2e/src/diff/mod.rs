@@ -1,8 +1,9 @@
 //! The differential tester: sends the same mutants of valid objects to kube-apiserver (the
 //! reference) and to this project's server (the candidate), and reports where they differ.
 //!
-//! Seeds are really stored, and mutants are dry runs. A mutant that both servers accept can become
-//! a seed. For mutants, neither server runs controllers or the ServiceAccount plugin.
+//! A seed is a valid object, and a mutant is a seed with a few edits. Seeds are really stored, and
+//! mutants are sent as dry runs. A mutant that both servers accept can become a seed. For mutants,
+//! neither server runs controllers or the ServiceAccount plugin.
 
 pub(crate) mod admission;
 pub(crate) mod applies;
@@ -52,7 +53,7 @@ pub struct Plan {
     pub seed: u64,
     /// Files and folders with more objects to start from.
     pub manifests: Vec<PathBuf>,
-    /// Kinds, resources or groups; all if empty.
+    /// The kinds, resources or groups to compare. If empty, all are compared.
     pub kinds: Vec<String>,
     /// The number of mutants. With `None`, runs until every operation has mutated every field.
     pub count: Option<usize>,
@@ -73,7 +74,7 @@ pub fn run(reference: &Target, candidate: &Target, plan: &Plan) -> Result<Report
     })
 }
 
-/// Lets `send` fill a report until its deadline, and shrinks the differences.
+/// Calls `send` to fill a report until a deadline, and then shrinks the differences that it found.
 fn compare_with(
     reference: &Target,
     candidate: &Target,
@@ -93,7 +94,8 @@ fn compare_with(
     let subjects = seeds::gather(&mut pair, plan, &mut report)?;
     send(&mut pair, subjects, mutants_end, &mut report)?;
 
-    // The cheap step comes first for all groups, in case time runs out.
+    // Dropping edits is cheaper than shrinking values, so do it first for all groups, in case time
+    // runs out.
     let has_time = |_: &&mut report::Group| !end.is_some_and(Deadline::passed);
     for group in report.groups.values_mut().take_while(has_time) {
         shrink::edits(&mut pair, group)?;

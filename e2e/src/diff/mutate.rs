@@ -20,8 +20,8 @@ struct Mutant<'a> {
     edits: Vec<Edit>,
 }
 
-/// Generates edits that change one of `occurrences`, the schema indexes of one field of a type.
-/// Missing parents of the field are added.
+/// Generates edits that change a field. `occurrences` has the schema indexes at which the field
+/// occurs, and one of them is picked. Missing parents of the field are added.
 pub(super) fn edits(
     schema: &Schema,
     examples: &Examples,

@@ -9,7 +9,7 @@ use crate::error::Error;
 use crate::harness::{Program, Running};
 use crate::target::Target;
 
-/// The scenarios and kinds whose sequences need no built-in kind.
+/// The scenarios and kinds whose sequences need only CRDs and custom resources.
 const SCENARIOS: &str = "crd-migration crd-ratcheting crd-rules crd-versions \
     CustomResourceDefinition Gadget Route Shape";
 
@@ -17,7 +17,7 @@ const SCENARIOS: &str = "crd-migration crd-ratcheting crd-rules crd-versions \
 pub struct Oracle(Running);
 
 impl Oracle {
-    /// Starts both with their files below `folder`, and waits until they are ready.
+    /// Starts the oracle and etcd with their files below `folder`, and waits until they are ready.
     ///
     /// # Errors
     ///
@@ -49,7 +49,8 @@ impl Oracle {
         self.0.target()
     }
 
-    /// Adds the oracle's seeds to a plan, and limits sequences to those that it can serve.
+    /// Adds the oracle's seeds to a plan. A plan for sequences that names no kinds is limited to
+    /// the scenarios that the oracle can serve.
     pub fn complete(plan: &mut Plan, sends_sequences: bool) {
         plan.manifests.push(home().join("data/oracle/seeds.yaml"));
         if sends_sequences && plan.kinds.is_empty() {

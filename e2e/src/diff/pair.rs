@@ -38,7 +38,7 @@ pub(super) struct Exchange {
 
 struct Stored {
     trial: Trial,
-    /// The servers on which this pair created it.
+    /// The servers that accepted the create, and on which the object must be deleted later.
     sides: Vec<Side>,
     /// Each server's metadata, and kube-apiserver's object with placeholders for its UID and
     /// resourceVersion. `None` until both servers have the object and its status.
@@ -229,7 +229,8 @@ impl Pair {
     }
 }
 
-/// A stored object as the body of an update that fits both servers.
+/// Turns a stored object into an update body that fits both servers: its UID and resourceVersion
+/// become placeholders, and managedFields and creationTimestamp are removed.
 pub(super) fn with_placeholders(mut object: Value) -> Value {
     if let Some(uid) = object["metadata"]["uid"].as_str().map(str::to_owned) {
         replace(&mut object, &uid, UID);
@@ -246,8 +247,16 @@ pub(super) fn with_placeholders(mut object: Value) -> Value {
 fn replace(value: &mut Value, from: &str, to: &str) {
     match value {
         Value::String(text) if text == from => to.clone_into(text),
-        Value::Array(items) => items.iter_mut().for_each(|item| replace(item, from, to)),
-        Value::Object(fields) => fields.values_mut().for_each(|field| replace(field, from, to)),
+        Value::Array(items) => {
+            for item in items {
+                replace(item, from, to);
+            }
+        }
+        Value::Object(fields) => {
+            for field in fields.values_mut() {
+                replace(field, from, to);
+            }
+        }
         _ => {}
     }
 }

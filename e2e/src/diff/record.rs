@@ -60,7 +60,8 @@ pub(super) fn status_step(call: &Call, status: u16) -> Value {
     step
 }
 
-/// Only the part that differs is expected, so that another difference does not fail the case.
+/// Builds a step that expects only the part of the response that differs, so that an unrelated
+/// difference does not fail the case.
 pub(super) fn differing_step(exchange: &Exchange, difference: &Difference) -> Value {
     let reference = &exchange.outcomes[0];
     let field = difference.field.as_str();

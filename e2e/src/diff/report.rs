@@ -1,4 +1,4 @@
-//! The differences in groups, and how often the servers agree on each kind.
+//! Groups equal differences, and counts for each kind how often the servers agree.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -12,7 +12,7 @@ use super::seeds::Subject;
 use super::trial::Trial;
 use crate::error::Error;
 
-/// The limit per request: a mutant with a long list can differ once for each item.
+/// How many differences of one request are kept. A mutant with a long list can differ in each item.
 const MAX_DIFFERENCES: usize = 12;
 
 /// Longer lines are cut; a saved case has the whole request.
@@ -28,7 +28,7 @@ const CLASSES: [Class; 7] = [
     Class::Wording,
 ];
 
-/// The counts of one kind, or of all.
+/// The counts for one kind, or the totals for all kinds.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Tally {
     /// Requests that were compared: seeds and mutants.
@@ -39,7 +39,7 @@ pub struct Tally {
     pub differing: BTreeMap<Class, usize>,
     /// Fields, counted once for each operation that writes them.
     pub fields: usize,
-    /// The number of those fields that a mutant changed.
+    /// How many of `fields` a mutant has changed.
     pub reached: usize,
 }
 
@@ -141,10 +141,12 @@ impl Report {
                 count: 0,
                 kinds: BTreeSet::new(),
             });
-            // Creates come first: they are the cheapest to shrink and the shortest to read.
+            // Prefer a create with few edits as the example: it is the cheapest to shrink and the
+            // shortest to read.
             let cost = |trial: &Trial| (trial.operation.needs_stored_object(), trial.edits.len());
             if cost(trial) < cost(&group.trial) {
-                (group.trial, group.exchange) = (trial.clone(), exchange.clone());
+                group.trial = trial.clone();
+                group.exchange = exchange.clone();
                 group.difference = difference;
             }
             group.count += 1;
@@ -152,7 +154,7 @@ impl Report {
         }
     }
 
-    /// Notes how many fields the mutants have reached.
+    /// Records for each kind how many fields it has, and how many of them a mutant has changed.
     pub(super) fn count_fields(&mut self, subjects: &[Subject]) {
         for subject in subjects {
             let tally = self.kinds.entry(subject.resource.title()).or_default();
@@ -207,7 +209,8 @@ impl Report {
     }
 
     fn write_summary(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let ([reference, candidate], total) = (&self.versions, self.total());
+        let [reference, candidate] = &self.versions;
+        let total = self.total();
         writeln!(f, "reference {reference}, candidate {candidate}, seed {}", self.seed)?;
         let accepted = total.sent - total.rejected;
         for (text, class, of) in [

@@ -40,7 +40,7 @@ pub(super) enum Shape {
 
 #[derive(Debug)]
 pub(super) struct Field {
-    /// `Type.field`: the same wherever the type is used.
+    /// A name of the form `Type.field`, which is the same wherever the type is used.
     pub(super) label: String,
     pub(super) step: Step,
     pub(super) shape: Shape,
@@ -91,7 +91,7 @@ impl Schema {
 
 struct Builder<'a> {
     types: &'a Value,
-    /// The named types above the field that is being added.
+    /// The names of the types that enclose the field being added, to detect recursion.
     open: Vec<&'a str>,
     fields: Vec<Field>,
 }

@@ -44,7 +44,7 @@ pub(super) fn gather(
 ) -> Result<Vec<Subject>, Error> {
     let mut seeds = read(plan, report)?;
     let crds = install_crds(pair, plan, &seeds, report)?;
-    // An installed CRD cannot be created again.
+    // Drop the seeds of the installed CRDs, because creating them again would conflict.
     seeds.retain(|seed| {
         !seed.object["metadata"]["name"].as_str().is_some_and(|name| crds.contains_key(name))
     });
@@ -138,7 +138,8 @@ fn install_crds(
     for crd in seeds.iter().map(|seed| &*seed.object) {
         let text = |at: &str| crd.pointer(at).and_then(Value::as_str).unwrap_or_default();
         let names = ["/spec/names/kind", "/spec/names/plural", "/spec/group"].map(text);
-        let ([kind, plural, group], name) = (names, text("/metadata/name"));
+        let [kind, plural, group] = names;
+        let name = text("/metadata/name");
         let is_of_kind = |seed: &Seed| {
             let version = seed.object["apiVersion"].as_str().and_then(|v| v.split_once('/'));
             seed.object["kind"] == kind && version.is_some_and(|(other, _)| other == group)
@@ -180,7 +181,8 @@ fn install_crds(
     Ok(installed)
 }
 
-/// Builds a subject from kube-apiserver's schemas, so that mutants use no field that it lacks.
+/// Builds a subject from kube-apiserver's OpenAPI schema, so that mutants use only fields that
+/// kube-apiserver knows. Returns `None` if the kind has no schema there.
 fn subject(
     pair: &mut Pair,
     resource: Resource,

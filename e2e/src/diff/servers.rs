@@ -9,10 +9,10 @@ use crate::harness::{ON_LOOPBACK, Program, Running};
 use crate::server::{Backend, Launch};
 use crate::target::Target;
 
-/// This plugin adds a volume with a random name. The suite `cases-kinds` disables it too.
+/// The ServiceAccount plugin adds a volume with a random name. `cases-kinds` disables it too.
 const NO_SERVICE_ACCOUNTS: &str = "--disable-admission-plugins=ServiceAccount";
 
-/// An empty list would mean the default ones.
+/// Turns the controllers off. An empty `--controllers` would select the default controllers.
 pub(super) const NO_CONTROLLERS: &str = "--controllers=-namespace";
 
 const PRIVILEGED: &str = "--allow-privileged=true";
@@ -35,7 +35,7 @@ pub fn launch(binary: &Path, folder: &Path) -> Launch {
         .flag(NO_CONTROLLERS)
 }
 
-/// Like [`launch`], with [`sequences::FLAGS`] and kube-apiserver's issuer.
+/// Like [`launch`], with [`sequences::FLAGS`] and kube-apiserver's service account issuer.
 #[must_use]
 pub fn launch_for_sequences(binary: &Path, folder: &Path) -> Launch {
     let launch = Launch::new(binary, folder, Backend::Memory)
@@ -48,7 +48,7 @@ pub fn launch_for_sequences(binary: &Path, folder: &Path) -> Launch {
 pub struct KubeApiserver(Running);
 
 impl KubeApiserver {
-    /// Starts both with their files below `folder`, and waits until they are ready.
+    /// Starts kube-apiserver and etcd with their files below `folder`, and waits for readiness.
     ///
     /// # Errors
     ///
@@ -58,11 +58,11 @@ impl KubeApiserver {
         Self::start_with_gates(programs, folder, &gates.join(","))
     }
 
-    /// Like [`Self::start`], with this `--feature-gates` instead of the gates of the latest release.
+    /// Like [`Self::start`], with these feature gates instead of the latest release's gates.
     ///
     /// # Errors
     ///
-    /// The same.
+    /// If a binary cannot be started or does not become ready.
     pub fn start_with_gates(programs: Baseline, folder: &Path, gates: &str) -> Result<Self, Error> {
         Self::start_with_flags(
             programs,
@@ -75,7 +75,7 @@ impl KubeApiserver {
     ///
     /// # Errors
     ///
-    /// The same.
+    /// If a binary cannot be started or does not become ready.
     pub fn start_with_flags(
         programs: Baseline,
         folder: &Path,

@@ -47,7 +47,8 @@ pub(super) fn values(pair: &mut Pair, group: &mut Group, steps: usize) -> Result
 }
 
 impl Shrinker<'_> {
-    /// Makes a trial the example if it shows the difference. `None` when no steps are left.
+    /// Runs a trial, and makes it the group's example if it shows the same difference. Returns
+    /// whether it did, or `None` if no attempts are left.
     fn adopt(&mut self, trial: Trial) -> Result<Option<bool>, Error> {
         let Some(steps) = self.steps.checked_sub(1) else { return Ok(None) };
         self.steps = steps;
@@ -57,13 +58,14 @@ impl Shrinker<'_> {
         let Some(difference) = found.find(|difference| difference.signature() == wanted) else {
             return Ok(Some(false));
         };
-        (self.group.trial, self.group.exchange) = (trial, exchange);
+        self.group.trial = trial;
+        self.group.exchange = exchange;
         self.group.difference = difference;
         Ok(Some(true))
     }
 
     fn shrink(&mut self) -> Result<(), Error> {
-        // Half of the steps are kept for the seed.
+        // Reserve half of the attempts for shrinking the seed.
         let kept = self.steps / 2;
         self.steps -= kept;
         for at in 0..self.group.trial.edits.len() {
@@ -91,7 +93,9 @@ impl Shrinker<'_> {
         prune(&start.seed, &needed, |removed| {
             let mut trial = start.clone();
             trial.seed = Rc::new(without(&start.seed, removed, &mut Path::new()));
-            trial.edits.iter_mut().for_each(|edit| edit.path = shifted(&edit.path, removed));
+            for edit in &mut trial.edits {
+                edit.path = shifted(&edit.path, removed);
+            }
             self.adopt(trial)
         })
     }

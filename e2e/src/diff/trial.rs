@@ -15,14 +15,15 @@ use crate::harness::{APPLY_PATCH, MERGE_PATCH};
 pub(super) const UID: &str = "${uid}";
 pub(super) const RESOURCE_VERSION: &str = "${rv}";
 
-/// All but `Store` are dry runs, so that one stored object serves many mutants.
+/// The request that a trial sends. All except `Store` are dry runs, so that one stored object
+/// serves many mutants.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Operation {
     Store,
     Create,
     Update,
     Apply,
-    /// The patch of a client-side apply. The edits make it from an empty object.
+    /// The patch of a client-side apply. Its body is the edits, applied to an empty object.
     Patch,
     Status,
     Approval,
@@ -48,7 +49,7 @@ impl Operation {
         Self::Token,
     ];
 
-    /// For a subresource, its name in paths.
+    /// The name in lower case. For a subresource, this is its name in paths.
     pub(super) fn name(self) -> String {
         format!("{self:?}").to_lowercase()
     }
@@ -57,11 +58,11 @@ impl Operation {
         !matches!(self, Self::Store | Self::Create)
     }
 
-    /// Whether a field is worth changing. `spec` and `status` as a whole always are, to see that
-    /// the operations which ignore them do so.
+    /// Whether this operation's mutants should change the field at the path `names`. `spec` and
+    /// `status` as a whole always qualify, to check that an operation ignores them where it should.
     pub(super) fn writes(self, names: &[&str]) -> bool {
         match (self, names) {
-            // Each subresource has its own choice of the metadata that it keeps, checks or ignores.
+            // Subresources differ in which metadata fields they keep, check or ignore.
             (_, ["spec" | "status"] | ["metadata", _]) => true,
             (Self::Status | Self::Approval, _) => matches!(names, ["status", ..]),
             (Self::EphemeralContainers, _) => matches!(names, ["spec", "ephemeralContainers", ..]),
@@ -104,7 +105,8 @@ impl Trial {
         Call::json("POST", self.resource.collection(), &seed)
     }
 
-    /// The request that then writes the seed's status, if it has one.
+    /// The request that writes the seed's status after the create, if the seed has a status and the
+    /// resource has the subresource.
     pub(super) fn store_status(&self) -> Option<Call> {
         let status = self.seed.get("status").filter(|_| self.resource.has(Operation::Status))?;
         Some(Call::patch(self.object_path() + "/status", MERGE_PATCH, &json!({ "status": status })))
@@ -134,7 +136,9 @@ impl Trial {
 
     pub(super) fn request(&self, stored: &Value) -> Call {
         let mut body = self.unedited(stored);
-        self.edits.iter().for_each(|edit| edit.apply(&mut body));
+        for edit in &self.edits {
+            edit.apply(&mut body);
+        }
         // A generated name would differ between the servers.
         if self.operation != Operation::Patch
             && body["metadata"]["name"].as_str().is_none_or(str::is_empty)

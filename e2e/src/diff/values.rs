@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::schema::{Field, Shape};
 use crate::rng::SeededRng;
 
-/// Strings to try. This list and those below are separated by `|`.
+/// Strings to try. In this constant and the string constants below, `|` separates the values.
 const STRINGS: &str = " |a|A|Bad_Name|-a|a-|a.b|a..b|a--b|1a|a/b|a/b/c|/|/a|//a|../a|a/../b|..|.|..a|\
     *|*.example.com|example.com|example.com.|example.com/a|Example.com/A|kubernetes.io/a|k8s.io/a|\
     system:a|a b| a|a:b|a=b|a,b|0|1|-1|80|true|None|é|a\nb|a\"b<c>|%2F|$(A)|v1|apps/v1|127.0.0.1|\

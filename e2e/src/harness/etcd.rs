@@ -1,4 +1,4 @@
-//! A single member of etcd.
+//! Runs a single-member etcd.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -8,7 +8,7 @@ use super::process::{Process, READY_WAIT, output};
 use crate::error::Error;
 use crate::os::Signal;
 
-/// A hot loop fills the default quota between two compactions.
+/// Writes in a tight loop would fill etcd's default quota between two compactions.
 const QUOTA_BYTES: u64 = 8 << 30;
 
 pub(crate) struct Etcd {
@@ -20,7 +20,7 @@ pub(crate) struct Etcd {
 }
 
 impl Etcd {
-    /// Starts it on free ports, with its files in `folder`. It may not respond yet.
+    /// Starts etcd on free ports, with its files in `folder`. Does not wait until it responds.
     pub(crate) fn start(binary: &Path, folder: &Path) -> Result<Self, Error> {
         let free_url = || free_port().map(|port| format!("http://127.0.0.1:{port}"));
         let url = free_url()?;
@@ -39,8 +39,8 @@ impl Etcd {
         Ok(Self { process, url, binary: binary.to_owned(), log, flags })
     }
 
-    /// Kills it, and starts it on the same ports. It gets SIGTERM instead if a kill could lose a
-    /// write, for which the server would be blamed.
+    /// Kills etcd, and starts it again on the same ports. Old versions get SIGTERM instead, because
+    /// SIGKILL could make them lose an acknowledged write, which would look like the server's bug.
     pub(crate) fn restart(&mut self) -> Result<(), Error> {
         let may_be_killed = EtcdFix::SAVES_BEFORE_RESPONDING.is_in(&etcd_version(&self.binary)?);
         self.process.signal(if may_be_killed { Signal::KILL } else { Signal::TERM });
@@ -54,7 +54,7 @@ impl Etcd {
 ///
 /// # Errors
 ///
-/// If it does not run, or names no version.
+/// If the binary cannot be run, or prints no version.
 pub fn etcd_version(binary: &Path) -> Result<String, Error> {
     let output = output(Command::new(binary).arg("--version"))?;
     let printed = String::from_utf8_lossy(&output.stdout);
@@ -71,9 +71,10 @@ pub(crate) struct EtcdFix {
 }
 
 impl EtcdFix {
-    /// kube-apiserver needs it for streaming lists, and for consistent reads from its cache.
+    /// Working watch progress notifications. kube-apiserver needs them for streaming lists, and for
+    /// consistent reads from its cache.
     pub(crate) const WATCH_PROGRESS: Self = Self { patch_of_3_4: 31, patch_of_3_5: 13 };
-    /// Without it, a single member acknowledges a write before it has saved it.
+    /// Without this fix, a single member acknowledges a write before it has saved it.
     const SAVES_BEFORE_RESPONDING: Self = Self { patch_of_3_4: 21, patch_of_3_5: 5 };
 
     pub(crate) fn is_in(self, version: &str) -> bool {

@@ -37,13 +37,13 @@ impl Folder {
         Ok(Self { directory, registration: Some(cleanup.add(Phase::Folders, remove)) })
     }
 
-    /// Its absolute path.
+    /// The folder's absolute path.
     #[must_use]
     pub fn path(&self) -> &Path {
         self.directory.path()
     }
 
-    /// Keeps the folder, as the evidence of a failure.
+    /// Keeps the folder from being deleted, so that a failure can be investigated.
     pub(crate) fn keep(&mut self) -> &Path {
         drop(self.registration.take());
         self.directory.disable_cleanup(true);
@@ -55,7 +55,7 @@ pub(crate) fn write_file(path: impl AsRef<Path>, content: impl AsRef<[u8]>) -> R
     std::fs::write(&path, content).map_err(Error::file(path.as_ref()))
 }
 
-/// Writes a kubeconfig that trusts every certificate, for one of the target's users or `anonymous`.
+/// Writes a kubeconfig that skips TLS verification, for one of the target's users or `anonymous`.
 pub(crate) fn write_kubeconfig(path: &Path, target: &Target, user: &str) -> Result<(), Error> {
     let cluster = json!({ "server": target.address.url(), "insecure-skip-tls-verify": true });
     let user = match user {

@@ -13,7 +13,8 @@ use crate::error::Error;
 pub(crate) const ON_LOOPBACK: [&str; 2] =
     ["--advertise-address=127.0.0.1", "--endpoint-reconciler-type=none"];
 
-/// More ports than the processes that start at one time need.
+/// How many recent ports are not handed out again. It exceeds the number of ports that processes
+/// starting at the same time need.
 const PORTS_REMEMBERED: usize = 256;
 
 /// A port that was free a moment ago, and that no other process of this run is about to take.
@@ -35,7 +36,8 @@ pub(crate) fn path_flag(name: &str, path: &Path) -> String {
     format!("--{name}={}", path.display())
 }
 
-/// Writes a file, and returns the flag that names it. After a restart the first file stays.
+/// Writes a file named after the flag `name`, and returns the flag. An existing file is kept, so
+/// that a restarted server gets the same content.
 pub(crate) fn file_flag(folder: &Path, name: &str, content: &str) -> Result<String, Error> {
     let path = folder.join(name);
     if !path.exists() {
@@ -44,7 +46,7 @@ pub(crate) fn file_flag(folder: &Path, name: &str, content: &str) -> Result<Stri
     Ok(path_flag(name, &path))
 }
 
-/// A self-signed certificate for 127.0.0.1 and its key, for the flags with these names.
+/// Writes a self-signed certificate for 127.0.0.1 and its key, and returns the two named flags.
 pub(crate) fn certificate_flags(
     folder: &Path,
     [certificate, key]: [&str; 2],
@@ -57,7 +59,7 @@ pub(crate) fn certificate_flags(
     ])
 }
 
-/// The issuer and the key of service account tokens.
+/// The flags for the issuer and the signing key of service account tokens.
 pub(crate) fn signing_key_flags(folder: &Path) -> Result<Vec<String>, Error> {
     let key = rcgen::KeyPair::generate()
         .map_err(|why| Error::program("making a key", why.to_string()))?;
@@ -68,7 +70,8 @@ pub(crate) fn signing_key_flags(folder: &Path) -> Result<Vec<String>, Error> {
     ])
 }
 
-/// A link to either server, and flags, which together put this one into cluster mode.
+/// Returns a symlink named `kube-apiserver` to `binary`, and certificate flags. Together they put
+/// this project's server into cluster mode. They also work for kube-apiserver.
 pub(crate) fn cluster_mode(binary: &Path, folder: &Path) -> Result<(PathBuf, Vec<String>), Error> {
     let link = folder.join("kube-apiserver");
     if !link.exists() {

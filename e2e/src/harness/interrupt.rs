@@ -13,7 +13,8 @@ use crate::clock::wait_until;
 use crate::error::Error;
 use crate::os;
 
-/// A step that hangs, for example on a full pipe, must not hold up the others.
+/// The time limit of each cleanup step, so that one that hangs (on a full pipe, for example) does
+/// not block the later steps.
 const STEP_WAIT: Duration = Duration::from_secs(20);
 
 /// The order of the cleanup.
@@ -29,7 +30,8 @@ pub(super) struct Cleanup {
     added: u64,
 }
 
-/// Lock it before creating what needs a step. An interrupt keeps the lock, so nothing is created later.
+/// Lock this before creating a process or folder that needs cleanup. The interrupt handler never
+/// releases the lock, so nothing can be created once the cleanup has begun.
 pub(super) static CLEANUP: Mutex<Cleanup> =
     Mutex::new(Cleanup { steps: BTreeMap::new(), added: 0 });
 
@@ -48,7 +50,7 @@ impl Cleanup {
     }
 }
 
-/// A step of the cleanup. Dropping it removes the step.
+/// The guard of a registered cleanup step. Dropping it removes the step.
 #[derive(Debug)]
 #[must_use]
 pub struct Registration((Phase, u64));
@@ -67,19 +69,22 @@ pub fn on_interrupt(hook: impl FnOnce() + Send + 'static) -> Registration {
     CLEANUP.lock().add(Phase::Hooks, hook)
 }
 
-/// Never returns after an interrupt. Ctrl-C also ends the servers, which must not be reported as a failure.
+/// Blocks forever if an interrupt has arrived. Ctrl-C also ends the servers, and the caller must
+/// not report that as a failure.
 pub fn halt_if_interrupted() {
     while IS_INTERRUPTED.load(Ordering::SeqCst) {
         std::thread::park();
     }
 }
 
-/// Whether an interrupt runs the cleanup. It does not in a program that uses this crate as a library.
+/// Whether `handle_interrupts` was called. A program that uses this crate as a library usually has
+/// not called it, and then an interrupt runs no cleanup.
 pub(crate) fn handles_interrupts() -> bool {
     HAS_HANDLER.load(Ordering::SeqCst)
 }
 
-/// From now on, SIGTERM, SIGINT and, on Linux, SIGHUP end this process only after the cleanup.
+/// Installs handlers that run the cleanup before SIGTERM, SIGINT or, on Linux, SIGHUP ends this
+/// process.
 ///
 /// # Errors
 ///
@@ -87,7 +92,7 @@ pub(crate) fn handles_interrupts() -> bool {
 pub fn handle_interrupts() -> Result<(), Error> {
     let failed = Error::io("handling signals");
     let mut handled = vec![SIGINT, SIGTERM];
-    // A handler would undo `nohup`, also for the servers.
+    // Leave SIGHUP alone if it is ignored: a handler would undo `nohup`, also for the servers.
     if os::ignores_hangup() == Some(false) {
         handled.push(SIGHUP);
     }

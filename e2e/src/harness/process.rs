@@ -29,7 +29,8 @@ pub(crate) struct Process {
     _registration: Registration,
 }
 
-// The released `Server` has these traits. No panic can leave the child half changed.
+// The public `Server` holds a `Process`, and was released with these auto traits. No panic can
+// leave the child half changed.
 impl std::panic::UnwindSafe for Process {}
 impl std::panic::RefUnwindSafe for Process {}
 
@@ -43,8 +44,8 @@ impl Process {
         Ok(Self { child, program, log: None, _registration: registration })
     }
 
-    /// Starts a server in the folder of its `log`, and without the variables that it would read
-    /// settings from. Its defaults and those variables could name the user's own data.
+    /// Starts a server in the folder of its `log`, and without the environment variables that it
+    /// reads settings from. Otherwise its default paths or settings could point at the user's data.
     pub(crate) fn start(
         program: &Path,
         log: &Path,
@@ -53,7 +54,7 @@ impl Process {
         Self::start_with(program, log, |command| command.args(flags))
     }
 
-    /// Like [`Self::start`], with a function that completes the command.
+    /// Like [`Self::start`], with a function that adds arguments or other settings to the command.
     pub(crate) fn start_with(
         program: &Path,
         log: &Path,
@@ -91,7 +92,7 @@ impl Process {
         self.child.lock().stdout.take()
     }
 
-    /// Does nothing if the process has ended, because its ID may then belong to another.
+    /// Sends a signal, unless the process has ended: its ID may then belong to another process.
     pub(crate) fn signal(&self, signal: Signal) {
         let mut child = self.child.lock();
         if matches!(child.try_wait(), Ok(None)) {
@@ -103,17 +104,17 @@ impl Process {
         kill(&mut self.child.lock());
     }
 
-    /// `None` if it is still running after `limit`.
+    /// Waits for the process to exit. Returns `None` if it is still running after `limit`.
     pub(crate) fn wait(&self, limit: Duration) -> Option<ExitStatus> {
         poll(limit, EXIT_POLL, || self.child.lock().try_wait().ok().flatten())
     }
 
-    /// Fails if it is still running after `limit`.
+    /// Waits for the process to exit. Fails if it is still running after `limit`.
     pub(crate) fn finish(&self, limit: Duration) -> Result<ExitStatus, Error> {
         self.wait(limit).ok_or_else(|| self.error(&format!("still running after {limit:?}")))
     }
 
-    /// Fails if it has ended. `when` completes the message.
+    /// Fails if the process has ended, with the message `ended {when}`.
     pub(crate) fn check_running(&self, when: &str) -> Result<(), Error> {
         let ended = self.wait(Duration::ZERO);
         ended.map_or(Ok(()), |status| Err(self.error(&format!("ended {when}: {status}"))))
@@ -149,7 +150,7 @@ fn kill(child: &mut Child) {
     }
 }
 
-/// Like [`Command::output`], as a [`Process`].
+/// Like [`Command::output`], but runs a [`Process`], which is killed after an interrupt.
 pub(crate) fn output(command: &mut Command) -> Result<Output, Error> {
     let failed = Error::io("reading a program's output");
     let mut errors = tempfile::tempfile().map_err(&failed)?;
@@ -171,7 +172,7 @@ pub(crate) fn output(command: &mut Command) -> Result<Output, Error> {
 ///
 /// # Errors
 ///
-/// With its standard error, if it fails.
+/// If the command cannot be run or fails. In the second case the error has its standard error.
 pub fn stdout_of(command: &mut Command) -> Result<String, Error> {
     let output = output(command)?;
     if !output.status.success() {

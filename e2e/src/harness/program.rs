@@ -43,7 +43,7 @@ pub(crate) enum Program {
 }
 
 impl Program {
-    /// Starts it in a temporary folder, and waits until it is ready.
+    /// Starts the program in a temporary folder, and waits until it is ready.
     pub(crate) fn serve(&self, flags: &[String]) -> Result<Running, Error> {
         let folder = Folder::new()?;
         let mut flags = flags.to_vec();
@@ -57,7 +57,7 @@ impl Program {
         running.wait_until_served("/api/v1/namespaces/default", READY_POLL).map(|()| running)
     }
 
-    /// Starts it with its files below `folder`. It may not be ready yet.
+    /// Starts the program with its files below `folder`. It may not be ready when this returns.
     pub(crate) fn start_with(&self, folder: &Path, flags: &[String]) -> Result<Running, Error> {
         let folder = std::path::absolute(folder).map_err(Error::file(folder))?;
         let (etcd, count) = match self {
@@ -105,20 +105,20 @@ impl Program {
     }
 }
 
-/// The flags that go before the `given` ones.
+/// The flags that kube-apiserver needs to start. The caller puts the `given` flags after them.
 fn kube_apiserver_flags(folder: &Path, given: &[String]) -> Result<Vec<String>, Error> {
     let mut flags = signing_key_flags(folder)?;
     flags.push(path_flag("cert-dir", &folder.join("certificates")));
     flags.push("--bind-address=127.0.0.1".to_owned());
     flags.push("--service-cluster-ip-range=10.0.0.0/24".to_owned());
-    // Unlike most flags, a second one would add to the first.
+    // Unlike most flags, a second `--authorization-mode` adds to the first instead of replacing it.
     if !given.iter().any(|flag| flag.starts_with("--authorization-mode=")) {
         flags.push("--authorization-mode=RBAC".to_owned());
     }
     Ok(flags)
 }
 
-/// Starts a program that takes `--secure-port`. It may not respond yet.
+/// Starts a program with a free port as `--secure-port`. Does not wait until it responds.
 pub(crate) fn start_on_free_port(
     binary: &Path,
     log: &Path,
@@ -172,7 +172,7 @@ impl Running {
         outcome.ok_or_else(late)?
     }
 
-    /// Starts kube-controller-manager as the administrator, without an election.
+    /// Starts kube-controller-manager as the administrator, without leader election.
     pub(crate) fn start_controller_manager(
         &mut self,
         binary: &Path,
@@ -181,7 +181,7 @@ impl Running {
         self.start_component(binary, "admin", &[flags, &["--leader-elect=false".into()]].concat())
     }
 
-    /// Starts kube-controller-manager or kube-scheduler, without a port.
+    /// Starts kube-controller-manager or kube-scheduler as `user`, with its HTTPS port turned off.
     pub(crate) fn start_component(
         &mut self,
         binary: &Path,

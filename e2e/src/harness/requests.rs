@@ -1,4 +1,4 @@
-//! Short forms of the usual requests, and of reading their responses.
+//! Shorthands for building common requests and reading their responses.
 
 use std::borrow::Cow;
 
@@ -37,12 +37,12 @@ impl Response {
         String::from_utf8_lossy(&self.body)
     }
 
-    /// Null if the body is not JSON.
+    /// The body as JSON, or null if it is not JSON.
     pub(crate) fn json(&self) -> Value {
         parse(&self.body)
     }
 
-    /// The JSON of the response to a `call` that must succeed.
+    /// The body as JSON. Fails unless the status is 2xx; `call` is used in the error message.
     pub(crate) fn require(&self, call: &Call) -> Result<Value, Error> {
         match self.head.status {
             200..300 => self.text().parse::<Value>().map_err(|why| Error::Http(why.to_string())),

@@ -1,4 +1,4 @@
-//! Work on several threads. Results keep the order of the items, and a panic is passed on.
+//! Runs work on several threads. Results keep the order of the items, and panics are propagated.
 
 use std::thread::ScopedJoinHandle;
 
@@ -16,7 +16,7 @@ pub(crate) fn all_at_once<I: Send, T: Send>(
     })
 }
 
-/// Runs `work` for the items in their order, on at most so many threads.
+/// Runs `work` for each item on at most `threads` threads. Items are started in order.
 pub(crate) fn in_parallel<I: Send, T: Send>(
     items: impl IntoIterator<Item = I>,
     threads: usize,

@@ -1,5 +1,5 @@
-//! A small blocking HTTP/1.1 client. The usual ones cannot hold back a request's last byte, send
-//! malformed requests, or control exactly which headers are sent.
+//! A small blocking HTTP/1.1 client. Common HTTP libraries cannot hold back a request's last byte,
+//! send malformed requests, or control exactly which headers are sent.
 
 mod complete;
 mod multiplexed;
@@ -38,7 +38,7 @@ impl Message {
         }
     }
 
-    /// The bytes to send, with `Host` and `Content-Length` where they were not given.
+    /// The bytes to send. Adds `Host`, `Accept-Encoding` and `Content-Length` if they are missing.
     #[must_use]
     pub fn to_bytes(&self, address: &Address) -> Vec<u8> {
         let mut message = self.clone();
@@ -63,7 +63,7 @@ impl Message {
     }
 }
 
-/// Headers are sent as Latin-1 where they can be, else as UTF-8.
+/// Encodes a request's head as Latin-1, or as UTF-8 if any character does not fit.
 fn latin1(text: &str) -> Vec<u8> {
     let bytes = text.chars().map(|c| u8::try_from(u32::from(c)));
     bytes.collect::<Result<_, _>>().unwrap_or_else(|_| text.as_bytes().to_vec())

@@ -16,9 +16,9 @@ use tokio_rustls::TlsConnector;
 
 use super::{Address, Head, Introduction, Message};
 
-/// The limit of each wait for the server.
+/// The timeout of each wait for the server.
 const WAIT: Duration = Duration::from_secs(60);
-/// The windows of Go's client.
+/// The flow-control windows are those of Go's HTTP/2 client.
 const STREAM_WINDOW: u32 = 4 << 20;
 const CONNECTION_WINDOW: u32 = 1 << 30;
 const BYTES_IN_TRANSIT: usize = 1 << 20;
@@ -31,8 +31,9 @@ pub(crate) struct Multiplexed {
 }
 
 impl Multiplexed {
-    /// All that the server sends arrives `latency` later, and a body follows its headers after half
-    /// of that. So frames cross each other, as they do on a network but hardly ever on loopback.
+    /// Connects with simulated latency: everything that the server sends arrives `latency` later,
+    /// and a request's body follows its headers after half of that. Frames then cross each other
+    /// in flight, as they do on a real network but hardly ever on loopback.
     pub(crate) fn connect(address: &Address, latency: Duration) -> io::Result<Self> {
         let runtime =
             tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
@@ -69,7 +70,7 @@ impl Multiplexed {
         Ok(Self { requests, url: address.url(), latency, runtime: Arc::new(runtime) })
     }
 
-    /// Why the connection takes no more requests, if that is so.
+    /// The error that has closed the connection, or `None` if it still accepts requests.
     pub(crate) fn why_closed(&self) -> Option<h2::Error> {
         self.runtime.block_on(self.requests.clone().ready()).err()
     }
@@ -77,7 +78,9 @@ impl Multiplexed {
     /// Sends a request, and reads the response's headers.
     pub(crate) fn open(&self, message: Message) -> io::Result<(Head, Box<dyn Read>)> {
         let Message { method, path, mut headers, body } = message;
-        headers.extend(body.iter().map(|it| ("content-length".to_owned(), it.len().to_string())));
+        if let Some(body) = &body {
+            headers.push(("content-length".to_owned(), body.len().to_string()));
+        }
         let request = http::Request::builder().method(&*method).uri(format!("{}{path}", self.url));
         let request = headers.iter().fold(request, |it, (name, value)| it.header(name, value));
         let request = request.body(()).map_err(io::Error::other)?;
@@ -87,7 +90,7 @@ impl Multiplexed {
             let (response, mut stream) = requests.send_request(request, body.is_none())?;
             if let Some(body) = body {
                 delay(self.latency / 2).await;
-                // The server may have responded already, and want no body.
+                // Sending fails if the server has already responded and reset the stream.
                 let _unwanted = stream.send_data(body.into(), true);
             }
             response.await
@@ -118,7 +121,8 @@ impl Read for Body {
         while self.unread.is_empty() {
             self.unread = match block_on(&self.runtime, async { Ok(self.stream.data().await) })? {
                 None => return Ok(0),
-                // This follows a complete response, if the server has not read the request's body.
+                // A server that has not read the whole request resets the stream with `NO_ERROR`
+                // after a complete response.
                 Some(Err(why)) if why.is_reset() && why.reason() == Some(h2::Reason::NO_ERROR) => {
                     return Ok(0);
                 }
@@ -134,7 +138,7 @@ fn block_on<T>(runtime: &Runtime, work: impl Future<Output = io::Result<T>>) -> 
     runtime.block_on(async { timeout(WAIT, work).await? })
 }
 
-/// Even a sleep of zero would last until the timer's next tick.
+/// Sleeps unless `time` is zero: even a sleep of zero would last until the timer's next tick.
 async fn delay(time: Duration) {
     if !time.is_zero() {
         sleep(time).await;

@@ -39,8 +39,8 @@ pub(crate) fn read_request(reader: &mut impl BufRead) -> io::Result<Option<Messa
     Ok(Some(Message { method, path, headers, body }))
 }
 
-/// Responds to each request with its own JSON body, as `respond` changes it. A request for the path
-/// `/close` is the last on its connection.
+/// Responds to each request with the request's own JSON body, after `respond` has changed it. A
+/// request whose path starts with `/close` is the last on its connection.
 pub(crate) fn serve_json(
     stream: impl Read + Write,
     respond: impl Fn(&mut Value),
@@ -89,7 +89,7 @@ fn listen(respond: impl Fn(&mut Value) + Clone + Send + 'static) -> io::Result<(
     Ok((url, STANDARD.encode(certificate)))
 }
 
-/// The TLS settings of a server on loopback, and its certificate in PEM.
+/// Returns TLS settings with a self-signed certificate for 127.0.0.1, and that certificate in PEM.
 pub(crate) fn self_signed_tls(provider: CryptoProvider) -> io::Result<(Arc<ServerConfig>, String)> {
     let signed = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]);
     let signed = signed.map_err(io::Error::other)?;

@@ -1,4 +1,4 @@
-//! Samples the processes that were started from an assets directory.
+//! Measures the CPU time and memory of the servers that were started from an assets directory.
 
 use std::collections::BTreeMap;
 use std::os::unix::ffi::OsStrExt as _;
@@ -11,9 +11,9 @@ use crate::{os, usage};
 pub(super) struct Meter {
     /// The servers that an earlier run did not stop.
     left_behind: Vec<u32>,
-    /// The last sample of each process.
+    /// The CPU time of each process at its last sample, by process ID.
     times: BTreeMap<u32, Duration>,
-    /// The most resident memory of all of them at one time.
+    /// The peak of the resident memory of all servers together.
     pub(super) peak_kilobytes: u64,
 }
 
@@ -25,7 +25,9 @@ impl Meter {
     pub(super) fn sample(&mut self, assets: &Path) {
         let mut kilobytes = 0;
         for pid in servers(assets).filter(|pid| !self.left_behind.contains(pid)) {
-            self.times.extend(os::processor_time(pid).map(|time| (pid, time)));
+            if let Some(time) = os::processor_time(pid) {
+                self.times.insert(pid, time);
+            }
             kilobytes += usage::kilobytes(pid, "VmRSS").unwrap_or_default();
         }
         self.peak_kilobytes = self.peak_kilobytes.max(kilobytes);

@@ -1,4 +1,5 @@
-//! Runs another project's envtest suite on this server and on kube-apiserver, and compares the results.
+//! Runs another project's envtest suite on this server and on kube-apiserver, and compares the
+//! results.
 
 mod meter;
 mod results;
@@ -18,7 +19,8 @@ use meter::Meter;
 use results::Verdict;
 
 const SAMPLE_PERIOD: Duration = Duration::from_millis(100);
-/// These would make envtest use other programs, or a real cluster.
+/// Environment variables that are removed, because they would make envtest use other programs or a
+/// real cluster.
 const OVERRIDES: [&str; 3] =
     ["TEST_ASSET_KUBE_APISERVER", "TEST_ASSET_ETCD", "USE_EXISTING_CLUSTER"];
 
@@ -29,7 +31,7 @@ pub struct Project {
     pub checkout: PathBuf,
     /// The program that runs the tests.
     pub program: OsString,
-    /// Its arguments.
+    /// The program's arguments.
     pub arguments: Vec<OsString>,
 }
 
@@ -59,7 +61,8 @@ impl Project {
         let command = OVERRIDES.iter().fold(&mut command, Command::env_remove);
 
         let mut servers = Meter::new(assets);
-        // After an interrupt, envtest's servers are found through the tests, so Ctrl-C must not end those first.
+        // After an interrupt, the cleanup finds envtest's servers as descendants of the test
+        // process. A separate process group keeps Ctrl-C from ending that process first.
         if handles_interrupts() {
             command.process_group(0);
         }
@@ -75,7 +78,8 @@ impl Project {
             std::thread::sleep(SAMPLE_PERIOD);
         };
 
-        // What the tests have left there is the user's, for example the logs of a failure.
+        // Remove the folder only if it is empty. The user may need files that the tests have left,
+        // such as the logs of a failure.
         let _unless_used = std::fs::remove_dir(temporary.keep());
         if servers.peak_kilobytes == 0 {
             return Err(failed(format!(
@@ -86,7 +90,9 @@ impl Project {
 
         let output = std::fs::read(log).map_err(Error::file(log))?;
         let (mut verdicts, specs) = results::read(&String::from_utf8_lossy(&output));
-        verdicts.extend((!status.success()).then(|| ("the command".to_owned(), Verdict::Failed)));
+        if !status.success() {
+            verdicts.insert("the command".to_owned(), Verdict::Failed);
+        }
         Ok(Run { verdicts, specs, servers })
     }
 }

@@ -20,7 +20,8 @@ pub(super) enum Verdict {
     Failed,
 }
 
-/// The verdicts by name, and the number of passed specs: Ginkgo names only those that fail.
+/// Returns each test's result by name, and the number of Ginkgo specs that passed. Ginkgo names
+/// only the specs that fail.
 pub(super) fn read(output: &str) -> (BTreeMap<String, Verdict>, usize) {
     let mut verdicts = BTreeMap::new();
     let mut of_package = Vec::new();
@@ -34,7 +35,9 @@ pub(super) fn read(output: &str) -> (BTreeMap<String, Verdict>, usize) {
             verdicts.extend(
                 of_package.drain(..).map(|(name, verdict)| (format!("{package} {name}"), verdict)),
             );
-            verdicts.extend((&found[1] == "FAIL").then(|| (package.to_owned(), Verdict::Failed)));
+            if &found[1] == "FAIL" {
+                verdicts.insert(package.to_owned(), Verdict::Failed);
+            }
         } else if let Some(found) = SPECS.captures(line) {
             specs += found[1].parse().unwrap_or(0);
         }

@@ -1,5 +1,6 @@
-//! The list's file format: lines of `file case steps: reason`, with steps such as `3,7-9,cleanup`.
-//! `status=400` after the steps says that they get this code instead of the recorded one.
+//! The format of the list of known failures: lines of `file case steps: reason`, with steps such as
+//! `3,7-9,cleanup`. `status=400` after the steps means that they get this status code instead of
+//! the recorded one.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -94,7 +95,9 @@ fn ranges(steps: &BTreeSet<StepKey>) -> String {
         if first == last { first.to_string() } else { format!("{first}-{last}") }
     };
     let mut parts: Vec<_> = ranges.into_iter().map(range).collect();
-    parts.extend(cleanup.then(|| "cleanup".to_owned()));
+    if cleanup {
+        parts.push("cleanup".to_owned());
+    }
     parts.join(",")
 }
 

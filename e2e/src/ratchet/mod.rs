@@ -25,7 +25,7 @@ enum Line {
     Entry(Entry),
 }
 
-/// `file case steps: reason`
+/// A line of the form `file case steps: reason`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Entry {
     file: String,

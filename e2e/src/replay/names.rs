@@ -1,4 +1,4 @@
-//! The names behind the UIDs in the two X-Kubernetes-PF headers.
+//! Resolves the UIDs in the two `X-Kubernetes-PF-*` headers to FlowSchema and priority level names.
 
 use std::collections::BTreeMap;
 

@@ -143,7 +143,7 @@ fn decompressed(response: &Response) -> Result<Vec<u8>, Error> {
     Ok(body)
 }
 
-/// Sorts items by name, rows by their cells.
+/// Sorts a list's items by name, or a Table's rows by their cells.
 fn sort_items(value: &mut Value) {
     let key = |item: &Value| match &item["metadata"]["name"] {
         Value::String(name) => name.clone(),

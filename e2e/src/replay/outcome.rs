@@ -74,7 +74,7 @@ impl CaseOutcome {
     }
 
     /// A readable report of the failing steps; empty if there are none. Unless `all` is set, it
-    /// shows only the first lines of the first two.
+    /// shows only the first two failing steps, and only the first lines of each.
     #[must_use]
     pub fn describe(&self, file: &str, all: bool) -> String {
         let mut out = String::new();

@@ -1,4 +1,4 @@
-//! Requests that are sent except for their last byte, so that they hold their seats in the server.
+//! Requests that are sent without their last byte, so that they keep holding their APF seats.
 
 use std::io::BufReader;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! The state that a case was recorded in, if its own steps do not bring that state about.
+//! Sets up the server state in which a case was recorded, if the case's own steps do not create it.
 
 use serde_json::json;
 
@@ -8,7 +8,7 @@ use crate::harness::MERGE_PATCH;
 use crate::target::Target;
 
 const FLOW_SCHEMAS: &str = "/apis/flowcontrol.apiserver.k8s.io/v1/flowschemas";
-/// The most that this project's server keeps in the watch history of one resource.
+/// The size limit of one resource's watch history in this project's server.
 const HISTORY_BYTES: usize = 64 << 20;
 const ANNOTATION_BYTES: usize = 250_000;
 

@@ -33,7 +33,7 @@ const PACE: Duration = Duration::from_millis(10);
 /// How long a `begin-get` step waits for the response headers.
 const WAITING_GET: Duration = Duration::from_millis(200);
 
-/// What a step gave.
+/// The result of running a step.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Observation {
     /// The normalised response.
@@ -50,7 +50,7 @@ pub(crate) struct ObservedStep<'a> {
     pub(crate) key: StepKey,
     /// `None` for the cleanup.
     pub(crate) step: Option<&'a Step>,
-    /// The request with the values of its variables, if the step is a plain request.
+    /// The request after its variables were substituted, if the step is a plain request.
     pub(crate) sent: Option<Call>,
     pub(crate) observation: Observation,
 }
@@ -184,7 +184,9 @@ impl Run<'_> {
             let created: Option<Value> = serde_json::from_slice(&response.body).ok();
             let name = created.as_ref().and_then(|object| object["metadata"]["name"].as_str());
             let collection = call.path.split('?').next().unwrap_or_default();
-            self.created.extend(name.map(|name| (collection.to_owned(), name.to_owned())));
+            if let Some(name) = name {
+                self.created.push((collection.to_owned(), name.to_owned()));
+            }
         }
 
         self.state.normalise(self.target, &request.look, &response)

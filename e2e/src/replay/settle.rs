@@ -27,7 +27,7 @@ pub(super) struct Settling {
 }
 
 impl Settling {
-    /// Waits as [`Self::wait`] does, if `call` may have changed something.
+    /// Calls [`Self::wait`] if `call`, a write, has changed an APF object.
     pub(super) fn after(&mut self, target: &Target, call: &Call, response: &Response) {
         let wrote = call.path.starts_with(GROUP) && response.head.status < 300;
         if wrote && !call.path.contains("dryRun") {

@@ -28,7 +28,7 @@ const STRAY_EVENTS: Duration = Duration::from_millis(150);
 /// A stream ends if it buffers more events than this.
 const MAX_LINES: usize = 100_000;
 
-/// Longer lines are cut.
+/// At most this many bytes are read as one line.
 const MAX_LINE_BYTES: u64 = 64 << 20;
 
 #[derive(Default)]
@@ -85,8 +85,8 @@ impl Stream {
         let reader = std::thread::spawn({
             let shared = Arc::clone(&shared);
             move || {
-                // The lines received so far are compared however the stream ends. After a
-                // timeout the server still has it open.
+                // A read error also ends the stream, and the lines so far are still compared. The
+                // exception is a timeout, after which the server still has the stream open.
                 if !read(connection, &shared).is_err_and(|error| is_timeout(&error)) {
                     shared.change(|state| state.ended = true);
                 }

@@ -1,5 +1,5 @@
-//! Everything that a seed chooses. Each round has only some kinds of load, because a fault often
-//! shows only when one kind is not diluted by the others.
+//! All the random choices that a seed makes. Each round has only some kinds of load, because a
+//! fault often shows only when one kind of load is not diluted by the other kinds.
 
 use std::fmt;
 use std::time::Duration;
@@ -15,30 +15,32 @@ use crate::rng::SeededRng;
 
 /// Each run has one collection of each size.
 const OBJECT_BYTES: [usize; 6] = [100, 2_000, 20_000, 100_000, 350_000, 1_000_000];
-/// What `--megabytes` allows: objects in a collection, the bytes of an object that consists of
-/// small fields, and objects of one kind of configuration.
+// These limits grow with `--megabytes`.
+/// The most objects in a collection.
 const OBJECTS_PER_MEGABYTE: usize = 50;
+/// The largest size of a wide object, which consists of many small fields.
 const WIDE_BYTES_PER_MEGABYTE: usize = 8_000;
+/// The most ClusterRoles in the `Crowd`.
 const CROWD_PER_MEGABYTE: usize = 8;
 const PACKAGES_PER_MEGABYTE: usize = 2;
 const REJECTED_CLIENTS_PER_MEGABYTE: usize = 1;
-/// The crowd has this many roles for each object of another kind.
+/// The `Crowd` may have this many times more ClusterRoles than CRDs, policies or FlowSchemas.
 const ROLES_PER_OTHER: usize = 8;
-/// A mixed round has room for this part of the packages.
+/// A mixed round installs only one in this many of the packages of the controllers' round.
 const MIXED_PACKAGES_DIVISOR: usize = 8;
 const OBJECTS_MIN: usize = 4;
-/// How much more CPU time a byte takes in small fields than in one text.
+/// How many times more CPU time a byte costs in many small fields than in one long string.
 const WIDE_COST: usize = 20;
-/// The busy user writes to the costliest of so many random collections.
+/// The busy user writes to the most expensive of this many randomly drawn collections.
 const COSTLY_DRAWS: usize = 3;
-/// A busy reader causes as much work as so many writers.
+/// A busy reader causes as much work as this many writers.
 const WRITERS_PER_READER: usize = 4;
-/// The second round has a failure, and from then on one round in this many.
+/// The second round has an injected failure, and after it one round in this many.
 const ROUNDS_PER_FAILURE: usize = 4;
 const KILL_IN_START_MILLISECONDS: u64 = 500;
 /// The number of replicas, and whether they are in cluster mode.
 const ETCD_SETUPS: [(usize, bool); 4] = [(1, true), (2, false), (2, true), (1, false)];
-/// Memory, sled and etcd.
+/// The number of storage backends: memory, sled and etcd.
 const STORES: u64 = 3;
 
 // One value of each list is drawn, so a value that is repeated is more likely.
@@ -71,7 +73,7 @@ mod percent {
     pub(super) const KILL_IN_START: u64 = 30;
 }
 
-/// How many clients do a job together, and how often each acts.
+/// How many clients do a job at the same time, and the interval between each client's actions.
 struct Crew {
     count: usize,
     pause_milliseconds: u64,
@@ -130,7 +132,8 @@ pub(super) fn scenario(plan: &Plan, rng: &mut SeededRng) -> Scenario {
 }
 
 fn setup(plan: &Plan, rng: &mut SeededRng) -> Setup {
-    // The store is not left to chance, so that any twelve consecutive seeds cover all of them.
+    // The store follows from the seed without the RNG, so that any twelve consecutive seeds cover
+    // all stores and etcd setups.
     let (replicas, is_cluster_mode) =
         ETCD_SETUPS[(plan.seed / STORES) as usize % ETCD_SETUPS.len()];
     let store = match (plan.seed % STORES, plan.etcd.clone()) {
@@ -168,7 +171,7 @@ fn object_cost(collection: &Collection) -> usize {
     collection.bytes * if collection.is_wide { WIDE_COST } else { 1 }
 }
 
-/// A collection, more likely one whose objects take much CPU time.
+/// Picks a collection's index at random, favoring collections whose objects cost much CPU time.
 fn costly(collections: &[Collection], rng: &mut SeededRng) -> usize {
     let cost = |at: &usize| object_cost(&collections[*at]);
     [(); COSTLY_DRAWS]
@@ -188,7 +191,7 @@ pub(super) enum Failure {
 pub(super) struct Round {
     pub(super) clients: Vec<Client>,
     pub(super) failure: Option<Failure>,
-    /// The choices that set this round apart.
+    /// The choices that are specific to this round, for the progress output.
     summary: Vec<String>,
 }
 
@@ -199,7 +202,7 @@ impl fmt::Display for Round {
 }
 
 impl Round {
-    /// Adds the usual crew for a job. Without a `user`, each client gets a random one.
+    /// Adds the usual number of clients for a job. Without a `user`, each gets a random user.
     fn add(&mut self, job: Job, user: Option<usize>, rng: &mut SeededRng) {
         let Crew { count, pause_milliseconds } = Crew::usual(job, rng);
         let pause = Duration::from_millis(pause_milliseconds);
@@ -214,7 +217,7 @@ impl Round {
     }
 }
 
-/// `count` mixed rounds, one of controllers, and a herd.
+/// Chooses `count` mixed rounds, then a round of controllers, then a round of many equal lists.
 pub(super) fn rounds(
     scenario: &Scenario,
     count: usize,
@@ -251,7 +254,9 @@ fn mixed(scenario: &Scenario, number: usize, packages: usize, rng: &mut SeededRn
     let contend = Job::Contend(rng.index(collections.len()));
     let mut optional =
         vec![contend, Job::Churn, Job::Elect, Job::Operate, Job::Install { packages }];
-    optional.extend(scenario.setup.runs_controllers().then_some(Job::UseQuota));
+    if scenario.setup.runs_controllers() {
+        optional.push(Job::UseQuota);
+    }
     for &rule in &scenario.configuration.rules {
         round.add(Job::Probe(rule), Some(busy_user), rng);
         optional.push(Job::Change(rule));
@@ -263,11 +268,14 @@ fn mixed(scenario: &Scenario, number: usize, packages: usize, rng: &mut SeededRn
     }
 
     round.failure = failure(&scenario.setup, number, rng);
-    round.summary.extend(round.failure.map(|failure| format!("{failure:?}")));
+    if let Some(failure) = round.failure {
+        round.summary.push(format!("{failure:?}"));
+    }
     round
 }
 
-/// A round in which each user is a controller, beside a large installation and a busy writer.
+/// A round in which each user acts like a controller, while a large installation and a busy writer
+/// run.
 fn controllers(collections: &[Collection], megabytes: usize, rng: &mut SeededRng) -> Round {
     let mut round = Round::default();
     let packages = megabytes * PACKAGES_PER_MEGABYTE;
@@ -299,7 +307,8 @@ fn herd(collections: &[Collection], rng: &mut SeededRng) -> Round {
     alone(*rng.pick(&CLIENTS_OF_HERD), Job::Herd(costliest))
 }
 
-/// Which rounds have which failure is not left to chance, so that even a short run has one.
+/// The failure to inject in a round. The round's number decides whether it has one and of which
+/// kind, so that even a short run has a failure.
 fn failure(setup: &Setup, number: usize, rng: &mut SeededRng) -> Option<Failure> {
     if number % ROUNDS_PER_FAILURE != 1 || matches!(setup.store, Store::Memory) {
         return None;

@@ -1,4 +1,4 @@
-//! The HTTP/2 connections. All clients of a user share one to each replica.
+//! The HTTP/2 connections. All clients of a user share one connection to each replica.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,9 +13,9 @@ use crate::clock::Deadline;
 use crate::error::Error;
 use crate::http::{Address, Multiplexed};
 
-/// The user whose connection has the latency of a network.
+/// The index of the user whose connection has simulated network latency.
 pub(super) const DISTANT_USER: usize = 2;
-/// The users of HTTP/2, with their latency.
+/// The users who use HTTP/2, with the latency of their connections.
 const LATENCIES: [(&str, Duration); 2] =
     [(USERS[1], Duration::ZERO), (USERS[DISTANT_USER], Duration::from_millis(40))];
 /// The server may close a connection that has been unused for longer.
@@ -31,14 +31,15 @@ struct Open {
 pub(super) struct Connections(Mutex<BTreeMap<(&'static str, usize), Open>>);
 
 impl Connections {
-    /// `None` for a session of HTTP/1.1.
+    /// The latency of a session's HTTP/2 connection, or `None` if the session uses HTTP/1.1.
     pub(super) fn latency(session: &Session<'_>) -> Option<Duration> {
         let (_, latency) = LATENCIES.into_iter().find(|(user, _)| *user == session.user)?;
         session.shared.scenario.has_http_2.then_some(latency)
     }
 
-    /// The connection of a session. One that was closed without a cause is reported and replaced.
-    /// `epoch` must have been read before `address`.
+    /// Returns a session's connection, and opens one if needed. A connection that was closed
+    /// without an injected failure is reported and replaced. The caller must read `epoch` before
+    /// `address`.
     pub(super) fn of(
         &self,
         session: &Session<'_>,

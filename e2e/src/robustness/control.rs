@@ -1,5 +1,6 @@
-//! Judges waits. The control is an idle server of the same binary, so a busy machine, a slow disk
-//! or a debug build delays it too, and raises the limits.
+//! Decides whether a wait was too long, by comparing it with the control: an idle server of the
+//! same binary. A busy machine, a slow disk or a debug build delays the control too, which raises
+//! the limits.
 //!
 //! The control does not use etcd, so that a server that floods etcd cannot raise its own limits.
 
@@ -23,12 +24,12 @@ use crate::harness::{Program, Running};
 
 /// The limit for the renewal of a Lease.
 const RENEWAL: Allowance = Allowance { fixed: Duration::from_millis(400), work: 25 };
-/// A single late renewal counts only if it is this many times over its limit.
+/// One late renewal alone is a violation only if it takes more than this many times its limit.
 const FAR_BEYOND: u32 = 2;
 const PAUSE: Duration = Duration::from_millis(100);
 /// The control's measurements up to this long before and after a wait apply to it.
 const NEARBY: Duration = Duration::from_secs(2);
-/// The size of the object that measures the speed of the CPU.
+/// The number of fields in the ConfigMap whose dry-run create measures the speed of the CPU.
 const WORK_FIELDS: usize = 2_000;
 
 /// A limit is `fixed`, plus `work` times the control's median time for a request that needs only
@@ -39,7 +40,7 @@ pub(super) struct Allowance {
     pub(super) work: u32,
 }
 
-/// A violation, unless the machine was slow enough to explain it.
+/// A long wait, which is a violation unless the machine was slow enough to explain it.
 #[derive(Debug)]
 pub(super) struct Suspect {
     pub(super) property: Property,
@@ -54,7 +55,8 @@ struct Sample {
     begin: Instant,
     write: Duration,
     work: Duration,
-    /// How much longer than planned it took until the next sample. The whole machine may have stood still.
+    /// The time until the next sample, minus the write and the planned sleep. It is long if the
+    /// whole machine has stalled.
     pause: Duration,
 }
 
@@ -73,7 +75,7 @@ impl Control {
         Ok(Self { server, samples: Mutex::default(), renewals: Mutex::default() })
     }
 
-    /// Times a write and a piece of work on the control, until the round ends.
+    /// Repeatedly times a write and a CPU-bound dry run on the control, until the round ends.
     pub(super) fn measure(&self, round: &Round<'_>) -> Result<(), Error> {
         let data: Map<_, _> = (0..WORK_FIELDS).map(|at| (format!("k{at}"), json!("a"))).collect();
         let object = json!({ "metadata": { "name": "work" }, "data": data });
@@ -105,7 +107,8 @@ impl Control {
         Ok(())
     }
 
-    /// Renews a Lease in a priority level of its own, until the round ends.
+    /// Times Lease renewals on the server under test, until the round ends. They have a priority
+    /// level of their own.
     pub(super) fn renew_leases(&self, shared: &Shared, round: &Round<'_>) {
         let replica = usize::try_from(round.number).unwrap_or(0) % shared.scenario.setup.replicas();
         let mut session = Session::new(shared, RENEWER, replica);
@@ -151,8 +154,9 @@ impl Control {
         let late: Vec<_> = renewals.iter().filter(|(took, limit, _)| took > limit).collect();
         let is_far_beyond = late.iter().any(|(took, limit, _)| *took > *limit * FAR_BEYOND);
         if (late.len() > 1 || is_far_beyond) && has_usual_thresholds() {
-            late.into_iter()
-                .for_each(|it| shared.report(Property::Isolation, "Leases", describe(it)));
+            for renewal in late {
+                shared.report(Property::Isolation, "Leases", describe(renewal));
+            }
         }
 
         let worst = renewals
@@ -169,7 +173,8 @@ impl Control {
     }
 }
 
-/// With small thresholds the server takes a renewal for long work, and queues it behind large requests.
+/// Whether `APISERVER_TEST_SEED` is unset or empty. With that seed's small thresholds, the server
+/// treats a Lease renewal as long work, and queues it behind large requests.
 fn has_usual_thresholds() -> bool {
     std::env::var_os("APISERVER_TEST_SEED").is_none_or(|seed| seed.is_empty())
 }
@@ -181,7 +186,7 @@ fn limit(samples: &[Sample], begin: Instant, waited: Duration, allowance: Allowa
     let mut work: Vec<_> = samples.iter().filter(is_near).map(|it| it.work).collect();
     work.sort_unstable();
     let write = samples.iter().filter(is_near).map(|it| it.write).max();
-    // If this process did not even get to measure, the machine explains any wait.
+    // Without a sample near the wait, this process was stalled too, which excuses any wait.
     let Some((write, work)) = write.zip(work.get(work.len() / 2)) else { return waited };
     let pause = samples.iter().filter(is_near).map(|it| it.pause).max().unwrap_or_default();
     allowance.fixed + *work * allowance.work + write * 3 + pause

@@ -1,5 +1,5 @@
-//! The objects that clients write. An object's labels say which steps wrote it, and its content is
-//! a function of those, so any copy of it can be checked by itself.
+//! The objects that clients write. Each write has a number, its step. An object's labels say which
+//! steps wrote it, and its content is computed from them, so any copy can be checked by itself.
 
 use std::fmt;
 use std::sync::LazyLock;
@@ -11,16 +11,18 @@ use serde_json::{Map, Value, json};
 use crate::rng::SeededRng;
 
 pub(super) const GROUP: &str = "robustness.example.com";
-/// Each selects the objects whose last step was even, so writes move objects in and out of it.
+/// Equivalent label selectors for the objects whose last step was even. Writes therefore move
+/// objects into and out of the selection.
 pub(super) const SELECTORS: [&str; 4] =
     ["even%3Dtrue", "even%3Dtrue,!absent", "even%20in%20(true,yes)", "even,even!%3Dfalse"];
 const PREFIX: &str = "object-";
-/// The JSON of one of the many fields of a wide object.
+/// The approximate size in JSON of one field of a wide object.
 const FIELD_BYTES: usize = 32;
 /// The longest value, and the number of places in [`TEXT`] where one can begin.
 const VALUE_BYTES_MAX: usize = 1 << 20;
 
-/// Values are pieces of this random text, so that misplaced bytes show. It is valid base64, for Secrets.
+/// Values are slices of this random text, so that misplaced bytes are noticed. It is valid base64,
+/// which Secrets need.
 static TEXT: LazyLock<String> = LazyLock::new(|| {
     let mut rng = SeededRng::new(0);
     let words = (0..VALUE_BYTES_MAX / 4).map(|_| rng.below(u64::MAX).to_le_bytes());
@@ -58,9 +60,9 @@ impl Kind {
 /// Which writes made a version of an object.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Stamp {
-    /// The last write.
+    /// The step of the last write.
     pub(super) step: u64,
-    /// The last write that changed more than labels.
+    /// The step of the last write that changed more than labels.
     pub(super) content: u64,
 }
 
@@ -95,9 +97,9 @@ pub(crate) struct Collection {
     pub(super) kind: Kind,
     pub(super) namespace: String,
     pub(super) objects: usize,
-    /// The size of three in four objects. The others are much smaller.
+    /// The size of most objects. Every fourth object is much smaller.
     pub(super) bytes: usize,
-    /// Whether the content is many small fields, which cost far more than one long text.
+    /// Whether the content is many small fields, which cost far more CPU time than one long string.
     pub(super) is_wide: bool,
     /// Whether a mutating webhook adds a label to each write.
     pub(super) is_mutated: bool,
@@ -197,8 +199,8 @@ impl Collection {
         &TEXT[start..start + bytes]
     }
 
-    /// Reads an object, and checks that it is whole. `api_version` is `None` if only its metadata
-    /// was requested. Returns `None` if it is not one of the numbered objects.
+    /// Reads an object, and checks that it is intact. `api_version` is `None` if only its metadata
+    /// was requested. Returns `None` for an object without an index, such as the marker.
     pub(super) fn read(
         &self,
         object: &Value,

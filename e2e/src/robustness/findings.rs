@@ -1,4 +1,4 @@
-//! The properties, and the evidence that one of them does not hold.
+//! The properties that the run checks, and the evidence of their violations.
 
 use std::collections::BTreeMap;
 use std::fmt;

@@ -1,15 +1,15 @@
-//! The robustness run: random data, clients, changes of configuration and failures, judged by
+//! The robustness run: random data, clients, changes of configuration and failures, checked against
 //! properties that must hold at any size and load. See `docs/development/robustness.md`.
 //!
-//! `choices` turns a seed into a scenario and the clients of each round. A `stage` plays rounds on
-//! its `servers`. The `clients` record what they see in a `history`, which is checked after each
-//! round. The crash test and the soak test play rounds of their own on the same stage.
+//! `choices` turns a seed into a scenario and the clients of each round. `stage` runs the rounds
+//! against `servers`. The `clients` record what they see in a `history`, which is checked after
+//! each round. The crash test and the soak test use the same `Stage` with their own rounds.
 //!
-//! A hot loop, if the seed has one, first runs alone, so that a server which keeps every old
-//! version exceeds the memory bound. Mixed rounds follow, of which the second and then every fourth
-//! has a failure. Then come a round of controllers, a round of many costly lists, and on sled
-//! enough overwrites to test the bound on disk use. At the end, each user must be served without a
-//! 429.
+//! A hot loop is a client that rewrites one object without a pause. If the seed has one, it first
+//! runs alone, so that a server which keeps every old version exceeds the memory bound. Mixed
+//! rounds follow, of which the second and then every fourth has an injected failure. Then come a
+//! round of controllers, a round of many costly lists, and on sled enough overwrites to test the
+//! bound on disk use. At the end, each user must be served without a 429.
 //!
 //! On an overloaded machine, a compaction can stall etcd and fail the run. In the kept `etcd.log`,
 //! small writes then take seconds. If the server floods etcd instead, `readStateIndex` is many
@@ -51,7 +51,7 @@ use tally::Count;
 /// How long the clients of one round send requests.
 const ROUND: Duration = Duration::from_secs(8);
 
-/// How much longer they go on for an installer, so that it also deletes under load.
+/// How much longer a round may last while an installer runs, so that it also deletes under load.
 const EXTENSION_MAX: Duration = Duration::from_secs(30);
 
 /// Settings of a robustness run.
@@ -63,9 +63,10 @@ pub struct Plan {
     pub etcd: Option<PathBuf>,
     /// The seed of all choices.
     pub seed: u64,
-    /// How long mixed rounds are played. Before them, a hot loop runs alone for half to twice as long.
+    /// The total time of the mixed rounds. Before them, a hot loop may run alone for half to twice
+    /// as long.
     pub lasts: Duration,
-    /// The most data that a seed may choose. The costliest objects grow with it.
+    /// The most data that a seed may choose, in megabytes. It also scales the costliest objects.
     pub megabytes: usize,
 }
 
@@ -144,8 +145,9 @@ fn play(
         Ok::<_, Error>(())
     };
 
-    // What grows with the rate of writes grows fastest without other clients. It also shows best at the
-    // start, before the bound has to allow for memory that the allocator keeps after other requests.
+    // Run the hot loop alone and first. A leak that grows with the rate of writes is fastest
+    // without other clients. And at the start, the bound need not yet allow for memory that the
+    // allocator keeps after other requests.
     if let Some(at) = stage.shared.scenario.hot_loop {
         let begin = now();
         let wait = |shared: &Shared| resources::wait_for_many_writes(shared, begin, plan.lasts / 2);

@@ -1,4 +1,4 @@
-//! The properties that are read from the server's process: its memory, its disk use, and its rest.
+//! Checks the server's resource usage: bounded memory, bounded disk use, and no work while idle.
 
 use std::time::{Duration, Instant};
 
@@ -18,44 +18,48 @@ use crate::{os, usage};
 const MEGABYTE: usize = 1 << 20;
 /// The memory of a server without data, with room for buffers and the allocator.
 const BASE_BYTES: usize = 200 * MEGABYTE;
-/// The documented bounds on old versions: in the watch cache of each resource, in all of them, and in the store.
+/// The documented bounds on old versions: in the watch cache of each resource, in all watch caches
+/// together, and in the store.
 const WATCH_HISTORY_BYTES: usize = 64 * MEGABYTE;
 const ALL_WATCH_HISTORIES_BYTES: usize = 192 * MEGABYTE;
 const STORE_HISTORY_BYTES: usize = 256 * MEGABYTE;
-/// Only after so many bytes were written does a server that keeps them all exceed the bound.
+/// A server that keeps every old version exceeds the memory bound only after this many bytes.
 const CONCLUSIVE_BYTES: usize = 4 * STORE_HISTORY_BYTES;
-/// How many times its size an object may take: while it is stored, while a request works on its
-/// text, and while a request works on its small fields.
+/// How many times its size an object may take in memory while it is stored.
 const STORED: usize = 4;
+/// How many times its size an object with one long string may take while a request works on it.
 const IN_USE: usize = 6;
+/// How many times its size an object of many small fields may take while a request works on it.
 const WIDE_IN_USE: usize = 40;
-/// The metadata of an object.
+/// The estimated size of an object's metadata.
 pub(super) const OVERHEAD_BYTES: usize = 1_500;
 
-/// What an installer's package may take, with its objects, its cache and its connections.
+/// The memory that an installer's package may take, with its objects, cache and connections.
 const PACKAGE_BYTES: usize = MEGABYTE;
 
-/// The documented bound on the store's files outside a rewrite: a base, and a multiple of the live data.
+/// The documented bound on the store's files, except during a rewrite: `DISK_BASE_BYTES`, plus
+/// `ON_DISK` times the live data.
 const DISK_BASE_BYTES: usize = 80 * MEGABYTE;
 const ON_DISK: usize = 5;
-/// The objects that every server has, and those of the rules.
+/// The size of the objects that every server has, and of the rules' objects.
 const FIXED_DATA_BYTES: usize = MEGABYTE;
-/// The object that is overwritten to reach that bound.
+/// The size of the object that is overwritten to test the bound on disk use.
 const OVERWRITTEN_BYTES: usize = 1_000_000;
 
-/// How long a server at rest is watched. Its periodic work must not fall into every such time.
+/// The range of how long an idle server is observed at a time. At least one such interval must be
+/// free of periodic work.
 const REST_MIN: Duration = Duration::from_secs(3);
 const REST_MAX: Duration = Duration::from_secs(12);
-/// Replicas on etcd renew their Lease and their keys.
+/// The writes that are allowed while idle on etcd, where replicas renew their Lease and their keys.
 const WRITES_PER_SECOND_ON_ETCD: u64 = 2;
-/// A server at rest may use one part in this many of a core.
+/// An idle server may use at most `1 / CORE_PARTS` of a CPU core.
 const CORE_PARTS: u32 = 20;
 
 /// Compares the peak of resident memory with a function of the live data and of the clients.
 #[derive(Debug, Default)]
 pub(super) struct MemoryBound {
     peak: usize,
-    /// What the requests of earlier rounds may have taken, and the allocator may have kept.
+    /// The bytes that requests of earlier rounds may have used, and the allocator may have kept.
     requests: usize,
     is_reported: bool,
 }
@@ -66,7 +70,7 @@ impl MemoryBound {
         self.peak = self.peak.max(usize::try_from(peak.unwrap_or(0)).unwrap_or(0) << 10);
     }
 
-    /// Reports a peak above the bound, and describes both.
+    /// Reports a peak above the bound, once. Returns a description of the peak and the bound.
     pub(super) fn check(&mut self, shared: &Shared, clients: &[Client]) -> String {
         let scenario = &shared.scenario;
         let requests = clients.iter().map(|it| in_use(scenario, it.job)).sum::<usize>();
@@ -78,7 +82,7 @@ impl MemoryBound {
         let by_kind = shared.written.lock().clone();
         let written: usize = by_kind.values().sum();
         let watched: usize = by_kind.values().map(|bytes| WATCH_HISTORY_BYTES.min(*bytes)).sum();
-        // Half as much again, for what the allocator has not yet reused.
+        // Add 50 % for freed memory that the allocator has not yet reused.
         let history =
             (watched.min(ALL_WATCH_HISTORIES_BYTES) + written.min(STORE_HISTORY_BYTES)) * 3 / 2;
         let bound = BASE_BYTES + live * STORED + history + requests;
@@ -102,7 +106,8 @@ pub(super) struct DiskBound {
 }
 
 impl DiskBound {
-    /// Reports a size above the bound, and describes both. `None` if the store is not on sled.
+    /// Reports a size above the bound, once. Returns a description of the size and the bound, or
+    /// `None` if the store is not on sled.
     pub(super) fn check(&mut self, shared: &Shared, servers: &Servers) -> Option<String> {
         let bound = disk_bound(&shared.scenario)? / MEGABYTE;
         let outcome = retry(if self.is_reported { Duration::ZERO } else { PATIENCE }, || {
@@ -120,7 +125,7 @@ impl DiskBound {
     }
 }
 
-/// In bytes. `None` if the store is not on sled.
+/// The bound on the store's files in bytes, or `None` if the store is not on sled.
 fn disk_bound(scenario: &Scenario) -> Option<usize> {
     // Each collection also has its contended object, and `managedFields` repeat small fields.
     let stored = |it: &Collection| (size(it) + it.bytes) * if it.is_wide { 2 } else { 1 };
@@ -153,8 +158,8 @@ pub(super) fn write_beyond_disk_bound(shared: &Shared, limit: Duration) -> Resul
     Ok(written / 1_000_000)
 }
 
-/// Waits until `shortest` has passed since `begin`. Then it waits until the clients have written enough
-/// to show whether memory is bounded, unless that would take more than four times as long.
+/// Waits until `shortest` has passed since `begin`, and then until the clients have written
+/// `CONCLUSIVE_BYTES`. Gives up if the rate of writes is too low for that in four times `shortest`.
 pub(super) fn wait_for_many_writes(shared: &Shared, begin: Instant, shortest: Duration) {
     std::thread::sleep(shortest.saturating_sub(begin.elapsed()));
     loop {
@@ -182,7 +187,7 @@ fn in_use(scenario: &Scenario, job: Job) -> usize {
         return if let Job::Install { packages } = job { packages * PACKAGE_BYTES } else { 0 };
     };
     let collection = &scenario.collections[at];
-    // These are the lists that the server holds as a whole.
+    // The server holds a whole list in memory for custom resources, and when it audits responses.
     let is_held = collection.kind == Kind::Widget
         || scenario.setup.audit.is_some_and(|audit| audit.level == "RequestResponse");
     let bytes = if is_held && matches!(job, Job::Read(_) | Job::Herd(_)) {
@@ -193,7 +198,8 @@ fn in_use(scenario: &Scenario, job: Job) -> usize {
     bytes * if collection.is_wide { WIDE_IN_USE } else { IN_USE }
 }
 
-/// Waits for a time in which the server neither writes nor uses CPU time by itself.
+/// Checks that a server without clients becomes idle: within `PATIENCE`, there must be an interval
+/// in which it hardly writes or uses CPU time.
 pub(super) fn check_rest(shared: &Shared, servers: &Servers, rest: Duration) -> Result<(), Error> {
     let rest = rest.clamp(REST_MIN, REST_MAX);
     let mut session = Session::admin(shared);
@@ -201,7 +207,7 @@ pub(super) fn check_rest(shared: &Shared, servers: &Servers, rest: Duration) -> 
     let begin = now();
 
     let setup = &shared.scenario.setup;
-    // Each compaction writes a mark.
+    // Each compaction makes one write of its own, which uses up a revision.
     let compactions = (rest * 3 / 2).div_duration_f64(setup.compaction_interval) as u64;
     let allowed = compactions * setup.replicas() as u64
         + if setup.is_on_etcd() { WRITES_PER_SECOND_ON_ETCD * rest.as_secs() } else { 0 };

@@ -32,7 +32,7 @@ pub(crate) struct Audit {
     pub(super) mode: &'static str,
 }
 
-/// What decides the server's flags.
+/// The settings from which the server's flags are built.
 #[derive(Debug, Clone)]
 pub(crate) struct Setup {
     pub(super) store: Store,
@@ -44,7 +44,7 @@ pub(crate) struct Setup {
 }
 
 impl Setup {
-    /// A default start on disk.
+    /// A server on sled, without audit, encryption or the garbage collector.
     pub(crate) fn sled(compaction_interval: Duration) -> Self {
         Self {
             store: Store::Sled,
@@ -85,7 +85,7 @@ impl fmt::Display for Setup {
 pub(super) struct Addresses {
     /// `None` while a replica is down, because its port may then belong to any process.
     targets: Vec<RwLock<Option<Target>>>,
-    /// Grows when a failure begins and when it ends, so it is odd during one.
+    /// Incremented when an injected failure begins and when it ends, so it is odd during a failure.
     epoch: AtomicU64,
 }
 
@@ -130,7 +130,7 @@ impl Servers {
                 program = link;
                 flags.extend(own.into_iter().chain(signing_key_flags(folder)?));
                 flags.extend(ON_LOOPBACK.map(str::to_owned));
-                // Cluster mode refuses these two, so they are taken back.
+                // Cluster mode rejects these two default flags, so unset them with empty values.
                 flags.extend(["--data-dir=", "--kubeconfig-out="].map(str::to_owned));
             }
         }
@@ -166,7 +166,8 @@ impl Servers {
         self.replicas.iter().filter_map(|(_, running)| running.as_ref())
     }
 
-    /// Sends SIGKILL, and does so again at the time `also_while_starting` of the next start.
+    /// Kills a replica with SIGKILL and restarts it. With `also_while_starting`, the first restart
+    /// is killed too, after that delay.
     pub(crate) fn kill_and_restart(
         &mut self,
         replica: usize,
@@ -237,7 +238,9 @@ fn common_flags(setup: &Setup, folder: &Path) -> Result<Vec<String>, Error> {
         format!("--max-requests-inflight={}", setup.seats / 3 * 2),
         format!("--max-mutating-requests-inflight={}", setup.seats / 3),
     ];
-    flags.extend(setup.collects_garbage.then(|| "--controllers=*".to_owned()));
+    if setup.collects_garbage {
+        flags.push("--controllers=*".to_owned());
+    }
 
     if let Some(Audit { level, mode }) = setup.audit {
         let policy = json!({

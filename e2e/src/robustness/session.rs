@@ -24,9 +24,11 @@ use crate::target::{Target, send};
 pub(super) const PATIENCE: Duration = Duration::from_secs(120);
 /// A request that has taken this long may have met the server's request timeout.
 const TIMED_OUT: Duration = Duration::from_secs(50);
-/// Only a machine that is this slow explains a timeout, or a rule that does not come into force.
+/// The limit for a request that timed out, or that got a 429 while waiting for changed rules. Only
+/// a very slow machine excuses either.
 const HANG: Allowance = Allowance { fixed: Duration::from_secs(20), work: 1_000 };
-/// The server may reject a larger body without reading it, and then closes a connection of HTTP/1.1.
+/// The server may reject a body above this size without reading it, and then closes an HTTP/1.1
+/// connection.
 const DRAINED_BYTES: usize = 200_000;
 const REQUESTS_PER_CONNECTION: u32 = 100;
 const CONNECTION_AGE_MAX: Duration = Duration::from_secs(30);
@@ -34,7 +36,7 @@ const PAUSE_AFTER_FAILURE: Duration = Duration::from_millis(100);
 const SLOW_READER_PAUSES: usize = 8;
 const STREAM_TIMEOUTS: Timeouts = Timeouts { each: Duration::from_secs(60), whole: None };
 
-/// Why a request has no expected response.
+/// Why a request did not get an expected response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Failed {
     /// It was not sent, or got a 429, so it had no effect.
@@ -72,7 +74,7 @@ impl<'a> Session<'a> {
         *self = Self::new(self.shared, self.user, replica);
     }
 
-    /// The request in a finding.
+    /// Describes a request, for the report of a violation.
     pub(super) fn describe(&self, call: &Call) -> String {
         format!("{} {} as {} on replica {}", call.method, call.path, self.user, self.replica)
     }
@@ -141,7 +143,7 @@ impl<'a> Session<'a> {
         Ok(Response { head, body })
     }
 
-    /// Like [`Self::send`], but the caller reads the body. HTTP/1.1 needs a new connection for that.
+    /// Like [`Self::send`], but the caller reads the body. On HTTP/1.1 it opens a connection.
     pub(super) fn open(
         &self,
         call: &Call,
@@ -185,7 +187,7 @@ impl<'a> Session<'a> {
     pub(super) fn insist(&mut self, call: &Call, expected: &[u16]) -> Result<Response, Error> {
         let shared = self.shared;
         let mut late_commit = None;
-        // The outer error is worth another attempt, and the inner one is final.
+        // An outer `Err` is retried, and an inner `Err` is final.
         let outcome = shared.retry(|| {
             let begin = now();
             match self.send(call, expected) {
@@ -244,8 +246,8 @@ impl<'a> Session<'a> {
                 self.excuse(Failed::Rejected)
             }
             504 => self.excuse_timeout(call, epoch, begin),
-            // On a busy machine etcd itself is late, or a replica falls behind it. `Retry-After` promises
-            // that etcd has not received the write.
+            // On a busy machine etcd is slow, or a replica falls behind etcd. With `Retry-After`,
+            // the server promises that etcd has not received the write.
             503 if is_on_etcd && head.header("retry-after").is_some() => {
                 self.excuse(Failed::Rejected)
             }
@@ -308,7 +310,8 @@ impl<'a> Session<'a> {
     }
 }
 
-/// Uses `Display`, which unlike serde_json's generic functions is optimised in a debug build too.
+/// Builds a request with a JSON body. It serializes with `Display`, which unlike serde_json's
+/// generic functions is optimised in a debug build too.
 pub(super) fn with_json(
     method: &str,
     path: impl Into<String>,
@@ -332,7 +335,7 @@ pub(super) fn apply(object: &Value) -> Call {
     with_json("PATCH", path, APPLY_PATCH, object)
 }
 
-/// The path of a manifest's resource.
+/// The URL path of the collection to which a manifest belongs.
 pub(super) fn collection_of(object: &Value) -> String {
     let version = object["apiVersion"].as_str().unwrap_or_default();
     let prefix = if version == "v1" { "api" } else { "apis" };

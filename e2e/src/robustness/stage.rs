@@ -27,7 +27,8 @@ use crate::rng::SeededRng;
 
 /// How long the server may go on with a write whose request has timed out.
 pub(super) const LATE_COMMIT: Duration = Duration::from_secs(35);
-/// A round that writes less than this, and ends sooner, stays well within the limits on old versions.
+/// A round below all three of these limits cannot fill or outlast the watch history, so no list or
+/// watch may get a 410.
 const KEPT_BYTES: usize = 32 << 20;
 const KEPT_WRITES: u64 = 8_000;
 const KEPT_TIME: Duration = Duration::from_secs(60);
@@ -40,7 +41,7 @@ pub(crate) struct Scenario {
     pub(super) configuration: Configuration,
     /// The collection in which a client rewrites one object without a pause.
     pub(super) hot_loop: Option<usize>,
-    /// Whether waits and the causes of 429s are judged.
+    /// Whether a control server runs. Only then are waits and the causes of 429s checked.
     pub(super) has_control: bool,
     pub(super) has_http_2: bool,
 }
@@ -77,7 +78,7 @@ pub(crate) struct Shared {
     pub(super) webhooks: Webhooks,
     pub(super) generations: Generations,
     pub(crate) tally: Tally,
-    /// The bytes of all versions that were written.
+    /// The total bytes of all versions that were written, by kind.
     pub(super) written: Mutex<BTreeMap<Kind, usize>>,
     pub(super) last_timeout: Mutex<Option<Instant>>,
     pub(super) suspects: Mutex<Vec<Suspect>>,
@@ -95,13 +96,13 @@ impl Shared {
         self.findings.add(property, subject.to_string(), &example.to_string());
     }
 
-    /// Whether a write of any client has timed out.
+    /// Whether a write of any client has timed out since `begin`.
     pub(super) fn has_timeout_since(&self, begin: Instant) -> bool {
         self.last_timeout.lock().is_some_and(|at| at >= begin)
     }
 
-    /// Repeats `attempt` for [`PATIENCE`], or twice as long if timeouts have used up some of that
-    /// time. The control judges those.
+    /// Repeats `attempt` for [`PATIENCE`], or twice as long if a write has timed out meanwhile.
+    /// `Control::judge` decides whether such a timeout is a violation.
     pub(super) fn retry<T, E>(&self, mut attempt: impl FnMut() -> Result<T, E>) -> Result<T, E> {
         let begin = now();
         match retry(PATIENCE, &mut attempt) {
@@ -114,17 +115,20 @@ impl Shared {
         *self.written.lock().entry(kind).or_default() += bytes + OVERHEAD_BYTES;
     }
 
-    /// Notes writes outside the collections. The limits on old versions count them too.
+    /// Records writes outside the collections, which also count toward the watch history's limits.
     pub(super) fn note_small_writes(&self, count: usize, bytes_each: usize) {
         self.tally.add(Count::OtherWrites, count as u64);
-        (0..count).for_each(|_| self.note_written(Kind::ConfigMap, bytes_each));
+        for _ in 0..count {
+            self.note_written(Kind::ConfigMap, bytes_each);
+        }
     }
 
     pub(super) fn bytes_written(&self) -> usize {
         self.written.lock().values().sum()
     }
 
-    /// Counts a 410. A custom resource loses its history whenever its CRD changes.
+    /// Counts a 410, except for a custom resource, which loses its watch history whenever its CRD
+    /// changes.
     pub(super) fn note_gone(&self, kind: Kind) {
         self.tally.add(Count::Gone, u64::from(kind != Kind::Widget));
     }
@@ -148,7 +152,7 @@ struct ExpiryCounts {
 pub(crate) struct Stage {
     pub(crate) servers: Servers,
     pub(crate) shared: Shared,
-    /// The waits that the last round measured.
+    /// A description of the last round's worst Lease renewal, for the progress output.
     pub(super) timing: String,
     control: Option<Control>,
     histories: Vec<Mutex<History>>,
@@ -223,7 +227,9 @@ impl Stage {
             for client in clients {
                 let rng = SeededRng::new(rng.below(u64::MAX));
                 let thread = scope.spawn(move || client.run(shared, round, rng));
-                working.extend((!matches!(client.job, Job::Watch(_))).then_some(thread));
+                if !matches!(client.job, Job::Watch(_)) {
+                    working.push(thread);
+                }
             }
 
             let done = meanwhile(&mut self.servers, shared);
@@ -260,7 +266,7 @@ impl Stage {
         configuration::check_denied(shared)
     }
 
-    /// Lists a collection through every version, checks its history, and begins the next.
+    /// Lists a collection in each API version, checks its history, and starts a new history.
     fn check(&self, at: usize) -> Result<(), Error> {
         let shared = &self.shared;
         let history = &self.histories[at];

@@ -29,9 +29,10 @@ pub(crate) enum Count {
     Probes,
     Ballots,
     Cascades,
-    /// Also those that failed.
+    /// Finished installations, including failed ones.
     Installations,
-    /// An upper bound on the writes outside the collections, with those that they cause in controllers.
+    /// An upper bound on the writes outside the collections, including the resulting writes of
+    /// controllers.
     OtherWrites,
     Violations,
 }
@@ -51,7 +52,7 @@ impl Tally {
         self.counts.lock().get(&count).copied().unwrap_or_default()
     }
 
-    /// Returns the counts so far, and begins again.
+    /// Returns the counts and latencies so far, and resets them.
     pub(crate) fn take(&self) -> Self {
         Self {
             counts: Mutex::new(std::mem::take(&mut self.counts.lock())),

@@ -1,4 +1,5 @@
-//! The causes of a 429. No queue of the run can fill up, so each is a wait that has reached its limit.
+//! The causes of a 429. No APF queue can fill up in this run, so every 429 must come from a wait
+//! that has reached its time limit.
 
 use std::time::Duration;
 

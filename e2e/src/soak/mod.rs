@@ -99,7 +99,9 @@ pub fn run(plan: &Plan, on_sample: &mut dyn FnMut(&Sample)) -> Result<Soak, Erro
                 let latencies = shared.tally.take_latencies();
                 let sample = Sample::take(server, servers.launch().folder(), after, latencies)?;
                 on_sample(&sample);
-                samples.extend((after >= warm).then_some(sample));
+                if after >= warm {
+                    samples.push(sample);
+                }
             }
             Ok(())
         })?;

@@ -163,7 +163,9 @@ mod tests {
     #[test]
     fn leaked_tasks_fail_even_if_memory_is_flat() {
         let mut soak = soak(|_| 100_000);
-        soak.samples.iter_mut().for_each(|sample| sample.tasks += 2 * sample.after.as_secs());
+        for sample in &mut soak.samples {
+            sample.tasks += 2 * sample.after.as_secs();
+        }
         assert!(!Verdict::on(&soak).is_good());
     }
 }

@@ -43,7 +43,7 @@ impl Claims {
         broken.map(|spec| spec.name.clone()).collect()
     }
 
-    /// Adds the specs that passed, and returns those that are new.
+    /// Adds the specs that passed, and returns the names that were not claimed before.
     pub fn grow(&mut self, report: &Report) -> Vec<String> {
         let passed = report.specs.iter().filter(|spec| spec.state == State::Passed);
         let new = passed.filter(|spec| self.0.insert(spec.name.clone()));

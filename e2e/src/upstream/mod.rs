@@ -1,4 +1,4 @@
-//! Kubernetes' own end-to-end tests against the server: those that need no kubelet.
+//! Runs Kubernetes' own end-to-end tests against the server, as far as they need no kubelet.
 
 mod claims;
 mod listing;

@@ -14,13 +14,14 @@ use crate::error::Error;
 use crate::server::{Backend, Launch};
 use crate::target::Target;
 
-/// The one metric that this server has on purpose and kube-apiserver lacks.
+/// The only metric that this server may have although kube-apiserver lacks it.
 const STALLS: &str = "apiserver_connection_thread_stalls_total";
 
 /// The flags of both servers.
 pub const FLAGS: [&str; 1] = ["--disable-admission-plugins=ServiceAccount"];
 
-/// The samples that must grow alike. The others measure time, or count a server's own work.
+/// The counters that must grow by the same amount on both servers. Most other metrics measure
+/// time, or count a server's internal work.
 const COUNTED: [&str; 7] = [
     "aggregator_unavailable_apiservice_total",
     "apiserver_request_body_size_bytes_count",
@@ -30,7 +31,8 @@ const COUNTED: [&str; 7] = [
     "apiserver_request_total",
     "apiserver_response_sizes_count",
 ];
-/// What kube-apiserver itself requests meanwhile, and what the traffic polls.
+/// Samples with these labels are not compared: they count kube-apiserver's own requests, or
+/// requests that the traffic repeats while it waits.
 const IGNORED: [&str; 5] = [
     "resource=\"apiservices",
     "resource=\"leases",
@@ -38,7 +40,7 @@ const IGNORED: [&str; 5] = [
     "subresource=\"/apis\"",
     "subresource=\"/openapi/",
 ];
-/// How long the end of the last watch may take to be counted.
+/// How long to wait until the metrics show that the last watch has ended.
 const SETTLE_MAX: Duration = Duration::from_secs(30);
 const SETTLE_POLL: Duration = Duration::from_millis(100);
 
@@ -49,17 +51,17 @@ pub fn launch(binary: &Path, folder: &Path) -> Launch {
     FLAGS.into_iter().fold(launch, Launch::flag)
 }
 
-/// What a server's metrics show after the traffic. Its text has one line for each entry.
+/// A server's metrics after the traffic. `Display` writes one `KEY = VALUE` line for each entry.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Observed {
-    /// By `NAME stability`, `NAME type`, `NAME labels`, `NAME buckets` and `NAME help`.
+    /// Keyed by `NAME stability`, `NAME type`, `NAME labels`, `NAME buckets` and `NAME help`.
     properties: BTreeMap<String, String>,
-    /// By `NAME{LABELS}`: how much a sample has grown, or the value of a gauge.
+    /// Keyed by `NAME{LABELS}`: how much a counter has grown, or the value of a gauge.
     samples: BTreeMap<String, String>,
 }
 
 impl Observed {
-    /// Sends the traffic to a new and disposable server.
+    /// Sends the traffic to a server, which must be new and disposable, and reads its metrics.
     ///
     /// # Errors
     ///
@@ -97,7 +99,7 @@ impl Observed {
         Self { properties, samples }
     }
 
-    /// Writes its text to `RELEASE.txt` in a folder.
+    /// Writes the observation to `RELEASE.txt` in `folder`.
     ///
     /// # Errors
     ///
@@ -111,14 +113,14 @@ impl Observed {
         }
     }
 
-    /// The metrics with their stability.
+    /// The stability level of each metric, by name.
     fn metrics(&self) -> BTreeMap<&str, &str> {
         let properties = self.properties.iter();
         properties.filter_map(|(key, it)| Some((key.strip_suffix(" stability")?, &**it))).collect()
     }
 
-    /// Compares a candidate with this, the reference. Only the candidate's stable and beta metrics
-    /// must be complete.
+    /// Compares a candidate with `self`, the reference. A metric that the candidate lacks is a
+    /// difference only if it is stable or beta.
     #[must_use]
     pub fn compare(&self, candidate: &Self) -> Comparison {
         let expected = self.metrics();
@@ -158,7 +160,7 @@ impl Observed {
     }
 }
 
-/// The number by which a sample is compared; `None` if it is not.
+/// The number to compare for a sample, or `None` if the sample is not compared.
 fn compared(sample: &str, before: Option<&f64>, after: f64) -> Option<f64> {
     match sample.split_once('{')?.0 {
         _ if IGNORED.iter().any(|ignored| sample.contains(ignored)) => None,
@@ -186,11 +188,11 @@ impl fmt::Display for Observed {
 /// The result of a comparison.
 #[derive(Debug, Default)]
 pub struct Comparison {
-    /// One line for each.
+    /// One line of text for each difference.
     pub differences: Vec<String>,
     /// How many of kube-apiserver's stable and beta metrics are served, and how many it has.
     promised: (usize, usize),
-    /// The same for its other metrics.
+    /// How many of kube-apiserver's other metrics are served, and how many it has.
     others: (usize, usize),
     samples: usize,
 }

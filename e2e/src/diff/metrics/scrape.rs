@@ -6,14 +6,14 @@ use crate::case::Call;
 use crate::error::Error;
 use crate::target::Target;
 
-/// The metrics of Go's runtime and of the process, which Kubernetes does not define.
+/// Prefixes of the metrics of Go's runtime, gRPC and the process, which Kubernetes does not define.
 const FOREIGN: [&str; 3] = ["go_", "grpc_", "process_"];
 
 #[derive(Debug, Default)]
 pub(super) struct Scrape {
-    /// By the metric's name, a space and the property's name.
+    /// Keyed by `METRIC PROPERTY`, for example `apiserver_request_total type`.
     pub(super) properties: BTreeMap<String, String>,
-    /// All samples but buckets, by their name with labels.
+    /// All samples except histogram buckets, keyed by `NAME{LABELS}`.
     pub(super) samples: BTreeMap<String, f64>,
 }
 
@@ -38,7 +38,7 @@ impl Scrape {
         scrape
     }
 
-    /// `text` is the help text, the line of the type, and the samples.
+    /// Adds one metric family. `text` has the help text, the `# TYPE` line and the samples.
     fn add(&mut self, name: &str, text: &str) {
         let mut lines = text.lines();
         let help = lines.next().unwrap_or_default();
@@ -53,7 +53,9 @@ impl Scrape {
             let labels = labels.trim_end_matches("\"}").split("\",");
             let labels: Vec<_> = labels.filter_map(|label| label.split_once("=\"")).collect();
             if let Some(("le", bound)) = labels.last() {
-                buckets.extend((buckets.last() != Some(&"+Inf")).then_some(*bound));
+                if buckets.last() != Some(&"+Inf") {
+                    buckets.push(*bound);
+                }
                 continue;
             }
             names = labels.iter().map(|(name, _)| *name).collect();
@@ -69,7 +71,9 @@ impl Scrape {
             ("help", is_promised.then(|| help.to_owned())),
         ];
         for (property, value) in properties {
-            self.properties.extend(value.map(|value| (format!("{name} {property}"), value)));
+            if let Some(value) = value {
+                self.properties.insert(format!("{name} {property}"), value);
+            }
         }
     }
 }

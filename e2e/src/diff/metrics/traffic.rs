@@ -10,7 +10,7 @@ use crate::error::Error;
 use crate::harness::retry;
 use crate::target::Target;
 
-/// How long a step is repeated until its response has the expected text.
+/// How long a step with `until` is repeated at most.
 const WAIT_MAX: Duration = Duration::from_secs(60);
 
 #[derive(Deserialize)]
@@ -59,7 +59,9 @@ impl Step {
         let mut call =
             Call::of(method, path).with_body(self.body.clone().map_or(Body::None, Body::Json));
         for (name, value) in [("Content-Type", &self.content_type), ("Accept", &self.accept)] {
-            call.headers.extend(value.iter().map(|value| (name.to_owned(), Some(value.clone()))));
+            if let Some(value) = value {
+                call.headers.push((name.to_owned(), Some(value.clone())));
+            }
         }
         if let Some(user) = &self.user {
             call.sender = Sender::Named(user.clone());

@@ -1,5 +1,6 @@
-//! A webhook for both servers. A conversion renames `spec.colour` to `spec.color` in v2, loses
-//! `spec.note`, and turns empty strings into nulls. Admission warns of what it was shown.
+//! A conversion and admission webhook that both servers call. Conversion renames `spec.colour` to
+//! `spec.color` in v2, drops `spec.note`, and turns empty strings in `spec` into nulls. Admission
+//! returns parts of the AdmissionReview as warnings.
 
 use serde_json::{Value, json};
 
@@ -25,7 +26,8 @@ fn respond(review: &mut Value) {
     review["response"] = if is_admission { admit(&request) } else { convert(&request) };
 }
 
-/// Allows up to three replicas. The warnings bring the review into the comparison.
+/// Allows up to three replicas. The warnings echo parts of the review, so that comparing the
+/// servers' responses also compares what they sent to the webhook.
 fn admit(request: &Value) -> Value {
     let of_request = "/operation /kind/kind /subResource /name /dryRun /options/kind";
     let of_object = "/metadata/generation /metadata/labels /metadata/finalizers /spec/replicas /status/replicas";
@@ -48,9 +50,12 @@ fn convert(request: &Value) -> Value {
         object["apiVersion"] = version.into();
         if let Some(Value::Object(spec)) = object.get_mut("spec") {
             spec.shift_remove("note");
-            spec.values_mut().filter(|value| **value == "").for_each(|value| *value = Value::Null);
-            let moved = spec.shift_remove(from);
-            spec.extend(moved.map(|value| (to.to_owned(), value)));
+            for value in spec.values_mut().filter(|value| **value == "") {
+                *value = Value::Null;
+            }
+            if let Some(value) = spec.shift_remove(from) {
+                spec.insert(to.to_owned(), value);
+            }
         }
     }
     json!({"uid": request["uid"], "result": {"status": "Success"}, "convertedObjects": objects})

@@ -1,7 +1,8 @@
 //! Sends both servers the same sequences of real writes. After each step it compares the response,
 //! the stored object, its Table and its watch events.
 //!
-//! A new difference is repeated with longer pauses, in case kube-apiserver's informers only lagged.
+//! A sequence with a new difference is played again with longer pauses, in case the cause was only
+//! that kube-apiserver's informers lagged.
 
 mod converter;
 mod observe;
@@ -70,7 +71,7 @@ pub fn run(reference: &Target, candidate: &Target, plan: &Plan) -> Result<Report
     Ok(report)
 }
 
-/// Removes each step without which the servers still differ in the same way.
+/// Removes the steps that are not needed to reproduce the difference, in at most `attempts` tries.
 fn shrink(
     player: &mut Player,
     signature: &Signature,
@@ -84,7 +85,8 @@ fn shrink(
         shorter.steps.remove(index);
         let mut findings = player.play(&shorter, Pace::Fast)?.findings.into_iter();
         if let Some(same) = findings.find(|found| found.signature() == *signature) {
-            (*sequence, *finding) = (shorter, same);
+            *sequence = shorter;
+            *finding = same;
         }
     }
     Ok(())

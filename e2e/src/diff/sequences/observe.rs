@@ -14,7 +14,7 @@ use crate::target::Target;
 
 const EVENT_SECONDS: u64 = 2;
 
-/// Where a difference showed.
+/// The place where a difference was seen.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum View {
     Response,
@@ -32,13 +32,15 @@ pub(super) fn table_request(object: &str) -> Call {
 pub(super) fn rows(mut table: Outcome) -> Outcome {
     if let Some(Value::Array(cells)) = table.body.pointer_mut("/rows/0/cells") {
         let ages = cells.iter_mut().filter(|cell| cell.as_str().is_some_and(is_age));
-        ages.for_each(|cell| *cell = "<age>".into());
+        for cell in ages {
+            *cell = "<age>".into();
+        }
         table.body = json!({"rows": table.body["rows"]});
     }
     table
 }
 
-/// Adds the claims of an issued token to the response, with their times counted from its issue.
+/// Adds the claims of an issued token to the response. Their times are made relative to `iat`.
 pub(super) fn with_claims(mut response: Outcome) -> Outcome {
     let payload =
         response.body["status"]["token"].as_str().and_then(|token| token.split('.').nth(1));
@@ -55,8 +57,8 @@ pub(super) fn with_claims(mut response: Outcome) -> Outcome {
     response
 }
 
-/// The events from `before` to `after`, as an object keyed by their numbers. `None` if the watch
-/// cannot start that early.
+/// Returns the watch events from `before` to `after`, as a JSON object keyed by position. Returns
+/// `None` if the watch fails, for example because its resourceVersion is too old.
 pub(super) fn events(
     target: &Target,
     watch: &Call,

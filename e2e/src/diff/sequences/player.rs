@@ -14,14 +14,14 @@ use crate::diff::pair::{Exchange, Pair, SIDES};
 use crate::diff::trial::{RESOURCE_VERSION, UID};
 use crate::error::Error;
 
-/// How long to wait after a write that settles, in milliseconds.
+/// The pause after a write that informers or controllers must see, in milliseconds.
 #[derive(Clone, Copy)]
 pub(super) enum Pace {
     Fast = 30,
     Slow = 300,
 }
 
-/// A request as kube-apiserver got it, and its status code.
+/// A request that was sent to kube-apiserver, and the status code of its response.
 #[derive(Clone)]
 pub(super) struct Sent {
     pub(super) request: Call,
@@ -30,13 +30,14 @@ pub(super) struct Sent {
 }
 
 pub(super) struct Finding {
-    /// The index in the sequence.
+    /// The index of the step in the sequence.
     pub(super) step: usize,
     pub(super) view: View,
     pub(super) difference: Difference,
     pub(super) exchange: Exchange,
-    /// The path of the observed object, and all requests up to this step.
+    /// The path of the observed object.
     pub(super) object: String,
+    /// All requests up to and including this step.
     pub(super) history: Vec<Sent>,
 }
 
@@ -46,7 +47,7 @@ impl Finding {
         (class, format!("{:?}|{outline}", self.view))
     }
 
-    /// Whether more differs than the text of a rejection or a warning.
+    /// Whether the responses differ in more than an error's causes or message, or a warning.
     pub(super) fn is_substantial(&self) -> bool {
         !matches!(self.difference.class, Class::Causes | Class::Warnings | Class::Wording)
     }
@@ -70,7 +71,8 @@ impl Player {
         Ok(Self { pair, converter: Converter::start()?, seed, runs: 0 })
     }
 
-    /// Stops where the servers' states may have parted.
+    /// Plays a sequence. Stops at the first substantial difference, because the servers' states may
+    /// differ from then on.
     pub(super) fn play(&mut self, sequence: &Sequence, pace: Pace) -> Result<Played, Error> {
         self.runs += 1;
         let namespace = format!("s{}-{}", self.seed, self.runs);
@@ -87,7 +89,7 @@ impl Player {
 
         let create =
             Call::json("POST", "/api/v1/namespaces", &json!({"metadata": {"name": namespace}}));
-        // The candidate's code, because the oracle has no namespaces.
+        // Record the candidate's status code, because the oracle does not serve namespaces.
         let code = self.pair.both(&create)?[1].code;
         let history = vec![Sent { request: create, code, settles: false }];
 
@@ -121,8 +123,9 @@ struct Run<'a> {
     sequence: &'a Sequence,
     variables: &'a [(&'a str, &'a str)],
     pace: Pace,
-    /// The request for the observed object, and each server's last response to it.
+    /// The GET request for the observed object.
     get: Call,
+    /// Each server's last response to `get`.
     stored: [Outcome; 2],
     created: Vec<String>,
     played: Played,
@@ -173,7 +176,8 @@ impl Run<'_> {
         let rows = self.pair.both(&table)?.map(observe::rows);
         self.compare(index, View::Table, table, rows);
 
-        // How many writes a controller needs is no part of the API.
+        // Events are not compared if a controller writes to the object: the number of its writes
+        // is not part of the API.
         if self.sequence.is_controlled || !before[0].is_accepted() {
             return Ok(());
         }
@@ -232,9 +236,11 @@ fn substituted(call: &Call, variables: &[(&str, &str)]) -> Call {
         variables.iter().fold(text.to_owned(), |text, (name, value)| text.replace(name, value))
     };
     let mut call = Call { path: fill(&call.path), ..call.clone() };
-    call.headers.iter_mut().for_each(|(_, value)| *value = value.as_deref().map(fill));
+    for (_, value) in &mut call.headers {
+        *value = value.as_deref().map(fill);
+    }
     if let Body::Json(body) = &mut call.body {
-        // No value needs escaping.
+        // Replacing in the JSON text is safe, because no variable's value needs escaping.
         *body = serde_json::from_str::<Value>(&fill(&body.to_string())).unwrap_or_default();
     }
     call

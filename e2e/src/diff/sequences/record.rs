@@ -21,7 +21,7 @@ pub(super) fn case(name: &str, about: &str, finding: &Finding) -> Value {
             _ => status_step(&sent.request, sent.code),
         };
         let mut captured = json!({"uid": "/metadata/uid", "rv": "/metadata/resourceVersion"});
-        // An update repeats the stored time, which is another in each replay.
+        // An update sends back the stored deletionTimestamp, which differs in each replay.
         if let Some(time @ Value::String(_)) = step.pointer_mut("/body/metadata/deletionTimestamp")
         {
             *time = "${deleted}".into();
@@ -31,7 +31,9 @@ pub(super) fn case(name: &str, about: &str, finding: &Finding) -> Value {
             steps.push(json!({"method": "GET", "path": object, "capture": captured}));
         }
         steps.push(step);
-        steps.extend(sent.settles.then(|| json!({"do": "sleep", "seconds": SETTLE_SECONDS})));
+        if sent.settles {
+            steps.push(json!({"do": "sleep", "seconds": SETTLE_SECONDS}));
+        }
     }
     match view {
         View::Response => {}

@@ -26,7 +26,7 @@ pub struct Report {
     versions: [String; 2],
     seed: u64,
     sequences: usize,
-    /// The requests of all sequences, without those that only observe.
+    /// The number of requests in all sequences, not counting the reads made only for comparison.
     pub steps: usize,
     /// The steps that kube-apiserver accepted.
     pub accepted: usize,

@@ -1,5 +1,5 @@
-//! Changes that often keep an object's meaning: a quantity in other units, null or empty for an
-//! absent field, and an omitted field that a default may bring back.
+//! Respells an object: makes a change that often keeps its meaning. It writes a quantity in other
+//! units, sets an absent field to null or empty, or omits a field that a default may restore.
 
 use serde_json::Value;
 

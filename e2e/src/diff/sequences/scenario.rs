@@ -38,7 +38,7 @@ struct Scenario {
     setup: Vec<Template>,
     steps: Vec<Template>,
     only_own_steps: bool,
-    /// The server's own controllers write to the object.
+    /// Whether the server's own controllers write to the object.
     #[serde(skip)]
     is_controlled: bool,
     #[serde(skip)]
@@ -54,7 +54,8 @@ struct Common {
     scale: Vec<Template>,
 }
 
-/// Requests about one object. They still hold `$ns`, which is new in each run.
+/// A series of requests for one object. They still contain `$ns`, because each run has a new
+/// namespace.
 #[derive(Clone)]
 pub(super) struct Sequence {
     pub(super) scenario: String,
@@ -68,7 +69,7 @@ pub(super) struct Sequence {
 pub(super) struct Scenarios {
     common: Common,
     written: Vec<Scenario>,
-    /// One for each seed of each stored kind.
+    /// Generated scenarios: one for each seed of each stored kind.
     of_seeds: Vec<Scenario>,
 }
 

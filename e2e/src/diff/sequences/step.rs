@@ -15,7 +15,7 @@ enum Source {
     Given,
     /// The stored object, with the given body merged in.
     Stored,
-    /// The stored object in another spelling, which the number chooses.
+    /// The stored object, changed by `respell::respelt`. The number is the seed of the RNG.
     Respelt(u64),
 }
 
@@ -24,7 +24,7 @@ pub(super) struct Step {
     call: Call,
     body: Value,
     source: Source,
-    /// Informers and controllers need time to see the write.
+    /// Whether to pause after the write, so that informers and controllers can see it.
     pub(super) settles: bool,
 }
 
@@ -77,12 +77,12 @@ impl Step {
         Ok(Self { call, body, source, settles })
     }
 
-    /// The same write as a dry run.
+    /// Returns the same write as a dry run, or `None` for a GET.
     pub(super) fn dry_run(&self) -> Option<Self> {
         let mut step = Self { settles: false, ..self.clone() };
         match &*step.call.method {
             "GET" => return None,
-            // The query of a DELETE does not count if it has a body.
+            // The server ignores the query options of a DELETE that has a body.
             "DELETE" if step.body.is_object() => step.body["dryRun"] = json!(["All"]),
             _ if step.call.path.contains('?') => step.call.path += "&dryRun=All",
             _ => step.call.path += "?dryRun=All",
@@ -90,7 +90,8 @@ impl Step {
         Some(step)
     }
 
-    /// The request for a server that has `stored`. `None` if it needs an object and there is none.
+    /// Builds the request for a server whose current object is `stored`. Returns `None` if the step
+    /// needs the object or its schema, and that is missing.
     pub(super) fn request(&self, stored: Option<&Value>, schema: Option<&Schema>) -> Option<Call> {
         let stored = || stored.cloned().map(with_placeholders);
         let body = match self.source {
@@ -114,7 +115,9 @@ fn merged(base: Value, patch: &Value) -> Value {
     let mut fields = if let Value::Object(fields) = base { fields } else { Default::default() };
     for (name, change) in changes {
         let old = fields.shift_remove(name).unwrap_or_default();
-        fields.extend((!change.is_null()).then(|| (name.clone(), merged(old, change))));
+        if !change.is_null() {
+            fields.insert(name.clone(), merged(old, change));
+        }
     }
     fields.into()
 }

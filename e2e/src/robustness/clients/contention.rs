@@ -1,4 +1,4 @@
-//! Clients that race with each other: for one object, and for the room under a quota.
+//! Clients that race with each other: to patch one object, or to use what is left of a quota.
 
 use std::time::Duration;
 
@@ -16,12 +16,14 @@ use crate::robustness::findings::Property;
 use crate::robustness::session::{Session, merge_patch, post};
 
 impl Worker<'_, '_> {
-    /// Raises this client's label on an object. No other client's label may go back.
+    /// Patches this client's label on the contended object to a higher number. Reports a lost
+    /// update: any label that is lower than a value that was already acknowledged.
     pub(super) fn contend(&mut self, round: &Round<'_>, habit: u64) {
         let collection = self.collection;
         let shared = self.session.shared;
         let path = format!("{}/{CONTENDED}", collection.path(self.api_version()));
-        let (label, value) = (format!("client-{habit}"), self.history.lock().moment().tick);
+        let label = format!("client-{habit}");
+        let value = self.history.lock().moment().tick;
         let set = |label: &str| {
             merge_patch(&path, &json!({ "metadata": { "labels": { label: value.to_string() } } }))
         };
@@ -31,8 +33,8 @@ impl Worker<'_, '_> {
             return self.session.leave(&set("left"), 0, Duration::from_millis(self.rng.below(20)));
         }
 
-        let (call, mut due) =
-            (set(&label).with_header("Accept", METADATA), round.counters.lock().clone());
+        let call = set(&label).with_header("Accept", METADATA);
+        let mut due = round.counters.lock().clone();
         let Ok(response) = self.session.send(&call, &[200]) else { return };
         round.counters.lock().insert(label.clone(), value);
         due.insert(label, value);
@@ -51,7 +53,7 @@ impl Worker<'_, '_> {
     }
 }
 
-/// Tries to create a Secret, counts the Secrets, and may delete one.
+/// Tries to create a Secret, checks that the Secrets do not exceed their quota, and may delete one.
 pub(super) fn use_quota(session: &mut Session<'_>, rng: &mut SeededRng) {
     let path = format!("/api/v1/namespaces/{COUNTED}/secrets");
     let create = post(&path, &json!({ "metadata": { "generateName": "counted-" } }));

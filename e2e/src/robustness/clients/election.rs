@@ -1,4 +1,5 @@
-//! Candidates that write one object at the same moment, each on the condition that it is unchanged.
+//! Races as in leader election: candidates write one object at the same moment, each with the
+//! precondition that the object is unchanged. Exactly one must succeed.
 
 use std::sync::Barrier;
 
@@ -39,7 +40,7 @@ enum Verb {
 }
 
 impl Verb {
-    /// The conditional writes of an object, which is null if it is absent.
+    /// The conditional writes that suit an object. `stored` is null if the object does not exist.
     fn all_for(stored: &Value) -> Vec<Self> {
         let common = [Self::Update, Self::Apply, Self::MergePatch, Self::JsonPatch];
         let status = [Self::UpdateStatus, Self::PatchStatus];
@@ -48,7 +49,7 @@ impl Verb {
         let deletions = [Self::Delete, Self::DeleteCollection];
         match stored["kind"].as_str() {
             None => vec![Self::Create],
-            // The deletion of a pod is two writes.
+            // Pods are not deleted here, because deleting a Pod takes two writes.
             Some("Pod") => [&common[..], &strategic, &status].concat(),
             Some("Deployment") => [&common[..], &strategic, &status, &scale, &deletions].concat(),
             Some("Widget") => [&common[..], &status, &deletions].concat(),
@@ -56,7 +57,7 @@ impl Verb {
         }
     }
 
-    /// No two requests have the same `number`, so each changes the object.
+    /// Builds the write. `number` is unique to the request, so that each write changes the object.
     fn request(self, manifest: &Value, stored: &Value, number: usize) -> Call {
         let path = path_of(manifest);
         let metadata = &stored["metadata"];
@@ -69,7 +70,7 @@ impl Verb {
             object["metadata"]["resourceVersion"] = version.clone();
             object["metadata"]["labels"] = labels.clone();
             match self {
-                // Without it, an apply after a deletion would create the object.
+                // Without the UID, an apply after a deletion would create the object again.
                 Self::Apply => object["metadata"]["uid"] = metadata["uid"].clone(),
                 Self::UpdateStatus | Self::PatchStatus => {
                     object["status"]["conditions"] =
@@ -111,7 +112,8 @@ impl Verb {
     }
 }
 
-/// Lets the candidates compete for a new Lease, or for a new object beside a collection.
+/// Lets the candidates compete for a new Lease, or for a new object with the kind and namespace of
+/// a collection.
 pub(super) fn elect(session: &mut Session<'_>, rng: &mut SeededRng) -> Result<(), Error> {
     let shared = session.shared;
     let name = format!("elected-{}", rng.below(u64::MAX));
@@ -168,14 +170,16 @@ pub(super) fn elect(session: &mut Session<'_>, rng: &mut SeededRng) -> Result<()
     session.insist(&Call::of("DELETE", get.path), &[200, 404]).map(drop)
 }
 
-/// Leaves out the rejected writes, which must have no effect. `None` if a write may still take effect.
+/// Leaves out the rejected writes, which must have no effect. Returns `None` if any other write
+/// failed, because it may still take effect.
 fn of_participants<T>(outcomes: Vec<Result<T, Failed>>) -> Option<Vec<T>> {
     outcomes.into_iter().filter(|it| !matches!(it, Err(Failed::Rejected))).map(Result::ok).collect()
 }
 
-/// Each outcome has the status code and the revision of a response. `stored` is the revision afterwards.
+/// Whether exactly one write succeeded, and is the stored one. Each outcome has the verb, and the
+/// status code and revision of its response. `stored` is the object's revision afterwards.
 fn has_one_winner(outcomes: &[(Verb, u16, Option<u64>)], stored: Option<u64>) -> bool {
-    // The deletion of a collection also succeeds if it finds nothing.
+    // A DeleteCollection also succeeds if it deletes nothing, so its success does not show a win.
     let (of_collection, winners): (Vec<_>, Vec<_>) = outcomes
         .iter()
         .copied()

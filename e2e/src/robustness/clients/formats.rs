@@ -1,4 +1,4 @@
-//! The formats in which lists and watches are read, and protobuf for a write.
+//! Decodes lists and watches in each response format, and encodes a create in protobuf.
 
 use std::io::{BufRead, Read as _};
 
@@ -29,7 +29,7 @@ impl Format {
     pub(super) const ALL: [Self; 5] =
         [Self::Json, Self::Gzip, Self::Protobuf, Self::Table, Self::Metadata];
 
-    /// A watch is never compressed.
+    /// The formats for watches. Gzip is left out, because a watch is never compressed.
     pub(super) const OF_WATCHES: [Self; 5] =
         [Self::Json, Self::Json, Self::Protobuf, Self::Table, Self::Metadata];
 
@@ -71,7 +71,8 @@ impl Format {
         }
     }
 
-    /// The next event of a watch. `None` once the connection has ended, which may happen within an event.
+    /// Reads the next event of a watch. Returns `None` once the connection has ended, even in the
+    /// middle of an event.
     pub(super) fn next_event(
         self,
         body: &mut impl BufRead,
@@ -163,7 +164,7 @@ fn read_line(body: &mut impl BufRead) -> Option<Vec<u8>> {
     line.ends_with(b"\n").then_some(line)
 }
 
-/// The request that creates a ConfigMap.
+/// Builds a request that creates a ConfigMap with a protobuf body.
 pub(super) fn post_in_protobuf(path: String, object: &Value) -> Call {
     let with_map = |message: Message, field, map: &Value| {
         map.as_object().into_iter().flatten().fold(message, |message, (key, value)| {

@@ -28,11 +28,11 @@ pub(super) use formats::METADATA;
 pub(super) use reader::list_all;
 pub(super) use writer::{check_service, load, write_markers};
 
-/// How many races, and how many deletions by operators, every run must judge.
+/// The least numbers of races (`Job::Elect`) and of deletions (`Job::Operate`) that a run checks.
 const BALLOTS_MIN: u64 = 48;
 const CASCADES_MIN: u64 = 8;
 
-/// What a client does. A number is that of a collection.
+/// What a client does. An unnamed `usize` is the index of a collection.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Job {
     /// Writes any object with any verb.
@@ -55,7 +55,7 @@ pub(crate) enum Job {
     Probe(Rule),
     /// Changes configuration that must make no difference to any other client.
     Churn,
-    /// Lets several candidates write one object with a condition, as leader election does.
+    /// Lets several candidates write one object with a precondition, as leader election does.
     Elect,
     /// Creates and deletes objects that have owners, finalizers and a status.
     Operate,
@@ -68,7 +68,7 @@ pub(crate) enum Job {
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Client {
     pub(crate) job: Job,
-    /// An index into the users. It wraps around.
+    /// An index into `USERS`, modulo its length.
     pub(crate) user: usize,
     /// The shortest time from one action to the next.
     pub(crate) pause: Duration,
@@ -83,11 +83,11 @@ pub(super) struct Round<'a> {
     pub(super) counters: Mutex<BTreeMap<String, u64>>,
     /// Tells all clients except the watchers to stop.
     pub(super) stop: AtomicBool,
-    /// When the last write was acknowledged.
+    /// When the round ended, which is after its last write. `None` until then.
     pub(super) ended: Mutex<Option<Instant>>,
 }
 
-/// A client of one collection.
+/// A client whose job concerns one collection.
 struct Worker<'a, 's> {
     session: &'a mut Session<'s>,
     rng: &'a mut SeededRng,
@@ -99,13 +99,15 @@ impl Client {
     pub(super) fn run(&self, shared: &Shared, round: &Round<'_>, mut rng: SeededRng) {
         let replica = rng.index(shared.scenario.setup.replicas());
         let session = &mut Session::new(shared, USERS[self.user % USERS.len()], replica);
-        // What stays the same for this client throughout the round.
+        // A random number that is fixed for the round. It picks a hot loop's verb, and names a
+        // contending client's label.
         let habit = rng.below(u64::MAX);
         let is_stopped = || round.stop.load(Ordering::Relaxed);
         let report = |why| shared.report(Property::Responds, format!("{:?}", self.job), why);
 
         while !is_stopped() {
-            // Building large requests for a replica that is down would take the CPU from its start.
+            // Pause while the replica is down: building large requests would take CPU time from
+            // its restart.
             if shared.addresses.target(session.replica).is_none()
                 && !matches!(self.job, Job::Watch(_))
             {
@@ -141,7 +143,8 @@ impl Client {
     }
 }
 
-/// Adds the races and deletions for which the rounds had no time, now without other clients.
+/// Runs more races and deletions, without other clients, if the rounds had no time for
+/// `BALLOTS_MIN` and `CASCADES_MIN` of them.
 pub(super) fn catch_up(shared: &Shared, rng: &mut SeededRng) -> Result<(), Error> {
     type Action = fn(&mut Session<'_>, &mut SeededRng) -> Result<(), Error>;
     let goals: [(Action, _, _, _); 2] = [

@@ -1,4 +1,5 @@
-//! An operator: it creates a family of objects with owners and finalizers, and takes it apart.
+//! A client that acts like an operator: it creates a family of objects with ownerReferences and
+//! finalizers, and then deletes them.
 
 use serde_json::{Value, json};
 
@@ -17,22 +18,23 @@ const KINDS: [Kind; 4] = [Kind::ConfigMap, Kind::Secret, Kind::Deployment, Kind:
 const OWNERS: [usize; 4] = [0, 1, 1, 2];
 const FINALIZER: &str = "example.com/operator";
 const FINALIZER_PERCENT: u64 = 35;
-/// More than the operator and the garbage collector make together.
+/// An upper bound on the writes of the operator and the garbage collector to one member.
 const WRITES_PER_MEMBER: usize = 8;
 
 struct Member {
     path: String,
-    /// How a dependent names it.
+    /// The ownerReference with which a dependent refers to this member.
     reference: Value,
     /// The uids of its owners, which are earlier members.
     owners: Vec<Value>,
     has_status: bool,
-    /// Whether it has the finalizer, and no removal of that has been sent.
+    /// Whether the member has the operator's finalizer, and no request to remove it has been sent.
     is_held: bool,
     must_go: bool,
 }
 
-/// Deletes one member after the other, and each time waits until exactly the right ones are gone.
+/// Creates a family, and deletes its members one by one. After each DELETE, waits until exactly the
+/// right members are gone.
 pub(super) fn operate(session: &mut Session<'_>, rng: &mut SeededRng) -> Result<(), Error> {
     let shared = session.shared;
     let mut family = Vec::new();
@@ -46,7 +48,7 @@ pub(super) fn operate(session: &mut Session<'_>, rng: &mut SeededRng) -> Result<
     }
 
     while !family.is_empty() {
-        // The earlier members have more dependents.
+        // Pick from the first half, because earlier members have more dependents.
         let at = rng.index(family.len().div_ceil(2));
         let policy = *rng.pick(policies);
         let delete = Call::of("DELETE", format!("{}?propagationPolicy={policy}", family[at].path));
@@ -56,7 +58,7 @@ pub(super) fn operate(session: &mut Session<'_>, rng: &mut SeededRng) -> Result<
             propagate(&mut family, policy == "Orphan");
         }
 
-        // The outer error is worth another pass, and the inner one is final.
+        // An outer `Err` is retried, and an inner `Err` is final.
         let settled = shared.retry(|| {
             let pending = family.iter_mut().filter_map(|it| it.reconcile(session).transpose());
             match pending.collect::<Result<Vec<_>, _>>() {
@@ -79,14 +81,17 @@ pub(super) fn operate(session: &mut Session<'_>, rng: &mut SeededRng) -> Result<
     Ok(())
 }
 
-/// What the garbage collector must do: a member loses the owners that go, and goes with the last of them.
+/// Models the garbage collector: a member loses its references to deleted owners. Unless `orphans`
+/// is set, it is deleted with its last owner.
 fn propagate(family: &mut [Member], orphans: bool) {
     let mut going = Vec::new();
     for member in family {
         let was_owned = !member.owners.is_empty();
         member.owners.retain(|uid| !going.contains(uid));
         member.must_go |= was_owned && member.owners.is_empty() && !orphans;
-        going.extend(member.must_go.then(|| member.reference["uid"].clone()));
+        if member.must_go {
+            going.push(member.reference["uid"].clone());
+        }
     }
 }
 
@@ -120,7 +125,8 @@ impl Member {
         Ok(Self { path: path_of(&object), reference, owners, has_status, is_held, must_go: false })
     }
 
-    /// Releases it if it is being deleted. Returns what has yet to happen, and fails on what must not.
+    /// Removes the operator's finalizer if the member is being deleted. Returns a description of
+    /// what has yet to happen, if anything. Fails if the member was wrongly deleted or released.
     fn reconcile(&mut self, session: &mut Session<'_>) -> Result<Option<String>, String> {
         let mut send = |call: Call, expected: &[u16]| {
             session.insist(&call, expected).map_err(|why| why.to_string())
@@ -162,7 +168,8 @@ impl Member {
     }
 }
 
-/// Sends a write of an operator that lacks a right or its CRD, or that has a wrong manifest.
+/// Sends a write that must be rejected, like that of an operator with an invalid manifest, a
+/// missing CRD or a missing permission.
 pub(super) fn be_rejected(session: &mut Session<'_>, rng: &mut SeededRng) {
     let rejections = [
         (format!("/api/v1/namespaces/{OPERATED}/configmaps"), 422),

@@ -34,11 +34,11 @@ pub(super) struct Query {
     pub(super) scope: Scope,
     pub(super) format: Format,
     freshness: Freshness,
-    /// 0 for all objects at once.
+    /// The page size, or 0 for all objects at once.
     limit: usize,
     /// Whether the namespace is in a field selector instead of the path.
     selects_namespace: bool,
-    /// Chooses among the selectors that have the same result.
+    /// Chooses among equivalent selectors.
     spelling: usize,
     is_slow: bool,
 }
@@ -58,7 +58,8 @@ impl Query {
         }
     }
 
-    /// The same objects, selected in any of the ways that a server may handle differently.
+    /// Picks random equivalent selectors: they select the same objects, but may take different code
+    /// paths in the server.
     pub(super) fn with_any_selectors(self, rng: &mut SeededRng) -> Self {
         Self { selects_namespace: rng.percent(25), spelling: rng.index(SELECTORS.len()), ..self }
     }
@@ -108,7 +109,7 @@ impl Query {
 pub(super) struct Listed {
     pub(super) objects: Objects,
     pub(super) revision: u64,
-    /// The last round that has ended.
+    /// The number of the last round that has ended, from the marker object.
     pub(super) marker: Option<u64>,
     /// The last name on the pages so far.
     last_name: String,
@@ -177,7 +178,8 @@ pub(super) fn list(
     history: &Mutex<History>,
     query: &Query,
 ) -> Result<Listed, Failed> {
-    let (shared, sent) = (session.shared, history.lock().moment());
+    let shared = session.shared;
+    let sent = history.lock().moment();
     let request =
         format!("{} in {:?}", session.describe(&query.page(collection, "")), query.format);
     let mut listed = Listed::default();
@@ -221,7 +223,7 @@ pub(super) fn list(
     Ok(listed)
 }
 
-/// Lists a collection through every version. Returns its objects and their revision.
+/// Lists a collection in each of its API versions. Returns its objects and the list's revision.
 pub(in crate::robustness) fn list_all(
     session: &mut Session<'_>,
     collection: &Collection,
@@ -237,7 +239,7 @@ pub(in crate::robustness) fn list_all(
     };
     let versions = collection.kind.api_versions();
     let listed = versions.iter().fold(None, |last, &it| insist(it, Format::Json).or(last));
-    // Damaged content has been reported, and need not end the run.
+    // Fall back to metadata: damaged content has been reported, and need not end the run.
     let listed = listed.or_else(|| insist(versions[0], Format::Metadata));
     listed
         .map(|it| (it.objects, it.revision))
@@ -285,8 +287,9 @@ impl Worker<'_, '_> {
         }
     }
 
-    /// Each format gets an equal part of the round. Few bodies are parsed, because that would take the
-    /// CPU from the server, and slow the control down.
+    /// Lists the whole collection. Each format is used for an equal part of the round. Few bodies
+    /// are parsed, because parsing would take CPU time from the server under test, and slow down
+    /// the control server.
     pub(super) fn list_in_herd(&mut self, round: &Round<'_>) {
         let formats = Vec::from_iter(Format::ALL.iter().filter(|it| it.suits(self.collection)));
         let part = round.begun.elapsed().div_duration_f64(ROUND) * formats.len() as f64;
@@ -304,7 +307,8 @@ impl Worker<'_, '_> {
         let collection = self.collection;
         let shared = self.session.shared;
         let call = Call::get(format!("{}/{}", collection.path(version), Collection::name(index)));
-        let (request, sent) = (self.session.describe(&call), self.history.lock().moment());
+        let request = self.session.describe(&call);
+        let sent = self.history.lock().moment();
         let Ok(response) = self.session.send(&call, &[200, 404]) else { return };
         let mut found = Listed::default();
         if response.head.status == 200

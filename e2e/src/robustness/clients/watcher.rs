@@ -15,7 +15,7 @@ use crate::robustness::findings::Property;
 use crate::robustness::history::{EventType, Read, Scope, Stream};
 use crate::robustness::tally::Count;
 
-/// A watcher that is still receiving events this long after the round has ended gives up.
+/// A watcher stops catching up this long after the round has ended.
 const CATCHING_UP: Duration = Duration::from_secs(5);
 /// A watch is stuck if it stays silent for this long while an event is due.
 const SILENCE_MAX: Duration = Duration::from_secs(30);
@@ -29,7 +29,8 @@ enum End {
 }
 
 impl Worker<'_, '_> {
-    /// Follows the collection until the marker of the round's end arrives.
+    /// Lists and watches the collection like an informer, until it sees the marker object that ends
+    /// the round.
     pub(super) fn inform(&mut self, round: &Round<'_>, pause: Duration) {
         let scope = *self.rng.pick(&[Scope::All, Scope::All, Scope::Selected]);
         let format = Format::pick(&Format::OF_WATCHES, self.collection, self.rng);
@@ -80,7 +81,8 @@ impl Worker<'_, '_> {
                 shared
                     .tally
                     .add(if has_failed { Count::ResumedAfterFailure } else { Count::Resumed }, 1);
-                // The server that has just been asked may lack what preceded its start.
+                // The watch has advanced, so a later 410 counts as caused by a failure only if
+                // there was one since this watch was opened. A restart can lose earlier events.
                 epoch = opening;
             }
             if matches!(end, End::Finished) {
@@ -106,7 +108,8 @@ impl Worker<'_, '_> {
             "{path}&watch=1&allowWatchBookmarks=true&timeoutSeconds={seconds}&{from}"
         ));
 
-        let (request, sent) = (self.session.describe(&call), self.history.lock().moment());
+        let request = self.session.describe(&call);
+        let sent = self.history.lock().moment();
         let Ok((head, body)) = self.session.open(&call, &[200, 410]) else {
             return Ok(End::Interrupted);
         };
@@ -157,7 +160,7 @@ impl Worker<'_, '_> {
         end
     }
 
-    /// `None` if the watch ends before they do.
+    /// Reads the initial events. Returns `None` if the watch ends before their closing bookmark.
     fn initial_events(
         &self,
         events: &mut impl BufRead,
@@ -183,7 +186,7 @@ impl Worker<'_, '_> {
         Ok(None)
     }
 
-    /// Reads events into `stream`. It may leave early, and may pause as a slow client does.
+    /// Reads events into `stream`. At random, it disconnects early, or pauses like a slow client.
     fn follow(
         &mut self,
         events: &mut impl BufRead,
@@ -227,7 +230,9 @@ impl Worker<'_, '_> {
 
             if let Some(kind) = kind {
                 let read = self.collection.read(object, query.content_version(self.collection))?;
-                stream.events.extend(read.map(|(index, seen)| (kind, index, seen)));
+                if let Some((index, seen)) = read {
+                    stream.events.push((kind, index, seen));
+                }
             }
             stream.reached = at;
 

@@ -36,10 +36,10 @@ enum Verb {
     Relabel,
     Delete,
     DeleteCollection,
-    // The others must have no effect.
+    // The verbs below must have no effect.
     DryRun,
     OutdatedPatch,
-    /// The client leaves before it has sent the last byte.
+    /// The client disconnects before it has sent the last byte.
     Abandon,
 }
 
@@ -59,10 +59,11 @@ const OF_PRESENT: [Verb; 11] = [
 ];
 
 impl Verb {
-    /// The verb that takes this one's place for a kind.
+    /// Returns this verb, or a substitute if it does not work for `kind`.
     fn for_kind(self, kind: Kind) -> Self {
         match (self, kind) {
-            // Admission adds to a pod's spec, and the deletion of a pod is two writes.
+            // Admission adds fields to a Pod's spec, which an update would remove. Deleting a Pod
+            // takes two writes. Custom resources have no strategic merge patch.
             (Self::Update | Self::Delete | Self::DeleteCollection, Kind::Pod)
             | (Self::StrategicPatch, Kind::Widget) => Self::MergePatch,
             (Self::CreateInProtobuf, kind) if kind != Kind::ConfigMap => Self::Create,
@@ -90,7 +91,8 @@ impl Worker<'_, '_> {
         self.write(0, if habit.is_multiple_of(3) { Verb::Update } else { Verb::Relabel });
     }
 
-    /// Writes the first idle object from `start` on. It is created if it is absent.
+    /// Writes the first object from index `start` on that has no write in flight. If the object
+    /// does not exist, it is created instead.
     fn write(&mut self, start: usize, verb: Verb) {
         let collection = self.collection;
         let shared = self.session.shared;
@@ -98,7 +100,7 @@ impl Worker<'_, '_> {
         let mut history = self.history.lock();
         let Some((index, stored)) = history.next_idle(start) else {
             drop(history);
-            // All objects have a write in flight. A dry run costs the server almost as much.
+            // All objects have a write in flight. Send a dry run, which is almost as much load.
             let call = self.request(Verb::DryRun, version, start, Stamp::of(0), None);
             let _reported = self.session.send(&call, &[200, 404, 409]);
             return std::thread::sleep(Duration::from_millis(10));
@@ -247,8 +249,9 @@ pub(in crate::robustness) fn write_markers(
     Ok(())
 }
 
-/// Under load a 429 or a 410 is excused. This fails a server that gives nothing else, or that still rejects
-/// a user's largest requests when all other clients have stopped.
+/// Checks that the server does serve requests, since under load a 429 or a 410 is excused. Reports
+/// a server that acknowledged no write or sent no watch event, or that still rejects a user's
+/// largest requests after all other clients have stopped.
 pub(in crate::robustness) fn check_service(shared: &Shared) -> Result<(), Error> {
     let none = |count| shared.tally.get(count) == 0;
     let has_watched = !none(Count::Watches) || !none(Count::Expired);

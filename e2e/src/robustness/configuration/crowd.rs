@@ -1,4 +1,5 @@
-//! Configuration that affects no client, and only makes the server's configuration large.
+//! The crowd: ClusterRoles, CRDs, policies and FlowSchemas that affect no client, and only make the
+//! server's configuration large.
 
 use serde_json::{Value, json};
 
@@ -13,10 +14,11 @@ const RULES_PER_ROLE: usize = 3;
 
 #[derive(Debug, Default)]
 pub(in crate::robustness) struct Crowd {
-    /// ClusterRoles. Half of them have rules, and the others aggregate those of their team.
+    /// The number of ClusterRoles. Half of them have rules. Each of the rest aggregates the roles
+    /// with its `team` label.
     pub(in crate::robustness) roles: usize,
     pub(in crate::robustness) teams: usize,
-    /// The number of CRDs, of policies, and of FlowSchemas.
+    /// How many CRDs, ValidatingAdmissionPolicies and FlowSchemas there are, of each.
     pub(in crate::robustness) others: usize,
 }
 
@@ -25,7 +27,7 @@ impl Crowd {
         (0..self.roles).map(|number| self.role(number)).chain((0..self.others).flat_map(others))
     }
 
-    /// An estimate of the memory of one copy, which the aggregated rules dominate.
+    /// Estimates the memory of one copy of all these objects. The aggregated rules are most of it.
     pub(super) fn bytes(&self) -> usize {
         (self.roles / 2).pow(2) / self.teams.max(1) * RULES_PER_ROLE * 300 + self.others * 20_000
     }
@@ -61,7 +63,7 @@ fn others(number: usize) -> [Value; 4] {
     [policy, binding, flow_schema, definition(&format!("Crowd{number}"), &json!({}), false)]
 }
 
-/// Resizes one of the users' priority levels, or deletes one of the crowd and creates it again.
+/// Resizes one of the users' priority levels, or deletes and recreates an object of the crowd.
 pub(in crate::robustness) fn churn(shared: &Shared, rng: &mut SeededRng) {
     let crowd = &shared.scenario.configuration.crowd;
     let mut admin = Session::admin(shared);

@@ -1,4 +1,5 @@
-//! Changes rules, probes them, and judges which generation a replica may still follow.
+//! Changes rules, probes them, and checks that no replica enforces an outdated generation.
+//! `rules.rs` explains generations, marks and copies.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -23,11 +24,12 @@ use crate::robustness::tally::Count;
 const FIRST: u64 = 1;
 /// The time within which a change must be in force.
 const SOON: Allowance = Allowance { fixed: Duration::from_secs(3), work: 300 };
-/// On etcd, the controllers of a killed replica move to another one only when its Lease expires.
+/// Longer than `SOON`, because on etcd another replica takes over the controllers of a killed
+/// replica only when the killed replica's Lease expires.
 const SOON_AFTER_A_TAKEOVER: Allowance = Allowance { fixed: Duration::from_secs(30), ..SOON };
-/// The time that a call to a healthy webhook takes.
+/// The time within which a call to a healthy webhook must finish.
 const WEBHOOK_CALL: Allowance = Allowance { fixed: Duration::from_millis(500), work: 10 };
-/// How many generations are written without waiting for any.
+/// The choices for how many generations are written in a row, before any is probed.
 const BURSTS: [u64; 4] = [1, 1, 2, 5];
 const PROBE_BYTES: [usize; 8] = [100, 100, 100, 100, 5_000, 50_000, 50_000, 500_000];
 
@@ -35,12 +37,12 @@ const PROBE_BYTES: [usize; 8] = [100, 100, 100, 100, 5_000, 50_000, 50_000, 500_
 struct Progress {
     /// The last generation that was sent.
     sent: u64,
-    /// The last generation that each replica has shown.
+    /// For each replica, the newest generation that a probe has found in force.
     shown: BTreeMap<usize, u64>,
     uid: String,
 }
 
-/// How far each rule has come.
+/// The progress of each copy of each rule.
 #[derive(Debug, Default)]
 pub(in crate::robustness) struct Generations(Mutex<BTreeMap<Instance, Progress>>);
 
@@ -53,15 +55,16 @@ impl Generations {
         self.with(instance, |it| it.shown.get(&replica).copied().unwrap_or(FIRST))
     }
 
-    /// The generation that a replica must follow. The second copy is changed later, so a replica
-    /// that shows a generation of the second must follow it in the first too.
+    /// The oldest generation that a replica may still enforce. Copy 1 is written after copy 0, so
+    /// a generation that was seen in copy 1 must be in force in copy 0 too. That does not hold for
+    /// rules that need a controller.
     fn due(&self, instance: Instance, replica: usize) -> u64 {
         let later =
             if instance.rule.needs_controller() { instance } else { copies(instance.rule)[1] };
         self.shown(instance, replica).max(self.shown(later, replica))
     }
 
-    /// The generation of the collections' CRD that all replicas have shown.
+    /// The newest generation of the Widget CRD that probes have found in force on all replicas.
     pub(in crate::robustness) fn schema(&self, shared: &Shared) -> u64 {
         let shown = |replica| self.shown(Instance { rule: Rule::Schema, copy: 0 }, replica);
         (0..shared.scenario.setup.replicas()).map(shown).min().unwrap_or(FIRST)
@@ -92,14 +95,18 @@ pub(super) fn install(shared: &Shared, rule: Rule) -> Result<(), Error> {
                     && probe.is_reached(&response, &uid) == is_reached
             })
         })?;
-        shared.generations.with(instance, |it| (it.sent, it.uid) = (FIRST, uid));
+        shared.generations.with(instance, |it| {
+            it.sent = FIRST;
+            it.uid = uid;
+        });
     }
     Ok(())
 }
 
-/// Writes the next generations of both copies, and probes until all replicas follow the last.
+/// Writes the next generations of both copies, and probes until all replicas enforce the newest.
 pub(in crate::robustness) fn change(shared: &Shared, rule: Rule, rng: &mut SeededRng) {
-    let (replicas, [first, second]) = (shared.scenario.setup.replicas(), copies(rule));
+    let replicas = shared.scenario.setup.replicas();
+    let [first, second] = copies(rule);
     let previous = shared.generations.with(first, |it| it.sent);
     let generation = previous + rng.pick(&BURSTS);
     let mut admin = Session::admin(shared);
@@ -132,7 +139,8 @@ pub(in crate::robustness) fn change(shared: &Shared, rule: Rule, rng: &mut Seede
                 let example = format!("generation {generation} never shows");
                 return shared.report(Property::InForce, instance.name(), example);
             }
-            // Only a probe that follows an older generation counts, and not one that has to wait.
+            // The delay lasts until the sending of the last probe that met an older generation.
+            // Time that a probe spends waiting in the server does not count.
             if probe(&mut session, instance, generation, 100, variant) == Some(false) {
                 waited = sent;
                 std::thread::sleep((sent / 4).min(Duration::from_millis(200)));
@@ -153,7 +161,7 @@ pub(in crate::robustness) fn change(shared: &Shared, rule: Rule, rng: &mut Seede
     }
 }
 
-/// Sends a probe for the first, the due, the newest or the next generation.
+/// Probes a random generation: the first, the oldest allowed, the newest, or the next, unsent one.
 pub(in crate::robustness) fn probe_any(session: &mut Session<'_>, rule: Rule, rng: &mut SeededRng) {
     let instance = *rng.pick(&copies(rule));
     let generations = &session.shared.generations;
@@ -165,7 +173,8 @@ pub(in crate::robustness) fn probe_any(session: &mut Session<'_>, rule: Rule, rn
     probe(session, instance, mark, *rng.pick(sizes), rng.percent(25));
 }
 
-/// Returns whether the replica has reached the generation `mark`, and reports what must not be.
+/// Returns whether the replica has reached the generation `mark`, or `None` if the probe failed.
+/// Reports a replica that enforces an outdated generation, or one that was never sent.
 fn probe(
     session: &mut Session<'_>,
     instance: Instance,
@@ -209,7 +218,8 @@ fn probe(
         let example = format!("{example}, not {:?}, though generation {due} had shown", probe.sign);
         let waited = Duration::from_secs(shared.scenario.configuration.webhook_timeout_seconds);
         if instance.rule == Rule::OptionalWebhook && took >= waited {
-            // The call may have begun at any time during the request.
+            // The webhook call may have timed out. It can have begun at any time during the
+            // request, so assume the middle.
             let subject = name;
             let begin = begin + (took - waited) / 2;
             let allowance = WEBHOOK_CALL;
@@ -237,8 +247,8 @@ fn remove(session: &mut Session<'_>, response: &[u8]) {
     }
 }
 
-/// Looks for objects that every generation denies. It finds those that were stored although their
-/// client got an error.
+/// Reports stored objects that every generation denies. This also finds an object that was stored
+/// although its client got an error.
 pub(in crate::robustness) fn check_denied(shared: &Shared) -> Result<(), Error> {
     let mut admin = Session::admin(shared);
     let optional = copies(Rule::OptionalWebhook).map(Instance::name);

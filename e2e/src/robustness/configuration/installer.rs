@@ -1,4 +1,5 @@
-//! An installer: it applies many packages at once, and then deletes them, most of them at once.
+//! A client that acts like an installer: it applies many packages concurrently, deletes most of
+//! them concurrently, and then deletes the rest.
 
 use serde_json::{Value, json};
 
@@ -12,11 +13,12 @@ use crate::robustness::findings::Property;
 use crate::robustness::session::{Session, apply, collection_of, path_of, post};
 use crate::robustness::stage::Shared;
 
-/// How many packages outlast the first deletion.
+/// The percentage of packages that are kept in the first wave of deletions.
 const KEPT_PERCENT: u64 = 15;
-/// How many packages also have a namespace of their own, which costs a pass over all resources.
+/// The percentage of packages with their own namespace. Deleting a namespace costs a pass over all
+/// resources.
 const NAMESPACE_PERCENT: u64 = 10;
-/// More than the installer and the controllers make together.
+/// An upper bound on the writes of the installer and the controllers to one object.
 const WRITES_PER_OBJECT: usize = 4;
 
 /// A CRD with its objects, a role with its binding, and a policy with its binding.
@@ -37,7 +39,7 @@ pub(in crate::robustness) fn install_and_delete(
     size: usize,
     rng: &mut SeededRng,
 ) -> Result<(), Error> {
-    // An earlier installation had the same names, so anything that it has left behind shows.
+    // Every installation uses the same names, so leftovers of an earlier one are noticed.
     let mut packages: Vec<_> =
         (0..size).map(|number| Package::new(shared, number, size, rng)).collect();
     let steps: [Step; 8] = [
@@ -71,7 +73,9 @@ impl<'a> Package<'a> {
         manifests.extend(policy(&name, &constraints, "false"));
 
         let has_namespace = rng.percent(NAMESPACE_PERCENT) && setup.runs_controllers();
-        manifests.extend(has_namespace.then(|| manifest("v1", "Namespace", &name, json!({}))));
+        if has_namespace {
+            manifests.push(manifest("v1", "Namespace", &name, json!({})));
+        }
         let object = |at| {
             let object = manifest(&format!("{GROUP}/v1"), &kind, &format!("part-{at}"), json!({}));
             namespaced(if has_namespace { &name } else { PROBED }, object)
@@ -115,7 +119,7 @@ impl<'a> Package<'a> {
         })
     }
 
-    /// A package that is installed must have lost nothing.
+    /// Checks that a package that is still installed has all its custom resources.
     fn check_objects(&mut self) -> Result<(), Error> {
         if self.is_installed { self.expect_objects(self.objects.len()) } else { Ok(()) }
     }
@@ -130,7 +134,8 @@ impl<'a> Package<'a> {
         Ok(())
     }
 
-    /// On every replica, the CRD, the role and the policy must be in force exactly if they are stored.
+    /// Checks on every replica that the CRD, the role and the policy are in force if the package is
+    /// installed, and not in force otherwise.
     fn check_in_force(&self) -> Result<(), Error> {
         let Self { name, is_installed, .. } = self;
         let list = Call::get(collection_of(&self.objects[0]) + "?limit=1");
@@ -154,7 +159,8 @@ impl<'a> Package<'a> {
     }
 }
 
-/// Repeats a request until its response is right. Otherwise `property` does not hold.
+/// Repeats a request until `is_right` accepts its response. If it never does, reports a violation
+/// of `property` and fails.
 fn expect(
     session: &mut Session<'_>,
     property: Property,

@@ -1,4 +1,4 @@
-//! The server's configuration: users, priority levels, and the rules that change in mid-flight.
+//! The server's configuration: users, priority levels, and the rules that change under load.
 
 mod crowd;
 mod generations;
@@ -28,11 +28,15 @@ pub(super) const USERS: [&str; 3] = ["ann", "ben", "cleo"];
 pub(super) const RENEWER: &str = "renewer";
 pub(super) const LEVELS: [&str; 2] = ["first", "second"];
 
-/// The namespaces of Leases, of Secrets under a quota, of operators, of probes, and of the probes of RBAC.
+/// The namespace of Leases.
 pub(super) const LEASES: &str = "leases";
+/// The namespace whose Secrets a ResourceQuota limits.
 pub(super) const COUNTED: &str = "counted";
+/// The namespace of the operators' objects.
 pub(super) const OPERATED: &str = "operated";
+/// The namespace of most probes.
 const PROBED: &str = "probed";
+/// The namespace of the probes of RBAC rules.
 const GUARDED: &str = "guarded";
 /// The ConfigMap that probes patch, always as a dry run.
 const PATCHED: &str = "patched";
@@ -46,10 +50,11 @@ const ADMISSION: &str = "admissionregistration.k8s.io/v1";
 pub(crate) struct Configuration {
     pub(super) rules: Vec<Rule>,
     pub(super) crowd: Crowd,
-    /// The priority level of each user.
+    /// The priority level of each user, as an index into `LEVELS`.
     pub(super) levels: [usize; 3],
-    /// Whether custom resources have a conversion webhook, and a rule in CEL.
+    /// Whether the CRDs have a conversion webhook.
     pub(super) is_converted: bool,
+    /// Whether the CRDs check a probe's mark with a CEL rule instead of `minimum`.
     pub(super) has_cel: bool,
     /// The timeout of the webhook whose failures are ignored.
     pub(super) webhook_timeout_seconds: u64,
@@ -58,12 +63,12 @@ pub(crate) struct Configuration {
 }
 
 impl Configuration {
-    /// Only the users, their priority levels, and these rules.
+    /// A configuration with only the users, their priority levels, and `rules`.
     pub(crate) fn with_rules(rules: &[Rule]) -> Self {
         Self { rules: rules.to_vec(), ..Self::default() }
     }
 
-    /// An estimate of its size.
+    /// An estimate of the configuration's size in the server's memory.
     pub(super) fn bytes(&self) -> usize {
         self.crowd.bytes()
     }

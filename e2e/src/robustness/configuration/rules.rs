@@ -1,8 +1,10 @@
-//! The kinds of configuration that change in mid-flight, and the requests that probe them.
+//! Rules are the kinds of configuration that change under load, and probes are the requests that
+//! test them.
 //!
-//! Each change of a rule is its next generation. A probe has a mark, and its response shows whether
-//! the server has reached the generation with that number. Most generations deny the marks up to
-//! their own number. Every rule exists twice, in two objects that are changed one after the other.
+//! Each change of a rule makes its next generation. A probe carries a number, its mark, and its
+//! response shows whether the server has reached the generation with that number. For most rules,
+//! generation N denies all marks up to N. Every rule has two copies, which are separate objects
+//! that are changed one after the other.
 
 use serde_json::{Value, json};
 
@@ -15,11 +17,11 @@ use crate::robustness::data::GROUP;
 use crate::robustness::session::{apply, collection_of, merge_patch, path_of, post};
 use crate::robustness::stage::Shared;
 
-/// How many marks after its own a generation of an allowing rule names.
+/// RBAC rules and FlowSchemas list the marks that they match: generation N lists this many after N.
 const MARKS_ALLOWED: u64 = 20;
-/// The storage that the quota allows before its first generation.
+/// Generation N of a quota allows N bytes of storage less than this.
 const QUOTA_BYTES: u64 = 1_000_000_000;
-/// The custom resources of the two copies. Only the first has collections.
+/// The kinds of the two copies of `Rule::Schema`. Only the first is also used for collections.
 const KINDS: [&str; 2] = ["Widget", "Gadget"];
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -63,7 +65,8 @@ pub(super) struct Probe {
 }
 
 impl Probe {
-    /// `uid` is that of the rule's object.
+    /// Whether `response` shows that the server has reached the probe's mark. `uid` is the UID of
+    /// the rule's object.
     pub(super) fn is_reached(&self, response: &Response, uid: &str) -> bool {
         match &self.sign {
             Sign::Denied(status) => response.head.status == *status,
@@ -89,7 +92,8 @@ impl Rule {
         Self::FlowSchema,
     ];
 
-    /// Whether a controller puts it in force. A controller may take changes in any order.
+    /// Whether a controller must act before the rule is in force. A controller may handle changes
+    /// in any order.
     pub(in crate::robustness) fn needs_controller(self) -> bool {
         matches!(self, Self::AggregatedRole | Self::Quota)
     }
@@ -201,8 +205,9 @@ impl Instance {
             false => json!({ "type": "integer", "minimum": generation + 1 }),
         };
         let mut properties = json!({ "mark": mark, "data": map, "entries": map });
-        (1..=generation)
-            .for_each(|it| properties[format!("field{it}")] = json!({ "type": "string" }));
+        for number in 1..=generation {
+            properties[format!("field{number}")] = json!({ "type": "string" });
+        }
         let mut definition = definition(KINDS[self.copy], &properties, generation % 4 >= 2);
         if configuration.is_converted {
             let webhook = json!({
@@ -213,7 +218,8 @@ impl Instance {
         definition
     }
 
-    /// A probe with `bytes` of content. The `variant` of a probe tests the rule in another way.
+    /// Builds a probe with `bytes` of content. With `variant`, a CRD probe checks that the new
+    /// field is not pruned, and other probes with a body also pass through the failing webhook.
     pub(super) fn probe(self, mark: u64, bytes: usize, variant: bool) -> Probe {
         let labels =
             json!({ "rule": self.name(), "mark": mark.to_string(), "fail": variant.to_string() });
@@ -266,7 +272,7 @@ impl Instance {
                     "storageClassName": self.name(), "accessModes": ["ReadWriteOnce"],
                     "resources": resources,
                 });
-                // One claim that is stored would use up the quota.
+                // This is a dry run, because one stored claim would use up the quota.
                 Probe {
                     call: post(format!("{}?dryRun=All", collection_of(&object)), &object),
                     sign: Sign::Denied(403),

@@ -42,7 +42,7 @@ impl Webhooks {
         !self.denying.is_null()
     }
 
-    /// The mutating webhooks. Each gets the objects that have its label.
+    /// The MutatingWebhookConfiguration, if webhooks run. Each webhook selects objects by a label.
     pub(super) fn manifests(&self) -> Option<Value> {
         let of = |label: &str| json!({ "matchLabels": { label: "true" } });
         let webhooks = json!({ "webhooks": [
@@ -54,7 +54,8 @@ impl Webhooks {
     }
 }
 
-/// A webhook in a configuration. It is ignored if it takes over `ignored_after` seconds.
+/// One entry of a webhook configuration. With `ignored_after`, it has that timeout in seconds and
+/// the failure policy `Ignore`.
 pub(super) fn webhook(
     name: &str,
     client: &Value,
@@ -75,7 +76,7 @@ fn deny(review: &mut Value) {
         json!({ "uid": uid, "allowed": false, "status": { "code": 403, "message": "marked" } });
 }
 
-/// Copies the label `step`, which shows that this very write was reviewed.
+/// Copies the label `step` to `mutated`, which proves that this very write passed the webhook.
 fn mutate(review: &mut Value) {
     let request = review["request"].take();
     let step = &request["object"]["metadata"]["labels"]["step"];
@@ -85,7 +86,7 @@ fn mutate(review: &mut Value) {
         json!({ "uid": request["uid"], "allowed": true, "patchType": "JSONPatch", "patch": patch });
 }
 
-/// In turn, responds at once, responds too late, and responds with nonsense.
+/// Cycles through three behaviours: responding too late, with nonsense, and correctly.
 fn fail(review: &mut Value) {
     static CALLS: AtomicU64 = AtomicU64::new(0);
     let uid = review["request"].take()["uid"].take();
@@ -105,9 +106,10 @@ fn convert(review: &mut Value) {
     let (from, to) = if is_to_v2 { ("data", "entries") } else { ("entries", "data") };
     for object in request["objects"].as_array_mut().into_iter().flatten() {
         object["apiVersion"] = version.clone();
-        if let Some(Value::Object(spec)) = object.get_mut("spec") {
-            let content = spec.shift_remove(from);
-            spec.extend(content.map(|content| (to.to_owned(), content)));
+        if let Some(Value::Object(spec)) = object.get_mut("spec")
+            && let Some(content) = spec.shift_remove(from)
+        {
+            spec.insert(to.to_owned(), content);
         }
     }
     review["response"] = json!({ "uid": request["uid"], "result": { "status": "Success" } });

@@ -8,7 +8,8 @@ use crate::robustness::data::{Collection, Seen};
 use crate::robustness::findings::Property;
 
 impl Change {
-    /// Takes the revision and uid from a copy of this version. False if they contradict others.
+    /// Records the revision and UID from a copy of this version that a client has received. Returns
+    /// false if they contradict an earlier copy.
     pub(super) fn learn(&mut self, seen: &Seen) -> bool {
         *self.revision.get_or_insert(seen.revision) == seen.revision
             && *self.uid.get_or_insert(seen.uid) == seen.uid
@@ -45,11 +46,13 @@ impl History {
     pub(in crate::robustness) fn check(&mut self) -> Vec<(Property, String)> {
         let reads = std::mem::take(&mut self.reads);
         let streams = std::mem::take(&mut self.streams);
-        // A replica that lags may show the state before this round, which is forgotten.
+        // Skip stale reads from before this round. A lagging replica may serve them, and the
+        // history no longer has that state.
         let is_recent = |read: &&Read| read.is_consistent || read.revision >= Some(self.base);
         let reads: Vec<_> = reads.iter().filter(is_recent).collect();
 
-        // All copies are matched first, because they tell the revisions that no response has told.
+        // Match all received objects to writes first, because they supply the revisions that the
+        // responses to the writes did not have.
         let delivered: Vec<_> = streams.iter().map(|stream| self.match_events(stream)).collect();
         let matched: Vec<_> = reads.iter().map(|read| self.match_objects(read)).collect();
 
@@ -74,16 +77,16 @@ impl History {
         let mut used = BTreeSet::new();
         let mut revisions = self.changes.iter().flatten().filter_map(|it| it.revision);
         let repeated = revisions.find(|revision| !used.insert(*revision));
-        wrong.extend(
-            repeated.map(|it| (Property::Stored, format!("two writes have revision {it}"))),
-        );
+        if let Some(revision) = repeated {
+            wrong.push((Property::Stored, format!("two writes have revision {revision}")));
+        }
         wrong
     }
 
-    /// The position of the write that made a version.
+    /// The position, in an object's changes, of the write that made the version `seen`.
     fn position(&self, index: usize, seen: &Seen) -> Result<usize, String> {
         let changes = &self.changes[index];
-        // A step is the tick of its write, except in the round's first state.
+        // A step equals the tick of its write. If no write matches, try the round's first state.
         let at = changes.binary_search_by_key(&seen.stamp.step, |it| it.sent.tick).unwrap_or(0);
         if changes[at].stamp == Some(seen.stamp) {
             return Ok(at);
@@ -105,11 +108,11 @@ impl History {
             .try_for_each(|(&index, seen)| self.learn(index, self.position(index, seen)?, seen))
     }
 
-    /// Returns the object and position of the write behind each event.
+    /// For each event, returns the object's index and the position of the write that caused it.
     fn match_events(&mut self, stream: &Stream) -> Result<BTreeSet<(usize, usize)>, String> {
         let mut delivered = BTreeSet::new();
         for (kind, index, seen) in &stream.events {
-            // The event of a deletion carries the version before it.
+            // A DELETED event carries the previous version, so its write is the next one.
             let at = self.position(*index, seen)? + usize::from(*kind == EventType::Deleted);
             let is_visible =
                 |at: usize| Some(self.changes[*index].get(at)?.is_visible(stream.scope));
@@ -163,7 +166,8 @@ impl History {
         };
 
         for (index, changes) in self.changes.iter().enumerate() {
-            // Any state from the last that the read must show to the last that it can is right.
+            // The read may show any state from the last change that it must include to the last
+            // change that it can include.
             let first = changes.iter().rposition(must_show).unwrap_or(0);
             let can_show = |it: &&Change| read.revision.is_none_or(|at| it.earliest() <= at);
             let later = changes[first + 1..].iter().take_while(can_show);

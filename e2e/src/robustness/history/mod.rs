@@ -1,4 +1,4 @@
-//! What the clients of one collection did and saw in one round. It does no I/O.
+//! Records what the clients of one collection did and saw in one round. This module does no I/O.
 //!
 //! An object has at most one write in flight, so its versions are in a known order. After a write
 //! with an unknown outcome, the object gets no other write in that round.
@@ -11,13 +11,13 @@ use std::collections::BTreeMap;
 
 use super::data::{Seen, Stamp};
 
-/// Objects by their number.
+/// Objects by their index in the collection.
 pub(super) type Objects = BTreeMap<usize, Seen>;
 
-/// A point in the order of all that clients do.
+/// A logical time, which orders the actions of a collection's clients.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Moment {
-    /// Also the step of a write that is sent at this moment.
+    /// A counter. A write that is sent at this moment uses it as its step.
     pub(super) tick: u64,
     /// The highest revision that a client has seen so far.
     pub(super) newest: u64,
@@ -31,9 +31,11 @@ struct Change {
     stamp: Option<Stamp>,
     sent: Moment,
     acknowledged: Option<u64>,
-    /// The response to a deletion has no revision. A watch event may tell it later.
+    /// `None` while unknown. The response to a deletion has no revision, but a watch event may
+    /// supply it later.
     revision: Option<u64>,
-    /// The revision of a write that was sent after this one was acknowledged.
+    /// An upper bound for a deletion's revision: the revision of a write that was sent after the
+    /// deletion was acknowledged.
     before: Option<u64>,
     uid: Option<u32>,
 }
@@ -117,7 +119,8 @@ impl History {
         self.now
     }
 
-    /// The first object from `start` on that may be written, and its state.
+    /// The first object from index `start` on, wrapping around, whose last write was acknowledged.
+    /// Returns its index and its current version, which is `None` if it is deleted.
     pub(super) fn next_idle(&self, start: usize) -> Option<(usize, Option<Seen>)> {
         (start..self.changes.len()).chain(0..start).find_map(|index| {
             let last = self.changes[index].last().filter(|it| it.acknowledged.is_some())?;
