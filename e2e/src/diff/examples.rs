@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::{Map, Value, json};
 
-use super::schema::{Schema, Shape, Step};
+use super::schema::{FieldAccess, Schema, Shape};
 use crate::harness::items;
 use crate::rng::SeededRng;
 
@@ -24,9 +24,11 @@ impl Examples {
         for &id in &schema.0[field].children {
             let child = &schema.0[id];
             let values: Vec<_> = match &child.step {
-                Step::Property(name) => value.get(name).into_iter().collect(),
-                Step::ListItem => items(value).iter().collect(),
-                Step::MapValue => value.as_object().into_iter().flat_map(Map::values).collect(),
+                FieldAccess::Property(name) => value.get(name).into_iter().collect(),
+                FieldAccess::ListItem => items(value).iter().collect(),
+                FieldAccess::MapValue => {
+                    value.as_object().into_iter().flat_map(Map::values).collect()
+                }
             };
             for value in values.into_iter().filter(|value| !value.is_null()) {
                 let known = self.0.entry(child.label.clone()).or_default();
@@ -63,7 +65,7 @@ impl Examples {
             Shape::Object => {
                 let mut object = Map::new();
                 for &id in children {
-                    let Step::Property(name) = &schema.0[id].step else { continue };
+                    let FieldAccess::Property(name) = &schema.0[id].step else { continue };
                     let optional = depth < OPTIONAL_DEPTH && rng.index(field.children.len()) == 0;
                     if schema.0[id].required || name == "name" || optional {
                         object.insert(name.clone(), self.make(schema, id, depth + 1, rng));

@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use super::edit::{Edit, Path, Segment, get};
 use super::examples::Examples;
-use super::schema::{Schema, Shape, Step};
+use super::schema::{FieldAccess, Schema, Shape};
 use super::values;
 use crate::harness::items;
 use crate::rng::SeededRng;
@@ -58,9 +58,11 @@ fn contains_chain(schema: &Schema, value: &Value, chain: &[usize]) -> bool {
     let Some((first, rest)) = chain.split_first() else { return !value.is_null() };
     let leads = |value| contains_chain(schema, value, rest);
     match &schema.0[*first].step {
-        Step::Property(name) => value.get(name).is_some_and(leads),
-        Step::ListItem => items(value).iter().any(leads),
-        Step::MapValue => value.as_object().is_some_and(|entries| entries.values().any(leads)),
+        FieldAccess::Property(name) => value.get(name).is_some_and(leads),
+        FieldAccess::ListItem => items(value).iter().any(leads),
+        FieldAccess::MapValue => {
+            value.as_object().is_some_and(|entries| entries.values().any(leads))
+        }
     }
 }
 
@@ -112,12 +114,12 @@ impl Mutant<'_> {
         let field = &self.schema.0[id];
         let parent = get(&self.object, parent).unwrap_or(&Value::Null);
         let (mut segments, new): (Vec<_>, _) = match &field.step {
-            Step::Property(name) => return Segment::Key(name.clone()),
-            Step::ListItem => {
+            FieldAccess::Property(name) => return Segment::Key(name.clone()),
+            FieldAccess::ListItem => {
                 let length = items(parent).len();
                 ((0..length).map(Segment::Index).collect(), Segment::Index(length))
             }
-            Step::MapValue => {
+            FieldAccess::MapValue => {
                 let keys = parent.as_object().into_iter().flat_map(|entries| entries.keys());
                 let new = values::map_key(&self.schema.0[field.parent], self.rng);
                 (keys.cloned().map(Segment::Key).collect(), Segment::Key(new))

@@ -36,7 +36,7 @@ pub(super) struct Exchange {
     pub(super) outcomes: [Outcome; 2],
 }
 
-struct Stored {
+struct StoredSeed {
     trial: Trial,
     /// The servers that accepted the create, and on which the object must be deleted later.
     sides: Vec<Side>,
@@ -48,7 +48,7 @@ struct Stored {
 pub(super) struct Pair {
     targets: [Target; 2],
     clients: [Client; 2],
-    stored: Option<Stored>,
+    stored: Option<StoredSeed>,
 }
 
 impl Pair {
@@ -142,8 +142,9 @@ impl Pair {
             return Ok(Some(Rc::new(Value::Null)));
         }
 
-        let is_current =
-            |stored: &Stored| stored.ready.is_some() && Rc::ptr_eq(&stored.trial.seed, &trial.seed);
+        let is_current = |stored: &StoredSeed| {
+            stored.ready.is_some() && Rc::ptr_eq(&stored.trial.seed, &trial.seed)
+        };
         if !self.stored.as_ref().is_some_and(is_current) {
             self.clear()?;
             if !self.store(trial)?.iter().all(Outcome::is_accepted) {
@@ -163,7 +164,8 @@ impl Pair {
     fn store(&mut self, trial: &Trial) -> Result<[Outcome; 2], Error> {
         let outcomes = self.both(&trial.store())?;
         let sides = SIDES.into_iter().filter(|side| outcomes[*side as usize].is_accepted());
-        self.stored = Some(Stored { trial: trial.clone(), sides: sides.collect(), ready: None });
+        self.stored =
+            Some(StoredSeed { trial: trial.clone(), sides: sides.collect(), ready: None });
         Ok(outcomes)
     }
 
@@ -200,7 +202,7 @@ impl Pair {
 
     /// Deletes the stored object.
     pub(super) fn clear(&mut self) -> Result<(), Error> {
-        let Some(Stored { trial, sides, .. }) = self.stored.take() else { return Ok(()) };
+        let Some(StoredSeed { trial, sides, .. }) = self.stored.take() else { return Ok(()) };
         sides.into_iter().try_for_each(|side| self.remove(side, &trial.object_path()))
     }
 

@@ -50,7 +50,7 @@ impl Tally {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum State {
+pub(super) enum ShrinkState {
     AsFound,
     Shrunk,
     NotRepeated,
@@ -62,7 +62,7 @@ pub(super) struct Group {
     pub(super) difference: Difference,
     pub(super) trial: Trial,
     pub(super) exchange: Exchange,
-    pub(super) state: State,
+    pub(super) state: ShrinkState,
     count: usize,
     kinds: BTreeSet<String>,
 }
@@ -137,7 +137,7 @@ impl Report {
                 difference: difference.clone(),
                 trial: trial.clone(),
                 exchange: exchange.clone(),
-                state: State::AsFound,
+                state: ShrinkState::AsFound,
                 count: 0,
                 kinds: BTreeSet::new(),
             });
@@ -205,7 +205,7 @@ impl Report {
         let save = |(name, group): (String, &Group)| {
             record::save(folder, &name, &record::case(&name, &self.versions[0], group))
         };
-        self.named_groups().filter(|(_, g)| g.state != State::NotRepeated).map(save).collect()
+        self.named_groups().filter(|(_, g)| g.state != ShrinkState::NotRepeated).map(save).collect()
     }
 
     fn write_summary(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -258,9 +258,9 @@ impl fmt::Display for Report {
         writeln!(f, "\n{} groups of differences", self.groups.len())?;
         for (name, group) in self.named_groups() {
             let state = match group.state {
-                State::AsFound => ", not shrunk",
-                State::Shrunk => "",
-                State::NotRepeated => ", did not repeat",
+                ShrinkState::AsFound => ", not shrunk",
+                ShrinkState::Shrunk => "",
+                ShrinkState::NotRepeated => ", did not repeat",
             };
             writeln!(f, "\n{name}: {} ({} times{state})", group.heading(), group.count)?;
             if group.kinds.len() > 1 {

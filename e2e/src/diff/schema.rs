@@ -16,7 +16,7 @@ const MAX_RECURSION: usize = 2;
 
 /// How a field is reached from its parent.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Step {
+pub(super) enum FieldAccess {
     Property(String),
     ListItem,
     MapValue,
@@ -42,7 +42,7 @@ pub(super) enum Shape {
 pub(super) struct Field {
     /// A name of the form `Type.field`, which is the same wherever the type is used.
     pub(super) label: String,
-    pub(super) step: Step,
+    pub(super) step: FieldAccess,
     pub(super) shape: Shape,
     pub(super) required: bool,
     pub(super) parent: usize,
@@ -66,8 +66,8 @@ impl Schema {
             let mut kinds = items(&schema["x-kubernetes-group-version-kind"]).iter();
             kinds.any(|k| k["group"] == group && k["version"] == version && k["kind"] == kind)
         })?;
-        let mut builder = Builder { types, open: Vec::new(), fields: Vec::new() };
-        builder.add(root, 0, Step::ListItem, kind.to_owned(), true);
+        let mut builder = SchemaBuilder { types, open: Vec::new(), fields: Vec::new() };
+        builder.add(root, 0, FieldAccess::ListItem, kind.to_owned(), true);
         Some(Self(builder.fields))
     }
 
@@ -82,22 +82,29 @@ impl Schema {
     /// The property names along [`Self::chain`].
     pub(super) fn names(&self, field: usize) -> Vec<&str> {
         let name = |id: usize| match &self.0[id].step {
-            Step::Property(name) => Some(name.as_str()),
-            Step::ListItem | Step::MapValue => None,
+            FieldAccess::Property(name) => Some(name.as_str()),
+            FieldAccess::ListItem | FieldAccess::MapValue => None,
         };
         self.chain(field).into_iter().filter_map(name).collect()
     }
 }
 
-struct Builder<'a> {
+struct SchemaBuilder<'a> {
     types: &'a Value,
     /// The names of the types that enclose the field being added, to detect recursion.
     open: Vec<&'a str>,
     fields: Vec<Field>,
 }
 
-impl<'a> Builder<'a> {
-    fn add(&mut self, site: &'a Value, parent: usize, step: Step, label: String, required: bool) {
+impl<'a> SchemaBuilder<'a> {
+    fn add(
+        &mut self,
+        site: &'a Value,
+        parent: usize,
+        step: FieldAccess,
+        label: String,
+        required: bool,
+    ) {
         let reference = site["$ref"].as_str().or(site["allOf"][0]["$ref"].as_str());
         let full_name = reference.and_then(|name| name.rsplit('/').next());
         let schema = full_name.map_or(site, |name| &self.types[name]);
@@ -123,15 +130,23 @@ impl<'a> Builder<'a> {
 
         self.open.push(name.unwrap_or_default());
         match shape {
-            Shape::List => self.add(&schema["items"], id, Step::ListItem, owner + "[]", true),
+            Shape::List => {
+                self.add(&schema["items"], id, FieldAccess::ListItem, owner + "[]", true);
+            }
             Shape::Map => {
-                self.add(&schema["additionalProperties"], id, Step::MapValue, owner + "{}", true);
+                self.add(
+                    &schema["additionalProperties"],
+                    id,
+                    FieldAccess::MapValue,
+                    owner + "{}",
+                    true,
+                );
             }
             _ => {
                 for (key, property) in schema["properties"].as_object().into_iter().flatten() {
                     if id != 0 || !matches!(key.as_str(), "apiVersion" | "kind") {
                         let required = items(&schema["required"]).iter().any(|name| name == key);
-                        let step = Step::Property(key.clone());
+                        let step = FieldAccess::Property(key.clone());
                         self.add(property, id, step, format!("{owner}.{key}"), required);
                     }
                 }

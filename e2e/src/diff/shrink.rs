@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::compare::differences;
 use super::edit::{Path, Segment, get};
 use super::pair::Pair;
-use super::report::{Group, State};
+use super::report::{Group, ShrinkState};
 use super::trial::{Operation, Trial};
 use crate::error::Error;
 
@@ -25,7 +25,7 @@ pub(super) fn edits(pair: &mut Pair, group: &mut Group) -> Result<(), Error> {
     let edits = trial.edits.len();
     let mut shrinker = Shrinker { pair, group, steps: edits + 1 };
     if shrinker.adopt(trial)? != Some(true) {
-        group.state = State::NotRepeated;
+        group.state = ShrinkState::NotRepeated;
         return Ok(());
     }
 
@@ -39,9 +39,9 @@ pub(super) fn edits(pair: &mut Pair, group: &mut Group) -> Result<(), Error> {
 
 /// Tries at most `steps` smaller forms of the edits' values and of the seed.
 pub(super) fn values(pair: &mut Pair, group: &mut Group, steps: usize) -> Result<(), Error> {
-    if group.state == State::AsFound {
+    if group.state == ShrinkState::AsFound {
         Shrinker { pair, group, steps }.shrink()?;
-        group.state = State::Shrunk;
+        group.state = ShrinkState::Shrunk;
     }
     Ok(())
 }

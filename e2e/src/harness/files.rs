@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde_json::json;
 use tempfile::TempDir;
 
-use super::interrupt::{CLEANUP, Phase, Registration};
+use super::interrupt::{CLEANUP, CleanupPhase, Registration};
 use crate::case::Sender;
 use crate::clock::wait_until;
 use crate::error::Error;
@@ -34,7 +34,7 @@ impl Folder {
         let path = directory.path().to_owned();
         let is_removed = move || std::fs::remove_dir_all(&path).is_ok() || !path.exists();
         let remove = || drop(wait_until("a removal", REMOVAL_WAIT, is_removed));
-        Ok(Self { directory, registration: Some(cleanup.add(Phase::Folders, remove)) })
+        Ok(Self { directory, registration: Some(cleanup.add(CleanupPhase::Folders, remove)) })
     }
 
     /// The folder's absolute path.

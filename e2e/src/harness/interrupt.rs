@@ -19,14 +19,14 @@ const STEP_WAIT: Duration = Duration::from_secs(20);
 
 /// The order of the cleanup.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Phase {
+pub(super) enum CleanupPhase {
     Hooks,
     Processes,
     Folders,
 }
 
 pub(super) struct Cleanup {
-    steps: BTreeMap<(Phase, u64), Box<dyn FnOnce() + Send>>,
+    steps: BTreeMap<(CleanupPhase, u64), Box<dyn FnOnce() + Send>>,
     added: u64,
 }
 
@@ -41,7 +41,7 @@ static IS_INTERRUPTED: LazyLock<Arc<AtomicBool>> = LazyLock::new(Arc::default);
 impl Cleanup {
     pub(super) fn add(
         &mut self,
-        phase: Phase,
+        phase: CleanupPhase,
         step: impl FnOnce() + Send + 'static,
     ) -> Registration {
         self.added += 1;
@@ -53,7 +53,7 @@ impl Cleanup {
 /// The guard of a registered cleanup step. Dropping it removes the step.
 #[derive(Debug)]
 #[must_use]
-pub struct Registration((Phase, u64));
+pub struct Registration((CleanupPhase, u64));
 
 impl Drop for Registration {
     fn drop(&mut self) {
@@ -66,7 +66,7 @@ impl Drop for Registration {
 /// Runs `hook` after an interrupt, before any process is killed. It must not create or drop a
 /// process or a folder.
 pub fn on_interrupt(hook: impl FnOnce() + Send + 'static) -> Registration {
-    CLEANUP.lock().add(Phase::Hooks, hook)
+    CLEANUP.lock().add(CleanupPhase::Hooks, hook)
 }
 
 /// Blocks forever if an interrupt has arrived. Ctrl-C also ends the servers, and the caller must

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
-use super::interrupt::{CLEANUP, Phase, Registration};
+use super::interrupt::{CLEANUP, CleanupPhase, Registration};
 use crate::clock::poll;
 use crate::error::Error;
 use crate::os::{self, Signal};
@@ -40,7 +40,7 @@ impl Process {
         let mut cleanup = CLEANUP.lock();
         let child = Arc::new(Mutex::new(command.spawn().map_err(Error::file(&program))?));
         let shared = Arc::clone(&child);
-        let registration = cleanup.add(Phase::Processes, move || kill(&mut shared.lock()));
+        let registration = cleanup.add(CleanupPhase::Processes, move || kill(&mut shared.lock()));
         Ok(Self { child, program, log: None, _registration: registration })
     }
 

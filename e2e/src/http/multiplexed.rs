@@ -105,18 +105,22 @@ impl Multiplexed {
         let head = Head { status: parts.status.as_u16(), headers: headers.collect() };
         Ok((
             head,
-            Box::new(Body { stream, unread: Bytes::new(), runtime: Arc::clone(&self.runtime) }),
+            Box::new(ResponseBody {
+                stream,
+                unread: Bytes::new(),
+                runtime: Arc::clone(&self.runtime),
+            }),
         ))
     }
 }
 
-struct Body {
+struct ResponseBody {
     stream: RecvStream,
     unread: Bytes,
     runtime: Arc<Runtime>,
 }
 
-impl Read for Body {
+impl Read for ResponseBody {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         while self.unread.is_empty() {
             self.unread = match block_on(&self.runtime, async { Ok(self.stream.data().await) })? {

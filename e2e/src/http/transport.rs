@@ -112,9 +112,9 @@ impl Address {
             .map_err(|_| Error::Address(self.host.clone()))?;
         let kind = if self.tls {
             let client = ClientConnection::new(client.config()?, name)?;
-            Kind::Tls(Box::new(StreamOwned::new(client, socket)))
+            Transport::Tls(Box::new(StreamOwned::new(client, socket)))
         } else {
-            Kind::Plain(socket)
+            Transport::Plain(socket)
         };
         Ok(Connection { kind, each: timeouts.each, whole: timeouts.whole.map(Deadline::after) })
     }
@@ -172,12 +172,12 @@ impl Timeouts {
 
 /// A connection to a server.
 pub struct Connection {
-    kind: Kind,
+    kind: Transport,
     each: Duration,
     whole: Option<Deadline>,
 }
 
-enum Kind {
+enum Transport {
     Plain(TcpStream),
     Tls(Box<StreamOwned<ClientConnection, TcpStream>>),
 }
@@ -187,8 +187,8 @@ impl Connection {
     #[must_use]
     pub fn socket(&self) -> &TcpStream {
         match &self.kind {
-            Kind::Plain(socket) => socket,
-            Kind::Tls(stream) => &stream.sock,
+            Transport::Plain(socket) => socket,
+            Transport::Tls(stream) => &stream.sock,
         }
     }
 
@@ -196,8 +196,8 @@ impl Connection {
     #[must_use]
     pub fn server_certificate(&self) -> Option<&[u8]> {
         match &self.kind {
-            Kind::Plain(_) => None,
-            Kind::Tls(stream) => Some(stream.conn.peer_certificates()?.first()?),
+            Transport::Plain(_) => None,
+            Transport::Tls(stream) => Some(stream.conn.peer_certificates()?.first()?),
         }
     }
 
@@ -250,8 +250,8 @@ impl Connection {
 
     fn receive(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let read = match &mut self.kind {
-            Kind::Plain(socket) => socket.read(buffer),
-            Kind::Tls(stream) => stream.read(buffer).or_else(|why| {
+            Transport::Plain(socket) => socket.read(buffer),
+            Transport::Tls(stream) => stream.read(buffer).or_else(|why| {
                 let is_gone = matches!(
                     why.kind(),
                     io::ErrorKind::BrokenPipe | io::ErrorKind::ConnectionReset
@@ -289,7 +289,7 @@ impl Connection {
             0 => return Err(io::ErrorKind::UnexpectedEof.into()),
             length => &buffer[..length],
         };
-        let Kind::Tls(stream) = &mut self.kind else { return received.write_all(arrived) };
+        let Transport::Tls(stream) = &mut self.kind else { return received.write_all(arrived) };
         while !arrived.is_empty() && stream.conn.read_tls(&mut arrived)? > 0 {
             stream.conn.process_new_packets().map_err(io::Error::other)?;
             let mut reader = stream.conn.reader();
@@ -323,15 +323,15 @@ impl Read for Connection {
 impl Write for Connection {
     fn write(&mut self, buffer: &[u8]) -> io::Result<usize> {
         match &mut self.kind {
-            Kind::Plain(socket) => socket.write(buffer),
-            Kind::Tls(stream) => stream.write(buffer),
+            Transport::Plain(socket) => socket.write(buffer),
+            Transport::Tls(stream) => stream.write(buffer),
         }
     }
 
     fn flush(&mut self) -> io::Result<()> {
         match &mut self.kind {
-            Kind::Plain(socket) => socket.flush(),
-            Kind::Tls(stream) => stream.flush(),
+            Transport::Plain(socket) => socket.flush(),
+            Transport::Tls(stream) => stream.flush(),
         }
     }
 }

@@ -16,7 +16,7 @@ use std::time::Duration;
 use crate::error::Error;
 use crate::harness::{Folder, Process, handles_interrupts};
 use meter::Meter;
-use results::Verdict;
+use results::TestResult;
 
 const SAMPLE_PERIOD: Duration = Duration::from_millis(100);
 /// Environment variables that are removed, because they would make envtest use other programs or a
@@ -38,7 +38,7 @@ pub struct Project {
 /// One run of the tests.
 #[derive(Debug)]
 pub struct Run {
-    verdicts: BTreeMap<String, Verdict>,
+    verdicts: BTreeMap<String, TestResult>,
     specs: usize,
     servers: Meter,
 }
@@ -91,7 +91,7 @@ impl Project {
         let output = std::fs::read(log).map_err(Error::file(log))?;
         let (mut verdicts, specs) = results::read(&String::from_utf8_lossy(&output));
         if !status.success() {
-            verdicts.insert("the command".to_owned(), Verdict::Failed);
+            verdicts.insert("the command".to_owned(), TestResult::Failed);
         }
         Ok(Run { verdicts, specs, servers })
     }
@@ -103,9 +103,9 @@ impl fmt::Display for Run {
         write!(
             f,
             "{} tests and {} Ginkgo specs passed, {} failures; the servers took {:.1} s of processor time and {} MB",
-            count(Verdict::Passed),
+            count(TestResult::Passed),
             self.specs,
-            count(Verdict::Failed),
+            count(TestResult::Failed),
             self.servers.processor_time().as_secs_f64(),
             self.servers.peak_kilobytes / 1000
         )
@@ -118,7 +118,7 @@ pub fn differences(reference: &[Run], candidate: &[Run]) -> Vec<String> {
     let names: BTreeSet<_> =
         reference.iter().chain(candidate).flat_map(|run| run.verdicts.keys()).collect();
     let line = |name: &String| {
-        let fails = |run: &&Run| run.verdicts.get(name) == Some(&Verdict::Failed);
+        let fails = |run: &&Run| run.verdicts.get(name) == Some(&TestResult::Failed);
         let [there, here] = [reference, candidate].map(|runs| runs.iter().filter(fails).count());
         (there != here).then(|| {
             format!(

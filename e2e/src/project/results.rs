@@ -15,20 +15,20 @@ static FAILED_SPEC: LazyLock<Regex> =
 static SPECS: LazyLock<Regex> = LazyLock::new(|| compile(r"-- (\d+) Passed \|"));
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Verdict {
+pub(super) enum TestResult {
     Passed,
     Failed,
 }
 
 /// Returns each test's result by name, and the number of Ginkgo specs that passed. Ginkgo names
 /// only the specs that fail.
-pub(super) fn read(output: &str) -> (BTreeMap<String, Verdict>, usize) {
+pub(super) fn read(output: &str) -> (BTreeMap<String, TestResult>, usize) {
     let mut verdicts = BTreeMap::new();
     let mut of_package = Vec::new();
     let mut specs = 0;
     for line in COLOURS.replace_all(output, "").lines() {
         if let Some(found) = TEST.captures(line).or_else(|| FAILED_SPEC.captures(line)) {
-            let verdict = if &found[1] == "PASS" { Verdict::Passed } else { Verdict::Failed };
+            let verdict = if &found[1] == "PASS" { TestResult::Passed } else { TestResult::Failed };
             of_package.push((found[2].to_owned(), verdict));
         } else if let Some(found) = PACKAGE.captures(line) {
             let package = &found[2];
@@ -36,7 +36,7 @@ pub(super) fn read(output: &str) -> (BTreeMap<String, Verdict>, usize) {
                 of_package.drain(..).map(|(name, verdict)| (format!("{package} {name}"), verdict)),
             );
             if &found[1] == "FAIL" {
-                verdicts.insert(package.to_owned(), Verdict::Failed);
+                verdicts.insert(package.to_owned(), TestResult::Failed);
             }
         } else if let Some(found) = SPECS.captures(line) {
             specs += found[1].parse().unwrap_or(0);
@@ -48,7 +48,7 @@ pub(super) fn read(output: &str) -> (BTreeMap<String, Verdict>, usize) {
 
 #[cfg(test)]
 mod tests {
-    use super::Verdict::{Failed, Passed};
+    use super::TestResult::{Failed, Passed};
 
     #[test]
     fn tests_of_equal_names_are_told_apart_by_their_packages() {

@@ -89,7 +89,7 @@ pub(crate) fn observe<'a>(
     kubectl: Option<&Tool>,
 ) -> Vec<ObservedStep<'a>> {
     let state = CaseState { symbols: Symbols::new(case.follow_versions), ..CaseState::default() };
-    let mut run = Run {
+    let mut run = CaseRun {
         target,
         kubectl,
         state,
@@ -132,7 +132,7 @@ pub(crate) fn observe<'a>(
     observed
 }
 
-struct Run<'a> {
+struct CaseRun<'a> {
     target: &'a Target,
     kubectl: Option<&'a Tool>,
     state: CaseState,
@@ -143,7 +143,7 @@ struct Run<'a> {
     settling: Settling,
 }
 
-impl Run<'_> {
+impl CaseRun<'_> {
     fn step(&mut self, action: &Action) -> Result<Option<Value>, Error> {
         match action {
             Action::Request(request) => self.request(request).map(Some),

@@ -32,26 +32,26 @@ const MAX_LINES: usize = 100_000;
 const MAX_LINE_BYTES: u64 = 64 << 20;
 
 #[derive(Default)]
-struct State {
+struct StreamState {
     head: Option<Head>,
     lines: Vec<Vec<u8>>,
     ended: bool,
 }
 
 #[derive(Default)]
-struct Shared {
-    state: Mutex<State>,
+struct SharedStreamState {
+    state: Mutex<StreamState>,
     changed: Condvar,
 }
 
-impl Shared {
-    fn change(&self, change: impl FnOnce(&mut State)) {
+impl SharedStreamState {
+    fn change(&self, change: impl FnOnce(&mut StreamState)) {
         change(&mut self.state.lock());
         self.changed.notify_all();
     }
 
     /// Waits up to `wait` for the state to satisfy `holds`, and returns whether it does.
-    fn wait(&self, wait: Duration, holds: impl Fn(&State) -> bool) -> bool {
+    fn wait(&self, wait: Duration, holds: impl Fn(&StreamState) -> bool) -> bool {
         let deadline = Deadline::after(wait);
         let mut state = self.state.lock();
         while !holds(&state) && !deadline.passed() {
@@ -63,7 +63,7 @@ impl Shared {
 
 /// An open stream. Dropping it closes the connection.
 pub(super) struct Stream {
-    shared: Arc<Shared>,
+    shared: Arc<SharedStreamState>,
     socket: TcpStream,
     reader: Option<JoinHandle<()>>,
 }
@@ -81,7 +81,7 @@ impl Stream {
         send(&mut connection, &message.to_bytes(&target.address))?;
 
         let socket = connection.socket().try_clone().map_err(Error::io("opening a stream"))?;
-        let shared = Arc::new(Shared::default());
+        let shared = Arc::new(SharedStreamState::default());
         let reader = std::thread::spawn({
             let shared = Arc::clone(&shared);
             move || {
@@ -108,7 +108,7 @@ impl Stream {
     /// Waits until there are `count` lines, the stream ends or `wait` elapses, then takes all
     /// lines.
     pub(super) fn collect(&self, count: Option<usize>, wait: Duration) -> Vec<Vec<u8>> {
-        let enough = |state: &State| count.is_some_and(|count| state.lines.len() >= count);
+        let enough = |state: &StreamState| count.is_some_and(|count| state.lines.len() >= count);
         self.shared.wait(wait, |state| state.ended || enough(state));
         if count.is_some() {
             std::thread::sleep(STRAY_EVENTS);
@@ -138,7 +138,7 @@ fn is_timeout(error: &Error) -> bool {
     matches!(source.kind(), ErrorKind::TimedOut | ErrorKind::WouldBlock)
 }
 
-fn read(connection: Connection, shared: &Shared) -> Result<(), Error> {
+fn read(connection: Connection, shared: &SharedStreamState) -> Result<(), Error> {
     let mut from = BufReader::new(connection);
     let head = read_head(&mut from)?;
     let streams = head.status == 200;

@@ -182,7 +182,7 @@ fn costly(collections: &[Collection], rng: &mut SeededRng) -> usize {
 }
 
 #[derive(Debug, Clone, Copy)]
-pub(super) enum Failure {
+pub(super) enum InjectedFailure {
     Kill { replica: usize, also_while_starting: Option<Duration> },
     RestartEtcd,
 }
@@ -190,7 +190,7 @@ pub(super) enum Failure {
 #[derive(Default)]
 pub(super) struct Round {
     pub(super) clients: Vec<Client>,
-    pub(super) failure: Option<Failure>,
+    pub(super) failure: Option<InjectedFailure>,
     /// The choices that are specific to this round, for the progress output.
     summary: Vec<String>,
 }
@@ -309,14 +309,14 @@ fn herd(collections: &[Collection], rng: &mut SeededRng) -> Round {
 
 /// The failure to inject in a round. The round's number decides whether it has one and of which
 /// kind, so that even a short run has a failure.
-fn failure(setup: &Setup, number: usize, rng: &mut SeededRng) -> Option<Failure> {
+fn failure(setup: &Setup, number: usize, rng: &mut SeededRng) -> Option<InjectedFailure> {
     if number % ROUNDS_PER_FAILURE != 1 || matches!(setup.store, Store::Memory) {
         return None;
     }
     if setup.is_on_etcd() && (number / ROUNDS_PER_FAILURE).is_multiple_of(2) {
-        return Some(Failure::RestartEtcd);
+        return Some(InjectedFailure::RestartEtcd);
     }
     let delay = Duration::from_millis(rng.below(KILL_IN_START_MILLISECONDS));
     let also_while_starting = rng.percent(percent::KILL_IN_START).then_some(delay);
-    Some(Failure::Kill { replica: rng.index(setup.replicas()), also_while_starting })
+    Some(InjectedFailure::Kill { replica: rng.index(setup.replicas()), also_while_starting })
 }

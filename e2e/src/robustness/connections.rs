@@ -21,14 +21,14 @@ const LATENCIES: [(&str, Duration); 2] =
 /// The server may close a connection that has been unused for longer.
 const IDLE_MAX: Duration = Duration::from_secs(30);
 
-struct Open {
+struct OpenConnection {
     connection: Arc<Multiplexed>,
     epoch: u64,
     idle: Deadline,
 }
 
 #[derive(Default)]
-pub(super) struct Connections(Mutex<BTreeMap<(&'static str, usize), Open>>);
+pub(super) struct Connections(Mutex<BTreeMap<(&'static str, usize), OpenConnection>>);
 
 impl Connections {
     /// The latency of a session's HTTP/2 connection, or `None` if the session uses HTTP/1.1.
@@ -67,7 +67,7 @@ impl Connections {
         };
 
         let idle = Deadline::after(IDLE_MAX);
-        all.insert(key, Open { connection: Arc::clone(&connection), epoch, idle });
+        all.insert(key, OpenConnection { connection: Arc::clone(&connection), epoch, idle });
         Ok(connection)
     }
 }

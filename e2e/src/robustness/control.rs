@@ -23,7 +23,7 @@ use crate::error::Error;
 use crate::harness::{Program, Running};
 
 /// The limit for the renewal of a Lease.
-const RENEWAL: Allowance = Allowance { fixed: Duration::from_millis(400), work: 25 };
+const RENEWAL: WaitAllowance = WaitAllowance { fixed: Duration::from_millis(400), work: 25 };
 /// One late renewal alone is a violation only if it takes more than this many times its limit.
 const FAR_BEYOND: u32 = 2;
 const PAUSE: Duration = Duration::from_millis(100);
@@ -35,23 +35,23 @@ const WORK_FIELDS: usize = 2_000;
 /// A limit is `fixed`, plus `work` times the control's median time for a request that needs only
 /// CPU time, plus three times the control's slowest write, plus its longest pause.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Allowance {
+pub(super) struct WaitAllowance {
     pub(super) fixed: Duration,
     pub(super) work: u32,
 }
 
 /// A long wait, which is a violation unless the machine was slow enough to explain it.
 #[derive(Debug)]
-pub(super) struct Suspect {
+pub(super) struct SuspectWait {
     pub(super) property: Property,
     pub(super) subject: String,
     pub(super) example: String,
     pub(super) begin: Instant,
     pub(super) waited: Duration,
-    pub(super) allowance: Allowance,
+    pub(super) allowance: WaitAllowance,
 }
 
-struct Sample {
+struct ControlSample {
     begin: Instant,
     write: Duration,
     work: Duration,
@@ -62,7 +62,7 @@ struct Sample {
 
 pub(super) struct Control {
     server: Running,
-    samples: Mutex<Vec<Sample>>,
+    samples: Mutex<Vec<ControlSample>>,
     /// When each renewal on the server under test began, and how long it took.
     renewals: Mutex<Vec<(Instant, Duration)>>,
 }
@@ -99,7 +99,7 @@ impl Control {
             let sleep = if is_last { Duration::ZERO } else { (work * 4).clamp(PAUSE, NEARBY / 2) };
             std::thread::sleep(sleep);
             let pause = begin.elapsed().saturating_sub(write + sleep);
-            self.samples.lock().push(Sample { begin, write, work, pause });
+            self.samples.lock().push(ControlSample { begin, write, work, pause });
             if is_last {
                 break;
             }
@@ -130,9 +130,14 @@ impl Control {
     }
 
     /// Reports the round's waits that were too long, and describes the worst renewal.
-    pub(super) fn judge(&self, shared: &Shared, begun: Instant, suspects: Vec<Suspect>) -> String {
+    pub(super) fn judge(
+        &self,
+        shared: &Shared,
+        begun: Instant,
+        suspects: Vec<SuspectWait>,
+    ) -> String {
         let samples = std::mem::take(&mut *self.samples.lock());
-        for Suspect { property, subject, example, begin, waited, allowance } in suspects {
+        for SuspectWait { property, subject, example, begin, waited, allowance } in suspects {
             let limit = limit(&samples, begin, waited, allowance);
             if waited > limit {
                 shared.report(
@@ -179,8 +184,13 @@ fn has_usual_thresholds() -> bool {
     std::env::var_os("APISERVER_TEST_SEED").is_none_or(|seed| seed.is_empty())
 }
 
-fn limit(samples: &[Sample], begin: Instant, waited: Duration, allowance: Allowance) -> Duration {
-    let is_near = |it: &&Sample| {
+fn limit(
+    samples: &[ControlSample],
+    begin: Instant,
+    waited: Duration,
+    allowance: WaitAllowance,
+) -> Duration {
+    let is_near = |it: &&ControlSample| {
         it.begin < begin + waited + NEARBY && it.begin + it.write + it.pause + NEARBY > begin
     };
     let mut work: Vec<_> = samples.iter().filter(is_near).map(|it| it.work).collect();
@@ -208,14 +218,14 @@ mod tests {
     fn only_the_control_near_a_wait_raises_its_limit() {
         let start = now();
         let ms = Duration::from_millis;
-        let sample = |at, write, pause| Sample {
+        let sample = |at, write, pause| ControlSample {
             begin: start + ms(at),
             write: ms(write),
             work: ms(10),
             pause: ms(pause),
         };
         let samples = [sample(0, 1, 0), sample(20_000, 3_000, 0), sample(40_000, 1, 2_500)];
-        let allowance = Allowance { fixed: ms(100), work: 5 };
+        let allowance = WaitAllowance { fixed: ms(100), work: 5 };
         assert_eq!(limit(&samples, start, ms(1_000), allowance), ms(153));
         assert_eq!(limit(&samples, start + ms(22_000), ms(1_000), allowance), ms(9_150));
         assert_eq!(limit(&samples, start + ms(9_000), ms(1_000), allowance), ms(1_000));

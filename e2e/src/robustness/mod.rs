@@ -41,7 +41,7 @@ use crate::clock::now;
 use crate::error::Error;
 use crate::harness::{Folder, wait_until};
 use crate::rng::SeededRng;
-use choices::{Failure, Round};
+use choices::{InjectedFailure, Round};
 use clients::Job;
 use resources::{DiskBound, MemoryBound};
 use servers::Servers;
@@ -122,10 +122,10 @@ fn play(
             memory.observe(servers);
 
             match round.failure {
-                Some(Failure::Kill { replica, also_while_starting }) => {
+                Some(InjectedFailure::Kill { replica, also_while_starting }) => {
                     servers.kill_and_restart(replica, also_while_starting)?;
                 }
-                Some(Failure::RestartEtcd) => servers.restart_etcd()?,
+                Some(InjectedFailure::RestartEtcd) => servers.restart_etcd()?,
                 None => {}
             }
 

@@ -26,11 +26,11 @@ const STORE_HISTORY_BYTES: usize = 256 * MEGABYTE;
 /// A server that keeps every old version exceeds the memory bound only after this many bytes.
 const CONCLUSIVE_BYTES: usize = 4 * STORE_HISTORY_BYTES;
 /// How many times its size an object may take in memory while it is stored.
-const STORED: usize = 4;
+const STORED_FACTOR: usize = 4;
 /// How many times its size an object with one long string may take while a request works on it.
-const IN_USE: usize = 6;
+const IN_USE_FACTOR: usize = 6;
 /// How many times its size an object of many small fields may take while a request works on it.
-const WIDE_IN_USE: usize = 40;
+const WIDE_IN_USE_FACTOR: usize = 40;
 /// The estimated size of an object's metadata.
 pub(super) const OVERHEAD_BYTES: usize = 1_500;
 
@@ -38,9 +38,9 @@ pub(super) const OVERHEAD_BYTES: usize = 1_500;
 const PACKAGE_BYTES: usize = MEGABYTE;
 
 /// The documented bound on the store's files, except during a rewrite: `DISK_BASE_BYTES`, plus
-/// `ON_DISK` times the live data.
+/// `ON_DISK_FACTOR` times the live data.
 const DISK_BASE_BYTES: usize = 80 * MEGABYTE;
-const ON_DISK: usize = 5;
+const ON_DISK_FACTOR: usize = 5;
 /// The size of the objects that every server has, and of the rules' objects.
 const FIXED_DATA_BYTES: usize = MEGABYTE;
 /// The size of the object that is overwritten to test the bound on disk use.
@@ -85,7 +85,7 @@ impl MemoryBound {
         // Add 50 % for freed memory that the allocator has not yet reused.
         let history =
             (watched.min(ALL_WATCH_HISTORIES_BYTES) + written.min(STORE_HISTORY_BYTES)) * 3 / 2;
-        let bound = BASE_BYTES + live * STORED + history + requests;
+        let bound = BASE_BYTES + live * STORED_FACTOR + history + requests;
 
         let [peak, bound, live, written] =
             [self.peak, bound, live, written].map(|it| it / MEGABYTE);
@@ -133,7 +133,7 @@ fn disk_bound(scenario: &Scenario) -> Option<usize> {
         + scenario.configuration.bytes()
         + FIXED_DATA_BYTES
         + OVERWRITTEN_BYTES;
-    matches!(scenario.setup.store, Store::Sled).then_some(DISK_BASE_BYTES + live * ON_DISK)
+    matches!(scenario.setup.store, Store::Sled).then_some(DISK_BASE_BYTES + live * ON_DISK_FACTOR)
 }
 
 /// Overwrites one object until a store that frees nothing would exceed its bound, or until `limit`
@@ -195,7 +195,7 @@ fn in_use(scenario: &Scenario, job: Job) -> usize {
     } else {
         collection.bytes
     };
-    bytes * if collection.is_wide { WIDE_IN_USE } else { IN_USE }
+    bytes * if collection.is_wide { WIDE_IN_USE_FACTOR } else { IN_USE_FACTOR }
 }
 
 /// Checks that a server without clients becomes idle: within `PATIENCE`, there must be an interval

@@ -7,11 +7,11 @@ use serde_json::Value;
 
 use super::configuration::ADMIN;
 use super::connections::Connections;
-use super::control::{Allowance, Suspect};
+use super::control::{SuspectWait, WaitAllowance};
 use super::findings::Property;
 use super::stage::{LATE_COMMIT, Shared};
 use super::tally::Count;
-use super::throttling::Cause;
+use super::throttling::ThrottlingCause;
 use crate::case::{Body, Call};
 use crate::client::Client;
 use crate::clock::{Deadline, now};
@@ -26,7 +26,7 @@ pub(super) const PATIENCE: Duration = Duration::from_secs(120);
 const TIMED_OUT: Duration = Duration::from_secs(50);
 /// The limit for a request that timed out, or that got a 429 while waiting for changed rules. Only
 /// a very slow machine excuses either.
-const HANG: Allowance = Allowance { fixed: Duration::from_secs(20), work: 1_000 };
+const HANG: WaitAllowance = WaitAllowance { fixed: Duration::from_secs(20), work: 1_000 };
 /// The server may reject a body above this size without reading it, and then closes an HTTP/1.1
 /// connection.
 const DRAINED_BYTES: usize = 200_000;
@@ -38,7 +38,7 @@ const STREAM_TIMEOUTS: Timeouts = Timeouts { each: Duration::from_secs(60), whol
 
 /// Why a request did not get an expected response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Failed {
+pub(super) enum RequestFailure {
     /// It was not sent, or got a 429, so it had no effect.
     Rejected,
     /// It may or may not have had its effect.
@@ -80,7 +80,11 @@ impl<'a> Session<'a> {
     }
 
     /// Sends a request whose response must have one of the `expected` status codes.
-    pub(super) fn send(&mut self, call: &Call, expected: &[u16]) -> Result<Response, Failed> {
+    pub(super) fn send(
+        &mut self,
+        call: &Call,
+        expected: &[u16],
+    ) -> Result<Response, RequestFailure> {
         if Connections::latency(self).is_some() {
             return self.send_and_read(call, expected, 0);
         }
@@ -95,14 +99,16 @@ impl<'a> Session<'a> {
 
         let connect = || {
             let client = Client::connect(&self.target()?);
-            let client = client.map_err(|why| self.broken(call, &why, epoch, begin))?;
-            Ok::<_, Failed>(Connection { client, epoch, opened: begin, requests: 0 })
+            let client =
+                client.map_err(|why| self.judge_broken_connection(call, &why, epoch, begin))?;
+            Ok::<_, RequestFailure>(Connection { client, epoch, opened: begin, requests: 0 })
         };
         let mut connection = kept.map_or_else(connect, Ok)?;
 
         connection.requests += 1;
-        let response = connection.client.call(&self.signed(call));
-        let response = response.map_err(|why| self.broken(call, &why, epoch, begin))?;
+        let response = connection.client.call(&self.as_user(call));
+        let response =
+            response.map_err(|why| self.judge_broken_connection(call, &why, epoch, begin))?;
         if response.head.header("connection") != Some("close") {
             self.connection = Some(connection);
         }
@@ -117,7 +123,7 @@ impl<'a> Session<'a> {
         &self,
         call: &Call,
         expected: &[u16],
-    ) -> Result<Response, Failed> {
+    ) -> Result<Response, RequestFailure> {
         self.send_and_read(call, expected, SLOW_READER_PAUSES)
     }
 
@@ -126,7 +132,7 @@ impl<'a> Session<'a> {
         call: &Call,
         expected: &[u16],
         pauses: usize,
-    ) -> Result<Response, Failed> {
+    ) -> Result<Response, RequestFailure> {
         let epoch = self.shared.addresses.epoch();
         let begin = now();
         let (head, mut stream) = self.open(call, expected)?;
@@ -139,7 +145,9 @@ impl<'a> Session<'a> {
             }
             stream.read_to_end(&mut body)
         };
-        read().map_err(|why| self.broken(call, &Error::io("reading")(why), epoch, begin))?;
+        read().map_err(|why| {
+            self.judge_broken_connection(call, &Error::io("reading")(why), epoch, begin)
+        })?;
         Ok(Response { head, body })
     }
 
@@ -148,22 +156,23 @@ impl<'a> Session<'a> {
         &self,
         call: &Call,
         expected: &[u16],
-    ) -> Result<(Head, Box<dyn Read>), Failed> {
+    ) -> Result<(Head, Box<dyn Read>), RequestFailure> {
         let epoch = self.shared.addresses.epoch();
         let begin = now();
         let target = self.target()?;
-        let signed = self.signed(call);
+        let user_call = self.as_user(call);
 
         let open = || -> Result<(Head, Box<dyn Read>), Error> {
             if Connections::latency(self).is_none() {
-                let (head, body) = target.open(&signed, STREAM_TIMEOUTS)?;
+                let (head, body) = target.open(&user_call, STREAM_TIMEOUTS)?;
                 return Ok((head, Box::new(body)));
             }
             let connection = self.shared.connections.of(self, &target.address, epoch)?;
-            connection.open(target.message(&signed)?).map_err(Error::io("HTTP/2"))
+            connection.open(target.message(&user_call)?).map_err(Error::io("HTTP/2"))
         };
 
-        let (head, mut stream) = open().map_err(|why| self.broken(call, &why, epoch, begin))?;
+        let (head, mut stream) =
+            open().map_err(|why| self.judge_broken_connection(call, &why, epoch, begin))?;
         let mut body = Vec::new();
         if !expected.contains(&head.status) {
             let _partial = stream.read_to_end(&mut body);
@@ -172,9 +181,9 @@ impl<'a> Session<'a> {
     }
 
     /// Sends a request without its last `missing` bytes, and closes the connection after `wait`.
-    pub(super) fn leave(&self, call: &Call, missing: usize, wait: Duration) {
+    pub(super) fn send_and_disconnect(&self, call: &Call, missing: usize, wait: Duration) {
         let attempt = |target: Target| {
-            let bytes = target.message(&self.signed(call))?.to_bytes(&target.address);
+            let bytes = target.message(&self.as_user(call))?.to_bytes(&target.address);
             let mut connection = target.address.connect(STREAM_TIMEOUTS)?;
             send(&mut connection, &bytes[..bytes.len() - missing])?;
             std::thread::sleep(wait);
@@ -191,11 +200,13 @@ impl<'a> Session<'a> {
         let outcome = shared.retry(|| {
             let begin = now();
             match self.send(call, expected) {
-                Err(Failed::Unknown) if call.method != "GET" && shared.has_timeout_since(begin) => {
+                Err(RequestFailure::Unknown)
+                    if call.method != "GET" && shared.has_timeout_since(begin) =>
+                {
                     late_commit = Some(Deadline::after(LATE_COMMIT));
                     Err(())
                 }
-                Err(Failed::Rejected | Failed::Unknown) => Err(()),
+                Err(RequestFailure::Rejected | RequestFailure::Unknown) => Err(()),
                 outcome => Ok(outcome),
             }
         });
@@ -207,12 +218,15 @@ impl<'a> Session<'a> {
         response.ok_or_else(|| Error::Http(format!("{} fails", self.describe(call))))
     }
 
-    fn signed(&self, call: &Call) -> Call {
+    fn as_user(&self, call: &Call) -> Call {
         call.clone().by(self.user)
     }
 
-    fn target(&self) -> Result<Target, Failed> {
-        self.shared.addresses.target(self.replica).ok_or_else(|| self.excuse(Failed::Rejected))
+    fn target(&self) -> Result<Target, RequestFailure> {
+        self.shared
+            .addresses
+            .target(self.replica)
+            .ok_or_else(|| self.excuse(RequestFailure::Rejected))
     }
 
     fn judge(
@@ -222,7 +236,7 @@ impl<'a> Session<'a> {
         body: &[u8],
         expected: &[u16],
         (epoch, begin): (u64, Instant),
-    ) -> Result<(), Failed> {
+    ) -> Result<(), RequestFailure> {
         if expected.contains(&head.status) {
             return Ok(());
         }
@@ -231,7 +245,7 @@ impl<'a> Session<'a> {
         let is_on_etcd = self.shared.scenario.setup.is_on_etcd();
         Err(match head.status {
             429 if head.header("retry-after").is_some() => {
-                match Cause::of(&text, begin.elapsed()) {
+                match ThrottlingCause::of(&text, begin.elapsed()) {
                     None if self.shared.scenario.has_control => {
                         let example = format!(
                             "{}, after {:.2?}: {text}",
@@ -240,16 +254,18 @@ impl<'a> Session<'a> {
                         );
                         self.shared.report(Property::Throttled, "too early or unknown", example);
                     }
-                    Some(Cause::Rules) => self.suspect_hang("a wait for rules", call, epoch, begin),
+                    Some(ThrottlingCause::Rules) => {
+                        self.suspect_hang("a wait for rules", call, epoch, begin);
+                    }
                     _ => {}
                 }
-                self.excuse(Failed::Rejected)
+                self.excuse(RequestFailure::Rejected)
             }
             504 => self.excuse_timeout(call, epoch, begin),
             // On a busy machine etcd is slow, or a replica falls behind etcd. With `Retry-After`,
             // the server promises that etcd has not received the write.
             503 if is_on_etcd && head.header("retry-after").is_some() => {
-                self.excuse(Failed::Rejected)
+                self.excuse(RequestFailure::Rejected)
             }
             503 if is_on_etcd => self.excuse_timeout(call, epoch, begin),
             500 if is_on_etcd && text.contains("etcdserver: request timed out") => {
@@ -259,12 +275,18 @@ impl<'a> Session<'a> {
                 let example = format!("{}: {text}", self.describe(call));
                 self.shared.report(Property::Responds, format!("status {status}"), example);
                 std::thread::sleep(PAUSE_AFTER_FAILURE);
-                Failed::Wrong
+                RequestFailure::Wrong
             }
         })
     }
 
-    fn broken(&self, call: &Call, why: &Error, epoch: u64, begin: Instant) -> Failed {
+    fn judge_broken_connection(
+        &self,
+        call: &Call,
+        why: &Error,
+        epoch: u64,
+        begin: Instant,
+    ) -> RequestFailure {
         let is_large = matches!(&call.body, Body::Bytes(bytes) if bytes.len() > DRAINED_BYTES)
             && Connections::latency(self).is_none();
         if begin.elapsed() > TIMED_OUT {
@@ -278,21 +300,21 @@ impl<'a> Session<'a> {
             let example = format!("{}: {why}", self.describe(call));
             self.shared.report(Property::Responds, "a broken connection", example);
         }
-        self.excuse(Failed::Unknown)
+        self.excuse(RequestFailure::Unknown)
     }
 
-    fn excuse_timeout(&self, call: &Call, epoch: u64, begin: Instant) -> Failed {
+    fn excuse_timeout(&self, call: &Call, epoch: u64, begin: Instant) -> RequestFailure {
         if call.method != "GET" {
             *self.shared.last_timeout.lock() = Some(now());
         }
         self.suspect_hang("a timeout", call, epoch, begin);
-        self.excuse(Failed::Unknown)
+        self.excuse(RequestFailure::Unknown)
     }
 
     fn suspect_hang(&self, subject: &str, call: &Call, epoch: u64, begin: Instant) {
         if !self.shared.addresses.has_failed_since(epoch) {
             let waited = begin.elapsed();
-            self.shared.suspects.lock().push(Suspect {
+            self.shared.suspects.lock().push(SuspectWait {
                 property: Property::Responds,
                 subject: subject.to_owned(),
                 example: format!("{}: it failed after {waited:.2?}", self.describe(call)),
@@ -303,7 +325,7 @@ impl<'a> Session<'a> {
         }
     }
 
-    fn excuse(&self, failed: Failed) -> Failed {
+    fn excuse(&self, failed: RequestFailure) -> RequestFailure {
         self.shared.tally.add(Count::Excused, 1);
         std::thread::sleep(PAUSE_AFTER_FAILURE);
         failed

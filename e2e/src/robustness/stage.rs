@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 use super::clients::{self, Client, Job, Round};
 use super::configuration::{self, ADMIN, Configuration, Generations, Webhooks};
 use super::connections::Connections;
-use super::control::{Control, Suspect};
+use super::control::{Control, SuspectWait};
 use super::data::{Collection, Kind};
 use super::findings::{Findings, Property};
 use super::history::History;
@@ -81,7 +81,7 @@ pub(crate) struct Shared {
     /// The total bytes of all versions that were written, by kind.
     pub(super) written: Mutex<BTreeMap<Kind, usize>>,
     pub(super) last_timeout: Mutex<Option<Instant>>,
-    pub(super) suspects: Mutex<Vec<Suspect>>,
+    pub(super) suspects: Mutex<Vec<SuspectWait>>,
     findings: Findings,
 }
 

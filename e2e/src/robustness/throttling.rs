@@ -5,7 +5,7 @@ use std::time::Duration;
 
 /// What the server says that a request has waited for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Cause {
+pub(super) enum ThrottlingCause {
     Seats,
     Quota,
     Crd,
@@ -13,7 +13,7 @@ pub(super) enum Cause {
     Rules,
 }
 
-impl Cause {
+impl ThrottlingCause {
     /// The cause that a response names, if the request has taken long enough for it.
     pub(super) fn of(text: &str, took: Duration) -> Option<Self> {
         // The documented limits in seconds, for a request timeout of a minute.
@@ -35,13 +35,13 @@ mod tests {
 
     #[test]
     fn a_429_needs_a_known_cause_and_its_whole_wait() {
-        let cause = |text, seconds| Cause::of(text, Duration::from_secs(seconds));
+        let cause = |text, seconds| ThrottlingCause::of(text, Duration::from_secs(seconds));
         let seats = "Too many requests, please try again later.";
-        assert_eq!([cause(seats, 14), cause(seats, 15)], [None, Some(Cause::Seats)]);
+        assert_eq!([cause(seats, 14), cause(seats, 15)], [None, Some(ThrottlingCause::Seats)]);
         let roles = "changed roles are not in force yet";
-        assert_eq!([cause(roles, 15), cause(roles, 30)], [None, Some(Cause::Rules)]);
+        assert_eq!([cause(roles, 15), cause(roles, 30)], [None, Some(ThrottlingCause::Rules)]);
         let quota = "changed resource quotas are not in force yet";
-        assert_eq!([cause(quota, 4), cause(quota, 5)], [None, Some(Cause::Quota)]);
+        assert_eq!([cause(quota, 4), cause(quota, 5)], [None, Some(ThrottlingCause::Quota)]);
         assert_eq!(cause("the server is busy", 60), None);
     }
 }

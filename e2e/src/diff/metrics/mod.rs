@@ -15,14 +15,14 @@ use crate::server::{Backend, Launch};
 use crate::target::Target;
 
 /// The only metric that this server may have although kube-apiserver lacks it.
-const STALLS: &str = "apiserver_connection_thread_stalls_total";
+const OWN_METRIC: &str = "apiserver_connection_thread_stalls_total";
 
 /// The flags of both servers.
 pub const FLAGS: [&str; 1] = ["--disable-admission-plugins=ServiceAccount"];
 
 /// The counters that must grow by the same amount on both servers. Most other metrics measure
 /// time, or count a server's internal work.
-const COUNTED: [&str; 7] = [
+const COMPARED_COUNTERS: [&str; 7] = [
     "aggregator_unavailable_apiservice_total",
     "apiserver_request_body_size_bytes_count",
     "apiserver_request_duration_seconds_count",
@@ -33,7 +33,7 @@ const COUNTED: [&str; 7] = [
 ];
 /// Samples with these labels are not compared: they count kube-apiserver's own requests, or
 /// requests that the traffic repeats while it waits.
-const IGNORED: [&str; 5] = [
+const IGNORED_LABELS: [&str; 5] = [
     "resource=\"apiservices",
     "resource=\"leases",
     "resource=\"limitranges",
@@ -84,7 +84,7 @@ impl Observed {
         let samples = after.samples.iter().filter_map(|(sample, value)| {
             Some((
                 sample.clone(),
-                compared(sample, before.samples.get(sample), *value)?.to_string(),
+                value_to_compare(sample, before.samples.get(sample), *value)?.to_string(),
             ))
         });
         Ok(Self { samples: samples.collect(), properties: after.properties })
@@ -138,7 +138,9 @@ impl Observed {
             }
         }
 
-        for name in found.keys().filter(|name| !expected.contains_key(*name) && **name != STALLS) {
+        for name in
+            found.keys().filter(|name| !expected.contains_key(*name) && **name != OWN_METRIC)
+        {
             result.differences.push(format!("{name} is not in kube-apiserver"));
         }
 
@@ -161,9 +163,9 @@ impl Observed {
 }
 
 /// The number to compare for a sample, or `None` if the sample is not compared.
-fn compared(sample: &str, before: Option<&f64>, after: f64) -> Option<f64> {
+fn value_to_compare(sample: &str, before: Option<&f64>, after: f64) -> Option<f64> {
     match sample.split_once('{')?.0 {
-        _ if IGNORED.iter().any(|ignored| sample.contains(ignored)) => None,
+        _ if IGNORED_LABELS.iter().any(|ignored| sample.contains(ignored)) => None,
         "aggregator_unavailable_apiservice" => sample.contains("example.com").then_some(after),
         "apiserver_requested_deprecated_apis" => Some(after),
         // kube-apiserver has this series for a log only if it streams one.
@@ -171,7 +173,7 @@ fn compared(sample: &str, before: Option<&f64>, after: f64) -> Option<f64> {
         "apiserver_longrunning_requests" if !sample.contains("scope=\"cluster\"") => {
             before.is_none().then_some(after)
         }
-        name if COUNTED.contains(&name) => {
+        name if COMPARED_COUNTERS.contains(&name) => {
             Some(after - before.unwrap_or(&0.0)).filter(|growth| *growth > 0.0)
         }
         _ => None,

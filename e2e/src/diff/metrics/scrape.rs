@@ -7,7 +7,7 @@ use crate::error::Error;
 use crate::target::Target;
 
 /// Prefixes of the metrics of Go's runtime, gRPC and the process, which Kubernetes does not define.
-const FOREIGN: [&str; 3] = ["go_", "grpc_", "process_"];
+const FOREIGN_PREFIXES: [&str; 3] = ["go_", "grpc_", "process_"];
 
 #[derive(Debug, Default)]
 pub(super) struct Scrape {
@@ -30,7 +30,7 @@ impl Scrape {
         let mut scrape = Self::default();
         for family in text.split("# HELP ").skip(1) {
             if let Some((name, rest)) = family.split_once(' ')
-                && !FOREIGN.iter().any(|prefix| name.starts_with(prefix))
+                && !FOREIGN_PREFIXES.iter().any(|prefix| name.starts_with(prefix))
             {
                 scrape.add(name, rest);
             }

@@ -58,7 +58,7 @@ pub fn run(reference: &Target, candidate: &Target, plan: &Plan) -> Result<Report
         let sequence = scenarios.draw(&mut rng)?;
         let mut played = player.play(&sequence, Pace::Fast)?;
         // kube-apiserver's admission reads from informers, which may have been behind.
-        if played.findings.iter().any(|found| !report.knows(found)) {
+        if played.findings.iter().any(|found| !report.has_group_for(found)) {
             played = player.play(&sequence, Pace::Slow)?;
             report.not_repeated += usize::from(played.findings.is_empty());
         }

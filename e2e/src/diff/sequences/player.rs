@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use super::converter::Converter;
 use super::observe::{self, View};
 use super::scenario::Sequence;
-use super::step::Step;
+use super::step::SequenceStep;
 use crate::case::{Body, Call};
 use crate::diff::compare::{Class, Difference, Outcome, Signature, differences};
 use crate::diff::pair::{Exchange, Pair, SIDES};
@@ -23,7 +23,7 @@ pub(super) enum Pace {
 
 /// A request that was sent to kube-apiserver, and the status code of its response.
 #[derive(Clone)]
-pub(super) struct Sent {
+pub(super) struct SentRequest {
     pub(super) request: Call,
     pub(super) code: u16,
     pub(super) settles: bool,
@@ -38,7 +38,7 @@ pub(super) struct Finding {
     /// The path of the observed object.
     pub(super) object: String,
     /// All requests up to and including this step.
-    pub(super) history: Vec<Sent>,
+    pub(super) history: Vec<SentRequest>,
 }
 
 impl Finding {
@@ -54,8 +54,8 @@ impl Finding {
 }
 
 #[derive(Default)]
-pub(super) struct Played {
-    pub(super) history: Vec<Sent>,
+pub(super) struct PlayedSequence {
+    pub(super) history: Vec<SentRequest>,
     pub(super) findings: Vec<Finding>,
 }
 
@@ -73,7 +73,11 @@ impl Player {
 
     /// Plays a sequence. Stops at the first substantial difference, because the servers' states may
     /// differ from then on.
-    pub(super) fn play(&mut self, sequence: &Sequence, pace: Pace) -> Result<Played, Error> {
+    pub(super) fn play(
+        &mut self,
+        sequence: &Sequence,
+        pace: Pace,
+    ) -> Result<PlayedSequence, Error> {
         self.runs += 1;
         let namespace = format!("s{}-{}", self.seed, self.runs);
         let variables = [
@@ -91,12 +95,12 @@ impl Player {
             Call::json("POST", "/api/v1/namespaces", &json!({"metadata": {"name": namespace}}));
         // Record the candidate's status code, because the oracle does not serve namespaces.
         let code = self.pair.both(&create)?[1].code;
-        let history = vec![Sent { request: create, code, settles: false }];
+        let history = vec![SentRequest { request: create, code, settles: false }];
 
-        let mut run = Run {
+        let mut run = SequenceRun {
             stored: self.pair.both(&get)?,
             created: vec![format!("/api/v1/namespaces/{namespace}")],
-            played: Played { history, findings: Vec::new() },
+            played: PlayedSequence { history, findings: Vec::new() },
             pair: &mut self.pair,
             variables: &variables,
             sequence,
@@ -118,7 +122,7 @@ impl Player {
     }
 }
 
-struct Run<'a> {
+struct SequenceRun<'a> {
     pair: &'a mut Pair,
     sequence: &'a Sequence,
     variables: &'a [(&'a str, &'a str)],
@@ -128,11 +132,11 @@ struct Run<'a> {
     /// Each server's last response to `get`.
     stored: [Outcome; 2],
     created: Vec<String>,
-    played: Played,
+    played: PlayedSequence,
 }
 
-impl Run<'_> {
-    fn step(&mut self, index: usize, step: &Step) -> Result<(), Error> {
+impl SequenceRun<'_> {
+    fn step(&mut self, index: usize, step: &SequenceStep) -> Result<(), Error> {
         let requests = self.stored.each_ref().map(|stored| {
             let stored = stored.is_accepted().then_some(&stored.body);
             Some(substituted(
@@ -143,7 +147,10 @@ impl Run<'_> {
         let [Some(request), Some(other)] = requests else { return Ok(()) };
 
         let [reference, candidate] = SIDES.map(|side| {
-            let call = addressed([&request, &other][side as usize], &self.stored[side as usize]);
+            let call = with_uid_and_version(
+                [&request, &other][side as usize],
+                &self.stored[side as usize],
+            );
             self.pair.send(side, &call).map(observe::with_claims)
         });
         let outcomes = [reference?, candidate?];
@@ -152,7 +159,7 @@ impl Run<'_> {
         let is_write = request.method != "GET";
         let settles =
             is_write && outcomes[0].is_accepted() && (step.settles || self.sequence.is_controlled);
-        self.played.history.push(Sent {
+        self.played.history.push(SentRequest {
             request: request.clone(),
             code: outcomes[0].code,
             settles,
@@ -186,7 +193,12 @@ impl Run<'_> {
         let events = SIDES.map(|side| {
             let before = &before[side as usize];
             let after = &self.stored[side as usize];
-            observe::events(self.pair.target(side), &addressed(&watch, before), before, after)
+            observe::events(
+                self.pair.target(side),
+                &with_uid_and_version(&watch, before),
+                before,
+                after,
+            )
         });
         if let [Some(reference), Some(candidate)] = events {
             self.compare(index, View::Events, watch, [reference, candidate]);
@@ -196,7 +208,7 @@ impl Run<'_> {
 
     fn compare(&mut self, step: usize, view: View, request: Call, outcomes: [Outcome; 2]) {
         let worst = differences(&outcomes).into_iter().min_by_key(|difference| difference.class);
-        let Played { history, findings } = &mut self.played;
+        let PlayedSequence { history, findings } = &mut self.played;
         if let Some(difference) = worst.filter(|_| !findings.iter().any(Finding::is_substantial)) {
             let exchange = Exchange { request, outcomes };
             let object = self.get.path.clone();
@@ -226,7 +238,7 @@ impl Run<'_> {
 }
 
 /// Fills in the UID and the resourceVersion of one server's object.
-fn addressed(call: &Call, stored: &Outcome) -> Call {
+fn with_uid_and_version(call: &Call, stored: &Outcome) -> Call {
     let text = |name: &str| stored.body["metadata"][name].as_str().unwrap_or_default();
     substituted(call, &[(UID, text("uid")), (RESOURCE_VERSION, text("resourceVersion"))])
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::path::{Path, PathBuf};
 
-use super::player::{Finding, Played, Sent};
+use super::player::{Finding, PlayedSequence, SentRequest};
 use super::record;
 use super::scenario::Sequence;
 use crate::case::Body;
@@ -43,11 +43,15 @@ impl Report {
         Self { versions, seed, ..Self::default() }
     }
 
-    pub(super) fn knows(&self, finding: &Finding) -> bool {
+    pub(super) fn has_group_for(&self, finding: &Finding) -> bool {
         self.groups.contains_key(&finding.signature())
     }
 
-    pub(super) fn count(&mut self, sequence: &Sequence, Played { history, findings }: Played) {
+    pub(super) fn count(
+        &mut self,
+        sequence: &Sequence,
+        PlayedSequence { history, findings }: PlayedSequence,
+    ) {
         self.sequences += 1;
         self.steps += history.len();
         self.accepted += history.iter().filter(|sent| (200..300).contains(&sent.code)).count();
@@ -108,7 +112,7 @@ impl fmt::Display for Report {
 
         for (name, heading, Group { count, finding, .. }) in self.named_groups() {
             writeln!(f, "\n{name}: {heading}, {count} times")?;
-            for Sent { request, code, .. } in finding.history.iter().skip(1) {
+            for SentRequest { request, code, .. } in finding.history.iter().skip(1) {
                 write!(f, "  {code} {} {}", request.method, request.path)?;
                 request
                     .headers

@@ -4,20 +4,20 @@
 use serde_json::Value;
 
 use crate::diff::edit::{Edit, Path, Segment};
-use crate::diff::schema::{Schema, Shape, Step};
+use crate::diff::schema::{FieldAccess, Schema, Shape};
 use crate::diff::values;
 use crate::harness::items;
 use crate::rng::SeededRng;
 
 #[derive(Default)]
-struct Edits {
+struct CandidateEdits {
     quantities: Vec<Edit>,
     added: Vec<Edit>,
     omitted: Vec<Edit>,
 }
 
 pub(super) fn respelt(mut object: Value, schema: &Schema, rng: &mut SeededRng) -> Value {
-    let mut edits = Edits::default();
+    let mut edits = CandidateEdits::default();
     edits.collect(schema, 0, &object, &Path::new());
     let mut sorts = vec![edits.quantities, edits.added, edits.omitted];
     sorts.retain(|edits| !edits.is_empty());
@@ -28,7 +28,7 @@ pub(super) fn respelt(mut object: Value, schema: &Schema, rng: &mut SeededRng) -
     object
 }
 
-impl Edits {
+impl CandidateEdits {
     fn collect(&mut self, schema: &Schema, id: usize, value: &Value, path: &Path) {
         let below = |segment| [path.clone(), vec![segment]].concat();
         if let (Shape::Quantity, Some(text)) = (schema.0[id].shape, value.as_str()) {
@@ -38,8 +38,8 @@ impl Edits {
 
         for &child in &schema.0[id].children {
             match &schema.0[child].step {
-                Step::Property(name) if id == 0 && name == "metadata" => {}
-                Step::Property(name) => {
+                FieldAccess::Property(name) if id == 0 && name == "metadata" => {}
+                FieldAccess::Property(name) => {
                     let path = below(Segment::Key(name.clone()));
                     let shape = schema.0[child].shape;
                     match value.get(name) {
@@ -53,12 +53,12 @@ impl Edits {
                         None => self.added.push(Edit { path, value: Some(Value::Null) }),
                     }
                 }
-                Step::ListItem => {
+                FieldAccess::ListItem => {
                     for (index, item) in items(value).iter().enumerate() {
                         self.collect(schema, child, item, &below(Segment::Index(index)));
                     }
                 }
-                Step::MapValue => {
+                FieldAccess::MapValue => {
                     for (key, entry) in value.as_object().into_iter().flatten() {
                         self.collect(schema, child, entry, &below(Segment::Key(key.clone())));
                     }

@@ -8,7 +8,7 @@ use regex::{Captures, Regex};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::step::Step;
+use super::step::SequenceStep;
 use crate::diff::schema::Schema;
 use crate::diff::seeds::Subject;
 use crate::diff::trial::{Operation, pin_addresses};
@@ -63,7 +63,7 @@ pub(super) struct Sequence {
     pub(super) name: String,
     pub(super) schema: Option<Rc<Schema>>,
     pub(super) is_controlled: bool,
-    pub(super) steps: Vec<Step>,
+    pub(super) steps: Vec<SequenceStep>,
 }
 
 pub(super) struct Scenarios {
@@ -121,7 +121,8 @@ impl Scenarios {
             let is_common = !scenario.only_own_steps && rng.percent(COMMON_PERCENT);
             let pool = if is_common { &self.common.steps } else { &scenario.steps };
             for (line, body) in scenario.setup.get(index).unwrap_or_else(|| rng.pick(pool)) {
-                let step = Step::parse(&choose_text(line, rng), choose(body, rng), &seed, rng);
+                let step =
+                    SequenceStep::parse(&choose_text(line, rng), choose(body, rng), &seed, rng);
                 let step = step.map_err(|why| Error::Case { place: line.clone(), why })?;
                 steps.extend(step.dry_run().filter(|_| rng.percent(DRY_RUN_PERCENT)));
                 steps.push(step);

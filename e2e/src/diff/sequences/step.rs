@@ -11,7 +11,7 @@ use crate::rng::SeededRng;
 
 /// Where a request's body comes from.
 #[derive(Clone, Copy)]
-enum Source {
+enum BodySource {
     Given,
     /// The stored object, with the given body merged in.
     Stored,
@@ -20,15 +20,15 @@ enum Source {
 }
 
 #[derive(Clone)]
-pub(super) struct Step {
+pub(super) struct SequenceStep {
     call: Call,
     body: Value,
-    source: Source,
+    source: BodySource,
     /// Whether to pause after the write, so that informers and controllers can see it.
     pub(super) settles: bool,
 }
 
-impl Step {
+impl SequenceStep {
     /// Parses `VERB PATH OPTION...`.
     pub(super) fn parse(
         line: &str,
@@ -40,13 +40,13 @@ impl Step {
         let (verb, path) = words.next().zip(words.next()).ok_or("no verb and path")?;
         let patch = |kind| Call::of("PATCH", path).with_header("Content-Type", kind);
         let (mut call, source) = match verb {
-            "GET" | "POST" | "PUT" | "DELETE" => (Call::of(verb, path), Source::Given),
-            "UPDATE" => (Call::of("PUT", path), Source::Stored),
-            "RESPELL" => (Call::of("PUT", path), Source::Respelt(rng.below(u64::MAX))),
-            "APPLY" => (patch(APPLY_PATCH), Source::Given),
-            "JSON" => (patch(JSON_PATCH), Source::Given),
-            "MERGE" => (patch(MERGE_PATCH), Source::Given),
-            "STRATEGIC" => (patch(STRATEGIC_PATCH), Source::Given),
+            "GET" | "POST" | "PUT" | "DELETE" => (Call::of(verb, path), BodySource::Given),
+            "UPDATE" => (Call::of("PUT", path), BodySource::Stored),
+            "RESPELL" => (Call::of("PUT", path), BodySource::Respelt(rng.below(u64::MAX))),
+            "APPLY" => (patch(APPLY_PATCH), BodySource::Given),
+            "JSON" => (patch(JSON_PATCH), BodySource::Given),
+            "MERGE" => (patch(MERGE_PATCH), BodySource::Given),
+            "STRATEGIC" => (patch(STRATEGIC_PATCH), BodySource::Given),
             _ => return Err(format!("unknown verb {verb}")),
         };
 
@@ -95,9 +95,9 @@ impl Step {
     pub(super) fn request(&self, stored: Option<&Value>, schema: Option<&Schema>) -> Option<Call> {
         let stored = || stored.cloned().map(with_placeholders);
         let body = match self.source {
-            Source::Given => self.body.clone(),
-            Source::Stored => merged(stored()?, &self.body),
-            Source::Respelt(choice) => {
+            BodySource::Given => self.body.clone(),
+            BodySource::Stored => merged(stored()?, &self.body),
+            BodySource::Respelt(choice) => {
                 respell::respelt(stored()?, schema?, &mut SeededRng::new(choice))
             }
         };

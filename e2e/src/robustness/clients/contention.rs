@@ -18,11 +18,11 @@ use crate::robustness::session::{Session, merge_patch, post};
 impl Worker<'_, '_> {
     /// Patches this client's label on the contended object to a higher number. Reports a lost
     /// update: any label that is lower than a value that was already acknowledged.
-    pub(super) fn contend(&mut self, round: &Round<'_>, habit: u64) {
+    pub(super) fn contend(&mut self, round: &Round<'_>, client_seed: u64) {
         let collection = self.collection;
         let shared = self.session.shared;
         let path = format!("{}/{CONTENDED}", collection.path(self.api_version()));
-        let label = format!("client-{habit}");
+        let label = format!("client-{client_seed}");
         let value = self.history.lock().moment().tick;
         let set = |label: &str| {
             merge_patch(&path, &json!({ "metadata": { "labels": { label: value.to_string() } } }))
@@ -30,7 +30,11 @@ impl Worker<'_, '_> {
 
         shared.note_written(collection.kind, collection.bytes);
         if self.rng.percent(20) {
-            return self.session.leave(&set("left"), 0, Duration::from_millis(self.rng.below(20)));
+            return self.session.send_and_disconnect(
+                &set("left"),
+                0,
+                Duration::from_millis(self.rng.below(20)),
+            );
         }
 
         let call = set(&label).with_header("Accept", METADATA);

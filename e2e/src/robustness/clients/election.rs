@@ -13,7 +13,7 @@ use crate::robustness::configuration::{LEASES, USERS};
 use crate::robustness::data::revision;
 use crate::robustness::findings::Property;
 use crate::robustness::session::{
-    Failed, Session, apply, collection_of, merge_patch, path_of, post,
+    RequestFailure, Session, apply, collection_of, merge_patch, path_of, post,
 };
 use crate::robustness::tally::Count;
 
@@ -24,7 +24,7 @@ const BALLOTS: usize = 8;
 const PADDING_BYTES: [usize; 2] = [0, 30_000];
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Verb {
+enum ConditionalWrite {
     Create,
     Update,
     Apply,
@@ -39,7 +39,7 @@ enum Verb {
     DeleteCollection,
 }
 
-impl Verb {
+impl ConditionalWrite {
     /// The conditional writes that suit an object. `stored` is null if the object does not exist.
     fn all_for(stored: &Value) -> Vec<Self> {
         let common = [Self::Update, Self::Apply, Self::MergePatch, Self::JsonPatch];
@@ -136,20 +136,20 @@ pub(super) fn elect(session: &mut Session<'_>, rng: &mut SeededRng) -> Result<()
 
     let mut stored = Value::Null;
     for ballot in 1..=BALLOTS {
-        let verbs = Verb::all_for(&stored);
+        let verbs = ConditionalWrite::all_for(&stored);
         let start = Barrier::new(CANDIDATES);
         let numbered = candidates.iter_mut().zip(ballot * CANDIDATES..);
         let outcomes =
             all_at_once(numbered.map(|it| (it, *rng.pick(&verbs))), |((session, number), verb)| {
                 let call = verb.request(&manifest, &stored, number);
-                let conflict = if verb == Verb::JsonPatch { 422 } else { 409 };
+                let conflict = if verb == ConditionalWrite::JsonPatch { 422 } else { 409 };
                 start.wait();
                 let response = session.send(&call, &[200, 201, 404, 409, conflict])?;
-                Ok::<_, Failed>((verb, response.head.status, revision(&response.json())))
+                Ok::<_, RequestFailure>((verb, response.head.status, revision(&response.json())))
             });
 
         shared.note_small_writes(1, padding);
-        let Some(outcomes) = of_participants(outcomes) else { break };
+        let Some(outcomes) = without_rejected(outcomes) else { break };
         let before = revision(&stored);
         let read = session.insist(&get, &[200, 404])?;
         stored = if read.head.status == 200 { read.json() } else { Value::Null };
@@ -172,22 +172,26 @@ pub(super) fn elect(session: &mut Session<'_>, rng: &mut SeededRng) -> Result<()
 
 /// Leaves out the rejected writes, which must have no effect. Returns `None` if any other write
 /// failed, because it may still take effect.
-fn of_participants<T>(outcomes: Vec<Result<T, Failed>>) -> Option<Vec<T>> {
-    outcomes.into_iter().filter(|it| !matches!(it, Err(Failed::Rejected))).map(Result::ok).collect()
+fn without_rejected<T>(outcomes: Vec<Result<T, RequestFailure>>) -> Option<Vec<T>> {
+    outcomes
+        .into_iter()
+        .filter(|it| !matches!(it, Err(RequestFailure::Rejected)))
+        .map(Result::ok)
+        .collect()
 }
 
 /// Whether exactly one write succeeded, and is the stored one. Each outcome has the verb, and the
 /// status code and revision of its response. `stored` is the object's revision afterwards.
-fn has_one_winner(outcomes: &[(Verb, u16, Option<u64>)], stored: Option<u64>) -> bool {
+fn has_one_winner(outcomes: &[(ConditionalWrite, u16, Option<u64>)], stored: Option<u64>) -> bool {
     // A DeleteCollection also succeeds if it deletes nothing, so its success does not show a win.
     let (of_collection, winners): (Vec<_>, Vec<_>) = outcomes
         .iter()
         .copied()
         .filter(|(_, status, _)| *status < 300)
-        .partition(|(verb, ..)| *verb == Verb::DeleteCollection);
+        .partition(|(verb, ..)| *verb == ConditionalWrite::DeleteCollection);
     match winners[..] {
         [] => stored.is_none() && !of_collection.is_empty(),
-        [(Verb::Delete, ..)] => stored.is_none(),
+        [(ConditionalWrite::Delete, ..)] => stored.is_none(),
         [(_, _, written)] => stored == written,
         _ => false,
     }
@@ -199,16 +203,19 @@ mod tests {
 
     #[test]
     fn a_race_is_judged_without_its_rejected_writes() {
-        assert_eq!(of_participants(vec![Ok(1), Err(Failed::Rejected), Ok(2)]), Some(vec![1, 2]));
-        assert_eq!(of_participants(vec![Ok(1), Err(Failed::Unknown)]), None);
+        assert_eq!(
+            without_rejected(vec![Ok(1), Err(RequestFailure::Rejected), Ok(2)]),
+            Some(vec![1, 2])
+        );
+        assert_eq!(without_rejected(vec![Ok(1), Err(RequestFailure::Unknown)]), None);
     }
 
     #[test]
     fn only_one_write_may_succeed_and_it_must_be_the_stored_one() {
-        let won = (Verb::Update, 200, Some(2));
-        let lost = (Verb::Apply, 409, None);
-        let deleted = (Verb::Delete, 200, None);
-        let swept = (Verb::DeleteCollection, 200, None);
+        let won = (ConditionalWrite::Update, 200, Some(2));
+        let lost = (ConditionalWrite::Apply, 409, None);
+        let deleted = (ConditionalWrite::Delete, 200, None);
+        let swept = (ConditionalWrite::DeleteCollection, 200, None);
         assert!(has_one_winner(&[won, lost], Some(2)) && has_one_winner(&[deleted, swept], None));
         assert!(!has_one_winner(&[won, lost], Some(3)) && !has_one_winner(&[lost, lost], Some(1)));
         assert!(!has_one_winner(&[won, deleted], None) && !has_one_winner(&[won, swept], None));

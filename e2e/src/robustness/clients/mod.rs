@@ -101,7 +101,7 @@ impl Client {
         let session = &mut Session::new(shared, USERS[self.user % USERS.len()], replica);
         // A random number that is fixed for the round. It picks a hot loop's verb, and names a
         // contending client's label.
-        let habit = rng.below(u64::MAX);
+        let client_seed = rng.below(u64::MAX);
         let is_stopped = || round.stop.load(Ordering::Relaxed);
         let report = |why| shared.report(Property::Responds, format!("{:?}", self.job), why);
 
@@ -119,13 +119,15 @@ impl Client {
             let rng = &mut rng;
             match self.job {
                 Job::Write(at) => Worker::new(session, rng, round, at).write_any(),
-                Job::HotLoop(at) => Worker::new(session, rng, round, at).write_again(habit),
+                Job::HotLoop(at) => Worker::new(session, rng, round, at).write_again(client_seed),
                 Job::Read(at) => Worker::new(session, rng, round, at).read_any(),
                 Job::Herd(at) => Worker::new(session, rng, round, at).list_in_herd(round),
                 Job::Watch(at) => {
                     return Worker::new(session, rng, round, at).inform(round, self.pause);
                 }
-                Job::Contend(at) => Worker::new(session, rng, round, at).contend(round, habit),
+                Job::Contend(at) => {
+                    Worker::new(session, rng, round, at).contend(round, client_seed);
+                }
                 Job::UseQuota => contention::use_quota(session, rng),
                 Job::Change(rule) => configuration::change(shared, rule, rng),
                 Job::Probe(rule) => configuration::probe_any(session, rule, rng),

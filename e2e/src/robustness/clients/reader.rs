@@ -16,8 +16,8 @@ use crate::rng::SeededRng;
 use crate::robustness::ROUND;
 use crate::robustness::data::{Collection, SELECTORS, number, revision};
 use crate::robustness::findings::Property;
-use crate::robustness::history::{History, Objects, Read, Scope};
-use crate::robustness::session::{Failed, PATIENCE, Session};
+use crate::robustness::history::{History, Objects, ReadScope, RecordedRead};
+use crate::robustness::session::{PATIENCE, RequestFailure, Session};
 use crate::robustness::tally::Count;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -31,7 +31,7 @@ enum Freshness {
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Query {
     pub(super) version: &'static str,
-    pub(super) scope: Scope,
+    pub(super) scope: ReadScope,
     pub(super) format: Format,
     freshness: Freshness,
     /// The page size, or 0 for all objects at once.
@@ -44,7 +44,7 @@ pub(super) struct Query {
 }
 
 impl Query {
-    pub(super) fn new(version: &'static str, scope: Scope, format: Format) -> Self {
+    pub(super) fn new(version: &'static str, scope: ReadScope, format: Format) -> Self {
         let freshness = Freshness::Consistent;
         Self {
             version,
@@ -79,10 +79,10 @@ impl Query {
             fields.push(format!("metadata.namespace%3D{namespace}"));
         }
         let labels = match self.scope {
-            Scope::All => String::new(),
-            Scope::Selected => SELECTORS[self.spelling].to_owned(),
-            Scope::One(index) if self.spelling % 2 == 1 => format!("index%3D{index}"),
-            Scope::One(index) => {
+            ReadScope::All => String::new(),
+            ReadScope::Selected => SELECTORS[self.spelling].to_owned(),
+            ReadScope::One(index) if self.spelling % 2 == 1 => format!("index%3D{index}"),
+            ReadScope::One(index) => {
                 fields.push(format!("metadata.name%3D{}", Collection::name(index)));
                 String::new()
             }
@@ -106,7 +106,7 @@ impl Query {
 
 /// The objects of a list, or of the initial events of a watch.
 #[derive(Debug, Default)]
-pub(super) struct Listed {
+pub(super) struct ListedObjects {
     pub(super) objects: Objects,
     pub(super) revision: u64,
     /// The number of the last round that has ended, from the marker object.
@@ -115,7 +115,7 @@ pub(super) struct Listed {
     last_name: String,
 }
 
-impl Listed {
+impl ListedObjects {
     /// Adds an object. `version` is `None` if it has only metadata.
     pub(super) fn add(
         &mut self,
@@ -177,12 +177,12 @@ pub(super) fn list(
     collection: &Collection,
     history: &Mutex<History>,
     query: &Query,
-) -> Result<Listed, Failed> {
+) -> Result<ListedObjects, RequestFailure> {
     let shared = session.shared;
     let sent = history.lock().moment();
     let request =
         format!("{} in {:?}", session.describe(&query.page(collection, "")), query.format);
-    let mut listed = Listed::default();
+    let mut listed = ListedObjects::default();
     let mut token = String::new();
 
     loop {
@@ -195,13 +195,13 @@ pub(super) fn list(
         };
         if response.head.status == 410 {
             shared.note_gone(collection.kind);
-            return Err(Failed::Rejected);
+            return Err(RequestFailure::Rejected);
         }
 
         let page = query.format.decode(&response, collection.kind);
         token = listed.add_page(collection, query, page).map_err(|why| {
             shared.report(Property::Stored, collection, format!("{request}: {why}"));
-            Failed::Wrong
+            RequestFailure::Wrong
         })?;
         if token.is_empty() {
             break;
@@ -212,7 +212,7 @@ pub(super) fn list(
     let revision = Some(listed.revision);
     let objects = listed.objects.clone();
     let is_consistent = query.freshness == Freshness::Consistent;
-    history.lock().record_read(Read {
+    history.lock().record_read(RecordedRead {
         request,
         sent,
         is_consistent,
@@ -230,10 +230,10 @@ pub(in crate::robustness) fn list_all(
     history: &Mutex<History>,
 ) -> Result<(Objects, u64), Error> {
     let mut insist = |version, format| {
-        let query = Query::new(version, Scope::All, format);
+        let query = Query::new(version, ReadScope::All, format);
         let attempt = || {
             Some(list(session, collection, history, &query))
-                .filter(|it| matches!(it, Ok(_) | Err(Failed::Wrong)))
+                .filter(|it| matches!(it, Ok(_) | Err(RequestFailure::Wrong)))
         };
         poll(PATIENCE, Duration::ZERO, attempt)?.ok()
     };
@@ -264,9 +264,9 @@ impl Worker<'_, '_> {
         let rng = &mut *self.rng;
         let others = [Freshness::Any, Freshness::NotOlderThan(newest), Freshness::Exactly(earlier)];
         let scope = match rng.below(6) {
-            0..3 => Scope::All,
-            3..5 => Scope::Selected,
-            _ => Scope::One(index),
+            0..3 => ReadScope::All,
+            3..5 => ReadScope::Selected,
+            _ => ReadScope::One(index),
         };
         let format = Format::pick(&Format::ALL, collection, rng);
         let query = Query {
@@ -277,7 +277,7 @@ impl Worker<'_, '_> {
         };
 
         if rng.percent(10) {
-            self.session.leave(
+            self.session.send_and_disconnect(
                 &query.page(collection, ""),
                 0,
                 Duration::from_millis(rng.below(200)),
@@ -296,7 +296,7 @@ impl Worker<'_, '_> {
         let format = formats[(part as usize).min(formats.len() - 1)];
         let version = self.api_version();
         if self.rng.percent(3) {
-            let query = Query::new(version, Scope::All, *format);
+            let query = Query::new(version, ReadScope::All, *format);
             let _recorded = list(self.session, self.collection, self.history, &query);
         }
         let call = format.request(self.collection.path(version));
@@ -310,16 +310,18 @@ impl Worker<'_, '_> {
         let request = self.session.describe(&call);
         let sent = self.history.lock().moment();
         let Ok(response) = self.session.send(&call, &[200, 404]) else { return };
-        let mut found = Listed::default();
+
+        let mut found = ListedObjects::default();
         if response.head.status == 200
             && let Err(why) = found.add(collection, &response.json(), Some(version))
         {
             return shared.report(Property::Stored, collection, format!("{request}: {why}"));
         }
+
         shared.tally.add(Count::Reads, 1);
-        let scope = Scope::One(index);
+        let scope = ReadScope::One(index);
         let objects = found.objects;
-        self.history.lock().record_read(Read {
+        self.history.lock().record_read(RecordedRead {
             request,
             sent,
             is_consistent: true,

@@ -6,13 +6,13 @@ use std::time::Duration;
 use serde_json::Value;
 
 use super::formats::Format;
-use super::reader::{Listed, Query, list};
+use super::reader::{ListedObjects, Query, list};
 use super::writer::MARKER;
 use super::{Round, Worker};
 use crate::clock::{now, poll};
 use crate::robustness::data::{number, revision};
 use crate::robustness::findings::Property;
-use crate::robustness::history::{EventType, Read, Scope, Stream};
+use crate::robustness::history::{EventType, ReadScope, RecordedRead, RecordedWatch};
 use crate::robustness::tally::Count;
 
 /// A watcher stops catching up this long after the round has ended.
@@ -21,7 +21,7 @@ const CATCHING_UP: Duration = Duration::from_secs(5);
 const SILENCE_MAX: Duration = Duration::from_secs(30);
 
 /// Why a watch request has ended.
-enum End {
+enum WatchEnd {
     /// The round is over.
     Finished,
     Interrupted,
@@ -32,7 +32,7 @@ impl Worker<'_, '_> {
     /// Lists and watches the collection like an informer, until it sees the marker object that ends
     /// the round.
     pub(super) fn inform(&mut self, round: &Round<'_>, pause: Duration) {
-        let scope = *self.rng.pick(&[Scope::All, Scope::All, Scope::Selected]);
+        let scope = *self.rng.pick(&[ReadScope::All, ReadScope::All, ReadScope::Selected]);
         let format = Format::pick(&Format::OF_WATCHES, self.collection, self.rng);
         let query = Query::new(self.api_version(), scope, format).with_any_selectors(self.rng);
         let shared = self.session.shared;
@@ -66,11 +66,11 @@ impl Worker<'_, '_> {
             let opening = shared.addresses.epoch();
             let end = self.watch(round, &query, &mut position).unwrap_or_else(|why| {
                 shared.report(Property::Agreement, self.collection, why);
-                End::Finished
+                WatchEnd::Finished
             });
 
             let has_failed = epoch % 2 == 1 || epoch != opening;
-            if matches!(end, End::Expired) {
+            if matches!(end, WatchEnd::Expired) {
                 position = None;
                 shared.note_gone(self.collection.kind);
                 let has_failed = shared.addresses.has_failed_since(epoch);
@@ -85,7 +85,7 @@ impl Worker<'_, '_> {
                 // there was one since this watch was opened. A restart can lose earlier events.
                 epoch = opening;
             }
-            if matches!(end, End::Finished) {
+            if matches!(end, WatchEnd::Finished) {
                 return;
             }
         }
@@ -97,7 +97,7 @@ impl Worker<'_, '_> {
         round: &Round<'_>,
         query: &Query,
         position: &mut Option<u64>,
-    ) -> Result<End, String> {
+    ) -> Result<WatchEnd, String> {
         let from = match *position {
             Some(revision) => format!("resourceVersion={revision}"),
             None => "sendInitialEvents=true&resourceVersionMatch=NotOlderThan".to_owned(),
@@ -111,10 +111,10 @@ impl Worker<'_, '_> {
         let request = self.session.describe(&call);
         let sent = self.history.lock().moment();
         let Ok((head, body)) = self.session.open(&call, &[200, 410]) else {
-            return Ok(End::Interrupted);
+            return Ok(WatchEnd::Interrupted);
         };
         if head.status == 410 {
-            return Ok(End::Expired);
+            return Ok(WatchEnd::Expired);
         }
 
         let mut events = BufReader::with_capacity(1 << 16, body);
@@ -125,12 +125,12 @@ impl Worker<'_, '_> {
             Some(revision) => revision,
             None => {
                 let Some(listed) = self.initial_events(&mut events, query).map_err(wrong)? else {
-                    return Ok(End::Interrupted);
+                    return Ok(WatchEnd::Interrupted);
                 };
-                let Listed { objects, revision, marker, .. } = listed;
+                let ListedObjects { objects, revision, marker, .. } = listed;
                 let request = request.clone();
                 let scope = query.scope;
-                let read = Read {
+                let read = RecordedRead {
                     request,
                     sent,
                     is_consistent: true,
@@ -140,13 +140,13 @@ impl Worker<'_, '_> {
                 };
                 self.history.lock().record_read(read);
                 if marker == Some(round.number) || is_late(round) {
-                    return Ok(End::Finished);
+                    return Ok(WatchEnd::Finished);
                 }
                 revision
             }
         };
 
-        let mut stream = Stream {
+        let mut stream = RecordedWatch {
             request: request.clone(),
             scope: query.scope,
             after,
@@ -165,8 +165,8 @@ impl Worker<'_, '_> {
         &self,
         events: &mut impl BufRead,
         query: &Query,
-    ) -> Result<Option<Listed>, String> {
-        let mut listed = Listed::default();
+    ) -> Result<Option<ListedObjects>, String> {
+        let mut listed = ListedObjects::default();
         while let Some(event) = query.format.next_event(events, self.collection.kind)? {
             let object = &event["object"];
             match event["type"].as_str() {
@@ -192,8 +192,8 @@ impl Worker<'_, '_> {
         events: &mut impl BufRead,
         round: &Round<'_>,
         query: &Query,
-        stream: &mut Stream,
-    ) -> Result<End, String> {
+        stream: &mut RecordedWatch,
+    ) -> Result<WatchEnd, String> {
         let most = *self.rng.pick(&[10, 100, usize::MAX]);
         let stalls_at = self.rng.index(200);
         for count in 0..most {
@@ -240,10 +240,10 @@ impl Worker<'_, '_> {
             let is_marker = metadata["name"] == MARKER
                 && number(&metadata["labels"]["round"]) == Some(round.number);
             if is_marker || is_late(round) {
-                return Ok(End::Finished);
+                return Ok(WatchEnd::Finished);
             }
         }
-        Ok(End::Interrupted)
+        Ok(WatchEnd::Interrupted)
     }
 }
 
@@ -251,10 +251,10 @@ fn is_late(round: &Round<'_>) -> bool {
     round.ended.lock().is_some_and(|ended| ended.elapsed() > CATCHING_UP)
 }
 
-fn error(status: &Value) -> Result<End, String> {
+fn error(status: &Value) -> Result<WatchEnd, String> {
     match status["code"].as_u64() {
-        Some(410) => Ok(End::Expired),
-        Some(429 | 503 | 504) => Ok(End::Interrupted),
+        Some(410) => Ok(WatchEnd::Expired),
+        Some(429 | 503 | 504) => Ok(WatchEnd::Interrupted),
         _ => Err(format!("it ended with {status}")),
     }
 }

@@ -14,7 +14,7 @@ use crate::robustness::configuration::USERS;
 use crate::robustness::data::{Collection, Kind, Seen, Stamp, revision};
 use crate::robustness::findings::Property;
 use crate::robustness::history::{History, Objects};
-use crate::robustness::session::{Failed, Session, apply, merge_patch, post, with_json};
+use crate::robustness::session::{RequestFailure, Session, apply, merge_patch, post, with_json};
 use crate::robustness::stage::Shared;
 use crate::robustness::tally::Count;
 
@@ -24,7 +24,7 @@ pub(super) const MARKER: &str = "marker";
 pub(super) const CONTENDED: &str = "contended";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Verb {
+enum WriteVerb {
     Create,
     CreateInProtobuf,
     Apply,
@@ -43,22 +43,23 @@ enum Verb {
     Abandon,
 }
 
-const OF_ABSENT: [Verb; 3] = [Verb::Create, Verb::CreateInProtobuf, Verb::Apply];
-const OF_PRESENT: [Verb; 11] = [
-    Verb::Relabel,
-    Verb::Update,
-    Verb::Apply,
-    Verb::MergePatch,
-    Verb::StrategicPatch,
-    Verb::JsonPatch,
-    Verb::Delete,
-    Verb::DeleteCollection,
-    Verb::DryRun,
-    Verb::OutdatedPatch,
-    Verb::Abandon,
+const VERBS_IF_ABSENT: [WriteVerb; 3] =
+    [WriteVerb::Create, WriteVerb::CreateInProtobuf, WriteVerb::Apply];
+const VERBS_IF_PRESENT: [WriteVerb; 11] = [
+    WriteVerb::Relabel,
+    WriteVerb::Update,
+    WriteVerb::Apply,
+    WriteVerb::MergePatch,
+    WriteVerb::StrategicPatch,
+    WriteVerb::JsonPatch,
+    WriteVerb::Delete,
+    WriteVerb::DeleteCollection,
+    WriteVerb::DryRun,
+    WriteVerb::OutdatedPatch,
+    WriteVerb::Abandon,
 ];
 
-impl Verb {
+impl WriteVerb {
     /// Returns this verb, or a substitute if it does not work for `kind`.
     fn for_kind(self, kind: Kind) -> Self {
         match (self, kind) {
@@ -83,17 +84,20 @@ impl Verb {
 impl Worker<'_, '_> {
     pub(super) fn write_any(&mut self) {
         let start = self.rng.index(self.collection.objects);
-        let verb = *self.rng.pick(&OF_PRESENT);
+        let verb = *self.rng.pick(&VERBS_IF_PRESENT);
         self.write(start, verb);
     }
 
-    pub(super) fn write_again(&mut self, habit: u64) {
-        self.write(0, if habit.is_multiple_of(3) { Verb::Update } else { Verb::Relabel });
+    pub(super) fn write_again(&mut self, client_seed: u64) {
+        self.write(
+            0,
+            if client_seed.is_multiple_of(3) { WriteVerb::Update } else { WriteVerb::Relabel },
+        );
     }
 
     /// Writes the first object from index `start` on that has no write in flight. If the object
     /// does not exist, it is created instead.
-    fn write(&mut self, start: usize, verb: Verb) {
+    fn write(&mut self, start: usize, verb: WriteVerb) {
         let collection = self.collection;
         let shared = self.session.shared;
         let version = self.api_version();
@@ -101,30 +105,32 @@ impl Worker<'_, '_> {
         let Some((index, stored)) = history.next_idle(start) else {
             drop(history);
             // All objects have a write in flight. Send a dry run, which is almost as much load.
-            let call = self.request(Verb::DryRun, version, start, Stamp::of(0), None);
+            let call = self.request(WriteVerb::DryRun, version, start, Stamp::of(0), None);
             let _reported = self.session.send(&call, &[200, 404, 409]);
             return std::thread::sleep(Duration::from_millis(10));
         };
 
-        let verb = if stored.is_some() { verb } else { *self.rng.pick(&OF_ABSENT) }
+        let verb = if stored.is_some() { verb } else { *self.rng.pick(&VERBS_IF_ABSENT) }
             .for_kind(collection.kind);
         let sent = history.moment();
         let stamp = match (verb, stored) {
-            (Verb::Delete | Verb::DeleteCollection, _) => None,
-            (Verb::Relabel, Some(stored)) => Some(Stamp { step: sent.tick, ..stored.stamp }),
+            (WriteVerb::Delete | WriteVerb::DeleteCollection, _) => None,
+            (WriteVerb::Relabel, Some(stored)) => Some(Stamp { step: sent.tick, ..stored.stamp }),
             _ => Some(Stamp::of(sent.tick)),
         };
-        history.intend(index, format!("{verb:?}"), sent, stamp);
+        history.begin_write(index, format!("{verb:?}"), sent, stamp);
         drop(history);
 
         let call = self.request(verb, version, index, stamp.unwrap_or(Stamp::of(0)), stored);
-        if verb == Verb::Abandon {
-            self.session.leave(&call, 1, Duration::ZERO);
+        if verb == WriteVerb::Abandon {
+            self.session.send_and_disconnect(&call, 1, Duration::ZERO);
             return self.history.lock().withdraw(index);
         }
 
         let response = self.session.send(&call, &[verb.expected(stored.is_some())]);
-        if matches!(verb, Verb::DryRun | Verb::OutdatedPatch) || response == Err(Failed::Rejected) {
+        if matches!(verb, WriteVerb::DryRun | WriteVerb::OutdatedPatch)
+            || response == Err(RequestFailure::Rejected)
+        {
             return self.history.lock().withdraw(index);
         }
         let Ok(response) = response else { return };
@@ -132,8 +138,8 @@ impl Worker<'_, '_> {
         shared.note_written(collection.kind, collection.bytes_of(index));
 
         let seen = match verb {
-            Verb::Delete | Verb::DeleteCollection => Ok(None),
-            _ => collection.read(&response.json(), (verb != Verb::Relabel).then_some(version)),
+            WriteVerb::Delete | WriteVerb::DeleteCollection => Ok(None),
+            _ => collection.read(&response.json(), (verb != WriteVerb::Relabel).then_some(version)),
         };
         let seen = seen.map(|seen| seen.map(|(_, seen)| seen));
         if let Err(why) = seen.and_then(|seen| self.history.lock().acknowledge(index, seen)) {
@@ -147,7 +153,7 @@ impl Worker<'_, '_> {
 
     fn request(
         &self,
-        verb: Verb,
+        verb: WriteVerb,
         version: &str,
         index: usize,
         stamp: Stamp,
@@ -171,15 +177,17 @@ impl Worker<'_, '_> {
         };
 
         match verb {
-            Verb::Create => post(all, &whole()),
-            Verb::CreateInProtobuf => formats::post_in_protobuf(all, &whole()),
-            Verb::Apply => apply(&whole()),
-            Verb::Update => with_json("PUT", one, "application/json", &at(revision, whole())),
-            Verb::MergePatch | Verb::Abandon => merge_patch(one, &filled(json!({}))),
-            Verb::DryRun => merge_patch(format!("{one}?dryRun=All"), &filled(json!({}))),
-            Verb::OutdatedPatch => merge_patch(one, &at(revision - 1, filled(json!({})))),
-            Verb::StrategicPatch => with_json("PATCH", one, STRATEGIC_PATCH, &filled(json!({}))),
-            Verb::JsonPatch => {
+            WriteVerb::Create => post(all, &whole()),
+            WriteVerb::CreateInProtobuf => formats::post_in_protobuf(all, &whole()),
+            WriteVerb::Apply => apply(&whole()),
+            WriteVerb::Update => with_json("PUT", one, "application/json", &at(revision, whole())),
+            WriteVerb::MergePatch | WriteVerb::Abandon => merge_patch(one, &filled(json!({}))),
+            WriteVerb::DryRun => merge_patch(format!("{one}?dryRun=All"), &filled(json!({}))),
+            WriteVerb::OutdatedPatch => merge_patch(one, &at(revision - 1, filled(json!({})))),
+            WriteVerb::StrategicPatch => {
+                with_json("PATCH", one, STRATEGIC_PATCH, &filled(json!({})))
+            }
+            WriteVerb::JsonPatch => {
                 let content = if collection.kind == Kind::Widget {
                     "/spec"
                 } else {
@@ -191,10 +199,12 @@ impl Worker<'_, '_> {
                 let patch = json!([replace("/metadata/labels"), replace(content)]);
                 with_json("PATCH", one, JSON_PATCH, &patch)
             }
-            Verb::Relabel => merge_patch(one, &json!({ "metadata": { "labels": stamp.labels() } }))
-                .with_header("Accept", METADATA),
-            Verb::Delete => Call::of("DELETE", one),
-            Verb::DeleteCollection => {
+            WriteVerb::Relabel => {
+                merge_patch(one, &json!({ "metadata": { "labels": stamp.labels() } }))
+                    .with_header("Accept", METADATA)
+            }
+            WriteVerb::Delete => Call::of("DELETE", one),
+            WriteVerb::DeleteCollection => {
                 Call::of("DELETE", format!("{all}?fieldSelector=metadata.name%3D{name}"))
             }
         }

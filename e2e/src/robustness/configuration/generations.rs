@@ -6,14 +6,14 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
-use super::rules::{Instance, Rule, Sign};
+use super::rules::{ProbeSign, Rule, RuleCopy};
 use super::{PATCHED, USERS, wait_on_all_replicas};
 use crate::case::Call;
 use crate::clock::now;
 use crate::error::Error;
 use crate::harness::{items, parse};
 use crate::rng::SeededRng;
-use crate::robustness::control::{Allowance, Suspect};
+use crate::robustness::control::{SuspectWait, WaitAllowance};
 use crate::robustness::data::{GROUP, Kind};
 use crate::robustness::findings::Property;
 use crate::robustness::session::{PATIENCE, Session, apply, path_of};
@@ -23,18 +23,19 @@ use crate::robustness::tally::Count;
 /// The first generation. It is in force before any client starts, so its mark is always denied.
 const FIRST: u64 = 1;
 /// The time within which a change must be in force.
-const SOON: Allowance = Allowance { fixed: Duration::from_secs(3), work: 300 };
-/// Longer than `SOON`, because on etcd another replica takes over the controllers of a killed
-/// replica only when the killed replica's Lease expires.
-const SOON_AFTER_A_TAKEOVER: Allowance = Allowance { fixed: Duration::from_secs(30), ..SOON };
+const IN_FORCE_WITHIN: WaitAllowance = WaitAllowance { fixed: Duration::from_secs(3), work: 300 };
+/// Longer than `IN_FORCE_WITHIN`, because on etcd another replica takes over the controllers of
+/// a killed replica only when the killed replica's Lease expires.
+const IN_FORCE_AFTER_TAKEOVER_WITHIN: WaitAllowance =
+    WaitAllowance { fixed: Duration::from_secs(30), ..IN_FORCE_WITHIN };
 /// The time within which a call to a healthy webhook must finish.
-const WEBHOOK_CALL: Allowance = Allowance { fixed: Duration::from_millis(500), work: 10 };
+const WEBHOOK_CALL: WaitAllowance = WaitAllowance { fixed: Duration::from_millis(500), work: 10 };
 /// The choices for how many generations are written in a row, before any is probed.
 const BURSTS: [u64; 4] = [1, 1, 2, 5];
 const PROBE_BYTES: [usize; 8] = [100, 100, 100, 100, 5_000, 50_000, 50_000, 500_000];
 
 #[derive(Debug, Default, Clone)]
-struct Progress {
+struct RuleProgress {
     /// The last generation that was sent.
     sent: u64,
     /// For each replica, the newest generation that a probe has found in force.
@@ -44,21 +45,21 @@ struct Progress {
 
 /// The progress of each copy of each rule.
 #[derive(Debug, Default)]
-pub(in crate::robustness) struct Generations(Mutex<BTreeMap<Instance, Progress>>);
+pub(in crate::robustness) struct Generations(Mutex<BTreeMap<RuleCopy, RuleProgress>>);
 
 impl Generations {
-    fn with<T>(&self, instance: Instance, work: impl FnOnce(&mut Progress) -> T) -> T {
+    fn with<T>(&self, instance: RuleCopy, work: impl FnOnce(&mut RuleProgress) -> T) -> T {
         work(self.0.lock().entry(instance).or_default())
     }
 
-    fn shown(&self, instance: Instance, replica: usize) -> u64 {
+    fn shown(&self, instance: RuleCopy, replica: usize) -> u64 {
         self.with(instance, |it| it.shown.get(&replica).copied().unwrap_or(FIRST))
     }
 
     /// The oldest generation that a replica may still enforce. Copy 1 is written after copy 0, so
     /// a generation that was seen in copy 1 must be in force in copy 0 too. That does not hold for
     /// rules that need a controller.
-    fn due(&self, instance: Instance, replica: usize) -> u64 {
+    fn due(&self, instance: RuleCopy, replica: usize) -> u64 {
         let later =
             if instance.rule.needs_controller() { instance } else { copies(instance.rule)[1] };
         self.shown(instance, replica).max(self.shown(later, replica))
@@ -66,13 +67,13 @@ impl Generations {
 
     /// The newest generation of the Widget CRD that probes have found in force on all replicas.
     pub(in crate::robustness) fn schema(&self, shared: &Shared) -> u64 {
-        let shown = |replica| self.shown(Instance { rule: Rule::Schema, copy: 0 }, replica);
+        let shown = |replica| self.shown(RuleCopy { rule: Rule::Schema, copy: 0 }, replica);
         (0..shared.scenario.setup.replicas()).map(shown).min().unwrap_or(FIRST)
     }
 }
 
-fn copies(rule: Rule) -> [Instance; 2] {
-    [0, 1].map(|copy| Instance { rule, copy })
+fn copies(rule: Rule) -> [RuleCopy; 2] {
+    [0, 1].map(|copy| RuleCopy { rule, copy })
 }
 
 /// Creates the first generation of a rule, and waits until it is in force.
@@ -84,6 +85,7 @@ pub(super) fn install(shared: &Shared, rule: Rule) -> Result<(), Error> {
             let stored = admin.insist(&apply(&manifest), &[200, 201])?.json();
             stored["metadata"]["uid"].as_str().unwrap_or_default().clone_into(&mut uid);
         }
+
         wait_on_all_replicas(shared, &instance.name(), |session| {
             [(FIRST, true), (FIRST + 1, false)].into_iter().all(|(mark, is_reached)| {
                 let probe = instance.probe(mark, 0, false);
@@ -150,13 +152,13 @@ pub(in crate::robustness) fn change(shared: &Shared, rule: Rule, rng: &mut Seede
 
     if !shared.addresses.has_failed_since(epoch) {
         let may_move = rule.needs_controller() && shared.scenario.setup.is_on_etcd();
-        shared.suspects.lock().push(Suspect {
+        shared.suspects.lock().push(SuspectWait {
             property: Property::InForce,
             subject: format!("{rule:?}"),
             example: format!("generation {generation} was not in force after {waited:.2?}"),
             begin,
             waited,
-            allowance: if may_move { SOON_AFTER_A_TAKEOVER } else { SOON },
+            allowance: if may_move { IN_FORCE_AFTER_TAKEOVER_WITHIN } else { IN_FORCE_WITHIN },
         });
     }
 }
@@ -177,7 +179,7 @@ pub(in crate::robustness) fn probe_any(session: &mut Session<'_>, rule: Rule, rn
 /// Reports a replica that enforces an outdated generation, or one that was never sent.
 fn probe(
     session: &mut Session<'_>,
-    instance: Instance,
+    instance: RuleCopy,
     mark: u64,
     bytes: usize,
     variant: bool,
@@ -188,7 +190,7 @@ fn probe(
     let due = shared.generations.due(instance, replica);
 
     let begin = now();
-    let denial = if let Sign::Denied(status) = probe.sign { status } else { 200 };
+    let denial = if let ProbeSign::Denied(status) = probe.sign { status } else { 200 };
     let response = session.send(&probe.call, &[200, 201, 409, denial]).ok()?;
     let took = begin.elapsed();
     let status = response.head.status;
@@ -198,7 +200,7 @@ fn probe(
     }
 
     shared.tally.add(Count::Probes, 1);
-    let Progress { sent, uid, .. } = shared.generations.with(instance, |it| it.clone());
+    let RuleProgress { sent, uid, .. } = shared.generations.with(instance, |it| it.clone());
     let is_reached = probe.is_reached(&response, &uid);
     let request = session.describe(&probe.call);
     let example =
@@ -223,7 +225,7 @@ fn probe(
             let subject = name;
             let begin = begin + (took - waited) / 2;
             let allowance = WEBHOOK_CALL;
-            let suspect = Suspect { property, subject, example, begin, waited, allowance };
+            let suspect = SuspectWait { property, subject, example, begin, waited, allowance };
             shared.suspects.lock().push(suspect);
         } else {
             shared.report(property, name, example);
@@ -251,7 +253,7 @@ fn remove(session: &mut Session<'_>, response: &[u8]) {
 /// although its client got an error.
 pub(in crate::robustness) fn check_denied(shared: &Shared) -> Result<(), Error> {
     let mut admin = Session::admin(shared);
-    let optional = copies(Rule::OptionalWebhook).map(Instance::name);
+    let optional = copies(Rule::OptionalWebhook).map(RuleCopy::name);
     let selector =
         format!("labelSelector=mark%3D{FIRST},rule!%3D{},rule!%3D{}", optional[0], optional[1]);
     let custom = ["widgets", "gadgets"].map(|resource| format!("/apis/{GROUP}/v1/{resource}"));

@@ -31,7 +31,7 @@ struct Package<'a> {
     is_installed: bool,
 }
 
-type Step = fn(&mut Package<'_>) -> Result<(), Error>;
+type PackageStep = fn(&mut Package<'_>) -> Result<(), Error>;
 
 /// Installs and deletes `size` packages, each with up to twice as many custom resources.
 pub(in crate::robustness) fn install_and_delete(
@@ -42,7 +42,7 @@ pub(in crate::robustness) fn install_and_delete(
     // Every installation uses the same names, so leftovers of an earlier one are noticed.
     let mut packages: Vec<_> =
         (0..size).map(|number| Package::new(shared, number, size, rng)).collect();
-    let steps: [Step; 8] = [
+    let steps: [PackageStep; 8] = [
         |it| it.install(),
         |it| it.check_in_force(),
         |it| it.fill(),

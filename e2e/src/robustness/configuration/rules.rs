@@ -43,14 +43,14 @@ pub(crate) enum Rule {
 
 /// One of the two copies of a rule.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Instance {
+pub(super) struct RuleCopy {
     pub(super) rule: Rule,
     pub(super) copy: usize,
 }
 
 /// How a response shows that the server has reached a probe's mark.
 #[derive(Debug)]
-pub(super) enum Sign {
+pub(super) enum ProbeSign {
     /// The request is denied with this status code.
     Denied(u16),
     /// The field with this name is stored, and not pruned.
@@ -61,7 +61,7 @@ pub(super) enum Sign {
 
 pub(super) struct Probe {
     pub(super) call: Call,
-    pub(super) sign: Sign,
+    pub(super) sign: ProbeSign,
 }
 
 impl Probe {
@@ -69,9 +69,9 @@ impl Probe {
     /// the rule's object.
     pub(super) fn is_reached(&self, response: &Response, uid: &str) -> bool {
         match &self.sign {
-            Sign::Denied(status) => response.head.status == *status,
-            Sign::Kept(field) => response.json()["spec"][field] == "set",
-            Sign::Unclassified => {
+            ProbeSign::Denied(status) => response.head.status == *status,
+            ProbeSign::Kept(field) => response.json()["spec"][field] == "set",
+            ProbeSign::Unclassified => {
                 response.head.header("x-kubernetes-pf-flowschema-uid") != Some(uid)
             }
         }
@@ -99,7 +99,7 @@ impl Rule {
     }
 }
 
-impl Instance {
+impl RuleCopy {
     pub(super) fn name(self) -> String {
         format!("{:?}-{}", self.rule, self.copy).to_lowercase()
     }
@@ -208,6 +208,7 @@ impl Instance {
         for number in 1..=generation {
             properties[format!("field{number}")] = json!({ "type": "string" });
         }
+
         let mut definition = definition(KINDS[self.copy], &properties, generation % 4 >= 2);
         if configuration.is_converted {
             let webhook = json!({
@@ -228,7 +229,7 @@ impl Instance {
         let content = Value::from_iter([("a", "a".repeat(bytes))]);
         let denied = |object: &Value, status| Probe {
             call: post(collection_of(object), object),
-            sign: Sign::Denied(status),
+            sign: ProbeSign::Denied(status),
         };
 
         match self.rule {
@@ -240,7 +241,7 @@ impl Instance {
                 if variant {
                     let field = format!("field{mark}");
                     object["spec"][&field] = json!("set");
-                    return Probe { sign: Sign::Kept(field), ..denied(&object, 0) };
+                    return Probe { sign: ProbeSign::Kept(field), ..denied(&object, 0) };
                 }
                 object["metadata"]["labels"] =
                     json!({ "rule": self.name(), "mark": mark.to_string() });
@@ -262,7 +263,7 @@ impl Instance {
                 object["metadata"] =
                     json!({ "name": self.marked(mark), "namespace": GUARDED, "labels": labels });
                 object["data"] = content;
-                Probe { call: apply(&object), sign: Sign::Denied(403) }
+                Probe { call: apply(&object), sign: ProbeSign::Denied(403) }
             }
             Rule::Quota => {
                 let resources =
@@ -275,12 +276,12 @@ impl Instance {
                 // This is a dry run, because one stored claim would use up the quota.
                 Probe {
                     call: post(format!("{}?dryRun=All", collection_of(&object)), &object),
-                    sign: Sign::Denied(403),
+                    sign: ProbeSign::Denied(403),
                 }
             }
             Rule::FlowSchema => {
                 let path = format!("/api/v1/namespaces/{}/configmaps", self.marked(mark));
-                Probe { call: Call::get(path), sign: Sign::Unclassified }
+                Probe { call: Call::get(path), sign: ProbeSign::Unclassified }
             }
         }
     }

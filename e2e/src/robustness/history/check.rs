@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
-use super::{Change, EventType, History, Read, Scope, Stream};
+use super::{EventType, History, ReadScope, RecordedRead, RecordedWatch, RecordedWrite};
 use crate::robustness::data::{Collection, Seen};
 use crate::robustness::findings::Property;
 
-impl Change {
+impl RecordedWrite {
     /// Records the revision and UID from a copy of this version that a client has received. Returns
     /// false if they contradict an earlier copy.
     pub(super) fn learn(&mut self, seen: &Seen) -> bool {
@@ -15,8 +15,8 @@ impl Change {
             && *self.uid.get_or_insert(seen.uid) == seen.uid
     }
 
-    fn is_visible(&self, scope: Scope) -> bool {
-        self.stamp.is_some_and(|stamp| scope != Scope::Selected || stamp.is_selected())
+    fn is_visible(&self, scope: ReadScope) -> bool {
+        self.stamp.is_some_and(|stamp| scope != ReadScope::Selected || stamp.is_selected())
     }
 
     fn earliest(&self) -> u64 {
@@ -28,7 +28,7 @@ impl Change {
     }
 }
 
-impl fmt::Display for Change {
+impl fmt::Display for RecordedWrite {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let step = self.stamp.map_or("absent".to_owned(), |it| format!("step {}", it.step));
         let revision = self.revision.map_or("unknown".to_owned(), |it| it.to_string());
@@ -48,7 +48,8 @@ impl History {
         let streams = std::mem::take(&mut self.streams);
         // Skip stale reads from before this round. A lagging replica may serve them, and the
         // history no longer has that state.
-        let is_recent = |read: &&Read| read.is_consistent || read.revision >= Some(self.base);
+        let is_recent =
+            |read: &&RecordedRead| read.is_consistent || read.revision >= Some(self.base);
         let reads: Vec<_> = reads.iter().filter(is_recent).collect();
 
         // Match all received objects to writes first, because they supply the revisions that the
@@ -102,14 +103,14 @@ impl History {
         Err(format!("{} has {seen:?}, but was written by {change}", Collection::name(index)))
     }
 
-    fn match_objects(&mut self, read: &Read) -> Result<(), String> {
+    fn match_objects(&mut self, read: &RecordedRead) -> Result<(), String> {
         read.objects
             .iter()
             .try_for_each(|(&index, seen)| self.learn(index, self.position(index, seen)?, seen))
     }
 
     /// For each event, returns the object's index and the position of the write that caused it.
-    fn match_events(&mut self, stream: &Stream) -> Result<BTreeSet<(usize, usize)>, String> {
+    fn match_events(&mut self, stream: &RecordedWatch) -> Result<BTreeSet<(usize, usize)>, String> {
         let mut delivered = BTreeSet::new();
         for (kind, index, seen) in &stream.events {
             // A DELETED event carries the previous version, so its write is the next one.
@@ -134,7 +135,7 @@ impl History {
 
     fn check_gaps(
         &self,
-        stream: &Stream,
+        stream: &RecordedWatch,
         delivered: &BTreeSet<(usize, usize)>,
     ) -> Result<(), String> {
         for (index, changes) in self.changes.iter().enumerate() {
@@ -155,12 +156,12 @@ impl History {
         Ok(())
     }
 
-    fn check_read(&self, read: &Read) -> Result<(), String> {
+    fn check_read(&self, read: &RecordedRead) -> Result<(), String> {
         if read.is_consistent && read.revision.is_some_and(|it| it < read.sent.newest) {
             return Err(format!("a client had seen revision {} before", read.sent.newest));
         }
 
-        let must_show = |change: &Change| {
+        let must_show = |change: &RecordedWrite| {
             (read.is_consistent && change.acknowledged.is_some_and(|tick| tick < read.sent.tick))
                 || read.revision.is_some_and(|revision| change.latest() <= revision)
         };
@@ -169,12 +170,12 @@ impl History {
             // The read may show any state from the last change that it must include to the last
             // change that it can include.
             let first = changes.iter().rposition(must_show).unwrap_or(0);
-            let can_show = |it: &&Change| read.revision.is_none_or(|at| it.earliest() <= at);
+            let can_show = |it: &&RecordedWrite| read.revision.is_none_or(|at| it.earliest() <= at);
             let later = changes[first + 1..].iter().take_while(can_show);
             let mut possible = std::iter::once(&changes[first]).chain(later);
             let seen = read.objects.get(&index);
             let is_right = match (read.scope, seen) {
-                (Scope::One(wanted), _) if wanted != index => seen.is_none(),
+                (ReadScope::One(wanted), _) if wanted != index => seen.is_none(),
                 (scope, Some(seen)) => {
                     possible.any(|it| it.stamp == Some(seen.stamp) && it.is_visible(scope))
                 }

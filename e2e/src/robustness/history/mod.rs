@@ -25,7 +25,7 @@ pub(super) struct Moment {
 
 /// One write of an object, or the state in which the round found it.
 #[derive(Debug, Clone, Default)]
-struct Change {
+struct RecordedWrite {
     verb: String,
     /// `None` for a deletion.
     stamp: Option<Stamp>,
@@ -41,7 +41,7 @@ struct Change {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Scope {
+pub(super) enum ReadScope {
     All,
     /// The objects that match `data::SELECTORS`.
     Selected,
@@ -50,14 +50,14 @@ pub(super) enum Scope {
 
 /// A get, a list, or the initial events of a watch.
 #[derive(Debug)]
-pub(super) struct Read {
+pub(super) struct RecordedRead {
     pub(super) request: String,
     pub(super) sent: Moment,
     /// Whether it must show all writes that were acknowledged before it was sent.
     pub(super) is_consistent: bool,
     /// The revision of a list.
     pub(super) revision: Option<u64>,
-    pub(super) scope: Scope,
+    pub(super) scope: ReadScope,
     pub(super) objects: Objects,
 }
 
@@ -70,9 +70,9 @@ pub(super) enum EventType {
 
 /// The events of one watch request, which must be all changes in `(after, reached]`.
 #[derive(Debug)]
-pub(super) struct Stream {
+pub(super) struct RecordedWatch {
     pub(super) request: String,
-    pub(super) scope: Scope,
+    pub(super) scope: ReadScope,
     pub(super) after: u64,
     pub(super) reached: u64,
     pub(super) events: Vec<(EventType, usize, Seen)>,
@@ -83,24 +83,24 @@ pub(super) struct History {
     /// The revision of the list with which the round began.
     pub(super) base: u64,
     now: Moment,
-    changes: Vec<Vec<Change>>,
+    changes: Vec<Vec<RecordedWrite>>,
     /// The acknowledged deletions that have no `before` yet, by object and position.
     open_deletions: Vec<(usize, usize)>,
-    reads: Vec<Read>,
-    streams: Vec<Stream>,
+    reads: Vec<RecordedRead>,
+    streams: Vec<RecordedWatch>,
 }
 
 impl History {
     pub(super) fn new(size: usize, objects: &Objects, base: u64) -> Self {
         let found = |index| {
             let seen: Option<&Seen> = objects.get(&index);
-            vec![Change {
+            vec![RecordedWrite {
                 verb: "the round's first list".to_owned(),
                 stamp: seen.map(|it| it.stamp),
                 acknowledged: Some(0),
                 revision: seen.map(|it| it.revision),
                 uid: seen.map(|it| it.uid),
-                ..Change::default()
+                ..RecordedWrite::default()
             }]
         };
         let tick = objects.values().map(|it| it.stamp.step).max().unwrap_or_default();
@@ -131,7 +131,7 @@ impl History {
     }
 
     /// Records that a write of an idle object is about to be sent.
-    pub(super) fn intend(
+    pub(super) fn begin_write(
         &mut self,
         index: usize,
         verb: String,
@@ -140,7 +140,13 @@ impl History {
     ) {
         // An update must keep the uid.
         let uid = stamp.and(self.changes[index].last().and_then(|it| it.uid));
-        self.changes[index].push(Change { verb, stamp, sent, uid, ..Change::default() });
+        self.changes[index].push(RecordedWrite {
+            verb,
+            stamp,
+            sent,
+            uid,
+            ..RecordedWrite::default()
+        });
     }
 
     /// Records that the write in flight had no effect.
@@ -177,12 +183,12 @@ impl History {
         });
     }
 
-    pub(super) fn record_read(&mut self, read: Read) {
+    pub(super) fn record_read(&mut self, read: RecordedRead) {
         self.now.newest = self.now.newest.max(read.revision.unwrap_or_default());
         self.reads.push(read);
     }
 
-    pub(super) fn record_stream(&mut self, stream: Stream) {
+    pub(super) fn record_stream(&mut self, stream: RecordedWatch) {
         self.now.newest = self.now.newest.max(stream.reached);
         self.streams.push(stream);
     }

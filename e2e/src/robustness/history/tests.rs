@@ -8,7 +8,7 @@ fn seen(step: u64, revision: u64) -> Seen {
 fn write(history: &mut History, index: usize, step: Option<u64>) {
     history.now.tick = step.map_or(history.now.tick, |step| step - 1);
     let sent = history.moment();
-    history.intend(index, String::new(), sent, step.map(Stamp::of));
+    history.begin_write(index, String::new(), sent, step.map(Stamp::of));
 }
 
 /// Object 0 is created at revision 4 and updated at 6. Between the two, object 1 is deleted.
@@ -30,19 +30,30 @@ fn list(history: &mut History, is_consistent: bool, revision: u64, objects: &[(u
     let objects = objects.iter().copied().collect();
     let request = String::new();
     let revision = Some(revision);
-    history.record_read(Read {
+    history.record_read(RecordedRead {
         request,
         sent,
         is_consistent,
         revision,
-        scope: Scope::All,
+        scope: ReadScope::All,
         objects,
     });
 }
 
-fn watch(history: &mut History, scope: Scope, reached: u64, events: &[(EventType, usize, Seen)]) {
+fn watch(
+    history: &mut History,
+    scope: ReadScope,
+    reached: u64,
+    events: &[(EventType, usize, Seen)],
+) {
     let events = events.to_vec();
-    history.record_stream(Stream { request: String::new(), scope, after: 3, reached, events });
+    history.record_stream(RecordedWatch {
+        request: String::new(),
+        scope,
+        after: 3,
+        reached,
+        events,
+    });
 }
 
 #[test]
@@ -72,15 +83,15 @@ fn a_watch_must_deliver_each_change_in_its_scope() {
     let created = (Added, 0, seen(10, 4));
     let deleted = (Deleted, 1, seen(2, 5));
     let updated = (Modified, 0, seen(21, 6));
-    let cases: [(Scope, u64, &[_], bool); 8] = [
-        (Scope::All, 4, &[created], true),
-        (Scope::All, 6, &[created, deleted, updated], true),
-        (Scope::Selected, 6, &[created, deleted, (Deleted, 0, seen(10, 6))], true),
-        (Scope::Selected, 6, &[created, deleted, updated], false),
-        (Scope::All, 6, &[created, updated], false),
-        (Scope::All, 6, &[deleted, updated], false),
-        (Scope::All, 6, &[created, deleted], false),
-        (Scope::All, 4, &[(Modified, 0, seen(10, 4))], false),
+    let cases: [(ReadScope, u64, &[_], bool); 8] = [
+        (ReadScope::All, 4, &[created], true),
+        (ReadScope::All, 6, &[created, deleted, updated], true),
+        (ReadScope::Selected, 6, &[created, deleted, (Deleted, 0, seen(10, 6))], true),
+        (ReadScope::Selected, 6, &[created, deleted, updated], false),
+        (ReadScope::All, 6, &[created, updated], false),
+        (ReadScope::All, 6, &[deleted, updated], false),
+        (ReadScope::All, 6, &[created, deleted], false),
+        (ReadScope::All, 4, &[(Modified, 0, seen(10, 4))], false),
     ];
     for (scope, reached, events, is_right) in cases {
         let mut history = history();
