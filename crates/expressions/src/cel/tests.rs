@@ -126,6 +126,7 @@ fn a_quantity_is_an_integer_by_its_spelling() {
 fn overflow_and_division_by_zero_are_errors() {
     check(&[
         ("9223372036854775807 + 1", "error: integer overflow"),
+        ("self.when.getHours('596523:15')", "error: unknown time zone 596523:15"),
         ("1 / 0", "error: division by zero"),
         ("1 % 0", "error: modulus by zero"),
         ("7 / 2 * 2 + 7 % 2", "7"),

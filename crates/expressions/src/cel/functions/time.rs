@@ -76,8 +76,8 @@ fn time_zone(name: &str) -> Result<TimeZone, EvalError> {
     };
     let parsed = hours.parse::<i32>().ok().zip(minutes.parse::<i32>().ok());
     let (hours, minutes) = parsed.ok_or_else(unknown)?;
-    let seconds = hours.checked_mul(3600).zip(minutes.checked_mul(60)).map(|(h, m)| sign * (h + m));
-    let offset = seconds.and_then(|seconds| Offset::from_seconds(seconds).ok());
+    let seconds = sign * (i64::from(hours) * 3600 + i64::from(minutes) * 60);
+    let offset = i32::try_from(seconds).ok().and_then(|seconds| Offset::from_seconds(seconds).ok());
     offset.map(TimeZone::fixed).ok_or_else(unknown)
 }
 
