@@ -56,6 +56,20 @@ fn a_stored_rule_that_mixes_objects_from_two_places_is_still_enforced() {
 }
 
 #[test]
+fn a_stored_rule_still_knows_the_fields_of_an_object_that_follows_null() {
+    let item = json!({"type": "object", "properties": {"on": {"type": "boolean"}}});
+    let list = json!({"type": "array", "maxItems": 4, "items": item});
+    for rule in ["(false ? null : self.list[0]).on", "(false ? [null] : self.list)[0].on"] {
+        let schema = compile(&json!({"type": "object", "properties": {"list": list},
+            "x-kubernetes-validations": [{"rule": rule, "message": "off"}]}));
+
+        let errors = |on: bool| errors_of(&schema, &json!({"list": [{"on": on}]}), None);
+        assert_eq!(errors(true), Vec::<String>::new(), "{rule}");
+        assert_eq!(errors(false), ["spec: Invalid value: off"], "{rule}");
+    }
+}
+
+#[test]
 fn rules_have_reasons_fields_and_messages() {
     let schema = with_rules(&json!([
         {"rule": "self.size > 1", "reason": "FieldValueForbidden", "fieldPath": ".size", "messageExpression": "'no ' + string(self.size)"},

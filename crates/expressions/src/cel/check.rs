@@ -257,7 +257,12 @@ impl<'p> Checker<'p> {
         let found = match &of {
             Type::Object(object) => {
                 let name = field_name(object, field);
-                object.fields.get(&*name).map(|field| field.value_type.clone())
+                let declared = object.fields.get(&*name).map(|field| field.value_type.clone());
+                if of.is_widened() {
+                    Some(declared.map_or_else(Type::anything, Type::widened))
+                } else {
+                    declared
+                }
             }
             Type::Map(map) => Some(map.value.clone()),
             Type::Made(name) => Some(made::field_type(name, field).unwrap_or_else(Type::anything)),

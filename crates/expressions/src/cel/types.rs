@@ -6,7 +6,6 @@ use std::fmt;
 use std::sync::{Arc, LazyLock};
 
 use super::cost::UNKNOWN;
-use super::sizes::with_size;
 
 /// The type of a value, with a bound on its size for cost estimation.
 #[derive(Debug, Clone)]
@@ -110,10 +109,13 @@ pub(super) const PATH_CHECK: &str = "kubernetes.authorization.PathCheck";
 pub(super) const GROUP_CHECK: &str = "kubernetes.authorization.GroupCheck";
 pub(crate) const RESOURCE_CHECK: &str = "kubernetes.authorization.ResourceCheck";
 pub(super) const DECISION: &str = "kubernetes.authorization.Decision";
+/// The name of an object type that Kubernetes has widened to `dyn` or `null`. It matches every type.
+/// Unlike `dyn` it keeps its fields, whose sizes bound the cost estimate.
+const WIDENED: &str = "dyn";
 
 // `optional.none()`, `[]` and `{}` take their content type from the other operand. They are printed
-// as containers of `dyn`, but unlike a real container of `dyn` they must not turn that operand's
-// type into `dyn`. They are therefore shared statics, which `Arc::ptr_eq` recognizes.
+// as containers of `dyn`, but unlike a real container of `dyn` they must not widen that operand's
+// type. They are therefore shared statics, which `Arc::ptr_eq` recognizes.
 
 /// The type inside `optional.none()`.
 pub(super) static NOTHING: LazyLock<Arc<Type>> = LazyLock::new(|| Arc::new(Type::anything()));
@@ -180,7 +182,7 @@ impl Type {
     pub(super) fn accepts(&self, given: &Self, bound: &mut [Option<Self>]) -> bool {
         match (self, given) {
             (Self::Param(index), given) => bind(bound, *index, given),
-            _ if self.is_open() || given.is_open() => {
+            _ if self.is_open() || given.is_open() || self.is_widened() || given.is_widened() => {
                 bind_all(self, bound);
                 true
             }
@@ -210,36 +212,39 @@ impl Type {
         }
     }
 
-    /// Whether this type has `dyn` where `other` has an object, or a container of objects.
-    fn hides_object_of(&self, other: &Self) -> bool {
-        match (self, other) {
-            (Self::Dyn(_), Self::Object(_)) => true,
-            (Self::Dyn(_), Self::List(other)) => self.hides_object_of(&other.item),
-            (Self::Dyn(_), Self::Map(other)) => self.hides_object_of(&other.value),
-            (Self::Dyn(_), Self::Optional(other)) => self.hides_object_of(other),
-            (Self::List(own), Self::List(other)) => {
-                !Arc::ptr_eq(own, &EMPTY_LIST) && own.item.hides_object_of(&other.item)
+    pub(super) fn is_widened(&self) -> bool {
+        matches!(self, Self::Object(object) if &*object.name == WIDENED)
+    }
+
+    /// The same type, in which an object, also inside containers, matches every type. An unnamed
+    /// object stays as it is, so that stored rules get the types that they were accepted with.
+    pub(super) fn widened(self) -> Self {
+        match self {
+            Self::Object(object) if !object.name.is_empty() && &*object.name != WIDENED => {
+                let fields = object.fields.clone();
+                Self::Object(Arc::new(ObjectType { name: WIDENED.into(), fields }))
             }
-            (Self::Map(own), Self::Map(other)) => {
-                !Arc::ptr_eq(own, &EMPTY_MAP) && own.value.hides_object_of(&other.value)
+            Self::List(list) => {
+                let item = list.item.clone().widened();
+                Self::List(Arc::new(ListType { item, keys: list.keys.clone(), ..*list }))
             }
-            (Self::Optional(own), Self::Optional(other)) => {
-                !Arc::ptr_eq(own, &NOTHING) && own.hides_object_of(other)
-            }
-            _ => false,
+            Self::Map(map) => Self::map(map.key.clone(), map.value.clone().widened(), map.max),
+            Self::Optional(inner) => Self::Optional(Arc::new((*inner).clone().widened())),
+            other => other,
         }
     }
 
-    /// This type with `dyn` in place of `null`, also inside containers. `None` if it has no `null`.
-    fn with_dyn_for_null(&self) -> Option<Self> {
+    /// The type inside all lists, maps and optionals. `None` if that is still to be determined,
+    /// as in `[]`.
+    fn innermost(&self) -> Option<&Self> {
         match self {
-            Self::Null => Some(Self::Dyn(1)),
-            Self::List(list) => Some(Self::list(list.item.with_dyn_for_null()?, list.max)),
-            Self::Map(map) => {
-                Some(Self::map(map.key.clone(), map.value.with_dyn_for_null()?, map.max))
-            }
-            Self::Optional(inner) => Some(Self::Optional(Arc::new(inner.with_dyn_for_null()?))),
-            _ => None,
+            Self::List(list) if Arc::ptr_eq(list, &EMPTY_LIST) => None,
+            Self::Map(map) if Arc::ptr_eq(map, &EMPTY_MAP) => None,
+            Self::Optional(inner) if Arc::ptr_eq(inner, &NOTHING) => None,
+            Self::List(list) => list.item.innermost(),
+            Self::Map(map) => map.value.innermost(),
+            Self::Optional(inner) => inner.innermost(),
+            other => Some(other),
         }
     }
 
@@ -280,19 +285,25 @@ pub(super) fn joined(before: Option<Type>, ty: Type) -> Type {
         Some(before) if !before.accepts(&ty, &mut []) => Type::anything(),
         Some(before) => {
             let is_wider = before.is_empty_literal() || matches!(ty, Type::Null | Type::Error);
-            let hidden = without_object(&before, &ty);
             let is_larger = ty.size_max() > before.size_max();
-            hidden.unwrap_or(if is_wider || is_larger { ty } else { before })
+            let widens = widens_object(&before, &ty);
+            let common = if is_wider || is_larger { ty } else { before };
+            if widens { common.widened() } else { common }
         }
     }
 }
 
-/// If one of two compatible types has `dyn` where the other has an object, returns the type with
-/// `dyn`, with the larger of the two sizes. Such a value can be compared with any object.
-fn without_object(first: &Type, second: &Type) -> Option<Type> {
-    let mut orders = [(first, second), (second, first)].into_iter();
-    let (general, _) = orders.find(|(one, other)| one.hides_object_of(other))?;
-    Some(with_size(general.clone(), first.size_max().max(second.size_max())))
+/// Whether Kubernetes loses an object's type in the common type of two compatible types. `dyn` wins
+/// over an object in either order, and `null` only if it comes first.
+fn widens_object(first: &Type, second: &Type) -> bool {
+    let is_dyn = |ty: &Type| matches!(ty, Type::Dyn(_)) || ty.is_widened();
+    match (first.innermost(), second.innermost()) {
+        (Some(first), Some(Type::Object(_))) if is_dyn(first) || matches!(first, Type::Null) => {
+            true
+        }
+        (Some(Type::Object(_)), Some(second)) => is_dyn(second),
+        _ => false,
+    }
 }
 
 fn bind(bound: &mut [Option<Type>], index: usize, given: &Type) -> bool {
@@ -304,22 +315,18 @@ fn bind(bound: &mut [Option<Type>], index: usize, given: &Type) -> bool {
             true
         }
         Some(before) => {
-            let fits = before.accepts(given, &mut []) || given.accepts(&before, &mut []);
-            // If `null` comes first, Kubernetes keeps that type, which matches every object.
-            let nullable = before.with_dyn_for_null();
-            let first = nullable.as_ref().unwrap_or(&before);
-            if fits && let Some(general) = without_object(first, given) {
-                bound[index] = Some(general);
-                return true;
+            if !before.accepts(given, &mut []) && !given.accepts(&before, &mut []) {
+                return false;
             }
 
-            let larger = given.size_max() > before.size_max();
+            let is_larger = given.size_max() > before.size_max();
             let is_wider = matches!(given, Type::Dyn(_) | Type::Opaque(ANY) | Type::Type(_))
                 || matches!(before, Type::Null);
-            if fits && !matches!(given, Type::Error) && (larger || is_wider) {
-                bound[index] = Some(given.clone());
-            }
-            fits
+            let takes_given = !matches!(given, Type::Error) && (is_larger || is_wider);
+            let widens = widens_object(&before, given);
+            let common = if takes_given { given.clone() } else { before };
+            bound[index] = Some(if widens { common.widened() } else { common });
+            true
         }
     }
 }
