@@ -37,34 +37,34 @@ struct Released {
 }
 
 const SIMULATED: [Released; 8] = [
-    Released::new("release-7004da05/simulated", 367, 39),
-    Released::new("release-9e75e8b7/simulated", 422, 42),
-    Released::new("release-9bd0ca07/simulated", 420, 42),
-    Released::new("release-34c2afb7/simulated", 422, 42),
-    Released::new("release-0eaf7a06/simulated", 426, 42),
-    Released::new("release-8c74bc6f/simulated", 421, 42),
-    Released::new("release-cc9a9dee/simulated", 424, 42),
-    Released::new("release-dfc6ca98/simulated", 420, 42),
+    Released::new("release-0.1.2/simulated", 367, 39),
+    Released::new("release-0.1.3/simulated", 422, 42),
+    Released::new("release-0.1.4/simulated", 420, 42),
+    Released::new("release-0.1.5/simulated", 422, 42),
+    Released::new("release-0.1.6/simulated", 426, 42),
+    Released::new("release-0.1.7/simulated", 421, 42),
+    Released::new("release-0.1.8/simulated", 424, 42),
+    Released::new("release-0.1.9/simulated", 420, 42),
 ];
 const ON_SLED: [Released; 26] = [
     Released::new("release-0.1.0", 267, 15),
-    Released::new("release-49d33b7", 255, 17),
-    Released::new("release-7004da05", 254, 17),
-    Released::new("release-7004da05/encrypted", 254, 17).encrypted(),
-    Released::new("release-9e75e8b7", 257, 17),
-    Released::new("release-9e75e8b7/encrypted", 256, 17).encrypted(),
-    Released::new("release-9bd0ca07", 256, 17),
-    Released::new("release-9bd0ca07/encrypted", 256, 17).encrypted(),
-    Released::new("release-34c2afb7", 258, 17),
-    Released::new("release-34c2afb7/encrypted", 258, 17).encrypted(),
-    Released::new("release-0eaf7a06", 258, 17),
-    Released::new("release-0eaf7a06/encrypted", 258, 17).encrypted(),
-    Released::new("release-8c74bc6f", 256, 17),
-    Released::new("release-8c74bc6f/encrypted", 256, 17).encrypted(),
-    Released::new("release-cc9a9dee", 256, 17),
-    Released::new("release-cc9a9dee/encrypted", 256, 17).encrypted(),
-    Released::new("release-dfc6ca98", 256, 17),
-    Released::new("release-dfc6ca98/encrypted", 256, 17).encrypted(),
+    Released::new("release-0.1.1", 255, 17),
+    Released::new("release-0.1.2", 254, 17),
+    Released::new("release-0.1.2/encrypted", 254, 17).encrypted(),
+    Released::new("release-0.1.3", 257, 17),
+    Released::new("release-0.1.3/encrypted", 256, 17).encrypted(),
+    Released::new("release-0.1.4", 256, 17),
+    Released::new("release-0.1.4/encrypted", 256, 17).encrypted(),
+    Released::new("release-0.1.5", 258, 17),
+    Released::new("release-0.1.5/encrypted", 258, 17).encrypted(),
+    Released::new("release-0.1.6", 258, 17),
+    Released::new("release-0.1.6/encrypted", 258, 17).encrypted(),
+    Released::new("release-0.1.7", 256, 17),
+    Released::new("release-0.1.7/encrypted", 256, 17).encrypted(),
+    Released::new("release-0.1.8", 256, 17),
+    Released::new("release-0.1.8/encrypted", 256, 17).encrypted(),
+    Released::new("release-0.1.9", 256, 17),
+    Released::new("release-0.1.9/encrypted", 256, 17).encrypted(),
     SIMULATED[0],
     SIMULATED[1],
     SIMULATED[2],
@@ -186,7 +186,7 @@ fn assert_directory_opens_whole(released: &Released) {
 /// sled does not sync its blob files, so a power loss can lose all writes that follow a blob.
 #[test]
 fn a_start_rewrites_a_released_store_without_its_blob_files() {
-    let released = Released::new("release-0eaf7a06/blobs", 482, 55);
+    let released = Released::new("release-0.1.6/blobs", 482, 55);
     let snapshot_and_blobs = [
         "data/objects/snap.00000000010A52C2",
         "data/objects/blobs/18734939",
@@ -217,7 +217,7 @@ fn a_start_rewrites_a_released_store_without_its_blob_files() {
 
 #[test]
 fn a_released_store_that_was_copied_over_an_older_copy_opens_whole() {
-    let released = Released::new("release-8c74bc6f/refreshed", 273, 3);
+    let released = Released::new("release-0.1.7/refreshed", 273, 3);
     let snapshots = ["data/objects/snap.000000000016BEFD", "data/objects/snap.0000000000C43A6D"];
     let files = [&STORE[..], &snapshots].concat();
     let directory = tempfile::tempdir().unwrap();
@@ -312,15 +312,15 @@ fn every_released_command_has_its_flags() {
     }
 
     let releases = [
-        include_str!("../data/release-49d33b7/flags.txt"),
-        include_str!("../data/release-7004da05/flags.txt"),
-        include_str!("../data/release-9e75e8b7/flags.txt"),
-        include_str!("../data/release-9bd0ca07/flags.txt"),
-        include_str!("../data/release-34c2afb7/flags.txt"),
-        include_str!("../data/release-0eaf7a06/flags.txt"),
-        include_str!("../data/release-8c74bc6f/flags.txt"),
-        include_str!("../data/release-cc9a9dee/flags.txt"),
-        include_str!("../data/release-dfc6ca98/flags.txt"),
+        include_str!("../data/release-0.1.1/flags.txt"),
+        include_str!("../data/release-0.1.2/flags.txt"),
+        include_str!("../data/release-0.1.3/flags.txt"),
+        include_str!("../data/release-0.1.4/flags.txt"),
+        include_str!("../data/release-0.1.5/flags.txt"),
+        include_str!("../data/release-0.1.6/flags.txt"),
+        include_str!("../data/release-0.1.7/flags.txt"),
+        include_str!("../data/release-0.1.8/flags.txt"),
+        include_str!("../data/release-0.1.9/flags.txt"),
     ];
 
     let mut commands = BTreeMap::<&str, BTreeSet<&str>>::new();
@@ -353,32 +353,32 @@ mod etcd {
     use super::*;
 
     const ON_ETCD: [Released; 17] = [
-        Released::new("release-49d33b7/etcd", 259, 17),
-        Released::new("release-7004da05/etcd", 260, 17),
-        Released::new("release-7004da05/etcd-encrypted", 260, 17).encrypted(),
-        Released::new("release-9e75e8b7/etcd", 264, 17),
-        Released::new("release-9e75e8b7/etcd-encrypted", 263, 17).encrypted(),
-        Released::new("release-9bd0ca07/etcd", 261, 17),
-        Released::new("release-9bd0ca07/etcd-encrypted", 262, 17).encrypted(),
-        Released::new("release-34c2afb7/etcd", 270, 17),
-        Released::new("release-34c2afb7/etcd-encrypted", 269, 17).encrypted(),
-        Released::new("release-0eaf7a06/etcd", 269, 17),
-        Released::new("release-0eaf7a06/etcd-encrypted", 268, 17).encrypted(),
-        Released::new("release-8c74bc6f/etcd", 267, 17),
-        Released::new("release-8c74bc6f/etcd-encrypted", 267, 17).encrypted(),
-        Released::new("release-cc9a9dee/etcd", 266, 17),
-        Released::new("release-cc9a9dee/etcd-encrypted", 266, 17).encrypted(),
+        Released::new("release-0.1.1/etcd", 259, 17),
+        Released::new("release-0.1.2/etcd", 260, 17),
+        Released::new("release-0.1.2/etcd-encrypted", 260, 17).encrypted(),
+        Released::new("release-0.1.3/etcd", 264, 17),
+        Released::new("release-0.1.3/etcd-encrypted", 263, 17).encrypted(),
+        Released::new("release-0.1.4/etcd", 261, 17),
+        Released::new("release-0.1.4/etcd-encrypted", 262, 17).encrypted(),
+        Released::new("release-0.1.5/etcd", 270, 17),
+        Released::new("release-0.1.5/etcd-encrypted", 269, 17).encrypted(),
+        Released::new("release-0.1.6/etcd", 269, 17),
+        Released::new("release-0.1.6/etcd-encrypted", 268, 17).encrypted(),
+        Released::new("release-0.1.7/etcd", 267, 17),
+        Released::new("release-0.1.7/etcd-encrypted", 267, 17).encrypted(),
+        Released::new("release-0.1.8/etcd", 266, 17),
+        Released::new("release-0.1.8/etcd-encrypted", 266, 17).encrypted(),
         // These two also have a compressed value.
-        Released::new("release-dfc6ca98/etcd", 272, 18),
-        Released::new("release-dfc6ca98/etcd-encrypted", 270, 18).encrypted(),
+        Released::new("release-0.1.9/etcd", 272, 18),
+        Released::new("release-0.1.9/etcd-encrypted", 270, 18).encrypted(),
     ];
     const IN_CLUSTER_MODE: [Released; 6] = [
-        Released::new("release-9bd0ca07/etcd-cluster", 270, 26),
-        Released::new("release-34c2afb7/etcd-cluster", 280, 26),
-        Released::new("release-0eaf7a06/etcd-cluster", 278, 26),
-        Released::new("release-8c74bc6f/etcd-cluster", 271, 26),
-        Released::new("release-cc9a9dee/etcd-cluster", 279, 26),
-        Released::new("release-dfc6ca98/etcd-cluster", 274, 26),
+        Released::new("release-0.1.4/etcd-cluster", 270, 26),
+        Released::new("release-0.1.5/etcd-cluster", 280, 26),
+        Released::new("release-0.1.6/etcd-cluster", 278, 26),
+        Released::new("release-0.1.7/etcd-cluster", 271, 26),
+        Released::new("release-0.1.8/etcd-cluster", 279, 26),
+        Released::new("release-0.1.9/etcd-cluster", 274, 26),
     ];
 
     /// Starts an etcd from the released snapshot. Returns the process and its client URL.

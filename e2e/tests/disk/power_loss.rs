@@ -191,7 +191,7 @@ fn a_power_loss_at_any_step_of_a_rewrite_loses_nothing() {
 #[test]
 fn the_blob_files_of_a_released_store_are_synced_by_a_start() {
     let recording = SyncRecording::new();
-    let released = concat!(env!("CARGO_MANIFEST_DIR"), "/data/release-0eaf7a06/blobs/data");
+    let released = concat!(env!("CARGO_MANIFEST_DIR"), "/data/release-0.1.6/blobs/data");
     let mut unpack = Command::new("sh");
     unpack.args(["-c", r#"cp -R "$0" . && gunzip -r data"#, released]);
     assert!(unpack.current_dir(&recording.folder).status().unwrap().success());

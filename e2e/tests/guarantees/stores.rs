@@ -62,9 +62,9 @@ struct CommandRow<'a> {
 #[test]
 fn no_command_makes_a_store_worse() {
     let healthy = Sample::written();
-    let released = Sample::released("release-cc9a9dee");
-    let copied_over = Sample::released("release-8c74bc6f/refreshed");
-    let with_blobs = Sample::released("release-0eaf7a06/blobs");
+    let released = Sample::released("release-0.1.8");
+    let copied_over = Sample::released("release-0.1.7/refreshed");
+    let with_blobs = Sample::released("release-0.1.6/blobs");
     let unused_bit = healthy.with("a flipped unused bit", Intact, "db", |log| {
         let offset = offsets(log, "/registry/")[0];
         log[offset] ^= 1;
@@ -176,7 +176,7 @@ fn a_killed_command_leaves_no_object_in_the_temporary_directory() {
     if !can_mount(folder.path()) {
         return eventually::skip("needs a small disk, and `unshare -rm` cannot mount one");
     }
-    let sample = Sample::released("release-cc9a9dee");
+    let sample = Sample::released("release-0.1.8");
     if StoreSandbox::with(&sample).run(Ample, "stat -f -c %T tmp").stdout == b"tmpfs\n" {
         return eventually::skip("needs a temporary directory that is not in memory");
     }
@@ -201,7 +201,7 @@ fn a_killed_command_leaves_no_object_in_the_temporary_directory() {
 fn a_start_tries_a_store_with_blob_files_in_no_temporary_directory() {
     let folder = tempfile::tempdir().unwrap();
     let library = killing_library(folder.path());
-    let sample = Sample::released("release-0eaf7a06/blobs");
+    let sample = Sample::released("release-0.1.6/blobs");
     let machine = StoreSandbox::with(&sample);
     // With all these names taken, the trial copy cannot be made beside the log.
     let script = format!(

@@ -123,7 +123,7 @@ fn a_released_store_is_found_in_the_data_directory() {
     let objects = folder.path().join("apiserver-stores/prefix-registry/objects");
     fs::create_dir_all(&objects).unwrap();
     for name in ["conf", "db", "tip"] {
-        let packed = format!("data/release-dfc6ca98/data/objects/{name}.gz");
+        let packed = format!("data/release-0.1.9/data/objects/{name}.gz");
         let mut unpacked = GzDecoder::new(File::open(e2e::binary::home().join(packed)).unwrap());
         io::copy(&mut unpacked, &mut File::create(objects.join(name)).unwrap()).unwrap();
     }

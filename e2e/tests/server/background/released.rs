@@ -1,4 +1,4 @@
-//! Clusters that earlier releases created. `data/release-9e75e8b7/README.md` describes the files.
+//! Clusters that earlier releases created. `data/release-0.1.3/README.md` describes the files.
 
 use std::fs::{self, DirBuilder, File};
 use std::io::{self, Read as _};
@@ -15,8 +15,7 @@ use serde_json::Value;
 
 use super::{CONFIG, Home, STATE};
 
-const RELEASES: [&str; 7] =
-    ["9e75e8b7", "9bd0ca07", "34c2afb7", "0eaf7a06", "8c74bc6f", "cc9a9dee", "dfc6ca98"];
+const RELEASES: [&str; 7] = ["0.1.3", "0.1.4", "0.1.5", "0.1.6", "0.1.7", "0.1.8", "0.1.9"];
 const CLUSTERS: [&str; 2] = ["dev", "plain"];
 const LOCK_VARIABLE: &str = "E2E_HELD_LOCK";
 

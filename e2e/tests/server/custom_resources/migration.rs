@@ -20,7 +20,7 @@ const ONE: &str = "/apis/example.com/v1/namespaces/shop/widgets/one";
 /// Imports that release's store into a new folder, with `change` applied to each widget and CRD.
 fn imported(change: impl Fn(&mut Value)) -> TempDir {
     let mut export = String::new();
-    let released = File::open(binary::home().join("data/release-49d33b7/export.jsonl.gz"));
+    let released = File::open(binary::home().join("data/release-0.1.1/export.jsonl.gz"));
     GzDecoder::new(released.unwrap()).read_to_string(&mut export).unwrap();
     let lines = export.lines().map(|line| {
         let mut line: Value = serde_json::from_str(line).unwrap();
