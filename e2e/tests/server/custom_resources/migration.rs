@@ -1,4 +1,4 @@
-//! Custom resources that the release built from commit 49d33b7 stored and served, but that the
+//! Custom resources that release 0.1.1 stored and served, but that the
 //! current rules reject.
 
 use std::fs::{self, File};
