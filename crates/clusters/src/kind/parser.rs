@@ -39,7 +39,7 @@ pub(super) enum Verb {
     /// Write a kubeconfig or the logs
     #[command(subcommand)]
     Export(Export),
-    /// Accept images, and load none
+    /// Check the arguments but load nothing, because a simulated cluster needs no images
     #[command(subcommand)]
     Load(Load),
     /// Print the version
