@@ -38,12 +38,21 @@ impl Checker<'_> {
             CommonItemType::On(before) => Some(before),
         };
         if let Some(before) = &before
-            && !are_alike(before, ty)
+            && (!are_alike(before, ty) || self.are_types_of_two_places(before, ty))
         {
             return self
                 .report_bad_literal(id, format!("expected type '{before}' but found '{ty}'"));
         }
         *agreed = CommonItemType::On(types::joined(before, ty.clone()));
+    }
+
+    /// Whether these are the results of `type()` for objects from two places of a CRD's schema.
+    /// Policies and webhooks are not checked, because stored ones may have such a literal.
+    fn are_types_of_two_places(&self, one: &Type, other: &Type) -> bool {
+        let (Type::Type(Some(one)), Type::Type(Some(other))) = (one, other) else { return false };
+        let (Type::Object(first), Type::Object(second)) = (&**one, &**other) else { return false };
+        let is_widened = one.is_widened() || other.is_widened();
+        self.schema_root().is_some() && !is_widened && first.name != second.name
     }
 
     fn report_bad_literal(&mut self, id: u64, problem: impl Into<String>) {
@@ -148,12 +157,6 @@ impl Checker<'_> {
 
 /// Whether two items of a literal count as being of one type.
 fn are_alike(one: &Type, other: &Type) -> bool {
-    if let (Type::Type(Some(one)), Type::Type(Some(other))) = (one, other)
-        && let (Type::Object(one), Type::Object(other)) = (&**one, &**other)
-    {
-        return one.name == other.name;
-    }
-
     let has_empty = one.is_empty_literal() || other.is_empty_literal();
     one.is_open() == other.is_open()
         && (one.has_any() == other.has_any() || has_empty)

@@ -287,6 +287,15 @@ fn a_timestamp_keeps_its_offset_only_in_its_text() {
 }
 
 #[test]
+fn only_a_crd_rule_may_not_list_the_types_of_different_objects() {
+    let text = "[type(self), type(self.ports[0])].size()";
+    assert!(compile(text).is_err_and(|error| error.contains("expected type")));
+
+    let object = Variable { name: "object".to_owned(), value_type: widget() };
+    Program::compile(&text.replace("self", "object"), &[object]).unwrap();
+}
+
+#[test]
 fn compile_errors_show_their_source_location() {
     for (text, problem) in [
         ("self.z", "ERROR: <input>:1:5: undefined field 'z'\n | self.z\n | ....^"),
