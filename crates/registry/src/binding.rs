@@ -116,7 +116,8 @@ fn why_pod_cannot_be_bound(pod: &Value) -> Option<String> {
     gates.then(|| format!("pod {name} has non-empty .spec.schedulingGates"))
 }
 
-/// Assigns the pod to the node, and copies the binding's labels and annotations to it.
+/// Assigns the pod to the node, and copies the binding's annotations to the pod. The labels are
+/// copied too if the gate `PodTopologyLabelsAdmission` is on.
 fn apply_binding_to_pod(pod: &mut Value, binding: &Value, now: &str, features: &Features) {
     pod["spec"]["nodeName"] = binding["target"]["name"].clone();
     if features.on(Gate::ClearingNominatedNodeNameAfterBinding)

@@ -1,5 +1,5 @@
 //! The resources that are currently served. CRDs change them while requests run, so the catalog is
-//! swapped atomically: a request never blocks and never sees a partial change.
+//! swapped atomically: reading it never blocks and never shows a partial change.
 
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};

@@ -45,7 +45,7 @@ pub fn in_context<F: Future>(
     CONTEXT.scope(context, future)
 }
 
-/// The current request; `None` in the server's own writes.
+/// The context of the current request; `None` outside a request, as in a controller.
 #[must_use]
 pub fn current_context() -> Option<Arc<dyn RequestContext>> {
     CONTEXT.try_with(Arc::clone).ok()

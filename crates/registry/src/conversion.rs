@@ -94,7 +94,7 @@ async fn convert(
 }
 
 /// Like [`as_served`], for objects that are only read. They are converted in batches. An object is
-/// skipped if an earlier read found that conversion does not change it.
+/// returned as it is if an earlier read found that conversion does not change it.
 #[doc(hidden)]
 pub async fn as_read(
     registry: &Registry,
@@ -149,7 +149,8 @@ pub async fn as_read(
     }
 }
 
-/// Converts one stored object to the version of `resource`.
+/// Converts one stored object to the version of `resource` by calling the conversion webhook.
+/// Returns the object unchanged if the resource has no such webhook.
 pub async fn one_as_served(
     registry: &Registry,
     resource: &Resource,

@@ -1,9 +1,9 @@
 //! Defines the served resources, stores their objects, and implements create, update and delete.
 //! This crate does not handle HTTP requests.
 //!
-//! Start at [`write`](mod@write): every write by a client or a controller goes through it. That
-//! module is independent of specific kinds and plugins. Kind-specific code is in a
-//! [`resources::Strategy`] and in [`hooks`]; plugins implement [`admission::Plugin`].
+//! Start at [`write`](mod@write): every write by a client goes through it, and so do most writes by
+//! controllers. That module is independent of specific kinds and plugins. Kind-specific code is in
+//! a [`resources::Strategy`] and in [`hooks`]; plugins implement [`admission::Plugin`].
 
 pub mod admission;
 mod binding;

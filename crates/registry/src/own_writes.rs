@@ -1,11 +1,12 @@
 //! Runs admission webhooks and policies on the server's own writes.
 //!
-//! Such a write has no user, so it needs no permissions. If Kubernetes would make the same write
-//! through its API, the write runs under a [`ControllerUser`], which webhooks and policies see as
-//! its user. The user is a task-local value, because a new field in the public write types would
-//! break their API.
+//! Such a write has no user in its options, so this crate checks no permissions for it. If
+//! Kubernetes would make the same write through its API, the write runs under a [`ControllerUser`],
+//! which webhooks and policies see as its user. The user is a task-local value, because a new field
+//! in the public write types would break their API.
 //!
-//! Such a user's uid and credential id are derived from its name, and belong to no real credential.
+//! A controller's uid and credential id are derived from its name, and belong to no real
+//! credential. The user `system:apiserver` has a random uid and no credential id.
 
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, OnceLock};

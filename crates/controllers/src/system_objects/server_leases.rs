@@ -96,7 +96,8 @@ impl ServerLeases {
         }
     }
 
-    /// The servers that have a lease now, sorted.
+    /// The servers that have a lease now, sorted. An address that is not valid in Endpoints is left
+    /// out.
     pub(super) async fn servers(&self) -> Result<Vec<SocketAddr>, Error> {
         let address = |lease: &KeyValue| lease.key.as_str().strip_prefix(PREFIX)?.parse().ok();
         let mut servers: Vec<SocketAddr> = self.read().await?.iter().filter_map(address).collect();

@@ -19,7 +19,9 @@ use crate::Registry;
 /// The future that a plugin or hook returns. An error rejects the request.
 pub type Admitting<'a, T = ()> = BoxFuture<'a, Result<T, Status>>;
 
-/// The points at which a write calls plugins, in order. The order decides which error clients get.
+/// The points at which a write calls plugins, in the order of a create or an update. The order
+/// decides which error clients get. For a deletion, and for an object that is never stored,
+/// `Restrict` comes before `Mutate`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Phase {
     /// Plugins may change the object, in [`Plugin::mutate`].

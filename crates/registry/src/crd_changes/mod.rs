@@ -86,7 +86,8 @@ pub fn set_in_force(catalog: &Catalog, states: BTreeMap<String, CrdState>) {
     catalog.crds_in_force.stored_rules.lock().clear();
 }
 
-/// Whether the catalog reflects the latest change to the named CRD, including its deletion.
+/// Whether the catalog reflects the latest change to the named CRD, including its deletion. Also
+/// true before the CRD controller has made its first pass.
 fn is_in_force(catalog: &Catalog, name: &str) -> bool {
     let stored =
         catalog.peek().stores.peek("apiextensions.k8s.io", "customresourcedefinitions", "", name);
@@ -140,8 +141,8 @@ pub enum CrdRequirement<'a> {
     },
 }
 
-/// Waits until the catalog serves the newest stored CRD of a resource. Returns at once if the
-/// resource has no CRD.
+/// Waits until the catalog serves the newest stored CRD of a resource, or at least the part of it
+/// that `needs` names. Returns at once if the resource has no CRD.
 ///
 /// # Errors
 ///

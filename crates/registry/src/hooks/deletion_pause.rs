@@ -18,7 +18,8 @@ impl ResourceHook for DeletionPause {
 }
 
 impl Hooks {
-    /// Makes a client's delete of a pod wait for `pause` between marking the pod and removing it.
+    /// Adds `pause` between marking a pod and removing it, when one client request does both.
+    /// A `deletecollection` does not pause, nor does the delete of a pod in its grace period.
     #[must_use]
     pub fn with_pod_deletion_pause(mut self, pause: Duration) -> Self {
         if !pause.is_zero() {

@@ -33,8 +33,8 @@ use crate::write::WriteContext;
 
 pub use signers::allows_signer;
 
-/// Extra steps that run when an object of a specific resource is created, or updated through its
-/// main resource. In each method, `old` is the stored object.
+/// Extra steps that run when an object of a specific resource is created, updated through its main
+/// resource, or deleted. In each method, `old` is the stored object.
 pub(crate) trait ResourceHook: Send + Sync {
     /// Whether the steps also run for updates of `status`.
     fn covers_status(&self) -> bool {
@@ -93,8 +93,9 @@ pub(crate) trait ResourceHook: Send + Sync {
         Box::pin(async { Ok(None) })
     }
 
-    /// Runs when a client deletes with a grace period of 0: after the deletionTimestamp is stored,
-    /// and before the object is removed.
+    /// Runs when a client deletes a single object with a grace period of 0: after the
+    /// deletionTimestamp is stored, and before the object is removed. It does not run if the object
+    /// was already in a grace period.
     fn before_removal(&self) -> BoxFuture<'_, ()> {
         Box::pin(async {})
     }

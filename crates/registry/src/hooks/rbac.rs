@@ -165,8 +165,8 @@ fn unreadable_role_error(error: impl std::fmt::Display) -> Status {
     Status::internal_error(&format!("a role cannot be read: {error}"))
 }
 
-/// Whether only ownerReferences and finalizers changed. The garbage collector writes those without
-/// holding the role's permissions.
+/// Whether only ownerReferences and finalizers changed, apart from managedFields. The garbage
+/// collector writes those two without holding the role's permissions.
 fn only_gc_fields_changed(live: &Value, object: &Value) -> bool {
     let [live, object] = [live, object].map(|object| {
         let mut object = object.clone();

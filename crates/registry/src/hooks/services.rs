@@ -1,10 +1,11 @@
 //! Allocates the ClusterIPs and NodePorts of Services. Each allocated address is stored as an
 //! IPAddress; the allocated ports are read from the Services.
 //!
-//! Contention: the allocation lock is held for one commit. Webhooks on `ipaddresses` are called
-//! without the lock. Allocating a node port also scans the cached ports of all Services, and the
-//! first such allocation after startup has to decode every Service. The periodic repair takes the
-//! lock only for addresses that look inconsistent.
+//! Contention: a write holds the allocation lock while it commits its Service and creates or
+//! deletes its IPAddresses. Webhooks on `ipaddresses` are called without the lock. Allocating a
+//! node port also scans the cached ports of all Services, and the first such allocation after
+//! startup has to decode every Service. The periodic repair takes the lock only for addresses that
+//! look inconsistent.
 //!
 //! Replicas cannot allocate the same address twice, because only one create of its IPAddress
 //! succeeds. Node ports have no such object, so a write that allocates a port commits with a
@@ -45,8 +46,8 @@ const CIDRS: &str = "servicecidrs";
 const MANAGED_BY: &str = "ipaddress.kubernetes.io/managed-by";
 const FAMILY: &str = "ipaddress.kubernetes.io/ip-family";
 const ALLOCATOR: &str = "ipallocator.k8s.io";
-/// The periodic repair ignores an IPAddress that is younger than this, because another replica may
-/// still be writing its Service.
+/// If replicas share the store, the periodic repair does not delete an IPAddress that is younger
+/// than this, because another replica may still be writing its Service.
 const REPAIR_GRACE_SECONDS: i64 = 60;
 
 /// The ranges that Services are allocated from. Clones share one lock.

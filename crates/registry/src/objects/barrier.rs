@@ -28,8 +28,8 @@ impl ObjectStore {
         })
     }
 
-    /// Whether a write has conflicted on the precondition given to [`Self::guarded`]. All later
-    /// writes through this handle will then fail too.
+    /// Whether a write has conflicted on the precondition given to [`Self::guarded`]. Later creates
+    /// and updates through this handle will then fail too.
     #[must_use]
     pub fn is_barred(&self) -> bool {
         self.guard.as_ref().is_some_and(|(_, is_barred)| is_barred.load(Ordering::Relaxed))

@@ -28,7 +28,8 @@ const ORDER: [&str; 15] = [
     "managedFields",
 ];
 
-/// The fields that the server sets on a new object, whatever its manifest says.
+/// The metadata fields that the server maintains. A create discards the values that a client sends
+/// for them, except for `managedFields`.
 pub const SERVER_OWNED: [&str; 6] = [
     "creationTimestamp",
     "uid",

@@ -69,8 +69,8 @@ pub struct Object {
     /// If set, converting the object to the CRD version with this schema is known to change
     /// nothing, so reads skip that conversion.
     pub(crate) unchanged_in: OnceLock<Weak<Schema>>,
-    /// The stored text of a custom resource that was pruned, defaulted or converted when it was
-    /// read.
+    /// The stored text of an object that was changed when it was read: a custom resource that was
+    /// pruned, defaulted or converted, or a built-in object that its strategy modifies on read.
     outdated: Option<Box<Bytes>>,
 }
 
@@ -142,7 +142,8 @@ impl Object {
         Self { fields, raw, ..Self::of(metadata.unwrap_or_default(), layout, json.clone()) }
     }
 
-    /// Whether pruning, defaulting or conversion has changed the object from its stored form.
+    /// Whether reading the object has changed it from its stored form, for example by pruning,
+    /// defaulting or conversion.
     pub(crate) fn is_outdated(&self) -> bool {
         self.outdated.is_some()
     }

@@ -65,8 +65,8 @@ pub struct Resources {
 }
 
 impl Resources {
-    /// Builds the built-in resources that have storage, plus the older flow control versions.
-    /// `config` decides which of them are enabled.
+    /// Builds the built-in resources that have storage, plus their older beta versions, such as
+    /// those of flow control. `config` decides which of them are enabled.
     #[must_use]
     pub fn for_features(features: Features, config: &RuntimeConfig) -> Self {
         let mut all = Vec::new();

@@ -1,5 +1,5 @@
-//! The kinds that are served. A kind is one [`Resource`]; everything else is derived from the
-//! list: paths, verbs, discovery, OpenAPI, storage, watch caches, Tables.
+//! The kinds that are served. Each API version of a kind is one [`Resource`]. Everything else is
+//! derived from the list of them: paths, verbs, discovery, OpenAPI, storage, watch caches, Tables.
 
 pub(crate) mod built_in;
 mod convert;

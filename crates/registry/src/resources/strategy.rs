@@ -114,7 +114,9 @@ pub trait Strategy: Send + Sync {
         None
     }
 
-    /// Whether `metadata.generation` counts changes of the desired state.
+    /// Whether every change outside the metadata and the `/status` subresource increments
+    /// `metadata.generation`. A kind that counts only some fields returns `false`, and increments
+    /// the generation in its strategy.
     fn has_generation(&self) -> bool {
         true
     }

@@ -2,7 +2,7 @@
 //! client gets.
 //!
 //! Start reading at `create.rs`, `update.rs` or `delete/mod.rs`. Their large futures are boxed by
-//! functions named `boxed_…`, which are never inlined, because the compiler would otherwise
+//! functions that are never inlined, such as `boxed_delete`, because the compiler would otherwise
 //! generate the code of an `async fn` again in each crate that awaits it.
 
 mod apply;
@@ -103,7 +103,7 @@ pub struct WriteContext<'a> {
     pub store: &'a Arc<ObjectStore>,
     /// Empty for cluster-scoped resources.
     pub namespace: &'a str,
-    /// The name in the URL; empty for a POST.
+    /// The name in the URL; empty for a POST to a collection.
     pub name: &'a str,
     /// The subresource that is written.
     pub subresource: Subresource,
@@ -323,7 +323,8 @@ impl<'c> WriteContext<'c> {
         Written::Unstored(Box::new(Object::with_raw(stored, None, self.resource.layout, raw)))
     }
 
-    /// Decodes and defaults a patch result. Also returns the strict decoding errors.
+    /// Decodes and defaults a JSON value, such as the result of a patch. Also returns the strict
+    /// decoding errors.
     pub fn decode(&self, value: Value) -> Result<(Value, Vec<String>), String> {
         let decoded = self.resource.decode_in_place(value)?;
         let mut object = decoded.value;

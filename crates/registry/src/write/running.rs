@@ -42,7 +42,8 @@ impl RunningWrites {
     }
 
     /// Like [`Self::begin`], for the CRD of a custom resource. Call no webhook while the guard
-    /// exists: after a change of the CRD, the webhook's own requests for the resource would wait for it.
+    /// exists: after a change of the CRD, the webhook's own requests for the resource would wait
+    /// until the guard is dropped.
     pub(super) fn begin_if_custom(&self, resource: &Resource) -> Option<RunningWriteGuard<'_>> {
         (!resource.is_typed()).then(|| self.begin(ObjectParent::Crd(crd_name(resource))))
     }

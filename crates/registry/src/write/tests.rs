@@ -126,8 +126,8 @@ async fn the_address_of_a_service_is_released_when_its_create_fails_and_when_it_
     assert_eq!(addresses().len(), 0);
 }
 
-/// Checks that the write code has no special cases for a kind or plugin. They belong in a
-/// `Strategy`, `ResourceHook` or `Plugin`.
+/// Checks that the write code has no string literal that is the name of a served kind or resource.
+/// Special cases belong in a `Strategy`, `ResourceHook` or `Plugin`.
 #[tokio::test]
 async fn the_write_module_has_no_hardcoded_kind_names() {
     let served = TestCluster::start().await.registry.served();

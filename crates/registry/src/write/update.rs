@@ -1,5 +1,5 @@
-//! Updates an object. PUT, PATCH, apply and the controllers all come through
-//! [`WriteContext::update`].
+//! Updates an object. PUT, PATCH, apply and the controllers come through [`WriteContext::update`].
+//! The `scale` subresource calls `update_once` instead, which makes one attempt per call.
 //!
 //! In this file `existing` is the stored object as the cache holds it, `live` is the same object as
 //! a JSON value, and `object` is the new one.
@@ -85,8 +85,8 @@ impl<'c> WriteContext<'c> {
             let updated = self.with_conversions(|| propose(&live)).await.flatten();
             match self.boxed_attempt(&key, &base, live, updated).await {
                 Ok(written) => return Ok(written),
-                // Yield to other requests before retrying. If the client sent a resourceVersion,
-                // the retry fails with a 409.
+                // Yield to other requests before retrying. If the object has changed and the client
+                // sent a resourceVersion, the retry fails with a 409.
                 Err(StoreError::Conflict) => work::yield_cpu_slice().await,
                 Err(StoreError::Rejected(status)) => return Err(*status),
             }
@@ -571,9 +571,9 @@ impl<'c> WriteContext<'c> {
         Ok(())
     }
 
-    /// Increments the generation if anything but metadata and status has changed. This applies only
-    /// to kinds with `counts_every_change`, such as custom resources. Other kinds increment it in
-    /// their strategy.
+    /// Increments the generation if anything has changed besides the metadata, and besides the
+    /// status if that is a subresource. This applies only to kinds with `counts_every_change`, such
+    /// as custom resources. Other kinds that have a generation increment it in their strategy.
     pub(super) fn bump_generation_if_changed(&self, object: &mut Value, live: &Value) {
         if self.subresource.is_status() || !self.resource.strategy.traits().counts_every_change {
             return;

@@ -54,8 +54,9 @@ pub(crate) use versions::CrdVersions;
 
 const SCALE_TYPE: &str = "io.k8s.api.autoscaling.v1.Scale";
 
-/// Discovery repeats a CRD's short names and categories in each version. If that would make more
-/// entries than this, only the preferred version lists them, which is enough for kubectl.
+/// Discovery repeats a CRD's short names and categories in each served version. If the repetitions
+/// would add more entries than this, only the preferred version lists them, which is enough for
+/// kubectl.
 const REPEATED_ALIASES_MAX: usize = 10_000;
 
 /// A compiled CRD that is ready to serve. Compiling is expensive, so the result is reused until the
@@ -167,7 +168,7 @@ impl Compiled {
     ///
     /// # Errors
     ///
-    /// If the CRD cannot be served. Such a CRD is never stored.
+    /// If the CRD cannot be served. Validation rejects such a CRD when it is written.
     pub fn in_release(crd: &Value, release: Release) -> Result<Self, DefinitionError> {
         let shared = SharedCrdData::new(crd, release)?;
         let storage =

@@ -29,7 +29,8 @@ fn flow_schema(subject: &Value) -> Value {
     object("FlowSchema", "a", &spec)
 }
 
-/// A value that violates the tag, and a part of its error. `None` if the tag only steers others.
+/// A value that violates the tag, and a part of the expected error. `None` for a tag that only
+/// decides whether, or in which order, other tags are checked.
 fn violation(tag: &ApfTag) -> Option<(Value, String)> {
     let (value, error) = match tag {
         ApfTag::Required(detail) if detail.is_empty() => (Value::Null, "Required value"),

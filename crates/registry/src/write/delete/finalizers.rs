@@ -67,8 +67,8 @@ impl Deletion<'_> {
     }
 
     /// Adjusts the finalizers to the requested propagation policy. If none is requested, an
-    /// existing `orphan` or `foregroundDeletion` finalizer stays. Otherwise the kind's default
-    /// policy applies.
+    /// existing `orphan` or `foregroundDeletion` finalizer stays, and without such a finalizer the
+    /// kind's default policy applies. A kind that ignores propagation always gets `Background`.
     fn with_requested_or_default_propagation(
         &self,
         finalizers: Vec<String>,
