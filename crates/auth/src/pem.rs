@@ -23,7 +23,7 @@ pub struct Block {
     pub has_headers: bool,
 }
 
-/// A block without an end line, or with invalid base64.
+/// A block with a malformed begin line, without a matching end line, or with invalid base64.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("the PEM block that begins in line {line} is cut off or is no base64")]
 #[non_exhaustive]

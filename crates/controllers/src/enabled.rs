@@ -160,8 +160,8 @@ impl Controllers {
     }
 
     /// Like [`Self::parse`], for a server with `nodes` simulated nodes. The simulated controllers
-    /// and the garbage collector run unless the list excludes them. An empty list enables all
-    /// controllers.
+    /// and the garbage collector run unless the list excludes them. If the list is empty, or names
+    /// only simulated controllers, all built-in controllers run.
     ///
     /// # Errors
     ///

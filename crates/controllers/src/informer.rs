@@ -23,7 +23,8 @@ pub(super) enum InformerEvent {
     All(Arc<ObjectStore>, List<Object>),
     /// An object changed.
     Changed(Arc<ObjectStore>, Arc<Event<Object>>),
-    /// The resource with this key prefix is no longer served.
+    /// The store with this key prefix is no longer served. If another store has replaced it, as
+    /// after a change of a CRD, the new store's list follows.
     Unserved(Arc<str>),
 }
 

@@ -81,7 +81,7 @@ pub fn disable_garbage_collector(enabled: &mut Controllers) {
     enabled.built_in.remove(&Controller::GarbageCollector);
 }
 
-/// Whether any built-in controller is enabled.
+/// Whether any built-in controller other than `podgroup-protection` is enabled.
 #[must_use]
 pub fn has_any_controller(enabled: &Controllers) -> bool {
     !enabled.built_in.is_empty()

@@ -3,9 +3,9 @@
 //! Each controller gets a [`Client`] and the components that it updates, such as an authorizer. It
 //! writes through the registry like any client, but without HTTP.
 //!
-//! A `start` function returns once its controller runs. The public `start` functions were released
-//! with `String` as their error type, so most wrap a `try_start` that returns the typed
-//! `internal::Error`.
+//! A `start` function returns once its controller runs. The public `start` functions that return a
+//! `Result` were released with `String` as their error type, so most of them wrap a `try_start`
+//! that returns the typed `internal::Error`.
 
 pub mod api_service_availability;
 mod authorization;

@@ -1,7 +1,8 @@
 //! Pauses for controllers that read many objects for one change.
 //!
 //! Without pauses, N changes among N objects would cost N² reads. All changes during a pause are
-//! handled by the next pass, so the passes take only a fixed share of the time.
+//! handled by the next pass, so the passes take only a fixed share of the time, unless they are so
+//! slow that the pause reaches `PAUSE_MAX`.
 
 use std::time::Duration;
 
@@ -22,7 +23,7 @@ pub(super) fn pause_after(pass: Duration) -> Duration {
 /// need not relist. A client that has stopped reading causes such pauses only until its buffer is
 /// full and its watch is ended.
 pub(super) async fn let_watchers_catch_up(store: &ObjectStore) {
-    // Callers make between eight and a few dozen writes from one pause to the next.
+    // The simulation plans at least eight writes from one pause to the next.
     const PAUSE: Duration = Duration::from_millis(80);
     if store.cache.has_lagging_watcher() {
         tokio::time::sleep(PAUSE).await;

@@ -1,7 +1,8 @@
 //! The functions with which the server starts each controller.
 //!
-//! They return boxed futures, so that the controllers are compiled once, in this crate. The code of
-//! an `async fn` would be generated again in the server's crate, which takes longest to build.
+//! The asynchronous ones return boxed futures, so that the controllers are compiled once, in this
+//! crate. The code of an `async fn` would be generated again in the server's crate, which takes
+//! longest to build.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -30,8 +31,8 @@ use crate::{
     role_aggregation,
 };
 
-/// This future ends after the controller's first pass. The controller then runs on in the
-/// background.
+/// One step of the server's start. A controller that the step starts keeps running in the
+/// background after this future has ended.
 type Starting<'a, T = ()> = BoxFuture<'a, Result<T, Error>>;
 
 /// Creates the namespaces, the Service `kubernetes` and the other objects that every cluster has.
@@ -110,7 +111,8 @@ pub fn start_leadership(client: &Client, needs: Needs) -> Starting<'_> {
 
 /// Creates and restores the default FlowSchemas and priority levels.
 pub fn start_flow_control_producer(client: &Client) -> Starting<'_> {
-    // The server runs this as a task, which a failed start does not join.
+    // The server spawns this future, and does not join the task if its start fails. So the future
+    // must end on the signal to stop, and the shutdown must wait for it.
     let starting = client.until_stopped(Box::pin(producer::try_start(client)));
     Box::pin(async move { starting.await.unwrap_or(Ok(())) })
 }

@@ -197,7 +197,8 @@ fn used_group(pod: &Value) -> Vec<String> {
     }
 }
 
-/// The claims that a pod uses. An unscheduled pod uses none, and will not be started.
+/// The claims that a pod uses. An unscheduled pod uses none, because it will not be started with a
+/// terminating claim.
 fn used_claims(pod: &Value) -> Vec<String> {
     let name = metadata::text(pod, "name");
     let on_node = pod["spec"]["nodeName"].as_str().is_some_and(|node| !node.is_empty());

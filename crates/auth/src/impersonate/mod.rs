@@ -60,7 +60,8 @@ const ASSOCIATED_NODE_KEYS: &str = "authentication.kubernetes.io/associated-node
 /// from [`requested_user`].
 ///
 /// # Errors
-/// The [`Forbidden`] error of the first mode that applies to the `wanted` user.
+/// The [`Forbidden`] error of the first constrained mode that applies to the `wanted` user, or that
+/// of the classic permission if the gate is off or no mode applies.
 pub fn impersonate(
     authorizer: &dyn Authorizer,
     gate: ConstrainedImpersonation,

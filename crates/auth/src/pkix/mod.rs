@@ -1,5 +1,6 @@
-//! The server's only parser of certificates, certificate requests and public keys. It follows Go's
-//! `crypto/x509`, except that it also rejects data after the last field of a structure.
+//! Parses certificates, certificate requests and public keys. The parser follows Go's
+//! `crypto/x509`, but is stricter in a few places. For example, it rejects data after the last
+//! field of a structure.
 //!
 //! The `der` crate decodes single elements. The structures are parsed here and not by `x509-cert`,
 //! because that crate sorts the attributes of a name, which can change the user name. It also

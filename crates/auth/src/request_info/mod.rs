@@ -31,9 +31,11 @@ pub struct RequestInfo {
     /// The object's name. For a list or watch, the `metadata.name` that its field selector
     /// requires.
     pub name: String,
-    /// Field selector of a list, watch or deletecollection, as written.
+    /// Field selector of a list, watch or deletecollection, as written. Empty for the deprecated
+    /// paths such as `/api/v1/watch/pods`.
     pub field_selector: String,
-    /// Label selector of a list, watch or deletecollection, as written.
+    /// Label selector of a list, watch or deletecollection, as written. Empty for the deprecated
+    /// paths such as `/api/v1/watch/pods`.
     pub label_selector: String,
 }
 

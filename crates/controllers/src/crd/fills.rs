@@ -115,8 +115,8 @@ impl Fills {
             Some(store) if Arc::ptr_eq(&store.resource, stored) => {
                 FillProgress::Done(Arc::clone(store))
             }
-            // A fill cannot be interrupted, so even an outdated fill must end before the next
-            // starts.
+            // A fill's decoding cannot be interrupted, so even an outdated fill must end before the
+            // next starts.
             None if !has_ended => FillProgress::Running(fill),
             // The fill was for an earlier state of the CRD, or its task has panicked.
             _ => FillProgress::Running(self.start(catalog, stored)),

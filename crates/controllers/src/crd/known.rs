@@ -98,7 +98,8 @@ impl CachedCrd {
 }
 
 /// All CRDs by name. The cost of a change does not depend on the number of CRDs, except in
-/// [`Self::refresh`], [`Self::served`] and [`Self::in_force`], which visit all of them.
+/// [`Self::refresh`], [`Self::served`], [`Self::in_force`] and `forget_empty`, which visit all of
+/// them.
 #[derive(Default)]
 pub(super) struct CrdCache {
     all: BTreeMap<String, CachedCrd>,

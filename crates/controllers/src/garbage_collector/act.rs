@@ -1,5 +1,5 @@
 //! Runs jobs: looks up owners, deletes objects, and removes owner references and finalizers. Every
-//! write checks the object's uid; a deletion also checks its resourceVersion.
+//! update and deletion checks the object's uid; a deletion also checks its resourceVersion.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -55,7 +55,8 @@ pub(super) enum Outcome {
     Passed(PassResult),
     /// Retry soon.
     Failed(String),
-    /// An owner cannot be looked up, or the object is not served, at least for now.
+    /// An owner cannot be looked up or is on an aggregated API server, or the object's resource is
+    /// not served. The task is repeated later.
     Undecided {
         /// The owners whose kind is served by an aggregated API server.
         aggregated: Vec<Uid>,

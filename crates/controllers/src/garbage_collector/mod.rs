@@ -66,7 +66,7 @@ struct Collector {
     /// What each task has found out about its dependents on aggregated API servers.
     passes: BTreeMap<Task, PassResult>,
     surveys: Surveys,
-    /// The tasks to repeat every `RECHECK`, because no event may report a change of their owners.
+    /// The tasks to repeat every `RECHECK`, because their owners can change without an event.
     undecided: BTreeSet<Task>,
     /// The undecided tasks of each owner on an aggregated API server.
     by_remote_owner: BTreeMap<graph::Uid, BTreeSet<Task>>,

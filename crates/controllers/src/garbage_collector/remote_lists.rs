@@ -29,7 +29,7 @@ use tokio_util::task::AbortOnDropHandle;
 use super::{RECHECK, RETRY};
 use crate::{Client, preferred};
 
-/// How long a deletion waits for all pages of a list.
+/// How long a deletion's first attempt to list a resource waits for all pages.
 const DELETION_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long the background refresh waits for a list. It delays no deletion, so it can wait longer.
 const REFRESH_TIMEOUT: Duration = Duration::from_secs(60);

@@ -44,7 +44,8 @@ pub(super) struct Surveys {
 }
 
 impl Collector {
-    /// Returns the job if it may begin now. Otherwise its task is queued again after a pass.
+    /// Returns the job if it may begin now. Otherwise its task is queued again after a survey or a
+    /// pass.
     pub(super) fn after_pass(&mut self, task: &Task, mut job: Job) -> Option<Job> {
         let has_servers = || !aggregated_versions(&self.actor.client.served()).is_empty();
         if !*self.surveys.are_needed.get_or_insert_with(has_servers) {

@@ -3,8 +3,8 @@
 //!
 //! Only changed objects are applied, even after a relist.
 //!
-//! Contention: requests wait for the followers of RBAC and of the Node graph while they parse the
-//! changed objects. If a watch has fallen behind, they also compare the revision of each object.
+//! Contention: requests wait while the followers of RBAC and of the Node graph parse the changed
+//! objects. If a watch has fallen behind, its follower also compares the revision of each object.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -32,8 +32,8 @@ pub(crate) struct Change {
     pub(crate) is_deleted: bool,
 }
 
-/// Calls `apply` with all stored objects now, and with their changes later, until the server stops.
-/// Each call moves from one consistent snapshot of all `stores` to a later one.
+/// Calls `apply` with all stored objects now, if there are any, and with their changes later, until
+/// the server stops. Each call moves from one consistent snapshot of all `stores` to a later one.
 pub(crate) fn follow(
     client: &Client,
     (in_force, rules): (&InForce, &'static str),

@@ -65,7 +65,8 @@ impl Remains {
         list_message(&start, self.undiscovered.iter().map(stale))
     }
 
-    /// The namespace with updated conditions; `None` if they are up to date.
+    /// The namespace with updated conditions; `None` if they are up to date, or if nothing remains
+    /// and the namespace has no conditions yet.
     pub(super) fn reported(&self, namespace: &Value, now: &str) -> Option<Value> {
         if self.is_empty() && namespace["status"]["conditions"].is_null() {
             return None;

@@ -27,17 +27,18 @@ pub(crate) enum Outcome {
 /// Why an attempt has failed, which decides when the next one is.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Failure {
-    /// Another writer was first. Its event causes the next attempt.
+    /// Another writer has created, changed or deleted the object first, or its namespace is
+    /// terminating. The next attempt waits for an event.
     #[error("the object has changed")]
     Outdated,
     /// The write is invalid. That is logged, and the next attempt waits for an event.
     #[error("{}", .0.message)]
     Rejected(Box<Status>),
-    /// An authorizer, a webhook, a policy or a quota has denied the write. No event tells when a
-    /// retry would succeed, so the key is retried with back-off.
+    /// An obstacle whose end causes no event, for example a denial by an authorizer, a webhook, a
+    /// policy or a quota. The key is retried with back-off.
     #[error("{0}")]
     Blocked(String),
-    /// The store has failed. The key backs off briefly.
+    /// Any other failure, usually of the store. The key backs off briefly.
     #[error("{0}")]
     Unavailable(String),
 }

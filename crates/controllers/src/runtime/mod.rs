@@ -3,8 +3,8 @@
 //! Nothing here is generic over the controller, so that it is compiled once.
 //!
 //! Other keys are reconciled while a write waits for admission, so an object that cannot be written
-//! blocks neither other objects nor the server's start. The garbage collector, the CRD controller
-//! and the simulation do not use this runtime, because they order their own work.
+//! blocks neither other objects nor the server's start. Not every controller uses this runtime: the
+//! garbage collector, the CRD controller and the simulation, for example, order their own work.
 
 mod attempt;
 #[cfg(test)]
@@ -30,8 +30,8 @@ use crate::hot_loops::HotLoops;
 use crate::informer::{Informer, InformerEvent};
 use crate::pause::pause_after;
 
-/// The most writes of one controller that wait for admission at a time. In the garbage collector,
-/// the limit applies to each resource.
+/// The default limit on the writes of one controller that wait for admission at a time. In the
+/// garbage collector, the limit applies to each resource.
 pub(crate) const IN_FLIGHT_MAX: usize = 64;
 /// The longest wait after a failure of the store.
 const RETRY: Duration = Duration::from_secs(1);
@@ -77,7 +77,8 @@ pub(crate) struct Options {
 }
 
 impl Options {
-    /// The defaults for the controller with this name in `--controllers`.
+    /// The defaults for a controller. The default warning of a hot loop advises turning off `name`
+    /// in `--controllers`.
     pub(crate) fn new(name: &'static str, watches: fn(&ObjectStore) -> bool) -> Self {
         Self {
             name,

@@ -15,9 +15,10 @@ use tokio::time::Instant;
 /// How many keys of one lane may run at a time.
 const LANE_RUNNING_MAX: usize = 64;
 
-/// The *weight* of a workload controller's plan is its number of writes. While the running plans
-/// weigh this much in total, a lane with such a plan begins no further key. That bounds the number
-/// of pods that start at a time, and does not delay the other lanes.
+/// The *weight* of a workload controller's plan is its number of writes, where a large object
+/// counts as several. While the running plans weigh this much in total, a lane with such a plan
+/// begins no further key. That bounds the number of pods that start at a time, and does not delay
+/// the other lanes.
 const WEIGHT_MAX: usize = 128;
 /// The most that one plan weighs, so that a few large workloads leave room for their neighbours.
 const PLAN_WEIGHT_MAX: usize = 16;

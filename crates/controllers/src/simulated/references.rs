@@ -1,4 +1,4 @@
-//! Passes the objects that the simulation reads but never writes, such as CSIDrivers, to it, in
+//! Gives the simulation the objects that it reads but never writes, such as CSIDrivers, in
 //! whichever version they are served.
 
 use registry::internal::parts::without_managed_fields;

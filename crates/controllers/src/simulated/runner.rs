@@ -63,7 +63,8 @@ pub(super) struct Runner {
     /// Whether node Leases are renewed even without kube-controller-manager.
     has_heartbeats: bool,
     /// The enabled controllers that currently run. A controller stops while another replica leads,
-    /// or while the real kube-controller-manager or kube-scheduler does its job.
+    /// or while the real kube-controller-manager or kube-scheduler does its job. Heartbeats run
+    /// only with `has_heartbeats`, or while the real kube-controller-manager runs.
     active: Vec<usize>,
     /// The leader election Leases of kube-controller-manager and kube-scheduler.
     manager_lease: ObservedLease,

@@ -106,7 +106,8 @@ async fn publish(
     if context.live().await?.is_none() {
         let data = merged(&Value::Null, proxy, cas, now);
         let object = json!({ "metadata": { "name": NAME }, "data": data });
-        // Another replica may be first, so the update follows in any case.
+        // Another replica may create the ConfigMap first, without our settings, so the update below
+        // always runs.
         config_maps.create_missing(&context, &object).await?;
     }
 
@@ -158,8 +159,9 @@ fn merged(stored: &Value, proxy: &FrontProxy, cas: &TrustedCas, now: i64) -> Map
     data
 }
 
-/// Returns the unexpired certificates of both PEM texts, without duplicates. Other blocks are
-/// dropped, because a CA file may hold a private key.
+/// Returns the certificates of both PEM texts, without duplicates and without those that expired at
+/// least `EXPIRED_SECONDS_MAX` ago. Other blocks are dropped, because a CA file may hold a private
+/// key.
 fn certificates(texts: [&str; 2], now: i64) -> String {
     let is_current = |block: &Block| {
         Certificate::parse(&block.der).is_ok_and(|it| it.not_after > now - EXPIRED_SECONDS_MAX)

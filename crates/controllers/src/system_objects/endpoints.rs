@@ -146,7 +146,7 @@ impl EndpointReconciler {
     }
 
     /// Updates the EndpointSlice, the Endpoints and the Service from the leases. Returns true if
-    /// there was nothing to change.
+    /// none of them needs a further attempt.
     async fn update_objects(&self) -> Result<bool, Error> {
         let client = &self.client;
         if leadership::is_led_by_earlier_version(client) {

@@ -29,7 +29,7 @@ use registry::write::WriteContext;
 
 const FIELD_MANAGER: &str = "kube-apiserver";
 
-/// Creates and reconciles the objects, now and then once a minute.
+/// Creates and reconciles the objects now, and once a minute afterwards.
 pub async fn start(client: &Client, info: &ClusterInfo<'_>) -> Result<(), String> {
     let cas = TrustedCas::new(info.client_ca, info.front_proxy.map_or("", |(_, cas)| cas));
     start_with(client, info, true, watch::channel(cas).1).await

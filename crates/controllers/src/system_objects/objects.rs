@@ -180,7 +180,7 @@ fn priority_class((name, value, description): (&str, i64, &str)) -> SystemObject
     SystemObject::new("scheduling.k8s.io", "priorityclasses", object)
 }
 
-/// The default ServiceCIDR. Its creator sets the Ready condition.
+/// The default ServiceCIDR, with the Ready condition that the server writes after creating it.
 fn service_networks(cluster: &ClusterSettings) -> Option<SystemObject> {
     let networks: Vec<String> = cluster.networks.iter().map(ToString::to_string).collect();
     let object = json!({
