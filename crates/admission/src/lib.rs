@@ -1,7 +1,8 @@
 //! The admission plugins and their order.
 //!
-//! A plugin implements [`registry::admission::Plugin`] and has one row in `PLUGINS`. Decisions
-//! that need no other object are pure functions in [`kinds::admission`].
+//! A plugin implements [`registry::admission::Plugin`] and has one row in `PLUGINS`, except for
+//! the two that `Restrictions` adds. Many of the plugins' decisions are pure functions in
+//! [`kinds::admission`].
 
 pub mod dynamic;
 mod enabled;

@@ -16,8 +16,8 @@ pub trait Observer: std::fmt::Debug + Send + Sync {
     /// Records a validation that did not pass, or a mutation.
     fn policy_checked(&self, check: &PolicyCheck<'_>);
     /// Called after a webhook configuration, policy or binding was changed or deleted, with the
-    /// names of all webhooks, policies and bindings that remain. Other metric series can be
-    /// dropped.
+    /// names of all webhooks, policies and bindings that remain. The metric series of any other
+    /// name can be dropped.
     fn configured(&self, names: &BTreeSet<&str>);
     /// The counter of PodSecurity. Only an enabled plugin asks for it.
     fn pod_security(&self) -> Box<dyn PodSecurityCounter>;

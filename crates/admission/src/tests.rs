@@ -1,4 +1,4 @@
-//! Every plugin acts when it is enabled, and does not when it is disabled.
+//! Tests the plugin chain: the order of plugins, and that a plugin acts only when it is enabled.
 
 mod quota_waits;
 mod restrictions;

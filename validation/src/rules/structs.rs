@@ -85,7 +85,8 @@ pub(super) fn is_union_member(rule: &Rule) -> bool {
     matches!(rule.without_level(), Rule::UnionMember { .. } | Rule::ZeroOrOneOfMember { .. })
 }
 
-/// Builds the cross-field checks of a struct, in the order of the fields that declare them.
+/// Builds the cross-field checks of a struct, in the order of the fields that declare them. All
+/// union checks take the position of the first field that belongs to any union.
 pub(super) fn plan(model: &Model<Rule>, fields: &[Field<Rule>]) -> Vec<StructCheck> {
     let mut checks: Vec<(usize, StructCheck)> = Vec::new();
     for (index, field) in fields.iter().enumerate() {

@@ -108,8 +108,8 @@ impl ModelBuilder {
     }
 }
 
-/// Leaves out the `apf:` tags of a flow control type, which [`crate::flowcontrol`] runs. Nothing
-/// would run them on another type, so there they stay and are rejected as unknown.
+/// Leaves out the `apf:` tags of a flow control type, because [`crate::flowcontrol`] runs them.
+/// Nothing runs such tags on other types, so they are kept there, to be rejected as unknown.
 fn engine_tags(tags: &[Tag], is_flow_control: bool) -> Vec<Tag> {
     tags.iter().filter(|tag| !(is_flow_control && tag.is_apf())).cloned().collect()
 }
@@ -118,8 +118,8 @@ fn is_flow_control(type_def: &TypeDef) -> bool {
     type_def.openapi_name.starts_with("io.k8s.api.flowcontrol.")
 }
 
-/// Whether a program has copied a tagged field of a flow control type into a type of its own, as
-/// `added_fields` does.
+/// Whether `field` has `apf:` tags, and the same name and tags as a field of a built-in flow
+/// control type. Such copies occur when a program redeclares the type to give it `added_fields`.
 fn is_copied(field: &Field) -> bool {
     field.rules.iter().any(Tag::is_apf)
         && (has_field(&FlowSchemaSpec::shape(), field)

@@ -62,7 +62,7 @@ impl RuleEngine<'_> {
     }
 
     /// Returns the indexes of the items in `these` that are missing from `others`. Items are
-    /// compared by key.
+    /// compared as `node.identity` says.
     fn missing_item_indexes<'v>(
         &'v self,
         node: &'v ValueNode<'_>,

@@ -98,7 +98,8 @@ impl<P> BoundPolicy<P> {
     /// # Errors
     ///
     /// 404 if a namespace selector needs a namespace that does not exist. 500 if the matched
-    /// version is not served, and the policy fails closed and can deny the request.
+    /// version is not served, and the policy fails closed and can deny the request. 500 also if an
+    /// object cannot be converted.
     pub(super) async fn find(
         &self,
         request: &Request<'_>,

@@ -85,7 +85,8 @@ struct MutationFailure {
 /// # Errors
 ///
 /// One Status with the failures of all policies whose `failurePolicy` is `Fail`. Exceeding a CEL
-/// limit that only this server has counts as a failure even under `Ignore`.
+/// limit that only this server has counts as a failure even under `Ignore`. Some errors are
+/// returned at once instead, such as a missing namespace or an object that cannot be converted.
 pub(crate) async fn apply_policies(
     policies: &MutatingPolicies,
     request: &Request<'_>,

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-/// The reinvocation state of one request. Every webhook or policy runs in the first round. One with
-/// `reinvocationPolicy: IfNeeded` runs again in the second round if the object changed after it
-/// ran.
+/// The reinvocation state of one request. Every matching webhook or policy runs in the first round.
+/// One with `reinvocationPolicy: IfNeeded` runs again in the second round if the object changed
+/// after it ran.
 #[derive(Debug)]
 pub(crate) struct Reinvocation<K> {
     is_second: bool,

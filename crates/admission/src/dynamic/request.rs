@@ -36,7 +36,8 @@ pub(crate) struct Request<'a> {
     pub(crate) operation: Operation,
     /// Empty for cluster-scoped resources; for a Namespace, the name that the client sent.
     pub(crate) namespace: &'a str,
-    /// Empty until the name is generated.
+    /// Empty if the name is yet to be generated, or if the request is or emulates a
+    /// `deletecollection`.
     pub(crate) name: &'a str,
     /// The requesting user.
     pub(crate) sender: Sender<'a>,

@@ -64,7 +64,8 @@ struct PolicyResults<'p> {
 ///
 /// # Errors
 ///
-/// The first denial, in the order of policies and bindings.
+/// The first denial, in the order of policies and bindings. An error in matching a policy or in
+/// preparing its CEL inputs is returned at once instead.
 pub(crate) async fn check_policies(
     policies: &ValidatingPolicies,
     request: &Request<'_>,

@@ -90,8 +90,9 @@ impl AdmissionWebhook {
     /// # Errors
     ///
     /// 403 if `matchConditions` cannot be evaluated and the webhook fails closed, or if they exceed
-    /// a CEL limit that only this server has. 500 if the webhook fails closed and the matched
-    /// version is not served.
+    /// a CEL limit that only this server has. 404 if the namespace selector needs a namespace that
+    /// does not exist. 500 if an object cannot be converted, or if the webhook fails closed and the
+    /// matched version is not served.
     pub(super) async fn matches(
         &self,
         request: &Request<'_>,
@@ -155,7 +156,8 @@ impl AdmissionWebhook {
     ///
     /// # Errors
     ///
-    /// The webhook's rejection, or the failure of the call.
+    /// The webhook's rejection, or the failure of the call. 400 for a dry run that the webhook does
+    /// not support.
     pub(super) async fn invoke(
         &self,
         request: &Request<'_>,

@@ -89,7 +89,7 @@ pub(crate) fn attestation() -> Box<dyn Plugin> {
     })
 }
 
-/// Nobody may request a client certificate for `system:masters`.
+/// Rejects a client's new CSR for `CLIENT_SIGNER` if its subject has the group `system:masters`.
 pub(crate) fn subject_restriction() -> Box<dyn Plugin> {
     Box::new(SignerCheck {
         kind: REQUEST,

@@ -1,5 +1,5 @@
 //! NamespaceLifecycle: new objects need a namespace that exists and is not terminating, and the
-//! system namespaces cannot be deleted.
+//! namespaces `default`, `kube-public` and `kube-system` cannot be deleted.
 //!
 //! Upstream: `Lifecycle.Admit` in `k8s.io/apiserver/pkg/admission/plugin/namespace/lifecycle`.
 

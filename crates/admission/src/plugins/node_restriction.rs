@@ -1,4 +1,4 @@
-//! NodeRestriction: a kubelet may write only its own Node and the objects that belong to it.
+//! NodeRestriction: keeps a kubelet from writing other Nodes, or the objects that belong to them.
 //!
 //! Upstream: `Plugin.Admit` in `plugin/pkg/admission/noderestriction`.
 

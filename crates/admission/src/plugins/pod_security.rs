@@ -19,7 +19,7 @@ use validation::text::go_quote;
 
 use crate::observer::{PodSecurityCounter, PodSecurityEvent, PodSecurityRequest};
 
-/// The time limit for checking existing pods when a namespace's level is raised.
+/// The time limit for checking a namespace's existing pods when its enforced standard changes.
 const EXISTING_PODS_TIME_MAX: Duration = Duration::from_secs(1);
 
 /// The kinds that have a pod template.
@@ -122,7 +122,8 @@ impl Enforcer {
         Ok(())
     }
 
-    /// Warnings about the pods of a namespace whose level is raised.
+    /// Returns warnings about a namespace's existing pods. It is called when the namespace's
+    /// enforced level is raised or its enforced version changes.
     fn check_existing_pods(&self, request: &Attributes<'_>, standard: Standard) -> Vec<String> {
         let served = request.registry.served();
         let namespace = request.name;

@@ -1,4 +1,4 @@
-//! The small plugins that are off by default.
+//! Several small plugins that are off by default.
 
 use std::collections::BTreeSet;
 
@@ -50,7 +50,8 @@ pub(crate) fn deny_external_ips() -> Box<dyn Plugin> {
     Box::new(KindValidator { kind: ("", "Service"), refusal })
 }
 
-/// LimitPodHardAntiAffinityTopology: a pod may keep others off its node, but not out of its zone.
+/// LimitPodHardAntiAffinityTopology: a pod's required anti-affinity may use only the topology key
+/// `kubernetes.io/hostname`, so that the pod cannot keep other pods out of a whole zone.
 pub(crate) fn limit_anti_affinity() -> Box<dyn Plugin> {
     const HOSTNAME: &str = "kubernetes.io/hostname";
     let refusal = |pod: &Value, old: &Value| {

@@ -25,7 +25,8 @@ impl Plugin for ServiceAccount {
         ) && request.group_kind() == ("", "Pod")
     }
 
-    /// Checks again, because a webhook may have changed the account or added Secrets.
+    /// Checks a new pod again, because a webhook may have changed the account or added Secrets.
+    /// Also checks updates of `ephemeralcontainers`.
     fn validate<'a>(&'a self, request: &'a Attributes<'a>, pod: &'a Value) -> Admitting<'a> {
         let checked = admission::account_name(pod).map_or_else(
             || admission::mirror_refusal(pod),

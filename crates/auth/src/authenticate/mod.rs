@@ -87,7 +87,7 @@ pub struct Authentication {
 /// Whether a request is authenticated, anonymous or unauthorized.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Outcome {
-    /// An authenticated user, in group `system:authenticated`.
+    /// An authenticated user, with the same groups as in `Known::user`.
     Authenticated(Arc<User>),
     /// The request has no credential, and anonymous access is allowed.
     Anonymous,

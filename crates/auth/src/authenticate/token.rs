@@ -11,7 +11,7 @@ use crate::user::User;
 pub struct TokenUser {
     /// The user.
     pub user: User,
-    /// The requested audiences that the token has; empty if it has no audiences.
+    /// The requested audiences that the token is valid for; may be empty.
     pub audiences: Vec<String>,
 }
 
@@ -25,7 +25,8 @@ impl TokenUser {
 /// the same token share it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Known {
-    /// The user, in group `system:authenticated`.
+    /// The user. It is put in group `system:authenticated`, unless it is `system:anonymous` or in
+    /// group `system:unauthenticated`.
     pub user: Arc<User>,
     /// The same as [`TokenUser::audiences`].
     pub audiences: Arc<[String]>,
@@ -40,10 +41,12 @@ impl From<TokenUser> for Known {
 
 /// Authenticates one kind of token.
 pub trait TokenAuthenticator: Send + Sync {
-    /// The token's user; `None` if the token is of another kind, or meant for none of `audiences`.
+    /// The token's user; `None` if the token is unknown or of another kind, or if it has only
+    /// implicit audiences and none of them is in `audiences`.
     ///
     /// # Errors
-    /// A message, if the token is of this kind but invalid.
+    /// A message, if the token is of this kind but invalid. For a service account token, that
+    /// includes being meant for none of `audiences`.
     fn authenticate_token(
         &self,
         token: &str,

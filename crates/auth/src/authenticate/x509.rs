@@ -19,7 +19,7 @@ pub enum CertificateError {
     /// The certificate does not parse.
     #[error("x509: malformed certificate: {0}")]
     Malformed(String),
-    /// The UID attribute is not a string, is empty, or appears twice.
+    /// The UID attribute is empty, or appears more than once.
     #[error("x509: the subject's uid must be one text that is not empty")]
     BadUid,
 }

@@ -37,7 +37,8 @@ pub struct ResourceTarget<'a> {
     pub resource: &'a str,
     /// Subresource.
     pub subresource: &'a str,
-    /// The namespace; empty for cluster-scoped resources and for requests across all namespaces.
+    /// The namespace; empty for cluster-scoped resources and for requests across all namespaces. A
+    /// request for one Namespace has that Namespace's name here.
     pub namespace: &'a str,
     /// The object's name; empty if the request names no object.
     pub name: &'a str,

@@ -7,7 +7,8 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::Value;
 
-/// The path, the JSON type and Go's type of each field of `response`; `*` is every element.
+/// The path, the JSON type and Go's type of the checked fields of `response`; `*` is every element.
+/// `patch` is checked separately.
 const FIELDS: [(&str, &str, &str); 14] = [
     ("uid", "string", "types.UID"),
     ("allowed", "bool", "bool"),

@@ -147,8 +147,9 @@ impl ExternalTokens {
         self.current.store(Arc::new(issuers));
     }
 
-    /// Returns the URL of the token's issuer if none of that issuer's known keys signed the token.
-    /// The issuer may have rotated its keys, so the caller should fetch them again.
+    /// Returns the URL of the token's issuer if the token uses an accepted algorithm, but none of
+    /// that issuer's known keys signed it. The issuer may have rotated its keys, so the caller
+    /// should fetch them again.
     #[must_use]
     pub fn issuer_to_ask(&self, token: &str) -> Option<String> {
         let (header, claims) = decode_unverified(token)?;
@@ -158,8 +159,8 @@ impl ExternalTokens {
         issuer.check_signature(&header, token).is_err().then(|| issuer.issuer.url.clone())
     }
 
-    /// Returns the token's distributed claim, unless it has recently been fetched. The token is
-    /// verified first, so that a forged token cannot make the server call a URL.
+    /// Returns where to fetch the token's distributed claim, unless a recent fetch succeeded. The
+    /// token is verified first, so that a forged token cannot make the server call a URL.
     #[must_use]
     pub fn claim_to_fetch(&self, token: &str, now_unix_seconds: i64) -> Option<ClaimSource> {
         let (header, claims) = decode_unverified(token)?;

@@ -36,7 +36,7 @@ pub struct TokenSpec {
     pub audiences: Vec<String>,
     /// How long the token is valid.
     pub lifetime_seconds: i64,
-    /// Seconds from now after which using the token causes a warning.
+    /// The seconds from now by which the client should have replaced the token (`warnafter`).
     pub warn_after_seconds: Option<i64>,
 }
 

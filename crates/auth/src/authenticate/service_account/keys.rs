@@ -83,7 +83,8 @@ impl PublicKey {
         &self.id
     }
 
-    /// The algorithm of tokens that this key verifies.
+    /// The algorithm with which this server signs for this key. An RSA key also verifies tokens of
+    /// the other RSA algorithms.
     #[must_use]
     pub fn signing_algorithm(&self) -> SigningAlgorithm {
         match &self.material {

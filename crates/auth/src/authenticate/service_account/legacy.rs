@@ -1,5 +1,6 @@
 //! Legacy service account tokens, which kube-controller-manager writes into Secrets. They have no
-//! expiry time, and are valid as long as their Secret and their ServiceAccount exist.
+//! expiry time. A token is revoked by deleting its Secret or its ServiceAccount, or by marking the
+//! Secret as invalid, unless `--service-account-lookup` is off.
 
 use std::sync::Arc;
 

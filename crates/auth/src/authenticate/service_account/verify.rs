@@ -30,7 +30,7 @@ pub struct LiveObject {
     pub deleted_unix_seconds: Option<i64>,
 }
 
-/// The kinds of objects that a token can be bound to.
+/// The kinds of objects that a token can depend on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ObjectKind {
     /// The token's service account.

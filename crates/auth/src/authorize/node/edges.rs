@@ -106,7 +106,7 @@ fn pod(own: &Vertex, namespace: &str, name: &str, pod: &Value) -> Vec<Edge> {
 
 type PodReferences = Vec<(VertexKind, String)>;
 
-/// The objects that a pod references in its namespace, in the order of its fields. A field that an
+/// The objects that a pod references in its namespace, possibly with duplicates. A field that an
 /// update can change must also be in `CHANGING_REFERENCES` of `controllers::node_graph`.
 pub(super) fn needs(name: &str, pod: &Value) -> PodReferences {
     let spec = &pod["spec"];

@@ -1,5 +1,5 @@
-//! The node authorizer's graph. Each edge leads from a referenced object to the object that
-//! references it, so paths end at nodes.
+//! The node authorizer's graph. Each edge leads from an object to an object that needs it, such as
+//! from a Secret to a pod and from that pod to its node. So paths end at nodes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -32,14 +32,14 @@ impl Vertex {
     }
 }
 
-/// An edge from a referenced object to the object that references it.
+/// An edge from an object to an object that needs it.
 pub(super) type Edge = (Vertex, Vertex);
 
 /// All edges, and which object added each. No two objects add the same edge, so removing one
 /// object's edges cannot affect those of another.
 #[derive(Debug, Default)]
 pub(super) struct Graph {
-    /// The objects that each vertex references.
+    /// The objects that each vertex needs.
     needs: BTreeMap<Vertex, BTreeSet<Vertex>>,
     /// The edges that each object has added.
     edges_by_source: BTreeMap<Vertex, Vec<Edge>>,

@@ -1,8 +1,8 @@
 //! The node authorizer. Kubelets may read the Secrets and ConfigMaps of the pods on their node, and
 //! write their Node and its pods.
 //!
-//! Contention: the graph is locked to change the edges of one object, or to search the pods of one
-//! node.
+//! Contention: the graph is locked to change the edges of one object, to remove those of one kind,
+//! or to search the pods of one node.
 
 mod edges;
 mod graph;

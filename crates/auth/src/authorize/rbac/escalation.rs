@@ -20,8 +20,8 @@ const REPORTED_RIGHTS_MAX: usize = 2_000;
 #[error("the rules grant too many permissions to be compared with those currently held")]
 pub struct TooManyRights;
 
-/// The permissions in `rules` that `own` does not cover, one line per resource, in kube-apiserver's
-/// format. Empty if all are covered.
+/// The permissions in `rules` that `own` does not cover, one line per target, in kube-apiserver's
+/// format. Empty if all are covered. At most `REPORTED_RIGHTS_MAX` permissions are listed.
 ///
 /// # Errors
 /// [`TooManyRights`]

@@ -15,8 +15,8 @@ use crate::authorize::rules::{NonResourceRule, ResourceRule, UserRules};
 use crate::authorize::{Attributes, Authorization, Decision, Target};
 use crate::user::User;
 
-/// How often one role's rules are repeated in the list of a user's rules. Kubernetes repeats them
-/// for every binding, but many small bindings to a large role would then take gigabytes.
+/// The most times that one role's rules appear in the list of a user's rules. Kubernetes repeats
+/// them for every binding, but many small bindings to a large role would then take gigabytes.
 const ROLE_LISTINGS_MAX: usize = 4;
 
 /// All roles and bindings, ready for lookups. A grant names its role and does not copy it, so that

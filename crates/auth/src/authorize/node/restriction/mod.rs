@@ -42,7 +42,7 @@ pub struct Write<'a> {
     pub operation: Operation,
     /// The new object, or the body posted to a subresource; `null` for deletions.
     pub object: &'a Value,
-    /// The stored object; `null` on create.
+    /// The stored object, which for an eviction is the pod; `null` if there is none.
     pub old: &'a Value,
 }
 
