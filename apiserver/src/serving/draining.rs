@@ -175,7 +175,7 @@ impl ShutdownDrain {
         self.sending.close();
         self.watches.close();
         // With `--shutdown-send-retry-after` this is called twice, and both calls share one time
-        // limit.
+        // limit for the running requests.
         let start = *self.drain_start.get_or_init(Instant::now);
         let requests = timeout(self.request_timeout.saturating_sub(start.elapsed()), async {
             self.running.wait().await;

@@ -94,7 +94,8 @@ impl Access {
     }
 
     /// Builds the authenticators and authorizers from files that were already read. If
-    /// `has_kubeconfig` is true, the token in the generated kubeconfig is accepted too.
+    /// `has_kubeconfig` is true, the generated kubeconfig's token is accepted even if it was issued
+    /// for the placeholder service account.
     pub(crate) fn from_files(
         files: AccessFiles,
         config: &Config,
@@ -331,9 +332,9 @@ impl TokenKeys {
         let key = SigningKey::from_pem(pki.signing_key.text.as_bytes())
             .map_err(|error| named(&pki.signing_key, &error))?;
 
-        // A signing key from a flag is not trusted implicitly, so that an operator can revoke it by
-        // removing it from --service-account-key-file. A generated key is always trusted: no flag
-        // can name it, and the generated kubeconfig depends on it.
+        // If --service-account-key-file is set, a signing key from a flag is trusted only if it is
+        // listed there, so that an operator can revoke it. A generated key is always trusted: no
+        // flag names it, and the generated kubeconfig depends on it.
         let is_generated = config.service_account_signing_key_file.is_none();
         let mut verifying = Vec::new();
         if is_generated || pki.token_keys.is_empty() {
@@ -389,7 +390,7 @@ impl TokenKeys {
     ///
     /// # Errors
     ///
-    /// If the account does not exist, or signing fails.
+    /// If neither the account nor a placeholder for it exists, or if signing fails.
     pub fn kubeconfig_token(
         &self,
         config: &Config,

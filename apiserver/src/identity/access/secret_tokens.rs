@@ -37,7 +37,8 @@ impl SecretTokens {
     }
 
     /// Classifies the request's legacy token for the audit log and for warnings. Returns `None` if
-    /// the request has no Secret-based token.
+    /// the request has no token that matches a stored Secret, or if it was rejected although the
+    /// Secret is not marked as invalid.
     pub(crate) fn use_by(&self, headers: &HeaderMap, outcome: &Outcome) -> Option<TokenUse> {
         // Avoid parsing the token for nearly all requests: a legacy token always belongs to a
         // service account, and unlike a bound token it has no credential ID.

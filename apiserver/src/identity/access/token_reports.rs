@@ -38,7 +38,7 @@ pub(crate) fn token_annotations(
 }
 
 /// Counts the tokens that an authenticator accepts. Hits in the token cache do not reach it, so a
-/// token is counted once every ten seconds, as in kube-apiserver.
+/// token in constant use is counted once every ten seconds, as in kube-apiserver.
 pub(super) struct CountingAuthenticator<A> {
     pub(super) authenticator: A,
     pub(super) secrets: Option<Arc<SecretTokens>>,

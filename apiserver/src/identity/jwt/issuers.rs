@@ -82,7 +82,8 @@ impl Issuers {
         true
     }
 
-    /// Triggers a fetch of an issuer's keys, and returns whether it finished in time.
+    /// Triggers a fetch of an issuer's keys, and returns whether it finished in time. Returns
+    /// `false` for an unknown issuer.
     pub async fn catch_up(&self, issuer: &str) -> bool {
         let running = self.running.load_full();
         match running.iter().find(|running| running.config.issuer.url == issuer) {

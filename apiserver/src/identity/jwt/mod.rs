@@ -31,7 +31,7 @@ pub mod limits {
     pub const RETRY_INTERVAL: Duration = Duration::from_secs(10);
     /// The minimum delay between two key fetches, no matter how many tokens fail to verify.
     pub const ASK_INTERVAL: Duration = Duration::from_millis(200);
-    /// How long a request waits for the keys of an issuer that has never responded.
+    /// How long a request waits for an issuer's keys if no fetch of them has succeeded yet.
     pub const CATCH_UP_MAX: Duration = Duration::from_secs(2);
     /// How often the configuration file is checked for changes.
     pub const RELOAD_INTERVAL: Duration = Duration::from_secs(1);

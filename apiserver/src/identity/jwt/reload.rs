@@ -76,8 +76,8 @@ impl ReloadedFiles for AuthenticationFile<'_> {
             }
         };
 
-        // `file.text` is updated only on success, so that the next poll retries if an issuer did
-        // not respond.
+        // If an issuer does not respond, `file.text` keeps its old value, so that the next poll
+        // tries again.
         issuers.replace(config.issuers).await?;
         file.text = text;
         tracing::info!("reloaded the authentication configuration");

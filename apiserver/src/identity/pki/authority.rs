@@ -13,7 +13,7 @@ use rcgen::{
 use super::{Error, Pair, PemFile, PendingRsaKey, inspect, store};
 use https::crypto::{CertificateSigner, generate_key};
 
-/// How long certificates are valid.
+/// How long the generated serving and client certificates are valid.
 const VALID_DAYS: u32 = 365;
 
 const DAY: Duration = Duration::from_secs(86_400);

@@ -6,7 +6,7 @@
 /// and limited like everyone else's.
 pub const ADMINISTRATORS: &str = "apiserver:administrators";
 
-/// The group of the context `reader`, which the server binds to a read-only role.
+/// The group of the context `reader`, which the server binds to read-only roles.
 pub const READERS: &str = "apiserver:readers";
 
 /// The name of the kubeconfig context that authenticates with a service account token.

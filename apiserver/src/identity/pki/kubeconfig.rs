@@ -128,8 +128,9 @@ enum NotGenerated {
     Content,
 }
 
-/// A generated kubeconfig is recognised by its CA or a client certificate, because an edit with
-/// kubectl seldom removes them all, whereas names can change and anyone may choose ours.
+/// Fails if a file at `path` may be the user's own. A generated kubeconfig is recognised by its CA
+/// or a client certificate, because an edit with kubectl seldom removes them all. The names of its
+/// cluster and users are no proof: they can be changed, and another file can use the same ones.
 fn check_is_generated(path: &Path) -> Result<(), NotGenerated> {
     if !path.is_file() {
         return Ok(());

@@ -44,7 +44,8 @@ pub(super) fn server(config: &Config, hosts: &[&str]) -> Subject<'static> {
     // A machine's name can end in a dot. Clients expect none in a certificate.
     let hosts = hosts.iter().map(|host| host.trim_end_matches('.'));
     let hosts = hosts.chain(config.external_hostname.as_deref());
-    // A certificate cannot hold other names, and would be replaced at each start for lacking them.
+    // A certificate cannot hold an empty or non-ASCII name. If the subject listed one, every start
+    // would find that name missing and replace the certificate.
     for name in hosts.filter(|name| !name.is_empty() && name.is_ascii()) {
         match name.parse() {
             Ok(address) => push_if_absent(&mut addresses, address),

@@ -1,8 +1,8 @@
 //! Loads or generates the certificates and keys that the flags require.
 //!
 //! A reload can refuse to trust a front proxy CA, for example if it overlaps with a client CA. That
-//! proxy's requests then get 401 if they carry a user name header. Otherwise its users would be
-//! authenticated as the proxy itself.
+//! proxy's requests then get 401 if they carry a user name header. Without this rejection, the
+//! proxy's users would be authenticated as the proxy itself.
 
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
@@ -64,7 +64,7 @@ impl Pki {
     ///
     /// # Errors
     ///
-    /// See [`Error`]; one line, which begins with the file at fault.
+    /// See [`Error`]. The message is one line. If a file is at fault, it begins with that file.
     pub fn prepare(config: &Config, hostname: Option<&str>, now: i64) -> Result<Self, Error> {
         let (pki, _, unsaved) = Self::prepare_with(config, hostname.as_slice(), now, None)?;
         unsaved.save().map(|()| pki)
@@ -164,15 +164,16 @@ impl Pki {
         }
     }
 
-    /// Logs the malformed PEM blocks in all files.
+    /// Logs the malformed PEM blocks in the serving certificate, the CA files and the files of
+    /// `--service-account-key-file`.
     pub(crate) fn warn_about_malformed_pem(&self) {
         let always = [&self.certificate, &self.client_authorities].into_iter();
         let files = always.chain(&self.front_proxy_authorities).chain(&self.token_keys);
         files.for_each(PemFile::warn_about_malformed_pem);
     }
 
-    /// Reloads the files and generates nothing. The clients' trust anchor and the token signing key
-    /// keep their startup values, as in kube-apiserver.
+    /// Reloads the serving certificate, its key and the CA files, and generates nothing. The
+    /// clients' trust anchor and the token keys keep their startup values, as in kube-apiserver.
     ///
     /// # Errors
     ///
@@ -293,7 +294,8 @@ fn user_provided_serving_certificate(config: &Config) -> Result<Option<IssuedCer
     Ok(found.map(|pair| IssuedCertificate::new(pair, files)))
 }
 
-/// The client CAs. The generated CA is always included, so that the kubeconfig keeps working.
+/// The client CAs. They include `made`, the generated CA if there is one, so that the kubeconfig
+/// keeps working.
 fn client_authorities(made: &str, config: &Config) -> Result<PemFile, Error> {
     let Some(path) = &config.client_ca_file else {
         return Ok(PemFile { path: PathBuf::new(), text: made.to_owned() });

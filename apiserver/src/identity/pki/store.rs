@@ -23,7 +23,8 @@ impl PairFiles {
         }
     }
 
-    /// Reads both files; `None` if the certificate, which is written last, is missing.
+    /// Reads both files. Returns `None` if the certificate, which is written last, is missing, or
+    /// if either file is empty. A certificate whose key file is missing is an error.
     pub(super) fn load(&self) -> Result<Option<Pair>, Error> {
         let Some(certificate) = read_if_non_empty(&self.certificate)? else { return Ok(None) };
         let Some(key) = read_if_non_empty(&self.key)? else {

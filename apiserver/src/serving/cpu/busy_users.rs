@@ -22,8 +22,8 @@ const SLOW_POLL_MIN: Duration = Duration::from_millis(1);
 /// drains in real time, like a leaky bucket. So with a factor of 5, it grows only if the user takes
 /// more than 20% of a thread.
 const DEBT_FACTOR: u32 = 5;
-/// A user whose CPU debt exceeds this is busy, and must queue for CPU time. About 20 ms of
-/// consecutive slow polls build up this much debt.
+/// A user whose CPU debt exceeds this is busy, and must queue for CPU time. Consecutive slow polls
+/// build up this much debt in 20 to 25 ms.
 const BUSY_DEBT_MIN: Duration = Duration::from_millis(100);
 /// The cap on a user's CPU debt. A user stops being busy at most this long after the last slow
 /// poll.

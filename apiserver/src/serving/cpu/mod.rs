@@ -1,13 +1,13 @@
 //! Shares CPU time fairly between requests. API Priority and Fairness decides which requests may
-//! run, and this module decides when they get time on a thread. Each CPU-heavy poll of a request's
-//! future needs a `CpuPermit`. [`registry::internal::work`] has the details; it calls a poll a
-//! *step*, and a permit a *turn*.
+//! run, and this module decides when they get time on a thread. A CPU-heavy poll of a request's
+//! future needs a `CpuPermit`, unless the request is committing a write.
+//! [`registry::internal::work`] has the details; it calls a poll a *step*, and a permit a *turn*.
 //!
-//! A list, a `deletecollection` and a watch's initial events release their permit between objects.
-//! Processing a single object, or searching for a selector's matches, is never interrupted.
-//! Response encoding has a separate pool of permits, so it waits only for other responses. After a
-//! client disconnects, its request stops running unless it is committing a write. If Priority and
-//! Fairness is disabled, all users count as one priority level.
+//! A list, a `deletecollection` and a watch's initial events can release their permit between
+//! objects. Processing a single object, or searching for a selector's matches, is never
+//! interrupted. Response encoding has a separate pool of permits, so it waits only for other
+//! responses. After a client disconnects, its request stops running unless it is committing a
+//! write. If Priority and Fairness is disabled, all users count as one priority level.
 //!
 //! The number of permits also limits how many large writes have their object in memory. There is an
 //! exception: a write keeps its object but holds no permit while it waits for a webhook or etcd,
@@ -38,8 +38,8 @@ use self::queue::{UserLane, WorkProgress};
 use self::turns::CpuPermitPool;
 use crate::telemetry::metrics::StallCounter;
 
-/// The maximum number of cores used for CPU-heavy work. A higher limit would mainly increase the
-/// memory used by concurrent large writes.
+/// Each pool has one regular permit per core, up to this many. A higher limit would mainly increase
+/// the memory used by concurrent large writes.
 const CORES_MAX: Tunable = Tunable::new(8);
 /// A poll that blocks a connection's thread for this long is reported as a stall.
 const STALL_MIN: Duration = Duration::from_millis(100);
@@ -88,8 +88,9 @@ impl CpuScheduler {
     }
 
     /// Polls `future` to completion, at first on the connection's thread. Once the future has
-    /// declared that it does CPU-heavy work, each poll first waits for a permit from `pool`.
-    /// Dropping the returned future stops the work before its next poll.
+    /// declared that it does CPU-heavy work, or while its user is busy, each poll first waits for a
+    /// permit from `pool`, unless the job is committing a write. Dropping the returned future stops
+    /// the work before its next poll.
     async fn run_with_permits<F: Future>(
         &self,
         pool: &CpuPermitPool,

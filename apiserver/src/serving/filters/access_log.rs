@@ -10,7 +10,7 @@ use tracing::field::Empty;
 use crate::serving::request::{ReceivedRequest, RequestContext};
 use crate::telemetry::audit::Part;
 
-/// The maximum logged length of a client-supplied string.
+/// The maximum logged length of an audit ID, and of the name of a FlowSchema or priority level.
 const LOGGED_BYTES_MAX: usize = 64;
 
 /// The logged fields of a request. The query, headers and body are left out: they may hold secrets.

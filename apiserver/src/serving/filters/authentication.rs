@@ -81,8 +81,8 @@ pub(super) async fn authenticate(
     Ok(AuthenticatedRequest { request, user })
 }
 
-/// Returns the audit annotations about the request's token. If that is a legacy token from a
-/// Secret, the response also gets a warning.
+/// Returns the audit annotations about the request's token. If that is an auto-generated legacy
+/// token from a Secret, the response also gets a warning.
 fn annotate_and_warn_about_token(
     server: &Server,
     received: &ReceivedRequest,

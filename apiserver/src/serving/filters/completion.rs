@@ -131,8 +131,8 @@ impl Drop for ClientDisconnectGuard<'_> {
 }
 
 /// Records the request's metrics. For a streamed response, that happens when the stream ends.
-/// `is_terminated` is true if flow control rejected the request with a 429, if it timed out, or if
-/// the client disconnected early.
+/// `is_terminated` is true if the request failed with `RequestFailure::TooManyRequests` or timed
+/// out, or if it is not long-running and its client disconnected early.
 fn record_metrics(
     server: &Server,
     record: &RequestContext,

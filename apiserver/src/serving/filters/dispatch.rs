@@ -35,8 +35,8 @@ pub(super) async fn dispatch(
     call_handler(server, request, target, endpoint).await
 }
 
-/// Serves a request under the newest version of its CRD. If the CRD changes during a write, the
-/// write is replayed.
+/// Serves a request under the newest version of its CRD. If a single-object write fails because the
+/// CRD changed meanwhile, the write is replayed as long as enough time remains.
 async fn serve_under_latest_crd(
     server: &Arc<Server>,
     mut request: AuthorizedRequest,

@@ -400,8 +400,9 @@ async fn authorize(
     endpoint: &Arc<Endpoint>,
     phases: &mut PhaseTimer,
 ) -> Result<AuthorizedRequest, RequestFailure> {
-    // Authorization may wait for a webhook. Seats limit how many requests do so, but long-running
-    // requests and anonymous health checks hold none, so a bounded pool limits those instead.
+    // Authorization may wait for a webhook. Seats limit how many requests do so, but anonymous
+    // health checks and long-running requests other than watches hold none. A bounded pool
+    // therefore limits those long-running requests, and all anonymous requests.
     let AuthenticatedRequest { request, user } = &authenticated;
     let may_hold_no_seat =
         !request.info.is_subject_to_flow_control() || user.is_in(UNAUTHENTICATED_GROUP);

@@ -1,8 +1,8 @@
 //! The shorter filter chain of a webhook call that this server only passes on.
 //!
-//! A delay or rejection of such a call counts as the webhook's failure, which `failurePolicy:
-//! Ignore` lets through. So it does not queue for CPU time, and does not wait for changed rules,
-//! CRDs or unapplied manifests.
+//! If such a call is delayed or rejected, the webhook counts as failed, and `failurePolicy: Ignore`
+//! then admits the request unchecked. So the call does not queue for CPU time, and does not wait
+//! for changed rules, CRDs or unapplied manifests.
 
 use std::sync::Arc;
 

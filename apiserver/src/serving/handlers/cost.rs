@@ -18,8 +18,8 @@ const CHEAP_PATHS: [&str; 4] = ["healthz", "livez", "readyz", "version"];
 const SLOW_GROUPS: [&str; 3] =
     ["apiextensions.k8s.io", "admissionregistration.k8s.io", "rbac.authorization.k8s.io"];
 
-/// Estimates the CPU cost of a request before its handler runs. Two costs are added later: decoding
-/// the body, once it is read, and encoding the objects of a get, list or watch.
+/// Estimates the CPU cost of a request before its handler runs. Further costs are added later, such
+/// as decoding the body, once it is read, and encoding the objects of a get, list or watch.
 pub(crate) fn expected_cost(
     served: &Served,
     request: &AuthorizedRequest,

@@ -218,7 +218,7 @@ fn options_for_audit(options: &Value) -> bytes::Bytes {
 
 impl ResourceRequest {
     /// Whether a listed object may still be deleted. It may not if it has since been recreated in
-    /// another shard or under a new definition of its CRD.
+    /// another shard, or if its CRD has changed and the object is gone or has a new UID.
     fn is_still_selected(
         &self,
         listed: &ObjectEntry,

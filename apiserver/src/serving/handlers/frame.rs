@@ -39,7 +39,7 @@ pub(super) fn write(
     Some(line.into())
 }
 
-/// The maximum number of bytes that a JSON event adds to its object.
+/// An upper bound on the number of bytes that a JSON event adds to its object.
 const LINE_BYTES: usize = 32;
 
 /// Appends an event in JSON.

@@ -56,7 +56,8 @@ pub(crate) struct ResourceRequest {
     pub(crate) namespace: String,
     /// Empty for collections.
     pub(crate) name: String,
-    /// The subresource, if any.
+    /// The subresource in the path. `Subresource::NONE` if there is none, or if it is not a part of
+    /// the stored object, such as `exec`.
     pub(crate) subresource: Subresource,
     /// Whether the path leaves out the namespace of a namespaced resource.
     is_across_namespaces: bool,
@@ -117,8 +118,8 @@ impl FromRequest<()> for ResourceRequest {
     }
 }
 
-/// Rejects a method that a resource's path does not have. For a custom resource, kube-apiserver
-/// knows the path across all namespaces only with GET.
+/// Rejects a method that a resource's path does not support. For a custom resource across all
+/// namespaces, kube-apiserver routes only GET, so other methods get the error for an unknown path.
 pub(super) async fn unsupported(call: ResourceRequest) -> Result<HandlerReply, RequestFailure> {
     if call.is_across_namespaces && !call.resource.is_typed() {
         return Ok(HandlerReply::unknown_path(call.server.catalog.features()));
@@ -126,7 +127,7 @@ pub(super) async fn unsupported(call: ResourceRequest) -> Result<HandlerReply, R
     Err(call.not_supported().into())
 }
 
-/// Rejects a method that any other path does not have.
+/// Rejects an unsupported method with a plain 405, on paths that need no more specific error.
 pub(super) async fn method_not_allowed() -> RequestFailure {
     Status::method_not_allowed().into()
 }

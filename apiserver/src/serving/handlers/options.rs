@@ -202,7 +202,7 @@ impl ListOptions {
         // A request to the deprecated `/watch/` path without `watch=1` is validated as a list.
         let watch = watch && query.flag("watch") == Some(true);
         if watch && from_the_start && matching.is_empty() && send_initial_events.is_none() {
-            // For compatibility, a watch without a resource version gets initial events.
+            // For compatibility, a watch whose resource version is unset or 0 gets initial events.
             matching = "NotOlderThan";
             send_initial_events = Some(true);
         }

@@ -33,7 +33,7 @@ const EXPIRED: &str = "The provided continue parameter is too old to display a c
     results in an inconsistent list - objects that were created, modified, or deleted between the \
     time the first chunk was returned and now may show up in the list.";
 
-/// How many objects are read from the backend at a time.
+/// The maximum number of objects that are read from the backend at a time.
 const BACKEND_BATCH_MAX: Tunable = Tunable::new(512);
 
 /// Serves a GET of an object or of a subresource.
@@ -111,7 +111,7 @@ pub(super) struct ListPage {
 pub(super) enum PageEntries {
     /// A range of a cached list, without copying.
     CachedRange(List<Object>, Range<usize>),
-    /// Objects that were filtered or converted.
+    /// A separate list of objects, for example after filtering, converting or sorting them.
     Picked(Arc<[ObjectEntry]>),
 }
 
@@ -215,7 +215,8 @@ impl ResourceRequest {
 
         let mut entries = Vec::new();
         let mut from = prefix.clone() + start.unwrap_or_default();
-        // If one name is selected, this is its key, which sorts first among the keys that begin so.
+        // If one name is selected, this prefix is that object's key. It sorts before every other
+        // key with the same prefix, so reading one entry is enough.
         let selected_prefix = self.filter(options).prefix;
         let selects_one_name = self.selects_one_name(options);
         let mut step = if selects_one_name { 1 } else { limit.min(BACKEND_BATCH_MAX.get()) };

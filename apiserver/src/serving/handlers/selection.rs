@@ -111,8 +111,8 @@ impl ResourceRequest {
     }
 }
 
-/// The maximum number of field and label values in a cache filter, which is evaluated under the
-/// cache's lock. [`selects`] checks the remaining conditions later.
+/// The maximum number of field and label values in a cache filter, besides the name and namespace.
+/// The filter is evaluated under the cache's lock. [`selects`] checks the other conditions later.
 const VALUES_MAX: Tunable = Tunable::new(4);
 
 fn field(name: &str, value: &str) -> (Attribute, String) {

@@ -304,7 +304,7 @@ impl JwtConfigValidator<'_> {
         }
     }
 
-    /// Validates a mapping, and returns its expression if it has a valid one.
+    /// Validates a mapping. If it is valid and has an expression, returns that expression.
     fn validate_claim_or_expression(
         &mut self,
         mapping: &PrefixedClaimOrExpression,

@@ -133,7 +133,7 @@ async fn charge_budget_and_delete_pod(
 
 /// How an eviction affects the pod's PodDisruptionBudget.
 enum BudgetEffect {
-    /// No budget is affected, because the pod is not running.
+    /// No budget is affected, because the pod is pending, finished or already being deleted.
     None,
     /// The pod is not ready, and the named budget allows evicting it without using up a disruption.
     SparedBy(String),

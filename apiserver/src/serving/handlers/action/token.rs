@@ -62,8 +62,8 @@ pub(crate) async fn create(mut call: ResourceRequest) -> Result<HandlerReply, Re
     Ok(object_reply(201, &object, accepted))
 }
 
-/// Fills in every field of the TokenRequest except the token, so that validating admission sees
-/// what will be issued.
+/// Fills in the TokenRequest's metadata and the defaults of its spec, so that validating admission
+/// sees what will be issued. The status stays blank until the token is signed.
 fn fill_in_token_request(call: &ResourceRequest, request: &mut Value, uid: &str, now: Timestamp) {
     let has_uid = call.server.catalog.features().on(Gate::TokenRequestServiceAccountUIDValidation);
     for (member, value) in [
@@ -187,9 +187,9 @@ fn capped_lifetime(call: &ResourceRequest, asked: i64) -> i64 {
     most
 }
 
-/// Extends the lifetime of a token that is mounted into a pod to one year, because old clients
-/// never reload it. The response still reports the short lifetime, so that the kubelet keeps
-/// renewing the token.
+/// Implements `--service-account-extend-token-expiration`: extends the lifetime of a token that is
+/// mounted into a pod to one year, because old clients never reload it. The response still reports
+/// the short lifetime, so that the kubelet keeps renewing the token.
 fn extend_mounted_token_lifetime(call: &ResourceRequest, token: &mut TokenSpec) {
     let own = &call.server.access.authenticator.api_audiences;
     if call.server.settings.extends_tokens

@@ -316,7 +316,7 @@ impl ObjectPresenter<'_> {
             ListSyntax::IndentedJson => {
                 (text::to_vec_pretty(&envelope), format!("\"{PLACEHOLDER}\""))
             }
-            // Only compact JSON ends with a newline.
+            // Compact JSON ends with a newline, whereas indented JSON does not.
             _ => ([text::to_vec(&envelope), vec![b'\n']].concat(), format!("\"{PLACEHOLDER}\"")),
         };
         let whole = String::from_utf8_lossy(&whole);

@@ -134,8 +134,8 @@ fn normalize_metadata(review: &ReviewKind, object: &mut Value) -> Result<(), Sta
     Ok(())
 }
 
-/// Validates a review. If admission webhooks apply to it, the mutating webhooks run before the
-/// validation, and the validating webhooks after it.
+/// Validates a review. If admission webhooks or policies apply to it, mutating admission runs
+/// before the validation, and validating admission after it.
 async fn validate_with_admission(
     server: &Server,
     request: &AuthorizedRequest,
@@ -221,8 +221,8 @@ async fn evaluate_review(
     object
 }
 
-/// Adds managedFields to a review. The client's field manager owns all fields in the request except
-/// `status`.
+/// Adds managedFields to a review. The client's field manager owns the fields in the request. In
+/// releases with `Change::UnownedReviewStatus`, `status` is dropped first, so it has no owner.
 fn with_managed_fields(
     review: &ReviewKind,
     mut question: Value,

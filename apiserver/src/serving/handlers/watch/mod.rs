@@ -1,6 +1,6 @@
 //! The watch handler.
 //!
-//! `serve` reads the options and makes a [`WatchContext`]. `subscribe` attaches that to the cache
+//! `watch` reads the options and makes a [`WatchContext`]. `subscribe` attaches that to the cache
 //! and queues the initial events. `stream` then waits for changes, which `events` and `batches`
 //! encode.
 
@@ -104,7 +104,7 @@ pub(crate) async fn watch(mut call: ResourceRequest) -> Result<HandlerReply, Req
     // The watch takes over the seats, and frees them once its initial events are sent.
     let mut seats = call.request.record.take_seats();
     if call.resource.described.plural == "events" && call.resource.kind.group.is_empty() {
-        // kube-apiserver has no watch cache for Events, and frees their many seats at once.
+        // kube-apiserver has no watch cache for Events, and frees such a watch's seats at once.
         seats = HeldSeats::Unlimited;
     }
     let encoding = EventEncoding { accepted, include_object, framing };

@@ -269,8 +269,8 @@ fn backend_request(request: &AuthorizedRequest, target: &str) -> Result<Request<
     builder.body(()).map_err(|why| Status::bad_request(why.to_string()))
 }
 
-/// The error for connecting to a simulated pod. It is a 400, because clients would retry after a
-/// 5xx.
+/// The error for connecting to a simulated pod, directly or through a Service. It is a 400, because
+/// clients would retry after a 5xx.
 fn simulated_target_error(kind: &str, name: &str, connect: ConnectSubresource) -> Status {
     let subresource = connect.subresource();
     Status::bad_request(format!(

@@ -13,7 +13,7 @@ use settings::files::outgoing;
 use super::ResourceRequest;
 
 const NODES: GroupResource<'static> = GroupResource { group: "", resource: "nodes" };
-/// The node address types in order of preference, used if the `--kubelet-*` flags are not set.
+/// The node address types in order of preference, used if `--kubelet-client-certificate` is unset.
 const ADDRESS_TYPES: [&str; 5] =
     ["Hostname", "InternalDNS", "InternalIP", "ExternalDNS", "ExternalIP"];
 pub(super) const CONNECT_MAX: Duration = Duration::from_secs(30);

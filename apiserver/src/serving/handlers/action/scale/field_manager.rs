@@ -77,7 +77,7 @@ impl<'a> FieldManager<'a> {
 }
 
 /// Reproduces the error that kube-apiserver returns for a server-side apply to a custom resource's
-/// Scale. It passes the Scale to the CRD's converter, which does not know that kind.
+/// Scale. kube-apiserver passes the Scale to the CRD's converter, which does not know that kind.
 fn conversion_error(step: &str, scale: &Value) -> Status {
     let [namespace, name] = ["namespace", "name"].map(|field| metadata::text(scale, field));
     Status::other(format!(
