@@ -279,7 +279,7 @@ async fn a_cancelled_change_is_atomic(store: &dyn Backend) {
         }
         drop(commit);
     }
-    // Once this change is committed, the earlier one has either happened or never will.
+    // Once this change is committed, each earlier one has either happened or never will.
     store.commit(create("/last", "1")).await.unwrap();
     let read = store.range("/dropped/", At::Latest, Page::default()).await.unwrap();
     assert!(read.value.iter().all(|kv| kv.value == "value"));

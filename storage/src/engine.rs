@@ -3,7 +3,8 @@
 //! Every request needs the index's lock, so long operations work in steps and unlock it in between.
 //!
 //! Contention: the index is locked for at most 512 keys or changes at a time. Diffs of old versions
-//! are computed and applied without that lock.
+//! are computed and applied without that lock. The exception is a range read of the latest revision
+//! that a compaction overtakes: it starts over, and then holds the lock throughout.
 
 mod diff_worker;
 

@@ -17,7 +17,7 @@ pub enum Fault {
     ShortWrite,
     /// The batch is written, but the sync fails.
     FailedSync,
-    /// The disk is full; only deletions succeed.
+    /// The disk is full; only deletions and writes that may use the reserved space succeed.
     FullDisk,
     /// Every write is delayed by this duration.
     SlowSync(Duration),

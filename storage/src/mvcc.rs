@@ -1,4 +1,5 @@
-//! The in-memory index of keys and their recent versions. It has no clock, lock or I/O.
+//! The in-memory index of keys and their recent versions. It has no clock or I/O, and its caller
+//! locks it. Only the values have locks of their own, so that diffs can replace them later.
 
 mod content;
 mod diff;

@@ -21,7 +21,8 @@ use crate::internal::SharedChange;
 const READ_AHEAD: Tunable = Tunable::new(64);
 /// A watch yields to other tasks after decoding this many bytes.
 const BYTES_IN_A_ROW_MAX: Tunable = Tunable::new(1 << 20);
-/// The interval at which a watch retries an unreadable value.
+/// The interval at which a watch retries an unreadable value. A range read that finds such a value
+/// at the latest revision also waits this long before it fails.
 const RETRY: Duration = Duration::from_secs(1);
 
 /// Converts values to and from their stored form. An error must be a one-line message that includes
@@ -37,9 +38,9 @@ pub trait Transformer: Send + Sync + fmt::Debug + 'static {
     fn is_stale(&self, key: &Key, stored: &Bytes) -> bool;
 }
 
-/// A store whose values pass through a [`Transformer`]. An unreadable value is never skipped: a
-/// read fails, and a watch waits until the transformer can read it. Meanwhile the store is
-/// read-only.
+/// A store whose values pass through a [`Transformer`]. An unreadable value is not skipped: a read
+/// fails, and a watch waits until the transformer can read it. While a watch waits, the store is
+/// read-only. Only the `previous` value of an event or a commit is left out if it is unreadable.
 #[derive(Debug)]
 pub struct Transformed {
     inner: Arc<dyn Backend>,
@@ -123,7 +124,7 @@ impl Transformed {
             }
             Err(Error::KeyExists(found)) => Err(Error::KeyExists(self.reader.read(&found)?.into())),
             // Decode the conflicting value only if there is one. A conflict on a `Fence` or `Guard`
-            // has none.
+            // may have none.
             Err(Error::Conflict(found)) if !found.value.is_empty() => {
                 // Decoding can fail if another replica used an encryption key that this replica
                 // lacks. Report that as `ReadOnly`, because the store becomes read-only as soon as
@@ -153,7 +154,7 @@ impl Backend for Transformed {
         })
     }
 
-    /// The inner store's change would hold values in their stored form.
+    /// Returns `None`, because the inner store's change would hold values in their stored form.
     fn shared_change(&self, _key: &Key, _revision: Revision) -> Option<SharedChange> {
         None
     }

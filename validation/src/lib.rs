@@ -7,7 +7,7 @@
 //!
 //! Objects must be in canonical form, as returned by `api::decode`, with defaults applied. The
 //! crate does no I/O and never reads the clock. Error messages match kube-apiserver's byte for
-//! byte.
+//! byte, except that very long error lists and very long names in field paths are truncated.
 
 pub mod field;
 pub mod flowcontrol;

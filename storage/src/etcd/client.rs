@@ -78,7 +78,7 @@ impl EtcdClient {
             let member = &self.members[self.next_member.fetch_add(1, Ordering::Relaxed) % count];
 
             // If every member has timed out, the network is probably slow. Double the timeout after
-            // each full pass over the members.
+            // each full pass over the members, up to three times.
             let rounds = self.timeouts.load(Ordering::Relaxed) / count;
             let connected = async {
                 let idle_timeout = IDLE_TIMEOUT_MIN * (1 << rounds.min(3));

@@ -3,7 +3,7 @@
 //! | key | value |
 //! | --- | --- |
 //! | `format` | `apiserver objects 1 BASE`, and ` importing` until an import is complete |
-//! | `head` | a random token, put with every change; older server versions leave it empty |
+//! | `head` | a random token, put with every normal write; older server versions leave it empty |
 //! | `head:whole` | none; it is absent if a deletion may have come after the last put of `head` |
 //! | `data:KEY` | the value of the store's key KEY |
 //! | `fence:NAME` | none; it is put with every change that is committed with that fence |
@@ -145,8 +145,9 @@ impl RevisionMapping {
     }
 }
 
-/// The state of the etcd key `head`, which is rewritten with each change. Its random token tells
-/// apart changes that got the same etcd revision before and after a restore.
+/// The state of the etcd key `head`, which is rewritten with each change except a deletion in a
+/// full etcd. Its random token tells apart changes that got the same etcd revision before and after
+/// a restore.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct HeadState {
     pub(super) revision: u64,

@@ -1,8 +1,9 @@
 //! The "mirror": an in-memory copy of the store's data in etcd, which can serve consistent reads.
 //!
-//! Every write also updates the etcd key `head`. For a consistent read, the server fetches that key
-//! with a linearizable read, and waits until the copy has reached its revision. Watch progress
-//! notifications cannot be used for this, because etcd 3.4 lacks them.
+//! Every write also updates the etcd key `head`, except a deletion in a full etcd (see
+//! `CatchUpTarget`). For a consistent read, the server fetches that key with a linearizable read,
+//! and waits until the copy has reached its revision. Watch progress notifications cannot be used
+//! for this, because etcd 3.4 lacks them.
 
 use std::pin::pin;
 use std::sync::atomic::{AtomicU64, Ordering};

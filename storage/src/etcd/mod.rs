@@ -1,12 +1,12 @@
 //! The etcd backend, which several replicas may share. Upstream: `etcd3.store`.
 //!
-//! Each replica keeps a full copy in memory (`mirror`), so etcd sees only one watch, one
-//! transaction per change, and reads of one small key. While etcd is unavailable the copy is
-//! readable, but consistent reads fail.
+//! Each replica keeps a full copy in memory (`mirror`). Once that is loaded, etcd normally sees
+//! only one watch, one transaction per change, and reads of the small keys `head` and `head:whole`.
+//! While etcd is unavailable the copy is readable, but consistent reads fail.
 //!
-//! If no request has read that key for a second, a background task reads it to detect an outage.
-//! Each write runs in its own task. The gRPC messages are declared by hand for prost, because the
-//! etcd client crates need protoc to build.
+//! If no consistent read or write has succeeded for a second, a background task reads those keys to
+//! detect an outage. Each write runs in its own task. The gRPC messages are declared by hand for
+//! prost, because the etcd client crates need protoc to build.
 
 mod allowance;
 pub(crate) mod calls;
@@ -88,8 +88,8 @@ impl Etcd {
     ///
     /// # Errors
     ///
-    /// [`Error::ReadOnly`] if etcd is unavailable; [`Error::Corrupt`] if the prefix holds anything
-    /// else.
+    /// [`Error::ReadOnly`] if etcd is unavailable; [`Error::Corrupt`] if the prefix holds another
+    /// program's data, an unknown format or an incomplete import.
     pub async fn open(settings: &Settings) -> Result<Self, Error> {
         Self::try_open(settings).await.map_err(OpenError::into_public_error)
     }

@@ -1,4 +1,5 @@
-//! Commits a change to etcd. If the outcome is uncertain, checks whether the change was stored.
+//! Commits a change to etcd. If a put seems to have failed after a `NoSpace` error or after retries
+//! during an outage, checks whether it was stored nevertheless.
 
 use tokio::time::Instant;
 
@@ -119,8 +120,8 @@ impl EtcdMirror {
             drop(abandon_as_diverged(&etcd));
         }
 
-        // Ignore a timeout: the change is committed even if the in-memory copy has not received it
-        // yet.
+        // Ignore an error such as a timeout: the change is committed even if the in-memory copy has
+        // not received it yet.
         drop(
             self.catch_up_to(CatchUpTarget::at_revision(mapping, response.header.revision), asked)
                 .await,

@@ -11,9 +11,9 @@ use lz4_flex::block::{compress_with_dict, decompress_with_dict};
 const DICTIONARY_BYTES_MAX: usize = 32 << 10;
 /// The size of the blocks that are hashed to find shared runs.
 const BLOCK_BYTES: usize = 128;
-/// A block is hashed every 31 bytes in the base, and every 32 bytes in the value. These numbers have
-/// no common divisor. So in any shared run, both sides hash the same block once in 31 × 32 bytes,
-/// however far the run has moved.
+/// A block is hashed every 31 bytes in the base, and every 32 bytes in the value. These numbers
+/// have no common divisor. So in any shared run, both sides hash the same block once in 31 × 32
+/// bytes, however far the run has moved.
 const BASE_STRIDE: usize = 31;
 const VALUE_STRIDE: usize = 32;
 

@@ -34,8 +34,8 @@ pub(super) struct DiskJournal {
     rewrite: Option<LogRewrite>,
     /// The time of the last failed log rewrite, and the backoff before the next attempt.
     failed: Option<(Instant, Duration)>,
-    /// The value of `space::spare_bytes` when a log rewrite last failed on a full disk. A retry
-    /// waits until more space than that is available.
+    /// The value of `space::spare_bytes` when a log rewrite last failed on a full disk, but at most
+    /// half the size of the live data. A retry waits until 25% more than that is spare.
     insufficient_bytes: u64,
     /// The thread that closes a replaced log, which takes long if the file is large.
     closing: Option<JoinHandle<()>>,
@@ -89,7 +89,8 @@ impl DiskJournal {
         self.log.as_mut().ok_or_else(|| io::Error::other("the log is not open"))
     }
 
-    /// Writes to a deleted file succeed, but the next start would not find them.
+    /// Fails if the open log file was deleted or replaced. Writes to such a file still succeed, but
+    /// the next start would not find them.
     fn check_log_is_in_place(&self) -> io::Result<()> {
         match &self.log {
             Some(log) if !self.directory.is_log(&log.file) => {

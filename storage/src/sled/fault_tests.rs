@@ -13,7 +13,7 @@ use super::stall::STALLED_TICKS;
 use super::*;
 use crate::conformance::{create, delete, update};
 
-/// The outcome of the disk's next operation.
+/// The outcome of the disk's next append.
 enum DiskOutcome {
     Work,
     Fail,
@@ -23,8 +23,8 @@ enum DiskOutcome {
 /// The revisions of the records passed to one call of `Journal::append`.
 type AppendedRevisions = Vec<u64>;
 
-/// A disk that waits for a [`DiskOutcome`] before each operation, and succeeds once the sender is
-/// dropped.
+/// A disk that waits for a [`DiskOutcome`] in each append. Once the sender is dropped, all further
+/// appends succeed.
 struct ScriptedDisk {
     acts: Receiver<DiskOutcome>,
     operations: Arc<Mutex<Vec<AppendedRevisions>>>,

@@ -1,8 +1,8 @@
 //! Recognises files that this server did not write, at paths that sled or the store would overwrite
 //! or delete. A store's directory may have other files of the user.
 //!
-//! When sled opens a store, it writes to `db` and `conf`, deletes every `snap.*` but its newest, and
-//! deletes the files in `blobs` whose names are numbers beyond the end of its log.
+//! When sled opens a store, it writes to `db` and `conf`, deletes every `snap.*` but its newest,
+//! and deletes the files in `blobs` whose names are numbers beyond the end of its log.
 
 use std::fs::{self, File};
 use std::io;
@@ -121,7 +121,7 @@ fn is_in_blobs(file: &Path) -> bool {
     !is_snapshot_name(file.file_name().unwrap_or_default().as_encoded_bytes())
 }
 
-/// A blob file begins with a checksum and a type tag. After a crash, the tag can be missing or zero.
+/// A blob file begins with a checksum and a type tag. A crash can leave the tag missing or zero.
 fn begins_like_blob(file: &Path) -> io::Result<bool> {
     let mut tag = [0];
     if file.is_file() && file_bytes(file)? > 4 {

@@ -29,7 +29,7 @@ pub struct Checked {
 
 /// Reads a whole store and checks its invariants:
 ///
-/// - the format is known, and there is nothing but records, the format and the revision;
+/// - the format is known, and there are no unknown sled trees or metadata keys;
 /// - each record is complete and matches its checksum;
 /// - a key keeps its creation revision until it is deleted, and is not modified before it;
 /// - the log does not end before a revision that was acknowledged;

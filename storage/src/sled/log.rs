@@ -28,8 +28,8 @@ pub(super) const FORMAT_KEY: &str = "format";
 pub(super) const REVISION_KEY: &str = "revision";
 
 pub(super) const SEGMENT_BYTES: usize = 2 << 20;
-/// The size of sled's page cache. It is small, because records are read only at startup. Regardless
-/// of this limit, sled keeps a few pages in each of its 256 cache shards.
+/// The size of sled's page cache. It is small, because records are read only when the log is
+/// opened. Regardless of this limit, sled keeps a few pages in each of its 256 cache shards.
 const CACHE_BYTES: u64 = 1 << 20;
 
 /// The maximum number and total size of the records that one commit writes as plain inserts instead

@@ -6,7 +6,7 @@
 //! blob files. Disk space is freed by a `rewrite` of the live records into a new log.
 //!
 //! While writes arrive concurrently, the writer waits up to about 2 ms to collect them into one
-//! commit. A single write does not wait.
+//! commit. It does not wait while writes arrive one at a time.
 //!
 //! sled's own cache keeps the full values of the last few thousand writes in memory until the next
 //! rewrite. After a failed write, the store is read-only until it has reopened its files and found

@@ -78,7 +78,8 @@ impl Replay {
                 rest = &rest[message.bytes..];
                 match message.blob_name() {
                     None => replay.apply(message.page, message.kind, message.body),
-                    // The file is missing, too, if a later message has replaced the page.
+                    // A missing blob file is harmless if a later message replaces the page, because
+                    // that message then overwrites `Page::Lost`.
                     Some(name) => match ignore_not_found(read_blob(&blobs.join(name)))? {
                         Some(body) => replay.apply(message.page, message.kind - 1, &body),
                         None => drop(replay.pages.insert(message.page, Page::Lost)),
@@ -106,8 +107,9 @@ impl Replay {
         }
     }
 
-    /// sled numbers its pages without gaps. If only the newest version of a node is lost, an older
-    /// one takes its place, and does not lead to the node that was split off since.
+    /// Whether no page is lost. sled numbers its pages without gaps, so a gap reveals a lost page.
+    /// The chains of nodes are checked too: if only the newest version of a node is lost, an older
+    /// version takes its place, and does not lead to the node that was split off since.
     fn has_every_page(&self) -> bool {
         let mut linked = BTreeSet::<u64>::new();
         let mut expected = BTreeSet::<u64>::new();

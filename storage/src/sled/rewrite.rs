@@ -21,9 +21,9 @@ use crate::backend::Revision;
 /// The minimum number of bytes that one step of a rewrite copies. A write may have to wait for one
 /// step.
 const STEP_BYTES: Tunable = Tunable::new(512 << 10);
-/// Lets a rewrite outpace incoming writes: it copies this multiple of the bytes that are written.
-/// Small changes make the next step longer. Large changes add steps instead, for which only later
-/// large changes wait.
+/// Lets a rewrite outpace incoming writes: it copies up to this multiple of the bytes that are
+/// written. Small changes make the next step longer. Large changes add steps instead, for which
+/// only later large changes wait.
 const PACE: u64 = 8;
 const PACED_BYTES_MAX: u64 = 8 << 20;
 

@@ -24,14 +24,16 @@ pub(super) const OPENING_BYTES: u64 = 4 << 20;
 /// sled writes a record again whenever it splits the record's B-tree leaf, and reuses some of that
 /// space only later.
 pub(super) const GROWTH_FACTOR: u64 = 4;
-/// A new log takes about twice the size of its records. With less space a rewrite is not tried.
+/// A new log takes about twice the size of its records. With less free space, the writer thread
+/// starts no rewrite.
 const COPY_FACTOR: u64 = 2;
 /// This multiple of the live data's size is kept free for a rewrite. It exceeds `COPY_FACTOR`,
 /// because the new log also gets the changes that arrive meanwhile.
 const RESERVED_COPY_FACTOR: u64 = 3;
 
-/// The log is rewritten when it exceeds 4.5 times the size of the live records plus this many
-/// bytes. sled's cache holds the latest records of a log, so a larger value would cost memory too.
+/// The log is too large when it exceeds 4.5 times the size of the live records plus this many
+/// bytes. It is then rewritten, provided that `DiskUsage::is_worth_rewriting` holds. sled's cache
+/// holds the latest records of a log, so a larger value would cost memory too.
 const SLACK_BYTES: Tunable = Tunable::new(20 << 20).at_least(1 << 20);
 /// A lower threshold that is used instead of [`SLACK_BYTES`] right after a compaction, so that the
 /// log of an idle store shrinks too.

@@ -73,8 +73,8 @@ impl Workspace {
     }
 }
 
-/// Fails if anything at `path` may be the user's. That includes what versions up to 0.1.9 have left,
-/// because they made no marker.
+/// Fails if anything at `path` may be the user's. That includes what versions up to 0.1.9 have
+/// left, because they made no marker.
 fn check_is_own(path: &Path) -> io::Result<()> {
     if !path.symlink_metadata()?.is_dir() {
         return Err(io::ErrorKind::NotADirectory.into());

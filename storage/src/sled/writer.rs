@@ -1,12 +1,12 @@
 //! The writer thread, which owns the log. It commits queued writes in groups, runs log rewrites
 //! step by step, and handles disk failures.
 //!
-//! Contention: small changes (see `grouping`) are committed by themselves, up to 256 with one sync.
-//! Between two such groups, the writer either commits 0.5 MiB of large changes or does one step of
-//! a log rewrite. A step copies 0.5 MiB plus two to eight times the size of the latest small
-//! changes. Neither splits a value. A large change also waits until the rewrite has made up for the
-//! large changes before it. On a nearly full disk, any write waits for the whole rewrite. The
-//! in-memory store is locked for one change at a time.
+//! Contention: small changes (see `grouping`) normally form groups of their own, up to 256 with one
+//! sync. Between two such groups, the writer either commits up to 0.5 MiB of large changes or does
+//! one step of a log rewrite. A step copies 0.5 MiB plus two to eight times the size of the latest
+//! small changes. Neither splits a value. A large change also waits until the rewrite has made up
+//! for the large changes before it. On a nearly full disk, any write may wait for the whole
+//! rewrite. The in-memory store is locked for one change at a time.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
@@ -185,7 +185,8 @@ impl<J: Journal> JournalWriter<J> {
     }
 
     /// Ensures that the disk has room for `change`, rewriting the log if needed. Fails with
-    /// `NoSpace` only if rewriting cannot free enough.
+    /// `NoSpace` if the change still does not fit once the journal has no rewrite to run, for
+    /// example because too little is obsolete, or because a failed rewrite is backing off.
     fn make_room(
         &mut self,
         group: &mut CommitGroup,

@@ -160,8 +160,8 @@ pub enum Level {
     /// Always enforced. Handwritten rules have this level too.
     #[default]
     Standard,
-    /// The error is never returned to the client. It is only compared with the errors of
-    /// handwritten validation, to detect mismatches.
+    /// The error is not returned to the client, unless it is an internal error. It is only compared
+    /// with the errors of handwritten validation, to detect mismatches.
     Alpha,
     /// Enforced if `DeclarativeValidationBeta` is on.
     Beta,

@@ -2,8 +2,8 @@
 
 use std::fmt;
 
-/// Field names and map keys in a path are truncated to this length. Real Kubernetes names are
-/// shorter.
+/// Nested field names and map keys in a path are truncated to this length. Real Kubernetes names
+/// are shorter.
 const NAME_BYTES_MAX: usize = 1024;
 
 /// Truncates a client-supplied field name or map key to 1024 bytes. This bounds memory use, because

@@ -32,14 +32,15 @@ pub enum ApfTag {
     EachLabel,
     /// `eachUrlPath`: a list of URL paths, which may end in `/*`.
     EachUrlPath,
-    /// `wildcardAlone("noun")`: a list with `*` has no other item, and skips the rest.
+    /// `wildcardAlone("noun")`: a list with `*` may have no other item. The field's remaining rules
+    /// are skipped for such a list.
     WildcardAlone(String),
     /// `skipIf("value")`: skips the rest if the field has this value.
     SkipIf(String),
     /// `skipUnless(sibling: "value")`: skips the rest unless that field has this value.
     SkipUnless(String, String),
-    /// `order("a", "b")`, on a struct: the order in which its fields are checked. The order of
-    /// the fields themselves is that of the JSON, so it cannot change.
+    /// `order("a", "b")`, on a struct: the order in which its fields are checked. Reordering the
+    /// struct's fields instead is not possible, because that would change their order in the JSON.
     Order(Vec<String>),
 }
 

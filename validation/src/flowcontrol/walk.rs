@@ -1,7 +1,8 @@
 //! Walks a spec, and runs the `apf:` tags of its fields.
 //!
-//! The engine of Kubernetes' tags cannot do that. These rules are handwritten in kube-apiserver, so
-//! clients see their errors in its order, and an update checks unchanged values too.
+//! The engine for Kubernetes' `k8s:` tags cannot run them. kube-apiserver has these rules as
+//! handwritten code, so the errors must come in the order of that code, and an update must check
+//! unchanged values too.
 
 use api::schema::tag::Tag;
 use api::schema::{Described, Field, Presence, Shape, TypeDef};

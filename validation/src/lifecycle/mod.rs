@@ -2,8 +2,9 @@
 //! Upstream: `ValidateDeclarativelyWithMigrationChecks`.
 //!
 //! Both kinds of validation run on every request. If beta tags are enforced, an error from a beta
-//! tag replaces the equivalent handwritten error. Errors from alpha tags never reach the client,
-//! and are used only to detect mismatches. Mismatches and panics are reported to an [`Observer`].
+//! tag replaces the equivalent handwritten error. Errors from alpha tags are used only to detect
+//! mismatches, and do not reach the client unless they are internal errors. Mismatches and panics
+//! are reported to an [`Observer`].
 
 mod compare;
 mod observer;

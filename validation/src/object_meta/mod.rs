@@ -179,8 +179,8 @@ fn lowercase(text: &str) -> Cow<'_, str> {
 fn validate_owners(errors: &mut ErrorList, owners: &[Value], path: &PathRef<'_>) {
     let mut controller: Option<OwnerReference<'_>> = None;
     for (index, value) in owners.iter().enumerate() {
-        // Stop once the error list is full. These errors are expensive to build, because each
-        // prints the whole list of owner references.
+        // Stop once the error list is full. The error for each further controller is expensive to
+        // build, because it prints the whole list of owner references.
         if errors.is_truncated() {
             break;
         }

@@ -90,7 +90,7 @@ impl<'a> From<&'a Value> for OwnerReference<'a> {
     }
 }
 
-/// A borrowed view of a `managedFields` entry. It leaves out `fieldsV1`.
+/// A borrowed view of a `managedFields` entry, with only the fields that are validated.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct ManagedFieldsEntry<'a> {
     pub(super) name: &'a str,

@@ -1,4 +1,5 @@
-//! Implements the check that each validation tag performs.
+//! Applies one validation tag to a value. The checks that involve several struct fields or list
+//! items, such as unions and uniqueness, are in `unions` and `engine`.
 
 use serde_json::{Number, Value};
 use validation_tags::model::{Constant, Definition, Kind, Type};

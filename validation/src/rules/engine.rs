@@ -24,7 +24,8 @@ pub(super) struct ValueNode<'a> {
     pub(super) path: &'a PathRef<'a>,
     pub(super) value_type: &'a Type,
     pub(super) new: MaybeNil<'a>,
-    /// The old value; `None` on create, or if the old object has no corresponding value.
+    /// The old value; `None` on create, for a nil pointer, or if the old object has no
+    /// corresponding value.
     pub(super) old: MaybeNil<'a>,
     pub(super) identity: &'a ItemIdentity,
     /// The type name and field name under which a `customValidation` function is looked up.

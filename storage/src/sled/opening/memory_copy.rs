@@ -16,7 +16,7 @@ pub(super) fn create_memory_file(bytes: u64) -> io::Result<File> {
     Ok(File::from(memfd_create("apiserver-store", MemfdFlags::CLOEXEC)?))
 }
 
-/// Whether `directory` keeps its files in memory, and a copy of this size would take too much of it.
+/// Whether `directory` keeps its files in memory, and a copy of this size would use too much.
 pub(super) fn would_exhaust_memory(directory: &Path, bytes: u64) -> bool {
     statfs(directory).is_ok_and(|system| system.f_type == TMPFS_MAGIC) && !fits_in_memory(bytes)
 }

@@ -21,8 +21,8 @@ use crate::sled::workspace::{Workspace, remove_marker_last};
 /// A log is at least this many times as large as its snapshot.
 const LOG_TO_SNAPSHOT_RATIO: u64 = 100;
 
-/// Where the directory of a copy may be. When sled reads a store from 0.1.6 or earlier, it can write
-/// objects into new blob files there.
+/// Where the directory of a copy may be. When sled reads a store from 0.1.6 or earlier, it can
+/// write objects into new blob files there.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum CopyFolder {
     /// For opening a store with blob files, so that a killed start leaves no objects elsewhere.
@@ -146,7 +146,8 @@ impl Drop for TempStoreCopy {
     }
 }
 
-/// Fails with `StorageFull` unless `folder` can take `copied_bytes`, and then has `spare_bytes` free.
+/// Fails with `StorageFull` unless `folder` can take `copied_bytes`, and then has `spare_bytes`
+/// free.
 fn require_room(folder: &Path, copied_bytes: u64, spare_bytes: u64) -> io::Result<()> {
     let disk = disk_space(&File::open(folder).map_err(cannot("open", folder))?);
     if disk.is_ok_and(|disk| disk.free_bytes < copied_bytes + spare_bytes) {
