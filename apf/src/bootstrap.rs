@@ -28,8 +28,9 @@ const API_VERSION: &str = "flowcontrol.apiserver.k8s.io/v1";
 /// A mandatory or suggested FlowSchema or PriorityLevelConfiguration.
 #[derive(Debug, Clone, Copy)]
 pub struct BootstrapObject<Spec: 'static> {
-    /// Whether the server always resets the spec to this value. If not, the object is only
-    /// suggested, and administrators may change its spec.
+    /// Whether the server resets the spec to this value whatever the object's annotation says. If
+    /// not, the object is only suggested, and administrators may change its spec. They may also
+    /// change the values in `spec.exempt` of the mandatory `exempt` level.
     pub mandatory: bool,
     /// The object's name.
     pub name: &'static str,

@@ -44,8 +44,9 @@ pub struct AdjustedLevel {
 pub struct Adjustment {
     /// The result for each level, in input order.
     pub levels: Vec<AdjustedLevel>,
-    /// Each limited level gets its target multiplied by this factor, within its bounds. It is 0 if
-    /// no seats are left after the levels' minimum demands.
+    /// Each limited level gets its target multiplied by this factor, within its bounds. The factor
+    /// is 0 and is not applied if no seats are left after the levels' minimum demands, or if the
+    /// allocation fails.
     pub seat_fair_frac: f64,
 }
 

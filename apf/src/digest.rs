@@ -20,7 +20,7 @@ pub enum Target<'a> {
     NonResource {
         /// The HTTP method in lower case.
         verb: &'a str,
-        /// The path as received, without the query.
+        /// The URL path, without the query. The server passes it with its escapes decoded.
         path: &'a str,
     },
 }

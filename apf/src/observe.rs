@@ -1,11 +1,12 @@
 //! Observer traits, with one method for each event that changes a metric.
 //!
-//! The controller creates each level or flow observer once and caches it. Observer methods are
-//! called with locks held, so they must return quickly and must not call into the controller.
+//! The controller caches level and flow observers, but may ask for the same one again after a
+//! configuration change. Observer methods may be called with locks held, so they must return
+//! quickly and must not call into the controller.
 //!
 //! Time-weighted histograms do not use observers; see [`crate::ratios`]. The virtual time gauges
-//! would change with every request, so they are updated only before metrics are scraped; see
-//! [`crate::controller::FlowController::tell_progress`].
+//! would change with every request, so they are updated only when a level is removed and before
+//! metrics are scraped; see [`crate::controller::FlowController::tell_progress`].
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -43,12 +44,12 @@ pub trait LevelObserver: Send + Sync + 'static {
     /// `demand_seats_*`).
     fn adjusted(&self, _level: &AdjustedLevel, _demand: &SeatDemandStatistics) {}
 
-    /// Called before metrics are scraped, with the level's fair queuing virtual time (metric
-    /// `current_r`).
+    /// Called before metrics are scraped and when the level is removed, with the level's fair
+    /// queuing virtual time (metric `current_r`).
     fn progressed(&self, _progress: SeatSeconds) {}
 
-    /// Called before metrics are scraped, with the virtual times of the level's last dispatch
-    /// (metrics `dispatch_r`, `latest_s`, `next_s_bounds` and `next_discounted_s_bounds`).
+    /// Called after `progressed` with the virtual times of the level's last dispatch from a queue,
+    /// if any (metrics `dispatch_r`, `latest_s`, `next_s_bounds` and `next_discounted_s_bounds`).
     fn ordered(&self, _order: &DispatchOrder) {}
 
     /// Virtual time was rewound to avoid overflow (`epoch_advance_total`).

@@ -32,9 +32,10 @@ impl QueueWaitLimit {
         (allotted / TIMEOUT_DIVISOR).min(MAX_WAIT)
     }
 
-    /// Returns the time at which a request queued at `now` stops waiting. It may wait for a quarter
-    /// of its timeout, but at most a minute, counted from when the server received it. If the
-    /// request's own deadline has already passed, that deadline is returned.
+    /// Returns the time at which a request queued at `now` stops waiting. The request may wait for
+    /// a quarter of its timeout, or for `default_wait` if it has no deadline, but at most a minute.
+    /// The wait counts from `received`, or from `now` if that is unknown. If the request's own
+    /// deadline has already passed, that deadline is returned.
     #[must_use]
     pub fn deadline(&self, now: Instant) -> Instant {
         if let Some(passed) = self.request_deadline.filter(|deadline| *deadline <= now) {

@@ -34,7 +34,7 @@ pub enum DealerError {
     /// There are too many queues.
     #[error("deckSize {0} is impractically large")]
     DeckTooLarge(i32),
-    /// Selecting this many queues needs more bits than the hash provides.
+    /// Selecting this many queues needs more than the 60 bits of the hash that may be used.
     #[error(
         "required entropy bits of deckSize {deck_size} and handSize {hand_size} is greater than \
          {MAX_HASH_BITS}"

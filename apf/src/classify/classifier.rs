@@ -17,10 +17,11 @@ pub struct Classifier {
 /// The FlowSchema that matches a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Claim {
-    /// The FlowSchema's index in the list of FlowSchemas, which is sorted by matching precedence.
+    /// The FlowSchema's index in the list that was searched, such as `Classifier::schemas`.
     pub position: usize,
-    /// Whether all resource requests from this user are known to match this FlowSchema. That is the
-    /// case if none of the evaluated rules depends on the verb, resource or namespace.
+    /// Whether all resource requests from this user are known to match this FlowSchema. This is
+    /// false for a non-resource request, if an evaluated rule depends on the request's target, or
+    /// if the user has so many rules that they had to be looked up by target.
     pub of_all_resources: bool,
 }
 

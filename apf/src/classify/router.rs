@@ -23,7 +23,7 @@ pub struct Router {
 /// The FlowSchema and flow of a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Route {
-    /// The FlowSchema's index in the list of FlowSchemas, which is sorted by matching precedence.
+    /// The FlowSchema's index in the list that was searched, such as `Router::schemas`.
     pub position: usize,
     /// How the FlowSchema divides requests into flows. It is `DistinguisherMethod::None` if the
     /// priority level has fewer than two queues, because flows then make no difference.

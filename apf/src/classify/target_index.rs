@@ -36,7 +36,7 @@ pub(super) struct TargetIndex {
     by_field: [BTreeMap<String, RulesOfValue>; 4],
     /// Rules with `*` in every field.
     of_any_resource: BTreeSet<IndexedRule>,
-    /// Non-resource rules, keyed by URL pattern without its trailing `/*`.
+    /// Non-resource rules, keyed by URL pattern without any trailing `/` and `*` characters.
     by_path: BTreeMap<String, BTreeSet<IndexedRule>>,
     /// Unindexed rules (see [`is_too_large_to_index`]). They are candidates for every request.
     wide: BTreeSet<IndexedRule>,

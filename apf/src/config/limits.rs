@@ -2,7 +2,8 @@
 
 use super::level::{LevelKind, LevelSpec};
 
-/// A single request may use at most this fraction of its priority level's nominal seats.
+/// A single request may use at most this fraction of its priority level's nominal seats, rounded
+/// up.
 const MAX_SEATS_FRACTION: f64 = 0.15;
 
 /// A level's limits, in seats.

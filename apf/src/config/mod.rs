@@ -24,8 +24,8 @@ pub use limits::{Limits, share_sum};
 /// A priority level of the active configuration.
 #[derive(Debug, Clone, PartialEq)]
 pub struct LevelInUse {
-    /// The stored object that defines the level. If a mandatory object is missing, this is a
-    /// built-in fallback without a UID.
+    /// The object that defines the level. A deleted level keeps its last stored object. A mandatory
+    /// level that has had no valid object yet gets a built-in fallback without a UID.
     pub object: Arc<PriorityLevelConfiguration>,
     /// The parsed spec.
     pub spec: LevelSpec,
@@ -81,8 +81,8 @@ static FALLBACK_LEVELS: LazyLock<BTreeMap<&str, LevelInUse>> = LazyLock::new(|| 
 });
 
 /// Computes the active configuration from all stored objects and the `previous` levels, as
-/// kube-apiserver's `lockAndDigestConfigObjects` does. `is_idle` is called for each removed level,
-/// and returns whether it has no requests left and can be dropped.
+/// kube-apiserver's `lockAndDigestConfigObjects` does. `is_idle` is called for each removed level
+/// that is not mandatory, and returns whether the level has no requests left and can be dropped.
 #[must_use]
 pub fn digest(
     flow_schemas: Vec<Arc<FlowSchema>>,

@@ -109,8 +109,9 @@ impl FlowController {
                 return submitted;
             }
             drop(in_use);
-            // A concurrent configuration change has removed the level. It holds this lock until the
-            // new configuration is published, so wait for the lock before retrying.
+            // A concurrent configuration change has removed the level. That change holds the
+            // `levels` lock until the new configuration is published, so wait for the lock before
+            // retrying.
             drop(self.levels.lock());
         }
     }

@@ -1,8 +1,9 @@
 //! The APF controller. It owns the priority levels and the active configuration, and decides when
 //! each request may execute. Upstream: `configController`.
 //!
-//! Requests share no global lock: the configuration is swapped atomically, and each level has its
-//! own lock.
+//! Classification takes no lock, because the configuration is swapped atomically, and each level
+//! has its own lock. Requests of different levels still share the short-lived locks of the
+//! server-wide counts of requests and watches.
 //!
 //! A level that is removed from the configuration first serves its remaining requests. It is then
 //! *retired*: it accepts nothing more, and a request that still reaches it is classified again.

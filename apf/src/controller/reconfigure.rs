@@ -50,7 +50,7 @@ impl FlowController {
     }
 
     /// Reconfigures the running priority levels, and returns the FlowSchemas that are active with
-    /// them. The caller must publish a snapshot before it unlocks `levels`.
+    /// them. If the levels changed, the caller must publish a snapshot before it unlocks `levels`.
     pub(super) fn activate(
         &self,
         levels: &mut PriorityLevels,

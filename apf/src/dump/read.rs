@@ -19,7 +19,7 @@ const REQUEST: [&str; 7] = [
     "StartTime",
 ];
 
-/// Parsed counts are clamped to this value so that summing them cannot overflow. Real counts are
+/// `parse_count` clamps counts to this value so that summing them cannot overflow. Real counts are
 /// far lower.
 const COUNT_MAX: u64 = 1 << 40;
 
@@ -37,7 +37,8 @@ pub struct LevelRow {
     pub waiting: u64,
     /// The number of executing requests.
     pub executing: u64,
-    /// The number of 429 responses since the server started.
+    /// The number of requests that the level has rejected so far, including those that timed out or
+    /// were cancelled in a queue.
     pub rejected: u64,
 }
 

@@ -59,7 +59,8 @@ impl ListQuery {
         Ok(())
     }
 
-    /// Whether a watch with these options starts with events for the existing objects.
+    /// Whether the estimate assumes that a watch starts with events for the existing objects:
+    /// `sendInitialEvents` is true, or `resourceVersion` is empty or `0`.
     #[must_use]
     pub fn watch_sends_initial_events(&self) -> bool {
         self.send_initial_events || matches!(self.resource_version.as_str(), "" | "0")

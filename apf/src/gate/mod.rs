@@ -223,7 +223,7 @@ impl LevelGate {
     }
 
     /// Updates the metrics and wakes tasks according to `effects`, then releases the lock. Every
-    /// method that changes the queue set calls this last.
+    /// method that changes the queue set releases the lock by calling this.
     fn report_and_unlock(
         &self,
         mut state: MutexGuard<'_, GateState>,

@@ -5,7 +5,8 @@ use super::{Configuration, Effects, Intake, QueueSet};
 use crate::moment::Moment;
 
 impl<T> QueueSet<T> {
-    /// Applies a configuration. New queues are added at once; surplus ones are removed when empty.
+    /// Applies a configuration. New queues are added at once. While there are too many queues, a
+    /// queue is removed when a request frees its seats and none waits or executes in that queue.
     pub fn reconfigure(
         &mut self,
         now: Moment,

@@ -15,8 +15,8 @@ use tuning::Tunable;
 
 use super::ServerTls;
 
-/// A chain with more certificates or bytes than this is verified on the blocking thread pool after
-/// the handshake, so that it does not delay other connections.
+/// A chain with more certificates than this, or more bytes than `USUAL_BYTES_MAX`, is verified on
+/// the blocking thread pool after the handshake, so that it does not delay other connections.
 const USUAL_CERTIFICATES_MAX: Tunable = Tunable::new(4);
 const USUAL_BYTES_MAX: Tunable = Tunable::new(8 * 1024);
 

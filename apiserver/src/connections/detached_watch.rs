@@ -89,8 +89,8 @@ impl<IO: AsyncBufRead + AsyncWrite + Unpin> DetachableStream<IO> {
                 None => break,
             }
         }
-        // Drop the stream before the final chunk, so that metrics and the audit log record the end
-        // of the watch before the client sees it.
+        // Drop `events` before the final chunk, so that metrics and the audit log record the end of
+        // the watch before the client sees it.
         drop(events);
         self.write_chunk(&[]).await
     }

@@ -90,8 +90,9 @@ pub mod limits {
     /// group.
     pub const HEADERS_MAX: usize = 1_000;
     /// How many streams a client may reset before the server has accepted them. Exceeding this
-    /// closes the connection. It is twice the stream limit, so that a client can cancel the maximum
-    /// number of concurrent requests twice in a row.
+    /// closes the connection. It is twice the default stream limit, so that a client can cancel
+    /// that many concurrent requests twice in a row. If the configured stream limit is higher than
+    /// this value, the stream limit is used instead.
     pub const RESET_STREAMS_MAX: usize = 2 * STREAMS_MAX as usize;
     /// How many request body bytes are buffered per HTTP/2 stream. The connection's window allows
     /// this much for every stream. Otherwise requests queued by APF could use it up and starve
@@ -135,7 +136,8 @@ pub struct ConnectionInfo {
     stall_timeout: StallTimeout,
     next: Mutex<Option<UpgradeTask>>,
     /// Counts the in-flight requests that began while the client certificate was valid. Each such
-    /// request holds a clone of this `Arc` until its response ends.
+    /// request holds a clone of this `Arc` until its response is ready or, if the response is
+    /// streamed, until the stream ends.
     certified_requests: Arc<()>,
 }
 

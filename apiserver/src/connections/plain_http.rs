@@ -11,8 +11,8 @@ const METHODS: [&[u8; 5]; 5] = [b"GET /", b"HEAD ", b"POST ", b"PUT /", b"OPTIO"
 const RESPONSE: &[u8] =
     b"HTTP/1.0 400 Bad Request\r\n\r\nClient sent an HTTP request to an HTTPS server.\n";
 
-/// Responds with 400 and returns true if the client sent plain HTTP. If the client sends nothing,
-/// returns false, and the TLS handshake then times out at the same deadline.
+/// Responds with 400 and returns true if the client's first bytes are one of `METHODS`. If the
+/// client sends nothing, returns false, and the TLS handshake then times out at the same deadline.
 pub(super) async fn reject(stream: &mut TcpStream, deadline: Instant) -> bool {
     let mut head = [0; 5];
     let peeked = timeout_at(deadline, stream.peek(&mut head)).await;

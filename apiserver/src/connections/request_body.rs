@@ -54,7 +54,7 @@ impl IncomingBody {
 /// The part of a body that the handler did not read.
 #[derive(Debug, Clone)]
 pub(super) struct UnreadBody {
-    /// The unread part of the body, or `None` if the request has no body.
+    /// The unread part of the body, or `None` if the request has no body or is in-process.
     left: Option<Arc<Mutex<BodyRemainder>>>,
     /// Whether the request has an `Expect` header (`100-continue`).
     expects_continue: bool,

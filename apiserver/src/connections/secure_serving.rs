@@ -42,9 +42,10 @@ pub(crate) fn trusted_cas(pki: &Pki) -> TrustedCas {
     TrustedCas::new(&pki.client_authorities.text, front_proxies)
 }
 
-/// Reloads the serving certificate, its key and the CAs of clients and front proxies. If new files
-/// are invalid, the error is logged once and the old ones stay in use. That is normal during a
-/// rotation, when the certificate is written before its key.
+/// Reloads the serving certificate, its key and the CAs of clients and front proxies. If a group of
+/// files is invalid, the error is logged once and the group's old content stays in use. That is
+/// normal during a rotation, when the certificate is written before its key. Unsupported or
+/// overlapping CAs are an exception: the CA file is then reloaded without them.
 pub(crate) async fn keep_reloading(
     settings: Settings,
     pki: Pki,

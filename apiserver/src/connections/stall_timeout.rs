@@ -66,8 +66,8 @@ impl StallTimeout {
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct LargeBody;
 
-/// Applies the stall timeout to a large response or a watch. Other streams, such as logs, have
-/// their own limits.
+/// Applies the stall timeout to a large response, and `drop_when_unread` to a watch. Other streams,
+/// such as logs, get no timeout here, because their memory is bounded.
 pub(super) fn track(response: Response<Body>, connection: &Arc<ConnectionInfo>) -> Response<Body> {
     if response.extensions().get::<WatchBody>().is_some() {
         return response.map(drop_when_unread);

@@ -41,9 +41,9 @@ const NOW: i64 = 1_780_000_000;
 const LARGE_BYTES: usize = 8 << 20;
 
 /// Responds with the protocol and client identity, or the headers if any are sensitive. `/wait`
-/// never responds, `/watch` never ends, `/large` returns [`LARGE_BYTES`], `/patient` does so
-/// without a write timeout, `/read` returns the body size, `/close` closes the connection, and
-/// `/upgrade` upgrades it and waits for one byte.
+/// never responds, `/watch` never ends, `/list` streams data without end, `/large` returns
+/// [`LARGE_BYTES`], `/patient` does so without a write timeout, `/read` returns the body size,
+/// `/close` closes the connection, and `/upgrade` upgrades it and waits for one byte.
 #[derive(Clone)]
 struct EchoHandler {
     waiting: Arc<Semaphore>,
@@ -246,7 +246,7 @@ impl RunningListener {
         Self { address, shutdown, waiting, ended }
     }
 
-    /// Waits until a request for `/wait` has arrived.
+    /// Waits until a request for `/wait`, or the first byte on an upgraded connection, has arrived.
     async fn until_request_waits(&self) {
         self.waiting.acquire().await.unwrap().forget();
     }

@@ -136,7 +136,7 @@ impl ServerTls {
         self.acceptor.accept(stream)
     }
 
-    /// Whether both configurations have the same client and front proxy CAs.
+    /// Whether both configurations have the same client, front proxy and refused front proxy CAs.
     pub(super) fn has_same_cas(&self, other: &Self) -> bool {
         self.clients.trusted == other.clients.trusted
             && self.clients.proxies == other.clients.proxies
@@ -210,8 +210,8 @@ fn certified_key(
     Ok(CertifiedKey::new(chain, key))
 }
 
-/// The client certificate verifier. An invalid certificate does not fail the handshake, so that
-/// authentication can reject the request with a response.
+/// The client certificate verifier. An untrusted or expired certificate does not fail the
+/// handshake, so that authentication can reject the request with a response.
 struct ClientVerifier {
     trusted: CaBundle,
     proxies: CaBundle,

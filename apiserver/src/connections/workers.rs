@@ -1,12 +1,12 @@
-//! The threads that serve connections: one per CPU, with each connection pinned to one thread.
+//! The threads that serve connections: one per CPU, up to 8. Each connection is pinned to a thread.
 //!
 //! In a single multi-threaded runtime, one thread polls all sockets and wakes the others, and a
 //! connection's memory moves between CPUs. That overhead is a sixth of a small request's time. The
 //! drawback of pinning is that a busy thread delays all of its connections, so long-running work
 //! must be offloaded: see `serving::cpu`.
 //!
-//! In cluster mode the first 32 connections run on the thread that watches etcd, so that a request
-//! to an otherwise idle server does not have to wake another thread.
+//! In cluster mode, a new connection runs on the runtime that watches etcd if fewer than 32 are
+//! open, so that a request to an otherwise idle server does not have to wake another thread.
 
 use std::io;
 use std::sync::Arc;
@@ -59,8 +59,8 @@ impl ConnectionThreads {
         Ok(Self { threads: workers.collect::<io::Result<_>>()?, min_connections: 0 })
     }
 
-    /// Serves the first few connections on the caller's runtime, which also talks to etcd and
-    /// updates the caches. Under light load, this avoids waking another thread for each request.
+    /// Serves new connections on the caller's runtime while only a few are open. That runtime also
+    /// talks to etcd and updates the caches, so under light load a request wakes no other thread.
     pub(crate) fn keep_first_connections_local(self) -> Self {
         Self { min_connections: FEW_CONNECTIONS.get(), ..self }
     }

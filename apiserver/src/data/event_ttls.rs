@@ -20,7 +20,7 @@ const EVENT_TTLS: &str = "eventTtls";
 const EVENTS_SEEN: &str = "eventsSeen";
 
 /// The default TTL period, as (starting revision, TTL in seconds). It applies if the installation
-/// record lists no periods, so a server with the default TTL need not update the record.
+/// record lists no periods, so a server with a local store and the default TTL records none.
 const DEFAULT_PERIOD: (u64, u64) = (0, 3600);
 
 /// Records in the store that Events are written with `ttl` from now on. Returns the history of
@@ -59,7 +59,8 @@ pub(crate) async fn record_ttl_and_load_history(
     history
 }
 
-/// Returns the longest Event TTL that any replica has used, or `None` if the store fails.
+/// Returns the longest Event TTL that any replica has used, or `None` if the store fails. A TTL of
+/// 0 means no expiry, so it counts as the longest.
 pub(crate) async fn longest_recorded_ttl(backend: &dyn Backend) -> Option<Duration> {
     let mut ttl = 0;
     update_installation_record(backend, |record| {

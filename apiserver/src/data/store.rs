@@ -111,7 +111,8 @@ impl LazyStore {
     }
 
     /// Under envtest, opens the store in the data directory of the `etcd` stub. Returns `None` if
-    /// the settings do not ask for that, or the directory cannot be used.
+    /// the settings do not ask for that, if the server's own data directory already has a store, or
+    /// if the stub's directory cannot be used.
     async fn open_under_envtest(settings: &Settings) -> Result<Option<Self>, OpenStoreError> {
         let Some(flags) = settings.etcd_stub.clone().filter(|stub| stub.keeps_objects) else {
             return Ok(None);

@@ -126,8 +126,8 @@ impl IncrementalConfig {
         self.pending.has_changed_levels = true;
     }
 
-    /// Whether a change was recorded since the last [`Self::apply`]. Metadata and the status of
-    /// priority levels do not count.
+    /// Whether a change was recorded since the last [`Self::apply`]. Changes to metadata other than
+    /// the UID do not count, nor do changes to the status of a priority level.
     #[must_use]
     pub fn has_changes(&self) -> bool {
         let PendingChanges { schemas, schema_statuses, has_changed_levels, .. } = &self.pending;
@@ -189,7 +189,8 @@ impl IncrementalConfig {
         next.apply(&edit);
         let snapshot = self.controller.in_use.swap(Arc::new(next));
         let mut spare = SpareSnapshot { snapshot, missed_edit: Some(edit) };
-        // Otherwise the next small change would pay for a large edit, such as the initial list.
+        // Update the spare snapshot now if possible. Otherwise the next change, however small,
+        // would have to apply this edit, which can be as large as the initial list.
         spare.try_catch_up();
         self.spare = Some(spare);
     }

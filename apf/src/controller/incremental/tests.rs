@@ -64,7 +64,7 @@ fn arbitrary_schema_write() -> impl Strategy<Value = Step> {
 }
 
 fn arbitrary_step() -> impl Strategy<Value = Step> {
-    // A level without queues is invalid.
+    // A queue count of 0 makes the level invalid.
     let level = (select(LEVEL_NAMES), 1..4, select(&[0, 1, 8, 16][..]));
     prop_oneof![
         20 => arbitrary_schema_write(),

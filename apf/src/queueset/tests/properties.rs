@@ -371,6 +371,6 @@ fn a_briefly_idle_queue_can_get_more_than_its_fair_share() {
     assert_eq!(actual_finish_times(&arrivals, Duration::from_micros(100))[6..], [214, 244]);
 }
 
-/// The maximum delay of a request compared with ideal round robin, measured in request execution
-/// times. It is 1 because a request may have to wait for another that is already executing.
+/// The longest delay compared with ideal round robin that the fairness test accepts, in request
+/// execution times. It is 1 because a request may have to wait for one that is already executing.
 const FAIRNESS_BOUND: u64 = 1;

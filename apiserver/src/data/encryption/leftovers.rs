@@ -67,8 +67,8 @@ pub(crate) struct UndecryptableObjects {
 }
 
 impl UndecryptableObjects {
-    /// Finds the unreadable objects of deleted CRDs. Fails if `keys` cannot decrypt any other
-    /// value.
+    /// Finds the unreadable objects of deleted CRDs. Fails if a value that does not belong to a
+    /// deleted CRD is unreadable with `keys`.
     pub(super) fn find(
         stored: &Snapshot<Vec<KeyValue>>,
         keys: &EncryptionKeys,

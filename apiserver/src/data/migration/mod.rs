@@ -60,8 +60,8 @@ async fn try_run(backend: &dyn Backend) -> Result<(), store::OpenStoreError> {
 }
 
 /// Migrates the objects of one CRD, and returns whether all succeeded. `guard` stops the writes if
-/// another replica changes the CRD. The first storage error aborts the migration, because each
-/// further write could block for a minute.
+/// another replica changes the CRD. An object that is too large is skipped. Any other storage error
+/// aborts the migration, because each further write could block for a minute.
 async fn migrate(
     backend: &dyn Backend,
     crd: &Crd,
