@@ -123,14 +123,15 @@ fn item_length(tokens: &[&str]) -> usize {
 /// What one source file refers to outside its tests.
 #[derive(Default)]
 struct SourceImports {
-    /// The names that it takes from the module whose children are compared.
+    /// The names that the file imports from the root module, whose children are being checked.
     uses: BTreeSet<String>,
     /// The modules that it declares in other files.
     children: Vec<String>,
 }
 
 impl SourceImports {
-    /// `root` is the path of that module with a last `::`, and `depth` is 1 for its children.
+    /// `root` is the root module's path, followed by `::`. `depth` is how far below the root the
+    /// tokens are: 1 for a child of the root.
     fn read(&mut self, mut tokens: &[&str], root: &[&str], depth: usize) {
         while !tokens.is_empty() {
             let supers = tokens.chunks(2).take_while(|pair| *pair == ["super", "::"]).count();
@@ -191,7 +192,7 @@ fn uses(path: &Path, root: &str, depth: usize) -> BTreeSet<String> {
     children.iter().flat_map(|child| uses(&path.join(child), root, depth + 1)).chain(own).collect()
 }
 
-/// The children of a module, and what they take from it.
+/// The child modules of `root`, and the names that each child imports from `root`.
 fn children(package: &str, root: &str) -> (BTreeSet<String>, DependencyEdges) {
     let path = home().join(package).join(root.replacen("crate", "src", 1).replace("::", "/"));
     let names = BTreeSet::from_iter(module(&path, root, 0).children);
@@ -200,7 +201,7 @@ fn children(package: &str, root: &str) -> (BTreeSet<String>, DependencyEdges) {
     (names.clone(), arrows.collect())
 }
 
-/// The arrows that are part of a circle, or lead to one.
+/// The dependencies that are part of a cycle, or lead to one.
 fn circles(mut arrows: DependencyEdges) -> DependencyEdges {
     let continues =
         |arrows: &DependencyEdges, to: &String| arrows.iter().any(|(from, _)| from == to);
@@ -230,7 +231,8 @@ fn package(manifest: &str) -> (String, Vec<String>) {
     (name.to_owned(), dependencies.into_iter().map(str::to_owned).collect())
 }
 
-/// The manifests of the packages in `directory`, of those nested in them, and of those in `crates`.
+/// The manifests of the packages below `directory`. The search descends only into packages and
+/// into `crates`, and skips `fuzz`.
 fn manifests(directory: &Path) -> Vec<String> {
     let mut found = Vec::new();
     for entry in fs::read_dir(directory).unwrap() {

@@ -1,5 +1,5 @@
 //! Twenty test servers leave nothing behind. The test has a process of its own, because it counts
-//! the process's threads and descriptors, and lowers its limit.
+//! the process's threads and file descriptors, and lowers the limit on open files.
 
 #![cfg(target_os = "linux")]
 #![expect(clippy::unwrap_used, reason = "all of this is tests")]
@@ -24,7 +24,8 @@ fn threads_and_descriptors() -> [usize; 2] {
     ["/proc/self/task", "/proc/self/fd"].map(|path| std::fs::read_dir(path).unwrap().count())
 }
 
-/// Starts the threads for webhook calls. The call fails, because it does not trust the certificate.
+/// Calls a webhook, which starts the threads for webhook calls. The call fails, because the server
+/// does not trust the webhook's certificate.
 async fn call_a_webhook(server: &TestServer) {
     let mut admin = Client::connect(server.kubeconfig()).await;
     let configuration = json!({ "metadata": { "name": "a" }, "webhooks": [{
@@ -43,7 +44,7 @@ async fn call_a_webhook(server: &TestServer) {
 async fn twenty_servers_run_at_once_and_leave_no_thread_port_or_file() {
     let directory = tempfile::tempdir().unwrap();
     std::env::set_current_dir(&directory).unwrap();
-    // Too few for the servers, unless they raise it.
+    // This limit is too low for the servers, unless they raise it.
     let limit = Rlimit { current: Some(64), ..getrlimit(Resource::Nofile) };
     setrlimit(Resource::Nofile, limit).unwrap();
     let before = threads_and_descriptors();
@@ -63,7 +64,7 @@ async fn twenty_servers_run_at_once_and_leave_no_thread_port_or_file() {
     let addresses: Vec<_> =
         servers.iter().map(|server| server.url().replace("https://", "")).collect();
     drop(servers);
-    // One whose start is abandoned stops too.
+    // A server whose start is abandoned stops too.
     drop(TestServer::start().now_or_never());
 
     for address in addresses {

@@ -230,7 +230,7 @@ pub enum Error {
     /// The key to change does not exist.
     #[error("the key does not exist")]
     KeyNotFound,
-    /// The key was modified after the expected revision.
+    /// The key was modified after the expected revision, or the check of a fence or guard failed.
     #[error("the key was changed since")]
     Conflict(Box<KeyValue>),
     /// The revision is compacted.
@@ -254,10 +254,11 @@ pub enum Error {
     /// The store is full. Reads, deletions and compaction still work.
     #[error("the store is full")]
     NoSpace,
-    /// The disk or etcd is unavailable. A change that was in flight may or may not be stored.
+    /// The store is unavailable, for example because the disk or etcd has failed, or because it is
+    /// reloading. A change that was in flight may or may not be stored.
     #[error("the store is read-only: {0}")]
     ReadOnly(String),
-    /// The store's files are not usable.
+    /// The store's files or contents are not usable, such as a value that cannot be decrypted.
     #[error("{0}")]
     Corrupt(String),
     /// The store was closed.

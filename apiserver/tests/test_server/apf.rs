@@ -32,7 +32,7 @@ fn apf(arguments: &str, stdin: impl AsRef<[u8]>) -> (i32, String) {
     )
 }
 
-/// `line rule` for each finding.
+/// Runs `apf lint`, and returns each finding as its line number and rule, such as `6 shadowed`.
 fn findings(arguments: &str, stdin: impl AsRef<[u8]>) -> Vec<String> {
     let (_, text) = apf(&format!("lint -o json {arguments}"), stdin);
     let report: Value = serde_json::from_str(&text).map_err(|_| &text).unwrap();
@@ -165,7 +165,7 @@ spec:
     let (code, text) = apf("explain --base - --as ann GET /version", &dump);
     assert!(code == 0 && text.contains("level catch-all"), "{text}");
     assert!(text.contains("by-agent has a subject of kind \"UserAgent\""), "{text}");
-    // Kubernetes itself would refuse them.
+    // As a manifest to apply, the FlowSchema is invalid: Kubernetes would refuse its subject.
     let (code, text) = apf("lint -f -", &dump);
     assert!(code == 2 && text.contains("Unsupported value: \"UserAgent\""), "{text}");
 }
@@ -247,7 +247,7 @@ fn a_simulation_is_repeatable_and_its_expectations_set_the_exit_code() {
         apf(&format!("simulate {log} {flags}"), "")
     };
     assert_eq!(run("-o html --scale 1.5"), run("-o html --scale 1.5"));
-    // Without its configuration the replay misses the log.
+    // Without the recorded cluster's configuration, the replay does not match the log.
     assert_eq!([run("").0, run("--expect rejected<1000").0], [0, 1]);
 }
 

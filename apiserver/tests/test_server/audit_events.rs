@@ -1,4 +1,5 @@
-//! Audit events and metrics say what happened to a request. The values are kube-apiserver 1.34.3's.
+//! Audit events and metrics say what happened to a request. The expected values are those of
+//! kube-apiserver 1.34.3, unless a test names another version.
 
 use std::pin::pin;
 use std::time::Duration;
@@ -132,7 +133,7 @@ impl AuditedServer {
     }
 }
 
-/// A webhook that acts by the name of the object.
+/// Starts a webhook whose response depends on the object's name. Also returns its `clientConfig`.
 async fn by_name() -> (Mock, Value) {
     let mock = Mock::start(|seen| {
         let request = request_of(&seen.body);
@@ -295,7 +296,8 @@ async fn a_write_that_ends_in_a_webhook_has_timed_out() {
     assert_eq!(event["annotations"][&failed_open], Value::Null);
     assert_eq!(audited.metric("request_total", &[r#"code="504""#, r#"verb="POST""#]).await, 1.0);
 
-    // On a busy machine a short deadline passes before the call.
+    // On a busy machine, a short deadline can pass before the webhook is called. So each attempt
+    // doubles the timeout.
     let mut milliseconds = 50;
     let time_out = async || {
         milliseconds *= 2;
@@ -331,7 +333,7 @@ async fn an_expired_deadline_does_not_hide_wrong_credentials() {
 async fn a_watch_whose_client_leaves_before_it_starts_has_not_failed() {
     let mut audited = AuditedServer::start("Metadata", &[]).await;
     let mut client = audited.master("a").await;
-    // It waits for a revision that never comes.
+    // The watch waits for a revision that never comes.
     let path = format!(
         "{CONFIG_MAPS}?watch=1&sendInitialEvents=true&allowWatchBookmarks=true\
          &resourceVersionMatch=NotOlderThan&resourceVersion=99999999"
@@ -443,7 +445,7 @@ async fn a_request_whose_client_leaves_before_an_aggregated_server_responds_is_u
     const ROOT: &str = "/apis/a.example.com/v1";
     let mock = Mock::start(|seen| {
         if seen.target().ends_with("/slow") {
-            // A head that never ends.
+            // The response's headers never end.
             "HTTP/1.1 200 OK\r\n".to_owned()
         } else {
             response("200 OK", "{}")

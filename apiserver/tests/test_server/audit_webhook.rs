@@ -38,7 +38,7 @@ fn items(list: &Value) -> &[Value] {
     list["items"].as_array().unwrap()
 }
 
-/// Without blocking the thread that the webhook runs on.
+/// Stops the server without blocking the thread that the mock webhook runs on.
 async fn stop(server: TestServer) {
     tokio::task::spawn_blocking(|| drop(server)).await.unwrap();
 }
@@ -98,7 +98,8 @@ async fn the_throttle_holds_back_the_calls_after_a_burst() {
 
         let count = async || mock.seen.lock().len();
         wait_for("the calls").until_async(count, |count| *count >= calls).await;
-        // No marker can overtake the throttle. At the default rate, three more calls would follow.
+        // Sleep to show that no further call comes: a later event cannot serve as a marker, because
+        // it would be throttled too. At the default rate, three throttled calls would follow.
         tokio::time::sleep(Duration::from_millis(300)).await;
         assert_eq!(mock.seen.lock().len(), calls);
     }
@@ -134,7 +135,7 @@ async fn a_dead_webhook_holds_up_no_request_and_what_has_no_room_is_lost() {
         assert_eq!(create(&mut admin, 1).await, 201);
     }
     stop(server).await;
-    // Eight calls, a batch that waits for one, and the buffer.
+    // At most 11 batches are kept: eight in calls, one waiting for a call, and two in the buffer.
     let tried = std::collections::BTreeSet::from_iter(reviews(&mock).iter().map(Value::to_string));
     assert!((1..=11).contains(&tried.len()), "{}", tried.len());
 }

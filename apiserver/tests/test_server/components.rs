@@ -1,4 +1,4 @@
-//! ComponentStatuses claim only the health that the server knows.
+//! A ComponentStatus reports a component as healthy only if the server knows that it is.
 
 use serde_json::{Value, json};
 

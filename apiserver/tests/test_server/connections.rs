@@ -32,7 +32,7 @@ const WEB_SOCKET: [(&str, &str); 4] = [
     ("sec-websocket-version", "13"),
     ("sec-websocket-key", "dGhlIHNhbXBsZSBub25jZQ=="),
 ];
-/// What a test sends on an upgraded connection. The mock takes it for the head of a request.
+/// What a test sends on an upgraded connection. The mock parses it as the head of an HTTP request.
 const PING: &str = "ping /ping\r\n\r\n";
 
 /// A server with the pod `p` on the node `n`, whose kubelet is a mock.
@@ -116,7 +116,7 @@ async fn web_socket(
     WebSocketStream::from_raw_socket(upgraded(response).await, Role::Client, None).await
 }
 
-/// Sends [`PING`], closes its half, and reads the answer.
+/// Sends [`PING`], shuts down the sending side of the connection, and reads the answer.
 async fn ping(response: Response<Incoming>) -> String {
     let mut stream = upgraded(response).await;
     let mut answer = String::new();
@@ -194,7 +194,7 @@ async fn a_kubelet_gets_since_time_in_whole_seconds_and_in_utc() {
 #[tokio::test]
 async fn a_command_that_is_too_long_gets_a_status_that_names_the_limit() {
     let cluster = MockKubeletCluster::start(switching).await;
-    // The client library cannot send such a URL either.
+    // Use a raw socket, because the HTTP client library cannot send such a long URL.
     let tls = https::client::client_config(https::client::Roots::Unverified, None).unwrap();
     let address = cluster.server.url().trim_start_matches("https://");
     let socket = tokio::net::TcpStream::connect(address).await.unwrap();
@@ -341,7 +341,7 @@ async fn after_a_refused_upgrade_the_client_still_talks_to_this_server() {
     }
 }
 
-/// CVE-2018-1002105, where this server ends the WebSocket.
+/// CVE-2018-1002105, for WebSockets that this server translates or tunnels to SPDY.
 #[tokio::test]
 async fn after_a_refused_tunnel_or_translation_nothing_reaches_the_kubelet() {
     let cluster = MockKubeletCluster::start(|_| response("403 Forbidden", "no")).await;
@@ -404,7 +404,7 @@ async fn the_proxy_reaches_no_local_address_by_any_name_or_port() {
     pod["status"] = json!({"podIPs": [{"ip": "127.0.0.1"}]});
     assert_eq!(admin.call("PUT", &format!("{PODS}/p/status"), &pod).await.0, 200);
     for (index, address) in ["127.0.0.1", "localhost", "::ffff:127.0.0.1"].iter().enumerate() {
-        // The name is a harmless address, and not the one that would be dialled.
+        // The node's name looks like a harmless address, but the proxy would dial `address`.
         let name = format!("192.0.2.{index}");
         let node = json!({"metadata": {"name": name}, "status": {"daemonEndpoints": {"kubeletEndpoint": {"Port": own}},
             "addresses": [{"type": "Hostname", "address": address}]}});
@@ -556,7 +556,7 @@ async fn a_given_ca_is_always_verified_and_is_read_again() {
 
 #[tokio::test]
 async fn a_log_that_waits_for_its_reader_ends_at_shutdown() {
-    // More than the sockets hold.
+    // The log is larger than the socket buffers.
     let cluster = MockKubeletCluster::start(|_| response("200 OK", &"a".repeat(64 << 20))).await;
     let mut admin = cluster.admin(&[]).await;
     let mut log = admin.send("GET", LOG, &Value::Null).await;
@@ -640,7 +640,7 @@ async fn an_aggregated_server_gets_upgrades_with_the_front_proxys_headers() {
     let mut client = connect_as(&server, "root", &["system:masters"]).await;
     wait_for_code(&mut client, ROOT, 200).await;
     client.headers.extend(SPDY.into_iter().chain([("x-remote-user", "claimed")]));
-    // CVE-2018-1002105: the connection is not the backend's yet.
+    // CVE-2018-1002105: after a refused upgrade, the connection must not lead to the backend.
     assert_eq!(client.get(&format!("{ROOT}/as/a/refused")).await.0, 403);
     // CVE-2020-8559
     let moved = client.send("GET", &format!("{ROOT}/as/a/moved"), &Value::Null).await;

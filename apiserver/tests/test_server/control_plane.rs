@@ -1,4 +1,4 @@
-//! Beside kube-controller-manager, which these tests play.
+//! The server's behaviour alongside kube-controller-manager, whose part these tests play.
 
 mod rules;
 
@@ -44,7 +44,7 @@ struct SigningServer {
     server: TestServer,
     admin: Client,
     key: EcdsaKeyPair,
-    /// That of the account `robot`, which lists the Secret `listed`.
+    /// The UID of the service account `robot`, whose `secrets` field names the Secret `listed`.
     uid: Value,
 }
 

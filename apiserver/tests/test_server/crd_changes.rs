@@ -1,5 +1,5 @@
-//! A request that follows a change of a CRD is served with that change. These tests never poll, because
-//! polling would accept every wrong response before the right one.
+//! A request that follows a change of a CRD is served with that change. These tests never poll,
+//! because polling would accept every wrong response before the right one.
 
 use apiserver::TestServer;
 use serde_json::{Value, json};
@@ -24,7 +24,8 @@ fn version(name: &str, is_stored: bool, owner: Option<Value>) -> Value {
         "schema": { "openAPIV3Schema": { "type": "object", "properties": properties } } })
 }
 
-/// Sends a request, and sends it again after a 429, as client-go does. Only a very slow machine gives one.
+/// Sends a request, and retries after a 429, as client-go does. A 429 occurs only on a very slow
+/// machine.
 async fn call(admin: &mut Client, method: &str, path: &str, body: &Value) -> (u16, Value) {
     for _ in 0..10 {
         let response = admin.call(method, path, body).await;
@@ -53,7 +54,7 @@ async fn set_versions(admin: &mut Client, versions: Value) {
     change(admin, "", |crd| crd["spec"]["versions"] = versions.clone()).await;
 }
 
-/// A server with so many things that reading them again takes much longer than a request.
+/// Starts a server whose Things are so large that reloading them takes much longer than a request.
 async fn start() -> (TestServer, Client) {
     let (server, mut admin) = start_from(TestServer::builder()).await;
     let crd = crd_in("example.com", "Cluster", "things", "Thing", &[version("v1", true, None)]);

@@ -15,7 +15,8 @@ use crate::support::{
 
 pub(crate) const WHO: &str = "/apis/authentication.k8s.io/v1/selfsubjectreviews";
 
-/// A webhook that gives a review's spec a status, or fails if that is null; and its kubeconfig.
+/// Starts a webhook, and returns it with its kubeconfig. `status` computes a review's status from
+/// its spec. If that status is null, the webhook responds with 503.
 async fn webhook(status: fn(&Value) -> Value) -> (Mock, NamedTempFile) {
     let mock = Mock::start(move |seen| {
         match status(&serde_json::from_str::<Value>(&seen.body).unwrap()["spec"]) {
@@ -85,7 +86,7 @@ async fn the_token_webhook_is_asked_last_and_once() {
     assert_eq!(mock.seen.lock()[0].header("Authorization"), Some("Bearer server"));
 }
 
-/// For a test that counts reviews, because the controllers' writes are reviewed too.
+/// For tests that count reviews. The controllers' writes would cause additional reviews.
 fn without_controllers() -> TestServerBuilder {
     TestServer::builder().flag("--controllers=")
 }
@@ -358,7 +359,8 @@ async fn an_api_service_takes_its_version_from_a_crd_until_it_is_deleted() {
     wait_for_code(&mut admin, &objects, 200).await;
     assert_eq!(admin.get(&objects).await.1["kind"], "AList");
 
-    // The APIService that the server has made is the CRD's as long as it has its label.
+    // The server has created an APIService for the CRD, and reverts edits of it as long as it has
+    // the `automanaged` label.
     wait_for_code(&mut admin, API_SERVICE, 200).await;
     let mut edited = admin.get(API_SERVICE).await.1;
     let own = edited["spec"].clone();
@@ -380,7 +382,8 @@ async fn an_api_service_takes_its_version_from_a_crd_until_it_is_deleted() {
     put(&mut admin, &edited).await;
     wait_for_code(&mut admin, &objects, 503).await;
     wait_for_code(&mut admin, &API_SERVICE.replace("v1.a", "v2.a"), 200).await;
-    // Requests follow the stored APIService at once, and discovery once a controller has read it.
+    // Requests are routed by the stored APIService at once. Discovery changes only after a
+    // controller has read the APIService.
     wait_for_field(&mut admin, "/apis/a.example.com", "/preferredVersion/version", &json!("v1"))
         .await;
 }

@@ -10,7 +10,8 @@ use crate::support::{Client, PODS, SERVICES, start, start_from};
 /// Each round ends its request a little later, so that some end between two writes.
 const ROUNDS: u32 = 40;
 
-/// A server whose writes wait for a disk, and whose controllers repair nothing.
+/// Starts a server that stores on disk, so that writes take time. It runs no controllers, which
+/// could finish a half-done deletion.
 async fn start_on_disk() -> (TestServer, Client, TempDir) {
     let directory = tempfile::tempdir().unwrap();
     let flags =

@@ -14,7 +14,7 @@ const DUMP: &str = include_str!("dump.yaml");
 const CLAIM: &str = "/api/v1/namespaces/shop/persistentvolumeclaims/data-db-0";
 const VOLUME: &str = "/api/v1/persistentvolumes/disk";
 
-/// Returns once the garbage collector has judged the loaded objects.
+/// Starts a server, and waits until the garbage collector has checked the loaded objects.
 async fn start(builder: TestServerBuilder) -> (TestServer, Client) {
     let (server, mut admin) = start_from(builder).await;
     let garbage = json!({"metadata": {"name": "garbage", "ownerReferences": [owner("gone")]}});
@@ -90,7 +90,7 @@ async fn references_hold_when_a_dump_is_loaded_again_and_beside_its_copy() {
     let (server, mut admin) = start(builder.clone()).await;
     let uids = check_references(&mut admin, "shop").await;
     wait_for_code(&mut admin, &format!("{NAMESPACES}/shop/configmaps/kube-root-ca.crt"), 200).await;
-    // It is down, so the next start fails if it writes one of these objects again.
+    // This webhook is unreachable, so the next start fails if it writes an object in `shop` again.
     let hook = json!({"metadata": {"name": "a"}, "webhooks": [webhook_entry(json!({"clientConfig": {"service": {"namespace": "default", "name": "missing"}},
         "namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": "shop"}},
         "rules": [{"operations": ["*"], "apiGroups": ["*"], "apiVersions": ["*"], "resources": ["*"], "scope": "Namespaced"}]}))]});

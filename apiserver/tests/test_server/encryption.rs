@@ -88,8 +88,8 @@ async fn the_objects_of_a_deleted_crd_need_no_old_key_and_are_not_lost() {
         json!({"apiVersion": "example.com/v1", "kind": "Widget", "metadata": {"name": "a"}});
     let manifest = file(&crd);
 
-    // The keys of each start, by their letters; whether the last one loads the CRD; and whether the
-    // object returns with its CRD.
+    // Each row has the encryption keys of each restart, one letter per key; whether the last
+    // restart loads the CRD; and whether the old object reappears once the CRD exists again.
     for (starts, loads, returns) in [
         (&["EA", "E"][..], false, true),
         (&["E", "EA", "E"], false, true),

@@ -22,7 +22,7 @@ impl RehearsalServer {
         Self { admin: Client::connect(server.kubeconfig()).await, server }
     }
 
-    /// A connection of the user whom the Faults are about, who is cluster-admin.
+    /// Connects as the user that the Faults match, who is a cluster-admin.
     async fn user(&self) -> Client {
         connect_as(&self.server, "a", &["apiserver:administrators"]).await
     }
@@ -59,7 +59,7 @@ impl RehearsalServer {
         assert_eq!(self.admin.call("POST", CONFIG_MAPS, &named(name)).await.0, 201);
     }
 
-    /// The connection must outlive the body.
+    /// Starts a watch. The caller must keep the returned client for as long as it reads the body.
     async fn watch(&self) -> (Client, Incoming) {
         let mut user = self.user().await;
         let body =

@@ -1,5 +1,5 @@
-//! The flags of connections and of authentication. Those that need no socket are tested in
-//! `src/serving/tests`.
+//! The flags of connections and of authentication. `src/serving/tests/flags.rs` tests flags whose
+//! effect is a delay or a default.
 
 use std::io;
 use std::sync::Arc;
@@ -131,7 +131,7 @@ async fn connections_follow_their_flags() {
         ("the external name", trusting(&server), "api.example.com", true),
         ("another name", trusting(&server), "other.example.com", false),
     ];
-    // The server may not have noticed yet that these, and the one for HTTP/2, are closed.
+    // The server may not have noticed yet that these connections, and the HTTP/2 one, are closed.
     let earlier_connections = rows.len() + 1;
     for (row, tls, name, succeeds) in rows {
         let result = handshake(&server, tls, name).await.map(drop);

@@ -1,6 +1,6 @@
 //! Every feature gate that is listed as acting has a case whose result differs between on and off.
 //!
-//! The cases that an administrator's requests can show are data of the `e2e` test `releases`.
+//! The cases that need only an administrator's requests are in `e2e/data/releases/switches.jsonl`.
 
 use std::collections::BTreeSet;
 
@@ -159,7 +159,7 @@ async fn requests_that_need_a_restricting_alpha_gate_are_rejected() {
     }
 }
 
-/// Grants the user `a` these rules from the start.
+/// Adds manifests that grant these rules to the group `a`.
 fn granting(builder: TestServerBuilder, rules: &Value) -> TestServerBuilder {
     let role = cluster_role("a", rules);
     let binding = cluster_role_binding("a", "Group", "a");
@@ -212,7 +212,8 @@ async fn identity_leases(builder: TestServerBuilder) -> Value {
     if is_on {
         wait_for_field(&mut admin, LEASES, FIRST_NAMESPACE, &json!("kube-system")).await;
     } else {
-        // The Lease follows the start after a fixed delay, so it would precede a later server's.
+        // A server creates its Lease a fixed time after its start. So once a later server has its
+        // Lease, the first server would have created its own.
         let (_later, mut witness) = start(&[]).await;
         wait_for_field(&mut witness, LEASES, FIRST_NAMESPACE, &json!("kube-system")).await;
     }
@@ -310,7 +311,8 @@ async fn kubelet_lists_all_pods(builder: TestServerBuilder) -> Value {
     json!(node.get("/api/v1/pods").await.0)
 }
 
-/// The status codes after the CA file of an authorization webhook breaks, and after it gets another CA.
+/// The status codes after the CA file of an authorization webhook breaks, and after the file gets
+/// another CA.
 async fn broken_and_replaced_ca(builder: TestServerBuilder) -> Value {
     let mock = Mock::start(|_| response("200 OK", r#"{"status": {"allowed": true}}"#)).await;
     let ca = file(&Value::Null);
@@ -326,7 +328,7 @@ async fn broken_and_replaced_ca(builder: TestServerBuilder) -> Value {
     let mut codes = Vec::new();
     for (name, content) in [("a", "broken"), ("b", other.as_str())] {
         std::fs::write(&ca, content).unwrap();
-        // The first call after this time reads the file itself.
+        // After this interval, the next webhook call reads the CA file again.
         tokio::time::sleep(WatchedFile::INTERVAL).await;
         let mut user = connect_as(&server, name, &[]).await;
         codes.push(user.get(CONFIG_MAPS).await.0);

@@ -35,7 +35,8 @@ fn crd(plural: &str, categories: usize, description: &str) -> Value {
 async fn a_crd_whose_status_is_too_large_blocks_no_other() {
     let directory = tempfile::tempdir().unwrap();
     let (server, mut admin) = start_from(on_disk(&directory)).await;
-    // Each `<` is stored as six bytes, and the accepted names take it beyond the limit.
+    // Each `<` is stored as six bytes. Copying the names to `status.acceptedNames` then takes the
+    // CRD beyond the size limit.
     let large = crd("larges", 10_000, &"<".repeat(1_200_000));
     assert_eq!(admin.call("POST", CRDS, &large).await.0, 201);
     assert_eq!(admin.call("POST", CRDS, &crd("smalls", 1, "")).await.0, 201);

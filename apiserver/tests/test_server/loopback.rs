@@ -35,7 +35,7 @@ fn respond(seen: &Seen) -> String {
     response("200 OK\r\nContent-Type: application/json", &review.to_string())
 }
 
-/// A response that only Go reads.
+/// A response with more headers than this server's HTTP client accepts. Go's client accepts it.
 fn too_many_headers() -> String {
     response(&format!("200 OK{}", "\r\nA: b".repeat(200)), "{}")
 }

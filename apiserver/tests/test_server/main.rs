@@ -1,4 +1,5 @@
-//! `TestServer`, as the tests of another crate use it, and the commands that need no server or only that one.
+//! Tests that use `TestServer` as another crate would, and tests of the commands that need either
+//! no server or only a `TestServer`.
 
 #![expect(clippy::unwrap_used, clippy::panic, reason = "all of this is tests")]
 

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use crate::support::{CONFIG_MAPS, Client, connect_as, crd_in, crd_version, start_from};
 
-/// Each object stands before what it depends on.
+/// Manifests in the wrong order: objects come before the objects that they depend on.
 const BACKWARDS: &str = include_str!("backwards.yaml");
 
 fn config_map(name: &str) -> Value {

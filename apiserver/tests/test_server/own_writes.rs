@@ -175,14 +175,16 @@ fn summary(request: &Value) -> String {
     line.join(" ").trim_end().to_owned()
 }
 
-/// A denial has the code of a conflict, for which it must not be taken.
+/// A webhook's response. A denial has the code 409, which the server must not mistake for a write
+/// conflict.
 fn verdict(request: &Value, allowed: bool) -> String {
     let verdict = json!({"uid": request["uid"], "allowed": allowed, "status": {"code": 409}});
     let review = admission_review(&verdict);
     response("200 OK", &review.to_string())
 }
 
-/// The lines are what kube-apiserver and kube-controller-manager show to such a webhook.
+/// The expected lines summarize the reviews that a webhook gets in a cluster with kube-apiserver
+/// and kube-controller-manager.
 #[tokio::test]
 async fn each_write_has_the_user_of_kubernetes_and_is_repeated_after_a_denial() {
     const RETRIED: [&str; 13] = [

@@ -13,7 +13,7 @@ const CANNOT_DELETE: &str = "cannot set an ownerRef on a resource you can't dele
 const CANNOT_BLOCK: &str = "cannot set blockOwnerDeletion if an ownerReference refers to a \
                             resource you can't set finalizers on: , <nil>";
 
-/// A server on which each of these groups has one permission.
+/// A server on which each group in `rules` is bound to a ClusterRole with that one rule.
 fn builder() -> TestServerBuilder {
     let builder = TestServer::builder()
         .controllers([""; 0])

@@ -1,5 +1,5 @@
-//! A request that panics is answered and gives back what it held: over a socket, on a server whose
-//! clock breaks.
+//! A request that panics still gets a response, and releases its seats. The test uses a real
+//! socket, and causes the panic through the server's clock.
 
 use std::sync::Arc;
 use std::time::SystemTime;
@@ -21,20 +21,20 @@ use tokio::net::TcpStream;
 use tokio::task::{self, Id};
 use tokio_rustls::TlsConnector;
 
-/// More than the seats of a level of a server that takes one request of a kind at a time.
+/// More than the seats of a priority level, given that both in-flight limits are 1.
 const PANICS: usize = 20;
 
-/// A clock that breaks when a task asks for the time again: in the request's handler, when who sends
-/// it was found out. No two requests are served by one task here but one after the other.
+/// A clock that, once armed, panics when a task reads it for the second time. A request reads it
+/// first during authentication, and then in its handler. The test sends one request at a time.
 #[derive(Default)]
 struct PanickingClock {
-    /// Who asked since it became fragile; `None` while it is not.
+    /// The tasks that have read the clock since it was armed; `None` while it is not armed.
     asked: Mutex<Option<Vec<Id>>>,
 }
 
 impl Clock for PanickingClock {
     fn now(&self) -> SystemTime {
-        // Controllers ask too, but they run on the test's own thread.
+        // Controllers read the clock too, but they run on the test's own thread.
         if std::thread::current().name() != Some("connections") {
             return SystemClock.now();
         }
@@ -51,7 +51,7 @@ impl Clock for PanickingClock {
     }
 }
 
-/// A server's address and the certificate of its authority.
+/// Starts a server. Returns its address and its CA certificate.
 async fn serve(folder: &std::path::Path, clock: Arc<PanickingClock>) -> (String, Vec<u8>) {
     let tokens = folder.join("tokens");
     let data = folder.join("data");
@@ -62,7 +62,7 @@ async fn serve(folder: &std::path::Path, clock: Arc<PanickingClock>) -> (String,
         "--secure-port=0".to_owned(),
         "--storage-backend=memory".to_owned(),
         "--authorization-mode=AlwaysAllow".to_owned(),
-        // Nobody but requests is to ask for the time.
+        // Keep the renewal of the identity Lease from reading the clock.
         "--feature-gates=APIServerIdentity=false".to_owned(),
         "--max-requests-inflight=1".to_owned(),
         "--max-mutating-requests-inflight=1".to_owned(),
@@ -125,7 +125,7 @@ async fn a_request_that_panics_is_answered_and_gives_its_seats_back() {
         assert_eq!(code, StatusCode::INTERNAL_SERVER_ERROR, "{text}");
         assert!(text.starts_with("This request caused apiserver to panic."), "{text}");
         assert!(clock.asked.lock().is_none(), "nothing has panicked");
-        // On the same connection, with the seats of the one before.
+        // The next request uses the same connection, and needs the seats of the one that panicked.
         let (code, text) = create(&mut client, &format!("whole-{number}")).await;
         assert_eq!(code, StatusCode::CREATED, "{text}");
     }

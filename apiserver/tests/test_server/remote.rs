@@ -1,5 +1,5 @@
-//! The commands that reach a cluster through kubectl, behind a gateway with a path and a TLS name. They are
-//! skipped without kubectl.
+//! The commands that reach a cluster through kubectl, behind a gateway with a path prefix and its
+//! own TLS server name. The tests are skipped without kubectl.
 
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::{SocketAddr, TcpStream};
@@ -22,7 +22,8 @@ const METRICS: &str = "apiserver_flowcontrol_upper_limit_seats{priority_level=\"
 
 /// The only name in the gateway's certificate.
 const SERVER_NAME: &str = "kube.gateway.test";
-/// A credential plugin that knows only the whole URL of one cluster.
+/// A credential plugin that fails unless it is given the cluster's URL with the path
+/// `/clusters/prod`.
 const PLUGIN: &str = r#"case $KUBERNETES_EXEC_INFO in *'/clusters/prod"'*) ;; *) exit 1 ;; esac
 echo '{"apiVersion":"client.authentication.k8s.io/v1","kind":"ExecCredential","status":{"token":"t"}}'"#;
 
@@ -46,7 +47,8 @@ impl axum::serve::Listener for TlsListener {
     }
 }
 
-/// The contexts `prod`, `plugin`, `no-metrics` and `off` have no `global-default`, and `gone` has no cluster.
+/// A mock gateway and its kubeconfig. The clusters of the contexts `prod`, `plugin`, `no-metrics`
+/// and `off` lack the priority level `global-default`. The URL of the context `gone` gives 404.
 struct Gateway {
     kubeconfig: NamedTempFile,
     _runtime: Runtime,
@@ -158,7 +160,7 @@ struct TerminatedOnDrop(std::process::Child);
 
 impl Drop for TerminatedOnDrop {
     fn drop(&mut self) {
-        // Unlike SIGKILL, this ends the proxy too.
+        // Unlike SIGKILL, SIGTERM also ends the `kubectl proxy` that the command has started.
         kill_process(Pid::from_child(&self.0), Signal::TERM).unwrap();
         self.0.wait().unwrap();
     }

@@ -1,4 +1,4 @@
-//! What only kube-apiserver supports fails a request instead of letting it pass.
+//! Front proxy CAs that the server refuses to trust, and aggregated servers that speak only HTTP/2.
 
 use std::sync::Arc;
 
@@ -35,7 +35,7 @@ async fn a_client_whose_ca_is_withheld_from_the_front_proxies_cannot_name_a_user
     assert_eq!(new.get(NAMESPACES).await.0, 401);
 }
 
-/// The address of every Service.
+/// Resolves every Service to this address.
 struct FixedServiceResolver(String);
 
 impl Services for FixedServiceResolver {
@@ -44,8 +44,8 @@ impl Services for FixedServiceResolver {
     }
 }
 
-/// Speaks only HTTP/2, one stream at a time. The response to `/watch` never ends, and that to
-/// `…/cut` is reset when its first data have left.
+/// Speaks only HTTP/2, one stream at a time. The response to `/watch` never ends. The response to
+/// `…/cut` is reset after its first data frame has been sent.
 async fn serve_http2(tls: TlsAcceptor, socket: TcpStream) -> Option<()> {
     let stream = tls.accept(socket).await.ok()?;
     stream.get_ref().1.alpn_protocol().filter(|protocol| *protocol == b"h2")?;

@@ -1,4 +1,5 @@
-//! Selectors beside a name, on the paths that have handlers of their own, and of shards.
+//! List and watch options in special cases: with a name in the path, on paths that have their own
+//! handlers, with shard selectors, and with `resourceVersion=0`.
 
 use http_body_util::BodyExt as _;
 use serde_json::{Value, json};

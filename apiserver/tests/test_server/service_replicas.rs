@@ -32,7 +32,7 @@ impl ReplicatedService {
         for (number, port) in
             [dead.local_addr().unwrap().port(), live[0].port, live[1].port].into_iter().enumerate()
         {
-            // Only a slice of names can hold a loopback address.
+            // Only an EndpointSlice of type FQDN can hold a loopback address.
             let slice = json!({
                 "metadata": {"name": format!("hook-{number}"), "labels": {"kubernetes.io/service-name": "hook"}},
                 "addressType": "FQDN", "ports": [{"name": "", "port": port}],

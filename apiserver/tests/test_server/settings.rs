@@ -207,7 +207,7 @@ async fn an_event_expires_from_the_start_that_found_it_unless_it_is_written_agai
         }
     }
 
-    // Moves the second start into the distant past.
+    // Set the time at which the second start found the stored Events to the distant past.
     let mut contents = tools::read(&data.join("objects")).unwrap();
     let key = "/registry/apiserver/installation";
     let stored = contents.entries.iter_mut().find(|entry| entry.key.as_str() == key).unwrap();

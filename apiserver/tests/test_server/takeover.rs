@@ -1,4 +1,5 @@
-//! Once an APIService has a version, nothing takes the CRD's store for the objects of that version.
+//! When an APIService takes over a version of a CRD, the server must not treat the CRD's stored
+//! objects as the objects of that version.
 
 use apiserver::{TestServer, TestServerBuilder};
 use https::testing::{Mock, response};
@@ -43,7 +44,7 @@ async fn collect(admin: &mut Client) {
     }
 }
 
-/// Has the collector look again before its interval is over.
+/// Creates another CRD, which makes the garbage collector check again before its next interval.
 async fn change_crds(admin: &mut Client) {
     let mut other = crd(&["v1"]);
     other["metadata"]["name"] = json!("as.b.example.com");
@@ -271,7 +272,8 @@ async fn the_openapi_document_is_the_other_server_s() {
     let mock = remote().await;
     let (_server, mut admin) = start_from(aggregating(with_crd(&["v1"]), &mock)).await;
     wait_for_code(&mut admin, ROOT, 200).await;
-    // Requests follow the stored APIService at once, and the index once a controller has read it.
+    // Requests are routed by the stored APIService at once. The OpenAPI index changes only after a
+    // controller has read the APIService.
     let url = format!("/openapi/v3{ROOT}");
     let entry = "/paths/apis~1a.example.com~1v1/serverRelativeURL";
     wait_for_field(&mut admin, "/openapi/v3", entry, &json!(url)).await;

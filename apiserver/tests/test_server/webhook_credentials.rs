@@ -104,7 +104,7 @@ struct RotatedCertificate {
     key: NamedTempFile,
     /// The certificate and key of the user `new`.
     next: [String; 2],
-    /// Trusts both, and stands in for the called server as in the test above.
+    /// The called server, which trusts both certificates. Its 403 names the certificate's user.
     peer: apiserver::TestServer,
     _authorities: NamedTempFile,
 }

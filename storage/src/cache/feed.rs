@@ -1,9 +1,9 @@
 //! The "feed": a background task that watches the backend and applies each change to the watch
 //! caches.
 //!
-//! Contention: all caches depend on this one task. Between two yields it decrypts and applies about
-//! 1 MiB of changes, or decodes one object that another replica wrote. After etcd is restored from
-//! a backup, the task reloads all caches.
+//! Contention: all caches depend on this one task. It decrypts, decodes and applies changes in
+//! batches of up to about 1 MiB, and yields after a batch of that size. It reloads all caches after
+//! etcd is restored from a backup, or if it has missed changes that the backend no longer has.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
@@ -42,8 +42,8 @@ trait AnyCache: Send + Sync {
     fn apply(&self, events: &[Arc<Event>], fresh_since: Revision);
     /// Replaces the contents with the stored state at a revision.
     fn replace(&self, stored: &[KeyValue], revision: Revision);
-    /// Marks the contents as invalid and ends all watches. Reads wait or fail until
-    /// [`Self::replace`] is called.
+    /// Marks the contents as invalid and ends all watches. Reads that request a freshness wait or
+    /// fail until [`Self::replace`] is called, whereas the `peek` methods return the old contents.
     fn invalidate(&self);
     fn prune(&self, fresh_since: Revision);
     /// Estimates the memory held by the cache's event history and list snapshots.
@@ -130,7 +130,8 @@ impl CacheSet {
     ///
     /// # Errors
     ///
-    /// The errors of [`Backend::watch`].
+    /// The errors of [`Backend::watch`], except `ReadOnly` and `Compacted`. After those, the feed
+    /// starts by reloading the caches.
     pub fn new(backend: Arc<dyn Backend>) -> Result<Self, Error> {
         let revision = backend.status().revision;
         let changes = match backend.watch("", revision) {
@@ -151,7 +152,8 @@ impl CacheSet {
     ///
     /// # Errors
     ///
-    /// The errors of [`Backend::range`].
+    /// The errors of [`Backend::range`], except `Compacted`. After that error, the cache is invalid
+    /// until the feed reloads it.
     pub async fn cache<D: Decoder>(
         &self,
         prefix: &str,
@@ -372,8 +374,8 @@ impl Feed {
         Ok(())
     }
 
-    /// Applies changes to their caches in order. Consecutive changes for the same cache are sent to
-    /// its watchers as one batch.
+    /// Applies changes to their caches in order. Consecutive changes for the same caches are
+    /// applied as one batch.
     fn apply_to_caches(&mut self, events: &[Arc<Event>]) {
         let caches = &self.caches;
         let fresh_since = self.fresh_since();
@@ -422,7 +424,8 @@ impl Feed {
     }
 }
 
-/// Returns `first` and the changes that are already buffered after it, with their total size.
+/// Returns `first` and the changes that are already buffered after it, up to the limits of a batch,
+/// with their total size.
 fn take_buffered_changes(first: Arc<Event>, changes: &mut Watch) -> (Vec<Arc<Event>>, usize) {
     let mut bytes = first.bytes();
     let mut group = vec![first];

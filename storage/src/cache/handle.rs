@@ -107,6 +107,7 @@ impl<D: Decoder> Cache<D> {
     /// # Errors
     ///
     /// [`ReadError::TooLarge`] if a revision is not reached within [`FUTURE_WAIT`].
+    /// `ReadError::Store` if the store is closed or unavailable, or the cache stays invalid.
     pub async fn wait_until(&self, freshness: Freshness) -> Result<(), ReadError> {
         if freshness != Freshness::Consistent && self.is_invalid.load(Ordering::Acquire) {
             Box::pin(self.wait_until_valid()).await?;
@@ -198,7 +199,7 @@ impl<D: Decoder> Cache<D> {
     ///
     /// # Errors
     ///
-    /// [`ReadError::TooLarge`], [`ReadError::TooOld`].
+    /// [`ReadError::TooLarge`], [`ReadError::TooOld`], or `ReadError::Store` if the store fails.
     pub async fn list_exact(&self, revision: Revision) -> Result<List<D::Object>, ReadError> {
         match self.past(revision).await? {
             PastList::Cached(list) => Ok(list),
@@ -251,13 +252,14 @@ impl<D: Decoder> Cache<D> {
         self.state.lock().subscribe_with_state(EventFilter::Internal, self.progress())
     }
 
-    /// Ends every watch after its buffered events. Used when another cache replaces this one.
+    /// Ends every watch after its buffered events. Used when the resource's CRD changes or is gone.
     pub fn end_watches(&self) {
         self.state.lock().close();
     }
 
     /// How many client watches the cache has ended for being too slow. The server's own watches,
-    /// which have no filter, do not count.
+    /// from `subscribe` and `subscribe_with_state`, do not count. The count restarts at zero when
+    /// the cache ends all its watches.
     #[doc(hidden)]
     pub fn slow_watchers(&self) -> u64 {
         self.state.lock().slow_watchers()

@@ -3,8 +3,8 @@
 //! An index is built when a list first needs it, so writes update only the indexes that lists have
 //! used.
 //!
-//! Contention: a request may have to wait while another request builds an index or decodes old
-//! events of the same cache. Writes and other lists are not blocked.
+//! Contention: a request that needs a new index waits while another request builds an index of the
+//! same cache. Writes and other lists are not blocked.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -16,7 +16,8 @@ use super::filter::{Attribute, AttributeReader, Filter};
 use crate::backend::Key;
 
 /// The maximum number of label indexes per cache. A limit is needed because clients can select by
-/// any label key. Once it is reached, a list that selects by an unindexed label does a full scan.
+/// any label key. Once it is reached, a list that selects only by unindexed labels scans all
+/// objects under its prefix.
 pub(super) const LABEL_INDEXES_MAX: Tunable = Tunable::new(16);
 
 static NO_KEYS: BTreeSet<Key> = BTreeSet::new();

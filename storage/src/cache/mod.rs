@@ -4,8 +4,9 @@
 //! A write is decoded once and shared by all readers. Gets, lists and watches are served from the
 //! cache; only lists older than its history are read from the backend.
 //!
-//! The first list that selects by a field or label builds an index for it. Watchers are indexed by
-//! the value that they select, and receive the changes of a commit as one batch.
+//! A list that selects by a field or label builds an index for it, unless there are few objects or
+//! too many label indexes. Watchers that select by fields or labels are indexed by their first
+//! condition.
 
 mod feed;
 mod fill;
@@ -122,7 +123,7 @@ pub enum ReadError {
     TooOld {
         /// The requested revision.
         requested: Revision,
-        /// The oldest revision that a watch can start from.
+        /// The oldest revision that the cache (for a watch) or the store (for a list) retains.
         oldest: Revision,
     },
     /// The store failed.
@@ -148,7 +149,8 @@ pub struct Subscription<T> {
     pub initial: Option<List<T>>,
     /// The events between the requested revision and the start.
     pub backlog: Vec<Arc<Event<T>>>,
-    /// Live events. The channel closes if the watcher is too slow or the cache is closed.
+    /// Live events. The channel closes if the watcher is too slow, or if the cache is closed,
+    /// invalidated or reloaded.
     pub events: mpsc::Receiver<Arc<Event<T>>>,
     /// The revision at which the subscription started. `initial` and `backlog` cover everything up
     /// to this revision, and `events` delivers the rest.

@@ -13,8 +13,8 @@ use tokio::time::Instant;
 const THROTTLE_THRESHOLD: f64 = 0.25;
 /// Sets the strongest throttling: one full watch buffer of delete events per this duration.
 const SLOWEST_FILL: Duration = Duration::from_secs(30);
-/// The maximum total delay that one watcher can cause. The total is reset when the watcher has
-/// emptied its buffer.
+/// The maximum total delay that one watcher can cause. The total is reset when a deletion finds the
+/// watcher's buffer empty.
 const TOTAL_DELAY_MAX: Duration = Duration::from_secs(30);
 
 /// Schedules deletions at a rate that one watcher can keep up with. All deleting requests share the

@@ -1,8 +1,9 @@
 //! Selects the objects that match a filter.
 //!
 //! A cache's lock must be held only briefly, because every write waits for the `Feed` task, which
-//! needs that lock. This module therefore only copies pointers under the lock. It filters objects
-//! and builds indexes after unlocking.
+//! needs that lock. This module therefore copies pointers under the lock, and filters objects and
+//! builds indexes after unlocking. Only the changes that a new index has missed are replayed under
+//! the lock.
 
 use std::sync::Arc;
 

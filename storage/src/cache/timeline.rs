@@ -5,7 +5,8 @@ use std::time::{Duration, Instant};
 
 use crate::backend::Revision;
 
-/// How long a revision stays readable and watchable even if it is compacted, as in Kubernetes.
+/// How long a superseded revision stays readable and watchable even if it is compacted, as in
+/// Kubernetes. The size limits of a cache's history can shorten this time.
 pub const FRESH_FOR: Duration = Duration::from_secs(75);
 
 /// The resolution of the timeline.

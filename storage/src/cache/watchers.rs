@@ -41,7 +41,7 @@ pub(super) struct SlowClients {
 
 impl SlowClients {
     /// The number of `take_lag_warning` calls that return true after a watcher has lagged. It is
-    /// more than one so that every writing controller gets to see the warning.
+    /// more than one so that several writing controllers can see the warning.
     const WARNINGS: u8 = 8;
 
     pub(super) fn take_lag_warning(&mut self) -> bool {

@@ -13,7 +13,7 @@ const ATOMICS_PER_BLOCK: usize = 16;
 #[repr(align(128))]
 struct CachePadded<T>(T);
 
-/// A value with one shard per thread.
+/// A value split into [`SHARD_COUNT`] shards. Each thread always updates the same shard.
 #[derive(Debug, Default)]
 pub(super) struct PerThread<T>([CachePadded<T>; SHARD_COUNT]);
 
@@ -28,7 +28,7 @@ impl<T> PerThread<T> {
     }
 }
 
-/// An array of atomics per thread, in one allocation that clones share.
+/// An array of atomics for each shard, in one allocation that clones share.
 #[derive(Debug, Clone)]
 pub(super) struct PerThreadRows(Arc<[PerThread<[AtomicU64; ATOMICS_PER_BLOCK]>]>);
 
@@ -43,7 +43,7 @@ impl PerThreadRows {
         &self.0[index / ATOMICS_PER_BLOCK].for_this_thread()[index % ATOMICS_PER_BLOCK]
     }
 
-    /// Every thread's value at index `index`.
+    /// Every shard's value at index `index`.
     pub(super) fn all(&self, index: usize) -> impl Iterator<Item = u64> {
         let lines = self.0[index / ATOMICS_PER_BLOCK].all();
         lines.map(move |line| line[index % ATOMICS_PER_BLOCK].load(Ordering::Relaxed))

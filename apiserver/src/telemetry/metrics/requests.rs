@@ -43,11 +43,13 @@ const KNOWN_USERS: [&str; 5] =
 pub struct Answer {
     /// The HTTP status code.
     pub code: u16,
-    /// Whether the server terminated the request, because of overload or a timeout.
+    /// Whether the request ended early: it was rejected for overload, it timed out, or its client
+    /// disconnected.
     pub is_terminated: bool,
     /// The request's total duration.
     pub took: Duration,
-    /// The part of `took` that was spent waiting for APF seats.
+    /// The part of `took` that was spent waiting for APF seats or for admission webhooks. The SLI
+    /// duration excludes it.
     pub waited: Duration,
     /// The size of the request body, if one was read.
     pub body_bytes: Option<usize>,
@@ -68,12 +70,12 @@ pub enum Filter {
     Authorization,
 }
 
-/// Counts requests. Their series are looked up once for each endpoint and then kept.
+/// Counts requests. It caches the series of each endpoint, so most requests need not look them up.
 #[derive(Debug)]
 pub struct RequestMetrics {
     families: Arc<MetricFamilies>,
     endpoints: PerThread<Mutex<BTreeMap<Endpoint, EndpointSeries>>>,
-    /// How many new label sets unauthorized requests have tried to add.
+    /// How many unauthorized requests have had a label set that was not in `endpoints`.
     unauthorized_endpoints: AtomicUsize,
     /// Indexed by [`Filter`].
     filters: [LazySeries<Histogram>; 4],
@@ -429,7 +431,8 @@ impl Drop for Watching {
     }
 }
 
-/// Guards a queued request. Dropping it means that the client left, which counts as a rejection.
+/// Guards a queued request. Dropping it without calling `end` means that the client left, which
+/// counts as a rejection.
 pub(crate) struct QueuedRequestGuard<'a> {
     metrics: &'a RequestMetrics,
     endpoint: Option<&'a Endpoint>,

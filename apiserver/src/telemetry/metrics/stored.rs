@@ -121,8 +121,8 @@ impl Metrics {
             let Some((mut events, store)) = watched else { return };
             loop {
                 let Some(event) = events.recv().await else {
-                    // The subscription ended because the cache was refilled or closed. Subscribe
-                    // again.
+                    // The subscription ended because this task fell behind, or because the cache
+                    // was refilled or closed. Subscribe again.
                     tokio::time::sleep(Duration::from_secs(1)).await;
                     events = store.cache.subscribe_with_state().events;
                     continue;

@@ -1,8 +1,8 @@
 //! The table of the server's own metrics; those of flow control are in [`apf::metrics::METRICS`].
 //!
-//! Names, kinds, labels and buckets match kube-apiserver in the default Kubernetes version
-//! (`tests/data/metrics.json`). So do the help texts of stable, beta and PodSecurity metrics. The
-//! module `releases` has the differences of other versions.
+//! The names, kinds, labels and buckets in this file match kube-apiserver in the default Kubernetes
+//! version (`tests/data/metrics.json`). So do the help texts of stable, beta and PodSecurity
+//! metrics. The module `releases` has the differences of other versions.
 
 use apf::metrics::{Kind, METRICS, Metric, Stability};
 
@@ -51,7 +51,7 @@ pub(super) fn all() -> impl Iterator<Item = &'static Metric> {
         .chain(super::tokens::METRICS)
 }
 
-/// All metrics except the flow control metrics.
+/// The metrics that are declared neither by flow control nor in a sibling module.
 const SERVER: &[Metric] = &[
     Metric::new(
         "aggregator_unavailable_apiservice",

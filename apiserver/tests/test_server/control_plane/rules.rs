@@ -15,7 +15,8 @@ async fn a_permission_comes_and_goes_with_the_part_of_an_aggregated_role() {
     let (server, mut admin) = start(&["--controllers=*,-clusterrole-aggregation"]).await;
     let mut alice = connect_as(&server, "alice", &[]).await;
     let rule = |resource: &str| json!({"apiGroups": [""], "resources": [resource], "verbs": ["*"]});
-    // The controller has written its rules, which are outdated until it writes them again.
+    // Act as the aggregation controller, which has stored rules in this role. They are outdated
+    // until the controller writes them again.
     let whole = json!({"metadata": {"name": "whole"}, "rules": [rule("configmaps")],
         "aggregationRule": {"clusterRoleSelectors": [{"matchLabels": {"part": "yes"}}]}});
     let binding = json!({"metadata": {"name": "a"}, "subjects": [{"kind": "User", "name": "alice"}],
@@ -88,7 +89,7 @@ async fn the_next_write_follows_a_changed_policy_binding_or_webhook() {
     admin.call_ok("DELETE", &format!("{bindings}/a"), &Value::Null).await;
     assert_eq!(create_config_map(&mut admin).await, 201);
 
-    // Its Service does not exist, so each call fails.
+    // The webhook's Service does not exist, so each call fails.
     let webhook = json!({"metadata": {"name": "a"}, "webhooks": [webhook_entry(json!({"rules": rules,
         "matchConditions": [{"name": "a", "expression": "true"}],
         "clientConfig": {"service": {"namespace": "default", "name": "none"}}}))]});
@@ -108,7 +109,7 @@ async fn the_next_request_follows_a_new_flow_schema_among_many() {
     // Each FlowSchema precedes the earlier ones.
     for number in 0..520 {
         if number == 500 {
-            // On a busy machine, the server has closed her idle connection by now.
+            // On a busy machine, the server may have closed Alice's idle connection by now.
             alice = connect_as(&server, "alice", &[]).await;
         }
         let rule = json!({"subjects": [{"kind": "User", "user": {"name": "alice"}}],

@@ -10,16 +10,17 @@ use crate::support::SERVICES;
 
 const OWNER: &str = "/api/v1/namespaces/default/configmaps/owner";
 
-/// Has `as`, `hiddens`, whose list it refuses, and `metrics`, which are not collected.
+/// An aggregated server with three resources: `as`; `hiddens`, which it refuses to list; and
+/// `metrics`, which the garbage collector ignores.
 struct MockAggregatedServer {
     mock: Mock,
     /// The metadata of the `as`, by name.
     objects: Arc<Mutex<BTreeMap<String, Value>>>,
-    /// The status with which the list of `as` fails.
+    /// If set, lists of `as` fail with this HTTP status.
     failure: Arc<Mutex<Option<&'static str>>>,
-    /// The response to a watch of `as`, in place of one that has the objects and ends at once.
+    /// If set, the response to a watch of `as`. By default, a watch sends the objects and ends.
     watch_response: Arc<Mutex<Option<String>>>,
-    /// The status of the next request whose target contains the key.
+    /// One-time failures: the next request whose target contains the key gets this HTTP status.
     single_failures: Arc<Mutex<BTreeMap<&'static str, &'static str>>>,
 }
 
@@ -127,7 +128,8 @@ async fn local(admin: &mut Client, name: &str, owners: &[&Value]) -> Value {
     json!({"apiVersion": "v1", "kind": "ConfigMap", "name": name, "uid": created["metadata"]["uid"], "blockOwnerDeletion": true})
 }
 
-/// Deletes an owner that has only a local dependent. That makes the collector list the aggregated server.
+/// Deletes an owner that has only a local dependent. That makes the collector list the objects of
+/// the aggregated server.
 async fn delete_bystander(admin: &mut Client, policy: &str) {
     let bystander = local(admin, "bystander", &[]).await;
     local(admin, &policy.to_lowercase(), &[&bystander]).await;
@@ -234,7 +236,7 @@ async fn throttled_lists_do_not_use_up_the_wait_of_a_deletion() {
     *remote.failure.lock() = Some("429 Too Many Requests");
     remote.add("new", &[&local(&mut admin, "owner", &[]).await], &[]);
     admin.delete(&format!("{OWNER}?propagationPolicy=Orphan")).await;
-    // These are more tries than a failing server gets.
+    // Wait for more lists than the collector would send to a failing server before it gives up.
     for _ in 0..6_u8 {
         remote.wait_for_two_lists().await;
     }

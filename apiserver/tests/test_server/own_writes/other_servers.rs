@@ -80,7 +80,7 @@ async fn dependents_are_deleted_only_once_the_aggregated_server_says_their_owner
     }
 }
 
-/// Without its APIService, the owner would be looked up among the CRD's objects.
+/// Once the APIService is deleted, the owner would be looked up among the CRD's objects.
 #[tokio::test]
 async fn another_owners_deletion_does_not_end_the_wait_for_a_replaced_api_service() {
     let mock = Mock::start(|seen| match seen.target().rsplit('/').next() {

@@ -10,7 +10,8 @@ fn binding(account: &str) -> Value {
         "subjects": [{"kind": "ServiceAccount", "namespace": "kube-system", "name": account}]})
 }
 
-/// An authorization webhook that denies the reviews that contain `text`, and has no opinion on others.
+/// An authorization webhook that denies the reviews that contain `text`, and has no opinion on
+/// others.
 pub(super) async fn authorizer_denying(text: &'static str) -> Mock {
     let mock = Mock::start(move |seen| {
         let status = json!({"allowed": false, "denied": seen.body.contains(text)});

@@ -1,4 +1,5 @@
-//! The server as a process. Unlike a `TestServer`, it can be used while a manifest is missing.
+//! The server as a process. Unlike a `TestServer`, it can be used before all its manifests are
+//! loaded.
 
 use std::fs::{File, read_to_string};
 use std::process::{Child, Command};

@@ -46,7 +46,7 @@ async fn a_service_lists_the_pod_addresses_of_its_own_families() {
     let builder = TestServer::builder()
         .simulate_nodes(1)
         .flag("--service-cluster-ip-range=10.0.0.0/24,fd00::/112")
-        // No ServiceCIDR shows these ranges.
+        // With these flags, no ServiceCIDR object records the Service ranges.
         .flags(["--emulated-version=1.33", "--feature-gates=MultiCIDRServiceAllocator=false"])
         .manifest_text("{apiVersion: v1, kind: Pod, metadata: {name: a, labels: {a: b}}, spec: {containers: [{name: a, image: a}]}}");
     let (_server, mut admin) = start_from(builder).await;

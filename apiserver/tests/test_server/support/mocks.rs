@@ -12,7 +12,7 @@ use super::{file, kubeconfig_for};
 pub(crate) const ROOT: &str = "/apis/a.example.com/v1";
 pub(crate) const API_SERVICE: &str = "/apis/apiregistration.k8s.io/v1/apiservices/v1.a.example.com";
 
-/// A server that hands [`ROOT`] to the mock.
+/// Adds a Service and an APIService, so that the server forwards [`ROOT`] to the mock.
 pub(crate) fn aggregating(builder: TestServerBuilder, mock: &Mock) -> TestServerBuilder {
     let service = json!({"apiVersion": "v1", "kind": "Service", "metadata": {"name": "hook"}, "spec": {"type": "ExternalName", "externalName": "localhost"}});
     let api_service = json!({"apiVersion": "apiregistration.k8s.io/v1", "kind": "APIService", "metadata": {"name": "v1.a.example.com"},

@@ -1,4 +1,4 @@
-//! The helpers for a server in the test's process. Objects and paths are those of `e2e`'s tests.
+//! The helpers for a server in the test's process. `objects` and `paths` are shared with `e2e`.
 
 mod client;
 mod mocks;
