@@ -1,6 +1,6 @@
 //! Blocks requests while a `--load` manifest that would restrict them, such as a quota, has not
-//! been applied yet. A filter checks the requests of clients. Built-in controllers pass no filter,
-//! so an admission plugin rejects their writes, which they then retry.
+//! been applied yet. A filter checks the requests of clients. The built-in controllers bypass the
+//! filters, so an admission plugin rejects their blocked writes, which they then retry.
 
 use std::sync::Arc;
 
@@ -97,8 +97,9 @@ impl HeldRequests {
     }
 }
 
-/// Webhook configurations stay writable, because removing a broken webhook can unblock the
-/// manifest. Reviews store nothing.
+/// Whether writes to this API group are never blocked. The group of webhook configurations and
+/// policies stays writable, because removing a broken webhook can unblock the manifest. Reviews
+/// store nothing.
 fn is_always_writable(group: &str) -> bool {
     group == admission::dynamic::GROUP || REVIEW_GROUPS.contains(&group)
 }
@@ -109,7 +110,8 @@ fn is_exempt(write: &Attributes<'_>, manifest_kind: &str) -> bool {
         return true;
     }
     if write.user.is_some() {
-        // If the call were rejected, `failurePolicy: Ignore` would skip its webhook.
+        // A forwarded webhook call is exempt. If it were rejected, `failurePolicy: Ignore` would
+        // skip the webhook.
         return write.recorder.is_some_and(Recorder::is_forwarded_webhook_call);
     }
     match (write.group_kind(), write.name) {
@@ -121,7 +123,8 @@ fn is_exempt(write: &Attributes<'_>, manifest_kind: &str) -> bool {
         {
             true
         }
-        // Webhooks and policies do not see a write without any user.
+        // A write that has no user, not even a controller's, is exempt, because webhooks and
+        // policies do not see it.
         _ => ControllerUser::current().is_none(),
     }
 }
@@ -164,7 +167,8 @@ impl Plugin for ManifestHolds {
         phase == Phase::Mutate && self.blocking_kind(request).is_some()
     }
 
-    /// Makes startup and the controllers expect a rejection, as they do from a webhook.
+    /// Reports a blocked write like one that a webhook will see, so that startup and the
+    /// controllers expect that it may be rejected.
     fn shows_object(&self, phase: Phase, request: &Attributes<'_>) -> bool {
         self.handles(phase, request)
     }

@@ -29,7 +29,8 @@ pub(crate) struct BackendRelays {
 
 /// A permit for one connection to a backend.
 pub(crate) struct RelaySlot {
-    /// A webhook call may go without one. Its timeout soon ends it.
+    /// `None` for a forwarded webhook call that exceeds the stream limit. Such a call is allowed,
+    /// because the webhook's timeout soon ends it.
     _permit: Option<StreamPermit>,
     stop: CancellationToken,
     metrics: StreamMetrics,
@@ -47,9 +48,9 @@ impl BackendRelays {
         Self { limit: StreamLimit::default(), stop, metrics }
     }
 
-    /// Acquires a permit for one backend connection, or fails with a 429. Also disables the write
-    /// timeout on HTTP/1: a stream's memory is bounded, so its client may stop reading, as in
-    /// `kubectl logs | less`.
+    /// Acquires a permit for one backend connection. At the stream limit this fails with a 429,
+    /// except for a forwarded webhook call. Also disables the write timeout on HTTP/1: a stream's
+    /// memory is bounded, so its client may stop reading, as in `kubectl logs | less`.
     pub(crate) fn slot(&self, request: &AuthorizedRequest) -> Result<RelaySlot, RequestFailure> {
         let slot = self.take_slot(&request.user.name, &request.record)?;
         // HTTP/2 keeps the timeout: a paused stream does not block the socket, which other streams

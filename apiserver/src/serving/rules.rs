@@ -4,10 +4,11 @@
 //! There is no wait for LimitRanges, quotas or the parameters of admission policies, because
 //! admission reads them directly from the watch caches.
 //!
-//! Every request waits for RBAC changes, except most reads by `system:masters`. Every request waits
-//! for flow control changes, except health checks and requests by `system:masters`. Writes and
-//! subresource requests wait for admission changes. Access reviews and kubelets wait for the Node
-//! authorizer's graph, except when a kubelet accesses its Lease, its Node, Events or pod status.
+//! Requests wait for RBAC changes, except most reads by `system:masters`. They wait for flow
+//! control changes, except `/healthz`, `/livez`, `/readyz` and requests by `system:masters`. Writes
+//! and subresource requests wait for admission changes. Access reviews and kubelets wait for the
+//! Node authorizer's graph, except when a kubelet accesses Leases, Nodes, Events or pod status. A
+//! forwarded webhook call (see `serving::loopback`) skips all of these waits.
 
 use std::time::Duration;
 

@@ -75,7 +75,8 @@ pub struct Server {
     pub runtimes: Vec<Handle>,
     /// The probability that a request closes its HTTP/2 connection.
     pub goaway_chance: f64,
-    /// Cancelled when the server stops.
+    /// Stops the controllers. It is cancelled when shutdown starts to refuse requests, or when
+    /// startup fails.
     pub stop: CancellationToken,
     /// Decides on which thread, and when, a request does its work.
     pub(crate) cpu: Arc<CpuScheduler>,

@@ -1,6 +1,6 @@
 //! Looks up in the catalog what a request is for.
 //!
-//! This happens before the filters, because the metrics and the wait for a changed CRD need the
+//! This happens before authentication, because the metrics and the wait for a changed CRD need the
 //! result. The router later chooses the handler. Names come from `RequestInfo`, as the authorizer's
 //! do.
 

@@ -1,4 +1,5 @@
-//! A whole server without sockets, for tests that pause time.
+//! A whole server for tests that pause time. Requests go straight to its filter chain, and not
+//! through a socket.
 
 use std::net::Ipv4Addr;
 use std::sync::Arc;

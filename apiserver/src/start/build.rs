@@ -103,7 +103,8 @@ impl RequestLogs {
 /// server can imitate it. `None` if the limit is unknown, as with a real etcd: the suite may have
 /// raised it.
 async fn imitated_etcd_limit(settings: &Settings) -> Option<usize> {
-    // `ends_with_parent` is set only when envtest started the server, so it identifies envtest.
+    // `ends_with_parent` is set when the program runs under the name `kube-apiserver`, which is how
+    // envtest starts it.
     let is_under_envtest = settings.config.ends_with_parent;
     if !is_under_envtest || settings.config.etcd.is_some() {
         return None;

@@ -102,7 +102,7 @@ impl<'a> ControllerManager<'a> {
     }
 
     /// Creates the objects that every cluster has. If the store contains admission webhooks or
-    /// policies, the writes are deferred until [`Self::enforce_stored_configuration`] has run.
+    /// policies, the writes are deferred to the end of [`Self::enforce_stored_configuration`].
     pub(crate) async fn bootstrap(
         &self,
         keeps_endpoints: bool,
@@ -358,7 +358,8 @@ impl Signer for SimulationKeys {
     }
 }
 
-/// Where the store has its files; `None` if it is in memory.
+/// Where the store has its files; `None` if it is in memory, or if no etcd client can be built from
+/// the flags.
 fn store_files(config: &Config) -> Option<StoreFiles> {
     match (&config.etcd, config.storage_backend) {
         (Some(flags), _) => Some(StoreFiles::Etcd(Box::new(outgoing::etcd(flags).ok()?))),

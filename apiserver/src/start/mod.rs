@@ -2,8 +2,9 @@
 //!
 //! Startup has three phases, so that an invalid flag, file or manifest leaves no data behind:
 //!
-//! 1. `prepare` does everything that can fail without a write. With manifests, that includes
-//!    a `trial` start on a copy of the store in memory.
+//! 1. `prepare` checks the flags, most files and an existing store, and writes nothing. If a
+//!    rejected manifest could leave data behind, it also runs a `trial` start on a copy of the
+//!    store in memory.
 //! 2. `start_with` opens the store, and `build` makes the server and its first objects.
 //! 3. The result is `Ready`, which serves until shutdown. Meanwhile, `StartedServer` applies
 //!    the manifests that need a stored webhook.

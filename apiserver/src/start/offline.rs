@@ -27,7 +27,7 @@ pub(crate) fn check_files(settings: Settings, applies_manifests: bool) -> Result
     runtime.block_on(Box::pin(check(settings, applies_manifests)))
 }
 
-/// The steps of [`check_files`]. They read the same files as `prepare`, but create no audit log.
+/// The steps of [`check_files`]. They read the same files as startup, but create no audit log.
 async fn check(mut settings: Settings, applies_manifests: bool) -> Result<(), StartError> {
     settings.config.audit.log = None;
     // Use loopback, because with a wildcard the startup dry run would look up this machine's IP

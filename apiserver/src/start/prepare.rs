@@ -161,7 +161,7 @@ pub(super) async fn prepare(
     })
 }
 
-/// Checks that the files of `--log-creates` and of `stale-check` can be created later.
+/// Checks that the files of `--log-creates` and `--record-writes` can be created later.
 fn check_log_files(settings: &Settings) -> Result<(), StartError> {
     if let Some(path) = &settings.create_log {
         CreateLog::check(path).map_err(StartError::file)?;

@@ -126,8 +126,8 @@ fn describe_store(config: &Config, data_dir: Option<&Path>) -> String {
     }
 }
 
-/// Starts three background tasks: one checks that this replica keeps up with etcd, one reloads the
-/// encryption keys, and one reloads the certificates and sends changed CAs to `cas`.
+/// Starts the background tasks that check that this replica keeps up with etcd (if it uses etcd),
+/// reload the encryption keys, and reload the certificates. Changed CAs are sent to `cas`.
 pub(super) fn spawn_background_tasks(
     Ready { server, listener, shutdown, .. }: &Ready,
     raw: &Arc<dyn Backend>,

@@ -40,7 +40,8 @@ impl StartedServer {
         Ok(())
     }
 
-    /// Applies more manifests. Unlike `--load`, it does not wait for controllers to react to them.
+    /// Applies more manifests. Unlike `--load`, it does not wait for controllers to react to them,
+    /// except that a pod waits for the `default` service account of its namespace.
     pub(crate) async fn load(&self, sources: &[ManifestSource]) -> Result<(), ManifestError> {
         let plan = LoadPlan::read(sources)?;
         let loader = ManifestLoader::new(&self.server, Arc::clone(&self.administrator));

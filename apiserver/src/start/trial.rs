@@ -3,8 +3,8 @@
 //! Only a running server can tell whether a manifest is accepted, because that may depend on
 //! earlier manifests and on stored objects. The trial finds out before the real startup writes.
 //!
-//! Startup with `--load` or `--runtime-config` thus builds and populates a server twice, so neither
-//! step may read a file.
+//! The trial runs with `--load` or `--runtime-config`, if a failed startup could leave data behind.
+//! Startup then builds and populates a server twice, so neither step may read a file.
 
 use std::sync::Arc;
 use std::time::Duration;

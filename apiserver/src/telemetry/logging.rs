@@ -40,7 +40,8 @@ pub fn start(verbosity: u8, format: LoggingFormat) {
             Box::new(lines.json().flatten_event(true).with_span_list(false).finish().with(targets))
         }
     };
-    // This fails only if a test starts two servers in one process.
+    // This fails only if the process already has a global subscriber, as when a test starts two
+    // servers.
     drop(tracing::subscriber::set_global_default(subscriber));
 }
 

@@ -82,7 +82,8 @@ impl Servers {
     }
 }
 
-/// Registers the aggregated server. A client's request then leaves an idle connection to it.
+/// Registers the aggregated server, and sends it a client's request. That request leaves an idle
+/// connection to the aggregated server.
 async fn aggregate(ready: &Ready, port: u16) {
     let service = json!({"metadata": {"name": "hook"},
         "spec": {"type": "ExternalName", "externalName": "localhost"}});

@@ -66,7 +66,7 @@ pub(crate) fn build_info(release: Release) -> Vec<(&'static str, String)> {
 }
 
 /// Builds the response for an aggregated discovery document. If `cache` is given, the encoded body
-/// is cached there under the given path.
+/// is cached there under the given path, unless the client wants it indented.
 pub(super) async fn aggregated(
     document: &Aggregated,
     cache: Option<(&Documents, &str)>,

@@ -27,7 +27,8 @@ impl Ending {
         }
     }
 
-    /// The audit data of a handler's result. It remains for programs written against a release.
+    /// The audit data of a handler's result. This function is kept for programs that were written
+    /// against earlier versions of this crate.
     #[must_use]
     pub fn of(outcome: &Result<HandlerReply, RequestFailure>, notes: &Notes) -> Self {
         match outcome {

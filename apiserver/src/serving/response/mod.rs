@@ -94,7 +94,7 @@ impl HandlerReply {
         Self::Json { code: 200, text: json::to_vec(value).into(), accepted }
     }
 
-    /// The response for an unknown path.
+    /// The plain text 404 for an unknown path.
     #[must_use]
     pub fn not_found() -> Self {
         Self::text(404, "404 page not found\n")
@@ -140,14 +140,15 @@ pub enum RequestFailure {
         /// When to try again.
         retry_after_seconds: u64,
     },
-    /// The server is shutting down: a Status with `Retry-After`.
+    /// A Status with `Retry-After`, sent during shutdown or injected by a Fault.
     Again {
         /// The Status.
         status: Box<Status>,
         /// When to try again.
         retry_after_seconds: u64,
     },
-    /// Flow control rejected the request.
+    /// A plain text 429. It comes from flow control, from another limit such as the one on open
+    /// streams, or from a Fault.
     TooManyRequests {
         /// When to try again.
         retry_after_seconds: u64,

@@ -23,8 +23,8 @@ const CHUNK_BYTES: Tunable = Tunable::new(GZIP_BYTES_MIN);
 /// Extra capacity, so that the last object of a chunk seldom makes its buffer grow.
 const SPARE_BYTES: usize = 32 * 1024;
 
-/// Marks a response whose body is encoded while it is sent. The request keeps its flow control
-/// seats until the body ends.
+/// Marks a response whose body is encoded, or read from an aggregated server, while it is sent. The
+/// request keeps its flow control seats until the body ends or the request timeout passes.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct UnfinishedBody;
 

@@ -1,5 +1,5 @@
-//! The axum [`Router`]: [`routes`] lists every path that this server serves, with the handler for
-//! each method. The filters call it once a request is authorized.
+//! The axum [`Router`]: [`routes`] lists the paths that this server serves itself, with the handler
+//! for each method. The filters call the router once a request is authorized.
 
 mod routed_uri;
 #[cfg(test)]

@@ -1,5 +1,5 @@
-//! Flags whose effect is a delay or a default. Those that need a socket are tested in
-//! `tests/test_server/flags.rs`.
+//! Tests of flags, most of which set a delay or a default. Flags that need a client connection are
+//! tested in `tests/test_server/flags.rs`.
 
 use std::net::TcpListener;
 
@@ -80,12 +80,12 @@ async fn a_shutdown_waits_for_its_delay_and_then_ends_watches_one_after_the_othe
     server.shutdown.initiated.cancel();
     let (mut ends, ()) = tokio::join!(watches, server.ready.server.draining.lead());
 
-    // At least 200 watches end in a second.
+    // The server ends at least 200 watches per second, so these three end 5 ms apart.
     ends.sort_unstable();
     assert_eq!(ends, [9000, 9005, 9010]);
 }
 
-/// Other systems have only one loopback address of IPv4.
+/// Runs only on Linux, because other systems have only one IPv4 loopback address.
 #[cfg(target_os = "linux")]
 #[tokio::test(start_paused = true)]
 async fn the_server_listens_on_its_bind_address() {

@@ -1,4 +1,4 @@
-//! Every metric of flow control and validation, under a load whose effects can be calculated.
+//! Tests the metrics of flow control and validation, under a load whose effects can be calculated.
 //!
 //! The priority level `busy` has 2 of 100 seats, may lend 1 and borrow 2, and has one queue of
 //! length 3. Its requests are watches whose initial events are not read, so each keeps its seat.
@@ -24,7 +24,8 @@ use crate::telemetry::metrics::tests::registered_names;
 /// The second of a scrape, the metric, a part of its labels or `-`, and its value or range. A name
 /// that does not begin with `apiserver_` has the prefix of flow control, and belongs to `busy`.
 ///
-/// A watermark shows for one second from an unknown tick on, so it has the higher of two scrapes.
+/// A watermark is visible for only one second, starting at an unknown time. So its row lists two
+/// scrapes, and the higher value counts.
 const ROWS: &str = r#"
     5.9,6.4  apiserver_current_inflight_requests        readOnly            2..3
     5.9,6.4  apiserver_current_inqueue_requests         readOnly            3..4

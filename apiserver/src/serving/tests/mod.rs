@@ -52,7 +52,8 @@ impl Clock for PausedClock {
     }
 }
 
-/// A server without sockets. Requests come from `admin`, unless another user is named.
+/// A server that is called directly, and not through a socket. Requests come from `admin`, unless
+/// another user is named.
 struct PausedServer {
     ready: Ready,
     shutdown: Shutdown,

@@ -36,7 +36,8 @@ async fn missing_objects_are_restored_and_obsolete_ones_are_removed() {
     let old_version = first["metadata"]["resourceVersion"].as_str().unwrap();
     server.create(CONFIG_MAPS, &named("second")).await;
 
-    // The status codes of a GET at first, and after a minute. What is missing at first is deleted.
+    // The status codes of a GET at first, and after a minute. The test itself deletes the objects
+    // whose first code is 404.
     let rows = [
         (format!("{LEVELS}/obsolete"), 200, 404),
         (format!("{FLOW_SCHEMAS}/obsolete"), 200, 404),

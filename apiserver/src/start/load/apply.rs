@@ -110,13 +110,14 @@ impl<'a> ManifestLoader<'a> {
             Exemption::All.covers(self.response_object(manifest, ManifestAction::DryRun)).await;
         let mut planned = planned.unwrap_or_else(|| self.object_with_namespace(manifest));
 
-        // Do not compare the rules of an aggregated ClusterRole, because the aggregation controller
-        // would overwrite the manifest's rules anyway.
+        // Do not compare the rules of an aggregated ClusterRole if the aggregation controller is
+        // their only field manager, because it would overwrite the manifest's rules anyway.
         let is_aggregated =
             manifest.group_kind() == (RBAC_GROUP, "ClusterRole") && planned.has("aggregationRule");
         let has_copied_rules = is_aggregated && !has_own_rules(&stored);
         for object in [&mut stored, &mut planned] {
-            // The manifest may also give up rules that it has shared with the controller.
+            // The manifest may also give up rules that it has shared with the controller. Then only
+            // `planned` has no rules of its own.
             if has_copied_rules || (is_aggregated && !has_own_rules(object)) {
                 object.take_member("rules");
             }

@@ -1,7 +1,7 @@
-//! Keeps a start from restoring the default rules and subjects that its manifests replace.
+//! Keeps startup from restoring default rules and subjects that a manifest replaces.
 //!
-//! The manifest would undo that write. But a webhook can delay the write until after the manifest, and
-//! other replicas grant the restored permissions in between.
+//! The manifest would overwrite the restored defaults. But a webhook can delay the restoring write
+//! until after the manifest, and other replicas grant the restored permissions in between.
 
 use api::json::Fields as _;
 

@@ -115,7 +115,8 @@ impl<'a> WaitingManifests<'a> {
             })
     }
 
-    /// Even a LimitRange that holds no request can change the defaults of a loaded pod.
+    /// Whether a LimitRange in `namespace` is deferred. Even one that blocks no client's request
+    /// can change the defaults of a loaded pod.
     fn has_limit_range_in(&self, namespace: &str) -> bool {
         let mut later = self.objects.range(ObjectKey::new(LIMIT_RANGE, namespace, "")..);
         later.next().is_some_and(|(key, _)| {

@@ -1,6 +1,6 @@
 //! Tells a manifest that tightens a limit from one that only widens it.
 //!
-//! A wider limit need not hold any request, because it allows all that the stored one allows.
+//! No request has to wait for a wider limit, because it allows all that the stored limit allows.
 
 use std::collections::BTreeMap;
 
@@ -15,8 +15,8 @@ use super::apply::ObjectChange;
 pub(super) fn tightened_quota_limits(change: &ObjectChange) -> BTreeMap<&String, &Value> {
     let old = &change.stored["spec"];
     let new = &change.planned["spec"];
-    // An object must match all expressions, so only the loss of one makes a quota count more objects.
-    // `spec.scopes` is immutable.
+    // An object must match all expressions of the scope selector. So a quota can count more objects
+    // only if an expression is removed or changed. `spec.scopes` is immutable.
     let [old_scopes, new_scopes] =
         [old, new].map(|spec| spec["scopeSelector"].items("matchExpressions"));
     let counts_more = old_scopes.iter().any(|scope| !new_scopes.contains(scope));
@@ -51,8 +51,9 @@ pub(super) fn tightens_limit_range(change: &ObjectChange, item_type: &str) -> bo
         || changes_default(old, new, "defaultRequest")
 }
 
-/// Whether a default changes by itself. One that is derived from a bound changes whenever that bound
-/// is widened, and its stored value then still lies within the new bounds.
+/// Whether a default changes, other than by following the value that it is derived from. A derived
+/// default changes whenever its bound is widened, but its stored value then still lies within the
+/// new bounds.
 fn changes_default(old: &Value, new: &Value, field: &str) -> bool {
     old.entries(field).chain(new.entries(field)).any(|(name, _)| {
         old[field][name] != new[field][name]
@@ -75,6 +76,7 @@ pub(super) fn tightens_pod_security(change: &ObjectChange, defaults: Policy) -> 
     let [old, new] = [&change.stored, &change.planned]
         .map(|namespace| Policy::of_labels(&namespace["metadata"]["labels"], defaults).0.enforce);
     let is_privileged = new.level == Level::Privileged;
-    // Another version can both add and relax checks.
+    // Any change of the policy version counts, because another version can both add and relax
+    // checks.
     !is_privileged && (new.level > old.level || new.version != old.version)
 }

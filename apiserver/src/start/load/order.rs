@@ -104,7 +104,8 @@ fn deduplicate_manifests(manifests: Vec<Manifest>) -> Vec<Manifest> {
 /// All objects to apply, in order.
 #[derive(Debug)]
 pub(crate) struct LoadPlan {
-    /// Namespaces and CRDs, which are applied before the controllers start.
+    /// Namespaces and CRDs. They are applied first: before the controllers start, unless the store
+    /// already has webhooks or policies.
     pub(crate) foundations: Vec<Manifest>,
     pub(crate) objects: Vec<Manifest>,
 }

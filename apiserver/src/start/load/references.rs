@@ -166,7 +166,8 @@ pub(super) fn resolve(loader: &ManifestLoader<'_>, manifest: &Manifest) -> Manif
 }
 
 /// Resolves a reference to an owner that is not among the manifests. Returns `None` if the owner is
-/// missing here too, because the reference would get the dependent garbage-collected.
+/// missing here too, because the reference would get the dependent garbage-collected. A reference
+/// to an owner on an aggregated server is kept unchanged.
 fn resolve_owner_from_store(
     loader: &ManifestLoader<'_>,
     dependent: &Manifest,

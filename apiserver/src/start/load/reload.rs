@@ -29,7 +29,8 @@ use crate::start::StartError;
 use crate::start::controller_manager::{LastControllers, StartMode};
 
 const PAUSE: Duration = Duration::from_secs(1);
-/// How long a temporary server keeps retrying blocked manifests without progress.
+/// How long a temporary server, or one that is started through the library, keeps retrying blocked
+/// manifests without progress.
 pub(crate) const RETRIES_MAX: Duration = Duration::from_secs(10);
 
 /// Why a manifest is not applied.
@@ -239,13 +240,14 @@ impl PendingManifestLoader {
         if needs_deferred_object { held_up() } else { Ok(()) }
     }
 
-    /// Keeps a webhook or policy from denying the controllers' writes for the namespaces and CRDs
-    /// that it overtakes. Call this before the manifest is written.
+    /// Keeps a loaded webhook or policy that is applied ahead of a namespace or CRD from denying
+    /// the controllers' writes for that namespace or CRD. Call this before the manifest is written.
     fn record_for_early_rules(&self, manifest: &Manifest, is_new: bool) {
         let early = early_rules(&self.client);
         if manifest.is_admission_rule() {
-            // A changed rule keeps applying unless it overtakes a manifest, because its stored
-            // version may have denied the controller's write too.
+            // A rule that already exists still applies to the controllers' writes, because its
+            // stored version may have denied them too. The exception is a rule that is applied
+            // ahead of a pending namespace or CRD.
             if is_new || self.pending.iter().any(|earlier| is_namespace_or_crd(&earlier.manifest)) {
                 early.add_rule(manifest.kind(), manifest.name());
             }

@@ -130,7 +130,8 @@ impl TestServerBuilder {
         TestServer::try_start_blocking_with(self.prepare().map_err(StartError::Flags)?)
     }
 
-    /// Readies the process and parses the flags. The error has a message for each flag that is wrong.
+    /// Raises the limit on open files, and parses the flags. The error has a message for each
+    /// invalid flag.
     fn prepare(mut self) -> Result<Settings, Vec<String>> {
         // A shell often allows only 256 open files, which all tests share with their servers.
         system::os::raise_limit();

@@ -22,8 +22,8 @@ impl TestServer {
 
     /// Returns a client for an ordinary user; see [`Self::kubeconfig_as`].
     ///
-    /// Neither client retries, so a test sees every 429. For kube's default of retrying, build a
-    /// client from the kubeconfig.
+    /// Like the admin client, it does not retry, so a test sees every 429. For kube's default of
+    /// retrying, build a client from the kubeconfig.
     ///
     /// # Errors
     ///

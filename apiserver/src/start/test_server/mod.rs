@@ -29,8 +29,8 @@ pub enum Error {
     /// A manifest cannot be read or was rejected.
     #[error(transparent)]
     Manifest(#[from] ManifestError),
-    /// A port, store or file given by a flag cannot be used. To tell these apart, start the server
-    /// with [`TestServerBuilder::try_start`].
+    /// Any other startup failure, such as a port, store or file that cannot be used. To tell these
+    /// apart, start the server with [`TestServerBuilder::try_start`].
     #[error("{0}")]
     Start(String),
     /// The server's threads could not be spawned, or exited during startup.
@@ -55,8 +55,8 @@ impl Error {
     }
 }
 
-/// An in-memory API server on a free loopback port. It runs all controllers, including garbage
-/// collection and namespace deletion, and writes no files.
+/// An in-memory API server on a free loopback port. By default it runs all controllers, including
+/// garbage collection and namespace deletion, and writes no files.
 ///
 /// It runs on threads of its own, so it works under any async runtime, with paused time, and in
 /// tests that block. Dropping it closes its port and connections and joins its threads. The threads

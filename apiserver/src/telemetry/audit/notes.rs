@@ -91,7 +91,7 @@ impl Notes {
         }
         let (facts, object_ref) = subject();
         self.noted.lock().object_ref = object_ref;
-        // Only the first call has an effect.
+        // A second call does not replace this data.
         let _first = self.begun.set(ImmutableAuditData { plan, course, facts: Arc::new(facts) });
     }
 
@@ -243,8 +243,9 @@ impl Notes {
         self.parts.took(part, duration);
     }
 
-    /// Builds the audit event for `stage`, or returns `None` if the policy omits that stage. `at`
-    /// is the stage's timestamp, and defaults to the time when the request was received.
+    /// Builds the audit event for `stage`, or returns `None` if the request is not audited or the
+    /// policy omits that stage. `at` is the stage's timestamp, and defaults to the time when the
+    /// request was received.
     pub(super) fn event(&self, stage: Stage, at: Option<MicroTime>) -> Option<Event> {
         let ImmutableAuditData { plan, facts, .. } = self.begun.get()?;
         if plan.omitted.contains(stage) {

@@ -2,7 +2,7 @@
 //! size until they are sent, so a slow or dead receiver costs no more memory than a full queue.
 //!
 //! All requests share one sender, so it only concatenates lines that are already encoded. A large
-//! event is sent in a call of its own.
+//! event that a request waits for is sent in a call of its own.
 
 use std::sync::Arc;
 
@@ -71,8 +71,9 @@ impl AuditBackend for WebhookBackend {
     }
 
     async fn write(&mut self, mut events: Vec<QueuedEvent>) {
-        // Send large events separately, so that other requests need not wait for them. Each
-        // request's events stay in order, because it waits for this event before it emits the next.
+        // Send a large event separately if its request waits for it, so that other requests need
+        // not wait too. That request's events stay in order, because it emits the next one only
+        // after this one is sent.
         while self.large_calls.try_join_next().is_some() {}
         for large in
             events.extract_if(.., |event| event.is_awaited() && is_large(event.line.text.len()))

@@ -12,7 +12,8 @@ use super::encoding::AuditEncoding;
 use super::sink::QueuedEvent;
 use crate::telemetry::metrics::AuditMetrics;
 
-/// The batch size if no flag sets one.
+/// The batch size in the blocking modes. In batch mode, the log also uses it if the flags ask for
+/// neither a batch size above 1 nor throttling.
 pub(super) const DEFAULT_BATCH_SIZE: Tunable = Tunable::new(256);
 /// Once a batch has this many bytes, it is written without waiting for more events, because the
 /// queue may have no space for them.

@@ -82,7 +82,8 @@ struct VerbAndScope {
     scope: &'static str,
 }
 
-/// The metric labels of a request. Clients cannot add values, so the cardinality is bounded.
+/// The metric labels of a request. Unknown resource names and paths are left out of this struct,
+/// which bounds the cardinality.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Endpoint {
     resource: String,
@@ -185,7 +186,7 @@ impl Endpoint {
     }
 
     /// Returns a copy whose group, version, resource and subresource are `unexpected`, to bound the
-    /// number of series.
+    /// number of series. Labels without a resource are copied unchanged.
     pub(super) fn with_placeholder_resource(&self) -> Self {
         if self.resource.is_empty() {
             return self.clone();
@@ -200,7 +201,7 @@ impl Endpoint {
         self.is_watch
     }
 
-    /// Whether it is a watch, or connects to a pod or node.
+    /// Whether the request is counted, and is a watch or connects to a pod, Service or node.
     pub(crate) fn is_long_running(&self) -> bool {
         self.is_counted() && (self.is_watch || self.by_route.verb == "CONNECT")
     }

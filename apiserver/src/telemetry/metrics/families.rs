@@ -1,6 +1,6 @@
 //! Metric storage: one family per metric, and one series per label set.
 //!
-//! Contention: a scrape locks a metric while it copies the labels of at most 20,000 series, and
+//! Contention: a scrape locks a metric while it copies the labels of up to about 20,000 series, and
 //! encodes them afterwards.
 
 use std::collections::BTreeMap;

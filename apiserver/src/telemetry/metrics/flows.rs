@@ -1,6 +1,6 @@
 //! Request metrics per FlowSchema and priority level.
 //!
-//! Every request updates ten of these values. As ordinary series each would be a separate
+//! A typical request updates about ten of these values. As ordinary series each would be a separate
 //! allocation behind two pointers. Here they are contiguous per thread, and are converted to series
 //! on scrape.
 

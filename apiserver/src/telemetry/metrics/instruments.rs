@@ -42,7 +42,7 @@ impl EncodeMetric for Counter {
     }
 }
 
-/// Gauges are set rather than added to, so they need no shards.
+/// Most gauges are set rather than added to, so gauges have no shards.
 pub(super) type Gauge = prometheus_client::metrics::gauge::Gauge<f64, AtomicU64>;
 
 /// A histogram with fixed buckets.

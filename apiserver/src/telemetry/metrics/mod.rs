@@ -1,8 +1,9 @@
 //! The metrics that the server exposes.
 //!
-//! They are declared in [`apf::metrics::METRICS`] and in `table`. Callers look up a series once and
-//! keep the handle. Values that other components maintain, such as APF utilization and storage
-//! statistics, are read during each scrape.
+//! They are declared in [`apf::metrics::METRICS`], in `table`, and in the `METRICS` constants of
+//! modules such as `admission` and `etcd`. Callers on hot paths usually look up a series
+//! once and keep the handle. Values that other components maintain, such as APF utilization and
+//! storage statistics, are read during each scrape.
 
 mod admission;
 mod audit;
@@ -164,7 +165,7 @@ impl Metrics {
         ValidationObserver::new(Arc::clone(&self.families))
     }
 
-    /// All metrics in the Prometheus text format.
+    /// The metrics in the Prometheus text format, except those of the watch caches and APIServices.
     #[must_use]
     pub fn text(&self) -> String {
         self.exposition.text(process::read(self.start_seconds))

@@ -29,7 +29,7 @@ const BOOKMARK_RETRY: Duration = Duration::from_millis(100);
 /// The capacity that the queue of pending events keeps while it is empty.
 const IDLE_QUEUE_CAPACITY: usize = 4;
 
-/// How many changes are taken from the cache for one batch.
+/// A watch stops taking changes from the cache for a batch once this many events are pending.
 const BATCH_EVENTS: Tunable = Tunable::new(32);
 
 /// A watch's queue of changes, and the revision that the watch has reached.
@@ -95,8 +95,8 @@ pub(super) enum WatchAlarm {
 }
 
 impl WatchAlarm {
-    /// Returns a future that resolves at the next timeout, bookmark or shutdown. `bookmark` is when
-    /// the next bookmark is due.
+    /// Returns a future that resolves when the watch must end, a bookmark is due, or shutdown
+    /// begins. `bookmark` is when the next bookmark is due.
     fn next(watch: &WatchContext, bookmark: Option<Instant>) -> BoxFuture<'static, Self> {
         let server = Arc::clone(&watch.server);
         let user = Arc::clone(&watch.user);

@@ -1,4 +1,5 @@
-//! Serves watches over WebSockets. Each event is sent as one message.
+//! Serves watches and pod logs over WebSockets. Each watch event or piece of a log is sent as one
+//! message.
 
 mod channel;
 mod handshake;
