@@ -63,7 +63,8 @@ pub trait Fields {
     fn set_absent(&mut self, name: &str, value: impl Into<Value>);
     /// Removes a field and returns it. The other fields keep their order.
     fn take_member(&mut self, name: &str) -> Option<Value>;
-    /// Returns the field, after setting it to an empty object if it is absent or `null`.
+    /// Returns the field, after setting it to an empty object if it is absent or `null`. If `self`
+    /// is not an object, it is first replaced by an empty one.
     fn ensure(&mut self, name: &str) -> &mut Value;
     /// The field, unless it is absent or `null`.
     fn present_mut(&mut self, name: &str) -> Option<&mut Value>;

@@ -1,5 +1,5 @@
 //! The wire types of the API, and the `TypeDef` tables that describe them. This crate starts no
-//! tasks, and its only I/O is [`text::read`].
+//! tasks, and opens files only in [`text::read`] and `text::read_bytes`.
 //!
 //! Strict decoding, defaulting, validation, patching, server-side apply, OpenAPI, protobuf and
 //! `kubectl explain` all read a type's [`schema::TypeDef`]. The types in this crate get theirs from

@@ -41,8 +41,8 @@ pub fn first<'q>(query: &'q str, name: &str) -> Option<Cow<'q, str>> {
     pairs(query).find(|(key, _)| key == name).map(|(_, value)| value)
 }
 
-/// Reads the value of a boolean parameter: everything but `false` and `0` is true, even the empty
-/// string.
+/// Reads the value of a boolean parameter: `0` and `false`, in any letter case, are false.
+/// Everything else is true, even the empty string.
 #[must_use]
 pub fn is_true(value: &str) -> bool {
     value != "0" && !value.eq_ignore_ascii_case("false")

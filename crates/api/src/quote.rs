@@ -36,6 +36,7 @@ fn push_code(out: &mut String, code: u32) {
 }
 
 /// Whether a character is a letter, mark, number, punctuation mark, symbol or the plain space.
+/// Combining marks outside the common ranges may count as unprintable.
 #[must_use]
 pub fn is_printable(character: char) -> bool {
     if matches!(character, ' '..='~') {

@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 /// The addresses in `X-Forwarded-For` and `X-Real-Ip`, followed by the peer's. Invalid addresses
-/// are skipped.
+/// are skipped. So is `X-Real-Ip` if it is already listed, and the peer if it is already last.
 #[must_use]
 pub fn source_addresses(forwarded_for: &str, real_ip: &str, peer: IpAddr) -> Vec<IpAddr> {
     let forwarded = forwarded_for.split(',').filter_map(|part| part.trim().parse().ok());

@@ -65,7 +65,7 @@ impl Background {
             return flags::parse_cluster(&self.flags, &added);
         };
 
-        // Last, because the first rule that matches wins.
+        // Add these rules after the user's, because the first rule that matches wins.
         added.push("\n--simulate-state=shell-commands");
         let mut settings = flags::parse_cluster(&self.flags, &added)?;
         controllers::internal::use_local_paths(&mut settings.config.controllers);

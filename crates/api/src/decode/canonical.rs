@@ -15,7 +15,8 @@ use crate::time::{MicroTime, Timestamp};
 const PROBLEMS_MAX: usize = 100;
 
 /// The maximum number of structs in a document. It limits memory: `{}` takes three bytes in a list,
-/// but kilobytes once zero values and defaults are filled in. A valid request of 3 MiB has fewer.
+/// but kilobytes once zero values and defaults are filled in. A request of 3 MiB exceeds it only if
+/// it has less than 13 bytes per struct.
 const STRUCTS_MAX: usize = 250_000;
 
 /// An object in canonical form, and the problems that strict decoding rejects.
@@ -28,10 +29,11 @@ pub struct Decoded {
     pub problems: Vec<String>,
 }
 
-/// A value of the wrong type.
+/// A value that has the wrong type, or cannot be parsed as its type.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Mismatch {
-    /// The value has the wrong JSON type, or a number does not fit its Go type.
+    /// The value has the wrong JSON type, a number does not fit its Go type, or the document has
+    /// too many structs.
     #[error("json: cannot unmarshal {found} into Go {place} of type {expected}")]
     Type {
         /// The actual JSON type or value.
@@ -56,7 +58,7 @@ pub enum Mismatch {
 ///
 /// # Errors
 ///
-/// [`Mismatch`] where a value has the wrong type.
+/// [`Mismatch`] if a value does not fit its type, or the document has too many structs.
 pub fn decode(type_def: &TypeDef, tree: Tree) -> Result<Decoded, Mismatch> {
     let mut reader = Decoder::default();
     let value = reader.structure(type_def, tree)?;
@@ -68,7 +70,7 @@ pub fn decode(type_def: &TypeDef, tree: Tree) -> Result<Decoded, Mismatch> {
 ///
 /// # Errors
 ///
-/// [`Mismatch`] where a value has the wrong type.
+/// [`Mismatch`] if a value does not fit its type, or the document has too many structs.
 pub fn decode_value(type_def: &TypeDef, value: Value) -> Result<Value, Mismatch> {
     let mut decoded = in_place::decode_in_place(type_def, value)?;
     type_def.prune(&mut decoded.value);

@@ -19,7 +19,7 @@ struct GoNames {
     within: BTreeMap<&'static str, &'static str>,
 }
 
-/// The Go names of a struct. The data file is parsed on the first decode error.
+/// The Go names of a struct. The data file is parsed on first use.
 fn names(owner: &TypeDef) -> Option<&'static GoNames> {
     static NAMES: LazyLock<BTreeMap<&'static str, GoNames>> = LazyLock::new(|| {
         let lines = include_str!("../../data/go-names.jsonl").lines();

@@ -3,8 +3,8 @@
 
 /// kube-apiserver's message for invalid JSON.
 ///
-/// `None` if the only faults are too deep nesting, or faults that [`replace_invalid_unicode`]
-/// repairs.
+/// `None` if the syntax is valid. Too deep nesting, numbers out of range and the faults that
+/// [`replace_invalid_unicode`] repairs are not syntax errors.
 pub(super) fn error(text: &[u8]) -> Option<String> {
     Scanner { text, at: 0, open: Vec::new() }.document().err()
 }

@@ -34,7 +34,8 @@ pub struct SyntaxError(String);
 ///
 /// # Errors
 ///
-/// [`SyntaxError`], with kube-apiserver's message.
+/// [`SyntaxError`]. Invalid syntax gets kube-apiserver's message, and too deep nesting or a number
+/// out of range gets `serde_json`'s.
 pub fn parse_json(text: &[u8]) -> Result<Tree, SyntaxError> {
     // Checking the whole text for UTF-8 is cheaper than checking each string in it.
     let parsed = match std::str::from_utf8(text) {

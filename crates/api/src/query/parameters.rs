@@ -34,7 +34,8 @@ impl Query {
         self.pairs.iter().filter(move |(key, _)| key == name).map(|(_, value)| value.as_str())
     }
 
-    /// A boolean parameter: `false` and `0` are false; any other value, even empty, is true.
+    /// A boolean parameter: `0` and `false`, in any letter case, are false; any other value, even
+    /// empty, is true.
     #[must_use]
     pub fn flag(&self, name: &str) -> Option<bool> {
         self.first(name).map(query::is_true)

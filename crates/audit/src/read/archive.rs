@@ -21,8 +21,8 @@ const UNSUPPORTED: [(&str, &[u8]); 4] = [
     ("bzip2", b"BZh9"),
 ];
 
-/// Calls `each` with the path and content of every file in a tar archive, which may be gzipped.
-/// Input that is not a tar archive is passed as a single file without a path.
+/// Calls `each` with the path and content of every regular file in a tar archive, which may be
+/// gzipped. Input that is not a tar archive is passed as a single file without a path.
 ///
 /// # Errors
 ///

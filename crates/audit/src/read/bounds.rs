@@ -11,7 +11,7 @@ use serde::de::{self, Deserializer, SeqAccess, Visitor};
 
 use super::RecordError;
 
-/// The maximum number of list elements, or object members, that are in memory at once.
+/// The maximum number of elements of one list, or members of one object, that are held in memory.
 pub(super) const VALUES_MAX: usize = 1_000_000;
 /// The maximum size of JSON text that is parsed into a `Value`, which can take a hundred times the
 /// memory of the text.

@@ -81,7 +81,7 @@ pub struct Text<'a>(#[serde(borrow)] pub Cow<'a, str>);
 /// Why a record is not a valid audit event.
 #[derive(Debug, thiserror::Error)]
 pub enum RecordError {
-    /// The record is invalid JSON, or a field has the wrong type.
+    /// The record is invalid JSON, a field has the wrong type, or the fields exceed a size limit.
     #[error("{}", without_position(.0))]
     Json(#[from] serde_json::Error),
     /// The line contains no JSON object.

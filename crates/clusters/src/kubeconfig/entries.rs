@@ -1,11 +1,14 @@
 //! A cluster's kubeconfig entries, and how to recognize them in the user's file. The name proves
 //! nothing, because kind overwrites entries of the same name. The user may have edited any field.
 //!
-//! - A user entry is ours if it has our client certificate.
-//! - A context is ours if it names our cluster entry.
+//! - A user entry is ours if it has our client certificate, unless the cluster entry of that name
+//!   is not ours.
+//! - A context is ours if it refers to our name as its cluster, and the cluster entry or the user
+//!   entry is ours.
 //! - A cluster entry is ours if it has our CA, whatever its address. If it has no CA, the user and
 //!   the port must match. If other servers may share the CA, the user must match too, and so must
-//!   the port if they may also share the client certificate.
+//!   the port if they may also share the client certificate. If the CA may be shared and there is
+//!   no user entry, the whole address must match.
 
 use api::json::Fields as _;
 use base64::Engine as _;
@@ -100,7 +103,8 @@ impl Entries {
         };
         let credentials = owner(USERS, &|found| self.is_user(found, source));
         let cluster = owner(CLUSTERS, &|found| self.is_cluster(found, credentials, source));
-        // Another cluster may accept our credentials, and then needs them.
+        // If the cluster entry is another cluster's, that cluster may accept our credentials and
+        // depend on the user entry, so the user entry does not count as ours.
         let user = owner(USERS, &|_| credentials == EntryOwner::We && cluster != EntryOwner::Other);
         let is_anchored = cluster == EntryOwner::We || user == EntryOwner::We;
         let context = owner(CONTEXTS, &|found| is_anchored && found["cluster"] == self.name);

@@ -12,8 +12,8 @@ pub(crate) struct Files {
     pub(crate) target: PathBuf,
     /// The files that kubectl reads without `--kubeconfig`, in order.
     of_kubectl: Vec<PathBuf>,
-    /// Whether `KUBECONFIG` has only separators. The target is then the default file, but kubectl
-    /// reads no file at all.
+    /// Whether `--kubeconfig` is not given and `KUBECONFIG` has only separators. The target is then
+    /// the default file, but kubectl reads no file at all.
     pub(super) is_target_unread: bool,
 }
 

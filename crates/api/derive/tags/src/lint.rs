@@ -1,5 +1,5 @@
 //! Lints tags: each must be stable enough for its API version, and a validated field must be
-//! marked `optional`, `required` or `forbidden`.
+//! marked `optional`, `required` or `forbidden`, unless it is a non-pointer struct.
 
 use crate::model::{Definition, Kind, Model, TypeId};
 use crate::syntax::Tag;

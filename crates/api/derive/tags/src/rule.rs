@@ -266,7 +266,7 @@ impl Rule {
         }
     }
 
-    /// The rule without `alpha` and `beta` around it.
+    /// The inner rule of an `alpha` or `beta` wrapper; any other rule is returned as it is.
     #[must_use]
     pub fn without_level(&self) -> &Self {
         match self {

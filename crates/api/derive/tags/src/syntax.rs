@@ -59,7 +59,7 @@ pub enum ParseError {
     /// A closing quotation mark or parenthesis is missing.
     #[error("{0:?} is not closed")]
     NotClosed(char),
-    /// Unexpected characters follow the tag.
+    /// Unexpected characters follow the tag, or stand where a value is expected.
     #[error("unexpected text {0:?}")]
     Trailing(String),
 }

@@ -170,7 +170,7 @@ impl TagInfo {
     }
 }
 
-/// Every tag, sorted by name.
+/// Every `k8s:` tag, sorted by name.
 pub static TAGS: &[TagInfo] = &[
     tag("alpha", ANYWHERE, "The inner tag is only compared with the handwritten rule, and never enforced.")
         .with_stability(Beta)

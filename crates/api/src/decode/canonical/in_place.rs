@@ -14,7 +14,7 @@ use crate::schema::{Shape, TypeDef};
 ///
 /// # Errors
 ///
-/// [`Mismatch`] where a value has the wrong type.
+/// [`Mismatch`] if a value does not fit its type, or the document has too many structs.
 pub fn decode_in_place(type_def: &TypeDef, mut value: Value) -> Result<Decoded, Mismatch> {
     let mut reader = Decoder::default();
     reader.structure_in_place(type_def, &mut value)?;

@@ -66,7 +66,7 @@ impl<'a> ControllerList<'a> {
             .collect()
     }
 
-    /// The server's `--controllers` flag, or `None` if all controllers run.
+    /// The server's `--controllers` flag, or `None` if its value would be just `*`.
     pub(super) fn server_flag(&self, warnings: &mut Warnings) -> Option<String> {
         let mut items = Vec::new();
         for &item in &self.0 {

@@ -68,7 +68,8 @@ pub(super) fn server_flags(
         given.push((name, keys.join(file).to_string_lossy().into_owned()));
     }
     for (name, value) in extra {
-        // Flags of our own, such as `--data-dir`, would let a project's file write anywhere.
+        // Accept only kube-apiserver's flags. This server's own flags, such as `--data-dir`, would
+        // let a project's config file write anywhere.
         let known = flags::upstream::name(name);
         given.push((known.ok_or_else(|| ConfigError::UnknownFlag(name.clone()))?, value.clone()));
     }

@@ -170,8 +170,8 @@ impl Mounts {
         text(copy)
     }
 
-    /// Checks that the audit log's path is absent, empty or already an audit log. Appending events
-    /// would ruin any other file, and rotation would delete it.
+    /// Fails if the audit log's path is a dangling link, or a regular file that is neither empty
+    /// nor an audit log. Appending events would ruin such a file, and rotation would delete it.
     pub(super) fn log(&mut self, path: PathBuf) -> Result<String, FileError> {
         if path.is_symlink() && !path.exists() {
             return Err(FileError::Link(path));

@@ -30,7 +30,8 @@ const REFUSAL_MARK: &str = "# apiserver kind-config: this file cannot be read fo
 /// Flags that name a log file. The file must be in a volume to be of any use.
 const LOGS: [&str; 2] = ["audit-log-path", "log-creates"];
 
-/// List flags whose value is added to the list in the file. Any other flag replaces the file's.
+/// Flags whose value is a list, which is joined with the list that the file or kubeadm gives. Any
+/// other flag replaces the file's value.
 const ADDITIVE_FLAGS: [&str; 4] =
     ["feature-gates", "runtime-config", "enable-admission-plugins", "disable-admission-plugins"];
 

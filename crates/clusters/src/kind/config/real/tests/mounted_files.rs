@@ -38,7 +38,7 @@ fn kubeconfig(url: &str, authority: &str) -> String {
     )
 }
 
-/// Each flag whose file the server reads at startup, with the other flags that it needs.
+/// Flags whose file the server reads at startup, each with the other flags that it needs.
 const READ: [(&str, &str); 17] = [
     ("load", ""),
     ("audit-policy-file", "audit-log-path: \"-\""),
