@@ -50,7 +50,8 @@ impl Record {
     }
 
     /// The lists of merged kubeconfigs that include `path`. Release 0.1.3 recorded no order, so
-    /// each list is also returned with `path` first, where removing entries uncovers the most.
+    /// each list is also returned with `path` first. In that order, the entries of `path` hide the
+    /// most entries of other files, so their removal has the largest effect.
     pub(super) fn lists_with(&self, path: &Path) -> Vec<Vec<PathBuf>> {
         let lists =
             self.written.values().filter(|list| list.iter().any(|it| is_same_file(it, path)));

@@ -126,8 +126,9 @@ fn negotiate_where(
     )
 }
 
-/// Picks the offered media type that the client prefers, or the first one on a tie. This is for
-/// documents whose media types are not in `MediaType`.
+/// Picks the offered media type that the client prefers. Of clauses with the same `q`, the earlier
+/// one in the header wins, and a wildcard selects the first offered type that it matches. This is
+/// for documents whose media types are not in `MediaType`.
 #[must_use]
 pub fn choose<'o>(accept: &str, offered: &[&'o str]) -> Option<&'o str> {
     let accept = if accept.trim().is_empty() { "*/*" } else { accept };

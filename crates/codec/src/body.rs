@@ -69,8 +69,8 @@ pub trait ReadAs {
     /// The kind that the route expects.
     fn kind(&self) -> &GroupVersionKind;
 
-    /// Whether the kind has a fixed type, as built-in kinds do. The body of a custom resource must
-    /// state its kind, which is not checked until validation.
+    /// Whether the kind has a fixed type, as built-in kinds do. If not, the body must have a
+    /// `kind`, but only validation checks that it is the expected one.
     fn is_typed(&self) -> bool;
 
     /// Decodes a parsed body into canonical form.

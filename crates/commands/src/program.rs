@@ -210,7 +210,8 @@ fn stand_in(etcd: &Etcd, parent: Parent) -> Result<(), String> {
     })
 }
 
-/// Runs `run` until a signal arrives or `parent` exits.
+/// Runs `run` to completion on a new runtime. The `Shutdown` that `run` gets is initiated when a
+/// signal arrives or `parent` exits.
 pub fn until_stopped(
     mut builder: Builder,
     parent: Option<Parent>,

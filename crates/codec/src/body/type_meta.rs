@@ -43,7 +43,7 @@ pub(super) fn declared_kind(
     Ok(found)
 }
 
-/// Checks that `apiVersion` and `kind` are strings; the error names the first that is not.
+/// Checks that `apiVersion` and `kind` are strings or null; the error names the first that is not.
 fn check_type_meta_strings(tree: &Tree) -> Result<(), String> {
     let Tree::Object(fields) = tree else { return Ok(()) };
     for (name, value) in fields {

@@ -1,7 +1,8 @@
 //! Encodes JSON text as a message in one pass, without building its value.
 //!
 //! It writes the same bytes as [`super::write`], but copies `fieldsV1` as it is stored. It fails if
-//! a value is not of its field's type or a map is not sorted; the caller must then use `write`.
+//! a string, struct, list or map field has a value of another type, or if a map is not sorted; the
+//! caller must then use `write`.
 
 use std::fmt;
 use std::ops::Range;

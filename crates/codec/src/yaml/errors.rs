@@ -55,8 +55,8 @@ impl Problem {
 }
 
 impl Error {
-    /// Formats the error as go-yaml does. It omits the line number for the first line, and counts
-    /// lines from 1 in scanner errors but from 0 in parser errors.
+    /// Formats the error as go-yaml does. Only scanner and parser errors have a line number, and
+    /// none for the first line. Scanner errors count lines from 1, and parser errors from 0.
     pub(super) fn go_message(&self) -> String {
         match (&self.problem, self.line) {
             (Problem::Scanner(problem), line @ 1..) => {

@@ -1,4 +1,5 @@
-//! Limits on one YAML document. Nodes that are not aliased are limited only by its size.
+//! Limits on one YAML document. The number of nodes that do not come from aliases is limited only
+//! by the size of the text.
 
 /// The maximum nesting of collections, as in JSON.
 pub(super) const DEPTH_MAX: usize = 127;

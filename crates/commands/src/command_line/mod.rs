@@ -72,7 +72,7 @@ pub(crate) enum Invocation {
 pub fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<Command, Exit> {
     let arguments: Vec<_> = arguments.into_iter().collect();
     let arguments = launcher::original(&arguments).unwrap_or(&arguments).to_vec();
-    // A `Config` cannot hold cluster mode, so it gets the defaults for tests.
+    // A `Config` cannot hold cluster mode, so pass no `is_stub`: that mode is then never chosen.
     let name = match invocation_with(arguments, None, None)? {
         Invocation::Serve(settings) => {
             let config = flags::into_config(*settings);
@@ -209,7 +209,7 @@ fn version(persona: Persona, matches: &ArgMatches) -> Exit {
     Exit::Success(format!("Kubernetes {served}\n{}", own(&served)))
 }
 
-/// Rejects server flags before a subcommand that starts a server, because they would be ignored.
+/// Rejects server flags that come before the subcommand `command`, because they would be ignored.
 fn check_no_flags(before: &ArgMatches, command: &str) -> Result<(), Exit> {
     let is_given =
         |id: &&clap::Id| before.value_source(id.as_str()) == Some(ValueSource::CommandLine);

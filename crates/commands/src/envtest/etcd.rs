@@ -27,6 +27,7 @@ use super::grpc;
 const CLIENT_URL: &str = "http://localhost:2379";
 pub(super) const HEALTHY: &str = r#"{"health":"true","reason":""}"#;
 /// A POST to this path creates [`STORES`] in the data directory, and returns its absolute path.
+/// Without `--data-dir`, the response is a 204.
 pub(super) const STORES_ROUTE: &str = "/apiserver/stores";
 pub(super) const STORES: &str = "apiserver-stores";
 /// A GET of this path returns `--max-request-bytes` as it was given.
@@ -66,7 +67,7 @@ impl Etcd {
     ///
     /// # Errors
     ///
-    /// [`Exit`] for `--help`, `--version`, and URLs on which it cannot listen.
+    /// [`Exit`] for `--help`, `--version`, and a client URL that lacks a host or a port.
     pub fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<Self, Exit> {
         let mut urls = CLIENT_URL.to_owned();
         let mut data_dir = PathBuf::new();

@@ -60,8 +60,9 @@ pub fn stub_directory(server: &str) -> Result<Option<PathBuf>, StubDirectoryErro
     }
 }
 
-/// The `--max-request-bytes` of the etcd stub at an item of `--etcd-servers`. `None` if no stub
-/// answers there, or if the value is not decimal. Connects only once, so as not to delay startup.
+/// The `--max-request-bytes` of the etcd stub at an item of `--etcd-servers`, or etcd's default if
+/// the stub was not given that flag. `None` if no stub answers there, or if the value is not
+/// decimal. Connects only once, so as not to delay startup.
 pub fn stub_request_limit(server: &str) -> Option<usize> {
     let (StatusCode::OK, limit) = request_with_tries(server, "GET", LIMIT_ROUTE, 1)? else {
         return None;

@@ -73,8 +73,8 @@ impl Kubectl {
     ) -> Result<String, KubectlError> {
         let mut command = self.command();
         command.args(["get", "--request-timeout=2m"]).args(self.flags_for(context, path));
-        // A credential plugin may prompt on a terminal. Piped input is our own, so kubectl gets
-        // none.
+        // A credential plugin may prompt on a terminal. Piped input is meant for this program, so
+        // kubectl does not inherit it.
         command.stdin(if io::stdin().is_terminal() { Stdio::inherit() } else { Stdio::null() });
         let output = command.stderr(Stdio::inherit()).output()?;
         let body = || String::from_utf8_lossy(&output.stdout).into_owned();
@@ -89,7 +89,8 @@ impl Kubectl {
         if prefix.is_empty() {
             return vec![whole];
         }
-        // A credential plugin that is told the URL may depend on it, so do not override it then.
+        // A credential plugin that is told the server's URL may depend on that URL. With such a
+        // plugin, `--server` is therefore used only if kubectl's behaviour cannot be detected.
         match context.provides_cluster_info.then(|| self.keeps_server_path()).flatten() {
             Some(true) => vec![format!("--raw={path}")],
             Some(false) => vec![whole],

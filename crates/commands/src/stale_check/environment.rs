@@ -1,6 +1,7 @@
 //! Sets up the environment so that a test suite uses this server, however it looks for one.
 //!
-//! The user's own `APISERVER_FLAGS` are kept, but must not include `--watch-lag`.
+//! The user's own `APISERVER_FLAGS` are kept, but must not include `--watch-lag` or
+//! `--record-writes`.
 
 use std::ffi::{OsStr, OsString};
 use std::fs;

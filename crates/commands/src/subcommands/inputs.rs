@@ -1,4 +1,4 @@
-//! The manifests that `validate` and `convert` are given.
+//! The manifests that `validate`, `convert` and `apf` are given.
 
 use std::cell::Cell;
 use std::io::{self, Read};

@@ -51,7 +51,7 @@ pub struct Findings {
     pub ok: bool,
 }
 
-/// The clap definitions of the subcommands.
+/// The clap definitions of the variants of `Subcommand`.
 pub(crate) fn parsers() -> [Command; 5] {
     let parsers = [
         validate::parser(),

@@ -1,7 +1,8 @@
 //! This program when it runs as `setup-envtest`, which Makefiles ask for the path of envtest's
 //! assets.
 //!
-//! It has the commands `use` and `list`, version selectors, `-p`, `--bin-dir` and `--use-env`.
+//! It has the commands `use`, `list` and `version`, version selectors, `-p`, `--bin-dir` and
+//! `--use-env`.
 
 use std::env;
 use std::ffi::{OsStr, OsString};

@@ -40,7 +40,8 @@ pub(crate) fn explain(mut parser: Command, arguments: &[OsString], error: &clap:
         return Exit::from_parser(error);
     };
 
-    // As in `--anonymous-auth false`, which kube-apiserver rejects in the same words.
+    // A boolean is probably meant for a flag, as in `--anonymous-auth false`. It gets
+    // kube-apiserver's error for a stray argument, instead of "unknown command".
     let is_flag_value = api::strconv::parse_bool(word).is_ok();
     let (message, hint) = if command.has_subcommands() && !is_flag_value {
         let message = format!("unknown command {} for {}", go_quote(word), go_quote(&typed));

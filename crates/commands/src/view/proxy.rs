@@ -22,7 +22,7 @@ pub(super) struct Proxy {
 }
 
 impl Proxy {
-    /// Starts a proxy that passes only GET requests for `paths`, and waits until it listens.
+    /// Starts a proxy that rejects writes and accepts only `paths`, and waits until it listens.
     pub(super) async fn start(
         kubectl: &Kubectl,
         directory: &Path,

@@ -14,7 +14,8 @@ const BLOCK_BYTES: usize = 32;
 /// The bytes of a string, which are copied only if the JSON has escapes.
 pub(super) type Text<'a> = Cow<'a, [u8]>;
 
-/// A cursor in JSON text. Each method returns `None` if the next token is not of the expected type.
+/// A cursor in JSON text. The methods that read a value return `None` if it is not of the expected
+/// type and form.
 pub(super) struct JsonReader<'a> {
     rest: &'a [u8],
     total_len: usize,

@@ -6,8 +6,8 @@
 //! once than without lag. A controller that only deletes later does have more at once, but it
 //! creates no children with new names.
 //!
-//! A child in another namespace cannot have an owner reference. Such objects are grouped by their
-//! `generateName`.
+//! A child in another namespace cannot have an owner reference. So objects without one, except
+//! events, are grouped by their `generateName`.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};

@@ -1,4 +1,5 @@
-//! `apiserver storage`: maintains the on-disk store of a stopped server.
+//! `apiserver storage`: maintains the on-disk store of a stopped server. `export` and `import` also
+//! work with a store in etcd.
 
 mod etcd;
 mod lines;
@@ -182,7 +183,8 @@ fn export(contents: &Contents, file: &str, store: &Path) -> io::Result<()> {
     if is_part_of(store, path) {
         return Err(io::Error::other("is in the store's directory and is not overwritten"));
     }
-    // Written atomically, so a full disk leaves the last export intact. It may contain Secrets.
+    // Written atomically, so a full disk leaves the last export intact. Only the owner can read the
+    // file, because it may contain Secrets.
     let mut text = Vec::new();
     lines::write(contents, &mut text)?;
     system::output_file::write(path, &text, 0o600)?;

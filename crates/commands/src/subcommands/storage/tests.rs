@@ -6,7 +6,7 @@ use tempfile::TempDir;
 
 use super::*;
 
-/// A data directory with two objects and a binary value.
+/// A data directory with one object, one deleted object and a binary value.
 async fn folder() -> TempDir {
     let folder = tempfile::tempdir().unwrap();
     let options = storage::Options::default();

@@ -12,13 +12,13 @@ use validation::text::go_quote;
 use super::releases::DROPPED;
 use super::unrendered::Unrendered;
 
-/// An object, or a file or document that could not be read.
+/// The findings about an object, an unreadable document, a whole file or a flag.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct Entry {
     /// The path as given; `-` is standard input.
     pub(super) file: String,
-    /// The line where the document starts, from 1; absent if the file could not be read.
+    /// The line where the document starts, from 1; absent for a whole file or a flag.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) line: Option<usize>,
     /// The object's index in a List, from 0.
@@ -30,7 +30,8 @@ pub(super) struct Entry {
     pub(super) kind: String,
     #[serde(skip_serializing_if = "String::is_empty")]
     pub(super) name: String,
-    /// Whether the object was skipped, because of a flag or because it is not meant for a cluster.
+    /// Whether the object was skipped: because of a flag, because it is not meant for a cluster, or
+    /// because it is a patch of an unknown kind.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(super) skipped: bool,
     /// Why the object was checked only in part.
@@ -47,7 +48,8 @@ pub(super) struct Entry {
 /// One error or warning.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub(in crate::subcommands) struct Problem {
-    /// The reason, as in `details.causes` of a Status; empty for read and decoding errors.
+    /// The reason, as in `details.causes` of a Status, or one of the two that `releases` defines.
+    /// Empty for other errors, such as those of reading and decoding.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub(super) reason: String,
     /// The field's path; empty if it is the whole object.
@@ -57,7 +59,8 @@ pub(in crate::subcommands) struct Problem {
     /// The 1-based line of the field, or of its nearest parent if the field is absent.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) line: Option<usize>,
-    /// The releases that have this finding.
+    /// The releases that have this finding. Without `--emulated-version`, only a dropped field
+    /// lists its release.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) versions: Vec<String>,
     /// Text that lists `versions` after `message`, which stays exactly as the server words it.
@@ -66,7 +69,8 @@ pub(in crate::subcommands) struct Problem {
 }
 
 impl Problem {
-    /// Whether a validation rule reported this problem, as opposed to decoding or a dropped field.
+    /// Whether a validation rule reported this problem, or the API version is not served. False for
+    /// decoding errors and dropped fields.
     pub(super) fn is_invalid_value(&self) -> bool {
         !self.reason.is_empty() && self.reason != DROPPED
     }
