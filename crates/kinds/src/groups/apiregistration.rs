@@ -27,7 +27,7 @@ pub(super) const KINDS: &[Kind] =
         .on_create(prepare_create_api_service)
         .on_update(keep_status)
         .traits(Traits { allows_unconditional_update: false, ..Traits::PLAIN })
-        // Only the validation tags apply.
+        // The status has no handwritten rules, only validation tags.
         .status_rules(|_, _, _| {})];
 
 fn default_api_service(service: &mut Value) {

@@ -139,7 +139,8 @@ fn validate_wildcard_is_alone(
     }
 }
 
-/// Rejects resources that a wildcard in the list already covers. Upstream: `validateResources`.
+/// Rejects resources that a wildcard in the list covers. `pods/*` and `*/status` count only against
+/// later entries. Upstream: `validateResources`.
 fn validate_resources(errors: &mut Errors, rule: &Value, path: &Path) {
     checks::required(errors, rule, path, "resources");
     let items = rule.items("resources");

@@ -24,7 +24,8 @@ pub(super) fn validate_controller_revision(errors: &mut Errors, object: &Value) 
     checks::not_negative(errors, object, &Path::default(), &["revision"]);
 }
 
-/// Validates a ControllerRevision update. [`crate::raw`] compares the immutable `data` bytewise.
+/// Validates a ControllerRevision update. The registry, not this function, checks that the bytes of
+/// the immutable `data` are unchanged (see [`crate::raw`]).
 pub(super) fn validate_controller_revision_update(
     errors: &mut Errors,
     object: &Value,
@@ -51,7 +52,8 @@ pub(super) fn validate_deployment(errors: &mut Errors, object: &Value) {
         errors.push(Error::invalid(&path.child("progressDeadlineSeconds"), seconds, detail));
     }
 
-    // kube-apiserver converts this annotation to a field of an earlier API version.
+    // kube-apiserver converts the rollback annotation to a field of an earlier API version, so a
+    // negative revision is reported under `spec`.
     let revision = object.member("metadata").member("annotations").text(ROLLBACK_TO);
     let path = path.child("rollback").child("version");
     match revision.parse::<i64>() {

@@ -25,5 +25,5 @@ pub(super) const KINDS: &[Kind] =
         .conversion(|version| (version == "v1").then_some(convert::CONVERSION))
         .traits(Traits { has_lossy_conversion: true, ..Traits::PLAIN })
         .lenient_generate_name()
-        // Only the validation tags apply.
+        // The status has no handwritten rules, only validation tags.
         .status_rules(|_, _, _| {})];

@@ -26,8 +26,8 @@ fn component_status(object: &Value, _: Timestamp) -> Vec<Value> {
     };
     let status = match string(healthy, "/status") {
         "True" => "Healthy",
-        // kube-apiserver would print `Unhealthy` here, but it always probes the component, so it
-        // never reports this status.
+        // kube-apiserver would print `Unhealthy` here, but its conditions are never `Unknown`,
+        // because it always probes the component.
         "Unknown" => "Unknown",
         _ => "Unhealthy",
     };

@@ -54,8 +54,8 @@ pub(crate) fn decoded_bytes(value: &Value) -> usize {
 
 /// Upstream: `ValidateConfigMapUpdate`.
 fn validate_config_map_update(errors: &mut Errors, object: &Value, old: &Value) {
-    // `data` defaults to an empty map, so an absent and an empty `data` are equal. `binaryData` has
-    // no such default.
+    // kube-apiserver defaults `data` to an empty map, so an absent and an empty `data` are equal.
+    // `binaryData` has no such default.
     let has_no_data = object.is_blank("data") && old.is_blank("data");
     let fields: &[&str] = if has_no_data { &["binaryData"] } else { &["data", "binaryData"] };
     validate_immutable_data(errors, object, old, fields);

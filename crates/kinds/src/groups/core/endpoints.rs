@@ -99,7 +99,8 @@ fn addresses(endpoints: &Value) -> String {
     with_more(&shown.join(","), total - shown.len())
 }
 
-/// The number of address and port pairs. A headless Service may have no ports.
+/// The number of address and port pairs. A subset without ports, as a headless Service may have,
+/// counts each address once.
 fn size(subset: &Value) -> usize {
     count(subset, "/addresses").saturating_mul(count(subset, "/ports").max(1))
 }

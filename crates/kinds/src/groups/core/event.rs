@@ -74,7 +74,8 @@ pub(crate) fn validate_event(errors: &mut Errors, event: &Value) {
     }
 }
 
-/// Only `series` is mutable in an `events.k8s.io` Event. Upstream: `ValidateEventUpdate`.
+/// Only the metadata and `series` are mutable in an `events.k8s.io` Event.
+/// Upstream: `ValidateEventUpdate`.
 pub(crate) fn validate_event_update(errors: &mut Errors, event: &Value, old: &Value) {
     let event = &to_core(event);
     let old = &to_core(old);

@@ -62,7 +62,8 @@ fn prepare_update_claim(claim: &mut Value, old: &Value) {
 }
 
 /// Drops unsupported data sources, then copies whichever of `dataSource` and `dataSourceRef` is set
-/// to the other. Upstream: `NormalizeDataSources`.
+/// to the other. A `dataSourceRef` with a namespace is not copied.
+/// Upstream: `NormalizeDataSources`.
 fn normalize_data_sources(spec: &mut Value, old: &Value) {
     // A `dataSource` other than a claim or VolumeSnapshot is kept only if `dataSourceRef` is set
     // too, or if the old claim had a data source.
@@ -203,7 +204,7 @@ fn validate_claim_update(errors: &mut Errors, claim: &Value, old: &Value) {
         errors.push(Error::forbidden(&path, detail.to_owned() + &difference));
     }
 
-    // To recover from a failed expansion, the request may shrink while it exceeds the capacity.
+    // To recover from a failed expansion, the request may shrink to a value above the capacity.
     let capacity = Quantity::of(old.member("status").member("capacity").member("storage"));
     if requested_storage(claim) < requested_storage(old)
         && requested_storage(claim).partial_cmp(&capacity) != Some(Ordering::Greater)

@@ -34,9 +34,9 @@ fn round_quota(quota: &mut Value) {
     }
 }
 
-/// The resources that a quota accepts with a `requests.` or `limits.` prefix.
+/// The resources that a quota accepts in all three forms: plain, `requests.*` and `limits.*`.
 const COMPUTE_RESOURCES: [&str; 3] = ["cpu", "memory", "ephemeral-storage"];
-/// The resources allowed with pod scopes other than `BestEffort`.
+/// The standard resources allowed with pod scopes other than `BestEffort`.
 const POD_RESOURCES: [&str; 7] =
     ["pods", "cpu", "memory", "requests.cpu", "requests.memory", "limits.cpu", "limits.memory"];
 /// Mutually exclusive scopes.

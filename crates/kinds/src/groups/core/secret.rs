@@ -43,14 +43,15 @@ fn fill_secret(secret: &mut Value) {
     }
 }
 
-/// Keeps the old `type` if the update omits it.
+/// Restores the old `type` if the new one is blank. This does not cover a request that omits
+/// `type`, because `fill_secret` has already defaulted it to `Opaque`.
 fn prepare_update_secret(secret: &mut Value, old: &Value) {
     if secret.is_blank("type") {
         secret.set("type", old.text("type"));
     }
 }
 
-/// The required data keys of each Secret type.
+/// The required data keys of the Docker and TLS Secret types.
 const SECRET_KEYS: [(&str, &[&str]); 3] = [
     ("kubernetes.io/dockercfg", &[".dockercfg"]),
     ("kubernetes.io/dockerconfigjson", &[".dockerconfigjson"]),

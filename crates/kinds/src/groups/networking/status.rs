@@ -8,7 +8,8 @@ use crate::common::Errors;
 use crate::common::{checks, cidr};
 use crate::groups::core::service::status::path;
 
-/// Validates an Ingress's `status.loadBalancer`. IPs from the old status are not checked again.
+/// Validates the `status.loadBalancer` of an Ingress or Service. IPs from the old status are not
+/// checked again.
 pub(crate) fn of_ingress(errors: &mut Errors, object: &Value, old: &Value) {
     let known = checks::texts_of(old.member("status").member("loadBalancer"), "ingress", "ip");
     let entries = object.member("status").member("loadBalancer").items("ingress");

@@ -61,7 +61,8 @@ pub(super) fn prepare_create_job(job: &mut Value) {
 
     // In kube-apiserver, a Job whose labels were defaulted from its template shares one Go map with
     // the template, so the Job gets the generated labels too. Here, equal labels are taken as
-    // shared. The registry undoes this if the client set them (`Traits::shares_template_labels`).
+    // shared. If the client set the Job's labels itself, the registry restores them afterwards
+    // (`Traits::shares_template_labels`).
     let given = job.member("metadata").member("labels").clone();
     let Some(spec) = job.present_mut("spec") else { return };
     let labels = spec.ensure("template").ensure("metadata").ensure("labels");

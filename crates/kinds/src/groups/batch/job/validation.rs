@@ -186,8 +186,9 @@ fn validate_completions(errors: &mut Errors, spec: &Value, old: &Value, path: &P
     }
 }
 
-/// The template is immutable, but a suspended Job without active pods may change its labels,
-/// annotations, scheduling fields and resources. Upstream: `validatePodTemplateUpdate`.
+/// The template is immutable, except that a suspended Job that has not started may change its
+/// labels, annotations and scheduling fields. Feature gates extend this to a suspended Job whose
+/// pods have stopped, and to container resources. Upstream: `validatePodTemplateUpdate`.
 fn validate_template_change(errors: &mut Errors, job: &Value, old: &Value, path: &Path) {
     let mut spec = job.member("spec").clone();
     let before = old.member("spec");

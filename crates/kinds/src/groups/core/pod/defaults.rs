@@ -1,4 +1,5 @@
-//! Defaults that apply to pods but not to templates, and the pod's create and update hooks.
+//! Defaults of pods, and the pod's create and update hooks. The defaults that pods share with pod
+//! templates are in `pod_spec` and `volume`.
 
 pub(super) mod app_armor;
 mod image;
@@ -152,8 +153,9 @@ pub(super) fn bump_generation_for_ephemeral_containers(pod: &mut Value, old: &Va
     changed
 }
 
-/// Returns `live` with the resources and resize policies of `sent`. Added, removed or renamed
-/// containers are copied too, so that validation rejects them. Upstream: `dropNonResizeUpdates`.
+/// Returns `live` with the resources, resize policies and `managedFields` of `sent`. Added, removed
+/// or renamed containers are copied too, so that validation rejects them.
+/// Upstream: `dropNonResizeUpdates`.
 pub(crate) fn resized(sent: &Value, live: &Value) -> Value {
     let spec = sent.member("spec");
     let old = live.member("spec");

@@ -11,7 +11,7 @@ use crate::common::annotations::APP_ARMOR_PREFIX;
 const PROFILE_BYTES_MAX: usize = 4095;
 
 /// Sets a container's missing `appArmorProfile` from its annotation, unless the annotation names
-/// the same profile as the pod's security context.
+/// the same profile as the pod's security context. Windows pods are left alone.
 pub(super) fn take_from_annotations(pod: &mut Value) {
     let annotations = pod.member("metadata").entries("annotations");
     let profiles = annotations.filter_map(|(key, text)| {
@@ -47,8 +47,8 @@ pub(crate) fn profile(annotation: &str) -> Option<Value> {
     is_valid.then(|| json!({ "type": "Localhost", "localhostProfile": name }))
 }
 
-/// Writes each container's effective profile to its annotation, for old kubelets that do not read
-/// the `appArmorProfile` fields.
+/// Adds the missing annotation for each init and regular container's effective profile, for old
+/// kubelets that do not read the `appArmorProfile` fields. Windows pods are left alone.
 pub(super) fn copy_to_annotations(pod: &mut Value) {
     let spec = pod.member("spec");
 

@@ -8,8 +8,9 @@ use serde_json::{Value, json};
 /// Validation rejects such a label anyway.
 const COPIED_VALUE_BYTES_MAX: usize = 256;
 
-/// For each key in `matchLabelKeys` and `mismatchLabelKeys`, adds a requirement on the pod's label
-/// value to the selector of the affinity term or topology spread constraint.
+/// For each key in `matchLabelKeys` and `mismatchLabelKeys` that is a label of the pod, adds a
+/// requirement on the label's value to the selector of the affinity term or, with a feature gate,
+/// of the topology spread constraint.
 pub(super) fn merge_label_keys(pod: &mut Value, features: &Features) {
     let labels = pod.member("metadata").member("labels").clone();
     let Some(spec) = pod.present_mut("spec") else { return };

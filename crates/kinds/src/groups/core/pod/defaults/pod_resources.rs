@@ -70,7 +70,8 @@ fn default_huge_page_limits(spec: &mut Value) {
     add_missing(spec, "limits", limits);
 }
 
-/// A request defaults to the sum of the containers' requests, or else to the pod's limit.
+/// A CPU or memory request defaults to the containers' aggregate request, or else to the pod's
+/// limit. A huge page request defaults to the pod's limit.
 fn default_requests(spec: &mut Value) {
     let mut requests = container_sums(spec, "requests");
     requests.retain(|name, _| is_overcommittable(name));

@@ -168,8 +168,8 @@ fn validate_label_keys(errors: &mut Errors, parent: &Value, path: &Path, fields:
         return;
     }
 
-    // Each key of `matchLabelKeys` has already been merged into a pod's `labelSelector`, so only a
-    // second use of the key in the selector is an error.
+    // `merge_label_keys` may already have added a key of `matchLabelKeys` to `labelSelector`, so
+    // only a second use of the key in the selector is an error.
     let mut seen: BTreeSet<_> = selected.entries("matchLabels").map(|(key, _)| &**key).collect();
     for key in selected.items("matchExpressions").iter().map(|each| each.text("key")) {
         let is_repeated = !seen.insert(key);

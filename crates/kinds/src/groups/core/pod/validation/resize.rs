@@ -127,7 +127,8 @@ fn validate_order(errors: &mut Errors, spec: &Value, old: &Value, path: &Path) -
     errors.iter().count() != before
 }
 
-/// Rejects the removal of requests and limits.
+/// Rejects the removal of requests and limits. Before `Change::MemoryLimitDecrease`, also rejects
+/// lowering or adding a memory limit without restarting the container.
 fn forbid_removals(errors: &mut Errors, spec: &Value, old: &Value, list: &str, path: &Path) {
     for (index, (now, had)) in spec.items(list).iter().zip(old.items(list)).enumerate() {
         let path = path.child(list).index(index).child("resources");
@@ -153,7 +154,8 @@ fn forbid_removals(errors: &mut Errors, spec: &Value, old: &Value, list: &str, p
 fn forbid_other_changes(errors: &mut Errors, spec: &Value, old: &Value, list: &str, path: &Path) {
     for (index, (now, had)) in spec.items(list).iter().zip(old.items(list)).enumerate() {
         let is_init = list == "initContainers";
-        // kube-apiserver compares the new container, without its claims, to the stored one.
+        // kube-apiserver compares the new container, without its claims, to the stored one. So a
+        // container with claims always counts as changed.
         let changes_others = reset_container(errors, now, had) != reset_container(errors, had, had)
             || !had.member("resources").is_blank("claims");
         if changes_others && !is_init {

@@ -21,7 +21,7 @@ pub(crate) enum Holder {
     PersistentVolume,
 }
 
-/// The volume types of a pod, in validation order.
+/// The order in which the sources of a pod's volume are validated.
 const ORDER: [&str; 31] = [
     "emptyDir",
     "hostPath",
@@ -81,7 +81,7 @@ const PERSISTENT_ORDER: [&str; 22] = [
     "csi",
 ];
 
-/// The required fields of each volume type.
+/// The required fields that `validate_one` checks first. Other volume types check their own.
 const REQUIRED: [(&str, &[&str]); 16] = [
     ("gcePersistentDisk", &["pdName"]),
     ("awsElasticBlockStore", &["volumeID"]),
@@ -216,8 +216,8 @@ fn validate_one(errors: &mut Errors, name: &str, source: &Value, path: &Path, ho
         "csi" => validate_csi(errors, source, path, holder),
         "ephemeral" => validate_ephemeral(errors, source, path),
         "image" => {
-            // Without this change, `reference` is required only in a pod, not in a pod template.
-            // Only a pod's volumes have a path that starts with `spec.volumes`.
+            // Before 1.37, `reference` is required only in a pod, not in a pod template. Only a
+            // pod's volumes have a path that starts with `spec.volumes`.
             if errors.features.has(Change::TemplateImageReference)
                 || path.to_string().starts_with("spec.volumes")
             {

@@ -41,7 +41,8 @@ pub(super) fn of_resources(container: &Value, path: &Path, warnings: &mut Warnin
     }
 }
 
-/// Warns of environment variables that hide an earlier definition.
+/// Warns of environment variables that hide an earlier definition. A value that extends the earlier
+/// one through `$(NAME)` gets no warning.
 pub(super) fn of_environment(container: &Value, path: &Path, warnings: &mut Warnings) {
     let mut names = BTreeSet::new();
     for (index, variable) in container.items("env").iter().enumerate() {
