@@ -151,9 +151,9 @@ impl Authorizer for AccessWebhook {
     }
 }
 
-/// Denies a request whose review failed at a limitation that kube-apiserver does not have. The
-/// webhook might have denied it there, so neither `failurePolicy` nor a later authorizer may allow
-/// it.
+/// Denies a request whose review failed at a limitation that kube-apiserver does not have.
+/// kube-apiserver might have received a denial from the webhook, so neither `failurePolicy` nor a
+/// later authorizer may allow the request.
 fn denial_for_restriction(why: String) -> Verdict {
     Verdict::new(Authorization { decision: Decision::Deny, ..Authorization::NO_OPINION }, Some(why))
 }
@@ -220,7 +220,7 @@ pub struct Chain(pub Vec<Link>);
 pub struct Resolved {
     /// Decides on that request without waiting.
     pub authorizer: Union,
-    /// Why a webhook gave no decision. It matters only if the request is not allowed.
+    /// Why a webhook failed. This matters only if the request is not allowed.
     pub failure: Option<String>,
 }
 

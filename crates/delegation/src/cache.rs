@@ -54,7 +54,7 @@ impl<T: Clone> Cache<T> {
         Self { entries: Mutex::default(), sharing }
     }
 
-    /// Returns the cached result for `question`, or runs `call`. That returns a value and its TTL.
+    /// Returns the cached result for `question`, or runs `call`, which returns a value and its TTL.
     /// Errors and values without a TTL are not cached.
     pub(crate) async fn get(
         &self,

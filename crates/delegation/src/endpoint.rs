@@ -93,7 +93,7 @@ impl Endpoint {
         Self { total_timeout: self.timeout, ..self }
     }
 
-    /// Sends a review and returns its `status`. Errors have Go's messages.
+    /// Sends a review and returns its `status`. Errors of the HTTP call have Go's messages.
     pub(crate) async fn review(
         &self,
         group: &str,

@@ -38,8 +38,8 @@ pub(crate) fn status(body: &[u8], group: &str, version: &str, kind: &str) -> Res
     Ok(decoded.take_member("status").unwrap_or_default())
 }
 
-/// Whether kube-apiserver might read a denial from a body that [`status`] rejects. It can also
-/// decode protobuf and gzip.
+/// Whether kube-apiserver might read a denial from a body that [`status`] rejects. Any body that
+/// does not decode to an object counts, because kube-apiserver can also decode protobuf and gzip.
 pub(crate) fn may_hold_denial(body: &[u8]) -> bool {
     match https::webhook::decode(body) {
         Ok(review) if review.is_object() => review.member("status").flag("denied"),

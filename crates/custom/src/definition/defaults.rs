@@ -7,7 +7,8 @@ use validation::field::{Error, ErrorList, Path, Shown};
 use crate::rules::Rules;
 use crate::schema::{META, Node, embedded, prune_node, validate_subschema};
 
-/// Validates every default in a version's schema, like Kubernetes' `ValidateDefaults`.
+/// Validates the defaults in a version's schema, like Kubernetes' `ValidateDefaults`. Defaults
+/// under `additionalProperties` are not checked.
 pub(super) fn validate(root: &Node, path: &Path) -> ErrorList {
     let mut errors = ErrorList::default();
     let surrounding = ResourcePath::Object(root);

@@ -7,7 +7,8 @@ use expressions::format::Format;
 use features::{Change, Release};
 use serde_json::Value;
 
-/// Returns the `format` values, in any version, that the server does not know.
+/// Returns the `format` values, in any version, that the server does not know. Schemas inside
+/// `allOf`, `anyOf`, `oneOf` and `not` are skipped, and older releases check only strings.
 #[must_use]
 pub fn unrecognized_formats_in(definition: &Value, release: Release) -> BTreeSet<&str> {
     let mut found = BTreeSet::new();

@@ -36,7 +36,7 @@ enum PathStep {
     Union(Vec<Self>),
     Filter(Vec<Self>, Option<(Comparison, Vec<Self>)>),
     Literal(Value),
-    /// A word without quotes. It parses, but fails when it is evaluated.
+    /// An unquoted word other than `true` and `false`. It parses, but fails when it is evaluated.
     Unknown,
 }
 

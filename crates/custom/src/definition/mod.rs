@@ -272,7 +272,7 @@ impl Definition {
     ///
     /// # Errors
     ///
-    /// If it has no spec, or a schema is not structural.
+    /// If it has no spec, or a schema has an unknown `type` or an invalid `pattern`.
     pub fn parse_valid_in(definition: &Value, release: Release) -> Result<Self, DefinitionError> {
         parse::definition(definition, release)
     }

@@ -40,7 +40,7 @@ pub fn nested_schemas_need_pruning(crd: &Value, props: &TypeDef) -> bool {
     versions.any(|version| needs_pruning(&version["schema"]["openAPIV3Schema"], props))
 }
 
-/// Every schema in a CRD's `spec`, at any depth.
+/// The schemas in a CRD's `spec` at any depth, except those under `dependencies`.
 pub(super) fn all_schemas(spec: &Value) -> impl Iterator<Item = &Value> {
     let versions = spec.items("versions").iter();
     let mut pending: Vec<_> =

@@ -51,8 +51,9 @@ struct SubschemaContext<'n> {
     /// If defaults are forbidden here, the reason for the error message.
     no_defaults: Option<String>,
     in_meta: bool,
-    /// The path of the outermost enclosing list that is not a map list. Its items cannot be
-    /// correlated with old ones, so rules below it cannot use `oldSelf`.
+    /// The path of the outermost enclosing list that is not a map list, or object with an unknown
+    /// `x-kubernetes-map-type`. The values in it cannot be correlated with old ones, so rules below
+    /// it cannot use `oldSelf`.
     uncorrelatable: Option<Path>,
     /// The parsed subschema; `None` where CEL rules are not compiled.
     node: Option<&'n Node>,

@@ -1,5 +1,6 @@
-//! Checks that a schema is structural: every field and item has a type, and `allOf`, `anyOf`,
-//! `oneOf` and `not` only constrain fields that are declared outside of them.
+//! Checks that a schema is structural. Every field and item needs a type, unless it is
+//! int-or-string or preserves unknown fields. The root's `allOf`, `anyOf`, `oneOf` and `not` may
+//! only constrain fields that are declared outside of them.
 
 use api::json::Fields;
 use expressions::pattern::Pattern;

@@ -20,8 +20,8 @@ const OBJECT_COST_MAX: u64 = 10_000_000;
 const MESSAGE_BYTES_MAX: usize = 5 * 1024;
 
 impl Rules {
-    /// Runs the rules on an object. With `old`, transition rules run too, and failures on unchanged
-    /// values are tolerated (ratcheting).
+    /// Runs the rules on an object. With `old`, transition rules run too, and failures of the other
+    /// rules on unchanged values are tolerated (ratcheting).
     pub(crate) fn validate(&self, node: &Node, object: &Json, old: Option<&Json>) -> Findings {
         let run =
             self.run(node, object, old.map_or(OldValue::Unknown, OldValue::Known), &Path::nil());

@@ -53,7 +53,8 @@ pub(crate) struct CheckedRule {
     pub(crate) cardinality_max: u64,
     pub(crate) uses_old_self: bool,
     pub(crate) problem: Option<String>,
-    /// The estimated cost of `messageExpression`, or its compile error; `None` if there is none.
+    /// The estimated cost of `messageExpression`, or its compile error. `None` if the rule has no
+    /// `messageExpression`, or if the rule itself does not compile.
     pub(crate) message: Option<Result<u64, String>>,
 }
 
@@ -102,7 +103,7 @@ pub(crate) fn check(
 }
 
 impl Rules {
-    /// Compiles the rules of a schema; `None` if it has none.
+    /// Compiles the rules of a schema; `None` if it has no rules or no CEL type.
     pub(crate) fn compile(root: &Node) -> Result<Option<Self>, SchemaError> {
         Ok(RuleNode::compile(root, true)?.map(|root| Self { root }))
     }

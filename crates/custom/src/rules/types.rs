@@ -30,7 +30,8 @@ pub(super) fn of(node: &Node, is_resource: bool) -> Option<(Type, u64)> {
     named(&format!("selfType{number}"), node, is_resource)
 }
 
-/// Like [`of`], but object types have no names, so objects with the same fields are the same type.
+/// Like [`of`], but object types have no names, so objects with the same field names are the same
+/// type.
 pub(super) fn unnamed(node: &Node, is_resource: bool) -> Option<Type> {
     named("", node, is_resource).map(|(value_type, _)| value_type)
 }

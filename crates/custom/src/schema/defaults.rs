@@ -6,8 +6,8 @@ use serde_json::{Map, Value};
 use super::embedded;
 use super::node::Node;
 
-/// The most bytes that defaulting adds to one object. This is the store's size limit, so an object
-/// whose defaulting stops early is rejected there.
+/// Defaulting stops once it has added this many bytes to one object. This is the store's size
+/// limit, so the store rejects an object whose defaulting has stopped early.
 const ADDED_BYTES_MAX: usize = 8 << 20;
 
 /// Drops disallowed `null` fields, like Kubernetes' `PruneNonNullableNullsWithoutDefaults`.

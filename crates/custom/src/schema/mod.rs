@@ -54,8 +54,8 @@ pub enum SchemaError {
     },
 }
 
-/// The structural schema of one CRD version. Only its JSON and its [`TypeDef`] are built up front;
-/// the parsed tree, CEL rules and OpenAPI forms are built on first use.
+/// The structural schema of one CRD version. At first it holds only its JSON, its compiled patterns
+/// and its [`TypeDef`]; the parsed tree, CEL rules and OpenAPI forms are built on first use.
 #[derive(Debug)]
 pub struct Schema {
     group: String,
@@ -125,7 +125,7 @@ impl Schema {
     ///
     /// # Errors
     ///
-    /// If the schema is not structural, or a rule in it does not compile.
+    /// If the schema has an unknown `type` or an invalid `pattern`, or a rule does not compile.
     pub fn compile(kind: KindName<'_>, open_api_v3_schema: &Value) -> Result<Self, SchemaError> {
         let schema = SchemaReader::default().read(kind, open_api_v3_schema)?;
         schema.compile_rules()?;
@@ -158,8 +158,8 @@ impl Schema {
     }
 
     /// Removes the fields that the schema does not declare, leaving the root's `apiVersion`, `kind`
-    /// and `metadata` alone. Returns their paths, such as `spec.items[0].x`, ordered as in
-    /// kube-apiserver's `unknown field` warnings.
+    /// and `metadata` alone. Returns the paths of up to 1,000 removed fields, such as
+    /// `spec.items[0].x`, ordered as in kube-apiserver's `unknown field` warnings.
     pub fn prune(&self, object: &mut Value) -> Vec<String> {
         prune::prune(self.root(), object, true)
     }
@@ -220,8 +220,8 @@ impl Schema {
     }
 
     /// Validates an object against the schema, then checks embedded resources and list uniqueness,
-    /// then runs the CEL rules. With `old`, transition rules run too, and errors in unchanged
-    /// values are ignored (ratcheting).
+    /// then runs the CEL rules. With `old`, transition rules run too, and unchanged values may
+    /// violate the schema and the other rules (ratcheting).
     ///
     /// The root's `metadata` is checked only against the schema, not as ObjectMeta.
     #[must_use]

@@ -382,7 +382,7 @@ fn openapi_v2_drops_keywords_that_v3_keeps() {
     );
 }
 
-/// The list and the object have about as many entries as fit in a request body.
+/// The list and the object have tens of thousands of entries, and each still fits in a request.
 #[test]
 fn large_objects_are_pruned_and_correlated() {
     let item = json!({"type": "object", "required": ["n"], "properties": {

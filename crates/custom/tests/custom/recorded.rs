@@ -1,6 +1,6 @@
 //! Compares our results for CRDs, custom resources and CEL rules with those recorded from
-//! Kubernetes 1.37.2. Errors are sorted first, because kube-apiserver iterates maps in random
-//! order.
+//! Kubernetes 1.37.2, unless a test names another version. Errors are sorted first, because
+//! kube-apiserver iterates maps in random order.
 
 use std::fs;
 use std::path::Path;
@@ -208,7 +208,7 @@ fn compile_errors_are_reported_as_recorded() {
     diff.assert_none();
 }
 
-/// Removes the number from each type name such as `selfType123.a`, because it is random.
+/// Removes the number from each type name such as `selfType123.a`, because the number varies.
 fn without_type_numbers(error: &str) -> String {
     let parts = error.split("selfType");
     let parts = parts.map(|part| part.trim_start_matches(|each: char| each.is_ascii_digit()));

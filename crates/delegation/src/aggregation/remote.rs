@@ -1,6 +1,7 @@
 //! The client for one aggregated API server, and its availability check.
 //!
-//! Contention: a server's state is locked only to copy its list of resources.
+//! Contention: the result of a server's last check is locked only to read or replace it, never
+//! during a call.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -24,7 +24,8 @@ pub use type_check::{CheckedKind, TypeWarning, type_warnings};
 
 /// The cost limit of one expression.
 const CALL_COST_MAX: u64 = 1_000_000;
-/// The cost limit of one policy.
+/// The cost limit of a policy's validations together, of its audit annotations together, and of
+/// each mutation.
 const POLICY_COST_MAX: u64 = 10_000_000;
 /// The cost limit of one list of match conditions.
 const CONDITIONS_COST_MAX: u64 = 2_500_000;

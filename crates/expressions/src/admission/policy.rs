@@ -68,7 +68,7 @@ pub struct Outcome {
 /// A failed validation.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Decision {
-    /// The index in `validations`.
+    /// The index in `validations`; 0 for an error in a match condition or an audit annotation.
     pub index: usize,
     /// The message for the client.
     pub message: String,

@@ -1,5 +1,6 @@
-//! The cost model, for both the estimate at compile time and the actual cost at run time. The
-//! formulas are the same; only the sizes differ.
+//! The cost model, for both the estimate at compile time and the actual cost at run time. Most
+//! calls use the same formula for both, with different sizes. `estimate` and `eval` have the
+//! exceptions.
 //!
 //! Estimates match kube-apiserver's so that the same rules are rejected. As in kube-apiserver, they
 //! are not upper bounds: `''.split(',')` is estimated to have no items but has one. Only the

@@ -21,7 +21,8 @@ pub(super) fn bounded(size: usize) -> Result<(), EvalError> {
 /// An evaluation error, with kube-apiserver's message.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum EvalError {
-    /// The cost limit was exceeded.
+    /// The cost limit was exceeded, or a limit that only this server has, such as the one on the
+    /// size of a result.
     #[error("operation cancelled: actual cost limit exceeded")]
     TooCostly,
     /// No overload accepts the arguments.

@@ -1,5 +1,5 @@
-//! The function library. Arguments of type `dyn` are not checked at compile time, so every function
-//! returns `no such overload` for values of the wrong type.
+//! The function library. Arguments of type `dyn` are not checked at compile time, so functions
+//! check the types of their arguments when called. A mismatch usually gives `no such overload`.
 
 mod authz;
 mod convert;

@@ -76,12 +76,13 @@ pub(super) fn or<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     }
 }
 
-/// [`or`] as in older Kubernetes releases, which return a receiver that is not an optional.
+/// [`or`] as before Kubernetes 1.37: a receiver that is not an optional is returned unchanged.
 pub(in crate::cel) fn lenient_or<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     not_optional(args).map_or_else(|| or(args), Ok)
 }
 
-/// [`or_value`] as in older Kubernetes releases, which return a receiver that is not an optional.
+/// [`or_value`] as before Kubernetes 1.37: a receiver that is not an optional is returned
+/// unchanged.
 pub(in crate::cel) fn lenient_or_value<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     not_optional(args).map_or_else(|| or_value(args), Ok)
 }

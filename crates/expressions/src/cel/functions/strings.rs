@@ -51,7 +51,7 @@ pub(super) fn index_of<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     match args {
         [Value::Text(text), Value::Text(part)] => Ok(Value::Int(index(text, text.find(&**part)))),
         [Value::Text(text), Value::Text(part), Value::Int(from)] => {
-            // A search that starts past the end finds nothing.
+            // A start past the end is not an error: the search then starts at the end.
             let length = i64::try_from(text.chars().count()).unwrap_or(i64::MAX);
             let from = offset(text, (*from).min(length))?;
             let found = text.get(from..).and_then(|rest| rest.find(&**part));
