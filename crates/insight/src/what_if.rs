@@ -18,7 +18,7 @@ pub struct Removal {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum RemovalError {
-    /// The text is not of the form `KIND/NAME`.
+    /// The text is not of the form `KIND/NAME`, or the kind is unknown.
     #[error("write flowschema/NAME or prioritylevelconfiguration/NAME")]
     Syntax,
     /// There is no object of this kind and name.

@@ -56,8 +56,8 @@ impl BuiltInKind {
         })
     }
 
-    /// The paths of the fields that a create would drop, each with the disabled feature gate that
-    /// causes the drop.
+    /// The paths of the fields that a create would drop because a feature gate is off, each with
+    /// that gate.
     #[must_use]
     pub fn dropped_fields(&self, object: &Value) -> Vec<(String, Gate)> {
         self.gated().paths(object)

@@ -56,8 +56,9 @@ impl BuiltInKind {
         }
     }
 
-    /// Prepares an update for validation: restores the old status, and increments the generation if
-    /// a field that it tracks changed. Upstream: the strategy's `PrepareForUpdate`.
+    /// Prepares an update for validation: restores the old status unless the main resource writes
+    /// it, and increments the generation if a field that it tracks changed. Upstream: the
+    /// strategy's `PrepareForUpdate`.
     pub fn prepare_update(&self, object: &mut Value, old: &Value) {
         if self.row.no_status.is_some() && !Traits::of(self).main_writes_status {
             match old.member("status") {
@@ -163,7 +164,8 @@ pub fn unnoted_members(
     listed.iter().find(|(name, _)| *name == subresource).map(|(_, fields)| *fields)
 }
 
-/// Whether the server maintains `metadata.generation` for a kind.
+/// Whether the server maintains `metadata.generation` for a kind. If that depends on a feature
+/// gate, the gate is assumed to be on.
 #[must_use]
 pub fn has_generation(group: &str, kind: &str) -> bool {
     groups::find(group, kind).is_some_and(|kind| kind.generation.is_some())

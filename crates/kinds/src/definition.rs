@@ -35,7 +35,8 @@ pub fn with_names(crd: &Value, taken: &TakenNames, now: &str) -> Option<Value> {
 }
 
 /// The CRD with `Established` set to true, or to false if its conversion webhook has an invalid
-/// `caBundle`. `None` if the condition is up to date or the names are not accepted.
+/// `caBundle`. `None` if the CRD is already established, the condition is up to date, or the names
+/// are not accepted.
 #[must_use]
 pub fn established(crd: &Value, now: &str) -> Option<Value> {
     if !is_true(crd, NAMES_ACCEPTED) || is_true(crd, ESTABLISHED) {

@@ -13,7 +13,8 @@ pub struct Deprecation {
     pub removed_release: Option<&'static str>,
 }
 
-/// The deprecation of a kind in a version; `None` if it is not deprecated.
+/// The deprecation of a kind in `v1` or in a beta version of the flow control group; `None` if it
+/// is not deprecated there. For other beta versions, see `of_alias`.
 #[must_use]
 pub fn deprecation(group: &str, version: &str, kind: &str) -> Option<Deprecation> {
     let (since, gone, instead) = match (group, version) {

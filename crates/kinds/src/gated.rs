@@ -97,8 +97,8 @@ impl GatedFields {
         found
     }
 
-    /// Drops the fields of each disabled gate, unless `old` already uses a field of that gate.
-    /// Returns whether any field was dropped.
+    /// Drops the fields of each disabled gate, unless `old` already uses a field of that gate or
+    /// counts as using it (see `implied_gate`). Returns whether any field was dropped.
     pub(crate) fn drop_new(&self, object: &mut Value, old: &Value) -> bool {
         let mut gates = self.used(object);
         if !gates.is_empty() {

@@ -15,7 +15,8 @@ use super::{
 use crate::trace::{REQUESTS_MAX, Trace, WHOLE_LOG};
 
 /// Limits the size of a run, because workers with very short pauses could send an enormous number
-/// of requests. A run stops after `GROWTH_MAX * logged calls + SPARE_REQUESTS` requests.
+/// of requests. A run stops after `min(GROWTH_MAX * logged calls, REQUESTS_MAX) + SPARE_REQUESTS`
+/// requests.
 const GROWTH_MAX: usize = 20;
 const SPARE_REQUESTS: usize = 1_000_000;
 

@@ -13,7 +13,8 @@ pub struct Report {
     pub distrust: Vec<String>,
     /// How many servers were simulated.
     pub servers: usize,
-    /// The seats of each server.
+    /// The seats of each server under the new configuration, or under the base if there is no new
+    /// one.
     pub seats: u64,
     /// When the log starts.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -76,7 +77,7 @@ pub struct LevelRow {
     pub level: String,
     /// `None` if the level gets no request under the base configuration.
     pub base: Option<Outcomes>,
-    /// `None` if the level gets no request under the new configuration.
+    /// `None` if there is no new configuration, or if the level gets no request under it.
     pub new: Option<Outcomes>,
 }
 

@@ -12,7 +12,7 @@ pub enum SyntaxError {
     /// A selector term is not `KEY=VALUE`, or its key is unknown.
     #[error("{0:?} is not KEY=VALUE with one of the keys {keys}", keys = KEYS.map(|(name, _)| name).join(", "))]
     Term(String),
-    /// The factor is missing, negative or not a number.
+    /// The factor is missing, negative or not a finite number.
     #[error("{0:?} is no factor: write user=alice:3, or 3 for all requests")]
     Factor(String),
     /// A bound is missing or malformed.

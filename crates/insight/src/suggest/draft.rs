@@ -25,7 +25,7 @@ pub(super) struct SuggestionDraft<'a> {
     pub(super) precedence: i32,
     /// The precedence of the separate FlowSchema for Leases, if there is one.
     pub(super) lease_precedence: Option<i32>,
-    /// `None` for the usual length of the goal.
+    /// `None` means `JAIL_QUEUE_LENGTH` or `PROTECTED_QUEUE_LENGTH`, depending on the goal.
     pub(super) queue_length: Option<u32>,
 }
 

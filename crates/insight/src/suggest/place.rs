@@ -1,7 +1,7 @@
 //! Chooses an unused name and unused `matchingPrecedence` values for the suggested objects.
 //!
-//! Without a log, a person's groups are unknown, so any group outside `system:` is assumed to
-//! match.
+//! Without a log that records groups, the groups of a user other than a service account are
+//! unknown, so any group outside `system:` is assumed to match.
 
 use std::collections::BTreeSet;
 
@@ -21,8 +21,8 @@ use crate::trace::{RequestClass, Trace};
 /// FlowSchemas that are added later with the default.
 const PRECEDENCE_LIMIT: i32 = 1000;
 /// The priority levels for health probes, leader election and node heartbeats. These requests
-/// should stay where they are, so the built-in FlowSchemas for these levels are ignored when a
-/// precedence is chosen.
+/// should stay where they are, so the suggested FlowSchema need not precede the built-in
+/// FlowSchemas for these levels. To protect a user, it need not precede the custom ones either.
 const VITAL_LEVELS: [&str; 3] = [EXEMPT, LEADER_ELECTION, "node-high"];
 const NAME_CHARACTERS: usize = 48;
 /// Above this many Lease requests per second, a user is doing more than leader election, which

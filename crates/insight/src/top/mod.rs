@@ -47,7 +47,7 @@ pub struct Top {
 pub struct Row {
     /// The group's value for each property in [`Top::by`], such as the user's name.
     pub names: Vec<String>,
-    /// The level that gets most of the requests.
+    /// The level that gets the largest number of these requests.
     pub level: String,
     /// The number of requests.
     pub requests: u64,

@@ -79,7 +79,7 @@ pub enum QueryError {
     /// A time cannot be parsed.
     #[error("write a time such as 2026-03-02T10:15:00Z or, in UTC, 10:15")]
     Time,
-    /// The period ends before it starts.
+    /// The period's end is not after its start.
     #[error("--after must be earlier than --before")]
     Backwards,
     /// The period has no request. Holds the times of the log's first and last request.

@@ -31,7 +31,8 @@ fn bursts(alone: Option<f64>) -> impl Iterator<Item = Value> {
     })
 }
 
-/// Eight workers whose requests state their timeout, so that the log leaves little open.
+/// Eight workers whose requests have a `timeout` parameter, so that the simulation need not guess
+/// when the workers give up.
 fn patient_workers(user: &str) -> impl Iterator<Item = Value> {
     (0..400).map(move |number| {
         let mut event = event(user, f64::from(number) / 8.0, 0.99);

@@ -1,4 +1,5 @@
-//! Clients that wait, and others that look like them, in made-up logs whose truth is known.
+//! Worker pools, which wait for a response before they send again, and other clients that look like
+//! them, in made-up logs whose truth is known.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;

@@ -100,7 +100,7 @@ pub(crate) fn simulation<'a>(
     Simulation { base, new, metrics, scales: &[], expectations: &[], seed: 0 }
 }
 
-/// The log at 3 seats, replayed at 3 and 4.
+/// Replays a log with `one_level(3)` as the base configuration and `one_level(4)` as the new one.
 pub(crate) fn replay(trace: &Trace) -> Report {
     let base = one_level(3);
     let new = one_level(4);

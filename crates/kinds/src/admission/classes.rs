@@ -47,7 +47,7 @@ pub fn set_ingress_class(ingress: &mut Value, default: impl Fn() -> Option<Strin
 ///
 /// # Errors
 ///
-/// The claim grows, and has no class that allows volume expansion.
+/// The claim grows, and either its class changes or it has no class that allows volume expansion.
 pub fn check_expansion(
     claim: &Value,
     old: &Value,

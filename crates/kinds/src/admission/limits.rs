@@ -222,7 +222,7 @@ fn check_item(item: &Value, [requests, limits]: &[UpdatedAmounts; 2], errors: &m
     }
 }
 
-/// Checks a PersistentVolumeClaim, which has requests but no limits.
+/// Checks the requests of a PersistentVolumeClaim. A claim's limits are not checked.
 fn check_requests(item: &Value, kind: &str, requests: &UpdatedAmounts, errors: &mut Vec<String>) {
     for (name, min) in quantities(item.member("min")) {
         let rule = format!("minimum {name} usage per {kind} is {min}");

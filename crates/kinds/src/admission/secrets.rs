@@ -60,9 +60,10 @@ pub(super) fn references_any_secret(spec: &Value) -> bool {
         || find_secret_in_env(spec, &CONTAINERS, |_| true).is_some()
 }
 
-/// Checks that a pod references only Secrets that its service account lists, if the account has
-/// the `kubernetes.io/enforce-mountable-secrets` annotation set to true. With `only_ephemeral`,
-/// only the ephemeral containers are checked.
+/// Checks that a pod's `secret` volumes, `env`, `envFrom` and `imagePullSecrets` reference only
+/// Secrets that its service account lists, if the account has the
+/// `kubernetes.io/enforce-mountable-secrets` annotation set to true. With `only_ephemeral`, only
+/// the ephemeral containers are checked; without it, they are skipped.
 ///
 /// # Errors
 ///

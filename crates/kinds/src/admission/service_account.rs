@@ -10,8 +10,8 @@ use crate::common::annotations::MIRROR;
 pub const DEFAULT_ACCOUNT: &str = "default";
 /// The name prefix of the token volume.
 const VOLUME_PREFIX: &str = "kube-api-access-";
-/// A longer name of the pod's own token volume is not copied into the containers' mounts.
-/// Validation rejects such a volume anyway.
+/// If the pod already has a token volume whose name is longer than this, no mounts are added, so
+/// that the name is not copied into the containers. Validation rejects such a volume anyway.
 const COPIED_NAME_BYTES_MAX: usize = 256;
 /// The path at which in-cluster clients read their token.
 const MOUNT_PATH: &str = "/var/run/secrets/kubernetes.io/serviceaccount";

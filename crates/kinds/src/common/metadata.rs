@@ -66,7 +66,7 @@ pub(crate) fn validate_generic(object: &Value) -> ErrorList {
     object_meta::validate(&Metadata::of(object), NameRule::PathSegment)
 }
 
-/// Validates `generateName` if an update changes it.
+/// Validates `generateName` if an update changes it, unless the kind has `lenient_generate_name`.
 pub(crate) fn validate_generate_name(object: &Value, old: &Value, kind: &Kind) -> ErrorList {
     let [now, before] = [object, old].map(|each| each.member("metadata").text("generateName"));
     if now == before || kind.lenient_generate_name {

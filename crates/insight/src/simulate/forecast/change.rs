@@ -14,7 +14,7 @@ use crate::simulate::tally::RunResults;
 /// more than a factor of `WAIT_FACTOR_MIN`.
 const WAIT_SECONDS_MIN: f64 = 0.05;
 const WAIT_FACTOR_MIN: f64 = 1.5;
-/// The rate of 429s counts as changed only if it differs by this factor.
+/// The rate of 429s counts as changed only if it differs by more than this factor.
 const REJECTED_FACTOR_MIN: f64 = 1.1;
 
 /// What the new configuration does to one user's requests in one flow.
@@ -36,7 +36,8 @@ pub struct Change {
     /// The range of 429s under the new configuration; `None` for a workload.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub range: Option<Range>,
-    /// The most requests in any run of the range. Retries can make them more than `new` has.
+    /// The highest number of requests in any run of the range. Retries can raise it above
+    /// `new.requests`.
     #[serde(skip)]
     pub(super) most_requests: u64,
     /// Whether the level seems to be made to limit the user, who can still gain from it.
@@ -47,8 +48,8 @@ pub struct Change {
 }
 
 impl Change {
-    /// Whether a trusted report may show the row's prediction. A jail is trusted by the others'
-    /// range, which says nothing about the jailed user's own 429s.
+    /// Whether a trusted report may show the row's prediction. A report about a jail is trusted if
+    /// the range of the other users' 429s is narrow, even if the jailed user's own range is wide.
     pub(super) fn is_certain(&self) -> bool {
         !(self.is_in_jail && self.has_wide_range)
     }
@@ -71,9 +72,10 @@ pub enum Verdict {
     Loses,
     /// The user is better off.
     Gains,
-    /// The user is worse off, but this seems to be intended. The user was moved to a new priority
-    /// level, and either that level has a borrowing limit and no other users, or it has fewer seats
-    /// than the old level and other users benefit.
+    /// The user is worse off, but this seems to be intended. Either the configuration is a jail
+    /// that was suggested for this user, or the user was moved to a new priority level that looks
+    /// like one: the level has a borrowing limit and no other users, or it has fewer seats than the
+    /// old level and other users benefit.
     Jailed,
 }
 

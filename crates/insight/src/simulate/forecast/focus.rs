@@ -1,5 +1,5 @@
-//! Finds the requests that a change is meant to help. A jail or a protected user is judged by their
-//! 429s, and not by the total.
+//! Finds the requests that a change is meant to help: those outside a jail, or those of a protected
+//! user. The prediction then counts the 429s of these requests, and not the total.
 
 use super::Range;
 use crate::simulate::summary::ComparedRuns;

@@ -53,8 +53,8 @@ pub struct Forecast {
     pub changes: Vec<Change>,
     /// The kinds of requests that the log shows to be slower at higher concurrency.
     pub slowdowns: Vec<Slowed>,
-    /// A warning, set if the simulation ran at a concurrency for which the log has no service
-    /// times.
+    /// A warning, set if more than 10 % of the simulated execution time was spent at a concurrency
+    /// for which the log has no service times.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub extrapolation: Option<String>,
     /// The throughput and latency of closed-loop clients, which wait for a response before they
@@ -101,7 +101,8 @@ pub struct Slowed {
     /// A label such as `list pods by alice`. The user is included only if one user sent all the
     /// requests.
     pub requests: String,
-    /// The lowest and the highest number of requests that the server executed at once.
+    /// The lowest and the highest number of concurrent requests for which the log has enough
+    /// samples.
     pub concurrency: [f64; 2],
     /// The mean service time at each of the two concurrencies.
     pub seconds: [f64; 2],
@@ -147,8 +148,8 @@ impl Forecast {
         report.distrust = doubts.iter().map(Doubt::to_string).collect();
         judge_across_range(simulation.expectations, &mut report, plan, &alternatives)?;
 
-        // This decides pass or fail, before a wide range is added to `distrust` below. A wide range
-        // must not fail an expectation that holds across all of it.
+        // `Self::new` decides pass or fail, before a wide range is added to `distrust` below. A
+        // wide range must not fail an expectation that holds across all of it.
         let pools = replayer.habits.worker_pools();
         let mut forecast = Self::new(report, &runs, &alternatives, &pools, intent);
         if doubts.is_empty() {
@@ -258,7 +259,8 @@ impl Forecast {
         }
     }
 
-    /// The level that the text names. A suggestion has its own, and a second size would confuse.
+    /// The dedicated level that the text proposes. `None` in the forecast of a suggestion, which
+    /// already proposes a level, because a second size would confuse the reader.
     pub(crate) fn named_level(&self) -> Option<&DedicatedLevel> {
         self.fix.as_ref().filter(|_| !self.is_of_suggestion)
     }

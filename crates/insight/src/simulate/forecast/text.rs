@@ -9,7 +9,8 @@ use crate::text::{
     write_table,
 };
 
-/// How many changes of each verdict are listed, unless the format is `{:#}`.
+/// How many rows are listed, unless the format is `{:#}`: changes of each verdict, worker pools, or
+/// users of seats.
 const CHANGES: usize = 8;
 /// How many slowdowns are described.
 const SLOWDOWNS: usize = 3;

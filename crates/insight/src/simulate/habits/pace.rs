@@ -15,7 +15,8 @@ pub(super) const PACE_CANDIDATES: usize = 3;
 const CALLS_MIN: usize = 20;
 const PAUSES_MIN: usize = 10;
 /// If a client has more calls than this and shows no pattern overall, detection is repeated on the
-/// busiest half of its calls, because idle periods can hide the pattern.
+/// busiest half of its calls, because idle periods can hide the pattern. That half must span less
+/// than a third of the time of all the calls.
 const BUSIEST_HALF_THRESHOLD: usize = 200;
 const WORKERS_MAX: usize = 1000;
 /// One timing model counts as clearly better than another if its error (`IntervalStats::spread`) is

@@ -15,9 +15,9 @@ use crate::trace::SECOND;
 /// `IDLE_PAUSES * median pause + IDLE_MIN`.
 const IDLE_PAUSES: u64 = 3;
 const IDLE_MIN: u64 = SECOND / 2;
-/// If a worker was busy for at least this long, the replay keeps it busy for the same duration, so
-/// faster responses lead to more calls. For shorter busy periods, the replay keeps the number of
-/// calls instead.
+/// If a worker was busy for at least this long, or for half of the log, the replay keeps it busy
+/// for the same duration, so faster responses lead to more calls. For shorter busy periods, the
+/// replay keeps the number of calls instead.
 const LOOP_MIN: u64 = 5 * SECOND;
 /// The minimum pause between a worker's calls, in microseconds. Without it, a worker whose calls
 /// are rejected immediately would loop forever at the same simulated time.

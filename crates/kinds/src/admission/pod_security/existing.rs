@@ -1,4 +1,5 @@
-//! Checks the existing pods of a namespace whose enforce level is tightened.
+//! Checks the existing pods of a namespace whose enforce level is raised or whose enforce version
+//! changes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,7 +13,7 @@ use super::level::Standard;
 use super::plugin::PodSecurity;
 use super::pod::Pod;
 
-/// The maximum number of pods that are checked when a namespace's enforce level changes.
+/// The maximum number of a namespace's existing pods that are checked.
 const EXISTING_PODS_MAX: usize = 3000;
 
 /// A group of pods with the same violations.

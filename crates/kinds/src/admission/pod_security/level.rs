@@ -95,7 +95,7 @@ pub struct Standard {
 }
 
 impl Standard {
-    /// Whether both standards impose the same checks. The version of `privileged` does not matter.
+    /// Whether both standards are equal, or both are `privileged`, whose version does not matter.
     #[must_use]
     #[doc(hidden)]
     pub fn is_equivalent(self, other: Self) -> bool {

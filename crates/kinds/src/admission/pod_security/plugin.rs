@@ -68,7 +68,7 @@ pub enum NamespaceVerdict {
     Fine,
     /// The namespace is admitted with this warning.
     Warn(String),
-    /// The caller must check the namespace's pods with [`PodSecurity::existing`].
+    /// The caller must check the namespace's pods with [`PodSecurity::existing_in`].
     Existing(Standard),
 }
 

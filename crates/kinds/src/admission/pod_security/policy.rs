@@ -36,7 +36,8 @@ impl Policy {
         let audit = labels.standard(AUDIT, defaults.audit, Level::Privileged);
         let mut warn = labels.standard(WARN, defaults.warn, Level::Privileged);
         let enforced: Option<Level> = labels.text(ENFORCE).and_then(|text| text.parse().ok());
-        // Without a warn label, warn at the enforce level, so that pod templates get a warning.
+        // Without a warn label, raise the warn level to that of the enforce label, so that pod
+        // templates get a warning.
         if let Some(level) = enforced.filter(|level| *level > warn.level && !labels.has(WARN)) {
             warn.level = level;
             if !labels.has(&version_label(WARN)) {
@@ -53,7 +54,7 @@ impl Policy {
         self.modes().iter().all(|(_, standard, _)| standard.level == Level::Privileged)
     }
 
-    /// Whether both policies impose the same checks in every mode.
+    /// Whether, in every mode, both policies have the same standard or are both `privileged`.
     #[must_use]
     #[doc(hidden)]
     pub fn is_equivalent(&self, other: &Self) -> bool {
