@@ -199,14 +199,21 @@ pub struct Event {
 }
 
 impl Event {
-    /// The approximate size in memory. It includes every field whose length a client controls.
+    /// The approximate size in memory. It counts the fields that a client can make long, except
+    /// the `details` of a Status, which mostly repeat its message.
     #[must_use]
     pub fn size_bytes(&self) -> usize {
         let object = |object: &Option<Bytes>| object.as_ref().map_or(0, Bytes::len);
         let annotations = self.annotations.iter().map(|(key, value)| key.len() + value.len());
         let message = self.outcome.as_ref().and_then(|outcome| outcome.status["message"].as_str());
+        let reference = self.object_ref.as_ref().map_or(0, |target| {
+            let ObjectRef { namespace, name, uid, resource_version, .. } = target;
+            namespace.len() + name.len() + uid.len() + resource_version.len()
+        });
+
         size_of::<Self>()
             + self.facts.size_bytes()
+            + reference
             + self.impersonated.as_deref().map_or(0, user_bytes)
             + message.map_or(0, str::len)
             + object(&self.request_object)

@@ -242,6 +242,13 @@ mod tests {
     }
 
     #[test]
+    fn the_size_of_an_event_includes_the_name_from_the_request_body() {
+        let mut long = event();
+        long.object_ref.as_mut().unwrap().name = "n".repeat(1000);
+        assert_eq!(long.size_bytes(), event().size_bytes() + 1000);
+    }
+
+    #[test]
     fn an_event_is_one_line_of_json_in_kube_apiservers_order() {
         assert_eq!(
             json(&event()),
