@@ -342,9 +342,9 @@ async fn a_watch_whose_client_leaves_before_it_starts_has_not_failed() {
         async || audited.metric("longrunning_requests", &[r#"resource="configmaps""#]).await;
     let is_waiting = wait_for("the watch").until_async(watches, |count| *count > 0.0);
     tokio::select! {
-            _ = client.get(&path) => {}
-    _ = is_waiting => {}
-        }
+        _ = client.get(&path) => {}
+        _ = is_waiting => {}
+    }
     drop(client);
     assert_eq!(audited.last("a").await["responseStatus"], json!({"metadata": {}, "code": 200}));
 }

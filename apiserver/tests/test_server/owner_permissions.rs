@@ -27,8 +27,8 @@ fn builder() -> TestServerBuilder {
     ];
     rules.into_iter().fold(builder, |builder, (name, group, resource, verbs, names)| {
         let rule = json!({"apiGroups": [group], "resources": [resource], "verbs": verbs, "resourceNames": names});
-let role = cluster_role(name, &json!([rule]));
-let binding = cluster_role_binding(name, "Group", name);
+        let role = cluster_role(name, &json!([rule]));
+        let binding = cluster_role_binding(name, "Group", name);
         builder.manifest_text(role.to_string()).manifest_text(binding.to_string())
     })
 }
