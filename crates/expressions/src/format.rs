@@ -324,7 +324,7 @@ mod tests {
             ("1μs", Some(1_000)),
             ("2d", Some(172_800 * SECOND)),
             ("1 Hour and 2 mins", Some(3_720 * SECOND)),
-            // Outside Go's syntax, signs, fractions and unknown units are skipped.
+            // Outside Go's syntax, signs and unknown units are ignored, and `1.5d` reads as `5d`.
             ("-1d", Some(86_400 * SECOND)),
             ("1.5d", Some(432_000 * SECOND)),
             ("1s2x", Some(SECOND)),

@@ -1,6 +1,7 @@
 //! Mail addresses by RFC 5322, as far as Go's `net/mail` accepts them.
 //!
-//! Each function reads one production from the start of a text and returns the rest.
+//! Except for `is_address`, each function reads one production from the start of a text and returns
+//! the rest.
 
 use std::net::IpAddr;
 

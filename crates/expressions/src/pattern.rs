@@ -3,8 +3,9 @@
 //! Both run in linear time. They differ in what they accept, so patterns are checked and rewritten
 //! before they are compiled.
 //!
-//! Contention: the cache of compiled patterns is locked only for a lookup. Patterns that compile to
-//! over 1 MiB have a lock of their own, and are compiled one at a time.
+//! Contention: the cache of compiled patterns is locked to look up or add a pattern, but not while
+//! compiling. Patterns that compile to over 1 MiB have a lock of their own, and are compiled one at
+//! a time.
 
 mod alphabet;
 mod syntax;
@@ -122,7 +123,7 @@ impl Pattern {
     ///
     /// # Errors
     ///
-    /// [`PatternError`] if it is malformed or too large.
+    /// [`PatternError`] if it is malformed, too large or nested too deeply.
     pub fn compile(text: &str) -> Result<Self, PatternError> {
         if let Some(known) = SHARED.lock().find(text) {
             return Ok(known);
@@ -146,8 +147,8 @@ impl Pattern {
         Ok(Self { text: text.to_owned(), regex: Arc::new(Matcher { regex, alphabet: None }) })
     }
 
-    /// Compiles a valid pattern with a reduced alphabet (see `alphabet`). Returns `None` if it
-    /// still exceeds `bytes_max`.
+    /// Compiles a valid pattern with a reduced alphabet (see `alphabet`). Returns `None` if the
+    /// alphabet cannot be reduced, or if the pattern still exceeds `bytes_max`.
     pub(crate) fn reduced(text: &str, bytes_max: usize) -> Option<Self> {
         let (alphabet, reduced) = Alphabet::reduce(&syntax::rewrite(text).ok()?.text)?;
         let regex = RegexBuilder::new(&reduced).size_limit(bytes_max).build().ok()?;

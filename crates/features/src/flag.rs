@@ -187,7 +187,7 @@ impl Features {
     ///
     /// # Errors
     ///
-    /// If an item is malformed, or its gate is unknown or locked in the release.
+    /// If an item is malformed, or its gate is unknown in the release or locked to the other value.
     pub fn from_flag<'a>(
         release: Release,
         values: impl IntoIterator<Item = &'a str>,

@@ -69,7 +69,7 @@ impl Gate {
         ROWS[self as usize].name
     }
 
-    /// Whether the gate changes this server's behaviour.
+    /// Whether this server implements the gate in full.
     #[must_use]
     pub fn acts(self) -> bool {
         self.support() == GateSupport::Acts

@@ -114,7 +114,8 @@ impl Features {
         })
     }
 
-    /// The gates that the flags set, and that affect kube-apiserver but are not implemented here.
+    /// The gates that the flags set, and that affect kube-apiserver but are not implemented here,
+    /// or only in part.
     ///
     /// # Errors
     ///

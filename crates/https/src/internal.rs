@@ -39,8 +39,8 @@ pub fn addresses_of(
     services.addresses(namespace, name, port)?.into_iter().map(parse).collect()
 }
 
-/// Like [`Client::stream`], but sends to the first replica that accepts a connection. No other
-/// replica gets the request.
+/// Like [`Client::stream`], but sends to the first replica that accepts a connection. Another
+/// replica can get the request only if the first has not processed it, or if it is safe to repeat.
 ///
 /// # Errors
 ///

@@ -53,7 +53,7 @@ pub(crate) struct ResourceStats {
     pub(crate) count: Option<u64>,
     /// The total size of all objects.
     pub(crate) bytes: u64,
-    /// The number of open watches across all namespaces.
+    /// The number of open cluster-wide watches. Watches of one namespace or object are not counted.
     pub(crate) watches: u64,
 }
 

@@ -21,7 +21,7 @@ pub struct Request {
 /// Why a described request is invalid.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum RequestError {
-    /// The method is not one of HTTP's.
+    /// The method is not `GET`, `HEAD`, `POST`, `PUT`, `PATCH`, `DELETE` or `OPTIONS`.
     #[error("unknown method {0:?}: use one of {list}; a list is a GET", list = METHODS.join(", "))]
     Method(String),
     /// The path has no leading slash.

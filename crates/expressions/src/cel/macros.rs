@@ -316,7 +316,8 @@ impl Checker<'_> {
         Some(Checked { expr: Expr::GatherMap(Box::new(fold), filter, whole), ty, cost })
     }
 
-    /// Checks a filter. `so_far` is the type of the accumulator, for the error message.
+    /// Checks a filter, or the predicate of `exists_one`. `so_far` is the type of the accumulator,
+    /// for the error message.
     fn condition(&mut self, id: u64, parsed: &IdedExpr, so_far: &Type) -> Checked {
         let checked = self.check_or_error(parsed);
         if !matches!(checked.ty, Type::Bool) && !checked.ty.is_open() {

@@ -4,7 +4,7 @@
 //!
 //! Anything unsupported is a compile error; it is never ignored.
 //!
-//! This module knows nothing of schemas or CRDs: variables are declared with a [`Type`].
+//! This module does not read schemas: the caller declares each variable with a [`Type`].
 
 mod authorization;
 pub(crate) mod bytes;

@@ -88,8 +88,8 @@ impl Checker<'_> {
         found.map_or(Origin::Outside, Origin::Schema)
     }
 
-    /// The size that the schema gives an expression. `None` for an item of a literal or a
-    /// comprehension, which has the size of its own expression.
+    /// The size that the schema gives an expression. `None` if the expression has no path in the
+    /// schema, or is an item of a literal or a comprehension, whose own expression gives its size.
     pub(super) fn declared_size(&self, parsed: &IdedExpr) -> Option<u64> {
         self.origin(parsed).size().filter(|_| !is_item_with_own_expression(parsed))
     }

@@ -41,8 +41,8 @@ impl HeldQuantity {
         self.value.partial_cmp(&other.value).unwrap_or(Ordering::Equal)
     }
 
-    /// The sum or difference. It is a big decimal unless both operands fit in 64 bits when they are
-    /// scaled to the same power of ten.
+    /// The sum or difference. It is a big decimal if an operand is one, or if an operand overflows
+    /// 64 bits when both are scaled to the same power of ten.
     pub(super) fn combine(
         &self,
         other: &Self,

@@ -163,7 +163,7 @@ impl Type {
         }
     }
 
-    /// Whether the type matches every other type.
+    /// Whether the type is `dyn`, `any` or `Error`, each of which matches every other type.
     pub(super) fn is_open(&self) -> bool {
         matches!(self, Self::Dyn(_) | Self::Opaque(ANY) | Self::Error)
     }

@@ -1,4 +1,5 @@
-//! CEL values. Lists, maps and objects borrow from the JSON document instead of copying it.
+//! CEL values. Lists, maps and objects of a declared type borrow from the JSON document. Those of
+//! type `dyn` are copied.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;

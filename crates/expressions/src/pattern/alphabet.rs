@@ -20,7 +20,7 @@ pub(super) struct Alphabet(Vec<(char, char)>);
 
 impl Alphabet {
     /// Returns a pattern's reduced alphabet, and the pattern rewritten to use it. Returns `None` if
-    /// the pattern has more than `SETS_MAX` sets.
+    /// the pattern cannot be parsed, or has more than `SETS_MAX` sets.
     pub(super) fn reduce(pattern: &str) -> Option<(Self, String)> {
         let hir = regex_syntax::parse(pattern).ok()?;
         let mut sets = Vec::new();

@@ -5,7 +5,8 @@ use crate::Gate::{self, *};
 /// The first minor version whose kube-apiserver checks the dependencies.
 pub(crate) const CHECKED_SINCE: u8 = 35;
 
-/// Each gate that can be off, with the gates that need it.
+/// Gates that other gates need, each with the gates that need it. A needed gate that cannot be off
+/// is left out.
 #[rustfmt::skip]
 pub(crate) const NEEDED_BY: &[(Gate, &[Gate])] = &[
     (APIServerIdentity, &[StorageVersionAPI, UnknownVersionInteroperabilityProxy]),

@@ -23,8 +23,8 @@ pub enum ProxyTarget {
 pub(crate) enum Destination {
     /// Connects to the URL's host, or to the proxy for that URL.
     Url,
-    /// Connects to a Service's address. If that fails or there is no address, connects to `target`
-    /// through the proxy.
+    /// Connects to a Service's address. If that fails or is slow, or there is no address, connects
+    /// to `target` through the proxy, if one applies.
     Service { address: Result<Authority, String>, target: Option<Authority> },
 }
 

@@ -6,7 +6,7 @@ use validation::text::go_quote;
 use super::failure::{Failure, FailureKind};
 use crate::x509::ChainError;
 
-/// A request that got no response.
+/// A request that got no response, or whose response could not be read or followed.
 #[derive(Debug, thiserror::Error)]
 #[error("{operation} {}: {cause}", go_quote(url))]
 pub struct Error {

@@ -32,8 +32,8 @@ pub(crate) enum FailureKind {
     OverLimit,
     /// h2 has rejected the response, as it does for a header such as `Keep-Alive`.
     MalformedHttp2,
-    /// TLS failed for another reason than a rejected certificate chain, or the server closed the
-    /// connection during the handshake.
+    /// The server closed the connection during the handshake, or TLS failed. A rejected certificate
+    /// chain, a server without TLS and an oversized handshake have other kinds.
     Tls,
     /// The server reset the connection during the handshake.
     HandshakeReset,

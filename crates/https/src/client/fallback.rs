@@ -86,7 +86,8 @@ fn next_protocol<B>(
             refusals.contains(&response.status()).then_some(ProtocolChoice::Negotiated)
         }
         Err(Failure { cause: Cause::Unreachable { .. } | Cause::NoSuchHost(_), .. }) => None,
-        // The server sent a TLS alert, as it does if ALPN finds no common protocol.
+        // TLS failed, as it does when the server sends an alert because ALPN finds no common
+        // protocol.
         Err(Failure { cause: Cause::Other(_), kind: FailureKind::Tls }) => {
             Some(ProtocolChoice::Negotiated)
         }

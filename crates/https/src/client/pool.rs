@@ -19,7 +19,7 @@ use super::destination::Destination;
 use super::fallback::ProtocolChoice;
 use crate::webhook_threads::is_webhook_thread;
 
-/// How many unused connections to one host are kept.
+/// How many unused connections to one host a pool keeps, and how many unused pools are kept.
 const IDLE_CONNECTIONS_MAX: usize = 25;
 /// Go's limit for the headers of an HTTP/2 response.
 const HEADER_BYTES_MAX: u32 = 10 << 20;
@@ -59,7 +59,8 @@ impl Pools {
         pool
     }
 
-    /// Attaches a [`Loan`] to the response, which returns the pool when it is dropped.
+    /// If HTTP/2 is offered, attaches a [`Loan`] to the response. Dropping the loan returns the
+    /// pool.
     pub(super) fn put_back_after<B>(self: &Arc<Self>, pool: Pool, response: &mut Response<B>) {
         if self.connector.offers_http2() {
             response.extensions_mut().insert(Arc::new(Loan(Arc::clone(self), pool)));

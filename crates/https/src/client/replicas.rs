@@ -1,6 +1,8 @@
 //! Spreads requests over the replicas of a Service, and skips replicas that accept no connection.
 //!
-//! A request is sent to at most one replica: once it has a connection, no other replica is tried.
+//! Once a request has a connection, the other replicas are not tried. The request is sent again,
+//! perhaps to another replica, only if the server reports that it did not process it, or if it is
+//! repeatable and `Http1Fallback` retries it.
 
 use std::future::poll_fn;
 use std::pin::{Pin, pin};

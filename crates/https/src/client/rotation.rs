@@ -18,7 +18,7 @@ use super::{Address, IDLE_MAX, Pools};
 
 /// How many replicas one request tries to connect to.
 const ATTEMPTS_MAX: usize = 8;
-/// How long other replicas are preferred to one whose connection failed.
+/// How long other replicas are preferred to one whose request failed or that was slow to connect.
 const AVOIDED_AFTER_FAILURE: Duration = Duration::from_secs(5);
 /// How long a replica is avoided after a timeout. This doubles with each consecutive timeout, up to
 /// the maximum.
@@ -56,8 +56,8 @@ impl Replica {
         Self { pool: None, last_used: now, in_flight, avoided_until: now, timeouts, outcome_count }
     }
 
-    /// Whether other replicas are preferred. After a timeout, a replica gets only one request at a
-    /// time until it responds.
+    /// Whether other replicas are preferred. After a timeout and until it responds, a replica is
+    /// also avoided whenever it has a request in flight.
     fn is_avoided(&self, now: Instant) -> bool {
         now < self.avoided_until || (self.timeouts > 0 && self.in_flight > 0)
     }

@@ -252,7 +252,8 @@ impl CallRoute {
     }
 }
 
-/// Sends a request, and retries it up to `RETRIES_MAX` times while the response has `Retry-After`.
+/// Sends a request, and retries it up to `RETRIES_MAX` times while the response is a 429 or 5xx
+/// with `Retry-After`.
 async fn send_with_retries(
     route: CallRoute,
     mut request: Request<Bytes>,

@@ -61,7 +61,7 @@ pub(crate) fn is_json(text: &[u8]) -> bool {
     text.trim_ascii_start().starts_with(b"{")
 }
 
-/// The message of a body that is a Status.
+/// The message of a body that is a Status with the status `Failure`.
 fn status_message(body: &[u8]) -> Option<String> {
     let status = parse_json(body).ok()?;
     let is_failure =

@@ -1,8 +1,9 @@
 //! The retry rules for authentication and authorization webhooks.
 //!
-//! A review is retried after a connection reset, a missed HTTP/2 ping, a 429, a 5xx other than 503,
-//! or an error with a positive `Retry-After`. If the response is a Status, its fields decide. A
-//! review is not retried after a timeout, or if the connection is refused or closed.
+//! A review is retried after a connection reset, a missed HTTP/2 ping, a malformed `Content-Type`,
+//! a 429, a 5xx other than 503, or an error with a positive `Retry-After`. If the body of an error
+//! is a Status, its fields decide. A review is not retried after a timeout, or if the connection is
+//! refused or closed.
 
 use api::json::Fields as _;
 use bytes::Bytes;
@@ -33,8 +34,8 @@ const PERMANENT_REASONS: [&str; 15] = [
     "UnsupportedMediaType",
 ];
 
-/// Sends a request as client-go does, repeating it while the response has `Retry-After`. The caller
-/// must apply a timeout.
+/// Sends a request as client-go does, repeating it up to 10 times while the response is a 429 or
+/// 5xx with `Retry-After`. The caller must apply a timeout.
 ///
 /// # Errors
 ///

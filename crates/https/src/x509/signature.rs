@@ -19,7 +19,8 @@ pub fn supported_schemes() -> Vec<SignatureScheme> {
     ALGORITHMS.supported_schemes()
 }
 
-/// Checks a handshake of TLS 1.2. rustls' own function parses the certificate with webpki.
+/// Checks a handshake of TLS 1.2. rustls' own function is not used, because it parses the
+/// certificate with webpki, which rejects version 1 certificates.
 pub fn verify_tls12(
     message: &[u8],
     certificate: &Certificate<'_>,

@@ -333,7 +333,8 @@ fn the_search_for_a_chain_is_limited() {
                 vec![rcgen::SanType::DnsName(format!("a{name}").try_into().unwrap())];
         })
     };
-    // Each twin signs all others, so there are 20! chains, and none allows the leaf's usage.
+    // Each twin signs all others, so there are over 20! chains. All fail, because the leaf does not
+    // allow client authentication.
     let twins: Vec<_> = (0..20).map(twin).collect();
     let leaf = leaf(twins.first(), |it| {
         it.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];

@@ -28,8 +28,8 @@ use crate::{Configuration, Metrics, Objects, Request, Server, explain};
 /// How many seconds of history are kept.
 const WINDOW: usize = 300;
 
-/// The path prefix of the debug dumps. It is used to hide the live page's own request, which
-/// appears in every dump.
+/// The path prefix of the debug dumps. The live page's own request appears in every dump, so the
+/// table of users leaves out requests with this prefix.
 const DUMPS: &str = "/debug/api_priority_and_fairness/";
 /// Paths are truncated, because a client can make them very long.
 const TARGET_CHARACTERS_MAX: usize = 120;
@@ -314,7 +314,7 @@ impl Monitor {
         configured.or((level == EXEMPT).then_some(LevelKind::Exempt))
     }
 
-    /// Like [`Self::heaviest_flows`], but groups requests by user, verb and resource.
+    /// Like [`Self::heaviest_flows`], but groups requests by user, verb, target and level.
     pub(crate) fn heaviest_users(&self, count: usize) -> Vec<FlowUsage<'_>> {
         self.users.heaviest(count)
     }

@@ -1,8 +1,8 @@
 //! The counters of each API server that has responded.
 //!
 //! A load balancer may send each request to a different server, and the debug dumps do not say
-//! which server responded. `/metrics` identifies the server by its process start time, so counters
-//! are compared only between scrapes of `/metrics`.
+//! which server responded. `/metrics` identifies the server by its process start time, so this
+//! module compares counters between scrapes of `/metrics` that have the same start time.
 
 use std::collections::{BTreeMap, VecDeque};
 

@@ -1,5 +1,5 @@
-//! Renders the live dashboard. The script in the browser only fetches [`content`] once per second
-//! and inserts it into the page.
+//! Renders the live dashboard. The script in the browser renders none of it: it fetches [`content`]
+//! once per second and inserts it into the page.
 
 mod detail;
 mod levels;
