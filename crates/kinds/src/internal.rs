@@ -32,7 +32,8 @@ pub fn deletion_refusal(group: &str, kind: &str, name: &str) -> Option<&'static 
 ///
 /// # Errors
 ///
-/// The quota's usage is unknown.
+/// The quota's usage is unknown, or a container of a pod lacks a CPU or memory request or limit
+/// that the quota restricts.
 pub fn charge_status(
     quota: &Value,
     counted: Counted<'_>,

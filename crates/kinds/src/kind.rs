@@ -55,7 +55,7 @@ pub(crate) struct Kind {
     /// Validates an update, except for its metadata; `None` to use `validate_create`.
     pub(crate) validate_update: Option<UpdateRules>,
     /// JSON pointers to the fields whose change increments `metadata.generation`. `None` if the
-    /// kind has no generation.
+    /// kind has no generation, or sets it by other means, as CSIDriver does.
     pub(crate) generation: Option<&'static [&'static str]>,
     /// Whether an update also increments the generation if it sets a disabled or retired field,
     /// although that field is dropped.

@@ -1,5 +1,5 @@
-//! The IP address ranges of `--simulate-nodes`. The simulation assigns addresses from them, and the
-//! server must not connect to those addresses.
+//! The IP address ranges of `--simulate-nodes`. The simulation assigns addresses from them, and a
+//! server that simulates nodes must not connect to those addresses.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::ops::Range;

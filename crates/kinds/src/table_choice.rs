@@ -32,7 +32,7 @@ impl TableChoice {
         earlier.map_or(kind.table, |(_, table)| table)
     }
 
-    /// The inverse of [`Self::table`], for public functions of earlier releases that take a
+    /// The inverse of [`Self::table`], for already released functions of this project that take a
     /// `Table`. Returns `None` instead of [`Self::Own`].
     #[must_use]
     pub fn from_released(table: &Table) -> Option<Self> {

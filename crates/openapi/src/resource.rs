@@ -147,8 +147,8 @@ pub struct Resource {
     pub published: Option<Arc<dyn Published>>,
 }
 
-/// A custom resource's schema for the OpenAPI documents. Each `$ref` in it must point to the type
-/// of a field of the resource's [`TypeDef`].
+/// A custom resource's schema for the OpenAPI documents. Each `$ref` in it must point to a
+/// `meta/v1` type, such as ObjectMeta, that a field of the resource's [`TypeDef`] has.
 pub trait Published: fmt::Debug + Send + Sync {
     /// The schema for OpenAPI v2.
     fn v2(&self) -> &Value;

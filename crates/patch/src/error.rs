@@ -7,8 +7,8 @@ use serde_json::Value;
 pub struct Patched {
     /// The document.
     pub value: Value,
-    /// Strict decoding errors in the patch itself, in document order. They are reported before
-    /// those of the patched document.
+    /// Strict decoding errors found in the patch, such as duplicate fields. They are reported
+    /// before the errors from decoding the patched document.
     pub problems: Vec<String>,
 }
 

@@ -32,9 +32,10 @@ pub struct Free<'a> {
 /// The reason why an allocation failed.
 #[derive(Debug)]
 pub enum Refused {
-    /// The Service requests an address or port that is taken or out of range.
+    /// The Service requests a cluster IP or a `nodePort` that is taken or out of range.
     Invalid(ErrorList),
-    /// A range is full, or the health check port is not free. Holds kube-apiserver's message.
+    /// A range is full, or the requested `healthCheckNodePort` is taken or out of range. Holds
+    /// kube-apiserver's message.
     Exhausted(String),
 }
 

@@ -56,7 +56,8 @@ impl Network {
         if self.base.is_ipv4() { "IPv4" } else { "IPv6" }
     }
 
-    /// The first allocatable address, which belongs to the `kubernetes` Service.
+    /// The first allocatable address. In the cluster's primary network, it belongs to the
+    /// `kubernetes` Service.
     #[must_use]
     pub fn first(self) -> IpAddr {
         self.address(self.number() + 1)
@@ -147,7 +148,7 @@ impl Default for NodePorts {
 impl FromStr for NodePorts {
     type Err = RangeError;
 
-    /// Parses `30000-32767`, or the equivalent `30000+2767`.
+    /// Parses `30000-32767`, the equivalent `30000+2767`, or a single port.
     fn from_str(text: &str) -> Result<Self, RangeError> {
         let number = |text: &str| text.trim().parse::<u16>().map_err(|_| RangeError::Ports);
         let (first, last) = if let Some((first, last)) = text.split_once('-') {

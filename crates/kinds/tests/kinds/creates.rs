@@ -65,7 +65,7 @@ impl RecordedCreate {
     }
 }
 
-/// Runs the admission plugins that were enabled when the cases were recorded.
+/// Makes the changes that admission plugins made when the cases were recorded.
 fn admit(kind: &str, object: &mut Value) {
     use kinds::admission;
     match kind {

@@ -2,11 +2,14 @@
 //!
 //! Objects are JSON values, so a misspelt name reads as an absent field and its rule is skipped
 //! without an error. This test checks whole paths: for `spec.nodeName`, some type must have a field
-//! `spec` whose type has a field `nodeName`. It scans every crate of the workspace. The fields of
-//! documents that have no type table, such as a kubeconfig, are listed in `exceptions.rs`.
+//! `spec` whose type has a field `nodeName`. It scans the non-test code of every crate of the
+//! workspace except `e2e`. The fields of documents that have no type table, such as a kubeconfig,
+//! are listed in `exceptions.rs`.
 //!
-//! Names with a dot, slash or dash (`app.kubernetes.io/name`) and names that start with a capital
-//! letter are taken for map keys, and their spelling is not checked.
+//! Names with a dot, slash or dash (`app.kubernetes.io/name`), except those that start with `x-`,
+//! are taken for map keys. Names that start with a capital letter are taken for constants, such as
+//! enum values. Neither is reported unless it is looked up in a value that is known not to be a
+//! map.
 
 mod examples;
 mod exceptions;
@@ -48,7 +51,7 @@ const MINIMUM_CAUGHT: &[(&str, usize)] = &[
 
 static TABLES: LazyLock<Tables> = LazyLock::new(Tables::load);
 
-/// The field names used in all crates. The scan is slow, so the tests share its result.
+/// The field names used in the scanned crates. The scan is slow, so the tests share its result.
 static NAMES: LazyLock<Vec<FieldName>> =
     LazyLock::new(|| names_in(&sources::product_code(&NOT_SCANNED)));
 

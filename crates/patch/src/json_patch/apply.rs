@@ -13,8 +13,9 @@ const MOVED_VALUES_MAX: usize = 50_000_000;
 /// doubles its depth, which could otherwise overflow the stack.
 const LEVELS_MAX: usize = 127;
 
-/// Why an operation failed, with kube-apiserver's message. API clients see the message only if the
-/// patch comes from an admission webhook or policy.
+/// Why an operation failed. The messages are kube-apiserver's, except for `TooManyMoved` and
+/// `TooDeep`, which are this server's own limits. API clients see the message only if the patch
+/// comes from an admission webhook or policy.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(super) enum OperationError {
     /// A `test` operation failed.
@@ -226,7 +227,8 @@ impl<'d> Container<'d> {
         }
     }
 
-    /// Sets a field or inserts an item. Returns the number of items shifted, including the new one.
+    /// Sets a field or inserts an item. Returns the number of items shifted, including the new one;
+    /// 0 for a field, and for an append with `-`.
     fn add(self, name: String, value: DocumentNode) -> Result<usize, String> {
         match self {
             Self::Object(members) => {

@@ -38,7 +38,8 @@ pub enum ApplyError {
 /// defaulted if its kind is typed.
 ///
 /// `live` is the stored object, if any; `applied` is the request body. The manager ends up owning
-/// exactly the body's fields. Fields that it no longer applies are removed, unless another manager
+/// the body's fields, except the endpoint's `reset_fields` and fields that never have an owner,
+/// such as `metadata.name`. Fields that it no longer applies are removed, unless another manager
 /// owns them. Changing another manager's field is a conflict unless `force` is set. The entry's
 /// time is set only by an apply that changes the object.
 ///
@@ -305,7 +306,8 @@ impl ValidatedApply<'_> {
         }
     }
 
-    /// Whether pruning is needed: a field is no longer applied, or a conversion may lose one.
+    /// Whether pruning could remove a field: one is no longer applied, or an entry is in another
+    /// API version, and the conversion may lose a field.
     fn may_prune(&self, last: &OwnedFields, entries: &Entries, writer: &EntryIdentity) -> bool {
         let is_converted = |owned: &OwnedFields| owned.group_version != self.endpoint.group_version;
         entries.0.values().chain([last]).any(is_converted)
@@ -313,7 +315,7 @@ impl ValidatedApply<'_> {
     }
 
     /// Removes the fields that the manager no longer applies and no other manager owns. Returns
-    /// `None` if a conversion fails.
+    /// `None` if the version of `last` is not served, or a conversion to or from it fails.
     fn pruned(&self, merged: &Value, entries: &Entries, last: &OwnedFields) -> Option<Value> {
         let own = self.endpoint.group_version;
         let version = last.group_version.as_str();

@@ -123,8 +123,8 @@ impl Entries {
             .collect()
     }
 
-    /// Merges the oldest `Update` entries until at most `max` remain. They are merged into one
-    /// entry per API version, whose manager is named `bucket`.
+    /// Merges the oldest `Update` entries into one entry per API version, whose manager is named
+    /// `bucket`. Stops when at most `max` remain, or when each version has only one left.
     pub(super) fn cap_updates(&mut self, max: usize, bucket: &str) {
         let mut updates: Vec<(i64, EntryIdentity)> = self
             .0

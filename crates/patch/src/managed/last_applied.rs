@@ -15,7 +15,8 @@ pub(super) const KUBECTL: &str = "kubectl";
 const ANNOTATIONS_BYTES_MAX: usize = 256 * 1024;
 
 /// The fields that `kubectl` last applied and that are unchanged, which it may take over without
-/// conflict. `None` if the annotation is missing or invalid.
+/// conflict. `None` if the annotation is missing, invalid or in another API version, or if `live`
+/// does not fit the schema.
 pub(super) fn fields_of_last_applied(endpoint: &Endpoint<'_>, live: &Value) -> Option<FieldSet> {
     let last_applied = api::json::parse(annotation(live)?.as_bytes())?;
     let text = |name: &str| last_applied.get(name).and_then(Value::as_str);

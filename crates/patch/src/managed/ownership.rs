@@ -55,7 +55,7 @@ impl Entries {
     }
 
     /// Removes the changed and deleted fields from all other managers. Drops entries that become
-    /// empty or whose version is no longer served.
+    /// empty, or whose version is no longer served or cannot be converted to.
     ///
     /// # Errors
     ///
@@ -109,8 +109,9 @@ impl Entries {
         conflicts
     }
 
-    /// Records an update from `old` to `new`. Returns false and changes nothing if an object does
-    /// not fit the schema; rejecting the write is left to validation.
+    /// Records an update from `old` to `new`. Returns false and changes nothing if the endpoint's
+    /// version is not served or an object does not fit the schema; rejecting the write is left to
+    /// validation.
     pub(super) fn track_update(
         &mut self,
         endpoint: &Endpoint<'_>,
@@ -158,8 +159,8 @@ impl Entries {
     }
 }
 
-/// The entries that an update starts from: the request's if they are valid, else the live object's.
-/// Subresources always use the live object's.
+/// The entries that an update starts from: the request's if it has any and they are valid, none if
+/// it clears them, and otherwise the live object's. Subresources always use the live object's.
 pub(super) fn base_of_update(endpoint: &Endpoint<'_>, live: &Value, new: &Value) -> Entries {
     let sent = managed_fields(new);
     // An explicit `[]` or `[{}]` clears the entries; an omitted field keeps them.

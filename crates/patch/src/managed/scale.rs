@@ -50,9 +50,9 @@ impl ScaleParent {
 
     /// The managedFields of the parent after a write in `group_version` has resulted in `scale`.
     ///
-    /// The identity of an `Update` entry includes its API version, so an entry of the Scale never
-    /// matches the parent's. As in kube-apiserver, an updater that still owns the replicas after
-    /// the write therefore gets a second entry for them.
+    /// The identity of an `Update` entry includes its API version, so the Scale's `Update` entries
+    /// do not match the parent's. As in kube-apiserver, an updater that still owns the replicas
+    /// after the write therefore gets a second entry for them.
     #[must_use]
     pub fn entries_after(
         mut self,

@@ -15,8 +15,9 @@ use crate::fieldset::FieldSet;
 ///
 /// `live` is the stored object, `None` on create. `new` is decoded and defaulted, with the
 /// request's `managedFields`. The writer owns the fields that it added or changed, and removed
-/// fields lose their owners. Objects stored without `managedFields` stay without them. If a list
-/// item lacks its key, the stored entries are kept.
+/// fields lose their owners. Objects stored without `managedFields` stay without them, unless the
+/// request sets some. If an object does not fit the schema, as when a list item lacks its key,
+/// `Versions::keeps_entries_on_failure` decides whether the stored entries are kept or cleared.
 #[must_use]
 pub fn update(
     endpoint: &Endpoint<'_>,

@@ -105,7 +105,7 @@ impl<'a> ObjectChange<'a> {
         }
     }
 
-    /// The diff in `group_version`; `None` if that is not served.
+    /// The diff in `group_version`; `None` if that is not served or a conversion fails.
     pub(super) fn in_version(&mut self, group_version: &str) -> Option<&Comparison> {
         if !self.seen.contains_key(group_version) {
             let comparison = self.compared(group_version);

@@ -94,8 +94,9 @@ pub(super) fn set<'a>(
 }
 
 /// Returns the items of a list that should be validated. With `DeviceValidationTags`, a list of
-/// more than `max` items is skipped. Earlier Kubernetes releases validate all items, but this stops
-/// at twice `max`: items may hold CEL expressions, so rejecting a huge list would take seconds.
+/// more than `max` items is skipped. Without that change, kube-apiserver validates all items, but
+/// this function returns at most twice `max`: items may hold CEL expressions, so rejecting a huge
+/// list would take seconds.
 pub(super) fn checked_items<'a>(errors: &Errors, items: &'a [Value], max: usize) -> &'a [Value] {
     let skips = items.len() > max && errors.features.has(Change::DeviceValidationTags);
     if skips { &[] } else { &items[..items.len().min(max.saturating_mul(2))] }
@@ -113,7 +114,8 @@ pub(super) fn entry_path(map: &Path, name: &str) -> Path {
     map.key(&ends.map(String::from_utf8_lossy).join("..."))
 }
 
-/// Runs `check` on the items of `list`, and rejects a list of more than `max` items.
+/// Runs `check` on the items of `list` that `checked_items` selects, and rejects a list of more
+/// than `max` items.
 pub(super) fn each<'a>(
     errors: &mut Errors,
     parent: &'a Value,

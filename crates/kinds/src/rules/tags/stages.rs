@@ -1,6 +1,8 @@
-//! Violates every recorded validation tag of every Kubernetes release, and checks that the tag
-//! reports an error at its stage (alpha, beta or stable). For an alpha or beta tag, it also checks
-//! the equivalent handwritten rule (the tag's twin) in every kind that has the field.
+//! In every Kubernetes release, violates each recorded validation tag that can reject a value, and
+//! checks that the tag reports an error at its stage (alpha, beta or stable). For an alpha or beta
+//! tag, it also checks the equivalent handwritten rule (the tag's twin) in the kinds that have the
+//! field. That check skips `OTHER_GROUPS`, the types of subresources, fields below an `opaqueType`
+//! tag, and the cases that `tests/data/twins.json` lists as unreachable.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
