@@ -64,9 +64,10 @@ impl<'a> NodeConstraints<'a> {
         fields.required_values().next().map(|(_, name)| name)
     }
 
-    /// Whether the pod tolerates all of the node's taints that have one of `effects`. A toleration
-    /// with `tolerationSeconds: 0` is ignored. Otherwise the pod would be evicted immediately, and
-    /// its replacement would be scheduled to the same node.
+    /// Whether the pod tolerates all of the node's taints that have one of `effects`. A taint
+    /// counts as not tolerated if its first matching toleration has `tolerationSeconds: 0`.
+    /// Otherwise the pod would be evicted immediately, and its replacement would be scheduled to
+    /// the same node.
     pub(crate) fn tolerates_node_taints(&self, node: &Object, effects: &[&str]) -> bool {
         let mut taints = node.spec().items("taints").iter();
         taints.all(|taint| {

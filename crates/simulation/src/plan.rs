@@ -61,7 +61,7 @@ pub struct Write {
     pub verb: Verb,
     /// The resource of the object.
     pub resource: Resource,
-    /// The object, whose uid and resourceVersion are preconditions.
+    /// The object. Its uid and resourceVersion, where present, are preconditions.
     pub object: Value,
     /// The event to record if the write succeeds. `{name}` in its message is replaced by the
     /// written object's name.

@@ -1,8 +1,8 @@
 //! Applies a PersistentVolume's reclaim policy after its claim has been deleted.
 //!
 //! With the policy `Delete`, provisioned volumes and `hostPath` volumes under `/tmp/` are deleted.
-//! Other CSI volumes stay `Released`. All remaining volumes become `Failed`, and get a
-//! `VolumeFailedDelete` event.
+//! Other CSI volumes, including those migrated to CSI, stay `Released`. All remaining volumes
+//! become `Failed`, and get a `VolumeFailedDelete` event.
 
 use api::json::Fields;
 

@@ -18,8 +18,9 @@ pub(crate) struct RevisionHistory<'a> {
 
 impl<'a> RevisionHistory<'a> {
     /// Returns the ControllerRevisions of the reconciled object. Returns `None` if a revision must
-    /// be created or updated first. `hash_label` is the label in which a new revision stores its
-    /// hash.
+    /// be adopted or orphaned first, or if the current template has no revision yet. A missing
+    /// revision is created with its hash in the label `hash_label`, unless the owner is being
+    /// deleted.
     /// Upstream: `getStatefulSetRevisions` and `constructHistory`.
     pub(crate) fn of(pass: &mut ReconcilePass<'a>, hash_label: &str) -> Option<Self> {
         let owner = pass.object;

@@ -323,7 +323,8 @@ impl Run {
         writes.filter(|write| write.verb != Verb::UpdateStatus)
     }
 
-    /// The next request. After a failure, only status writes follow.
+    /// The next request. After a failure, at most status writes follow, and the deletion of a new
+    /// ReplicaSet that its Deployment does not recognize.
     pub fn next_step(&mut self) -> Option<Step> {
         loop {
             let mut step = self.steps.pop_front()?;
@@ -410,8 +411,8 @@ impl Run {
         }
     }
 
-    /// Marks the run as failed. A rejection also gets a Warning event, unless this run is already
-    /// retrying after a rejection.
+    /// Marks the run as failed. If the run's first failure is a rejection, it also gets a Warning
+    /// event, unless this run is already retrying after a rejection.
     fn fail(&mut self, verb: Verb, refusal: Refusal) {
         if let (false, Refusal::Rejected(message)) = (self.has_failed, refusal) {
             let failure = Failure { verb, message: message.chars().take(MESSAGE_MAX).collect() };

@@ -1,4 +1,5 @@
-//! Creates a StatefulSet's pods and claims in order, and updates and removes the pods in reverse.
+//! Creates a StatefulSet's pods and claims by ascending ordinal, and updates and removes the pods
+//! by descending ordinal.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -238,8 +239,9 @@ impl StatefulSetPods<'_> {
         })
     }
 
-    /// Creates the missing claims for one pod. Returns false if the pod must wait, because an
-    /// earlier pod's claim is about to be deleted or the plan has no room for all claims.
+    /// Creates the missing claims for one pod. Returns false if the pod must wait, because one of
+    /// its claims is being deleted or is still controlled by a pod, or because the limits do not
+    /// allow creating all claims.
     fn create_claims(&self, pass: &mut ReconcilePass<'_>, ordinal: i64) -> bool {
         self.claims(ordinal).all(|(template, name)| {
             if let Some(claim) = pass.get_in_namespace(Resource::Claim, &name) {

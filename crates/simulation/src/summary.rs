@@ -123,7 +123,7 @@ pub(crate) struct PodSummary {
     pub(crate) awaits_resize: bool,
     /// The restarts of all its containers, including init containers.
     pub(crate) restarts: i64,
-    /// When its first container ended.
+    /// When the first container in `containerStatuses` ended.
     pub(crate) finished: Option<Millis>,
 }
 

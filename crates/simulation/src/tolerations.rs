@@ -19,7 +19,7 @@ pub(crate) struct Tolerations<'a> {
     all: &'a [Value],
     /// The position of the first toleration of each value. `None` matches any value.
     by_value: BTreeMap<(TaintKeyAndEffect<'a>, Option<&'a str>), usize>,
-    /// The numeric tolerations, by scope and operator (`Gt` or `Lt`).
+    /// The numeric tolerations, by key, effect and operator (`Gt` or `Lt`).
     by_bound: BTreeMap<(TaintKeyAndEffect<'a>, &'a str), TolerationThresholds>,
 }
 

@@ -1,6 +1,7 @@
-//! Holds the promise that a program written against a release keeps working.
+//! Checks that a program written against a release keeps working.
 //!
-//! If this crate fails, re-export the moved item at its old path or take the flag again.
+//! If this crate fails to compile or a test fails, re-export the moved item at its old path, or
+//! make the server accept the removed flag again.
 
 #[cfg(test)]
 mod added_field;
@@ -9,7 +10,8 @@ mod render;
 #[cfg(test)]
 mod signatures;
 
-// `signatures` follows no re-export of a derive macro or of a dependency's item.
+// Import these here, because the `signatures` module does not follow re-exports of derive macros or
+// of a dependency's items.
 #[expect(unused_imports, reason = "that they resolve is the test")]
 use {api::Schema as _, e2e::server::Signal as _};
 
@@ -23,7 +25,7 @@ mod tests {
     use apiserver::commands::Subcommand;
     use apiserver::options::{Command, parse};
 
-    /// Matches in full, as a released program may: a new variant would break it.
+    /// Matches exhaustively, as a released program may, so that a new variant fails to compile.
     fn name(command: &Command) -> &'static str {
         match command {
             Command::Serve(_) => "serve",
@@ -36,7 +38,8 @@ mod tests {
         }
     }
 
-    /// The file has each flag and command of the releases that `parse` returns, with values that they took.
+    /// `command_lines.txt` has each released flag, with values that the releases accepted, and each
+    /// released command that `parse` returns.
     #[test]
     #[ignore = "slow: parses every released command line three times"]
     fn every_released_flag_and_command_is_taken() {

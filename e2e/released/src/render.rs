@@ -54,7 +54,7 @@ impl Renderer<'_> {
     }
 
     fn function(&self, signature: &Value) -> String {
-        // Those of a function have names, and those of `Fn` have none.
+        // A function's inputs are pairs of name and type, while the inputs of `Fn` are only types.
         let input = |input: &Value| self.value_type(input.get(1).unwrap_or(input));
         let output = around(" -> ", &self.value_type(&signature["output"]), "");
         format!("({}){output}", joined(&signature["inputs"], ", ", input))

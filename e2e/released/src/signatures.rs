@@ -116,7 +116,7 @@ impl Workspace {
                 }
                 _ => (text(&child.json["name"]), child),
             };
-            // Also where one crate re-exports another.
+            // Skip a crate's `internal` module, even if another crate re-exports that crate.
             if name == INTERNAL && module.kind().1["is_crate"] == true {
                 continue;
             }

@@ -16,7 +16,7 @@ pub(super) const CONFIG_MAPS: &str = "/api/v1/namespaces/default/configmaps";
 
 const BINDINGS: &str = "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings";
 
-/// The user who sends all load.
+/// The ordinary user who sends the load in most benchmarks.
 pub(super) const USER: &str = "alice";
 
 /// How long to wait for one of the server's controllers, for example to write a status.

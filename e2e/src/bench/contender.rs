@@ -49,7 +49,7 @@ impl Running {
     }
 
     /// Waits until the server is ready, and grants the benchmark user all permissions. That is an
-    /// ordinary user, so all load passes through API Priority and Fairness and RBAC.
+    /// ordinary user, so its requests pass through API Priority and Fairness and RBAC.
     pub(super) fn wait_and_grant_access(&self) -> Result<(), Error> {
         self.wait_until_ready()?;
         grant_cluster_admin(self.target())

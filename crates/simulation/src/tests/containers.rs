@@ -14,7 +14,8 @@ fn an_ended_container_has_the_id_that_it_ran_with() {
         ("ready for 5s then exit 0", "Never", false, 4),
         ("ready for 5s then exit 1", "Never", false, 4),
         ("default stops in 1s", "Always", true, 4),
-        // Its ephemeral container runs on, and the others have ended in their `lastState`.
+        // The init container has ended, and the sidecar and the main container have a `lastState`.
+        // The ephemeral container keeps running.
         ("exit 1", "Always", false, 3),
     ] {
         let mut model = ClusterModel::new(1);

@@ -1,4 +1,5 @@
-//! Runs all controllers against a small model of the server, one write at a time in a seeded order.
+//! Runs the controllers, except the node heartbeat, against a small model of the server, one write
+//! at a time in a seeded order.
 
 #![expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 
@@ -68,7 +69,8 @@ struct ClusterModel {
     memories: BTreeMap<Key, Memory>,
     may_fit: bool,
     admission: Admission,
-    /// Whether one in twenty writes, chosen at random, fails with a conflict.
+    /// Whether one in twenty writes, chosen at random, fails with a conflict. `Verb::Delete` is
+    /// exempt.
     has_conflicts: bool,
     /// Whether the random conflicts also apply to pod bindings.
     fails_bindings: bool,

@@ -1,5 +1,5 @@
-//! Manifests as kubectl reads them, for `--load`, `validate` and `convert`: paths become files,
-//! files become documents, and documents become objects.
+//! Manifests as kubectl reads them, for `--load` and for commands such as `validate` and `convert`:
+//! paths become files, files become documents, and documents become objects.
 
 pub mod documents;
 pub mod files;

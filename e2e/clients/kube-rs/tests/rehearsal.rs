@@ -85,7 +85,8 @@ fn has_code<T>(result: &Result<T, Error>, code: u16) -> bool {
 async fn too_many_requests() {
     rehearse("too-many-requests", async |rehearsal| {
         rehearsal.begin().await;
-        // Fifteen retries would take minutes, so use up all but three 429s without retrying.
+        // The Fault sends twenty 429s. Fifteen retries by kube-rs would take minutes, so use up all
+        // but three 429s without retrying.
         for _ in 0..17 {
             assert!(has_code(&rehearsal.create(&rehearsal.impatient).await, 429));
         }

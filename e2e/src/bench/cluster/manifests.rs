@@ -1,5 +1,5 @@
-//! The manifests of many applications. No two objects have the same set of fields, so a server
-//! cannot reuse one's managedFields for another.
+//! The manifests of many applications. No two objects of one kind have the same set of fields, so a
+//! server cannot reuse one's managedFields for another.
 
 use serde_json::{Value, json};
 

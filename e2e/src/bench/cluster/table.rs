@@ -5,7 +5,7 @@ use std::fmt;
 /// The unit of a figure. Lower is better for all of them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Unit {
-    /// Milliseconds of the server's processor time for one operation.
+    /// Milliseconds of processor time, for one operation or for a whole phase.
     ProcessorMilliseconds,
     /// Seconds of wall-clock time.
     Seconds,
@@ -13,7 +13,7 @@ pub enum Unit {
     Kilobytes,
     /// Megabytes of resident memory.
     Megabytes,
-    /// One figure divided by another.
+    /// A number without a unit: one figure divided by another, or a count.
     Ratio,
 }
 
@@ -52,7 +52,7 @@ impl Figure {
 /// The results of a run.
 #[derive(Debug, Clone)]
 pub struct Table {
-    /// The size of the cluster and the encoding.
+    /// What was measured, such as the size of the cluster and the encoding.
     pub title: String,
     /// The name and the figures of each server, this one first. All have the same rows.
     pub columns: Vec<(&'static str, Vec<Figure>)>,

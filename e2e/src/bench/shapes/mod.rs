@@ -45,11 +45,12 @@ pub struct Shapes {
     pub modes: Vec<Mode>,
     /// Only rows whose name contains one of these texts are measured. Empty means all rows.
     pub rows: Vec<String>,
-    /// The number of stored pods. All other counts and sizes are proportional to it.
+    /// The number of stored pods. Most other counts and sizes are proportional to it.
     pub objects: usize,
     /// The number of connections that send a load or concurrent lists.
     pub connections: usize,
-    /// How long one measurement of one row lasts, instead of the benchmark's default.
+    /// How long one measurement of one row lasts, instead of the benchmark's default. The memory
+    /// benchmarks use it as the length of their pauses.
     pub each: Option<Duration>,
     /// How many measurements of CPU time each median is taken from.
     pub runs: NonZeroUsize,

@@ -33,7 +33,8 @@ const HEADER: [&str; 9] = [
 ];
 
 impl Shapes {
-    /// Rolls out and deletes each kind of workload, on a new server that stores in memory.
+    /// Runs each kind of workload through its phases, such as rollout and deletion, on a new server
+    /// that stores in memory.
     ///
     /// # Errors
     ///

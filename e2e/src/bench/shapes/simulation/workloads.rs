@@ -197,7 +197,7 @@ impl Workloads {
         })
     }
 
-    /// The requests that create a workload and its Service.
+    /// The requests that create a workload and, if it gets one, its Service.
     fn creations(&self, number: usize) -> Vec<Call> {
         let name = format!("app-{number}");
         let create = |plural, spec| {
