@@ -24,6 +24,7 @@ pub enum Fact {
     Write(Write),
     Held(Held),
     /// The recording ends early, because it reached its size limit or its queue overflowed.
+    /// `stale-check` also reads an incomplete last line as this.
     Truncated,
 }
 

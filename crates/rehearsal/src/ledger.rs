@@ -32,7 +32,7 @@ pub enum Stage {
     /// Where API Priority and Fairness admits the request. Injected 429s apply here, except with
     /// `afterCommit`.
     Admission,
-    /// After authorization. All other actions apply here, except `watch`.
+    /// After authorization. All other actions apply here, except `watch` and `occupy`.
     Authorized,
     /// While a watch is open.
     Watching,

@@ -299,7 +299,7 @@ impl Opened {
 
 async fn write_status(store: &ObjectStore, name: &str, uid: &str, status: &FaultStatus) {
     let key = store.resource.key("", name);
-    // A conflict means that a client has changed the spec meanwhile.
+    // A conflict means that a client has changed the Fault meanwhile.
     while let Some(entry) = store.cache.peek(&key).filter(|entry| entry.object.metadata.uid == uid)
     {
         let mut fault = entry.object.value(&store.resource);

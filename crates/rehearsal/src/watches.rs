@@ -11,7 +11,7 @@ use crate::runtime::Rehearsal;
 /// What a watch is to do next.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Order {
-    /// No Fault has fired for the watch.
+    /// No Fault affects the watch: none has fired for it, or the one that did has been deleted.
     None,
     /// The watch delivers objects one by one, and reports each with [`OpenWatch::delivered`].
     Count,

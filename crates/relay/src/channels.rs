@@ -87,8 +87,9 @@ pub(crate) async fn run(
         status = output(&mut from_backend, &mut sender, &channels, &accepted, pinged) => (status, false),
     };
 
-    // Keep the backend's connection open for a while, because the container runtime drops unread
-    // stdin when it closes. This is skipped for a terminal, which has no end of input to wait for.
+    // If the client has sent stdin and disconnected, keep the backend's connection open for a
+    // while, because the container runtime drops unread stdin when that connection closes. This is
+    // skipped for a terminal, which has no end of input to wait for.
     let unread_input = async move {
         if has_left_input && !streams.tty {
             let mut output = (&mut from_backend).take(ABANDONED_BYTES_MAX);

@@ -26,8 +26,8 @@ const SPOOFING_PREFIXES: [&str; 7] = [
     "x-rewrite-url",
 ];
 
-/// Removes a client's credentials, the headers with which it could claim another user, method or
-/// path, and the hop-by-hop headers.
+/// Removes a client's `Authorization`, the headers with which it could claim another user, method
+/// or path, the hop-by-hop headers, and `Host`, `Content-Length` and `Expect`.
 pub fn remove_from_request(headers: &mut HeaderMap) {
     remove_hop_by_hop(headers);
     let is_claim = |name: &&HeaderName| {

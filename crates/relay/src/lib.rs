@@ -2,7 +2,8 @@
 //! crate knows no kinds: the caller has authorized the request, and says where it goes.
 //!
 //! Each request has its own backend connection, and no redirect is followed. A client's raw bytes
-//! reach that connection only through a `Switched`, which gets it only after the backend's 101.
+//! reach the backend only through a `Switched`, which holds the backend connection only if the
+//! backend has answered with 101.
 
 mod backend;
 mod channels;

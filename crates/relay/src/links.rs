@@ -48,8 +48,8 @@ pub(crate) struct LinkRewriter<'a> {
 }
 
 impl LinkRewriter<'_> {
-    /// Rewrites a URL to lead through the proxy. Returns `None` if it needs no change: it is
-    /// relative, is on another host, or already has the prefix.
+    /// Rewrites a URL to lead through the proxy. Returns `None` if it needs no change: it has no
+    /// absolute path, is on another host, or already leads through the proxy.
     pub(crate) fn url(&self, url: &str) -> Option<String> {
         let network = ["//", "http://", "https://"].into_iter().find_map(|it| url.strip_prefix(it));
         let (origin, path) = match network {
@@ -64,7 +64,8 @@ impl LinkRewriter<'_> {
         Some(format!("{origin}{prefix}{path}")).filter(|new| path.starts_with('/') && new != url)
     }
 
-    /// Rewrites the links of an HTML page. Returns `None` if it would grow beyond `bytes_max`.
+    /// Rewrites the links of an HTML page. Returns `None` if the output up to a rewritten link
+    /// exceeds `bytes_max`.
     pub(crate) fn page(&self, page: &[u8], bytes_max: usize) -> Option<Vec<u8>> {
         let mut rewritten = Vec::new();
         let mut copied = 0;

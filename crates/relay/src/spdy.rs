@@ -1,7 +1,7 @@
 //! The frames of SPDY/3.1 that the client of a remote command needs.
 //!
 //! Kubernetes does not use SPDY flow control, and the headers of a reply carry no information. So
-//! headers are written uncompressed and never read, and no frame is buffered whole.
+//! headers are written uncompressed and never read. A frame's data is passed on as it arrives.
 
 use bytes::{Buf as _, BufMut as _, Bytes, BytesMut};
 

@@ -30,7 +30,7 @@ pub(crate) const CREATED_PER_SECOND: usize = 10;
 pub(crate) const MILLIS_PER_UNIT: Millis = 1000 / CREATED_PER_SECOND as Millis;
 
 /// If the cluster has more pods than this, routine pod events such as `Scheduled` and `Started` are
-/// not recorded. They would double the number of writes and the memory use.
+/// recorded only with `--simulate-pod-events`. They double the number of writes and the memory use.
 pub(crate) const PODS_WITH_EVENTS_MAX: usize = 1000;
 
 /// If the cluster has more pods than this, `create_batch_size` grows faster. Fewer batches are
@@ -46,7 +46,7 @@ pub(crate) fn create_batch_size(pods_in_cluster: usize, held: usize) -> usize {
 }
 
 /// The most units of pods, claims and EndpointSlices that one object may own. The limit grows with
-/// the number of nodes.
+/// the number of nodes, between a fixed minimum and maximum.
 pub(crate) fn max_units_per_owner(cluster: &Cluster) -> usize {
     let nodes = cluster.find(&Index::Orphans(Resource::Node, "".into())).len();
     (node::PODS_MAX * nodes).clamp(5000, 40_000) / SCALE

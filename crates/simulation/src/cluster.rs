@@ -40,7 +40,7 @@ pub(crate) enum Index {
     /// value are empty if the selector requires no specific label.
     Selecting(Arc<str>, String, String),
     /// Pods that have not succeeded or failed, by node name. The name is empty for unscheduled
-    /// pods.
+    /// pods. A pod is also listed under the node that is reserved for it.
     Running(String),
     /// Pods that have ended, by node.
     Ended(String),
@@ -58,7 +58,7 @@ pub(crate) enum Index {
     Grouped(Arc<str>, String),
     /// Pods by the namespace and name of each PersistentVolumeClaim that they mount.
     Mounting(Arc<str>, String),
-    /// Claims without a volume, and volumes without a claim.
+    /// Claims whose phase is not `Bound`, and volumes that name no claim.
     Unbound(Resource),
     /// Volumes by the claim that they name.
     Claimed(Id),
@@ -260,7 +260,8 @@ impl Cluster {
         self.find(&Index::Running(node.to_owned())).len()
     }
 
-    /// Counts the pods on `node` that have the same controller as `pod`.
+    /// Counts the pods on `node` that have the same controller as `pod`, except those that have
+    /// ended or are terminating.
     pub(crate) fn siblings_on(&self, node: &str, pod: &Object) -> usize {
         siblings_key(pod, node).and_then(|key| self.index.get(&key)).map_or(0, IndexMembers::len)
     }
@@ -338,8 +339,9 @@ impl Cluster {
             .filter(|found| found.uid() == owner.uid)
     }
 
-    /// Returns the workload that an object belongs to: its topmost owner that manages pods, or else
-    /// the object itself. A pod without such an owner gets a synthetic id, made of its namespace
+    /// Returns the workload that an object belongs to. A pod belongs to the workload of its
+    /// controller, a ReplicaSet to its controller if it has one, and any other object to itself. A
+    /// pod whose controller is unknown or is another pod gets a synthetic id, made of its namespace
     /// and its controller's UID.
     pub(crate) fn workload_of(&self, object: &Object) -> Id {
         match (object.id.resource, self.controller_of(object)) {

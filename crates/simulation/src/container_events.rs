@@ -9,8 +9,9 @@ use crate::cluster::Index;
 use crate::object::Resource;
 use crate::{ReconcilePass, failed_pull};
 
-/// If a pod's owner has more pods than this, its containers get no start and stop events. Those
-/// events would double the writes of a rollout.
+/// If a pod's owner has more pods than this, the pod's containers get start and stop events only
+/// with `--simulate-pod-events`. Those events double the writes of a rollout. The pods of a
+/// namespace that have no controller are counted together.
 const PODS_MAX: usize = 100;
 /// Only this many containers of each type (init, regular, ephemeral) get events.
 const CONTAINERS_MAX: usize = 8;

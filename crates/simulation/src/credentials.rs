@@ -48,7 +48,8 @@ pub trait Signer: Debug + Send + Sync {
     fn certificate(&self, request: &[u8], valid: Range<i64>) -> Signed;
 }
 
-/// Fills in a service account token Secret, or deletes it if its ServiceAccount is missing.
+/// Fills in a service account token Secret. If its ServiceAccount is missing, deletes the Secret,
+/// unless the user has supplied the token.
 /// Upstream: `TokensController.syncSecret`.
 pub(crate) fn fill_secret(pass: &mut ReconcilePass<'_>) {
     let secret = pass.object;

@@ -24,7 +24,8 @@ const TOLERATED: [(&str, &str); 6] = [
 /// The pods of one DaemonSet that are kept on one node.
 #[derive(Clone, Copy)]
 struct PodsOnNode<'a> {
-    /// The node's oldest pod, which is the only one that the DaemonSet's status counts.
+    /// The node's oldest pod, with preference for active and bound pods. It is the only one that
+    /// the DaemonSet's status counts.
     oldest: &'a Object,
     /// During a surge, a node has one updated pod and one outdated pod.
     second: Option<&'a Object>,
@@ -47,7 +48,8 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
     let rolls = set.spec()["updateStrategy"]["type"] == "RollingUpdate";
     let surges = rolls && rolling_update_limit(set, "maxSurge", 1) > 0;
 
-    // Times are in whole seconds, so pods of several revisions often have the same age.
+    // Times are in whole seconds, so pods of several revisions often have the same age. Of such
+    // pods, the one that became ready first counts as the older.
     pods.sort_by_key(|pod| {
         let ready_since = pod.ready_since.unwrap_or(Millis::MAX);
         (!pod.is_active(), pod.node().is_empty(), pod.created(), ready_since)
@@ -195,9 +197,9 @@ fn pin_to_node(mut pod: Value, node: &str) -> Value {
     pod
 }
 
-/// Returns the node that a DaemonSet pod was created for. For pods that the simulation created, the
-/// node affinity takes precedence over `spec.nodeName`: if a webhook has assigned the pod to
-/// another node, it would do the same to every replacement.
+/// Returns the node that a DaemonSet pod was created for. For a pod with a revision label, the node
+/// affinity takes precedence over `spec.nodeName`, because a webhook that has assigned the pod to
+/// another node would do the same to every replacement.
 pub(crate) fn target_node(pod: &Value) -> &str {
     let spec = pod.member("spec");
     let labels = pod.member("metadata").member("labels");

@@ -29,9 +29,9 @@ fn tolerated_time(cluster: &Cluster, pod: &Object) -> Option<Millis> {
 }
 
 /// Evicts a pod when its `tolerationSeconds` expire. The timer starts when the controller first
-/// sees the taint, and a server restart resets it. A running timer is never adjusted. It is
-/// cancelled if the taint is removed or tolerated forever, and skipped if a taint is not tolerated
-/// at all.
+/// sees the taint, and a server restart resets it. A running timer is never adjusted, but is
+/// cancelled if the taint is removed or tolerated forever. If a taint is not tolerated at all, the
+/// pod is evicted at once.
 /// Upstream: `processPodOnNode`.
 pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
     let pod = pass.object;

@@ -1,9 +1,10 @@
 //! Detects when admission mutates a new object so that its controller no longer recognizes it. The
 //! controller would otherwise create replacements forever.
 //!
-//! The checked fields are the name, the owner and the labels that the selector matches. For a pod,
-//! the revision, restart policy, node, completion index, failure count and Job finalizer are
-//! checked too.
+//! Depending on the resource, the checked fields are the name, the owner, the labels that the
+//! selector matches, an EndpointSlice's manager label and a volume's claim reference. Depending on
+//! its owner, a pod's revision, restart policy, node, completion index, failure count and Job
+//! finalizer are checked too.
 
 use api::json::Fields;
 use serde_json::Value;

@@ -1,5 +1,5 @@
-//! Items for the `controllers` crate. They are not part of the stable API, and may change at any
-//! time.
+//! Items for the other crates of the workspace, mainly `controllers`. They are not part of the
+//! stable API, and may change at any time.
 
 use std::sync::Arc;
 
@@ -94,7 +94,7 @@ pub fn workload_of(cluster: &Cluster, id: &Id) -> Option<Id> {
     cluster.object(id).map(|object| cluster.workload_of(object))
 }
 
-/// How many pods have no node.
+/// How many pods have no node and have not ended.
 #[must_use]
 pub fn unscheduled_count(cluster: &Cluster) -> usize {
     cluster.pod_count_on("")

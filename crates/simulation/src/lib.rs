@@ -103,7 +103,8 @@ pub enum Program {
 /// One control loop.
 #[derive(Debug)]
 pub struct Controller {
-    /// The name of the controller's service account in `kube-system`.
+    /// The name of the controller's service account in `kube-system`. The kubelet, the scheduler
+    /// and the token controller write as other users instead.
     pub account: &'static str,
     /// The names by which `--controllers` enables or disables this controller.
     pub names: &'static [&'static str],

@@ -1,4 +1,4 @@
-//! Marks nodes as ready, and deletes the pods of nodes that have been deleted.
+//! Maintains the status, taints and Leases of nodes, and deletes the pods of deleted nodes.
 
 use api::json::Fields;
 use serde_json::{Value, json};
@@ -164,7 +164,8 @@ fn was_marked_failed_by_gc(pod: &Object) -> bool {
 }
 
 /// Whether the pod garbage collector must clean up this pod. A pod whose node never existed is left
-/// waiting. A pod that [`gc_pod`] has marked as failed is deleted even if its node is back.
+/// waiting, unless the pod is being deleted. A pod that [`gc_pod`] has marked as failed is deleted
+/// even if its node is back.
 pub(crate) fn needs_garbage_collection(cluster: &Cluster, pod: &Object) -> bool {
     if cluster.get(Resource::Node, "", pod.node()).is_some() {
         return !pod.is_deleted && was_marked_failed_by_gc(pod);

@@ -25,7 +25,7 @@ pub(super) struct ListLookup<'s> {
 }
 
 impl ListLookup<'_> {
-    /// The merge key's JSON name; `None` for lists of scalars.
+    /// The merge key's JSON name; `None` for lists of scalars and for lists that a patch replaces.
     pub(super) fn merge_key(&self) -> Option<&str> {
         match self.merge {
             Some(PatchMerge::ByKey(key)) => Some(key),

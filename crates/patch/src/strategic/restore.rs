@@ -11,8 +11,8 @@ use serde_json::{Number, Value};
 
 use crate::go_text;
 
-/// Coerces values to their declared types: integers are truncated, and bytes may be given as a
-/// list.
+/// Coerces values to their declared types. A whole float becomes an integer, an `int32` field keeps
+/// only the low 32 bits of its number, and bytes may be given as a list.
 ///
 /// # Errors
 ///

@@ -50,7 +50,8 @@ fn collect_atomics(
     }
 }
 
-/// Replaces each atomic list and each `null` of `to` with the value in the same place of `from`.
+/// Replaces each atomic list and each `null` of `to` with the value in the same place of `from`,
+/// unless that value is missing or `null`. Skips `managedFields`.
 pub fn copy_atomics(type_def: &TypeDef, from: &Value, to: &mut Value) {
     copy(SchemaNode::Struct(type_def), from, to);
 }

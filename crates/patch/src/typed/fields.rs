@@ -10,7 +10,7 @@ use super::node::{SchemaNode, ValueForm, items, members};
 use crate::fieldset::{FieldSet, FieldSetBuilder, PathElement};
 
 /// The ownable fields of an object: leaves, atomic values, items of sets and list maps, map
-/// entries, and empty or `null` fields. Enclosing structs and lists are excluded.
+/// entries, and fields that are `{}` or `null`. Enclosing structs and lists are excluded.
 #[must_use]
 pub fn field_set(type_def: &TypeDef, value: &Value) -> FieldSet {
     collect(SchemaNode::Struct(type_def), value).1

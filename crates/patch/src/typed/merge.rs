@@ -127,8 +127,8 @@ impl<'v> ListMerger<'_, 'v> {
     ) {
         let is_shared = |element: &&PathElement| self.live_values.contains_key(*element);
         let mut shared: VecDeque<PathElement> = applied.iter().filter(is_shared).cloned().collect();
-        // The next item that is in both lists, in the applied order. Other shared items are skipped
-        // in the live list until it has been merged.
+        // The next item that is in both lists, in the applied order. Until this item has been
+        // merged, the other shared items are skipped in the live list.
         let mut next_shared = shared.pop_front();
 
         while let Some(next_item) = self.next_item(&live, &applied, next_shared.as_ref()) {

@@ -159,7 +159,8 @@ impl Server {
         Ok(new)
     }
 
-    /// Simulates the controller: sets the `Dangling` condition on FlowSchemas that lack it.
+    /// Simulates the controller: sets the `Dangling` condition of each FlowSchema in which it is
+    /// missing or outdated.
     pub(crate) fn settle(&mut self) {
         let flow_schemas: Vec<(Kind, String)> =
             self.objects.keys().filter(|(kind, _)| *kind == Kind::FlowSchema).cloned().collect();

@@ -74,7 +74,7 @@ pub enum AuditMode {
     Batch(BatchFlags),
     /// The request waits until its event is written.
     Blocking,
-    /// The request waits, and is rejected if its event cannot be written.
+    /// The request waits, and is rejected if its `RequestReceived` event cannot be written.
     BlockingStrict,
 }
 

@@ -161,7 +161,8 @@ pub struct Config {
     pub logging_format: LoggingFormat,
     /// How much to log.
     pub verbosity: u8,
-    /// Flags that were given but have no effect. Startup warns about them or fails.
+    /// Flags that were given but are not applied, or not fully. Startup warns about them or fails,
+    /// except for the flags that lead to the etcd stub if objects are stored in its directory.
     pub without_effect: Vec<&'static str>,
 }
 

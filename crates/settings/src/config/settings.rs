@@ -38,8 +38,8 @@ pub struct Settings {
     pub pod_deletion_pause: Duration,
     /// `--write-response-pause`
     pub write_response_pause: Duration,
-    /// The `--kubelet-*` flags. If `None`, the server does not connect to a kubelet, pod or Service
-    /// on behalf of a client.
+    /// The `--kubelet-*` flags. If `None`, the subresources `log`, `exec`, `attach`, `portforward`
+    /// and `proxy` do not connect to a kubelet, pod or Service.
     pub kubelet: Option<KubeletFlags>,
     /// `--watch-lag`
     pub watch_lag: Lags,

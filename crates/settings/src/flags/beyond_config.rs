@@ -11,7 +11,7 @@ const RELOAD: &str = "encryption-provider-config-automatic-reload";
 pub(super) fn settings(reader: &mut Reader<'_>, mut config: Config) -> Settings {
     config.without_effect.extend(audit_flags::without_effect(reader));
     config.without_effect.extend(kubelet_flags::without_effect(reader));
-    // `only` discards errors, because `read` reports an invalid boolean below.
+    // Use `only`, which discards errors, so that an invalid boolean is reported once, by `read`.
     if reader.only(RELOAD).boolean(RELOAD) && reader.path(ENCRYPTION).is_none() {
         config.without_effect.push(RELOAD);
     }
@@ -20,8 +20,8 @@ pub(super) fn settings(reader: &mut Reader<'_>, mut config: Config) -> Settings 
     }
 
     let beyond_config = beyond_config(reader, &config);
-    // If `read` set this field, `beyond_config` would list `--oidc-required-claim`, and
-    // `into_config` would report it as a flag without effect.
+    // If `read` computed `splits_required_claim`, `beyond_config` would list
+    // `--oidc-required-claim`, and `into_config` would report that flag as having no effect.
     let splits_required_claim =
         reader.given("oidc-required-claim").iter().any(|claim| claim.contains(','));
     // `-v` is skipped, because kube-apiserver also reads it as decimal.

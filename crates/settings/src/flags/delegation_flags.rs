@@ -100,7 +100,7 @@ fn webhook_position(reader: &Reader<'_>) -> Option<usize> {
 }
 
 /// The flags that were given but have no effect: `--authorization-webhook-*` without the mode
-/// `Webhook`, and only one of the two `--proxy-client-*` flags.
+/// `Webhook`, and either `--proxy-client-*` flag without the other.
 pub(super) fn without_effect(reader: &Reader<'_>) -> impl Iterator<Item = &'static str> {
     let is_off = |name: &str| {
         (name.starts_with("authorization-webhook-") && webhook_position(reader).is_none())

@@ -19,7 +19,7 @@ pub(super) static ETCD_FLAGS: &[Flag] = &[
     flag(STORAGE, "etcd-keyfile", Kind::Text, "", "The key of --etcd-certfile"),
 ];
 
-/// Whether this flag has an effect only with `--storage-backend=etcd`.
+/// Whether this flag configures the connection to etcd, which needs `--storage-backend=etcd`.
 pub(crate) fn needs_etcd(name: &str) -> bool {
     ETCD_FLAGS.iter().any(|flag| flag.name == name)
 }
@@ -28,8 +28,8 @@ pub(super) fn uses_etcd(reader: &Reader<'_>) -> bool {
     reader.mode == Mode::Cluster || reader.text("storage-backend") == "etcd"
 }
 
-/// The `--etcd-*` flags that were given although etcd is not used. envtest, for example, always
-/// passes `--etcd-servers`.
+/// The flags of `ETCD_FLAGS` that were given although etcd is not used. envtest, for example,
+/// always passes `--etcd-servers`.
 pub(super) fn without_effect(reader: &Reader<'_>) -> impl Iterator<Item = &'static str> {
     let names = ETCD_FLAGS.iter().map(|flag| flag.name);
     names.filter(|name| !uses_etcd(reader) && reader.has_meaningful_value(name))

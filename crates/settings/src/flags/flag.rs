@@ -55,7 +55,7 @@ impl Kind {
     }
 }
 
-/// A flag that has an effect.
+/// A flag that this server defines in a flag table, with a default and a help text.
 pub struct Flag {
     /// The heading under which `--help` lists the flag.
     pub section: &'static str,
@@ -83,9 +83,9 @@ impl Flag {
         Self { restricts: true, ..self }
     }
 
-    /// The different default under envtest, for `--help` to show. Returns `None` for flags whose
-    /// help text explains their default: flags with an empty default, and `--storage-backend`,
-    /// which is `memory` under envtest only if the etcd stub cannot be used.
+    /// The different default under envtest, if there is one, for `--help` to show. Also returns
+    /// `None` for flags whose help text explains their default: flags with an empty default, and
+    /// `--storage-backend`, which is `memory` under envtest only if the etcd stub cannot be used.
     pub fn envtest_default(&self) -> Option<&'static str> {
         let is_explained = self.default.is_empty() || self.name == "storage-backend";
         Persona::KubeApiserver.default(self.name).filter(|_| !is_explained)
@@ -114,17 +114,19 @@ pub(super) const STORAGE: &str = "Storage";
 pub const OUTPUT: &str = "Logs and output";
 pub(super) const ACCEPTED: &str = "Accepted for compatibility, without effect";
 
-/// kube-apiserver's flags that have no effect here: a name and a kind on each line.
+/// kube-apiserver's flags that are not implemented here: a name and a kind on each line. Most are
+/// ignored with a warning, but some fail startup (see `checks::cause`), and
+/// `--min-compatibility-version` changes the defaults of feature gates.
 const ACCEPTED_FLAGS: &str = include_str!("accepted.txt");
 
-/// The flags that are accepted without effect.
+/// The flags that the parser accepts only for compatibility with kube-apiserver.
 pub fn accepted() -> impl Iterator<Item = (&'static str, Kind)> {
     let lines = ACCEPTED_FLAGS.lines().filter_map(|line| line.split_once(' '));
     lines.map(|(name, kind)| (name, Kind::named(kind)))
 }
 
-/// The default of a flag for a temporary server (`apiserver run` or a `TestServer`); `None` if it
-/// is the usual default.
+/// The default of a flag for a temporary server, such as that of `apiserver run` or a `TestServer`;
+/// `None` if it is the usual default.
 pub fn temporary_default(name: &str) -> Option<&'static str> {
     match name {
         "data-dir" => Some(""),

@@ -242,7 +242,7 @@ fn tls(reader: &mut Reader<'_>) -> Option<(PathBuf, PathBuf)> {
 
 fn storage_backend(reader: &mut Reader<'_>) -> BackendKind {
     match reader.text("storage-backend") {
-        // With etcd, this server stores nothing on its own disk.
+        // With etcd, this server stores no objects on its own disk.
         _ if etcd_flags::uses_etcd(reader) => BackendKind::Memory,
         // These are kube-apiserver's values for its own backend, which sled replaces here.
         "etcd3" | "" => BackendKind::Sled,

@@ -35,8 +35,8 @@ impl Persona {
             (Self::KubeApiserver, "storage-backend") => Some("memory"),
             (Self::KubeApiserver, "pod-deletion-pause") => Some("10ms"),
             (Self::KubeApiserver, "write-response-pause") => Some("1ms"),
-            // kube-apiserver runs no controllers, and tests do their work themselves. A list that
-            // only excludes a controller enables none.
+            // kube-apiserver runs no controllers, so tests do the controllers' work themselves. A
+            // list that only excludes a controller enables none.
             (Self::KubeApiserver, "controllers") => Some("-namespace-controller"),
             _ => None,
         }

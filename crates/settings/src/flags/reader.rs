@@ -17,7 +17,8 @@ use super::{cluster_mode, table, values};
 pub enum Mode {
     /// As an executable, with the persona that its name selects.
     Program(Persona),
-    /// By `apiserver run` or as a `TestServer`. The server writes only the files that flags name.
+    /// By a command such as `apiserver run` or `cluster create`, or as a `TestServer`. The server
+    /// writes only the files that flags name.
     Temporary,
     /// As the API server of a real cluster. The server generates no credentials, and writes only to
     /// etcd and logs.

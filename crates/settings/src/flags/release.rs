@@ -13,7 +13,7 @@ pub const FILE: &str = "emulated-version";
 const FLAG: &str = "--emulated-version";
 
 /// Writes the release to the file, or removes the file if `release` is `None`. Fails if an existing
-/// file holds anything other than a Kubernetes version.
+/// file is neither empty nor holds a Kubernetes version.
 pub fn write(file: &Path, release: Option<Release>) -> io::Result<()> {
     if file.is_file() && !is_replaceable(&api::text::read(file)?) {
         let why =

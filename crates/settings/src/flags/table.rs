@@ -14,8 +14,8 @@ use super::kubelet_flags::KUBELET_FLAGS;
 use super::serving_flags::SERVING_FLAGS;
 use super::shutdown_flags::SHUTDOWN_FLAGS;
 
-/// The general flags. An empty default means that the value is derived from other flags, or that
-/// the feature is off.
+/// The general flags. An empty default means that the feature is off, or that the code which reads
+/// the flag supplies the value, often from other flags.
 static FLAGS: &[Flag] = &[
     flag(
         STORAGE,
@@ -425,7 +425,7 @@ static FLAGS: &[Flag] = &[
     flag(OUTPUT, "v", Kind::Integer, "0", "The log verbosity, from 0 to 10"),
 ];
 
-/// The flags that have an effect.
+/// The flags of all flag tables. They exclude the flags of `accepted.txt`.
 pub fn ours() -> impl Iterator<Item = &'static Flag> {
     let groups = [
         FLAGS,

@@ -13,6 +13,6 @@ pub fn name(written: &str) -> Option<&'static str> {
     let written = written.replace('_', "-");
     let name = FORMER_NAMES.iter().find(|it| it.0 == written).map_or(&*written, |it| it.1);
     let logged = UPSTREAM_FLAGS.lines().filter_map(|line| line.split(' ').next());
-    // The flags that later releases added have no effect here, so `accepted` lists them.
+    // The flags that later releases added are not in `UPSTREAM_FLAGS`, but in `accepted`.
     logged.chain(flag::accepted().map(|(name, _)| name)).find(|known| *known == name)
 }

@@ -84,8 +84,8 @@ pub fn values(flag: &str) -> Option<Vec<String>> {
     Some(added.try_get_many::<String>(flag).ok()??.cloned().collect())
 }
 
-/// The flags that `stale-check` has added to `APISERVER_FLAGS`; empty if this process does not run
-/// under that command.
+/// The `--record-writes` and `--watch-lag` flags of `APISERVER_FLAGS`, which `stale-check` adds to
+/// it. Empty unless the variable has `--record-writes`.
 pub fn of_stale_check() -> Vec<String> {
     let given = |flag| values(flag).into_iter().flatten().map(move |it| format!("--{flag}={it}"));
     if sets("record-writes") {

@@ -10,7 +10,7 @@ pub(super) struct ReplicaCounts {
     pub(super) replicas: i64,
     pub(super) active: i64,
     pub(super) available: i64,
-    /// Whether the ReplicaSet has any pods, including terminating ones.
+    /// Whether the ReplicaSet has any pods that have not ended, including terminating ones.
     pub(super) has_pods: bool,
     /// Whether the ReplicaSet controller has not yet observed the latest spec.
     pub(super) is_busy: bool,

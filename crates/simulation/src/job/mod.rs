@@ -261,8 +261,8 @@ fn reconcile_active_pods(
     }
 }
 
-/// Creates a pod for each completion index in `free`, unless it is still backing off after a
-/// failure.
+/// Creates a pod for each completion index in `free`, unless the Job or that index is still backing
+/// off after a failure. For a Job that is not Indexed, only the number of items in `free` matters.
 fn create_pods(
     pass: &mut ReconcilePass<'_>,
     tally: &JobPodCounts<'_>,

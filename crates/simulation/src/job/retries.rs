@@ -43,8 +43,8 @@ pub(super) fn is_backing_off(pass: &mut ReconcilePass<'_>, pod: &Object) -> bool
     !pass.has_waited(pod.pod.finished.unwrap_or(0), time::backoff(earlier_failures(pod) + 1))
 }
 
-/// Copies the index's failure counts into a new pod's annotations. Upstream:
-/// `addIndexFailureCountAnnotation`.
+/// Writes the index's failure counts into a new pod's annotations: the counts of `predecessor`,
+/// plus the failure of that pod itself. Upstream: `addIndexFailureCountAnnotation`.
 pub(super) fn annotate(pod: &mut Value, job: &Object, predecessor: Option<&Object>) {
     let (counted, ignored) = predecessor.map_or((0, 0), |failed| {
         let is_ignored = policies::on_failure(job, failed) == PodFailureAction::Ignore;

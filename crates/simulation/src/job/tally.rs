@@ -2,8 +2,9 @@
 //! server restarts midway.
 //!
 //! This takes three steps: add the pod to `uncountedTerminatedPods`, remove its finalizer, and move
-//! it from that list to `status.succeeded` or `status.failed`. kube-controller-manager uses the
-//! same steps, so either can take over from the other.
+//! it from that list to `status.succeeded` or `status.failed`. A succeeded pod of an Indexed Job is
+//! recorded in `completedIndexes` instead of that list. kube-controller-manager uses the same
+//! steps, so either can take over from the other.
 
 use std::collections::{BTreeMap, BTreeSet};
 

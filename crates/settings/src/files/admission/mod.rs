@@ -136,7 +136,8 @@ fn apply_file(
     Ok(())
 }
 
-/// Returns a plugin's configuration, inline or from a file relative to `path`.
+/// Returns a plugin's configuration, inline or from the file that it names. A relative file name is
+/// resolved in the directory of `path`.
 fn plugin_configuration(
     plugin: &PluginConfiguration,
     path: &Path,
