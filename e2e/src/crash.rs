@@ -149,7 +149,8 @@ struct CrashRun<'a> {
 }
 
 impl CrashRun<'_> {
-    /// Kills the server while it creates a store, and then some more times on that store.
+    /// Kills the server while it creates a store, and then some more times on that store. The first
+    /// store of a run is created without a kill, to measure how long a start takes.
     fn use_new_store(&mut self, after_each: &mut impl FnMut(&Report)) -> Result<(), Error> {
         let setup = Setup::sled(COMPACTION_INTERVAL);
         let mut folder = Folder::new()?;

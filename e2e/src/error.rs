@@ -27,7 +27,7 @@ pub enum Error {
     /// A response is not valid HTTP/1.1, is truncated, or is not the expected one.
     #[error("bad HTTP response: {0}")]
     Http(String),
-    /// A case file is invalid.
+    /// A case file or another data file is invalid.
     #[error("{place}: {why}")]
     Case {
         /// File, case and step, as far as known.

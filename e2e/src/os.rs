@@ -1,4 +1,4 @@
-//! System calls that the standard library lacks, and all code that differs between Linux and macOS.
+//! System calls that the standard library lacks, and functions that differ between Linux and macOS.
 
 use std::io;
 use std::path::{Path, PathBuf};

@@ -8,7 +8,8 @@ use super::fields::{Fields, ParseError};
 use super::{Case, step};
 use crate::error::Error;
 
-/// Expands paths to case files. A folder yields all `.json` files below it, sorted.
+/// Expands paths to case files. A folder yields its `.json` files and then those of its subfolders,
+/// each in the order of their names.
 ///
 /// # Errors
 ///

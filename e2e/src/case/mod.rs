@@ -110,7 +110,7 @@ pub struct Request {
     pub look: Look,
     /// Repeats the request until a condition holds.
     pub retry: Option<Retry>,
-    /// Whether a created object is kept instead of deleted at the end of the case.
+    /// Whether the object that a POST creates is kept instead of deleted at the end of the case.
     pub keep: bool,
 }
 
@@ -175,7 +175,8 @@ pub struct Open {
     pub id: String,
     /// The request; its method is GET.
     pub call: Call,
-    /// How long to wait for the response headers, in seconds. `None` selects the default.
+    /// How long to wait for a watch's response headers, in seconds. `None` selects the default. A
+    /// `begin-get` step ignores this field.
     pub settle_seconds: Option<f64>,
 }
 

@@ -74,7 +74,7 @@ fn seconds(time: Duration) -> String {
     format!("{:.3}", time.as_secs_f64())
 }
 
-/// Replaces the characters that XML cannot hold, not even as references.
+/// Replaces carriage returns, and the characters that XML cannot hold, not even as references.
 fn legal_xml_text(text: &str) -> String {
     text.replace(
         |it| matches!(it, '\0'..='\u{8}' | '\u{b}'..='\u{1f}' | '\u{fffe}' | '\u{ffff}'),

@@ -11,7 +11,7 @@ use crate::rng::SeededRng;
 /// How many different values are kept for each field.
 const MAX_EXAMPLES: usize = 48;
 
-/// From this depth on, a generated object has only its required fields.
+/// From this depth on, a generated object has only its required fields and `name`.
 const OPTIONAL_DEPTH: usize = 3;
 
 /// The values found in the seeds, by field label. A label is the same in all kinds, so a Pod's

@@ -196,7 +196,8 @@ impl Report {
         })
     }
 
-    /// Writes a case file for each group whose difference was reproducible.
+    /// Writes a case file for each group, except those whose difference was gone when the request
+    /// was repeated.
     ///
     /// # Errors
     ///

@@ -12,7 +12,7 @@ use crate::target::Target;
 /// The ServiceAccount plugin adds a volume with a random name. `cases-kinds` disables it too.
 const NO_SERVICE_ACCOUNTS: &str = "--disable-admission-plugins=ServiceAccount";
 
-/// Turns the controllers off. An empty `--controllers` would select the default controllers.
+/// Turns the controllers off: a list that only excludes a controller selects none.
 pub(super) const NO_CONTROLLERS: &str = "--controllers=-namespace";
 
 const PRIVILEGED: &str = "--allow-privileged=true";
@@ -35,7 +35,8 @@ pub fn launch(binary: &Path, folder: &Path) -> Launch {
         .flag(NO_CONTROLLERS)
 }
 
-/// Like [`launch`], with [`sequences::FLAGS`] and kube-apiserver's service account issuer.
+/// Like [`launch`], with [`sequences::FLAGS`] and kube-apiserver's service account issuer. The
+/// ServiceAccount plugin stays enabled.
 #[must_use]
 pub fn launch_for_sequences(binary: &Path, folder: &Path) -> Launch {
     let launch = Launch::new(binary, folder, Backend::Memory)

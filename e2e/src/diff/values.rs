@@ -94,7 +94,8 @@ pub(super) fn of_any_type(rng: &mut SeededRng) -> Value {
     rng.pick(&values).clone()
 }
 
-/// A value of the field's type that validation may reject. `current` is a valid value.
+/// A value that validation may reject, usually of the field's type. `current` is the field's value,
+/// or a plausible value if the field is absent.
 pub(super) fn edge_case(field: &Field, current: Value, rng: &mut SeededRng) -> Value {
     if !field.edges.is_empty() && rng.percent(40) {
         return rng.pick(&field.edges).clone();

@@ -17,7 +17,8 @@ use crate::target::{TOKENS, Target};
 
 const READY_POLL: Duration = Duration::from_millis(50);
 
-/// An API server. Each gets a free port on loopback, RBAC, and the tokens of the recorded cases.
+/// An API server. Each gets a free port on loopback and the tokens of the recorded cases. All but
+/// the oracle use RBAC by default.
 #[derive(Debug)]
 pub(crate) enum Program {
     Ours(PathBuf),

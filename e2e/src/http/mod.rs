@@ -38,7 +38,9 @@ impl Message {
         }
     }
 
-    /// The bytes to send. Adds `Host`, `Accept-Encoding` and `Content-Length` if they are missing.
+    /// The bytes to send. Adds `Host` and `Accept-Encoding` if they are missing. Also adds a
+    /// missing `Content-Length` to a POST, PUT, PATCH or request with a body, unless
+    /// `Transfer-Encoding` is set.
     #[must_use]
     pub fn to_bytes(&self, address: &Address) -> Vec<u8> {
         let mut message = self.clone();

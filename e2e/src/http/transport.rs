@@ -58,7 +58,7 @@ impl Address {
         format!("{}:{}", self.host, self.port)
     }
 
-    /// `https://host:port`
+    /// `https://host:port`, or `http://host:port` without TLS.
     #[must_use]
     pub fn url(&self) -> String {
         format!("{}://{}", if self.tls { "https" } else { "http" }, self.authority())

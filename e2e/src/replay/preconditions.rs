@@ -20,7 +20,7 @@ pub(super) fn establish(target: &Target, case: &Case) -> Result<(), Error> {
 }
 
 /// A watch from resourceVersion 1 gets a 410 only after the server has dropped its first events.
-/// Events expire after 75 s, so it is quicker to exceed the history's size.
+/// Events do not expire for at least 75 s, so it is quicker to exceed the history's size.
 fn overflow_history_of_flow_schemas(target: &Target) -> Result<(), Error> {
     let schema = json!({
         "metadata": { "name": "history", "annotations": { "filler": "x".repeat(ANNOTATION_BYTES) } },

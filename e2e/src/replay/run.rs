@@ -138,7 +138,7 @@ struct CaseRun<'a> {
     state: CaseState,
     streams: BTreeMap<String, Stream>,
     partials: BTreeMap<String, Vec<PartialRequest>>,
-    /// The collection path and the name of each object that the case created.
+    /// The collection path and the name of each object that a POST without `keep` has created.
     created: Vec<(String, String)>,
     settling: Settling,
 }

@@ -1,5 +1,5 @@
-//! All the random choices that a seed makes. Each round has only some kinds of load, because a
-//! fault often shows only when one kind of load is not diluted by the other kinds.
+//! Chooses the scenario and the rounds of a seed at random. Each round has only some kinds of load,
+//! because a fault often shows only when one kind of load is not diluted by the other kinds.
 
 use std::fmt;
 use std::time::Duration;
@@ -13,7 +13,7 @@ use super::servers::{Audit, Setup, Store};
 use super::stage::Scenario;
 use crate::rng::SeededRng;
 
-/// Each run has one collection of each size.
+/// Each run has one collection for each size. The collection's kind may cap that size.
 const OBJECT_BYTES: [usize; 6] = [100, 2_000, 20_000, 100_000, 350_000, 1_000_000];
 // These limits grow with `--megabytes`.
 /// The most objects in a collection.
@@ -35,7 +35,8 @@ const WIDE_COST: usize = 20;
 const COSTLY_DRAWS: usize = 3;
 /// A busy reader causes as much work as this many writers.
 const WRITERS_PER_READER: usize = 4;
-/// The second round has an injected failure, and after it one round in this many.
+/// The second mixed round has an injected failure, and after it one mixed round in this many. Runs
+/// on the memory store have none.
 const ROUNDS_PER_FAILURE: usize = 4;
 const KILL_IN_START_MILLISECONDS: u64 = 500;
 /// The number of replicas, and whether they are in cluster mode.
@@ -132,8 +133,8 @@ pub(super) fn scenario(plan: &Plan, rng: &mut SeededRng) -> Scenario {
 }
 
 fn setup(plan: &Plan, rng: &mut SeededRng) -> Setup {
-    // The store follows from the seed without the RNG, so that any twelve consecutive seeds cover
-    // all stores and etcd setups.
+    // The store follows from the seed without the RNG, so that, given `--etcd`, any twelve
+    // consecutive seeds cover all stores and etcd setups.
     let (replicas, is_cluster_mode) =
         ETCD_SETUPS[(plan.seed / STORES) as usize % ETCD_SETUPS.len()];
     let store = match (plan.seed % STORES, plan.etcd.clone()) {

@@ -1,10 +1,10 @@
-//! Scenarios: checks whose expectations are written instead of recorded.
+//! Scenarios: checks that are written in Rust or YAML, unlike the recorded cases.
 //!
 //! `upstream/scenarios.md` says which of Kubernetes' conformance specs each of them follows.
 //!
 //! `operations` reads each resource's kind, scope, verbs and subresources from discovery, and takes
 //! a valid object from `e2e/data/conformance/samples.yaml`. A test fails if this server has a
-//! resource without a sample.
+//! stored resource without a sample.
 
 mod checker;
 mod fairness;

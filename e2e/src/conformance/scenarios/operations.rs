@@ -1,4 +1,5 @@
-//! Every verb and subresource of every stored resource.
+//! Checks the verbs and subresources of every stored resource, except the subresources that need a
+//! real node.
 //!
 //! Discovery gives a resource's kind, scope, verbs and subresources. `data/conformance/samples.yaml`
 //! gives a valid object for it.
@@ -85,8 +86,8 @@ fn can(entry: &Value, verb: &str) -> bool {
     items(&entry["verbs"]).iter().any(|known| known == verb)
 }
 
-/// Passes if every stored resource and subresource in discovery has a sample. Otherwise the check
-/// is skipped, with the names of those that have none.
+/// Passes if every stored resource and subresource in discovery has a sample, except those in
+/// `NEED_A_NODE`. Otherwise the check is skipped, with the names of those that have none.
 fn nothing_else_is_served(checker: &Checker<'_>, known: &[String]) -> Outcome {
     let groups = checker.get("/apis")?.json;
     let versions = items(&groups["groups"]).iter().flat_map(|group| items(&group["versions"]));
@@ -334,8 +335,9 @@ impl<'a> Resource<'a> {
         Ok(())
     }
 
-    /// Requires a 409 for a PUT and for each patch type that sends `change` to the path `to` with
-    /// the stale resourceVersion of `old`. The PUT's object is read from `from`.
+    /// Requires a 409 for a PUT that sends `change` to the path `to` with the stale resourceVersion
+    /// of `old`. The PUT's object is read from `from`. If `from` equals `to`, also requires a 409
+    /// for each patch type.
     fn refuses_stale_writes(&self, from: &str, to: &str, change: &Value, old: &Value) -> Outcome {
         let version = &old["metadata"]["resourceVersion"];
         let mut change = change.clone();

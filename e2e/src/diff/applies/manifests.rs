@@ -93,7 +93,7 @@ impl ManifestAuthor<'_> {
         seed
     }
 
-    /// Picks the next field to mutate, and returns its path as indexes into the schema.
+    /// Picks the next field to mutate, and returns the schema indexes at which it occurs.
     fn draw(&mut self) -> Vec<usize> {
         let decks = &mut self.subject.decks;
         let weighted = decks.iter().enumerate().flat_map(|(at, deck)| vec![at; deck.weight]);

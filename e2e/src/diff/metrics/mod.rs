@@ -168,7 +168,7 @@ fn value_to_compare(sample: &str, before: Option<&f64>, after: f64) -> Option<f6
         _ if IGNORED_LABELS.iter().any(|ignored| sample.contains(ignored)) => None,
         "aggregator_unavailable_apiservice" => sample.contains("example.com").then_some(after),
         "apiserver_requested_deprecated_apis" => Some(after),
-        // kube-apiserver has this series for a log only if it streams one.
+        // kube-apiserver has this series for the `log` subresource only if it streams a log.
         "apiserver_longrunning_requests" if sample.contains("subresource=\"log\"") => None,
         "apiserver_longrunning_requests" if !sample.contains("scope=\"cluster\"") => {
             before.is_none().then_some(after)

@@ -69,7 +69,8 @@ pub(super) struct Sequence {
 pub(super) struct Scenarios {
     common: Common,
     written: Vec<Scenario>,
-    /// Generated scenarios: one for each seed of each stored kind.
+    /// Generated scenarios: one for each seed of each stored kind. Kinds that configure the server
+    /// use only their built-in seeds.
     of_seeds: Vec<Scenario>,
 }
 

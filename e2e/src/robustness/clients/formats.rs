@@ -42,7 +42,8 @@ impl Format {
         self != Self::Protobuf || collection.kind != Kind::Widget
     }
 
-    /// Whether [`Self::decode`] returns more of an object than its metadata.
+    /// Whether [`Self::decode`] returns the content that the writers put into an object of `kind`.
+    /// A Pod's content is in its annotations.
     pub(super) fn has_content(self, kind: Kind) -> bool {
         match self {
             Self::Json | Self::Gzip => true,
@@ -96,7 +97,8 @@ impl Format {
         Ok(Some(event))
     }
 
-    /// A list with `metadata` and `items`, or `None` if the body is malformed.
+    /// Decodes a list into an object with `metadata` and `items`. A malformed body gives `None`, or
+    /// null if it should have been a JSON list.
     pub(super) fn decode(self, response: &Response, kind: Kind) -> Option<Value> {
         match self {
             Self::Gzip if response.head.header("content-encoding") == Some("gzip") => {

@@ -1,4 +1,5 @@
-//! Gets and lists. Each result is checked by itself, and recorded for the history's check.
+//! Gets and lists. Each result that a client parses is checked by itself, and recorded for the
+//! history's check.
 
 use std::time::Duration;
 
@@ -64,7 +65,8 @@ impl Query {
         Self { selects_namespace: rng.percent(25), spelling: rng.index(SELECTORS.len()), ..self }
     }
 
-    /// The version of the objects in a response, or `None` if they have only metadata.
+    /// The API version of the objects in a response, or `None` if their content is not checked in
+    /// this format.
     pub(super) fn content_version(&self, collection: &Collection) -> Option<&'static str> {
         self.format.has_content(collection.kind).then_some(self.version)
     }
@@ -116,7 +118,7 @@ pub(super) struct ListedObjects {
 }
 
 impl ListedObjects {
-    /// Adds an object. `version` is `None` if it has only metadata.
+    /// Adds an object. Its content is checked only if its API `version` is given.
     pub(super) fn add(
         &mut self,
         collection: &Collection,

@@ -22,15 +22,15 @@ const SILENCE_MAX: Duration = Duration::from_secs(30);
 
 /// Why a watch request has ended.
 enum WatchEnd {
-    /// The round is over.
+    /// The watcher stops, because the round is over or because it has reported a violation.
     Finished,
     Interrupted,
     Expired,
 }
 
 impl Worker<'_, '_> {
-    /// Lists and watches the collection like an informer, until it sees the marker object that ends
-    /// the round.
+    /// Lists and watches the collection like an informer. Stops when it sees the marker object that
+    /// ends the round, has no more time to catch up, or reports a violation in a watch.
     pub(super) fn inform(&mut self, round: &Round<'_>, pause: Duration) {
         let scope = *self.rng.pick(&[ReadScope::All, ReadScope::All, ReadScope::Selected]);
         let format = Format::pick(&Format::OF_WATCHES, self.collection, self.rng);
