@@ -56,8 +56,8 @@ impl Launch {
             .flag("--bind-address=127.0.0.1")
             .flag("--authorization-mode=RBAC")
             .flag("--service-cluster-ip-range=10.0.0.0/24")
-            // Without identity leases the server writes nothing by itself, so tests know every
-            // revision.
+            // Turn off the identity Lease, whose renewals would use up revisions at times that
+            // tests cannot predict.
             .flag("--feature-gates=APIServerIdentity=false")
             .flag(format!("--storage-backend={backend}"))
             .path_flag("--data-dir", &folder.join("data"))

@@ -14,7 +14,8 @@ use crate::json::{Members, ascii};
 pub const TOKENS: &str = "admin=admintoken,alice=alicetoken,bob=bobtoken,node=nodetoken,\
                           kcm=kcmtoken,sched=schedtoken";
 
-/// The overall timeout of a request, in seconds. It is longer than any timeout of the server.
+/// The overall timeout of a request, in seconds. It is longer than the server's default request
+/// timeout.
 const CALL_SECONDS: u64 = 90;
 
 /// The server may respond to a message larger than this before it is completely sent.

@@ -84,7 +84,8 @@ impl Released {
         Self { is_encrypted: true, ..self }
     }
 
-    /// Whether the latest release wrote this store. Only the slow tests open the older ones.
+    /// Whether the latest release wrote this store. The tests that go through the older stores of
+    /// `ON_SLED` and `SIMULATED` are slow, so they are ignored by default.
     fn is_latest(&self) -> bool {
         let [.., latest] = SIMULATED;
         self.directory.split('/').next() == latest.directory.split('/').next()
@@ -346,7 +347,7 @@ fn every_released_command_has_its_flags() {
     }
 }
 
-/// etcd and etcdctl must be on the `PATH`.
+/// `etcd`, and either `etcdutl` or `etcdctl`, must be on the `PATH`.
 mod etcd {
     use std::process::Command;
 

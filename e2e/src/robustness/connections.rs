@@ -18,7 +18,8 @@ pub(super) const DISTANT_USER: usize = 2;
 /// The users who use HTTP/2, with the latency of their connections.
 const LATENCIES: [(&str, Duration); 2] =
     [(USERS[1], Duration::ZERO), (USERS[DISTANT_USER], Duration::from_millis(40))];
-/// The server may close a connection that has been unused for longer.
+/// A connection that has been unused for longer than this is replaced, because the server may have
+/// closed it.
 const IDLE_MAX: Duration = Duration::from_secs(30);
 
 struct OpenConnection {

@@ -7,9 +7,10 @@
 //!
 //! A hot loop is a client that rewrites one object without a pause. If the seed has one, it first
 //! runs alone, so that a server which keeps every old version exceeds the memory bound. Mixed
-//! rounds follow, of which the second and then every fourth has an injected failure. Then come a
-//! round of controllers, a round of many costly lists, and on sled enough overwrites to test the
-//! bound on disk use. At the end, each user must be served without a 429.
+//! rounds follow. Unless the store is in memory, the second of them and then every fourth has an
+//! injected failure. Then come a round of controllers, a round of many costly lists, and on sled
+//! enough overwrites to test the bound on disk use. At the end, each of `USERS` must be served
+//! without a 429.
 //!
 //! On an overloaded machine, a compaction can stall etcd and fail the run. In the kept `etcd.log`,
 //! small writes then take seconds. If the server floods etcd instead, `readStateIndex` is many

@@ -46,8 +46,8 @@ const FIXED_DATA_BYTES: usize = MEGABYTE;
 /// The size of the object that is overwritten to test the bound on disk use.
 const OVERWRITTEN_BYTES: usize = 1_000_000;
 
-/// The range of how long an idle server is observed at a time. At least one such interval must be
-/// free of periodic work.
+/// The bounds on the length of an interval in which an idle server is observed. At least one such
+/// interval must be free of periodic work.
 const REST_MIN: Duration = Duration::from_secs(3);
 const REST_MAX: Duration = Duration::from_secs(12);
 /// The writes that are allowed while idle on etcd, where replicas renew their Lease and their keys.

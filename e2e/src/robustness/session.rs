@@ -39,7 +39,7 @@ const STREAM_TIMEOUTS: Timeouts = Timeouts { each: Duration::from_secs(60), whol
 /// Why a request did not get an expected response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum RequestFailure {
-    /// It was not sent, or got a 429, so it had no effect.
+    /// It had no effect: it was not sent, or it got a 429 or (on etcd) a 503 with `Retry-After`.
     Rejected,
     /// It may or may not have had its effect.
     Unknown,
@@ -192,7 +192,8 @@ impl<'a> Session<'a> {
         let _outcome = self.target().map(attempt);
     }
 
-    /// Repeats an idempotent request until it gets an expected response.
+    /// Repeats an idempotent request until it gets an expected response. Fails after a wrong
+    /// response, or when `Shared::retry` gives up.
     pub(super) fn insist(&mut self, call: &Call, expected: &[u16]) -> Result<Response, Error> {
         let shared = self.shared;
         let mut late_commit = None;

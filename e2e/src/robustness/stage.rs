@@ -28,7 +28,8 @@ use crate::rng::SeededRng;
 /// How long the server may go on with a write whose request has timed out.
 pub(super) const LATE_COMMIT: Duration = Duration::from_secs(35);
 /// A round below all three of these limits cannot fill or outlast the watch history, so no list or
-/// watch may get a 410.
+/// watch of a built-in kind may get a 410. This is not checked on etcd, in a round with an injected
+/// failure, or in one that outlasts the compaction interval.
 const KEPT_BYTES: usize = 32 << 20;
 const KEPT_WRITES: u64 = 8_000;
 const KEPT_TIME: Duration = Duration::from_secs(60);
@@ -101,8 +102,8 @@ impl Shared {
         self.last_timeout.lock().is_some_and(|at| at >= begin)
     }
 
-    /// Repeats `attempt` for [`PATIENCE`], or twice as long if a write has timed out meanwhile.
-    /// `Control::judge` decides whether such a timeout is a violation.
+    /// Repeats `attempt` until it succeeds, for up to [`PATIENCE`], or twice as long if a write has
+    /// timed out meanwhile. `Control::judge` decides whether such a timeout is a violation.
     pub(super) fn retry<T, E>(&self, mut attempt: impl FnMut() -> Result<T, E>) -> Result<T, E> {
         let begin = now();
         match retry(PATIENCE, &mut attempt) {

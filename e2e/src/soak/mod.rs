@@ -1,7 +1,7 @@
 //! Soak test: runs a mixed load for a long time, and checks the server's resource usage for leaks.
 //!
-//! The load is that of the robustness run, with small objects and at a steady pace. `sample`
-//! measures the server in each round, and `verdict` checks the samples for growth.
+//! The load comes from some of the robustness run's clients, with small objects and at a steady
+//! pace. `sample` measures the server in each round, and `verdict` checks the samples for growth.
 //!
 //! The pace is steady because the watch history holds 75 s of events, and so grows with the rate.
 
@@ -24,7 +24,7 @@ use crate::robustness::tally::Count;
 pub use sample::Sample;
 pub use verdict::{Series, Verdict};
 
-/// The number of samples per run, including those of the warm-up.
+/// The maximum number of samples per run, including those of the warm-up.
 const SAMPLES: u32 = 60;
 /// The warm-up is a quarter of the run, and at least `WARM_UP_MIN`: the watch cache keeps 75 s of
 /// events, and must fill first.

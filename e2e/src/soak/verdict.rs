@@ -87,7 +87,8 @@ impl<'s> Verdict<'s> {
         Self { soak, series }
     }
 
-    /// Whether no measurement grew and all responses were as expected.
+    /// Whether the run has samples and responses, no measurement grew by more than is allowed, and
+    /// nothing unexpected happened.
     #[must_use]
     pub fn is_good(&self) -> bool {
         !self.soak.samples.is_empty()

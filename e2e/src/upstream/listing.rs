@@ -67,8 +67,8 @@ impl Listing {
     }
 }
 
-/// Distributes specs round-robin over up to `runs` non-empty runs, since slow specs are often
-/// adjacent.
+/// Distributes specs round-robin over up to `runs` runs, since slow specs are often adjacent. No
+/// run is empty, unless there are no specs.
 pub(super) fn distribute(specs: &[String], runs: usize) -> Vec<Vec<String>> {
     let runs = runs.clamp(1, specs.len().max(1));
     (0..runs).map(|first| specs.iter().skip(first).step_by(runs).cloned().collect()).collect()

@@ -1,4 +1,4 @@
-//! Creates that wait for the disk while their namespace is deleted.
+//! Create requests that wait for the disk while their namespace is deleted.
 
 use std::sync::Barrier;
 

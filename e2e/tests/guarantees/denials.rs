@@ -1,7 +1,7 @@
 //! A request that a webhook or an admission policy denies is rejected and changes nothing.
 //!
-//! The submodules pass their rows to [`DenialTable::check`]. Where a denial has a message, the row
-//! expects that message, so that it cannot pass because the request fails for another reason.
+//! The submodules pass their rows to [`DenialTable::check`]. Most rows also expect a part of the
+//! denial's message, so that they cannot pass because the request fails for another reason.
 
 mod authorizers;
 mod connections;

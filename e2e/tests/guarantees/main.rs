@@ -1,7 +1,7 @@
 //! What the server guarantees to its users, tested through the real program.
 //!
-//! Each module tests one guarantee, with one assertion and a table that has a row for each
-//! scenario. When a bug breaks a guarantee, add a row to its table.
+//! Each module except `support` tests one guarantee, mostly with tables that have a row for each
+//! scenario. When a bug breaks a guarantee, add a row for it.
 
 #![expect(clippy::unwrap_used, clippy::panic, reason = "all of this is tests")]
 

@@ -1,7 +1,8 @@
 //! A refused request or a dry run changes no object, except where it also does on Kubernetes.
 //!
-//! Each valid write in [`writes`] is tried with each obstacle in [`obstacles`]. [`particular`] has
-//! the refusals that are specific to one kind, and those that leave a change behind on Kubernetes.
+//! Each valid write in [`writes`] is tried with each obstacle in [`obstacles`] that applies to it.
+//! [`particular`] has the refusals that need a certain kind or state of an object, and those that
+//! leave a change behind on Kubernetes.
 
 mod cluster;
 mod fixtures;

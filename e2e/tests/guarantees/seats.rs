@@ -1,7 +1,7 @@
 //! A request takes the seats that Kubernetes gives it, and always returns them.
 //!
 //! Flow control runs before authorization, so an authorization webhook that delays its response
-//! makes any request keep its seats. Meanwhile the test reads the APF debug dumps and metrics.
+//! makes a request keep its seats. Meanwhile the test reads the APF debug dumps and metrics.
 
 mod bursts;
 mod classification;

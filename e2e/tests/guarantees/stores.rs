@@ -55,7 +55,8 @@ struct CommandRow<'a> {
     sample: &'a Sample,
     room: FreeSpace,
     action: StoreCommand,
-    /// Whether the command is also killed before each of its renames, removals and syncs.
+    /// Whether the command is also killed before each rename, removal and sync of the store's own
+    /// files.
     is_killed: bool,
 }
 
@@ -195,8 +196,8 @@ fn a_killed_command_leaves_no_object_in_the_temporary_directory() {
     }
 }
 
-/// A start must not try a copy of such a store in the temporary directory. While sled reads the
-/// copy, it writes objects into new blob files beside it.
+/// If a store has blob files, a start must not make its trial copy in the temporary directory.
+/// While sled reads the copy, sled writes objects into new blob files beside it.
 #[test]
 fn a_start_tries_a_store_with_blob_files_in_no_temporary_directory() {
     let folder = tempfile::tempdir().unwrap();

@@ -181,7 +181,7 @@ fn namespaced(namespace: &str, mut manifest: Value) -> Value {
     manifest
 }
 
-/// Binds all users to a ClusterRole.
+/// Binds the group `robustness`, which has all users except `ADMIN`, to a ClusterRole.
 fn binding(kind: &str, role: &str) -> Value {
     let group = "rbac.authorization.k8s.io";
     let fields = json!({

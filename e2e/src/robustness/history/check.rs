@@ -42,7 +42,8 @@ impl fmt::Display for RecordedWrite {
 }
 
 impl History {
-    /// Returns the first violation of each read and each watch.
+    /// Returns the first violation of each read and each watch, and one more if two writes have the
+    /// same revision.
     pub(in crate::robustness) fn check(&mut self) -> Vec<(Property, String)> {
         let reads = std::mem::take(&mut self.reads);
         let streams = std::mem::take(&mut self.streams);

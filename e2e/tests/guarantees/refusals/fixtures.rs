@@ -1,5 +1,5 @@
-//! The objects that exist before a row's request. They are named `a`, unless a comment says
-//! otherwise.
+//! The objects that exist before a row's request. Apart from the row's own namespace, they are
+//! named `a`, unless a comment says otherwise.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -50,7 +50,7 @@ pub(super) enum Fixture {
     TerminatingPod,
     /// A PodDisruptionBudget for all pods, with its name and the disruptions that it allows.
     Budget(&'static str, i32),
-    /// A ResourceQuota, with its name and its limit for each kind.
+    /// A ResourceQuota, with its name and the limit that it sets on each resource that it counts.
     Quota(&'static str, u32),
     Service,
     ServiceAccount,

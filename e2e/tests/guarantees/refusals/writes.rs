@@ -1,5 +1,5 @@
-//! Valid writes: one for each verb and subresource, and for each kind whose writes change other
-//! objects.
+//! Valid writes. They cover the verbs that write, many subresources, and kinds whose writes change
+//! other objects.
 
 use e2e::case::Call;
 use serde_json::{Value, json};

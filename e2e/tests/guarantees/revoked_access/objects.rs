@@ -1,4 +1,5 @@
-//! The rows in which a change of a stored object revokes access, starting with the next request.
+//! The rows in which a change of a stored object revokes access. That takes effect with the next
+//! request, unless the row has `is_cached` set.
 
 use e2e::case::Call;
 use e2e::target::Target;

@@ -23,7 +23,7 @@ pub(super) struct LargeResponse {
     bytes: usize,
 }
 
-/// Stores large objects, and returns each way to read them.
+/// Stores large objects, and returns requests that read them in different ways.
 pub(super) fn large_responses(cluster: &Cluster) -> Vec<LargeResponse> {
     cluster.store_templates(TEMPLATE_COUNT, TEMPLATE_BYTES);
     cluster.store(CONFIG_MAPS, "large", json!({ "data": { "a": "x".repeat(CONFIG_MAP_BYTES) } }));

@@ -68,7 +68,8 @@ impl Sample {
         Self { name: "healthy", health: StoreHealth::Intact, files, export }
     }
 
-    /// Loads a store that a release wrote. The README of each `data/release-*` describes them.
+    /// Loads a store that a release wrote. The README of each `data/release-*` describes that
+    /// release's stores.
     pub(super) fn released(name: &'static str) -> Self {
         let directory = e2e::binary::home().join("data").join(name);
         let objects = directory.join("data/objects");
