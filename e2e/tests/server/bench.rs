@@ -1,5 +1,5 @@
 //! Runs the benchmarks of clusters and of request shapes at a tiny size. The benchmarks themselves
-//! check every response and event.
+//! check the status codes and watch events that they receive.
 
 use std::time::Duration;
 

@@ -115,7 +115,8 @@ fn a_running_server_asks_for_a_restart_if_a_generated_certificate_has_expired() 
     let folder = tempfile::tempdir().unwrap();
     let server = launch_in_new(folder.path()).start().unwrap();
 
-    // The server regards a certificate with this issuer and subject as one that it generated.
+    // The server regards a certificate with this issuer, subject and key type (P-256) as one that
+    // it generated.
     let key = rcgen::KeyPair::generate().unwrap();
     let mut expired = rcgen::CertificateParams::default();
     expired.distinguished_name.push(rcgen::DnType::CommonName, "apiserver-ca");

@@ -1,6 +1,6 @@
 //! The server as a replacement for envtest's binaries: starts control planes from an assets folder,
-//! and checks that nothing is left once their parent process dies. `clients/envtest` tests the same
-//! with controller-runtime itself.
+//! and checks that nothing is left once their parent process dies. `e2e/clients/envtest` tests the
+//! same with controller-runtime itself.
 //!
 //! The server is the one that `$APISERVER_BINARY` names, or else it is built. `$E2E_PLANES` sets
 //! the number of concurrent control planes (default [`PLANES`]). Processes are looked up in
@@ -28,7 +28,7 @@ use crate::support::{NAMESPACES, named, names, send, server_binary};
 
 /// The default number of concurrent control planes.
 const PLANES: usize = 6;
-/// The timeout for processes to exit and ports to be released.
+/// How long each process of a control plane may take to exit.
 const END_WAIT: Duration = Duration::from_secs(30);
 
 /// A script that starts both binaries as envtest does, prints their PIDs, and waits for them. `$0`
@@ -135,7 +135,7 @@ impl Drop for ControlPlane {
     }
 }
 
-/// Waits for the named program's ready line, and returns its address.
+/// Waits for the named program's ready line, and returns a target for the address in that line.
 pub(crate) fn ready(folder: &Path, name: &str) -> Target {
     let stdout = folder.join(format!("{name}.out"));
     let output = || fs::read_to_string(&stdout).unwrap_or_default();

@@ -1,4 +1,5 @@
-//! After SIGTERM, SIGHUP or Ctrl-C, the commands of `e2e` leave no process and no temporary folder.
+//! After SIGTERM, SIGHUP or Ctrl-C, the `e2e` commands that are listed below leave no process and
+//! no temporary folder.
 
 use std::fs;
 use std::os::unix::process::ExitStatusExt as _;

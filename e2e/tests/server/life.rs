@@ -15,7 +15,7 @@ use tempfile::TempDir;
 
 use crate::support::{CONFIG_MAPS, Requests as _, Running, json_call, launch, start, with_flags};
 
-/// The timeout of every wait, sized for a loaded machine.
+/// How long the server may take to exit, sized for a loaded machine.
 const WAIT: Duration = Duration::from_secs(60);
 
 fn get(server: &Server, path: &str) -> Option<Response> {

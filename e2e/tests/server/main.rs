@@ -1,4 +1,4 @@
-//! Black-box tests of the server and its commands. Each test starts its own processes.
+//! Black-box tests of the server and its commands. Tests do not share servers.
 //!
 //! The server is the one that `$APISERVER_BINARY` names, or else it is built.
 

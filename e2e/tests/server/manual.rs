@@ -18,9 +18,9 @@ const SEPARATOR: &str = "=== next command ===\n";
 const DOCUMENTED_ADDRESS: &str = "127.0.0.1:6443";
 const FIND_ADDRESS: &str = r#"ADDRESS=$(sed -n 's|.*server: https://||p' "$KUBECONFIG")"#;
 
-/// Runs after each `kubectl apply` and `kubectl patch`. Once a new FlowSchema has its status, the
-/// flow control controller has processed the earlier changes too. The server itself makes most
-/// requests wait for such changes, but not those of `system:masters`.
+/// Runs after each command that starts with `kubectl apply` or `kubectl patch`. Once a new
+/// FlowSchema has its status, the flow control controller has processed the earlier changes too.
+/// The server itself makes most requests wait for such changes, but not those of `system:masters`.
 const WAIT_FOR_FLOW_CONTROL: &str = r#"echo '{
     "apiVersion": "flowcontrol.apiserver.k8s.io/v1", "kind": "FlowSchema",
     "metadata": {"generateName": "marker-"},

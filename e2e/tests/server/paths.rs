@@ -2,8 +2,7 @@
 //! compares the status codes with `data/access.txt`. Change that file only on purpose:
 //! `E2E_RECORD_ACCESS=1` rewrites it, and the diff must then be reviewed.
 //!
-//! The paths are those in `/`, discovery and OpenAPI, and the near misses in
-//! `data/access-paths.txt`.
+//! The paths are those in `/`, discovery and OpenAPI, and those in `data/access-paths.txt`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -27,7 +26,7 @@ const METHODS: [&str; 8] = ["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OP
 /// The users, in the order of the recorded columns. The empty name is the anonymous user.
 const SENDERS: [&str; 3] = ["", "alice", "admin"];
 
-/// Paths that no discovery document lists, many of them near misses of served ones.
+/// Additional paths to request, many of them near misses of served ones.
 const OTHER_PATHS: &str = include_str!("../../data/access-paths.txt");
 
 /// The paths that anonymous users may read, as in kube-apiserver's `system:public-info-viewer`

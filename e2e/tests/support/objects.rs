@@ -87,8 +87,8 @@ pub(crate) fn cluster_role_binding(name: &str, subject_kind: &str, subject: &str
     })
 }
 
-/// Adds the required fields to an entry of a webhook configuration's `webhooks`. The name defaults
-/// to `a.example.com`.
+/// Sets `sideEffects` and `admissionReviewVersions`, which are required, in an entry of a webhook
+/// configuration's `webhooks`. The name defaults to `a.example.com`.
 pub(crate) fn webhook_entry(mut fields: Value) -> Value {
     if fields["name"].is_null() {
         fields["name"] = json!("a.example.com");

@@ -36,7 +36,7 @@ fn parsed(response: &Response) -> (u16, Value) {
     (response.head.status, body)
 }
 
-/// Shorthands for requests. Those that return only the body assert the status code.
+/// Shorthands for requests. `call_ok`, `create` and `metrics` assert that the request succeeds.
 pub(crate) trait Requests {
     fn server(&self) -> &Server;
 

@@ -2,9 +2,9 @@
 //!
 //! An input is a selector byte, then certificates with two-byte length prefixes, the root last.
 //!
-//! What must hold: verification takes at most half a second, even with up to 128 copies of each
-//! intermediate; the order and copies of intermediates do not change the result; a root with a
-//! different key verifies nothing.
+//! What must hold: verification takes at most half a second of CPU time, even with up to 128 copies
+//! of each intermediate; the order and copies of intermediates change the result only by exceeding
+//! a limit; a root with a different key verifies nothing.
 
 use std::time::Duration;
 

@@ -8,7 +8,8 @@ use serde_json::json;
 
 use crate::{assert_is_json, bounded, json, texts};
 
-/// The number of bytes that a patch may add to a document with `copy` operations.
+/// An upper bound on the bytes that a patch adds to a document with `copy` operations. It is above
+/// the server's limit of 3 MiB.
 const GROWTH_MAX: usize = 4 << 20;
 
 pub(super) fn run(data: &[u8]) {

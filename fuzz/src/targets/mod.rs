@@ -1,4 +1,4 @@
-//! The fuzz targets. Each passes its input to one entry point of the server and asserts invariants.
+//! The fuzz targets. Each passes its input to one part of the server and asserts invariants.
 
 mod accept;
 mod admission_review;

@@ -1,6 +1,8 @@
 //! `RequestInfo` resolution: `METHOD \0 PATH \0 QUERY`.
 //!
-//! What must hold: the verb is a known one; names come from the path.
+//! What must hold: a resource request has a known verb or an empty one; its namespace and
+//! subresource come from the path; a list or watch has a name only from the path or the field
+//! selector.
 
 use auth::request_info::RequestInfo;
 

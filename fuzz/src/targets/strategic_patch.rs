@@ -1,6 +1,7 @@
 //! Strategic merge patches: `KIND OBJECT \0 PATCH`; the first byte chooses the kind.
 //!
-//! What must hold: an empty patch changes nothing; the result is an object or an error.
+//! What must hold: an empty patch changes nothing; a patched object survives a JSON round trip, and
+//! decoding it is idempotent.
 
 use api::decode::{Tree, decode_value, parse_json};
 use patch::strategic;

@@ -1,5 +1,5 @@
-//! Strict decoding, defaults and validation of every built-in kind: `KIND OBJECT \0 OLD`. The first
-//! byte chooses the kind.
+//! Strict decoding, defaults and validation of the stored built-in kinds that are served by
+//! default: `KIND OBJECT \0 OLD`. The first byte chooses the kind.
 //!
 //! What must hold: strict and lenient decoding agree; defaulting is idempotent; a valid object
 //! stays valid when written unchanged.

@@ -1,8 +1,9 @@
 //! WebSocket frames from a client. The first byte sets the size of the chunks in which the
 //! remaining bytes are passed to the decoder.
 //!
-//! What must hold: the result does not depend on how the bytes are split, and no frame is buffered
-//! whole.
+//! What must hold: the result does not depend on how the bytes are split, and the decoder leaves
+//! fewer than 139 bytes unread, which is the size of the longest header plus the largest payload of
+//! a control frame.
 
 use relay::internal::{Heard, Messages, Part};
 

@@ -95,8 +95,8 @@ fn comments_and_spelling_outlast_unusual_layouts() {
 fn an_access_control_list_is_neither_lost_nor_gained() {
     use rustix::fs::{XattrFlags, getxattr, setxattr};
 
-    // POSIX ACL entries as (tag, permissions, ID): the owner may write, user 1234 may read, and the
-    // group may not.
+    // POSIX ACL entries as (tag, permissions, ID): the owner may read and write, user 1234 may only
+    // read, and the group and others have no access.
     let entries = [(1_u16, 6_u16, !0_u32), (2, 4, 1234), (4, 0, !0), (16, 4, !0), (32, 0, !0)];
     let entries = entries.map(|(tag, may, id)| [u32::from(tag) | (u32::from(may) << 16), id]);
     let words = std::iter::once(2).chain(entries.into_iter().flatten());
@@ -230,7 +230,8 @@ fn the_file_is_the_one_that_kind_would_change() {
     assert_eq!(home.read(CONFIG), PRODUCTION);
 }
 
-/// Uses a command that only reads, so that a regression cannot change the user's real kubeconfig.
+/// Deletes a cluster that does not exist, which only reads the kubeconfig. That way a regression
+/// cannot change the user's real kubeconfig.
 #[test]
 fn without_home_the_file_is_below_the_working_directory() {
     let home = Home::new();

@@ -20,7 +20,7 @@ fn an_apply_gets_no_404_while_others_delete_and_create_its_object() {
                 .with_header("Content-Type", "application/apply-patch+yaml")
                 .with_body(Body::Json(object));
             let (status, response) = server.call(&apply);
-            // A request that loses the race many times in a row gets a conflict.
+            // An apply that loses the race many times in a row gets a conflict.
             assert!(matches!(status, 200 | 201 | 409), "{response}");
             server.delete(&path);
         }

@@ -177,8 +177,8 @@ fn a_create_through_the_status_is_not_mutated_as_a_service_and_allocates_nothing
     let path = format!("{DEFAULT}/services/a");
     let status = format!("{path}/status");
     let service = |ports: Value| json!({ "metadata": { "name": "a" }, "spec": { "type": "NodePort", "ports": ports } });
-    // This server rejects a Service that names only some of its NodePorts. kube-apiserver stores it
-    // without reserving the named port.
+    // In a create through `status`, this server rejects a Service that names only some of its
+    // NodePorts. kube-apiserver stores it without reserving the named port.
     let partial =
         json!([{ "name": "a", "port": 80, "nodePort": 30_080 }, { "name": "b", "port": 81 }]);
     assert_eq!(running.send("PUT", &status, service(partial)).0, 403);

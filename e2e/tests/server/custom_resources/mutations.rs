@@ -261,8 +261,8 @@ fn type_checking_warns_of_undefined_fields() {
 fn ignore_does_not_hide_a_limit_of_this_server() {
     const LIMIT: &str = "a limit of this server";
     let running = Running::new();
-    // For a ConfigMap without the key, the expression fails with an ordinary error, which is
-    // ignored. So each ConfigMap below reaches the limit in only one expression.
+    // For a ConfigMap without the key, the expression fails with an ordinary error, not with the
+    // limit. So each ConfigMap below reaches the limit in only one expression.
     let text = |key: &str| format!("string(object.data.{key}).format([1.0])");
     let mutation = apply(&format!("Object{{data: {{'a': {}}}}}", text("mutation")));
     define(&running, "p", &[mutation], &json!({ "failurePolicy": "Ignore" }), &json!({}));

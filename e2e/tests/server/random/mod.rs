@@ -1,9 +1,10 @@
 //! Concurrent random writes, checked against these invariants: no internal errors, no acknowledged
-//! write is lost or altered, resourceVersions only increase, every field has a manager, no-op
-//! writes store nothing, and a watch delivers exactly the acknowledged writes in order.
+//! write is lost or altered, resourceVersions only increase, every field has a manager while its
+//! object has managedFields, no-op writes store nothing, and a watch delivers exactly the changes
+//! of the acknowledged writes and of the server's status writes, in order.
 //!
-//! `$E2E_RANDOM_STEPS` sets the number of steps (default: a few thousand) and `$E2E_RANDOM_SEED`
-//! the seed. The seed fixes each writer's random choices, but not how the writers interleave.
+//! `$E2E_RANDOM_STEPS` sets the number of steps (default: see `STEPS`) and `$E2E_RANDOM_SEED` the
+//! seed. The seed fixes each writer's random numbers, but not how the writers interleave.
 
 mod checker;
 mod content;

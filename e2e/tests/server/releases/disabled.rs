@@ -10,7 +10,8 @@ use serde_json::json;
 use super::{get, start};
 use crate::support::{API_SERVICES, PODS, Requests as _, json_call, launch, send};
 
-/// The API versions that must stay enabled, because the built-in controllers need them.
+/// The API versions that these tests enable again after `api/all=false` or `api/ga=false`, for the
+/// built-in controllers.
 const NEEDED: &str = "apiextensions.k8s.io/v1,apiregistration.k8s.io/v1,apps/v1,\
                       coordination.k8s.io/v1,discovery.k8s.io/v1,rbac.authorization.k8s.io/v1";
 const AUTHENTICATION: &str = "/apis/authentication.k8s.io/v1";

@@ -1,13 +1,13 @@
-//! Compares the results of CEL rules and custom resources with the recorded responses of each
-//! release's oracle, a server built from Kubernetes' library for custom resources.
+//! Compares the results of CEL rules and custom resources with the recorded responses of an oracle,
+//! a server built from Kubernetes' library for custom resources, for each release from 1.35 on.
 //! `e2e/recordings.md` says how to record them.
 //!
 //! The inputs in `data/oracle` are `rules.txt` (CEL rules, each compiled, estimated, and evaluated
 //! on `subject.json`), `schemas.jsonl` (a schema of `spec`, with `specs` to create and other
 //! `requests`) and `shard-selectors.txt`. `1.35.txt` and so on have the results, in which
 //! `1.000065` stands for an estimated cost of 65. `not-yet-passing.txt` lists what still differs,
-//! and `seeds.yaml` has more seeds for `e2e diff --oracle`. A new release needs its name in this
-//! test.
+//! and `seeds.yaml` has more seeds for `e2e diff --oracle`. A release that is added to `RELEASES`
+//! needs its own file of results.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -37,7 +37,8 @@ fn crd(group: &str, spec: &Value) -> Value {
     crd_in(group, "Cluster", "ts", "T", &[crd_version("v1", &schema)])
 }
 
-/// Repeats a request until its CRD is served. Until then its OpenAPI document may be empty.
+/// Repeats a request until its CRD is served. Until then the response is a 404 or, for the CRD's
+/// OpenAPI document, may be empty.
 fn served(target: &Target, method: &str, path: &str, body: &Value) -> (u16, Value) {
     wait_for(&format!("{path} to be served"))
         .until(|| send(target, method, path, body), |(code, body)| *code != 404 && body.is_object())

@@ -3,8 +3,9 @@
 //!
 //! Each line has the requests in `steps`. `expected` has one value for each release: the status
 //! code of the last request, or the value at `pointer` in its response. The last value holds for
-//! all later releases, and `"absent"` stands for a release without the resource. `flipped` has the
-//! result when the feature gate that the line is named after is set explicitly.
+//! all later releases, and `"absent"` stands for a release without the resource. `flipped` has a
+//! `release`, a `value` for the feature gate that the line is named after, and the `expected`
+//! result with that value.
 //!
 //! The values for 1.33 and 1.34 were checked against kube-apiserver. The others are derived from
 //! Kubernetes' source code and release notes. `apiserver/tests/test_server/gates.rs` requires a
