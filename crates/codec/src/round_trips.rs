@@ -98,7 +98,7 @@ fn json_is_the_same_when_written_in_pieces() {
 fn mutate_randomly(value: &mut Value, source: &mut RandomSource, rarity: usize) {
     match value {
         Value::Object(fields) => {
-            fields.values_mut().for_each(|it| mutate_randomly(it, source, rarity))
+            fields.values_mut().for_each(|it| mutate_randomly(it, source, rarity));
         }
         Value::Array(items) => items.iter_mut().for_each(|it| mutate_randomly(it, source, rarity)),
         _ => {}

@@ -342,7 +342,7 @@ impl<'s> Decoder<'s> {
                     place.extend([".", name]);
                 }
                 PathStep::Key(_) | PathStep::Item(_) => {
-                    declared = declared.and_then(go_names::item)
+                    declared = declared.and_then(go_names::item);
                 }
             }
         }

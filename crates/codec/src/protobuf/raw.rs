@@ -105,11 +105,11 @@ fn copy_with_texts(
                 match (shape, paths.iter().find(|(path, _)| path.is_empty())) {
                     (_, Some((_, text))) => put_bytes(&mut inner, 1, text.as_bytes()),
                     (Shape::Struct(type_def), None) => {
-                        copy_with_texts(&mut inner, type_def, bytes, &paths)?
+                        copy_with_texts(&mut inner, type_def, bytes, &paths)?;
                     }
                     (Shape::List(list), None) => match &list.item {
                         Shape::Struct(type_def) => {
-                            copy_with_texts(&mut inner, type_def, bytes, &paths)?
+                            copy_with_texts(&mut inner, type_def, bytes, &paths)?;
                         }
                         _ => inner.extend_from_slice(bytes),
                     },

@@ -112,7 +112,7 @@ impl PathSearch {
         let mut found = Vec::new();
         match step {
             PathStep::Field(name) => {
-                found.extend(values.iter().filter_map(|value| value.get(name)))
+                found.extend(values.iter().filter_map(|value| value.get(name)));
             }
             PathStep::Wildcard => {
                 for value in values {

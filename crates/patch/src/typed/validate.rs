@@ -110,11 +110,11 @@ impl Validator {
         match (node.form(), node, value) {
             (ValueForm::Map, _, Value::Object(members)) => self.members(node, scope, members),
             (ValueForm::Map, ..) => {
-                self.note(format!("expected map, got {}", go_pointer_text(value)))
+                self.note(format!("expected map, got {}", go_pointer_text(value)));
             }
             (ValueForm::List, _, Value::Array(items)) => self.items(node, items),
             (ValueForm::List, ..) => {
-                self.note(format!("expected list, got {}", go_pointer_text(value)))
+                self.note(format!("expected list, got {}", go_pointer_text(value)));
             }
             (ValueForm::Scalar, SchemaNode::Scalar(scalar), _) => self.scalar(scalar, value),
             (ValueForm::Scalar, ..) => {}
@@ -179,10 +179,10 @@ impl Validator {
                 go_text::type_name(value)
             )),
             (Scalar::Boolean, _) => {
-                self.note(format!("expected boolean, got {}", go_pointer_text(value)))
+                self.note(format!("expected boolean, got {}", go_pointer_text(value)));
             }
             (Scalar::Any, _) => {
-                self.note(format!("expected any scalar, got {}", go_pointer_text(value)))
+                self.note(format!("expected any scalar, got {}", go_pointer_text(value)));
             }
         }
     }

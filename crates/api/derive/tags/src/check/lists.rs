@@ -99,7 +99,7 @@ pub(super) fn check(
                 );
             }
             Rule::Item { keys, .. } if !may_inherit_identity => {
-                check_item(model, item, &identity, keys)?
+                check_item(model, item, &identity, keys)?;
             }
             _ => {}
         }
