@@ -48,7 +48,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// The out-of-date roles with their new rules, by name.
 type StaleRoles = BTreeMap<String, (ObjectEntry, Vec<Arc<Value>>)>;
 
-/// Syncs now and after every change of an aggregated role or of a role that one selects.
+/// Starts the controller. It updates the rules of aggregated ClusterRoles now, and whenever such a
+/// role, or a role that its selectors match, changes.
 pub(super) async fn start(client: &Client) -> Result<(), Error> {
     let cluster_roles = ResourceClient::find(client, GROUP, "clusterroles")?;
     // An authorization webhook may be down, so the start waits for it only in `wait_until_filled`.

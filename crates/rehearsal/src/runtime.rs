@@ -1,6 +1,7 @@
 //! Runs the active Faults: follows their store, applies them to requests, and writes their status.
 //!
-//! Contention: a request holds the lock for one pass over the Faults.
+//! Contention: a request locks `state` for one pass over the Faults. A request that matches a Fault
+//! can also wait for `publishing`, which is held while statuses are written.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

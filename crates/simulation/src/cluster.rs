@@ -243,7 +243,7 @@ impl Cluster {
     }
 
     pub(crate) fn in_slot(&self, slot: usize) -> &Object {
-        #[expect(clippy::expect_used, reason = "`change` removes a free slot from all indexes")]
+        #[expect(clippy::expect_used, reason = "no index refers to a free slot")]
         self.slots[slot].as_deref().expect("the slot has an object")
     }
 

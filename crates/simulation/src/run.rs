@@ -101,7 +101,8 @@ pub struct Step {
     pub is_scale: bool,
     /// Whether this update is authorized as a `patch`.
     pub is_patch: bool,
-    /// Whether the step is sent even after an earlier request has failed.
+    /// Whether the step is sent even after an earlier request has failed, unless the plan sets
+    /// `skips_status_on_failure`.
     is_sent_after_failure: bool,
     name: String,
     change: Option<u64>,

@@ -99,7 +99,8 @@ fn a_list_does_not_wait_for_a_create_whose_quota_is_in_a_webhook() {
         let change = json!({ "spec": { "versions": versions("v2") } });
         server.call_ok("PATCH", &format!("{CRDS}/reports.example.com"), change);
         server.wait_for_status(REPORTS, 200);
-        // The create fails unless this happens before the webhook's timeout.
+        // Release the webhook. If the list above had waited for the create, the webhook would have
+        // timed out, and the create would fail.
         drop(hold);
     });
 }

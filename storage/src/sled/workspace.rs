@@ -63,7 +63,8 @@ impl Workspace {
         self.paths(directory).iter().filter_map(remove).collect()
     }
 
-    /// There are several names, because one may be taken by a directory that has to stay.
+    /// The possible paths of this workspace. There are several, because a path may hold a directory
+    /// that is the user's or cannot be removed.
     fn paths(self, directory: &StoreDirectory) -> [PathBuf; 3] {
         let name = match self {
             Self::Rewrite => "rewrite",

@@ -34,7 +34,8 @@ pub(crate) async fn validate(
         }
     }
 
-    // Each version is converted once, and no webhook is called if a conversion fails.
+    // Convert before any webhook is called, so that none is called if a conversion fails. Webhooks
+    // of the same version share the result.
     let mut due: Vec<(usize, _, &Resource, VersionedObjects)> = Vec::with_capacity(matched.len());
     for (index, (webhook, resource)) in matched.iter().enumerate() {
         if webhook.skip_if_simulated(request) {

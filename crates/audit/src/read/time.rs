@@ -6,8 +6,8 @@ use jiff::tz::Offset;
 
 use super::RecordError;
 
-/// The formats of the Azure portal in American English, the only locale with upper-case `AM` and
-/// `PM`.
+/// The formats of the Azure portal in American English. A time that ends in upper-case `AM` or `PM`
+/// is assumed to have the month first, which is wrong for a few locales, such as en-AE.
 const MONTH_FIRST: [&str; 2] = ["%m/%d/%Y, %I:%M:%S%.f %p", "%m/%d/%Y %I:%M:%S%.f %p"];
 /// The format of Kibana, and that of the Azure portal in locales with an unambiguous order of day
 /// and month.

@@ -57,8 +57,8 @@ impl Fills {
     }
 
     /// Makes the catalog serve these CRDs. A CRD whose new cache is still being filled keeps its
-    /// old cache, which only controllers and admission policies read meanwhile. Discovery and
-    /// OpenAPI show the CRD's new versions at once.
+    /// old cache for the server's own readers, and requests that the change can affect wait.
+    /// Discovery and OpenAPI show the CRD's new versions at once.
     pub(super) async fn serve(
         &mut self,
         catalog: &Arc<Catalog>,

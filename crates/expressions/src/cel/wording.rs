@@ -29,7 +29,8 @@ const MACROS_WITH_OWN_MESSAGE: [&str; 2] = [".map", ".filter"];
 
 /// The errors with kube-apiserver's messages, in its order.
 pub(super) fn reworded(text: &str, errors: &[ParseError]) -> Vec<SyntaxProblem> {
-    // Brackets in skipped input, and those reported as unclosed, are blanked out of this copy.
+    // This copy serves to find the open bracket at each error. Text that the lexer skipped, and
+    // brackets that were reported as unclosed, become spaces so that they do not count.
     let mut read = text.to_owned();
     let mut problems = Vec::new();
     let is_kept =

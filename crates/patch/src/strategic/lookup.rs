@@ -9,7 +9,7 @@ use crate::PatchError;
 #[derive(Debug, Clone, Copy)]
 pub(super) enum SchemaLookup<'s> {
     Struct(&'s TypeDef),
-    /// Raw JSON. kube-apiserver's `RawExtension` struct declares none of its fields.
+    /// Raw JSON. Looking up a field inside it fails, as it does in kube-apiserver's `RawExtension`.
     Raw,
     /// Any other type, with its name for error messages.
     Other(&'static str),

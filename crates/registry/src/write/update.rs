@@ -153,9 +153,9 @@ impl<'c> WriteContext<'c> {
         conversion::as_served(self.registry, self.resource, vec![cached]).await.ok()?.pop()
     }
 
-    /// Returns the stored object as a JSON value for the emulated Kubernetes version. If the store
-    /// has been used with another emulated version, the object is decoded again. Otherwise dropping
-    /// its unknown fields and adding missing defaults would look like changes made by the client.
+    /// Returns the stored object as a JSON value for the emulated Kubernetes version. A built-in
+    /// object is decoded again if it may have been stored under another version or other feature
+    /// gates. Without that, dropped fields and new defaults would look like the client's changes.
     #[doc(hidden)]
     pub fn in_this_release(&self, object: &Object) -> Value {
         let stored =

@@ -20,8 +20,9 @@ pub(super) fn settings(reader: &mut Reader<'_>, mut config: Config) -> Settings 
     }
 
     let beyond_config = beyond_config(reader, &config);
-    // If `read` computed `splits_required_claim`, `beyond_config` would list
-    // `--oidc-required-claim`, and `into_config` would report that flag as having no effect.
+    // This is computed here and not in `read`, because a flag that changes the result of `read`
+    // counts as one that `Config` cannot hold. `into_config` would then report
+    // `--oidc-required-claim` as having no effect.
     let splits_required_claim =
         reader.given("oidc-required-claim").iter().any(|claim| claim.contains(','));
     // `-v` is skipped, because kube-apiserver also reads it as decimal.

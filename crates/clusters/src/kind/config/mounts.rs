@@ -1,6 +1,6 @@
 //! Finds the API server's files on this machine. A flag of kube-apiserver names a path in its
-//! container. `extraVolumes` map that path to the node, and `extraMounts` map it from the node to
-//! this machine. A path that is not mapped this way is never opened.
+//! container. kubeadm's own volumes and `extraVolumes` map that path to the node, and `extraMounts`
+//! map it from the node to this machine. A path that is not mapped this way is never opened.
 
 use std::collections::BTreeSet;
 use std::fs;

@@ -9,7 +9,8 @@ use records::writes::{Names, Outcome, Write};
 
 use super::{Children, History, Suspect, and_others, path};
 
-/// What became of the children of one resource when a finalizer was removed from their owners.
+/// For one finalizer, owner resource and child resource: whether children still existed each time
+/// that the finalizer was removed.
 #[derive(Default)]
 struct Removals<'a> {
     /// Whether, at any removal, all children had already been deleted or released.

@@ -17,7 +17,8 @@ pub(crate) enum Intent<'a> {
 /// The 429s of the requests that the new configuration is meant to help.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Focus {
-    /// `None` if the requests are all those outside a jail.
+    /// The user that the change protects. `None` if the change throttles someone instead; the focus
+    /// is then on all other requests.
     pub(super) protected_user: Option<String>,
     pub(super) classes: Vec<usize>,
     pub(crate) base: u64,
