@@ -47,3 +47,47 @@ pub(crate) async fn store_unless_present(
         get_or_create(backend, CLUSTER_KEYS_KEY, serde_json::to_vec(offered)?.into()).await?;
     Ok(serde_json::from_slice(&stored)?)
 }
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+    use storage::memory::Memory;
+
+    use super::*;
+
+    fn new_certificate() -> String {
+        rcgen::generate_simple_self_signed([]).unwrap().cert.pem()
+    }
+
+    fn keys_with_ca(ca: &str) -> ClusterKeys {
+        serde_json::from_value(json!({"caCertificate": ca, "caKey": "", "tokenKey": ""})).unwrap()
+    }
+
+    #[tokio::test]
+    async fn every_replica_gets_the_keys_that_were_stored_first() {
+        let store = Memory::new();
+        let first = keys_with_ca("first");
+        for offered in [&first, &keys_with_ca("second")] {
+            assert!(store_unless_present(&store, offered).await.unwrap() == first);
+        }
+        assert!(read(&store).await.unwrap() == Some(first));
+    }
+
+    #[tokio::test]
+    async fn the_published_cas_are_deleted_only_if_they_include_the_generated_ca() {
+        let generated = new_certificate();
+        let operators = new_certificate();
+        let both = format!("{operators}{generated}");
+
+        for (published, is_deleted) in [(both, true), (operators, false)] {
+            let store = Memory::new();
+            store_unless_present(&store, &keys_with_ca(&generated)).await.unwrap();
+            let key = Key::new(PUBLISHED_CAS_KEY);
+            let value = json!({"data": {"client-ca-file": published}}).to_string().into();
+            store.commit(Change::Create { key: key.clone(), value }).await.unwrap();
+
+            unpublish_generated_ca(&store).await.unwrap();
+            assert_eq!(store.get(&key, At::Latest).await.unwrap().value.is_none(), is_deleted);
+        }
+    }
+}

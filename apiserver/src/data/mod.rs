@@ -4,6 +4,8 @@ pub(crate) mod cluster_keys;
 pub(crate) mod encryption;
 mod envtest_store;
 pub(crate) mod event_ttls;
+#[cfg(test)]
+mod guarded_memory;
 pub(crate) mod installation;
 pub(crate) mod migration;
 pub(crate) mod store;

@@ -147,3 +147,30 @@ pub(super) fn spawn_background_tasks(
         secure_serving::keep_reloading(server.settings.clone(), pki, listener.reloader(), cas);
     tokio::spawn(shutdown.graceful.clone().run_until_cancelled_owned(reloading));
 }
+
+#[cfg(test)]
+mod tests {
+    use std::ffi::OsString;
+
+    use commands::{Command, parse};
+    use settings::config::EtcdFlags;
+
+    use super::*;
+
+    #[test]
+    fn the_description_of_etcd_has_no_password() {
+        let arguments = ["apiserver"].into_iter().map(OsString::from);
+        let Command::Serve(mut config) = parse(arguments).unwrap() else { panic!("a subcommand") };
+        config.etcd = Some(EtcdFlags {
+            servers: vec!["https://user:p@ss@a.invalid".to_owned(), "b.invalid:2379".to_owned()],
+            prefix: "/registry".to_owned(),
+            ca_file: None,
+            cert_file: None,
+            key_file: None,
+        });
+        assert_eq!(
+            describe_store(&config, None),
+            "etcd at a.invalid,b.invalid:2379 with the prefix /registry"
+        );
+    }
+}

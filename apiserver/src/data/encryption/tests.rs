@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 use storage::memory::Memory;
 
 use super::*;
+use crate::data::guarded_memory::GuardedMemory;
 
 const SECRET: &[u8] = b"0123456789abcdef0123456789abcdef";
 const A_SECRET: &str = "/registry/secrets/default/a";
@@ -213,6 +214,99 @@ async fn a_reload_quarantines_only_objects_of_deleted_crds() {
         assert_eq!(reloaded.is_ok(), is_crd_deleted, "{place}");
         let found = raw.get(&Key::new(place), At::Latest).await.unwrap().value;
         assert_eq!((found.is_none(), raw.status().keys), (is_crd_deleted, 2), "{place}");
+    }
+}
+
+const WIDGET_CRD: &str =
+    "/registry/apiextensions.k8s.io/customresourcedefinitions/widgets.example.com";
+const A_WIDGET: &str = "/registry/example.com/widgets/a";
+
+fn keys_for_widgets(name: &str) -> EncryptionKeys {
+    let providers = [provider_with_key("aesgcm", name, SECRET)];
+    file::parse(&config_file(&[(&["widgets.example.com"], &providers)])).unwrap()
+}
+
+async fn create(raw: &Memory, key: &str, value: Bytes) {
+    raw.commit(Change::Create { key: Key::new(key), value }).await.unwrap();
+}
+
+async fn stored_at(raw: &Memory, key: &str) -> Option<KeyValue> {
+    raw.get(&Key::new(key), At::Latest).await.unwrap().value
+}
+
+async fn quarantined(raw: &Memory) -> Vec<KeyValue> {
+    raw.range("leftovers:", At::Latest, Page::default()).await.unwrap().value
+}
+
+/// A store with [`A_WIDGET`], encrypted with the key `old`, and without its CRD.
+async fn store_with_leftover() -> Memory {
+    let raw = Memory::new();
+    create(&raw, A_WIDGET, keys_for_widgets("old").store(A_WIDGET, &PLAIN).unwrap()).await;
+    raw
+}
+
+async fn undecryptable_without_the_old_key(raw: &Memory) -> UndecryptableObjects {
+    check_readable(raw, Arc::new(keys_for_widgets("new"))).await.unwrap()
+}
+
+#[tokio::test]
+async fn two_replicas_can_quarantine_the_same_object() {
+    let raw = store_with_leftover().await;
+    let first = undecryptable_without_the_old_key(&raw).await;
+    let second = undecryptable_without_the_old_key(&raw).await;
+
+    assert_eq!(first.quarantine(&raw).await, Ok(()));
+    assert_eq!(second.quarantine(&raw).await, Ok(()));
+    assert_eq!(quarantined(&raw).await.len(), 1);
+    assert_eq!(stored_at(&raw, A_WIDGET).await, None);
+}
+
+#[tokio::test]
+async fn quarantine_deletes_an_object_only_if_an_existing_copy_equals_it() {
+    for is_equal in [true, false] {
+        let raw = store_with_leftover().await;
+        let original = stored_at(&raw, A_WIDGET).await.unwrap();
+        let copied = if is_equal { original.value } else { PLAIN };
+        let key = format!("leftovers:{}{A_WIDGET}", original.modified);
+        create(&raw, &key, [b"leftover:".as_slice(), &copied].concat().into()).await;
+
+        let result = undecryptable_without_the_old_key(&raw).await.quarantine(&raw).await;
+        assert_eq!(result.is_ok(), is_equal, "{result:?}");
+        assert_eq!(stored_at(&raw, A_WIDGET).await.is_none(), is_equal);
+    }
+}
+
+#[tokio::test]
+async fn quarantine_leaves_an_object_whose_crd_another_replica_has_just_recreated() {
+    let raw = GuardedMemory(store_with_leftover().await);
+    let undecryptable = undecryptable_without_the_old_key(&raw.0).await;
+    create(&raw.0, WIDGET_CRD, Bytes::from_static(b"{}")).await;
+
+    let error = undecryptable.quarantine(&raw).await.unwrap_err();
+    assert!(error.contains("cannot be set aside"), "{error}");
+    assert!(stored_at(&raw.0, A_WIDGET).await.is_some());
+}
+
+#[tokio::test]
+async fn a_quarantined_object_keeps_its_copy_until_it_is_restored() {
+    let keys = keys_for_widgets("old");
+
+    // A recreated CRD, or a newer object with the same name, prevents the restore.
+    for obstacle in [None, Some(WIDGET_CRD), Some(A_WIDGET)] {
+        let raw = store_with_leftover().await;
+        undecryptable_without_the_old_key(&raw).await.quarantine(&raw).await.unwrap();
+        if let Some(key) = obstacle {
+            create(&raw, key, Bytes::from_static(b"{}")).await;
+        }
+        let before = stored_at(&raw, A_WIDGET).await;
+
+        leftovers::restore(&raw, &keys).await.unwrap();
+        let after = stored_at(&raw, A_WIDGET).await;
+        assert_eq!(quarantined(&raw).await.is_empty(), obstacle.is_none(), "{obstacle:?}");
+        match obstacle {
+            None => assert_eq!(keys.read(A_WIDGET, &after.unwrap().value), Ok(PLAIN)),
+            Some(_) => assert_eq!(after, before),
+        }
     }
 }
 

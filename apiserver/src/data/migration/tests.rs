@@ -10,6 +10,7 @@ use storage::memory::Memory;
 use storage::transformed::{Transformed, Transformer};
 
 use super::*;
+use crate::data::guarded_memory::GuardedMemory;
 
 const EARLY_NOTE: &str = r#"{"version":"0.1.0","unixSeconds":10}"#;
 
@@ -199,6 +200,15 @@ async fn an_object_that_another_replica_writes_meanwhile_is_migrated_with_that_c
     put(&store, objects[0].key.as_str(), marked("v1")).await;
     assert_eq!(migrate(&store, &crd, &guard, &objects).await, Ok(true));
     assert_eq!(read_migration_inputs(&store).await.2[0].value, marked("v2"));
+}
+
+#[tokio::test]
+async fn a_migration_stops_unfinished_if_another_replica_changes_the_crd() {
+    let store = GuardedMemory(store_with_installation_record(EARLY_NOTE).await);
+    let (crd, guard, objects) = read_migration_inputs(&store).await;
+    store_v2_crd(&store, "things.a.b", "Webhook").await;
+    assert_eq!(migrate(&store, &crd, &guard, &objects).await, Ok(false));
+    assert_eq!(unmigrated_names(&store).await, ["early"]);
 }
 
 #[tokio::test]

@@ -185,6 +185,7 @@ fn type_name(mode: AuthorizationMode) -> &'static str {
 mod tests {
     use std::ffi::OsString;
     use std::fs;
+    use std::path::Path;
 
     use auth::authorize::{Attributes, Decision, Target};
     use commands::{Command, parse};
@@ -211,10 +212,7 @@ mod tests {
 
         let whole = json!([{"name": "u", "user": {}}]);
         write("first", whole.clone());
-        let flag = format!("--authorization-config={}", path.display());
-        let arguments = ["apiserver".to_owned(), flag].into_iter().map(OsString::from);
-        let Command::Serve(config) = parse(arguments).unwrap() else { panic!("a subcommand") };
-        let file = Authorizers::new(&config).unwrap().file.unwrap();
+        let file = start_with(&path).unwrap().file.unwrap();
 
         for (users, is_restricted) in [(json!([]), true), (whole, false)] {
             write("second", users);
@@ -230,10 +228,7 @@ mod tests {
         let valid = "{apiVersion: apiserver.config.k8s.io/v1, kind: AuthorizationConfiguration, \
                      authorizers: [{type: AlwaysAllow, name: a}]}";
         fs::write(&path, valid).unwrap();
-        let flag = format!("--authorization-config={}", path.path().display());
-        let arguments = ["apiserver".to_owned(), flag].into_iter().map(OsString::from);
-        let Command::Serve(config) = parse(arguments).unwrap() else { panic!("a subcommand") };
-        let file = Authorizers::new(&config).unwrap().file.unwrap();
+        let file = start_with(path.path()).unwrap().file.unwrap();
         let user = auth::User::default();
         let target = Target::NonResource { path: "/" };
         let attributes = Attributes { user: &user, verb: "get", target };
@@ -244,6 +239,63 @@ mod tests {
             fs::write(&path, text).unwrap();
             assert_eq!(file.refresh().is_ok(), text == valid);
             assert_eq!(file.chain().authorize(&attributes).decision == Decision::Allow, is_allowed);
+        }
+    }
+
+    fn config_text(authorizers: &[Value]) -> String {
+        let config = json!({"apiVersion": "apiserver.config.k8s.io/v1",
+            "kind": "AuthorizationConfiguration", "authorizers": authorizers});
+        config.to_string()
+    }
+
+    fn start_with(path: &Path) -> Result<Authorizers, String> {
+        let flag = format!("--authorization-config={}", path.display());
+        let arguments = ["apiserver".to_owned(), flag].into_iter().map(OsString::from);
+        let Command::Serve(config) = parse(arguments).unwrap() else { panic!("a subcommand") };
+        Authorizers::new(&config)
+    }
+
+    #[tokio::test]
+    async fn a_reload_cannot_remove_a_mode_or_add_one_that_needs_a_controller() {
+        let path = tempfile::NamedTempFile::new().unwrap();
+        let write = |types: &[&str]| {
+            let entries = types.iter().map(|it| json!({"type": it, "name": it.to_lowercase()}));
+            fs::write(&path, config_text(&Vec::from_iter(entries))).unwrap();
+        };
+        write(&["AlwaysDeny"]);
+        let file = start_with(path.path()).unwrap().file.unwrap();
+        let user = auth::User::default();
+        let target = Target::NonResource { path: "/" };
+        let attributes = Attributes { user: &user, verb: "get", target };
+
+        for (types, expected) in [
+            (&["AlwaysAllow"][..], "missing required types: [AlwaysDeny]"),
+            (&["AlwaysAllow", "AlwaysDeny", "RBAC"], "authorizer type RBAC is not allowed"),
+            (&["Node", "AlwaysAllow", "AlwaysDeny"], "authorizer type Node is not allowed"),
+        ] {
+            write(types);
+            let error = file.refresh().unwrap_err().to_string();
+            assert!(error.starts_with(expected), "{error}");
+            assert!(file.chain().authorize(&attributes).decision != Decision::Allow, "{types:?}");
+        }
+    }
+
+    #[tokio::test]
+    async fn an_unsupported_webhook_ends_the_start() {
+        let directory = tempfile::tempdir().unwrap();
+        let [path, kubeconfig] = ["authz", "kubeconfig"].map(|name| directory.path().join(name));
+        let webhook = json!({"type": "Webhook", "name": "a", "webhook": {"timeout": "3s",
+            "subjectAccessReviewVersion": "v1", "failurePolicy": "NoOpinion",
+            "connectionInfo": {"type": "KubeConfigFile", "kubeConfigFile": kubeconfig}}});
+        fs::write(&path, config_text(&[webhook])).unwrap();
+
+        // This server does not support a context whose user is missing.
+        for (users, starts) in [(json!([{"name": "u", "user": {}}]), true), (json!([]), false)] {
+            let connection = json!({"current-context": "c", "users": users,
+                "clusters": [{"name": "c", "cluster": {"server": "https://a.invalid"}}],
+                "contexts": [{"name": "c", "context": {"cluster": "c", "user": "u"}}]});
+            fs::write(&kubeconfig, connection.to_string()).unwrap();
+            assert_eq!(start_with(&path).is_ok(), starts);
         }
     }
 }

@@ -69,3 +69,31 @@ fn read_tokens(path: &Path, config: &Config) -> Result<TokenFile, String> {
     }
     Ok(file)
 }
+
+#[cfg(test)]
+mod tests {
+    use std::ffi::OsString;
+
+    use commands::{Command, parse};
+
+    use super::*;
+
+    fn read(flags: &[&str]) -> Result<AccessFiles, AccessError> {
+        let arguments = ["apiserver"].iter().chain(flags).map(OsString::from);
+        let Command::Serve(config) = parse(arguments).unwrap() else { panic!("a subcommand") };
+        AccessFiles::read(&config)
+    }
+
+    #[test]
+    fn the_authentication_file_cannot_overrule_the_flag_anonymous_auth() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let text = "{apiVersion: apiserver.config.k8s.io/v1, kind: AuthenticationConfiguration, \
+                    anonymous: {enabled: true}}";
+        std::fs::write(&file, text).unwrap();
+        let flag = format!("--authentication-config={}", file.path().display());
+
+        assert_eq!(read(&[&flag]).unwrap().anonymous, Anonymous::Enabled);
+        let error = read(&[&flag, "--anonymous-auth=false"]).err().unwrap().to_string();
+        assert!(error.contains("--anonymous-auth flag cannot be set"), "{error}");
+    }
+}

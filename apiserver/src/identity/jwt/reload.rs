@@ -111,3 +111,34 @@ async fn read(path: &Path) -> io::Result<Vec<u8>> {
     let path = path.to_owned();
     tokio::task::spawn_blocking(move || api::text::read(&path)).await?.map(String::into_bytes)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_reload_cannot_change_anonymous_authentication() {
+        let file = AuthenticationReload {
+            path: "authn.yaml".into(),
+            disallowed: Vec::new(),
+            anonymous: Some(Anonymous::Enabled),
+            release: Release::default(),
+            text: Vec::new(),
+        };
+        let changed = Some("anonymous: Forbidden: changed from initial configuration file");
+
+        for (anonymous, expected) in [
+            ("anonymous: {enabled: true}", None),
+            ("anonymous: {enabled: false}", changed),
+            ("anonymous: {enabled: true, conditions: [{path: /livez}]}", changed),
+            ("", changed),
+        ] {
+            let text = format!(
+                "apiVersion: apiserver.config.k8s.io/v1\nkind: AuthenticationConfiguration\n\
+                 {anonymous}"
+            );
+            let error = file.parse_and_validate(text.as_bytes(), false).err();
+            assert_eq!(error.as_deref(), expected, "{anonymous}");
+        }
+    }
+}

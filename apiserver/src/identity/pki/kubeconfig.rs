@@ -173,6 +173,7 @@ fn other_cluster(path: &Path) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::identity::pki::ADMINISTRATORS;
 
     #[test]
     fn a_generated_key_is_written_as_sec1_with_its_curve() {
@@ -223,5 +224,20 @@ mod tests {
             "{error}"
         );
         assert_eq!(std::fs::read_to_string(&path).unwrap(), users_own);
+    }
+
+    #[test]
+    fn a_client_certificate_from_another_ca_marks_a_file_as_generated_only_for_the_developer() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let key = rcgen::KeyPair::generate().unwrap();
+
+        for (group, is_generated) in [(ADMINISTRATORS, true), ("system:masters", false)] {
+            let mut params = rcgen::CertificateParams::default();
+            params.distinguished_name.push(rcgen::DnType::OrganizationName, group);
+            let certificate = STANDARD.encode(params.self_signed(&key).unwrap().pem());
+            let config = json!({"users": [{"user": {"client-certificate-data": certificate}}]});
+            std::fs::write(&file, config.to_string()).unwrap();
+            assert_eq!(check_is_generated(file.path()).is_ok(), is_generated, "{group}");
+        }
     }
 }

@@ -250,3 +250,28 @@ fn user_of_changed_token(ObjectChange { stored, planned }: &ObjectChange) -> Opt
         _ => None,
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_service_account_is_held_only_if_a_manifest_revokes_its_token() {
+        let secret = |token: &str, label: &str| {
+            json!({"type": "kubernetes.io/service-account-token", "data": {"token": token},
+                "metadata": {"namespace": "team", "labels": {label: "2020-01-01"},
+                    "annotations": {"kubernetes.io/service-account.name": "robot"}}})
+        };
+        let robot = Some("system:serviceaccount:team:robot");
+
+        for (token, label, expected) in [
+            ("bmV3", "first", robot),
+            ("b2xk", "kubernetes.io/legacy-token-invalid-since", robot),
+            ("b2xk", "second", None),
+        ] {
+            let change =
+                ObjectChange { stored: secret("b2xk", "first"), planned: secret(token, label) };
+            assert_eq!(user_of_changed_token(&change).as_deref(), expected, "{token} {label}");
+        }
+    }
+}

@@ -234,6 +234,27 @@ async fn a_start_restores_only_the_built_in_objects_that_the_stored_rules_admit(
 }
 
 #[tokio::test]
+async fn a_start_does_not_restore_the_default_subjects_when_a_manifest_drops_its_own() {
+    const BINDING: &str =
+        "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings/system:basic-user";
+    let group = "rbac.authorization.k8s.io";
+    let without_subjects =
+        json!({"roleRef": {"apiGroup": group, "kind": "ClusterRole", "name": "system:basic-user"}});
+    let mut with_subjects = without_subjects.clone();
+    with_subjects["subjects"] = json!([{"apiGroup": group, "kind": "User", "name": "alice"}]);
+    let directory = tempfile::tempdir().unwrap();
+
+    for fields in [with_subjects, without_subjects] {
+        let expected = fields["subjects"].clone();
+        let binding =
+            manifest(&format!("{group}/v1"), "ClusterRoleBinding", "system:basic-user", fields);
+        let (_server, mut admin) = start_from(on_disk(&directory).manifest_text(binding)).await;
+        let (code, stored) = admin.get(BINDING).await;
+        assert_eq!((code, &stored["subjects"]), (200, &expected));
+    }
+}
+
+#[tokio::test]
 async fn a_stopped_webhook_holds_up_only_changed_manifests_and_only_until_it_is_removed() {
     let empty = json!({"spec": {"podSelector": {}, "ingress": []}});
     let unchanged = manifest("networking.k8s.io/v1", "NetworkPolicy", "a", empty);

@@ -165,6 +165,50 @@ fn errors_match_kube_apiserver() {
 }
 
 #[test]
+fn an_empty_audience_an_unknown_match_policy_and_an_ambiguous_claim_rule_are_rejected() {
+    let username = "  claimMappings: { username: { claim: sub, prefix: '' } }\n";
+
+    for (audiences, rules, error) in [
+        ("['']", "[]", "jwt[0].issuer.audiences[0]: Required value"),
+        (
+            "[a], audienceMatchPolicy: MatchAll",
+            "[]",
+            "jwt[0].issuer.audienceMatchPolicy: Invalid value: \"MatchAll\": audienceMatchPolicy \
+             must be empty or MatchAny for single audience",
+        ),
+        (
+            "[a]",
+            "[{ claim: hd, expression: 'false' }]",
+            "jwt[0].claimValidationRules[0]: Invalid value: \"hd\": claim and expression can't \
+             both be set",
+        ),
+    ] {
+        let lines = format!(
+            "- issuer: {{ url: 'https://x', audiences: {audiences} }}\n\
+             {username}  claimValidationRules: {rules}\n"
+        );
+        assert_eq!(validation_error(&lines), error);
+    }
+}
+
+/// Otherwise the system's CAs would be trusted for the issuer.
+#[test]
+fn an_empty_oidc_ca_file_is_rejected() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let flags = OidcFlags {
+        issuer_url: "https://x".to_owned(),
+        client_id: "cluster".to_owned(),
+        username_claim: "sub".to_owned(),
+        ca_file: Some(file.path().to_owned()),
+        ..OidcFlags::default()
+    };
+    assert_eq!(
+        AuthenticationConfig::from_flags(&flags, &[]).unwrap_err().to_string(),
+        format!("--oidc-ca-file {}: {}", file.path().display(), validate::NO_CERTIFICATES)
+    );
+}
+
+#[test]
 fn oidc_flags_configure_one_issuer() {
     let flags = OidcFlags {
         issuer_url: "https://x".to_owned(),

@@ -363,3 +363,45 @@ fn reloading_an_oversized_ca_file_drops_its_old_cas() {
     let pki = pki.reload_skipping_unsupported_cas(PkiFileGroup::ClientCas, &config).unwrap();
     assert_eq!(pki.client_authorities.text, pki.made_authority);
 }
+
+#[test]
+fn cluster_mode_trusts_only_the_files_of_its_flags() {
+    let data = tempfile::tempdir().unwrap();
+    let made = prepare(data.path(), &[]);
+    let folder = data.path().join("pki");
+    let flag = |name: &str, file: &str| format!("--{name}={}", folder.join(file).display());
+    let read = |flags: &[String]| Pki::from_configured_files(&config(data.path(), flags));
+    let rejection = |flags: &[String]| read(flags).unwrap_err().to_string();
+
+    // No signing key is generated, and the one in the data directory is not used.
+    let mut flags =
+        vec![flag("tls-cert-file", "apiserver.crt"), flag("tls-private-key-file", "apiserver.key")];
+    assert_eq!(rejection(&flags), "--service-account-signing-key-file: is required");
+
+    flags.push(flag("service-account-signing-key-file", "sa.key"));
+    let pki = read(&flags).unwrap();
+    assert_eq!(pki.signing_key, made.signing_key);
+    assert_eq!(pki.client_authorities.text, "");
+    assert!(pki.clients.is_empty());
+
+    flags.push(flag("client-ca-file", "ca.crt"));
+    flags.push(flag("requestheader-client-ca-file", "ca.crt"));
+    let error = rejection(&flags);
+    assert!(error.contains("--requestheader-allowed-names must be specified"), "{error}");
+}
+
+#[test]
+fn a_replica_uses_the_keys_that_the_first_replica_had_before_it_moved_to_etcd() {
+    let [first, second] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let before = prepare(first.path(), &[]);
+    let shared = ClusterKeys::load_or_generate(&config(first.path(), &[])).unwrap();
+    let own = prepare(second.path(), &[]);
+
+    let replica = config(second.path(), &[]);
+    let (pki, _, unsaved) = Pki::prepare_with(&replica, &[], NOW, Some(shared)).unwrap();
+    assert_eq!(pki.client_authorities.text, before.client_authorities.text);
+    assert_eq!(pki.signing_key.text, before.signing_key.text);
+
+    unsaved.save().unwrap();
+    assert_eq!(prepare(second.path(), &[]), own, "its own files are not replaced");
+}
