@@ -124,6 +124,20 @@ async fn large_events_lose_their_objects_and_large_batches_are_split() {
 }
 
 #[tokio::test]
+async fn a_large_event_reaches_a_blocking_webhook_whole_and_in_order() {
+    const BYTES: usize = 200_000;
+    let (server, mut admin, mock) = audited(0, &["--audit-webhook-mode=blocking"]).await;
+    assert_eq!(create(&mut admin, BYTES).await, 201);
+    stop(server).await;
+
+    let lists = reviews(&mock);
+    let events = Vec::from_iter(lists.iter().flat_map(items));
+    let stages = Vec::from_iter(events.iter().map(|event| &event["stage"]));
+    assert_eq!(stages, ["RequestReceived", "ResponseComplete"]);
+    assert_eq!(events[1]["requestObject"]["data"]["a"].as_str().map(str::len), Some(BYTES));
+}
+
+#[tokio::test]
 async fn a_dead_webhook_holds_up_no_request_and_what_has_no_room_is_lost() {
     let flags = [
         "--audit-webhook-batch-max-size=1",

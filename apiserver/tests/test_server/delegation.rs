@@ -126,6 +126,46 @@ async fn the_mode_webhook_decides_at_its_place_among_the_modes() {
     );
 }
 
+/// An aggregated server or a kubelet that delegates authorization must not ask its next authorizer
+/// after a denial.
+#[tokio::test]
+async fn an_access_review_tells_a_denial_from_no_opinion() {
+    let (_mock, kubeconfig) = webhook(by_user).await;
+    let builder = without_controllers()
+        .flags(["--authorization-mode=Webhook,RBAC", "--authorization-webhook-config-file"]);
+    let (_server, mut admin) = start_from(builder.flag(kubeconfig.path())).await;
+
+    let path = "/apis/authorization.k8s.io/v1/subjectaccessreviews";
+    for (user, denied) in [("denied", Some(true)), ("other", None)] {
+        let spec = json!({"user": user, "resourceAttributes": {"verb": "get", "resource": "pods"}});
+        let status = admin.create(path, &json!({"spec": spec})).await["status"].take();
+        assert_eq!(status["allowed"], false, "{status}");
+        assert_eq!(status["denied"].as_bool(), denied, "{status}");
+    }
+}
+
+#[tokio::test]
+async fn an_exec_by_get_is_refused_if_the_webhook_fails_to_decide_on_create() {
+    let (_mock, kubeconfig) = webhook(|spec| {
+        let is_get = spec["resourceAttributes"]["verb"] == "get";
+        if is_get { json!({"allowed": true}) } else { by_user(spec) }
+    })
+    .await;
+    let builder = without_controllers().flags([
+        "--emulated-version=1.35",
+        "--authorization-mode=Webhook,RBAC",
+        "--authorization-webhook-config-file",
+    ]);
+    let server = builder.flag(kubeconfig.path()).start().await.unwrap();
+
+    // Only an authorized request learns that the pod does not exist.
+    for (user, expected) in [("allowed", 404), ("failing", 500)] {
+        let mut client = connect_as(&server, user, &[]).await;
+        let (code, status) = client.get("/api/v1/namespaces/default/pods/missing/exec").await;
+        assert_eq!(code, expected, "{status}");
+    }
+}
+
 #[tokio::test]
 async fn a_configured_webhook_has_conditions_and_a_failure_policy() {
     let (mock, kubeconfig) = webhook(by_user).await;

@@ -268,7 +268,57 @@ impl StallDetector {
 
 #[cfg(test)]
 mod tests {
+    use http_body_util::BodyExt as _;
+    use serde_json::{Value, json};
+
     use super::*;
+    use crate::connections::Shutdown;
+    use crate::serving::testing;
+
+    #[tokio::test(start_paused = true)]
+    async fn an_out_of_sync_replica_decides_nothing_from_its_caches_and_tells_only_masters_why() {
+        const CAUSE: &str = "the name of a Secret";
+        const OBJECTS: &str = "/api/v1/secrets";
+        const REVIEWS: &str = "/apis/authentication.k8s.io/v1/selfsubjectreviews";
+        let ready = testing::start("", Shutdown::default()).await;
+        let (sender, polled) = watch::channel(PollResult { stall: None, at: PollTime::now() });
+        ready.server.health.following.0.set(polled).unwrap();
+        let stalls = [
+            None,
+            Some(ReplicaStall::Behind(CAUSE.into())),
+            Some(ReplicaStall::Unreadable(CAUSE.into())),
+        ];
+
+        // Only `admin` is in `system:masters`. The status codes are in the order of `stalls`.
+        for (token, method, path, codes) in [
+            ("admin", "GET", OBJECTS, [200, 200, 503]),
+            ("admin", "POST", REVIEWS, [201, 503, 503]),
+            ("admin", "GET", "/api", [200, 200, 200]),
+            ("admin", "GET", "/metrics", [200, 200, 200]),
+            ("user", "GET", OBJECTS, [200, 503, 503]),
+            ("user", "GET", "/api", [200, 503, 503]),
+            ("user", "GET", "/metrics", [200, 200, 503]),
+            ("user", "GET", "/livez/ping", [200, 200, 200]),
+            ("unknown", "GET", OBJECTS, [401, 503, 503]),
+        ] {
+            let body = if method == "POST" { json!({}) } else { Value::Null };
+            for (stall, code) in stalls.iter().zip(codes) {
+                // A poll in the future keeps a slow machine from looking like a suspended one.
+                let at = PollTime { wall: SystemClock.now() + 1000 * LAG_MAX, ..PollTime::now() };
+                sender.send_replace(PollResult { stall: stall.clone(), at });
+
+                let request = testing::request(token, method, path, &body);
+                let (head, text) = testing::send(&ready, request).await.into_parts();
+                let text = text.collect().await.unwrap().to_bytes();
+                let has_cause = String::from_utf8_lossy(&text).contains(CAUSE);
+                assert_eq!(
+                    (head.status.as_u16(), has_cause),
+                    (code, code == 503 && token == "admin"),
+                    "{token} {path} {stall:?}"
+                );
+            }
+        }
+    }
 
     #[tokio::test(start_paused = true)]
     async fn an_out_of_sync_replica_ends_watches_only_after_the_grace_period() {

@@ -4,9 +4,9 @@ use std::path::Path;
 use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
-use serde_json::json;
+use serde_json::{Value, json};
 
-use super::{CONFIG_MAPS, PausedServer, file, flag, sample, sleep_seconds};
+use super::{CONFIG_MAPS, PausedServer, file, flag, named, sample, sleep_seconds, testing};
 
 /// Starts a server that logs one event for each ConfigMap that is created.
 async fn start(log: &Path, flags: &[&str]) -> PausedServer {
@@ -92,4 +92,26 @@ async fn a_rotation_removes_the_backups_beyond_either_limit_and_compresses_the_r
         assert!(backups.iter().all(|path| !path.exists()), "{limit}");
         assert_eq!(backups.map(|path| path.with_extension("log.gz").exists()), expected, "{limit}");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_list_that_is_sent_as_protobuf_is_logged_as_json() {
+    const PROTOBUF: &str = "application/vnd.kubernetes.protobuf";
+    let rule = json!({"level": "RequestResponse", "verbs": ["list"], "users": ["admin"],
+        "omitStages": ["RequestReceived"]});
+    let policy = json!({"apiVersion": "audit.k8s.io/v1", "kind": "Policy", "rules": [rule]});
+    let policy = file(&policy.to_string());
+    let log = file("");
+    let server =
+        PausedServer::start(&[&flag("audit-policy-file", &policy), &flag("audit-log-path", &log)])
+            .await;
+    let created = server.create(CONFIG_MAPS, &named("a")).await;
+
+    let mut request = testing::request("admin", "GET", CONFIG_MAPS, &Value::Null);
+    request.headers_mut().insert("accept", PROTOBUF.parse().unwrap());
+    assert!(testing::succeed(&server.ready, request).await.starts_with(b"k8s\0"));
+    server.ready.server.audit.as_ref().unwrap().close().await;
+
+    let event: Value = serde_json::from_str(&std::fs::read_to_string(&log).unwrap()).unwrap();
+    assert_eq!(event["responseObject"]["items"][0]["metadata"], created["metadata"], "{event}");
 }

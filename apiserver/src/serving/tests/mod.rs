@@ -4,6 +4,7 @@
 mod audit;
 mod flags;
 mod metrics;
+mod refusals;
 mod simulated;
 mod tasks;
 

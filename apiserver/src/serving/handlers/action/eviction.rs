@@ -328,3 +328,51 @@ fn budget_violation_error(refusal: eviction::Refusal) -> Status {
     )
     .with_details(Details { causes: vec![cause], retry_after_seconds, ..Details::default() })
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::connections::Shutdown;
+    use crate::serving::testing;
+
+    const PODS: &str = "/api/v1/namespaces/default/pods";
+    const BUDGETS: &str = "/apis/policy/v1/namespaces/default/poddisruptionbudgets";
+
+    /// A refund for a pod that is going away would let a second pod be evicted beyond the budget.
+    #[tokio::test(start_paused = true)]
+    async fn a_disruption_is_refunded_only_if_the_deletion_of_the_pod_has_not_begun() {
+        let flags = "--disable-admission-plugins=ServiceAccount";
+        let ready = testing::start(flags, Shutdown::default()).await;
+        let call = async |method: &str, path: &str, body: &Value| -> Value {
+            let request = testing::request("admin", method, path, body);
+            serde_json::from_slice(&testing::succeed(&ready, request).await).unwrap()
+        };
+        let served = ready.server.served();
+        let pods = served.stores.find("", "pods").unwrap();
+        let budgets = served.stores.find("policy", "poddisruptionbudgets").unwrap();
+
+        for (name, grace_seconds, allowed) in
+            [("running", None, 1), ("terminating", Some(30), 0), ("gone", Some(0), 0)]
+        {
+            let metadata = json!({"name": name});
+            let spec = json!({"nodeName": "a", "containers": [{"name": "c", "image": "i"}]});
+            call("POST", PODS, &json!({"metadata": metadata, "spec": spec})).await;
+            call("POST", BUDGETS, &json!({"metadata": metadata})).await;
+            let pod = served.stores.peek("", "pods", "default", name).unwrap();
+            let budget =
+                served.stores.peek("policy", "poddisruptionbudgets", "default", name).unwrap();
+            let mut status_before = budget.object.value(&budgets.resource)["status"].take();
+            status_before["disruptionsAllowed"] = json!(1);
+            if let Some(seconds) = grace_seconds {
+                let path = format!("{PODS}/{name}?gracePeriodSeconds={seconds}");
+                call("DELETE", &path, &Value::Null).await;
+            }
+
+            let charge = BudgetCharge { budgets: Arc::clone(budgets), budget, status_before };
+            charge.refund_if_pod_survived(pods, &pod).await.unwrap();
+
+            let budget = call("GET", &format!("{BUDGETS}/{name}"), &Value::Null).await;
+            assert_eq!(budget["status"]["disruptionsAllowed"], allowed, "{name}");
+        }
+    }
+}

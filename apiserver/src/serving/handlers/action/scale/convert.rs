@@ -178,3 +178,25 @@ fn selector(resource: &Resource, selector: &Value) -> String {
     // Formatting cannot fail, because stored selectors have passed validation.
     formatted.unwrap_or_default()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn replicas_are_not_written_below_a_value_that_is_not_an_object() {
+        let path = ["spec", "size", "replicas"].map(str::to_owned);
+        for (object, obstacle) in [
+            (json!({}), None),
+            (json!({"spec": {"size": {"replicas": 1}}}), None),
+            (json!({"spec": "large"}), Some(".spec")),
+            (json!({"spec": {"size": null}}), Some(".spec.size")),
+        ] {
+            let error = check_ancestors_are_objects(&object, &path).err();
+            let expected = obstacle.map(|path| {
+                format!("value cannot be set because {path} is not a map[string]interface{{}}")
+            });
+            assert_eq!(error.map(|status| status.message), expected, "{object}");
+        }
+    }
+}
