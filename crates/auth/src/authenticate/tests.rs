@@ -115,6 +115,14 @@ fn certificates_come_first_and_an_invalid_one_falls_back_to_the_token() {
 }
 
 #[test]
+fn a_certificate_that_cannot_be_read_is_unauthorized_and_never_anonymous() {
+    let holder = Holder::of(b"nope");
+    let shown = PeerCertificate { holder: &holder, is_client: true, is_front_proxy: false };
+    let found = authenticate(&authenticator(), &HeaderMap::new(), Some(shown));
+    assert!(name(found.outcome).unwrap_err().starts_with("x509: malformed certificate"));
+}
+
+#[test]
 fn certificates_are_ignored_without_a_client_ca() {
     let holder = certificate("carol");
     let shown = PeerCertificate { holder: &holder, is_client: false, is_front_proxy: false };
@@ -166,6 +174,20 @@ fn a_token_may_come_in_a_web_socket_protocol() {
     ]);
     let found = authenticate(&authenticator(), &shown, None);
     assert_eq!(name(found.outcome), Ok("alice".to_owned()));
+}
+
+#[test]
+fn a_malformed_web_socket_token_is_unauthorized_and_never_anonymous() {
+    let shown = headers(&[
+        (CONNECTION, "Upgrade"),
+        (UPGRADE, "websocket"),
+        (SEC_WEBSOCKET_PROTOCOL, "base64url.bearer.authorization.k8s.io.!,v4.channel.k8s.io"),
+    ]);
+    let found = authenticate(&authenticator(), &shown, None);
+    assert_eq!(
+        name(found.outcome),
+        Err("invalid base64.bearer.authorization token encoding".to_owned())
+    );
 }
 
 #[test]

@@ -216,6 +216,19 @@ fn many_groups_may_be_allowed_at_once() {
 }
 
 #[test]
+fn many_extra_values_may_be_allowed_at_once() {
+    let rights = [
+        "impersonate-on:user-info:get /api",
+        "impersonate:user-info authentication.k8s.io/users bob",
+        "impersonate:user-info authentication.k8s.io/userextras/* *",
+    ];
+    let values = ["1", "2", "3", "4"].map(str::to_owned).to_vec();
+    let bob = User { extra: BTreeMap::from([("a.io/x".to_owned(), values)]), ..User::new("bob") };
+    assert!(get_api(&only(&rights), &alice(), &bob).is_ok());
+    assert!(get_api(&only(&rights[..2]), &alice(), &bob).is_err());
+}
+
+#[test]
 fn constrained_modes_take_well_formed_extras_only() {
     let allowed = only(&[
         "impersonate-on:user-info:get /api",
@@ -298,6 +311,10 @@ fn a_service_account_may_act_as_the_node_of_its_token() {
     assert_eq!(impersonated.constraint, Some("impersonate:associated-node"));
     assert!(get_api(&allowed, &agent, &User::new("system:node:n2")).is_err());
     assert!(get_api(&allowed, &alice(), &User::new("system:node:n1")).is_err());
+
+    // A user with several node names is bound to none of them.
+    agent.extra.insert(NODE_NAME_KEY.to_owned(), vec!["n1".to_owned(), "n2".to_owned()]);
+    assert!(get_api(&allowed, &agent, &User::new("system:node:n1")).is_err());
 }
 
 #[test]

@@ -113,6 +113,7 @@ fn claims_become_a_user() {
 fn the_groups_claim_may_be_a_string_or_missing() {
     assert_eq!(user_of(issuer(), json!({ "groups": "dev" })).unwrap().groups, ["g:dev"]);
     assert!(user_of(issuer(), json!({})).unwrap().groups.is_empty());
+    assert!(user_of(issuer(), json!({ "groups": null })).unwrap().groups.is_empty());
     assert_eq!(
         user_of(issuer(), json!({ "groups": 5 })).unwrap_err(),
         "oidc: parse groups claim \"groups\": json: cannot unmarshal number into Go value of type \
@@ -122,8 +123,11 @@ fn the_groups_claim_may_be_a_string_or_missing() {
 
 #[test]
 fn tokens_of_every_algorithm_are_verified() {
-    for algorithm in [Algorithm::RS256, Algorithm::RS512, Algorithm::PS256, Algorithm::PS384] {
-        let pair = Pair::rsa("r", algorithm);
+    use Algorithm::{PS256, PS384, PS512, RS256, RS384, RS512};
+
+    let mut pair = Pair::rsa("r", RS256);
+    for algorithm in [RS256, RS384, RS512, PS256, PS384, PS512] {
+        pair.algorithm = algorithm;
         let found = ask(&tokens(issuer(), &[&pair]), &pair.sign(&claims(json!({}))));
         assert_eq!(found.unwrap().unwrap().user.name, "ext:alice", "{algorithm:?}");
     }
@@ -152,6 +156,7 @@ fn invalid_tokens_get_kube_apiservers_messages() {
             json!({ "exp": NOW - 1 }),
             "oidc: verify token: oidc: token is expired (Token Expiry: 1799999999)",
         ),
+        (json!({ "exp": null }), "oidc: verify token: oidc: token is expired (Token Expiry: none)"),
         (
             json!({ "sub": 7 }),
             "oidc: parse username claims \"sub\": json: cannot unmarshal number \
@@ -244,6 +249,37 @@ fn unsigned_tokens_and_unlisted_algorithms_are_rejected() {
 }
 
 #[test]
+fn a_token_with_a_critical_header_extension_is_rejected() {
+    let pair = Pair::ec("k1");
+    let tokens = tokens(issuer(), &[&pair]);
+    let part = |value: Value| URL_SAFE_NO_PAD.encode(value.to_string());
+    for (critical, is_valid) in [(json!([]), true), (json!(["x"]), false)] {
+        let header = json!({ "alg": "ES256", "crit": critical, "x": 1 });
+        let message = format!("{}.{}", part(header), part(claims(json!({}))));
+        let signature =
+            jsonwebtoken::crypto::sign(message.as_bytes(), &pair.encoding, pair.algorithm).unwrap();
+        assert_eq!(ask(&tokens, &format!("{message}.{signature}")).is_ok(), is_valid, "{critical}");
+    }
+}
+
+#[test]
+fn an_rsa_key_verifies_no_token_that_names_an_elliptic_curve_algorithm() {
+    let tokens = tokens(issuer(), &[&Pair::rsa("k1", Algorithm::RS256)]);
+    let error = ask(&tokens, &Pair::ec("k1").sign(&claims(json!({})))).unwrap_err();
+    assert!(error.ends_with("failed to verify id token signature"), "{error}");
+}
+
+#[test]
+fn a_token_is_valid_only_for_the_servers_own_audiences() {
+    let pair = Pair::ec("k1");
+    let tokens = tokens(issuer(), &[&pair]);
+    let token = pair.sign(&claims(json!({})));
+    let review = |audience: &str| tokens.authenticate_token(&token, &[audience.to_owned()], NOW);
+    assert_eq!(review("api").unwrap().unwrap().audiences, ["api"]);
+    assert_eq!(review("vault"), Ok(None));
+}
+
+#[test]
 fn required_claims_must_be_there_with_their_value() {
     let strict =
         JwtIssuer { required_claims: vec![("tenant".to_owned(), "blue".to_owned())], ..issuer() };
@@ -267,10 +303,19 @@ fn email_addresses_are_accepted_unless_marked_unverified() {
     };
     let user = user_of(by_mail.clone(), json!({ "email": "a@b.c" })).unwrap();
     assert_eq!((user.name.as_str(), user.uid.as_str()), ("a@b.c", "alice"));
-    assert_eq!(
-        user_of(by_mail, json!({ "email": "a@b.c", "email_verified": false })).unwrap_err(),
-        "oidc: email not verified"
-    );
+
+    for (verified, error) in [
+        (json!(false), "oidc: email not verified"),
+        (Value::Null, "oidc: email not verified"),
+        (
+            json!("false"),
+            "oidc: parse 'email_verified' claim: json: cannot unmarshal string into Go value of \
+             type bool",
+        ),
+    ] {
+        let more = json!({ "email": "a@b.c", "email_verified": verified });
+        assert_eq!(user_of(by_mail.clone(), more).unwrap_err(), error);
+    }
 }
 
 #[test]

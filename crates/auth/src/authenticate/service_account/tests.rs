@@ -38,6 +38,21 @@ impl ObjectLookup for Objects {
     }
 }
 
+/// Every Secret holds this legacy token.
+struct WithSecret(Objects, String);
+
+impl ObjectLookup for WithSecret {
+    fn find(&self, kind: ObjectKind, namespace: &str, name: &str) -> Option<LiveObject> {
+        self.0.find(kind, namespace, name)
+    }
+}
+
+impl TokenSecrets for WithSecret {
+    fn token_secret(&self, _: &str, _: &str) -> Option<TokenSecret> {
+        Some(TokenSecret { token: self.1.clone().into_bytes(), is_revoked: false })
+    }
+}
+
 fn objects() -> Objects {
     Objects::default().with(ObjectKind::ServiceAccount, "ns", "sa", "sa-uid")
 }
@@ -180,6 +195,80 @@ fn times_are_checked_with_a_minute_of_grace() {
     ] {
         let error = round_trip(&spec(), objects(), after_seconds).err();
         assert_eq!(error.as_deref(), expected, "{after_seconds}");
+    }
+}
+
+#[test]
+fn a_token_from_the_future_is_rejected_even_without_nbf() {
+    let issuer = issuer();
+    let token = issuer.issue(&spec(), "id", NOW).unwrap();
+    let mut claims: Value = serde_json::from_str(&part(&token, 1)).unwrap();
+    claims.as_object_mut().unwrap().remove("nbf");
+    let token = issuer.sign(&claims).unwrap();
+
+    let verifier = verifier(&issuer, objects());
+    assert!(verifier.authenticate_token(&token, &[], NOW - 60).unwrap().is_some());
+    assert_eq!(
+        verifier.authenticate_token(&token, &[], NOW - 61),
+        Err("service account token is issued in the future".to_owned())
+    );
+}
+
+#[test]
+fn without_keys_no_token_is_valid() {
+    let issuer = issuer();
+    let token = issuer.issue(&spec(), "id", NOW).unwrap();
+    let verifier = ServiceAccountTokens { keys: Vec::new(), ..verifier(&issuer, objects()) };
+    assert_eq!(
+        verifier.authenticate_token(&token, &[], NOW),
+        Err("invalid signature, no keys found".to_owned())
+    );
+}
+
+fn legacy_claims() -> Value {
+    json!({
+        "iss": "kubernetes/serviceaccount",
+        "sub": "system:serviceaccount:ns:sa",
+        "kubernetes.io/serviceaccount/namespace": "ns",
+        "kubernetes.io/serviceaccount/secret.name": "s",
+        "kubernetes.io/serviceaccount/service-account.name": "sa",
+        "kubernetes.io/serviceaccount/service-account.uid": "sa-uid",
+    })
+}
+
+/// Signs a legacy token, puts it into its Secret, and returns the name that it authenticates.
+fn legacy_user(claims: &Value, objects: Objects) -> Result<String, String> {
+    let issuer = issuer();
+    let token = issuer.sign(claims).unwrap();
+    let verifier = LegacyTokens {
+        keys: vec![issuer.key.public().clone()],
+        api_audiences: vec![ISSUER.to_owned()],
+        objects: Some(Arc::new(WithSecret(objects, token.clone()))),
+    };
+    verifier.authenticate_token(&token, &[], NOW).map(|found| found.unwrap().user.name)
+}
+
+#[test]
+fn deleting_the_account_invalidates_a_legacy_token_at_once() {
+    let user = |objects| legacy_user(&legacy_claims(), objects);
+    assert_eq!(user(objects()).unwrap(), "system:serviceaccount:ns:sa");
+    assert_eq!(user(Objects::default()).unwrap_err(), "serviceaccounts \"sa\" not found");
+    assert_eq!(
+        user(objects().deleted_at(NOW)).unwrap_err(),
+        "ServiceAccount ns/sa has been deleted"
+    );
+}
+
+#[test]
+fn the_claims_of_a_legacy_token_must_be_complete_and_name_one_account() {
+    for (claim, value, error) in [
+        ("kubernetes.io/serviceaccount/secret.name", "", "secretName claim is missing"),
+        ("sub", "system:serviceaccount:kube-system:sa", "sub claim is invalid"),
+        ("sub", "admin", "sub claim is invalid"),
+    ] {
+        let mut claims = legacy_claims();
+        claims[claim] = json!(value);
+        assert_eq!(legacy_user(&claims, objects()), Err(error.to_owned()), "{value}");
     }
 }
 

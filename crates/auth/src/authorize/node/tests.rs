@@ -69,7 +69,7 @@ fn authorizer() -> NodeAuthorizer {
     authorizer
 }
 
-const NEEDED: [&str; 12] = [
+const NEEDED: [&str; 13] = [
     "get /secrets ns/pull",
     "watch /secrets ns/key",
     "list /secrets ns/mounted",
@@ -82,6 +82,7 @@ const NEEDED: [&str; 12] = [
     "create /serviceaccounts/token ns/sa",
     "get resource.k8s.io/resourceclaims ns/gpu",
     "get /pods ns/p",
+    "watch /pods ns/p",
 ];
 
 #[test]
@@ -164,6 +165,36 @@ fn volumes_are_reached_through_their_claims() {
 }
 
 #[test]
+fn a_volume_without_a_claim_grants_nothing() {
+    let authorizer = authorizer();
+    let secret = json!({ "namespace": "kube-system", "name": "stage" });
+    let volume = json!({ "spec": { "csi": { "nodeStageSecretRef": secret } } });
+    authorizer.put(NodeObject::PersistentVolume, "", "v", &volume);
+    for question in ["get /persistentvolumes v", "get /secrets kube-system/stage"] {
+        assert!(ask(&authorizer, "n1", question).is_err(), "{question}");
+    }
+}
+
+#[test]
+fn a_resource_slice_is_open_only_to_the_kubelet_of_its_node() {
+    let authorizer = authorizer();
+    authorizer.put(NodeObject::ResourceSlice, "", "s", &json!({ "spec": { "nodeName": "n1" } }));
+    for verb in ["get", "update", "patch", "delete"] {
+        let question = format!("{verb} resource.k8s.io/resourceslices s");
+        let may = |node| ask(&authorizer, node, &question).is_ok();
+        assert_eq!(["n1", "n2"].map(may), [true, false], "{verb}");
+    }
+}
+
+#[test]
+fn a_kubelet_gets_no_access_to_non_resource_paths() {
+    let user = kubelet("n1");
+    let target = Target::NonResource { path: "/metrics" };
+    let answer = authorizer().authorize(&Attributes { user: &user, verb: "get", target });
+    assert_eq!(answer.decision, Decision::NoOpinion);
+}
+
+#[test]
 fn denials_have_kube_apiservers_reasons() {
     let authorizer = authorizer();
     for (question, why) in [
@@ -188,6 +219,45 @@ fn denials_have_kube_apiservers_reasons() {
         ),
         ("delete /nodes n1", ""),
         ("get /configmaps/x ns/files", "cannot read subresource"),
+        ("delete /persistentvolumeclaims/status ns/claim", "can only get/update/patch this type"),
+        ("get /persistentvolumeclaims/x ns/claim", "cannot get subresource"),
+        (
+            "update /serviceaccounts/token ns/sa",
+            "can only create tokens for individual service accounts",
+        ),
+        ("create /serviceaccounts ns/sa", "can only create token subresource of serviceaccount"),
+        (
+            "get resource.k8s.io/resourceslices/status s",
+            "cannot authorize ResourceSlice subresources",
+        ),
+        (
+            "deletecollection resource.k8s.io/resourceslices  spec.nodeName=n2",
+            "can only list/watch/deletecollection resourceslices with nodeName field selector",
+        ),
+        (
+            "approve resource.k8s.io/resourceslices s",
+            "only the following verbs are allowed for a ResourceSlice: get, watch, list, create, \
+             update, patch, delete, deletecollection",
+        ),
+        (
+            "delete certificates.k8s.io/podcertificaterequests ns/r",
+            "nodes may not delete podcertificaterequests",
+        ),
+        (
+            "update certificates.k8s.io/podcertificaterequests/status ns/r",
+            "nodes may not access the status subresource of PodCertificateRequests",
+        ),
+        ("update /pods ns/p", ""),
+        ("create /pods/exec ns/p", ""),
+        (
+            "watch coordination.k8s.io/leases kube-node-lease/n1",
+            "can only get, create, update, patch, or delete a node lease",
+        ),
+        (
+            "watch storage.k8s.io/csinodes n1",
+            "can only get, create, update, patch, or delete a CSINode",
+        ),
+        ("update storage.k8s.io/csinodes/status n1", "cannot authorize CSINode subresources"),
     ] {
         assert_eq!(ask(&authorizer, "n1", question), Err(why.to_owned()), "{question}");
     }
@@ -205,6 +275,8 @@ fn a_kubelet_may_write_its_node_and_its_pods() {
         "create /pods/eviction ns/p",
         "update coordination.k8s.io/leases kube-node-lease/n1",
         "list resource.k8s.io/resourceslices  spec.nodeName=n1",
+        "create resource.k8s.io/resourceslices ",
+        "update storage.k8s.io/csinodes n1",
         "list /services ",
         "create /events ns/",
     ] {

@@ -154,6 +154,17 @@ fn bind(role: &str, kind: &str, name: &str) -> Value {
 }
 
 #[test]
+fn a_subject_of_an_unknown_kind_or_an_account_without_a_namespace_matches_nobody() {
+    let role = json!({"kind": "ClusterRole", "metadata": {"name": "r"},
+        "rules": [{"verbs": ["get"], "nonResourceURLs": ["/metrics"]}]});
+    for (kind, is_bound) in [("User", true), ("Robot", false), ("ServiceAccount", false)] {
+        let index = index_of(&[role.clone(), bind("r", kind, "alice")]);
+        assert_eq!(may(&index, "alice", "GET", "/metrics"), is_bound, "{kind}");
+        assert!(!may(&index, "system:serviceaccount:default:alice", "GET", "/metrics"), "{kind}");
+    }
+}
+
+#[test]
 fn aggregated_roles_have_the_rules_of_their_parts() {
     let with = |role: &str| {
         let mut policy = bootstrap::policy().unwrap();

@@ -5,6 +5,7 @@ use super::super::edges::MIRROR_ANNOTATION;
 use super::*;
 
 /// The stored objects: Node `n1` with UID `u1`, its pod `p` with UID `up`, and the pod's volumes.
+/// The node also has the mirror pod `m`, and the pod `e` with an ephemeral volume.
 struct Stored;
 
 impl Lookup for Stored {
@@ -25,7 +26,14 @@ impl Lookup for Stored {
                 let spec = json!({ "nodeName": "n1", "volumes": volumes });
                 Some(json!({ "metadata": { "uid": "up" }, "spec": spec }))
             }
-            ("persistentvolumeclaims", "c") => Some(json!({ "spec": { "volumeName": "v" } })),
+            ("pods", "m") => Some(mirror()),
+            ("pods", "e") => Some(json!({
+                "metadata": { "name": "e", "uid": "ue" },
+                "spec": { "nodeName": "n1", "volumes": [{ "name": "data", "ephemeral": {} }] },
+            })),
+            ("persistentvolumeclaims", "c" | "e-data") => {
+                Some(json!({ "spec": { "volumeName": "v" } }))
+            }
             ("persistentvolumes", "v") => Some(json!({ "spec": { "csi": { "driver": "d" } } })),
             ("csidrivers", "file.csi.azure.com") => {
                 Some(json!({ "spec": { "tokenRequests": [{ "audience": "migrated" }] } }))
@@ -75,7 +83,7 @@ fn mirror() -> Value {
             "annotations": { MIRROR_ANNOTATION: "x" },
             "ownerReferences": [{
                 "apiVersion": "v1", "kind": "Node", "name": "n1", "uid": "u1",
-                "controller": true,
+                "controller": true, "blockOwnerDeletion": false,
             }],
         },
         "spec": { "nodeName": "n1" },
@@ -111,6 +119,31 @@ fn kubelets_create_only_mirror_pods() {
             "node \"n1\" can only create pods with an owner reference set to itself",
         ),
         (
+            "/metadata/ownerReferences",
+            json!([mirror()["metadata"]["ownerReferences"][0], { "kind": "ReplicaSet" }]),
+            "node \"n1\" can only create pods with a single owner reference set to itself",
+        ),
+        (
+            "/metadata/ownerReferences/0/apiVersion",
+            json!("example.com/v1"),
+            "node \"n1\" can only create pods with an owner reference set to itself",
+        ),
+        (
+            "/metadata/ownerReferences/0/kind",
+            json!("Service"),
+            "node \"n1\" can only create pods with an owner reference set to itself",
+        ),
+        (
+            "/metadata/ownerReferences/0/name",
+            json!("n2"),
+            "node \"n1\" can only create pods with an owner reference set to itself",
+        ),
+        (
+            "/metadata/ownerReferences/0/blockOwnerDeletion",
+            json!(true),
+            "node \"n1\" must not set blockOwnerDeletion on an owner reference",
+        ),
+        (
             "/metadata/ownerReferences/0/controller",
             Value::Null,
             "node \"n1\" can only create pods with a controller owner reference set to itself",
@@ -129,6 +162,11 @@ fn kubelets_create_only_mirror_pods() {
             "/spec",
             json!({ "nodeName": "n1", "imagePullSecrets": [{ "name": "s" }] }),
             "node \"n1\" can not create pods that reference secrets",
+        ),
+        (
+            "/spec",
+            json!({ "nodeName": "n1", "resourceClaims": [{ "name": "gpu" }] }),
+            "node \"n1\" can not create pods that reference resourceclaims",
         ),
     ] {
         assert_eq!(changed(pointer, value), why);
@@ -339,4 +377,68 @@ fn an_in_tree_volume_has_the_audiences_of_its_csi_driver() {
         ask("n1", "/serviceaccounts/token", "a", Operation::Create, &Value::Null, &request),
         Ok(())
     );
+}
+
+#[test]
+fn an_ephemeral_volume_has_the_audiences_of_its_claims_driver() {
+    let may = |audience: &str| {
+        let pod = json!({ "apiVersion": "v1", "kind": "Pod", "name": "e", "uid": "ue" });
+        let request = json!({ "spec": { "audiences": [audience], "boundObjectRef": pod } });
+        ask("n1", "/serviceaccounts/token", "a", Operation::Create, &Value::Null, &request).is_ok()
+    };
+    assert_eq!(["of-driver", "migrated"].map(may), [true, false]);
+}
+
+const POD_CERTIFICATES: &str = "certificates.k8s.io/podcertificaterequests";
+
+/// The node authorizer refuses these writes too, but RBAC may allow them.
+#[test]
+fn some_writes_are_forbidden_even_for_the_kubelets_own_objects() {
+    let own = json!({ "spec": { "nodeName": "n1" } });
+    for (resource, operation, why) in [
+        (
+            "/pods",
+            Operation::Update,
+            "unexpected operation \"UPDATE\", node \"n1\" can only create and delete mirror pods",
+        ),
+        ("/persistentvolumeclaims", Operation::Update, "may only update PVC status"),
+        (POD_CERTIFICATES, Operation::Update, "unexpected operation UPDATE"),
+        (POD_CERTIFICATES, Operation::Delete, "unexpected operation DELETE"),
+    ] {
+        assert_eq!(ask("n1", resource, "p", operation, &own, &own), Err(why.to_owned()));
+    }
+}
+
+#[test]
+fn a_mirror_pod_gets_no_certificate() {
+    let request = json!({ "spec": { "nodeName": "n1", "nodeUID": "u1", "podName": "m" } });
+    assert_eq!(
+        ask("n1", POD_CERTIFICATES, "r", Operation::Create, &Value::Null, &request).unwrap_err(),
+        "pod \"ns/m\" is a mirror pod"
+    );
+}
+
+#[test]
+fn a_kubelet_without_a_node_name_writes_nothing() {
+    let unscheduled = json!({ "spec": { "nodeName": "" } });
+    assert_eq!(
+        ask("", "/pods", "p", Operation::Delete, &unscheduled, &Value::Null).unwrap_err(),
+        "could not determine node from user \"system:node:\""
+    );
+}
+
+#[test]
+fn kubelets_write_leases_only_in_the_namespace_of_node_leases() {
+    let user = User::new("system:node:n1").with_groups([NODES_GROUP]);
+    let write = Write {
+        resource: ("coordination.k8s.io", "leases"),
+        subresource: "",
+        namespace: "kube-system",
+        name: "n1",
+        operation: Operation::Create,
+        object: &json!({}),
+        old: &Value::Null,
+    };
+    let why = "can only access leases in the \"kube-node-lease\" system namespace";
+    assert_eq!(restrict(&user, &write, &Stored), Err(Refusal::Forbidden(why.to_owned())));
 }
