@@ -1,6 +1,7 @@
 //! Tests the plugin chain: the order of plugins, and that a plugin acts only when it is enabled.
 
 mod quota_waits;
+mod refusals;
 mod restrictions;
 
 use std::sync::Arc;

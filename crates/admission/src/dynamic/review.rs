@@ -217,6 +217,11 @@ mod tests {
                 "validating webhook may not return response.patch",
             ),
             (
+                json!({ "uid": "u", "patchType": "JSONPatch" }),
+                false,
+                "validating webhook may not return response.patchType",
+            ),
+            (
                 json!({ "uid": "u", "patch": patch }),
                 true,
                 "webhook returned response.patch but not response.patchType",

@@ -59,3 +59,40 @@ pub(crate) async fn validate(
     }
     join_all(responses).await.into_iter().try_for_each(|response| response.map(drop))
 }
+
+#[cfg(test)]
+mod tests {
+    use https::webhook::CredentialsByHost;
+    use registry::admission::{Attributes, Operation};
+    use registry::testing::TestCluster;
+    use serde_json::json;
+
+    use super::*;
+
+    /// Validation rejects these `sideEffects` in a new configuration, but a stored one may have
+    /// them.
+    #[tokio::test]
+    async fn a_dry_run_is_rejected_instead_of_calling_a_webhook_with_side_effects() {
+        let cluster = TestCluster::start().await;
+        let served = cluster.registry.served();
+        let nodes = &served.stores.find("", "nodes").unwrap().resource;
+        let create = Attributes::new(&cluster.registry, nodes, Operation::Create, "", "n");
+        let create = Attributes { user: cluster.user.as_deref(), dry_run: true, ..create };
+        let request = Request::of(&create, None).unwrap();
+        let node = json!({ "apiVersion": "v1", "kind": "Node", "metadata": { "name": "n" } });
+
+        for effects in ["Some", "Unknown"] {
+            let rule = json!({ "apiGroups": [""], "apiVersions": ["v1"], "resources": ["nodes"],
+                "operations": ["CREATE"], "scope": "*" });
+            let webhook = json!({ "name": "w", "rules": [rule], "sideEffects": effects,
+                "failurePolicy": "Ignore", "namespaceSelector": {}, "objectSelector": {} });
+            let configuration = json!({ "webhooks": [webhook] });
+            let webhooks = AdmissionWebhook::list(&configuration, &CredentialsByHost::default());
+
+            let objects = Objects { object: Some(&node), old: None };
+            let error = Box::pin(validate(&webhooks, &request, objects)).await.unwrap_err();
+            assert_eq!(error.code, 400);
+            assert_eq!(error.message, "admission webhook \"w\" does not support dry run");
+        }
+    }
+}
