@@ -83,10 +83,6 @@ impl Graph {
     /// pods, but any number of pods may need one Secret.
     pub(super) fn leads_to(&self, from: &Vertex, node: &str) -> bool {
         let node = Vertex::new(VertexKind::Node, "", node);
-        if *from == node {
-            return true;
-        }
-
         let mut seen = BTreeSet::from([&node]);
         let mut waiting = vec![&node];
         while let Some(vertex) = waiting.pop() {
