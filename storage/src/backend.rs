@@ -281,7 +281,8 @@ pub struct Status {
     pub bytes: u64,
     /// The reason why the store is read-only, if it is.
     pub failure: Option<String>,
-    /// Whether the disk is full, so that only deletions are accepted.
+    /// Whether the disk is full, so that only deletions and writes that may use the reserved space
+    /// are accepted.
     pub full: bool,
 }
 

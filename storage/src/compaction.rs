@@ -15,8 +15,9 @@ pub const COMPACTION_INTERVAL: Duration = Duration::from_secs(5 * 60);
 const MARK_KEY: &str = "compact_rev_key";
 
 /// Each interval, compacts a store up to the revision that was current an interval before. A
-/// revision is thus readable for one to two intervals. The future must be spawned, and ends when
-/// the store is closed or read-only.
+/// revision is thus readable for one to two intervals. The future must be spawned. It ends when the
+/// store is closed, or when a compaction fails with `Error::ReadOnly`, as it does after the writer
+/// thread has ended.
 pub fn compact_each(
     interval: Duration,
     backend: &Arc<dyn Backend>,

@@ -95,7 +95,8 @@ pub struct Estimator<'a> {
 pub struct Estimated {
     /// The work estimate.
     pub work: WorkEstimate,
-    /// The number of watches that the request would notify; only set for mutating requests.
+    /// The number of watches that the request would notify. It is set for the verbs `create`,
+    /// `update`, `patch` and `delete`, except on `serviceaccounts/token`.
     pub watch_count: Option<u64>,
 }
 

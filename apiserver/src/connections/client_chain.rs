@@ -131,7 +131,8 @@ impl ClientChain {
         verified.await.ok()?
     }
 
-    /// A chain that no CA accepts is kept for later verification only if its size `is_usual`.
+    /// Verifies `chain`. If no CA accepts it, it is kept for later verification only if `is_usual`,
+    /// which means that the chain has an ordinary size.
     fn verify_on_this_thread(
         tls: &ServerTls,
         chain: Vec<CertificateDer<'static>>,

@@ -135,7 +135,8 @@ impl TlsListener {
 
     async fn accept(&self) -> io::Result<(TcpStream, SocketAddr)> {
         let (stream, peer) = self.socket.accept().await?;
-        // Responses are small and written at once; Nagle's algorithm only delays them.
+        // Most responses are small and written in one piece, so Nagle's algorithm would only delay
+        // them.
         stream.set_nodelay(true)?;
         Ok((stream, peer))
     }

@@ -32,8 +32,9 @@ impl WriteTimeoutWaiver {
     }
 }
 
-/// Fails a write that makes no progress for [`limits::WRITE_STALL_MAX`]. Otherwise a client that
-/// never reads could hold its response and its connection permit forever.
+/// Fails a write that makes no progress for [`limits::WRITE_STALL_MAX`], unless the
+/// `WriteTimeoutWaiver` is granted. Without the timeout, a client that never reads could hold its
+/// response and its connection permit forever.
 pub(super) struct WriteTimeout<IO> {
     stream: IO,
     waiver: WriteTimeoutWaiver,

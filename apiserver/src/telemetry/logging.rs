@@ -40,8 +40,7 @@ pub fn start(verbosity: u8, format: LoggingFormat) {
             Box::new(lines.json().flatten_event(true).with_span_list(false).finish().with(targets))
         }
     };
-    // This fails only if the process already has a global subscriber, as when a test starts two
-    // servers.
+    // This fails only if the process already has a global subscriber, which then stays in use.
     drop(tracing::subscriber::set_global_default(subscriber));
 }
 

@@ -57,8 +57,9 @@ pub struct Quantity {
     surplus: u32,
     format: Format,
     /// Kubernetes stores most quantities as an `int64` times a power of ten. This is that power,
-    /// such as -3 for `1000m`, or `None` if Kubernetes uses a big decimal. Only the parser in
-    /// [`spelled`] sets it; other constructors use `Some(0)`.
+    /// such as -3 for `1000m`, or `None` if Kubernetes uses a big decimal. The parser in
+    /// [`spelled`] computes it from the text, and a sum derives it from its operands. Other
+    /// constructors use `Some(0)`.
     exponent: Option<i32>,
 }
 

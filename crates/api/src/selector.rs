@@ -51,9 +51,11 @@ pub enum Condition {
     In(BTreeSet<String>),
     /// The label is absent or has none of these values.
     NotIn(BTreeSet<String>),
-    /// The label is an integer above this bound. Only selector strings have this operator.
+    /// The label is an integer above this bound. Selector strings and node selectors have this
+    /// operator, but a `LabelSelector` does not.
     GreaterThan(i64),
-    /// The label is an integer below this bound. Only selector strings have this operator.
+    /// The label is an integer below this bound. Selector strings and node selectors have this
+    /// operator, but a `LabelSelector` does not.
     LessThan(i64),
     /// An unknown operator. It matches nothing, since Kubernetes fails to convert such a selector.
     Unknown,

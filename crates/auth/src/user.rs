@@ -37,7 +37,7 @@ pub struct User {
     /// The user name, such as `alice` or `system:serviceaccount:ns:name`. It is unique among
     /// current users, but may be reused later.
     pub name: String,
-    /// An ID that is never reused for another user; empty if the credential has none.
+    /// An ID that distinguishes users who have had the same name; empty if the credential has none.
     pub uid: String,
     /// Groups, in the credential's order.
     pub groups: Vec<String>,

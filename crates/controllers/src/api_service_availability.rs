@@ -30,7 +30,8 @@ const BATCH_WINDOW: Duration = Duration::from_millis(5);
 
 /// Passes all APIServices to the aggregator, and checks their availability: at the start, whenever
 /// an APIService changes, and when an aggregated server's next check is due. A change of a Service
-/// or an EndpointSlice rechecks only the APIServices that refer to a Service.
+/// or an EndpointSlice rechecks the APIServices that refer to a Service, and the local ones whose
+/// status is outdated.
 pub fn start(client: &Client, aggregator: Arc<Aggregator>) -> Result<(), String> {
     try_start(client, aggregator).map_err(|error| error.to_string())
 }

@@ -1,5 +1,5 @@
-//! The service account and root CA controllers: every namespace gets the `default` ServiceAccount
-//! and the `kube-root-ca.crt` ConfigMap.
+//! The service account and root CA controllers: every namespace that is not terminating gets the
+//! `default` ServiceAccount and the `kube-root-ca.crt` ConfigMap.
 
 use std::sync::Arc;
 

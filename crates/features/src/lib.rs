@@ -1,8 +1,9 @@
 //! The differences between Kubernetes releases, and their feature gates.
 //!
 //! The module `table` holds the data. [`Features`] is built once from the flags and passed to the
-//! code that needs it. A [`Release`] cannot be ordered outside this crate, so other code asks for a
-//! named [`Gate`] or [`Change`] instead of comparing versions.
+//! code that needs it. A [`Release`] cannot be compared with `<` or `>`, so other code usually asks
+//! for a named [`Gate`] or [`Change`]. Code that needs a version number calls `Release::includes`
+//! or `Release::cap`.
 
 mod field;
 mod flag;

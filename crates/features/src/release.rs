@@ -8,8 +8,8 @@ use crate::table::RELEASES;
 
 /// A minor version of Kubernetes that can be served. It is displayed as `1.34`.
 ///
-/// Releases cannot be compared with `<` or `>`. That forces every difference between them to be a
-/// named row in this crate's tables:
+/// Releases cannot be compared with `<` or `>`. That encourages making each difference between them
+/// a named row in this crate's tables:
 ///
 /// ```compile_fail,E0369
 /// let _ = features::Release::LATEST > features::Release::LATEST;

@@ -39,7 +39,8 @@ pub struct Traits {
     /// If a subresource write has a `uid`, it must match the object's. A status update also writes
     /// `generateName`.
     pub subresources_read_metadata: bool,
-    /// The first delete only sets the deletionTimestamp, even if nothing blocks the removal.
+    /// The first delete only sets the deletionTimestamp, even if nothing blocks the removal. A
+    /// `deletecollection` skips that step.
     pub marks_first: bool,
     /// The finalizer that is added when deletion begins.
     pub finalizer: Option<&'static str>,

@@ -51,8 +51,8 @@ pub struct Backend {
 pub enum Reach {
     /// Any address.
     Any,
-    /// Only addresses that pass [`is_global_unicast`]. Used for requests whose path and body the
-    /// client chooses.
+    /// Only addresses that pass [`is_global_unicast`]. Used for the `proxy` subresources, where the
+    /// client chooses the path and body.
     GlobalUnicast,
 }
 

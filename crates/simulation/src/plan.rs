@@ -17,7 +17,8 @@ const EVENTS_MAX: usize = 25;
 /// The result of one reconcile: the writes to send, the events to record, and when to run again.
 #[derive(Debug, Default)]
 pub struct Plan {
-    /// The writes, in order. After a failure, only status writes are still sent.
+    /// The writes, in order. After a failure, only status writes are still sent, and with
+    /// `skips_status_on_failure` none.
     pub writes: Vec<Write>,
     /// Warning events. Every plan repeats them for as long as their cause remains.
     pub warnings: Vec<Event>,

@@ -124,8 +124,9 @@ pub enum Refusal {
 pub struct Recorded {
     /// The Event.
     pub object: Value,
-    /// Whether recording this Event again increments its `count`. This is true only for events
-    /// about writes, because the other events are emitted again by every reconcile.
+    /// Whether recording this Event again increments its `count`. This is true for Normal events
+    /// about writes, and for `FailedScheduling` if the run has written. Other warnings and the
+    /// plan's `state_events` are not counted, because later reconciles emit them again.
     pub is_counted: bool,
 }
 

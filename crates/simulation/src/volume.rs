@@ -1,4 +1,5 @@
-//! Binds claims to volumes, and stands in for the provisioner of every StorageClass.
+//! Binds claims to volumes, and stands in for the provisioner of every StorageClass, except for
+//! `kubernetes.io/no-provisioner`.
 
 use std::cmp::Ordering;
 use std::collections::BTreeSet;

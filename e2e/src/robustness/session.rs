@@ -24,8 +24,8 @@ use crate::target::{Target, send};
 pub(super) const PATIENCE: Duration = Duration::from_secs(120);
 /// A request that has taken this long may have met the server's request timeout.
 const TIMED_OUT: Duration = Duration::from_secs(50);
-/// The limit for a request that timed out, or that got a 429 while waiting for changed rules. Only
-/// a very slow machine excuses either.
+/// The limit for a request that timed out, or that got a 429 while waiting for changed rules.
+/// Either is a violation, unless the machine was very slow or a failure was injected meanwhile.
 const HANG: WaitAllowance = WaitAllowance { fixed: Duration::from_secs(20), work: 1_000 };
 /// The server may reject a body above this size without reading it, and then closes an HTTP/1.1
 /// connection.

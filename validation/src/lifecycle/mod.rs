@@ -1,10 +1,10 @@
 //! Combines handwritten and declarative validation while rules migrate to validation tags.
 //! Upstream: `ValidateDeclarativelyWithMigrationChecks`.
 //!
-//! Both kinds of validation run on every request. If beta tags are enforced, an error from a beta
-//! tag replaces the equivalent handwritten error. Errors from alpha tags are used only to detect
-//! mismatches, and do not reach the client unless they are internal errors. Mismatches and panics
-//! are reported to an [`Observer`].
+//! Both kinds of validation run regardless of the feature gates. If beta tags are enforced, an
+//! error from a beta tag replaces the equivalent handwritten error. Errors from alpha tags are used
+//! only to detect mismatches, and do not reach the client unless they are internal errors.
+//! Mismatches and panics are reported to an [`Observer`].
 
 mod compare;
 mod observer;

@@ -15,9 +15,10 @@ pub trait Observer: Send + Sync {
     /// `apiserver_validation_declarative_validation_panics_total`.
     fn panic(&self, identifier: &str, value: &str);
 
-    /// Called once for each repeated error message of a failed update. Counted in
-    /// `apiserver_validation_duplicate_validation_error_total`, and logged as
-    /// `Found duplicate validation error` with the keys `kind` and `error`.
+    /// Called once for each repeated error message in a failed update of a FlowSchema or
+    /// PriorityLevelConfiguration. Counted in
+    /// `apiserver_validation_duplicate_validation_error_total`, and logged as `Found duplicate
+    /// validation error` with the keys `kind` and `error`.
     fn duplicate(&self, kind: &str, error: &str);
 }
 

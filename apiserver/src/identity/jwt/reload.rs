@@ -29,7 +29,8 @@ pub(crate) struct AuthenticationReload {
 }
 
 impl Issuers {
-    /// Polls the file. An invalid configuration is logged once, and the old one stays in use.
+    /// Polls the file. An invalid configuration is logged once, and the old one stays in use. If
+    /// the file exceeds this server's size or depth limit, however, no issuer is trusted any more.
     /// `has_egress` is whether kube-apiserver would accept an `egressSelectorType`.
     pub(crate) async fn keep_reloading(
         &self,

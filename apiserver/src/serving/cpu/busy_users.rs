@@ -1,9 +1,9 @@
 //! Detects users whose requests were estimated to be cheap but turn out to use a lot of CPU time.
 //!
 //! Size does not predict every cost: a small object can have expensive defaults, and a short
-//! selector can be matched against many objects. So each poll of a request's future is timed as
-//! well. If a user's slow polls take more than 20% of one thread's time, the user is marked as
-//! *busy*. For a while, all of that user's requests must then queue for a CPU permit.
+//! selector can be matched against many objects. So each poll that is expected to be cheap is timed
+//! as well. If a user's slow polls take more than 20% of one thread's time, the user is marked as
+//! *busy*. For a while, even that user's cheap requests must then queue for a CPU permit.
 
 use std::cell::Cell;
 use std::collections::BTreeMap;

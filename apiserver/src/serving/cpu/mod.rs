@@ -1,7 +1,8 @@
 //! Shares CPU time fairly between requests. API Priority and Fairness decides which requests may
 //! run, and this module decides when they get time on a thread. A CPU-heavy poll of a request's
-//! future needs a `CpuPermit`, unless the request is committing a write.
-//! [`registry::internal::work`] has the details; it calls a poll a *step*, and a permit a *turn*.
+//! future needs a `CpuPermit`, unless the request is committing a write or is a forwarded webhook
+//! call. [`registry::internal::work`] has the details; it calls a poll a *step*, and a permit a
+//! *turn*.
 //!
 //! A list, a `deletecollection` and a watch's initial events can release their permit between
 //! objects. Processing a single object, or searching for a selector's matches, is never

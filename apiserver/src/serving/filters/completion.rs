@@ -20,7 +20,8 @@ use crate::serving::server::Server;
 use crate::telemetry::audit::{Ending, Next, Part, Trail};
 use crate::telemetry::metrics::{Answer, Endpoint, Metrics};
 
-/// Responses up to this size fit in the connection's buffer, so their seats are released at once.
+/// A fully encoded response up to this size is assumed to fit in the connection's buffers, so its
+/// seats are released at once.
 const BUFFERED_BYTES: u64 = 256 * 1024;
 
 /// Encodes the response, releases the seats, and records the metrics and the audit event.

@@ -1,5 +1,6 @@
-//! The filter chain that every request passes: deadline, authentication, impersonation, API
-//! Priority and Fairness, authorization, and then the router. Start reading at `process`.
+//! The filter chain of a request: deadline, authentication, impersonation, API Priority and
+//! Fairness, authorization, and then the router. Start reading at `process`. A forwarded webhook
+//! call takes the shorter chain in `webhook_call`.
 
 mod access_log;
 mod authentication;

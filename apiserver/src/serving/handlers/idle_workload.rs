@@ -1,5 +1,5 @@
 //! Warns once if a workload, such as a Deployment, is created while no controller is running to
-//! create its pods.
+//! create its pods. There is no warning if all controllers are disabled.
 
 use std::sync::Once;
 
@@ -10,7 +10,7 @@ use super::ResourceRequest;
 static LOGGED: Once = Once::new();
 
 /// Logs a warning, once per process, if the object just created is a workload for which no
-/// controller will create pods.
+/// controller will create pods. Logs nothing if all controllers are disabled.
 pub(super) fn warn(call: &ResourceRequest) {
     let kind = &call.resource.kind;
     let is_workload = matches!(

@@ -128,7 +128,8 @@ async fn receive(body: &mut RequestBody) -> Result<Bytes, Status> {
         }
         whole.extend_from_slice(&data);
     }
-    // The size is for the metrics. Setting it cannot fail, because a body is read only once.
+    // The size is for the metrics, and for estimating the CPU cost of the audit event. Setting it
+    // cannot fail, because a body is received only once.
     let _first = body.record.body_bytes.set(whole.len());
     Ok(whole.freeze())
 }

@@ -1,4 +1,5 @@
-//! Streams a large response while it is being encoded, so that the whole body is never in memory.
+//! Streams a large response while it is being encoded, so that the whole body need not be in
+//! memory. YAML over HTTP/1.0 is encoded in full first, because it needs a `Content-Length`.
 
 use std::io;
 use std::pin::pin;

@@ -27,7 +27,8 @@ pub(super) struct ServerThread {
 }
 
 impl ServerThread {
-    /// Starts a server. `report` is called once, when it is ready or has failed.
+    /// Starts a server. `report` is called when the server is ready or has failed. It is not called
+    /// if the server is stopped before that.
     pub(super) fn spawn(
         settings: Settings,
         users: TokenUsers,

@@ -149,8 +149,9 @@ impl Notes {
         }
     }
 
-    /// Records the response body as JSON text. This is needed only if the response is not a
-    /// [`crate::serving::response::HandlerReply`] in JSON.
+    /// Records the response body as JSON text. A handler need not call this for a
+    /// [`crate::serving::response::HandlerReply`] in JSON, because the audit trail records that
+    /// body.
     pub fn note_response_text(&self, text: impl FnOnce() -> Bytes) {
         if self.tells(Level::RequestResponse) {
             let text = text();

@@ -23,7 +23,8 @@ const WAITING_KILOBYTES_MAX: u32 = 64 * 1024;
 /// The `plugin` label in the error metric for events that the queue drops.
 const BUFFERED: &str = "buffered";
 
-/// The configured backends. Each gets every event.
+/// The configured backends. Every event is offered to each of them, but a backend with a full queue
+/// may drop it.
 pub(super) struct AuditSinks(pub(super) Vec<AuditSink>);
 
 impl AuditSinks {

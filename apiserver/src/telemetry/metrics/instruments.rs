@@ -1,7 +1,8 @@
 //! Counters, gauges and histograms. Clones share their value.
 //!
-//! Every request updates counters and histograms, so these have a shard for each thread:
-//! prometheus-client's `Counter` is one contended atomic, and its `Histogram` takes a lock.
+//! Every request updates counters and histograms, so these are split into shards, of which each
+//! thread updates one. prometheus-client's `Counter` is one contended atomic, and its `Histogram`
+//! takes a lock.
 
 use std::fmt;
 use std::sync::Arc;

@@ -26,7 +26,8 @@ impl fmt::Debug for RatioHistograms {
 }
 
 impl RatioHistograms {
-    /// Refreshes the gauges of fair queuing's virtual time, which are only updated on scrape.
+    /// Refreshes the gauges of fair queuing's virtual time for a scrape. Requests do not update
+    /// them.
     pub(super) fn refresh_virtual_time(&self) {
         if let Some(controller) = &self.controller {
             controller.tell_progress();

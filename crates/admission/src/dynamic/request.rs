@@ -179,8 +179,9 @@ impl Request<'_> {
         self.read_namespace(Object::value).map(Some)
     }
 
-    /// Whether the request's namespace matches `selector`. A cluster-scoped request always matches.
-    /// This runs for every webhook and binding, so it does not parse or copy the Namespace.
+    /// Whether the request's namespace matches `selector`. A Namespace that is being written is
+    /// matched by its own labels. Any other request without a namespace always matches. This runs
+    /// for every webhook and binding, so it does not parse or copy the Namespace.
     pub(super) fn is_namespace_selected(
         &self,
         selector: &Selector,

@@ -49,8 +49,8 @@ pub async fn decide(authorizer: &dyn Authorizer, attributes: &Attributes<'_>) ->
     }
 }
 
-/// The authorizer for the checks of one request. It keeps each decision, so that a webhook is asked
-/// about a permission only once.
+/// The authorizer for some of the checks of one request. It keeps each decision, so that these
+/// checks ask a webhook about a permission only once.
 pub struct Deferred<'a> {
     authorizer: &'a dyn Authorizer,
     state: Mutex<DeferredState>,

@@ -1,5 +1,5 @@
-//! Runs kubectl as a child process. kubectl supports every kind of credential, so this program
-//! never handles any.
+//! Runs kubectl as a child process. kubectl supports every kind of credential, so the commands that
+//! reach a cluster through it need not handle any.
 
 use std::io::{self, IsTerminal as _};
 use std::path::PathBuf;

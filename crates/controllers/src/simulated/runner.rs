@@ -201,8 +201,8 @@ impl Runner {
         }
     }
 
-    /// Applies a relist. Only changed objects are parsed, or the watch would fall behind again
-    /// meanwhile.
+    /// Applies a relist. Unchanged objects are not parsed, or the watch would fall behind again
+    /// meanwhile. After a reset of the cache, all objects count as changed.
     fn observe_all(&mut self, store: &ObjectStore, entries: &[ObjectEntry]) {
         let Some(resource) = resource_of(store) else { return };
         // After a restore of etcd, a resourceVersion can stand for other content.

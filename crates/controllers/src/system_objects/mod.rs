@@ -29,7 +29,8 @@ use registry::write::WriteContext;
 
 const FIELD_MANAGER: &str = "kube-apiserver";
 
-/// Creates and reconciles the objects now, and once a minute afterwards.
+/// Creates and reconciles the objects now. Afterwards it reconciles them once a minute, while this
+/// replica is the leader.
 pub async fn start(client: &Client, info: &ClusterInfo<'_>) -> Result<(), String> {
     let cas = TrustedCas::new(info.client_ca, info.front_proxy.map_or("", |(_, cas)| cas));
     start_with(client, info, true, watch::channel(cas).1).await

@@ -1,4 +1,4 @@
-//! Creates the system objects at the start, and then reconciles them once a minute.
+//! Creates the system objects at the start. The leader then reconciles them once a minute.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;

@@ -3,8 +3,9 @@
 //! exceptions.
 //!
 //! Estimates match kube-apiserver's so that the same rules are rejected. As in kube-apiserver, they
-//! are not upper bounds: `''.split(',')` is estimated to have no items but has one. Only the
-//! runtime cost limit protects the server.
+//! are not upper bounds: `''.split(',')` is estimated to have no items but has one. The server is
+//! protected by the limits at run time instead, such as the cost limit and the step limit in
+//! `effort`.
 
 /// The size of a value with no known bound.
 pub const UNKNOWN: u64 = u64::MAX;

@@ -40,7 +40,8 @@ pub enum Type {
     Object(Arc<ObjectType>),
     /// An optional.
     Optional(Arc<Self>),
-    /// A named type that only library functions can inspect.
+    /// A named type that only library functions can inspect. The exception is `any`, the type of a
+    /// JWT claim, which matches every type.
     Opaque(&'static str),
     /// The named type of an object literal.
     Made(Arc<str>),

@@ -1,4 +1,5 @@
-//! RBAC escalation prevention: users can grant only permissions that they hold.
+//! RBAC escalation prevention: without the verb `escalate` or `bind`, users can grant only
+//! permissions that they hold.
 
 use api::json::Fields as _;
 use api::status::Status;

@@ -1,11 +1,11 @@
 //! Allocates the ClusterIPs and NodePorts of Services. Each allocated address is stored as an
 //! IPAddress; the allocated ports are read from the Services.
 //!
-//! Contention: a write holds the allocation lock while it commits its Service and creates or
-//! deletes its IPAddresses. Webhooks on `ipaddresses` are called without the lock. Allocating a
-//! node port also scans the cached ports of all Services, and the first such allocation after
-//! startup has to decode every Service. The periodic repair takes the lock only for addresses that
-//! look inconsistent.
+//! Contention: a create or update holds the allocation lock while it commits its Service and
+//! creates or deletes its IPAddresses. A deletion does not take the lock. Webhooks on `ipaddresses`
+//! are called without the lock. Allocating a node port also scans the cached ports of all Services,
+//! and the first such allocation after startup has to decode every Service. The periodic repair
+//! takes the lock only for addresses that look inconsistent.
 //!
 //! Replicas cannot allocate the same address twice, because only one create of its IPAddress
 //! succeeds. Node ports have no such object, so a write that allocates a port commits with a
@@ -323,8 +323,8 @@ impl ServiceNetwork {
                 .map_err(|error| errors::read(&error))
         };
 
-        // Holding the lock blocks all writes of Services. So look for inconsistent addresses
-        // without the lock, and recheck only those under it.
+        // Holding the lock blocks creates and updates of Services. So look for inconsistent
+        // addresses without the lock, and recheck only those under it.
         catch_up().await?;
         let mut suspects = find_inconsistent_addresses(&served);
         if suspects.is_empty() {

@@ -29,8 +29,8 @@ pub struct ObjectStore {
     /// The watch cache, which serves reads.
     pub cache: Arc<Cache<ObjectDecoder>>,
     pub(crate) backend: Arc<dyn Backend>,
-    /// A precondition that is added to every create and update. The flag is set once a write has
-    /// conflicted on that precondition.
+    /// A precondition that is added to each create and update that has no `Guard` of its own. The
+    /// flag is set once a write has conflicted on that precondition.
     pub(super) guard: Option<(Guard, AtomicBool)>,
     pub(crate) shapes: ManagedFieldsCache,
     pub(super) in_flight: Arc<UncachedWrites>,

@@ -287,7 +287,8 @@ impl Resource {
         self.crd_versions.scales()
     }
 
-    /// Whether `status` can be written only through the `/status` subresource.
+    /// Whether an update can write `status` only through the `/status` subresource. A create can
+    /// still set it if the kind has `keeps_status_on_create`.
     pub(crate) fn status_is_subresource_only(&self) -> bool {
         self.has_status && !self.strategy.traits().main_writes_status
     }

@@ -213,7 +213,7 @@ pub trait Strategy: Send + Sync {
     }
 
     /// Whether the first delete only sets the deletionTimestamp, with no grace period or new
-    /// generation.
+    /// generation. A `deletecollection` skips that step.
     fn marks_first(&self) -> bool {
         self.finalizer().is_some()
     }

@@ -13,8 +13,8 @@ pub const STREAMS_MAX: u32 = 250;
 pub struct Bounds {
     /// The maximum number of concurrent connections. Further connections are closed at once.
     pub connections_max: usize,
-    /// The maximum number of concurrent connections from one address. Further connections are
-    /// closed at once.
+    /// The maximum number of concurrent connections from one IPv4 address or one IPv6 /64 prefix.
+    /// Further connections are closed at once.
     pub connections_per_address_max: usize,
     /// The maximum number of concurrent streams in an HTTP/2 connection.
     pub streams_max: u32,

@@ -1,4 +1,5 @@
-//! What only the server's timers can end: stalled requests, waits in queues, and loans of seats.
+//! Tests the states that only the server's timers can end: stalled requests, waits in queues, and
+//! loans of seats.
 //!
 //! kube-apiserver lets a client that does not read keep its seats. `docs/reference/limits.md`
 //! promises that this server does not.

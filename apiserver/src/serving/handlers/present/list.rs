@@ -1,8 +1,8 @@
 //! Encodes a list one item at a time.
 //!
-//! Metadata is copied from the stored JSON. For a Table row, only the fields that its cells read
-//! are parsed, and they are cached on the object if they are small. If the columns read most of a
-//! large custom resource, the computed cells are cached instead.
+//! Metadata is copied from the stored JSON. For a Table row, normally only the fields that its
+//! cells read are parsed, and they are cached on the object if they are small. If the columns read
+//! most of a large custom resource, the computed cells are cached instead.
 
 use std::borrow::Cow;
 use std::collections::VecDeque;

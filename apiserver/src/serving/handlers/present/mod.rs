@@ -56,7 +56,8 @@ pub(super) struct ResponseForm {
     pub(super) include_object: IncludeObject,
     /// The current time, from which a Table's Age column is computed.
     pub(super) now: Timestamp,
-    /// Whether the audit log records the response, which it always does in JSON.
+    /// Whether the audit log records the response. The log holds it as JSON, whatever media type
+    /// the client asked for.
     pub(super) is_audited: bool,
 }
 

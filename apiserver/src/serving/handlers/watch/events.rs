@@ -147,7 +147,8 @@ impl WatchContext {
     /// format that the client requested.
     fn push_object(&mut self, event_type: &str, object: &Object, out: &mut Vec<u8>) {
         let presenter = self.presenter();
-        // The protobuf message is cached on the object, so it is encoded only once for all watches.
+        // If the whole object is served in its storage version, its protobuf message is cached on
+        // the object, so it is encoded only once for all watches.
         if let Some(kind) = presenter.protobuf_kind()
             && let Some(message) = presenter.message(object)
         {

@@ -198,8 +198,8 @@ impl SigningKey {
         &self.public
     }
 
-    /// Reads the private key in a PEM block. Every format is tried whatever the block's label says,
-    /// because tools mix up the labels.
+    /// Reads the private key in a PEM block whose label ends in `PRIVATE KEY`. Every format is
+    /// tried, whichever one the label names, because tools mix up the labels.
     fn from_block(block: &Block) -> Option<Self> {
         let der = block.is_private_key().then_some(block.der.as_slice())?;
 

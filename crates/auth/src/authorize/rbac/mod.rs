@@ -1,7 +1,7 @@
 //! Role-based access control: roles list permissions, and bindings grant them to subjects.
 //!
 //! Roles and bindings are kept in an [`index::RbacIndex`], which is updated when they change.
-//! Requests only read it.
+//! Requests read it, and cache in it the rules of the aggregated roles that they look up.
 //!
 //! Contention: a change locks the index to insert roles and grants that were prepared beforehand. A
 //! change that revokes the permission of the ClusterRole aggregation controller also inserts the

@@ -183,8 +183,9 @@ fn export(contents: &Contents, file: &str, store: &Path) -> io::Result<()> {
     if is_part_of(store, path) {
         return Err(io::Error::other("is in the store's directory and is not overwritten"));
     }
-    // Written atomically, so a full disk leaves the last export intact. Only the owner can read the
-    // file, because it may contain Secrets.
+    // A regular file without links is replaced atomically if possible, so a full disk leaves the
+    // last export intact. The mode lets only the owner read the file, because it may contain
+    // Secrets.
     let mut text = Vec::new();
     lines::write(contents, &mut text)?;
     system::output_file::write(path, &text, 0o600)?;

@@ -59,8 +59,8 @@ pub(in crate::subcommands) struct Problem {
     /// The 1-based line of the field, or of its nearest parent if the field is absent.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) line: Option<usize>,
-    /// The releases that have this finding. Without `--emulated-version`, only a dropped field
-    /// lists its release.
+    /// The releases that have this finding. Without `--emulated-version`, only a dropped field or
+    /// an API version that is not served lists its release.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) versions: Vec<String>,
     /// Text that lists `versions` after `message`, which stays exactly as the server words it.

@@ -12,7 +12,8 @@ pub(in crate::simulate) struct ClientAssumptions {
     /// value [`PACE_CANDIDATES`] means that clients send only the calls in the log.
     pub(super) pace: usize,
     /// If the log does not show whether a client retries, the default guess is that only worker
-    /// pools do. This flag inverts that guess.
+    /// pools do. This flag inverts that guess. With `Pace::LoggedWork`, it also assumes retries for
+    /// a client that resends most rejected calls on its own schedule.
     pub(super) inverts_retry_guess: bool,
     /// Assume that each client has the shortest timeout that is consistent with the log.
     pub(super) uses_shortest_timeout: bool,

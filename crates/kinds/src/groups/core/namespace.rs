@@ -64,7 +64,8 @@ fn prepare_create_namespace(namespace: &mut Value) {
     }
 }
 
-/// Keeps `status` and `spec.finalizers`, which only subresources can change.
+/// Keeps the old `status` and `spec.finalizers`, which an update of the main resource cannot
+/// change.
 fn prepare_update_namespace(namespace: &mut Value, old: &Value) {
     namespace.set("status", old.member("status").clone());
     let finalizers = old.member("spec").member("finalizers").clone();

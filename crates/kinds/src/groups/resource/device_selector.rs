@@ -75,8 +75,8 @@ pub(super) fn compile(
         return Err(Box::new(Error::too_long(path, EXPRESSION_BYTES_MAX)));
     }
     let invalid = |error: CompileError| Box::new(Error::invalid(path, text, error.to_string()));
-    // Only `includes` is checked against the Kubernetes release. The other CEL functions became
-    // available to device selectors earlier than to other expressions.
+    // Check against the Kubernetes release only if the expression contains `includes`. The other
+    // CEL functions became available to device selectors earlier than to other expressions.
     if text.contains("includes") {
         expressions::cel::check_release(text, release).map_err(invalid)?;
     }
