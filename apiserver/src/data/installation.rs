@@ -177,4 +177,12 @@ mod tests {
             assert_eq!(get_or_init_event_expiry_start(&released, now).await, 20);
         }
     }
+
+    #[tokio::test]
+    async fn a_store_counts_as_simulated_once_it_was_started_with_simulated_nodes() {
+        let store = Memory::new();
+        for (simulates, expected) in [(false, false), (false, false), (true, true), (false, true)] {
+            assert_eq!(record_node_simulation_flag(&store, simulates).await.unwrap(), expected);
+        }
+    }
 }

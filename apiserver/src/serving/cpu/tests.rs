@@ -1,19 +1,22 @@
 //! Tests CPU isolation without measuring time. While a test holds all CPU permits, expensive
 //! requests must wait and cheap requests must still be served.
 
+use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
 use codec::raw::RawTexts;
+use futures_util::FutureExt as _;
 use http::Request;
 use http_body_util::BodyExt as _;
+use registry::internal::work::{self, CpuCost};
 use registry::resources::Resource;
 use serde_json::{Value, json};
 use tokio::time::{sleep, timeout};
 
-use super::{STALL_MIN, UserLane};
+use super::{CpuPermitPool, STALL_MIN, UserLane, WorkProgress};
 use crate::connections::{IncomingBody, Shutdown};
 use crate::serving::testing::{request, send, start, succeed};
 use crate::start::Ready;
@@ -266,7 +269,10 @@ async fn small_requests_of_a_busy_user_temporarily_need_a_cpu_permit() {
 }
 
 /// A job that is not a request.
-struct TestJob;
+#[derive(Default)]
+struct TestJob {
+    is_committing: Cell<bool>,
+}
 
 impl super::CpuJob for TestJob {
     fn lane(&self) -> Option<UserLane> {
@@ -274,7 +280,7 @@ impl super::CpuJob for TestJob {
     }
 
     fn is_committing(&self) -> bool {
-        false
+        self.is_committing.get()
     }
 
     fn describe(&self) -> String {
@@ -289,12 +295,32 @@ async fn only_a_slow_poll_on_a_connection_thread_counts_as_a_stall() {
     let metrics = &ready.server.metrics;
     // `advance` moves the paused clock forward before it yields, which makes this poll look slow.
     let in_turn = async {
-        registry::internal::work::announce(registry::internal::work::CpuCost::LONG).await;
+        work::announce(CpuCost::LONG).await;
         tokio::time::advance(STALL_MIN).await;
     };
-    cpu.run(&TestJob, pin!(in_turn)).await;
-    cpu.run(&TestJob, pin!(tokio::time::advance(STALL_MIN / 2))).await;
+    cpu.run(&TestJob::default(), pin!(in_turn)).await;
+    cpu.run(&TestJob::default(), pin!(tokio::time::advance(STALL_MIN / 2))).await;
     assert!(!metrics.text().contains("apiserver_connection_thread_stalls_total 1"));
-    cpu.run(&TestJob, pin!(tokio::time::advance(STALL_MIN))).await;
+    cpu.run(&TestJob::default(), pin!(tokio::time::advance(STALL_MIN))).await;
     assert!(metrics.text().contains("\napiserver_connection_thread_stalls_total 1\n"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_job_that_yields_keeps_its_place_in_the_queue_unless_it_has_begun_to_commit() {
+    let ready = start("", Shutdown::default()).await;
+    for is_committing in [false, true] {
+        let pool = CpuPermitPool::new(1);
+        let job = TestJob::default();
+        let steps = async {
+            work::announce(CpuCost::LONG).await;
+            let mut other = pin!(pool.take(UserLane::default(), WorkProgress::New, None));
+            assert!(other.as_mut().now_or_never().is_none());
+            job.is_committing.set(is_committing);
+            work::end_step().await;
+
+            // A commit needs no permit, so one that was reserved for it would stay unused.
+            assert_eq!(other.now_or_never().is_some(), is_committing);
+        };
+        ready.server.cpu.run_with_permits(&pool, &job, pin!(steps)).await;
+    }
 }

@@ -191,4 +191,21 @@ mod tests {
         assert!(!pool.0.lock().has_waiters());
         assert_eq!(pool.take_all().len(), CpuPermitPool::new(1).take_all().len());
     }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_cpu_permit_stays_reserved_for_a_late_waiter_until_the_timeout() {
+        for (delay, is_reserved) in [(CLAIM_TIMEOUT / 2, true), (CLAIM_TIMEOUT * 3 / 2, false)] {
+            let pool = CpuPermitPool::new(1);
+            let holder = take(&pool, "alice").await;
+            let mut late = Box::pin(take(&pool, "alice"));
+            let mut next = Box::pin(take(&pool, "alice"));
+            assert!(late.as_mut().now_or_never().is_none());
+            assert!(next.as_mut().now_or_never().is_none());
+
+            drop(holder);
+            tokio::time::sleep(delay).await;
+            let permits = [late.as_mut().now_or_never(), next.as_mut().now_or_never()];
+            assert_eq!(permits.map(|it| it.is_some()), [is_reserved, !is_reserved], "{delay:?}");
+        }
+    }
 }

@@ -161,6 +161,25 @@ fn requests_that_are_not_authorized_add_a_bounded_number_of_series() {
 }
 
 #[test]
+fn beyond_the_bound_on_series_only_the_labels_that_name_a_resource_are_replaced() {
+    let metrics = metrics();
+    for number in 0..requests::UNAUTHORIZED_ENDPOINTS_MAX {
+        let filler = Endpoint::watch_of("a.example", "v1", &format!("r{number}"));
+        metrics.requests.turned_away(&filler, &answer(429));
+    }
+
+    for (path, name) in [(SCHEMAS, "unexpected"), ("/apis/made.up/v1/things", "")] {
+        metrics.requests.turned_away(&endpoint(path, ""), &answer(429));
+        let line = format!(
+            "apiserver_request_terminations_total{{code=\"429\",component=\"apiserver\",\
+             group=\"{name}\",resource=\"{name}\",scope=\"cluster\",subresource=\"{name}\",\
+             verb=\"LIST\",version=\"{name}\"}} 1"
+        );
+        assert_lines(&metrics.text(), &[&line]);
+    }
+}
+
+#[test]
 fn a_watch_counts_as_long_running_while_open_and_as_a_request_when_it_ends() {
     let metrics = metrics();
     let watching = metrics.requests.watching(&endpoint(SCHEMAS, "watch=1"), Instant::now());
