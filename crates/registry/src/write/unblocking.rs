@@ -131,3 +131,42 @@ fn is_subsequence<T: PartialEq>(part: &[T], whole: &[T]) -> bool {
     let mut whole = whole.iter();
     part.iter().all(|item| whole.any(|other| other == item))
 }
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::Subresource;
+    use crate::testing::TestCluster;
+
+    #[tokio::test]
+    async fn each_kind_of_blocker_may_be_removed_but_not_added() {
+        let TestCluster { registry, .. } = TestCluster::start().await;
+        let served = registry.served();
+        let store = served.stores.find("", "namespaces").unwrap();
+        let write = WriteContext::internal(&registry, store, "test", ("", "a"), Subresource::NONE);
+        let owner = |uid: &str, blocks: bool| {
+            json!({"apiVersion": "v1", "kind": "Node", "name": "n", "uid": uid,
+                "blockOwnerDeletion": blocks})
+        };
+        let blocked = json!({"apiVersion": "v1", "kind": "Namespace",
+            "metadata": {"name": "a", "finalizers": ["a.io/a", "a.io/b"],
+                "ownerReferences": [owner("1", true), owner("2", false)]},
+            "spec": {"finalizers": ["kubernetes", "a.io/a"]}});
+        assert!(!write.only_removes_blockers(&blocked, &blocked));
+
+        for (pointer, fewer) in [
+            ("/metadata/finalizers", json!(["a.io/b"])),
+            ("/spec/finalizers", json!(["kubernetes"])),
+            ("/metadata/ownerReferences", json!([owner("1", true)])),
+            ("/metadata/ownerReferences", json!([owner("2", false)])),
+            ("/metadata/ownerReferences/0/blockOwnerDeletion", json!(false)),
+        ] {
+            let mut unblocked = blocked.clone();
+            *unblocked.pointer_mut(pointer).unwrap() = fewer;
+            assert!(write.only_removes_blockers(&unblocked, &blocked), "{unblocked}");
+            assert!(!write.only_removes_blockers(&blocked, &unblocked), "{unblocked}");
+        }
+    }
+}

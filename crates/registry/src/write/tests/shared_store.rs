@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
 
 use auth::User;
 use auth::user::MASTERS_GROUP;
@@ -14,12 +15,14 @@ use storage::memory::Memory;
 use storage::{
     At, Backend, Change, Committed, Error, Key, KeyValue, Page, Revision, Snapshot, Status, Watch,
 };
+use tokio::time::Instant;
 
 use super::config_map;
 use crate::Subresource;
 use crate::admission::{Attributes, Phase, Plugin};
 use crate::hooks::Hooks;
 use crate::hooks::services::ServiceNetwork;
+use crate::objects::undo;
 use crate::testing::TestCluster;
 
 /// Counts the calls that would be reads of etcd.
@@ -178,5 +181,21 @@ async fn etcd_is_read_before_the_writes_that_depend_on_other_objects() {
         object["metadata"]["labels"] = json!({ "a": "b" });
         cluster.update(&object, Subresource::NONE).await.unwrap();
         assert_eq!([on_create, has_read()], expected, "{}", object["kind"]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_pending_undo_is_awaited_until_the_outage_ends_or_for_five_minutes() {
+    let (cluster, _, _) = cluster_with_one_object().await;
+    let served = cluster.registry.served();
+    let store = served.stores.find("", "configmaps").unwrap();
+    for (outage_seconds, waited_seconds) in [(0, 0), (10, 10), (1000, 300)] {
+        let start = Instant::now();
+        undo::after_outage(store, move || async move {
+            let is_over = start.elapsed() >= Duration::from_secs(outage_seconds);
+            if is_over { Ok(()) } else { Err(Error::ReadOnly("etcd is down".into())) }
+        });
+        undo::finished(store).await;
+        assert_eq!(start.elapsed().as_secs(), waited_seconds);
     }
 }
