@@ -285,4 +285,29 @@ mod tests {
             role("c", json!({ "metadata": { "labels": { "aggregationRule": "b" } } })).await;
         assert!(!is_aggregated_or_selected(&other, &selectors));
     }
+
+    #[tokio::test]
+    async fn the_start_fills_the_roles_unless_the_controller_is_held() {
+        for is_held in [false, true] {
+            let cluster = registry::testing::TestCluster::start().await;
+            let rule = json!({ "clusterRoleSelectors": [{ "matchLabels": { "part": "true" } }] });
+            let rules = json!([{ "nonResourceURLs": ["/a"], "verbs": ["get"] }]);
+            for mut role in [
+                json!({ "metadata": { "name": "whole" }, "aggregationRule": rule }),
+                json!({ "metadata": { "name": "part", "labels": { "part": "true" } }, "rules": rules }),
+            ] {
+                role["apiVersion"] = json!(format!("{GROUP}/v1"));
+                role["kind"] = json!("ClusterRole");
+                cluster.create(&role).await.unwrap();
+            }
+            let mut client = Client::new(cluster.registry.into(), Default::default());
+            client.held_until = is_held.then(Default::default);
+            let store = ResourceClient::find(&client, GROUP, "clusterroles").unwrap().store;
+
+            // The controller's task cannot run before the test awaits again.
+            start(&client).await.unwrap();
+            let whole = store.cache.peek(&store.resource.key("", "whole")).unwrap();
+            assert_eq!(whole.object.value(&store.resource)["rules"] == rules, !is_held);
+        }
+    }
 }

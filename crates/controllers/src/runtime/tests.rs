@@ -1,5 +1,6 @@
 use api::status::Status;
 use registry::Subresource;
+use registry::admission::{Admitting, Attributes, Chain, Phase, Plugin};
 use registry::testing::TestCluster;
 use serde_json::{Value, json};
 
@@ -19,7 +20,13 @@ struct ScriptedController {
 
 impl ScriptedController {
     async fn start() -> (Arc<Self>, Arc<Queue>) {
-        let client = Client::new(TestCluster::start().await.registry.into(), Default::default());
+        Self::start_with(Chain::default()).await
+    }
+
+    async fn start_with(admission: Chain) -> (Arc<Self>, Arc<Queue>) {
+        let mut registry = TestCluster::start().await.registry;
+        registry.admission = admission;
+        let client = Client::new(registry.into(), Default::default());
         let nodes = ResourceClient::find(&client, "", "nodes").unwrap();
         let script = Arc::new(Self { nodes, begun: Instant::now(), calls: Mutex::default() });
         let options = Options::new("test", |store| holds(store, "", "nodes"));
@@ -109,6 +116,40 @@ async fn a_key_waits_for_a_slot() {
     queue.add_at("other", Instant::now() + TICK);
     sleep(10 * TICK).await;
     assert_eq!(script.ticks("other"), [5]);
+}
+
+/// Delays each write by five ticks.
+struct SlowPlugin {
+    is_webhook: bool,
+}
+
+impl Plugin for SlowPlugin {
+    fn handles(&self, phase: Phase, _: &Attributes<'_>) -> bool {
+        phase == Phase::Validate
+    }
+
+    fn shows_object(&self, _: Phase, _: &Attributes<'_>) -> bool {
+        self.is_webhook
+    }
+
+    fn validate<'a>(&'a self, _: &'a Attributes<'a>, _: &'a Value) -> Admitting<'a> {
+        Box::pin(async {
+            sleep(5 * TICK).await;
+            Ok(())
+        })
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_write_gives_up_its_slot_only_to_wait_for_a_webhook() {
+    for (is_webhook, tick) in [(true, 1), (false, 5)] {
+        let plugin: Box<dyn Plugin> = Box::new(SlowPlugin { is_webhook });
+        let (script, queue) = ScriptedController::start_with([plugin].into_iter().collect()).await;
+        queue.add("undone");
+        queue.add_at("other", Instant::now() + TICK);
+        sleep(10 * TICK).await;
+        assert_eq!(script.ticks("other"), [tick]);
+    }
 }
 
 #[tokio::test(start_paused = true)]
