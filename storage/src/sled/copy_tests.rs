@@ -12,6 +12,7 @@ use super::disk::DiskJournal;
 use super::layout::CHUNK_BYTES_MAX;
 use super::log::SEGMENT_BYTES;
 use super::rewrite_tests::{TestStore, copy_of, copy_over, needs_no_trial};
+use super::source::{RecoverySource, RecoverySources};
 use super::workspace::MARKER;
 use super::{opening, tools};
 
@@ -208,6 +209,37 @@ fn a_torn_segment_header_stops_no_start_without_a_place_beside_the_log() {
         fs::write(path.join(name), "").unwrap();
     }
     assert!(DiskJournal::open(path).unwrap().1 == expected);
+}
+
+#[test]
+fn the_loss_of_an_acknowledged_write_is_noticed_after_each_rewrite() {
+    let folder = tempdir().unwrap();
+    let mut subject = TestStore::open(folder.path());
+    for key in 0..2 {
+        subject.rewrite();
+        let earlier_log = fs::read(folder.path().join("db")).unwrap();
+        subject.write(key, Some(100));
+        let copy = copy_of(folder.path());
+        fs::write(copy.path().join("db"), earlier_log).unwrap();
+        let error = DiskJournal::open(copy.path()).err().unwrap().to_string();
+        assert!(error.contains("was reached"), "{error}");
+    }
+}
+
+#[test]
+fn a_snapshot_is_tried_after_an_intact_log_unless_it_is_ahead_of_the_log() {
+    let folder = tempdir().unwrap();
+    let path = folder.path();
+    TestStore::open(path).write(0, Some(100));
+    drop(TestStore::open(path));
+    let directory = StoreDirectory::lock(path).unwrap();
+    let snapshot = directory.snapshots().unwrap().remove(0);
+    fs::copy(&snapshot, snapshot.with_file_name("snap.00000000FFFFFFFF")).unwrap();
+
+    let log = directory.lock_log().unwrap();
+    let sources = RecoverySources::find(&directory, log.as_ref()).unwrap();
+    assert_eq!(sources.likeliest, RecoverySource::LogAlone);
+    assert_eq!(sources.others, [RecoverySource::LogWithSnapshot(snapshot)]);
 }
 
 #[test]
