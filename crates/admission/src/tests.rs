@@ -1,5 +1,6 @@
 //! Tests the plugin chain: the order of plugins, and that a plugin acts only when it is enabled.
 
+mod missing_namespace;
 mod quota_waits;
 mod refusals;
 mod restrictions;
