@@ -159,6 +159,29 @@ fn tags_on_a_type_built_at_run_time_are_enforced() {
 }
 
 #[test]
+fn list_items_are_duplicates_only_if_each_of_their_keys_is_equal() {
+    for (shape, first, second, is_duplicate) in [
+        (Shape::Int64, json!([1, 23]), json!([1, 23]), true),
+        (Shape::Int64, json!([1, 23]), json!([1, 24]), false),
+        (Shape::Int64, json!([1, 23]), json!([23, 1]), false),
+        (Shape::Int64, json!([1, 23]), json!([12, 3]), false),
+        (Shape::String(&[]), json!(["a,b", "c"]), json!(["a", "b,c"]), false),
+    ] {
+        let keys = ["x", "y"].map(|name| field(name, shape.clone(), Presence::Always, &[]));
+        let item = Shape::Struct(TypeRef::Owned(Arc::new(struct_type("Point", keys.into(), &[]))));
+        let list = List { item, list_type: ListType::Unset, patch_merge: None };
+        let tags = ["+k8s:listType=map", "+k8s:listMapKey=x", "+k8s:listMapKey=y"];
+        let points = field("points", Shape::List(Box::new(list)), Presence::OmitZero, &tags);
+        let root = struct_type("T", vec![points], &[]);
+        let validator = Validator::new(&root, CustomRules::default()).unwrap();
+
+        let items = [first, second].map(|keys| json!({"x": keys[0], "y": keys[1]}));
+        let errors = error_messages(&validator, &json!({"points": items}), None);
+        assert_eq!(errors.len(), usize::from(is_duplicate), "{items:?}: {errors:?}");
+    }
+}
+
+#[test]
 fn a_misplaced_tag_of_a_run_time_type_is_rejected() {
     let fields =
         vec![field("a", Shape::Bool, Presence::Always, &["+k8s:optional", "+k8s:maxLength=3"])];
