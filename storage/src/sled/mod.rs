@@ -129,7 +129,7 @@ impl Sled {
         let index = Index::restore(recovered.revision, recovered.entries);
         let engine = Arc::new(StoreEngine::new(index, options));
         let progress = Arc::<StallDetector>::default();
-        let _observer = Arc::clone(&progress).spawn_tick_thread().map_err(no_thread)?;
+        let _observer = Arc::clone(&progress).spawn_tick_thread(stall::TICK).map_err(no_thread)?;
         let (requests, waiting) = mpsc::channel(REQUESTS_MAX);
         let writer = JournalWriter::new(Arc::clone(&engine), journal, Arc::clone(&progress));
         let span = tracing::Span::current();

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 /// The interval between checks for a stall. Checks are counted instead of elapsed time, so that a
 /// suspended process does not report a stall when it resumes.
-const TICK: Duration = Duration::from_secs(5);
+pub(super) const TICK: Duration = Duration::from_secs(5);
 /// This many ticks without progress count as a stall. That is at least a minute, so a waiting
 /// request has already timed out.
 pub(super) const STALLED_TICKS: u32 = 13;
@@ -40,12 +40,15 @@ impl Drop for WaitingWrite {
 }
 
 impl StallDetector {
-    /// Spawns a thread that calls `tick` periodically until the returned sender is dropped.
-    pub(super) fn spawn_tick_thread(self: Arc<Self>) -> io::Result<SyncSender<()>> {
+    /// Spawns a thread that calls `tick` at every `period`, until the returned sender is dropped.
+    pub(super) fn spawn_tick_thread(
+        self: Arc<Self>,
+        period: Duration,
+    ) -> io::Result<SyncSender<()>> {
         let (stop, stopped) = sync_channel(0);
         let span = tracing::Span::current();
         std::thread::Builder::new().name("storage-stalls".to_owned()).spawn(move || {
-            while stopped.recv_timeout(TICK) == Err(RecvTimeoutError::Timeout) {
+            while stopped.recv_timeout(period) == Err(RecvTimeoutError::Timeout) {
                 span.in_scope(|| self.tick());
             }
         })?;
@@ -75,5 +78,26 @@ impl StallDetector {
 
     pub(super) fn failure(&self) -> Option<String> {
         (self.ticks.load(Ordering::Relaxed) >= STALLED_TICKS).then(|| STALLED.to_owned())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use eventually::wait_for;
+
+    use super::*;
+
+    #[test]
+    fn the_thread_reports_a_write_that_keeps_waiting_and_ends_with_its_sender() {
+        let detector = Arc::<StallDetector>::default();
+        let stop = Arc::clone(&detector).spawn_tick_thread(Duration::from_millis(1)).unwrap();
+
+        let write = detector.track_waiting_write();
+        wait_for("the stall").until(|| detector.failure(), Option::is_some);
+        drop(write);
+        wait_for("the end of the stall").until(|| detector.failure(), Option::is_none);
+
+        drop(stop);
+        wait_for("the thread to end").until(|| Arc::strong_count(&detector), |count| *count == 1);
     }
 }
