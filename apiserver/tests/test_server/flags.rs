@@ -1,5 +1,5 @@
-//! The flags of connections and of authentication. `src/serving/tests/flags.rs` tests flags whose
-//! effect is a delay or a default.
+//! The flags of incoming and outgoing connections, and of authentication.
+//! `src/serving/tests/flags.rs` tests flags whose effect is a delay or a default.
 
 use std::io;
 use std::sync::Arc;
@@ -24,7 +24,7 @@ use tokio_rustls::client::TlsStream;
 
 use crate::delegation::WHO;
 use crate::support::{
-    CONFIG_MAPS, Client, connect_as, flag, kubeconfig_for, kubeconfig_of, reviews,
+    CONFIG_MAPS, Client, PODS, connect_as, file, flag, kubeconfig_for, kubeconfig_of, reviews,
 };
 
 async fn start(flags: &[&str]) -> TestServer {
@@ -287,4 +287,57 @@ async fn only_an_allowed_front_proxy_names_a_user_and_in_the_headers_of_the_flag
             vec![("x-user", "dave"), ("x-uid", "7"), ("x-group", "dev"), ("x-extra-scope", "all")];
         assert_eq!(user_of(&mut proxy).await, expected, "{name}");
     }
+}
+
+/// A second server stands in for the kubelet, because its 403 names the certificate's user.
+#[tokio::test]
+async fn a_kubelet_is_shown_the_client_certificate() {
+    let client = rcgen::generate_simple_self_signed([]).unwrap();
+    let certificate = text_file(&client.cert.pem());
+    let key = text_file(&client.signing_key.serialize_pem());
+    let kubelet = start(&[&flag("client-ca-file", &certificate)]).await;
+    let server = start(&[
+        &flag("kubelet-client-certificate", &certificate),
+        &flag("kubelet-client-key", &key),
+        "--disable-admission-plugins=ServiceAccount",
+    ])
+    .await;
+
+    let port: u16 = kubelet.url().rsplit(':').next().unwrap().parse().unwrap();
+    let status = json!({"daemonEndpoints": {"kubeletEndpoint": {"Port": port}},
+        "addresses": [{"type": "InternalIP", "address": "127.0.0.1"}]});
+    let spec = json!({"nodeName": "a", "containers": [{"name": "c", "image": "i"}]});
+    let mut admin = Client::connect(server.kubeconfig()).await;
+    for (path, field, value) in [("/api/v1/nodes", "status", status), (PODS, "spec", spec)] {
+        let object = json!({"metadata": {"name": "a"}, field: value});
+        assert_eq!(admin.call("POST", path, &object).await.0, 201, "{path}");
+    }
+
+    let (_, refusal) = admin.get(&format!("{PODS}/a/log")).await;
+    assert!(refusal["message"].as_str().unwrap().contains("rcgen self signed cert"), "{refusal}");
+}
+
+#[tokio::test]
+async fn the_audit_webhook_gets_a_partial_batch_after_the_wait() {
+    let webhook = Mock::start(|_| response("200 OK", "")).await;
+    let kubeconfig = kubeconfig_of(&webhook);
+    let rule = json!({"level": "Metadata", "users": ["alice"], "omitStages": ["RequestReceived"]});
+    let policy = file(&json!({"apiVersion": "audit.k8s.io/v1", "kind": "Policy", "rules": [rule]}));
+    let server = start(&[
+        &flag("audit-policy-file", &policy),
+        &flag("audit-webhook-config-file", &kubeconfig),
+        "--audit-webhook-batch-max-wait=1ms",
+    ])
+    .await;
+    let mut alice = connect_as(&server, "alice", &[]).await;
+
+    // By default, a partial batch waits for 30 seconds.
+    assert_eq!(alice.get("/version").await.0, 200);
+    wait_for("the first event")
+        .within(Duration::from_secs(25))
+        .until_async(async || reviews(&webhook).len(), |calls| *calls == 1)
+        .await;
+
+    // The last calls at shutdown need this thread, on which the webhook runs.
+    tokio::task::spawn_blocking(|| drop(server)).await.unwrap();
 }

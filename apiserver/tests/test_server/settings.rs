@@ -183,16 +183,6 @@ async fn admission_that_is_not_supported_ends_the_start() {
 }
 
 #[tokio::test]
-async fn events_of_both_groups_expire() {
-    let (_server, mut admin) = start(&["--event-ttl=1s"]).await;
-    let path = "/apis/events.k8s.io/v1/namespaces/default/events";
-    let event = json!({"metadata": {"name": "a"}, "eventTime": "2026-01-01T00:00:00.000000Z", "type": "Normal",
-        "action": "a", "reason": "a", "reportingController": "a", "reportingInstance": "a", "regarding": {"namespace": "default"}});
-    assert_eq!(admin.call("POST", path, &event).await.0, 201);
-    crate::wait_until_gone(&mut admin, "/api/v1/namespaces/default/events/a").await;
-}
-
-#[tokio::test]
 async fn an_event_expires_from_the_start_that_found_it_unless_it_is_written_again() {
     const EVENTS: &str = "/api/v1/namespaces/default/events";
     let directory = tempfile::tempdir().unwrap();

@@ -20,6 +20,8 @@ mod disputes;
 mod envtest;
 mod envtest_store;
 mod files;
+#[cfg(target_os = "linux")]
+mod free_memory;
 mod https_proxy;
 mod identity;
 #[cfg(target_os = "linux")]

@@ -7,7 +7,7 @@ use futures_util::future::join_all;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-use super::{CONFIG_MAPS, PODS, PausedServer, file, flag, pod, text};
+use super::{CONFIG_MAPS, PODS, PausedServer, file, flag, pod, sample, text};
 
 #[tokio::test(start_paused = true)]
 async fn a_request_lasts_as_long_as_its_flag_says() {
@@ -83,6 +83,14 @@ async fn a_shutdown_waits_for_its_delay_and_then_ends_watches_one_after_the_othe
     // The server ends at least 200 watches per second, so these three end 5 ms apart.
     ends.sort_unstable();
     assert_eq!(ends, [9000, 9005, 9010]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_compatibility_version_turns_on_a_gate_that_needs_it() {
+    let flags = ["--emulated-version=1.37", "--min-compatibility-version=1.37"];
+    let metrics = PausedServer::start(&flags).await.metrics().await;
+    let gate = "\"DRAFractionalCapacityRange\"";
+    assert_eq!(sample(&metrics, "kubernetes_feature_enabled", &[gate]), Some(1.0));
 }
 
 /// Runs only on Linux, because other systems have only one IPv4 loopback address.

@@ -87,8 +87,10 @@ const ROWS: &str = r#"
     24  epoch_advance_total                             -                   1
 "#;
 
-/// No known request makes a declared rule panic, or gets the same error twice.
-/// `telemetry::metrics::validation` tests these.
+/// These count bugs of the server, so no request can reach them, and only
+/// `telemetry::metrics::validation` tests them. No declared rule has a panic that depends on its
+/// input. Duplicates are counted only in updates of flow control objects, whose handwritten errors
+/// are made distinct first, and each enforced declared error replaces its handwritten twin.
 const WITHOUT_A_TRIGGER: [&str; 3] = [
     "apiserver_validation_duplicate_validation_error_total",
     "apiserver_validation_declarative_validation_panic_total",

@@ -1,5 +1,7 @@
 //! The periodic tasks, and other things that time does to objects.
 
+use std::io::Write as _;
+
 use serde_json::{Value, json};
 
 use super::{
@@ -11,6 +13,8 @@ const SERVICES: &str = "/api/v1/namespaces/default/services";
 const API_SERVICES: &str = "/apis/apiregistration.k8s.io/v1/apiservices";
 const ADDRESSES: &str = "/apis/networking.k8s.io/v1/ipaddresses";
 const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases";
+const QUOTAS: &str = "/api/v1/namespaces/default/resourcequotas";
+const FAULTS: &str = "/apis/rehearsal.apiserver.test/v1alpha1/faults";
 
 /// Creates a FlowSchema and a priority level that are not among the defaults.
 async fn create_schema_and_level(server: &PausedServer, name: &str, is_autoupdated: bool) {
@@ -32,6 +36,10 @@ async fn missing_objects_are_restored_and_obsolete_ones_are_removed() {
     server.create(SERVICES, &json!({"metadata": {"name": "a"}, "spec": spec})).await;
     let event = json!({"metadata": {"name": "a"}, "involvedObject": {"namespace": "default"}});
     server.create("/api/v1/namespaces/default/events", &event).await;
+    let event = json!({"metadata": {"name": "b"}, "eventTime": "2026-01-01T00:00:00.000000Z",
+        "type": "Normal", "action": "a", "reason": "a", "reportingController": "a",
+        "reportingInstance": "a", "regarding": {"namespace": "default"}});
+    server.create("/apis/events.k8s.io/v1/namespaces/default/events", &event).await;
     let first = server.create(CONFIG_MAPS, &named("first")).await;
     let old_version = first["metadata"]["resourceVersion"].as_str().unwrap();
     server.create(CONFIG_MAPS, &named("second")).await;
@@ -48,6 +56,7 @@ async fn missing_objects_are_restored_and_obsolete_ones_are_removed() {
         (format!("{SERVICES}/kubernetes"), 404, 200),
         (format!("{ADDRESSES}/10.0.0.9"), 404, 200),
         ("/api/v1/namespaces/default/events/a".to_owned(), 200, 404),
+        ("/api/v1/namespaces/default/events/b".to_owned(), 200, 404),
     ];
     for (path, first, _) in &rows {
         if *first == 404 {
@@ -66,6 +75,60 @@ async fn missing_objects_are_restored_and_obsolete_ones_are_removed() {
         format!("{CONFIG_MAPS}?resourceVersionMatch=Exact&resourceVersion={old_version}");
     sleep_seconds(75).await;
     assert_eq!(server.status(&old_list).await, 410);
+}
+
+#[tokio::test(start_paused = true)]
+async fn quotas_are_recounted_and_old_faults_are_compacted() {
+    let server = PausedServer::start(&["--controllers=resourcequota", "--enable-rehearsal"]).await;
+
+    // A raised usage looks like a charge, and so does not cause a count by itself.
+    let spec = json!({"hard": {"secrets": "9"}});
+    server.create(QUOTAS, &json!({"metadata": {"name": "a"}, "spec": spec})).await;
+    sleep_seconds(1).await;
+    let path = format!("{QUOTAS}/a");
+    let mut quota = server.get(&path).await;
+    quota["status"]["used"]["secrets"] = json!("5");
+    server.succeed("PUT", &format!("{path}/status"), &quota).await;
+    let used = async || server.get(&path).await["status"]["used"]["secrets"].take();
+
+    let rule = json!({"subjects": [{"kind": "User", "user": {"name": "nobody"}}],
+        "nonResourceRules": [{"verbs": ["*"], "nonResourceURLs": ["*"]}]});
+    let spec = json!({"rules": [rule], "respond": {"code": 500}});
+    let fault = server.create(FAULTS, &json!({"metadata": {"name": "a"}, "spec": spec})).await;
+    server.delete(&format!("{FAULTS}/a")).await;
+    let old_version = fault["metadata"]["resourceVersion"].as_str().unwrap();
+    let old_faults = format!("{FAULTS}?resourceVersionMatch=Exact&resourceVersion={old_version}");
+
+    // The watch cache keeps a compacted revision for 75 seconds.
+    for (seconds, usage, status) in [(1, "5", 200), (100, "5", 410), (200, "0", 410)] {
+        sleep_seconds(seconds).await;
+        assert_eq!(used().await, usage, "{seconds}s");
+        assert_eq!(server.status(&old_faults).await, status, "{seconds}s");
+    }
+}
+
+#[tokio::test]
+async fn the_size_of_the_store_is_measured_again() {
+    let folder = tempfile::tempdir().unwrap();
+    let server = PausedServer::start(&[&format!("--data-dir={}", folder.path().display())]).await;
+    // A paused clock does not wait for sled's thread, so every request to the store could time out.
+    // Hence the clock is paused only now, and the metric is read without a request.
+    tokio::time::pause();
+    let next_size = async || {
+        sleep_seconds(31).await;
+        sample(&server.ready.server.metrics.text(), "apiserver_storage_size_bytes", &[]).unwrap()
+    };
+    let before = next_size().await;
+
+    // Random bytes take their full size even on a file system that compresses.
+    let mut bytes = vec![0; 1_000_000];
+    aws_lc_rs::rand::fill(&mut bytes).unwrap();
+    let mut added = std::fs::File::create(folder.path().join("objects/added")).unwrap();
+    added.write_all(&bytes).unwrap();
+    added.sync_all().unwrap();
+
+    let after = next_size().await;
+    assert!(after > before + 500_000.0, "{before}, then {after}");
 }
 
 /// Waits for the server's identity Lease, and returns it.
