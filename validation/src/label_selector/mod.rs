@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use api::selector::{Condition, Requirement, Selector};
 
 use self::lexer::{SelectorToken, tokens};
-use crate::field::{Error, ErrorList, Path, Shown};
+use crate::field::{Error, ErrorList, Path};
 use crate::format;
 
 /// A parsed `labelSelector` parameter.
@@ -169,14 +169,11 @@ impl<'a> SelectorParser<'a> {
         if token != SelectorToken::Open {
             return Err(format!("found '{}' expected: '('", token.text()));
         }
-        let first = self.peek().keyword_as_identifier();
-        match first {
+        match self.peek().keyword_as_identifier() {
             SelectorToken::Identifier(_) | SelectorToken::Comma => {
                 let values = self.values()?;
-                match self.next_token() {
-                    SelectorToken::Close => Ok(values),
-                    _ => Err(unexpected_token_error(first, "expected: ')'")),
-                }
+                self.next_token();
+                Ok(values)
             }
             SelectorToken::Close => {
                 self.next_token();
@@ -187,7 +184,8 @@ impl<'a> SelectorParser<'a> {
         }
     }
 
-    /// Parses comma-separated values. An omitted value is the empty string.
+    /// Parses at least one comma-separated value, and stops before the closing parenthesis. An
+    /// omitted value is the empty string.
     fn values(&mut self) -> Result<BTreeSet<String>, String> {
         let mut values = BTreeSet::new();
         loop {
@@ -247,13 +245,6 @@ fn build_condition(
     let mut bound = 0;
 
     match operator {
-        SelectorOperator::In | SelectorOperator::NotIn if values.is_empty() => {
-            errors.push(Error::invalid(
-                &path,
-                Shown::json(&[(); 0]),
-                "for 'in', 'notin' operators, values set can't be empty",
-            ));
-        }
         SelectorOperator::In | SelectorOperator::NotIn => {}
         SelectorOperator::GreaterThan | SelectorOperator::LessThan => {
             for (index, value) in values.iter().enumerate() {
@@ -332,6 +323,7 @@ mod tests {
     fn an_omitted_list_value_parses_as_the_empty_string() {
         assert!(selector_matches("a in (,b)", &[("a", "")]));
         assert!(selector_matches("a in (b,)", &[("a", "")]));
+        assert!(selector_matches("a in (b,,c)", &[("a", "")]));
         assert!(selector_matches("a in ()", &[("a", "")]));
         assert!(selector_matches("a=", &[("a", "")]));
     }
@@ -347,6 +339,9 @@ mod tests {
             ("=b", "found '=', expected: !, identifier, or 'end of string'"),
             ("a===b", "unable to parse requirement: found '=', expected: identifier"),
             ("n in 1", "unable to parse requirement: found '1' expected: '('"),
+            ("a in (b", "unable to parse requirement: found '', expected: ',' or ')'"),
+            ("a in (b,", "unable to parse requirement: found '', expected: ',', or identifier"),
+            ("a in (", "unable to parse requirement: found '', expected: ',', ')' or identifier"),
             ("!", "unable to parse requirement: found '', expected: identifier"),
             ("10=c1!= ==", "found '!=', expected: ',' or 'end of string'"),
             (
