@@ -156,3 +156,31 @@ impl FlowController {
         estimated.work
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::gate::RequestDescription;
+    use crate::test_support::{ControllerHarness, TestRequest, tokio_now};
+
+    #[tokio::test(start_paused = true)]
+    async fn a_level_that_is_removed_after_classification_takes_no_request() {
+        let harness = ControllerHarness::with_one_seat(5, &["a"]);
+        let controller = &harness.controller;
+        let input = TestRequest::by("a");
+        let request = Request {
+            digest: input.digest(),
+            precedent: None,
+            query: "",
+            arrived: tokio_now(),
+            wait_limit: QueueWaitLimit::without_deadline(input.wait),
+            details: Arc::new(RequestDescription::default()),
+        };
+        let former = controller.in_use.load_full();
+        let (schema, classified) = former.classify(&request.digest, None).unwrap();
+
+        // The seats of the removed level now belong to the others, so they must not be used twice.
+        drop(controller.digest(Vec::new(), Vec::new()));
+        assert!(controller.submit_to_level(Moment::now(), schema, classified, &request).is_err());
+    }
+}
