@@ -152,6 +152,7 @@ fn apply_binding_to_pod(pod: &mut Value, binding: &Value, now: &str, features: &
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::testing::{NOW, TestCluster};
 
     #[test]
     fn a_binding_target_must_be_a_node_with_a_name() {
@@ -180,6 +181,31 @@ mod tests {
         assert_eq!(taken.unwrap(), "pod p is already assigned to node \"n\"");
         let gated = why_pod_cannot_be_bound(&pod(json!({ "schedulingGates": [{ "name": "g" }] })));
         assert_eq!(gated.unwrap(), "pod p has non-empty .spec.schedulingGates");
+        let deleted = json!({ "metadata": { "name": "p", "deletionTimestamp": NOW } });
+        let why = why_pod_cannot_be_bound(&deleted);
+        assert_eq!(why.unwrap(), "pod p is being deleted, cannot be assigned to a host");
+    }
+
+    #[tokio::test]
+    async fn a_binding_cannot_name_another_pod_than_the_authorized_url() {
+        let cluster = TestCluster::start().await;
+        let pod = json!({ "apiVersion": "v1", "kind": "Pod",
+            "metadata": { "name": "a", "namespace": "ns" },
+            "spec": { "containers": [{ "name": "c", "image": "i" }] } });
+        cluster.create(&pod).await.unwrap();
+        let served = cluster.registry.served();
+        let pods = served.stores.find("", "pods").unwrap();
+
+        for (name_in_url, refusal, node) in [("b", Some(400), None), ("a", None, Some("n"))] {
+            let path = ("ns", name_in_url);
+            let mut write =
+                WriteContext::internal(&cluster.registry, pods, "test", path, Subresource::BINDING);
+            write.options.user.clone_from(&cluster.user);
+            let binding = json!({ "metadata": { "name": "a" }, "target": { "name": "n" } });
+            let bound = Box::pin(write.bind(binding)).await;
+            assert_eq!(bound.err().map(|status| status.code), refusal);
+            assert_eq!(cluster.get(&pod).await.unwrap()["spec"]["nodeName"].as_str(), node);
+        }
     }
 
     #[test]

@@ -169,6 +169,32 @@ async fn the_crd_controller_can_wait_for_each_kind_of_running_write() {
     }
 }
 
+#[tokio::test]
+async fn a_crd_that_is_being_deleted_has_no_rules_that_a_late_write_could_match() {
+    let cluster = TestCluster::start().await;
+    let catalog = &cluster.registry.catalog;
+    store_crd(catalog, json!({ "uid": "a" })).await;
+    assert!(write_rules_of_stored_crd(catalog, NAME).is_some());
+    store_crd(catalog, json!({ "uid": "a", "deletionTimestamp": "2026-01-01T00:00:00Z" })).await;
+    assert_eq!(write_rules_of_stored_crd(catalog, NAME), None);
+}
+
+#[tokio::test]
+async fn a_watch_that_starts_just_after_its_store_was_retired_ends() {
+    let TestCluster { registry, .. } = TestCluster::start().await;
+    let compiled = Compiled::in_release(&definition(), Release::LATEST).unwrap();
+    registry.catalog.serve(&[compiled.serve(false)]).await.unwrap();
+    let store = Arc::clone(registry.served().stores.of(compiled.stored()).unwrap());
+    let ends_at_once = || {
+        let mut watch = store.cache.subscribe_with_state();
+        end_watches_if_retired(&store);
+        matches!(watch.events.recv().now_or_never(), Some(None))
+    };
+    assert!(!ends_at_once());
+    retire(&store);
+    assert!(ends_at_once());
+}
+
 #[test]
 fn a_crd_changed_error_is_recognized_only_for_the_same_crd() {
     assert!(was_overtaken(&crd_changed_error(NAME), "example.com", "widgets"));

@@ -114,3 +114,102 @@ fn is_service_account_on_allocated_node(user: &User, status: &Value) -> bool {
     user.name.starts_with("system:serviceaccount:")
         && status["allocation"]["nodeSelector"]["nodeSelectorTerms"] == only
 }
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use auth::authorize::{Authorization, UserRules};
+
+    use super::*;
+    use crate::Subresource;
+    use crate::hooks::Hooks;
+    use crate::hooks::services::ServiceNetwork;
+    use crate::testing::TestCluster;
+
+    const ACCOUNT: &str = "system:serviceaccount:ns:driver";
+
+    /// Allows only one verb on one subresource and name, written as `verb subresource/name`.
+    struct OnePermission(&'static str);
+
+    impl Authorizer for OnePermission {
+        fn authorize(&self, attributes: &Attributes<'_>) -> Authorization {
+            let Target::Resource(target) = &attributes.target else { panic!("not a resource") };
+            let asked = format!("{} {}/{}", attributes.verb, target.subresource, target.name);
+            if asked == self.0 { Authorization::ALLOW } else { Authorization::NO_OPINION }
+        }
+
+        fn rules_for(&self, _: &User, _: &str) -> UserRules {
+            UserRules::default()
+        }
+    }
+
+    /// The status of a device of the driver `gpu`.
+    fn devices() -> Value {
+        json!([{ "driver": "gpu", "pool": "p", "device": "d" }])
+    }
+
+    /// Starts a cluster with a claim whose device is on the node `n1`.
+    async fn cluster_with_allocated_claim() -> (TestCluster, Value) {
+        let mut cluster = TestCluster::start().await;
+        let request = json!({ "name": "r", "exactly": { "deviceClassName": "c" } });
+        let claim = json!({ "apiVersion": "resource.k8s.io/v1", "kind": "ResourceClaim",
+            "metadata": { "name": "a", "namespace": "ns" },
+            "spec": { "devices": { "requests": [request] } } });
+        let mut claim = cluster.create(&claim).await.unwrap();
+
+        let result = json!({ "request": "r", "driver": "gpu", "pool": "p", "device": "d" });
+        let node = json!({ "key": "metadata.name", "operator": "In", "values": ["n1"] });
+        claim["status"]["allocation"] = json!({ "devices": { "results": [result] },
+            "nodeSelector": { "nodeSelectorTerms": [{ "matchFields": [node] }] } });
+        let claim = cluster.update(&claim, Subresource::STATUS).await.unwrap();
+        cluster.registry.hooks = Hooks::built_in(ServiceNetwork::default(), false);
+        (cluster, claim)
+    }
+
+    #[tokio::test]
+    async fn the_status_of_a_device_needs_the_permission_for_its_driver_and_node() {
+        let (mut cluster, mut claim) = cluster_with_allocated_claim().await;
+        cluster.dry_run = true;
+        claim["status"]["devices"] = devices();
+
+        for (name, node, permission, is_allowed) in [
+            (ACCOUNT, "n1", "associated-node:update driver/gpu", true),
+            (ACCOUNT, "n2", "associated-node:update driver/gpu", false),
+            ("alice", "n1", "associated-node:update driver/gpu", false),
+            (ACCOUNT, "n1", "associated-node:update driver/other", false),
+            ("alice", "n2", "arbitrary-node:update driver/gpu", true),
+            (ACCOUNT, "n1", "update binding/", false),
+        ] {
+            let extra = [(NODE_NAME.to_owned(), vec![node.to_owned()])].into();
+            cluster.user = Some(Arc::new(User { extra, ..User::new(name) }));
+            cluster.registry.authorizer = Arc::new(OnePermission(permission));
+            let row = format!("{name} on {node} with {permission}");
+            match cluster.update(&claim, Subresource::STATUS).await {
+                Ok(_) => assert!(is_allowed, "{row}"),
+                Err(status) => {
+                    let is_denied = status.message.contains("resourceclaims/driver");
+                    assert!(is_denied && !is_allowed, "{row}: {status:?}");
+                }
+            }
+        }
+    }
+
+    #[tokio::test]
+    async fn deallocating_needs_the_binding_permission_and_none_for_the_driver() {
+        let (mut cluster, mut claim) = cluster_with_allocated_claim().await;
+        cluster.registry.authorizer = Arc::new(OnePermission("arbitrary-node:update driver/gpu"));
+        claim["status"]["devices"] = devices();
+        claim = cluster.update(&claim, Subresource::STATUS).await.unwrap();
+
+        claim["status"] = json!({});
+        let refusal = cluster.update(&claim, Subresource::STATUS).await.unwrap_err();
+        assert!(refusal.message.contains("resourceclaims/binding"), "{refusal:?}");
+        cluster.registry.authorizer = Arc::new(OnePermission("update binding/"));
+        claim = cluster.update(&claim, Subresource::STATUS).await.unwrap();
+
+        // The driver's permission is not checked without an allocation, so validation must refuse.
+        claim["status"]["devices"] = devices();
+        assert_eq!(cluster.update(&claim, Subresource::STATUS).await.unwrap_err().code, 422);
+    }
+}

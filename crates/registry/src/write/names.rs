@@ -27,6 +27,7 @@ mod tests {
     #[test]
     fn the_prefix_is_truncated_to_fit_the_suffix() {
         assert_eq!(generated_start(&"x".repeat(100)).len(), GENERATE_NAME_BYTES_MAX);
+        assert_eq!(generated_start(&format!("x{}", "é".repeat(50))).len(), 57);
         assert_eq!(generated_start("a-"), "a-");
         let suffix = random_suffix();
         assert!(suffix.len() == 5 && suffix.bytes().all(|b| NAME_CHARACTERS.contains(&b)));

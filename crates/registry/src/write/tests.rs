@@ -2,16 +2,19 @@
 
 mod admission_order;
 mod shared_store;
+mod store_failures;
 
+use features::Release;
 use futures_util::FutureExt as _;
 use kinds::services::NodePorts;
 use serde_json::{Value, json};
 
-use super::Deleted;
+use super::{Deleted, UpdatedObject, WriteContext};
 use crate::Subresource;
 use crate::hooks::Hooks;
 use crate::hooks::services::ServiceNetwork;
 use crate::options::{DeleteOptions, Propagation};
+use crate::resources::custom::{Compiled, testing::definition};
 use crate::testing::{NOW, TestCluster};
 
 fn config_map(name: &str) -> Value {
@@ -313,4 +316,67 @@ async fn only_a_job_without_its_own_labels_gets_the_generated_template_labels() 
         let created = cluster.create(&job).await.unwrap();
         assert_eq!(created["metadata"]["labels"]["job-name"].as_str(), expected);
     }
+}
+
+#[tokio::test]
+async fn a_role_that_does_not_exist_cannot_be_bound_without_the_bind_permission() {
+    let mut cluster = TestCluster::start().await;
+    cluster.registry.hooks = Hooks::built_in(ServiceNetwork::default(), true);
+    // Such a binding would grant whatever a role of that name later allows.
+    for kind in ["Role", "ClusterRole"] {
+        let binding = json!({ "apiVersion": "rbac.authorization.k8s.io/v1", "kind": "RoleBinding",
+            "metadata": { "name": "a", "namespace": "ns" },
+            "roleRef": { "kind": kind, "name": "later" },
+            "subjects": [{ "kind": "User", "name": "user" }] });
+        assert_eq!(cluster.create(&binding).await.unwrap_err().code, 404, "{kind}");
+        assert_eq!(cluster.get(&binding).await, None);
+    }
+}
+
+#[tokio::test]
+async fn an_update_cannot_turn_a_custom_resource_into_another_kind_or_a_list() {
+    let TestCluster { registry, .. } = TestCluster::start().await;
+    let compiled = Compiled::in_release(&definition(), Release::LATEST).unwrap();
+    registry.catalog.serve(&[compiled.serve(false)]).await.unwrap();
+    let served = registry.served();
+    let store = served.stores.of(compiled.stored()).unwrap();
+    let write =
+        |name| WriteContext::internal(&registry, store, "t", ("ns", name), Subresource::NONE);
+    let widget =
+        json!({ "apiVersion": "example.com/v1", "kind": "Widget", "metadata": { "name": "a" } });
+    Box::pin(write("").create(widget)).await.map(drop).unwrap();
+
+    let rename_kind = |live: &Value| {
+        let mut object = live.clone();
+        object["kind"] = json!("Gadget");
+        Ok(UpdatedObject { object, applied: false, uid: None })
+    };
+    let refusal = Box::pin(write("a").update(rename_kind)).await.err().unwrap();
+    assert!(refusal.message.ends_with("must be Widget"), "{refusal:?}");
+
+    let refusal = write("a").decode(json!([])).unwrap_err();
+    assert!(refusal.ends_with("an object is needed, not []"), "{refusal}");
+}
+
+#[tokio::test]
+async fn an_apply_fails_if_the_object_does_not_fit_the_version_of_another_manager() {
+    let TestCluster { registry, .. } = TestCluster::start().await;
+    let compiled = Compiled::in_release(&definition(), Release::LATEST).unwrap();
+    registry.catalog.serve(&[compiled.serve(false)]).await.unwrap();
+    let served = registry.served();
+    let store = served.stores.of(compiled.stored()).unwrap();
+    let write = WriteContext::internal(&registry, store, "t", ("ns", "a"), Subresource::NONE);
+
+    let mut applied = json!({ "apiVersion": "example.com/v1", "kind": "Widget",
+        "metadata": { "name": "a" }, "spec": { "size": 1 } });
+    let mut live = applied.clone();
+    live["metadata"]["managedFields"] = json!([{ "manager": "other", "operation": "Update",
+        "apiVersion": "example.com/v1beta1", "fieldsType": "FieldsV1",
+        "fieldsV1": { "f:spec": { "f:size": {} } } }]);
+    assert!(write.applied(Some(&live), &applied, false).is_ok());
+
+    // `v1beta1` has no color.
+    applied["spec"]["color"] = json!("red");
+    let refusal = write.applied(Some(&live), &applied, false).err().unwrap();
+    assert!(refusal.message.contains(".spec.color"), "{refusal:?}");
 }

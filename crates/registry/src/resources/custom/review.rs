@@ -677,6 +677,10 @@ mod tests {
                 "metadata: metadata.labels[a] must be a string, but is int64 in converted object",
             ),
             (
+                metadata("labels", json!("a")),
+                "metadata: invalid metadata.labels of type string in converted object",
+            ),
+            (
                 metadata("annotations", json!({ "a b": "" })),
                 "metadata: metadata.annotation: Invalid value: \"a b\"",
             ),
