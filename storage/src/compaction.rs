@@ -113,6 +113,16 @@ mod tests {
         assert!(store.get(&Key::new("/a"), At::Latest).await.unwrap().value.is_some());
     }
 
+    #[tokio::test]
+    async fn a_store_that_rejects_the_mark_is_still_compacted() {
+        let options = crate::Options { value_bytes_max: 0, ..crate::Options::default() };
+        let store: Arc<dyn Backend> = Arc::new(Memory::with_options(options));
+        let first = store.commit(create("/a", "")).await.unwrap().revision;
+        let last = store.commit(update("/a", "", first)).await.unwrap().revision;
+        assert_eq!(compact(&Arc::downgrade(&store), last).await, Some(last));
+        assert!(!readable(&*store, first).await);
+    }
+
     #[tokio::test(start_paused = true)]
     async fn compaction_ends_when_the_store_is_dropped() {
         let store: Arc<dyn Backend> = Arc::new(Memory::new());

@@ -302,7 +302,7 @@ impl Backend for Transformed {
 mod tests {
     use super::*;
     use crate::backend::WATCH_EVENTS_MAX;
-    use crate::conformance::create;
+    use crate::conformance::{create, update};
     use crate::memory::Memory;
 
     /// A test transformer that prefixes values with `+`. Reading a value with any other prefix
@@ -364,6 +364,17 @@ mod tests {
         let found = KeyValue { key: Key::new("/a"), value: "-1".into(), created, modified };
         let outcome = store.decode_commit_result(Err(Error::Conflict(Box::new(found))));
         assert!(matches!(outcome, Err(Error::ReadOnly(_))), "{outcome:?}");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_unreadable_old_value_fails_its_list_and_stops_no_write() {
+        let inner = Arc::new(Memory::new());
+        let old = inner.commit(create("/a", "-1")).await.unwrap().revision;
+        let store = Transformed::new(inner, Arc::new(PrefixTransformer::default()));
+        let current = store.commit(update("/a", "2", old)).await.unwrap().revision;
+        let listed = store.range("", At::Exact(old), Page::default()).await;
+        assert_eq!(listed, Err(Error::Corrupt("unknown".into())));
+        store.commit(update("/a", "3", current)).await.unwrap();
     }
 
     #[tokio::test(start_paused = true)]

@@ -1,6 +1,8 @@
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
+
 use super::*;
 use crate::backend::{Backend, WATCH_EVENTS_MAX};
 use crate::conformance::{create, delete, update};
@@ -458,4 +460,42 @@ async fn filling_a_cache_blocks_no_other_cache_and_misses_no_change() {
     assert_eq!(listed_values(&filled.peek_list()), ["slow", "late"]);
     store.commit(create("/y/c", "last")).await.unwrap();
     assert_eq!(filled.list(Freshness::Consistent).await.unwrap().entries.len(), 3);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_cache_whose_first_revision_is_compacted_serves_nothing_until_it_is_filled() {
+    let store = Arc::new(Memory::new());
+    let set = CacheSet::new(Arc::clone(&store) as Arc<dyn Backend>).unwrap();
+    let last = store.commit(create("/x/a", "1")).await.unwrap().revision;
+    store.compact(last).await.unwrap();
+
+    let cache = set.cache("/x/", TextDecoder).await.unwrap();
+    assert!(cache.list(Freshness::Any).await.is_err(), "it must not pass for empty");
+
+    tokio::spawn(set.feed().0.run());
+    assert_eq!(listed_values(&cache.list(Freshness::Any).await.unwrap()), ["1"]);
+}
+
+#[tokio::test]
+async fn a_cache_that_joins_at_a_compacted_revision_loads_the_newest_and_repeats_no_change() {
+    let store = Arc::new(Memory::new());
+    let (feed, caches) = CacheSet::new(Arc::clone(&store) as Arc<dyn Backend>).unwrap().feed();
+
+    // The feed tells the cache its revision, which is compacted before the cache reads it.
+    let mut adding = Box::pin(caches.cache("/x/", TextDecoder));
+    let mut feeding = Box::pin(feed.run());
+    assert!(adding.as_mut().now_or_never().is_none());
+    assert!(feeding.as_mut().now_or_never().is_none());
+    let first = store.commit(create("/x/a", "1")).await.unwrap().revision;
+    let last = store.commit(update("/x/a", "2", first)).await.unwrap().revision;
+    store.compact(last).await.unwrap();
+
+    tokio::spawn(feeding);
+    let cache = adding.await.unwrap();
+    assert_eq!(listed_values(&cache.peek_list()), ["2"]);
+    store.commit(create("/x/b", "3")).await.unwrap();
+    assert_eq!(listed_values(&cache.list(Freshness::Consistent).await.unwrap()), ["2", "3"]);
+    assert_eq!(cache.subscribe(last).unwrap().backlog.len(), 1);
+    let error = cache.subscribe(first).unwrap_err();
+    assert_eq!(error, ReadError::TooOld { requested: first, oldest: last });
 }

@@ -152,3 +152,58 @@ impl Body for ResponseBody {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+
+    use super::*;
+
+    const HEADERS: u8 = 1;
+    const RST_STREAM: u8 = 3;
+    const SETTINGS: u8 = 4;
+    const GOAWAY: u8 = 7;
+
+    fn frame(kind: u8, stream: u8, words: &[u32]) -> Vec<u8> {
+        let length = u8::try_from(4 * words.len()).unwrap();
+        let header = [0, 0, length, kind, 0, 0, 0, 0, stream];
+        header.into_iter().chain(words.iter().flat_map(|word| word.to_be_bytes())).collect()
+    }
+
+    /// The error of a call on stream 1, if the server sends `last_frame` and closes the connection.
+    async fn error_after(last_frame: &[u8]) -> Error {
+        let (near, mut far) = tokio::io::duplex(4096);
+        let (mut requests, connection) = h2::client::handshake(near).await.unwrap();
+        let request = http::Request::post("http://etcd/").body(()).unwrap();
+        let (response, _body) = requests.send_request(request, true).unwrap();
+        tokio::spawn(connection);
+
+        let mut preface = [0; 24];
+        far.read_exact(&mut preface).await.unwrap();
+        let mut header = [0; 9];
+        while header[3] != HEADERS {
+            far.read_exact(&mut header).await.unwrap();
+            far.read_exact(&mut vec![0; header[2].into()]).await.unwrap();
+        }
+
+        far.write_all(&[&frame(SETTINGS, 0, &[])[..], last_frame].concat()).await.unwrap();
+        far.shutdown().await.unwrap();
+        response_error(response.await.unwrap_err())
+    }
+
+    #[tokio::test]
+    async fn a_call_counts_as_not_received_only_if_etcd_says_that_it_did_not_accept_it() {
+        for (last_frame, expected) in [
+            (frame(RST_STREAM, 1, &[Reason::REFUSED_STREAM.into()]), true),
+            (frame(GOAWAY, 0, &[0, Reason::NO_ERROR.into()]), true),
+            (frame(GOAWAY, 0, &[1, Reason::NO_ERROR.into()]), false),
+            (frame(RST_STREAM, 1, &[Reason::INTERNAL_ERROR.into()]), false),
+            (frame(RST_STREAM, 1, &[Reason::CANCEL.into()]), false),
+            (Vec::new(), false),
+        ] {
+            let error = error_after(&last_frame).await;
+            let is_marked = error.source().is_some_and(|source| source.is::<NotReceived>());
+            assert_eq!(is_marked, expected, "{last_frame:?}: {error}");
+        }
+    }
+}

@@ -8,6 +8,7 @@ use bytes::Bytes;
 use eventually::wait_for;
 use parking_lot::Mutex;
 
+use super::journal::MaintenanceCause;
 use super::layout::LogRecord;
 use super::stall::STALLED_TICKS;
 use super::*;
@@ -264,4 +265,66 @@ async fn dropping_the_store_does_not_wait_for_ever_for_a_dead_disk() {
     assert!(watch.next().await.is_err());
     (0..STALLED_TICKS).for_each(|_| progress.tick());
     wait_for("the store to close").until(|| dropping.is_finished(), |is_closed| *is_closed);
+}
+
+/// A disk that is full until a rewrite of three steps has ended.
+struct FullDisk {
+    steps: usize,
+    last_step: DiskOutcome,
+}
+
+impl Journal for FullDisk {
+    fn append(&mut self, _records: &[LogRecord]) -> io::Result<()> {
+        Ok(())
+    }
+
+    fn maintain(&mut self, cause: MaintenanceCause) -> io::Result<bool> {
+        if cause != MaintenanceCause::MakeRoom {
+            return Ok(false);
+        }
+        self.steps += 1;
+        match self.last_step {
+            DiskOutcome::Fail if self.steps == 3 => Err(io::Error::other("the log is lost")),
+            DiskOutcome::Panic if self.steps == 3 => panic!("scripted panic"),
+            _ => Ok(true),
+        }
+    }
+
+    fn room(&self, _room: SpaceClass) -> u64 {
+        if self.steps < 3 { 0 } else { u64::MAX }
+    }
+
+    fn reopen(&mut self) -> Result<Contents, Error> {
+        Err(Error::Corrupt("the disk is gone".to_owned()))
+    }
+}
+
+fn start_on_full_disk(last_step: DiskOutcome) -> Sled {
+    let recovered = Contents { revision: Revision::FIRST, ..Contents::default() };
+    Sled::start(FullDisk { steps: 0, last_step }, recovered, Options::default()).unwrap()
+}
+
+#[tokio::test]
+async fn a_change_that_does_not_fit_waits_for_a_rewrite_to_make_room() {
+    let store = start_on_full_disk(DiskOutcome::Work);
+    assert_eq!(store.commit(create("/a", "1")).await.unwrap().revision, Revision(2));
+    assert!(!store.status().full);
+}
+
+#[tokio::test]
+async fn no_change_is_acknowledged_after_a_rewrite_has_lost_the_log_or_panicked() {
+    for (last_step, expected) in
+        [(DiskOutcome::Fail, "the log is lost"), (DiskOutcome::Panic, "the writer panicked")]
+    {
+        let store = start_on_full_disk(last_step);
+        for key in ["/waiting", "/later"] {
+            let outcome = store.commit(create(key, "1")).await;
+            assert!(matches!(outcome, Err(Error::ReadOnly(_))), "{key}: {outcome:?}");
+        }
+        let failure = wait_for("the store to fail")
+            .until_async(async || store.status().failure, Option::is_some)
+            .await;
+        assert_eq!(failure.as_deref(), Some(expected));
+        assert_eq!(store.status().revision, Revision::FIRST);
+    }
 }

@@ -196,3 +196,67 @@ fn a_store_whose_creation_crashed_opens() {
         assert_eq!(DiskJournal::open(folder.path()).err(), None, "row {row}");
     }
 }
+
+#[test]
+fn a_directory_in_the_place_of_the_log_is_named_and_nothing_is_created_beside_it() {
+    let folder = tempdir().unwrap();
+    write(folder.path(), "db/notes", NOTES);
+    let error = DiskJournal::open(folder.path()).err().unwrap().to_string();
+    assert!(error.contains("/db was not written by this server"), "{error}");
+    assert_eq!(files_in(folder.path(), |_| true).unwrap(), [folder.path().join("db")]);
+}
+
+// Other systems may not allow such a name.
+#[cfg(target_os = "linux")]
+#[test]
+fn a_file_among_the_blobs_whose_name_is_not_text_is_named() {
+    use std::os::unix::ffi::OsStrExt as _;
+
+    let folder = small_store();
+    let file = folder.path().join(std::ffi::OsStr::from_bytes(b"blobs/caf\xe9"));
+    fs::write(&file, NOTES).unwrap();
+    let error = DiskJournal::open(folder.path()).err().unwrap().to_string();
+    assert!(error.contains("/blobs/caf\u{fffd} was not written by this server"), "{error}");
+    assert_eq!(fs::read(file).unwrap(), NOTES);
+}
+
+#[test]
+fn a_log_of_unknown_data_is_kept_when_a_legacy_rewritten_log_replaces_it() {
+    let folder = small_store();
+    let expected = tools::read(folder.path()).unwrap();
+    fs::rename(folder.path().join("db"), folder.path().join("db.rewritten")).unwrap();
+    write(folder.path(), "db", NOTES);
+    assert_eq!(DiskJournal::open(folder.path()).unwrap().1, expected);
+    assert_eq!(kept_files(folder.path()), [NOTES]);
+}
+
+#[test]
+fn a_marked_workspace_is_removed_only_if_every_file_in_it_may_be_the_servers() {
+    for (name, stays) in [
+        ("notes", true),
+        ("snap.tar", true),
+        ("blobs/notes", true),
+        ("snap.0000000000000001", false),
+        (".tmpAb12Cd", false),
+        ("blobs/.nfs0001", false),
+    ] {
+        let folder = tempdir().unwrap();
+        let directory = StoreDirectory::lock(folder.path()).unwrap();
+        let workspace = Workspace::Trial.create(&directory).unwrap();
+        write(&workspace, name, NOTES);
+        assert_eq!(Workspace::Trial.remove(&directory).len(), usize::from(stays), "{name}");
+        assert_eq!([workspace.exists(), workspace.join(name).exists()], [stays; 2], "{name}");
+    }
+}
+
+#[test]
+fn nothing_is_imported_beside_the_files_of_a_store_that_lacks_its_log() {
+    for name in ["conf", "tip", "snap.0000000000000001", "blobs/1"] {
+        let folder = tempdir().unwrap();
+        write(folder.path(), name, NOTES);
+        let error = tools::import(folder.path(), &tools::Contents::default()).unwrap_err();
+        assert!(error.to_string().contains(&format!("/{name} belongs to a store")), "{error}");
+        assert_eq!(fs::read(folder.path().join(name)).unwrap(), NOTES, "{name}");
+        assert!(!folder.path().join("db").exists(), "{name}");
+    }
+}

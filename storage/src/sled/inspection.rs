@@ -152,3 +152,30 @@ impl StoreInspection {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_new_creation_may_follow_a_deletion() {
+        let record = |revision, created, exists: bool| {
+            let value = exists.then_some(&b"1"[..]);
+            LogRecord::new(Revision(revision), Revision(created), Key::new("/a"), value)
+        };
+        let mut inspection = StoreInspection::default();
+        inspection.check_record(record(5, 2, false));
+
+        for (next, expected) in [
+            (record(6, 6, true), None),
+            (record(7, 6, true), None),
+            (record(7, 6, false), None),
+            (record(6, 2, false), Some("it was deleted twice")),
+            (record(6, 5, true), Some("it was created before it was deleted")),
+            (record(6, 1, true), Some("there is no such revision")),
+        ] {
+            let row = (next.revision, next.created);
+            assert_eq!(inspection.find_inconsistency(&next), expected, "{row:?}");
+        }
+    }
+}

@@ -113,3 +113,27 @@ impl LogRewrite {
 fn bytes_to_outpace(written_bytes: u64) -> u64 {
     (PACE * written_bytes).min(PACED_BYTES_MAX).max(2 * written_bytes)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::backend::Key;
+
+    #[test]
+    fn a_step_that_might_fill_the_disk_writes_nothing() {
+        let folder = tempfile::tempdir().unwrap();
+        let directory = StoreDirectory::lock(folder.path()).unwrap();
+        let record = LogRecord::new(Revision(2), Revision(2), Key::new("/a"), Some(b"1"));
+        let needed_bytes = GROWTH_FACTOR * record.bytes();
+        let mut live = LiveRecords::empty_at(Revision::FIRST);
+        live.apply(record);
+
+        for (free_bytes, expected, records) in
+            [(needed_bytes - 1, Err(io::ErrorKind::StorageFull), 0), (needed_bytes, Ok(true), 1)]
+        {
+            let mut rewrite = LogRewrite::begin(&directory).unwrap();
+            assert_eq!(rewrite.step(&live, free_bytes).map_err(|error| error.kind()), expected);
+            assert_eq!(rewrite.log.records().count(), records);
+        }
+    }
+}

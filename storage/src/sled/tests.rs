@@ -207,6 +207,20 @@ async fn an_unknown_format_is_rejected() {
     assert!(error.to_string().contains("has format 99"), "{error}");
 }
 
+#[test]
+fn records_without_a_format_are_not_taken_for_a_new_store() {
+    let directory = tempfile::tempdir().unwrap();
+    {
+        let (mut log, _) = log::SledLog::open(directory.path(), directory.path()).unwrap();
+        let record = layout::LogRecord::new(Revision(2), Revision(2), Key::new("/a"), Some(b"1"));
+        log.append(&[record]).unwrap();
+        log.meta.remove(log::FORMAT_KEY).unwrap();
+        log.db.flush().unwrap();
+    }
+    let error = Sled::open(directory.path(), Options::default()).unwrap_err();
+    assert!(error.to_string().contains("has records but no format"), "{error}");
+}
+
 /// The directory of a closed store with forty keys.
 async fn store_with_forty_keys() -> tempfile::TempDir {
     let directory = tempfile::tempdir().unwrap();

@@ -389,3 +389,48 @@ async fn an_import_keeps_all_values_and_never_reuses_a_revision() {
     }
     crate::sled::tools::import(&member.directory.path().join("sled"), &exported).unwrap();
 }
+
+/// A store whose only value is `start`, followed by 20 kB that compress well.
+fn contents_with_large_value(start: &str) -> crate::sled::tools::Contents {
+    let revision = Revision(2);
+    let value = format!("{start}{}", "a".repeat(20_000)).into();
+    let entry = KeyValue { key: Key::new("/large"), value, created: revision, modified: revision };
+    crate::sled::tools::Contents { revision, entries: vec![entry] }
+}
+
+#[tokio::test]
+#[ignore = "needs etcd"]
+async fn an_import_compresses_json_that_is_too_large_and_an_export_restores_it() {
+    let member = EtcdProcess::with_flags(&["--max-request-bytes=10000"]).await;
+    let contents = contents_with_large_value("{");
+    import(&member.settings("/a"), &contents).await.unwrap();
+    let exported = export(&member.settings("/a")).await.unwrap();
+    assert_eq!(exported.entries[0].value, contents.entries[0].value);
+}
+
+#[tokio::test]
+#[ignore = "needs etcd"]
+async fn an_import_stops_at_an_encrypted_value_that_is_too_large_and_is_never_served() {
+    let member = EtcdProcess::with_flags(&["--max-request-bytes=10000"]).await;
+    let settings = member.settings("/a");
+    let contents = contents_with_large_value("k8s:enc:aesgcm:v1:key:");
+    let error = import(&settings, &contents).await.unwrap_err().to_string();
+    assert!(error.contains("is left incomplete at /large"), "{error}");
+    assert!(error.contains("cannot be compressed while it is encrypted"), "{error}");
+
+    for error in [Etcd::open(&settings).await.unwrap_err(), export(&settings).await.unwrap_err()] {
+        assert!(error.to_string().contains("holds an import that is not complete"), "{error}");
+    }
+}
+
+#[tokio::test]
+#[ignore = "needs etcd"]
+async fn asking_for_the_request_limit_writes_nothing() {
+    let member = EtcdProcess::with_flags(&["--max-request-bytes=10000"]).await;
+    let store = member.open("/a").await;
+    let revision = async || member.write_directly(RequestOp::get(b"a".to_vec())).await;
+    let before = revision().await;
+    assert_eq!(store.takes_request_of(9_900).await, Ok(true));
+    assert_eq!(store.takes_request_of(10_100).await, Ok(false));
+    assert_eq!(revision().await, before);
+}

@@ -184,3 +184,70 @@ async fn missed_changes_are_not_mistaken_for_a_restore() {
     assert_eq!(scene.values_when_readable().await, ["1", "old", "2"]);
     assert_eq!(scene.store.status().revision, revision);
 }
+
+#[tokio::test]
+#[ignore = "needs etcd"]
+async fn a_compaction_during_an_outage_ends_no_watch_if_nothing_has_changed() {
+    let scene = RestoreFixture::new().await;
+    let mut watch = scene.store.watch("", scene.lost).unwrap();
+    wait_for_failure(&scene.store).await;
+    scene.member.compact().await;
+    scene.relay.set_rate(u64::MAX);
+    wait_until_caught_up(&scene.store).await;
+    let revision = scene.store.commit(create("/more", "2")).await.unwrap().revision;
+    assert_eq!(watch.next().await.unwrap().revision(), revision);
+}
+
+#[tokio::test]
+#[ignore = "needs etcd"]
+async fn a_value_that_was_edited_in_etcd_and_compacted_during_an_outage_is_noticed() {
+    let scene = RestoreFixture::new().await;
+    wait_for_failure(&scene.store).await;
+    // This changes neither the key `head` nor the number of keys.
+    scene.member.write_directly(RequestOp::put(b"/a/data:/lost".to_vec(), "edited".into())).await;
+    scene.member.compact().await;
+    scene.relay.set_rate(u64::MAX);
+    assert_eq!(scene.values_when_readable().await, ["1", "edited"]);
+}
+
+#[tokio::test]
+#[ignore = "needs etcd"]
+async fn a_change_that_is_compacted_between_the_load_and_the_watch_is_not_missed() {
+    let member = EtcdProcess::new().await;
+    let prefix = EtcdPrefix::new(&member.settings("/a")).unwrap();
+    let etcd = prefix.connect().await.unwrap();
+    let (position, contents) = prefix.open(&etcd).await.unwrap();
+    let mirror = EtcdMirror::new(prefix, position, contents);
+    let revision = member.open("/a").await.commit(create("/a", "1")).await.unwrap().revision;
+    member.compact().await;
+
+    let mirror = Arc::new(mirror);
+    let followed = Arc::clone(&mirror);
+    tokio::spawn(async move { MirrorUpdater::new(&followed).run(etcd).await });
+    wait_for("the change")
+        .until_async(async || mirror.engine.revision(), |reached| *reached == revision)
+        .await;
+    assert_eq!(mirror.engine.get(&Key::new("/a"), At::Latest).unwrap().value.unwrap().value, "1");
+}
+
+#[tokio::test]
+#[ignore = "needs etcd"]
+async fn a_write_that_is_sent_before_a_restore_is_noticed_fails_and_is_not_a_conflict() {
+    // Another replica has raised the revisions, or the key `head` has gone back.
+    for (key, value) in [("/a/format", Some("apiserver objects 1 1000")), ("/a/head", None)] {
+        let member = EtcdProcess::new().await;
+        member.open("/a").await.commit(create("/a", "1")).await.unwrap();
+        let prefix = EtcdPrefix::new(&member.settings("/a")).unwrap();
+        let etcd = prefix.connect().await.unwrap();
+        let (known, _) = prefix.open(&etcd).await.unwrap();
+        if value.is_none() {
+            member.write_directly(RequestOp::delete(key.into())).await;
+        }
+        member.write_directly(RequestOp::put(key.into(), value.unwrap_or_default().into())).await;
+
+        let write = ConditionalChange { change: create("/b", "1"), fence: None, guard: None };
+        let response = etcd.txn(write.request(&prefix.layout, &known, true)).await.unwrap();
+        assert!(!response.succeeded, "{key}");
+        assert_eq!(write.rejection_cause(&known, response), None, "{key}");
+    }
+}
