@@ -1,7 +1,7 @@
 //! The table layout of the debug dumps: comma-separated, aligned columns.
 
 const MIN_WIDTH: usize = 8;
-/// The number of spaces after the comma of a column's longest cell.
+/// The minimum number of spaces after a comma.
 const PADDING: usize = 1;
 
 /// Renders `rows`, of which the first is the header. Every cell except the last of its row is

@@ -20,8 +20,8 @@ use registry::objects::{ObjectEntry, ObjectStore};
 const FRESH_FOR: Duration = Duration::from_secs(3 * 60);
 /// The largest random delay that is added between two counts, as a multiple of the period.
 const JITTER: f64 = 1.2;
-/// APF charges one seat for any list up to this size, so the protobuf size of smaller resources
-/// need not be estimated.
+/// When APF charges by size, this many bytes cost one seat, so the protobuf size of smaller
+/// resources need not be estimated.
 const ONE_SEAT_BYTES: u64 = 100_000;
 /// How many objects of a resource are sampled to estimate its total size in protobuf.
 const SAMPLE_COUNT: usize = 8;

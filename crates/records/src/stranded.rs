@@ -27,8 +27,9 @@ impl Scope {
     /// Reads the installation record; `None` if nothing is to be migrated.
     pub fn of(stored: Option<&KeyValue>) -> Option<Self> {
         let note = stored.and_then(|stored| api::json::parse(&stored.value)).unwrap_or_default();
-        // A store needs no migration if its record had both fields from its creation, because early
-        // releases write neither.
+        // Early releases write neither `RELEASES` nor `EVENTS_EXPIRE_SINCE`. If both exist, and the
+        // second equals the creation time, a later release created the store, so it needs no
+        // migration.
         let since = note.int(EVENTS_EXPIRE_SINCE);
         let is_recent = note.has(RELEASES) && since.is_some() && since == note.int("unixSeconds");
         let crds = note.has(UNMIGRATED).then(|| note.texts(UNMIGRATED));

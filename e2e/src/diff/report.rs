@@ -37,7 +37,8 @@ pub struct Tally {
     pub rejected: usize,
     /// Requests whose responses differ, by their worst difference.
     pub differing: BTreeMap<Class, usize>,
-    /// Fields, counted once for each operation that writes them.
+    /// How many schema fields could be mutated. A field counts once for each operation that can
+    /// write it.
     pub fields: usize,
     /// How many of `fields` a mutant has changed.
     pub reached: usize,

@@ -109,7 +109,8 @@ fn read(plan: &Plan, report: &mut Report) -> Result<Vec<Seed>, Error> {
     Ok(manifests.objects.into_iter().enumerate().map(seed).collect())
 }
 
-/// Makes a seed of a manifest by dropping its cluster-specific metadata. `None` if it is too large.
+/// Makes a seed of a manifest. Of its metadata, the labels and annotations are kept. `None` if it
+/// is too large.
 fn adapted(manifest: &Value) -> Option<Seed> {
     if manifest.to_string().len() > MAX_SEED_BYTES {
         return None;

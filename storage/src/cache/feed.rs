@@ -48,7 +48,7 @@ trait AnyCache: Send + Sync {
     fn prune(&self, fresh_since: Revision);
     /// Estimates the memory held by the cache's event history and list snapshots.
     fn past_bytes(&self) -> u64;
-    /// Drops old events and list snapshots until they use at most `bytes_max`.
+    /// Drops old events and list snapshots to fit `bytes_max`, but keeps the newest event.
     fn shrink_past(&self, bytes_max: u64);
     fn close(&self);
 }

@@ -104,7 +104,7 @@ impl<'l> Reader<'l> {
         Ok(Tree::Object(members))
     }
 
-    /// Decodes a non-repeated, length-delimited field.
+    /// Decodes one length-delimited value.
     pub(super) fn length_delimited_value(
         &mut self,
         shape: &Shape,

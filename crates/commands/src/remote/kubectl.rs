@@ -81,8 +81,8 @@ impl Kubectl {
         output.status.success().then(body).ok_or(KubectlError::Unread(path))
     }
 
-    /// The flags that make `get` request `path` below the path of the server's URL. `--raw` drops
-    /// that prefix in kubectl 1.32, and keeps it in 1.34.
+    /// Returns the flags with which `kubectl get` fetches `path`. The server's URL may have a path
+    /// prefix, which `--raw` drops in kubectl 1.32 and keeps in 1.34.
     fn flags_for(&self, context: &Context, path: &str) -> Vec<String> {
         let (origin, prefix) = context.origin_and_path();
         let whole = format!("--raw={prefix}{path}");

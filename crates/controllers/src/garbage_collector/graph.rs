@@ -273,8 +273,9 @@ impl Graph {
         self.blocking.of(uid).all(|dependent| self.waits_for(dependent, root))
     }
 
-    /// Whether an object in foreground deletion transitively waits for `target`. Only the collector
-    /// can break such a cycle.
+    /// Whether `uid` is `target`, or waits for it through a chain of foreground deletions. This
+    /// finds objects that wait for each other. The search gives up after `CYCLE_SEARCH_MAX`
+    /// objects.
     fn waits_for(&self, uid: &Uid, target: &Uid) -> bool {
         let mut visited = BTreeSet::from([uid]);
         let mut next = vec![uid];

@@ -86,7 +86,7 @@ pub trait Plugin: Send + Sync {
         Box::pin(async { Ok(()) })
     }
 
-    /// Runs last before the commit, and may hold a reservation until the write ends.
+    /// The last admission phase before the commit. It may hold a reservation until the write ends.
     fn reserve<'a>(
         &'a self,
         _request: &'a Attributes<'a>,

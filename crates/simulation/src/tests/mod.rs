@@ -313,7 +313,7 @@ impl ClusterModel {
         };
 
         let may_conflict = match step.write.verb {
-            // A delete never conflicts with an update, because its only precondition is the uid.
+            // A plain delete gets no conflict, because its only precondition is the uid.
             Verb::Delete => false,
             Verb::Bind => self.fails_bindings,
             _ => true,

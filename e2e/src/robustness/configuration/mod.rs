@@ -38,7 +38,7 @@ pub(super) const OPERATED: &str = "operated";
 const PROBED: &str = "probed";
 /// The namespace of the probes of RBAC rules.
 const GUARDED: &str = "guarded";
-/// The ConfigMap that probes patch, always as a dry run.
+/// The ConfigMap to which probes send their dry-run patches.
 const PATCHED: &str = "patched";
 pub(super) const SECRETS_MAX: usize = 4;
 

@@ -16,7 +16,8 @@ use registry::write::generated_start;
 /// A placeholder for the random suffix of a generated name.
 const SUFFIX: &str = "xxxxx";
 
-/// Returns the object as it would be stored (`None` if it cannot be decoded) and its findings.
+/// Returns the object, defaulted and prepared as for a create (`None` if it cannot be decoded), and
+/// its findings.
 pub(in crate::subcommands) fn validate(
     resource: &Resource,
     mut tree: Tree,
