@@ -152,7 +152,9 @@ async fn the_write_module_has_no_hardcoded_kind_names() {
     assert!(files.iter().any(|path| path.ends_with("delete/grace.rs")));
     assert!(files.iter().any(|path| path.ends_with("create.rs")));
     for path in files {
-        let source = std::fs::read_to_string(&path).unwrap();
+        let text = std::fs::read_to_string(&path).unwrap();
+        // The unit tests at the end of a file may name kinds.
+        let source = text.split("#[cfg(test)]\nmod tests {").next().unwrap();
         for resource in served.resources.iter() {
             for name in [&resource.kind.kind, &resource.described.plural] {
                 assert!(!source.contains(&format!("\"{name}\"")), "{name} in {}", path.display());
