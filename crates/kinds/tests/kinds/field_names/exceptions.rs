@@ -221,6 +221,11 @@ pub(super) const FORMATS: &[Format] = &[
     },
     // Formats from outside Kubernetes.
     Format {
+        title: "environment variables",
+        modules: &["crates/commands/src/run_environment"],
+        names: "no_proxy",
+    },
+    Format {
         title: "JSON Web Tokens and Keys",
         modules: &[
             "apiserver/src/identity/jwt/source",
