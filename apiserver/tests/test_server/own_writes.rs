@@ -2,6 +2,7 @@
 
 mod aggregated_dependents;
 mod other_servers;
+mod ownership_cycles;
 mod permissions;
 mod program;
 mod restarts;

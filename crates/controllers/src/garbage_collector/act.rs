@@ -183,11 +183,7 @@ impl Actor {
                 self.delete(resource_client, &live, propagation).await?;
             }
             CollectionDecision::BreakCycle => {
-                unblock(resource_client, uid, object_ref).await?;
-                let Some(live) = self::live(&resource_client.store, object_ref).await? else {
-                    return Ok(Outcome::Done);
-                };
-                self.delete(resource_client, &live, Propagation::Foreground).await?;
+                self.break_cycle(resource_client, uid, object_ref, &live).await?;
             }
         }
 
@@ -291,6 +287,32 @@ impl Actor {
         }
     }
 
+    /// Stops an object from blocking its owners, and deletes it in the foreground.
+    async fn break_cycle(
+        &self,
+        resource_client: &PreferredClient<'_>,
+        uid: &Uid,
+        object_ref: &ObjectRef,
+        judged: &ObjectEntry,
+    ) -> Result<(), Status> {
+        let owners = owner_uids(judged);
+        unblock(resource_client, uid, object_ref, &owners).await?;
+        let Some(unblocked) = live(&resource_client.store, object_ref).await? else {
+            return Ok(());
+        };
+
+        // The deletion's preconditions come from this second read. So check that no user has
+        // replaced, adopted or deleted the object since it was judged.
+        let found = &unblocked.object.metadata;
+        if *found.uid != **uid
+            || found.deletion_timestamp.is_some()
+            || owner_uids(&unblocked) != owners
+        {
+            return Err(Status::other("the object changed before it could be deleted"));
+        }
+        self.delete(resource_client, &unblocked, Propagation::Foreground).await
+    }
+
     async fn orphan(
         &self,
         resource_client: &PreferredClient<'_>,
@@ -342,7 +364,7 @@ impl Actor {
         Ok(Outcome::Done)
     }
 
-    /// Emits an `OwnerRefInvalidNamespace` event for each owner.
+    /// Emits an `OwnerRefInvalidNamespace` event for each of the first `EVENTS_MAX` owners.
     pub(super) async fn report(&self, found: &MissingOwners, owners: &[MissingOwner]) {
         let Ok(resource_client) = ResourceClient::find(&self.client, "", "events") else {
             return;
@@ -424,6 +446,10 @@ fn is_gone(store: &ObjectStore, key: &str, uid: &str) -> bool {
     store.cache.peek(key).is_none_or(|entry| entry.object.metadata.uid != uid)
 }
 
+fn owner_uids(entry: &ObjectEntry) -> BTreeSet<&str> {
+    entry.object.metadata.owner_references.iter().map(|owner| owner.uid.as_str()).collect()
+}
+
 /// Removes the references to `owners`.
 async fn release(
     resource_client: &PreferredClient<'_>,
@@ -445,16 +471,18 @@ async fn release(
     .await
 }
 
-/// Clears `blockOwnerDeletion` on all owner references.
+/// Clears `blockOwnerDeletion` on the references to `owners`.
 async fn unblock(
     resource_client: &PreferredClient<'_>,
     uid: &Uid,
     object_ref: &ObjectRef,
+    owners: &BTreeSet<&str>,
 ) -> Result<(), Status> {
     change(resource_client, uid, object_ref, |object| {
         let references = object["metadata"]["ownerReferences"].as_array_mut();
         for reference in references.into_iter().flatten() {
-            if reference["blockOwnerDeletion"] == true {
+            let owner = reference["uid"].as_str().unwrap_or_default();
+            if owners.contains(owner) && reference["blockOwnerDeletion"] == true {
                 reference["blockOwnerDeletion"] = json!(false);
             }
         }
