@@ -6,7 +6,7 @@ use api::json::{find, parse};
 use codec::json::Members;
 use serde_json::Value;
 
-use crate::resources::selectable_text;
+use crate::resources::{Layout, selectable_text};
 
 /// The values of an object's selectable fields. They share one string to save memory, since most
 /// are never read.
@@ -21,14 +21,18 @@ pub(super) struct FieldValues {
 
 impl FieldValues {
     /// Extracts the fields `names` from an object; `None` if `names` is empty.
-    pub(super) fn read(names: &Arc<[String]>, object: &Members<'_>) -> Option<Self> {
+    pub(super) fn read(
+        names: &Arc<[String]>,
+        layout: Layout,
+        object: &Members<'_>,
+    ) -> Option<Self> {
         let mut reader = FieldReader { object, section: (String::new(), Members::default()) };
-        Self::collect(names, |path| reader.at(path))
+        Self::collect(names, layout, |path| reader.at(path))
     }
 
     /// Like [`Self::read`], but extracts the fields from a parsed JSON value.
-    pub(super) fn of(names: &Arc<[String]>, object: &Value) -> Option<Self> {
-        Self::collect(names, |path| {
+    pub(super) fn of(names: &Arc<[String]>, layout: Layout, object: &Value) -> Option<Self> {
+        Self::collect(names, layout, |path| {
             let mut steps = path.split('.');
             let field = steps
                 .by_ref()
@@ -38,13 +42,17 @@ impl FieldValues {
         })
     }
 
-    fn collect(names: &Arc<[String]>, mut at: impl FnMut(&str) -> Option<Value>) -> Option<Self> {
+    fn collect(
+        names: &Arc<[String]>,
+        layout: Layout,
+        mut at: impl FnMut(&str) -> Option<Value>,
+    ) -> Option<Self> {
         if names.is_empty() {
             return None;
         }
         let mut text = String::new();
         let ends = names.iter().map(|name| {
-            text.push_str(&selectable_text(name, &mut at));
+            text.push_str(&selectable_text(name, layout, &mut at));
             text.len()
         });
         let ends = ends.collect();
@@ -101,8 +109,8 @@ mod tests {
             let object =
                 json!({"spec": {"a": {"$serde_json::private::RawValue": neighbour, "c": "own"}}});
             let text = object.to_string();
-            let read = FieldValues::read(&names, &Members::parse(&text).unwrap());
-            for values in [read, FieldValues::of(&names, &object)] {
+            let read = FieldValues::read(&names, Layout::Sorted, &Members::parse(&text).unwrap());
+            for values in [read, FieldValues::of(&names, Layout::Sorted, &object)] {
                 assert_eq!(values.unwrap().get("spec.a.c"), Some("own"));
             }
         }

@@ -48,7 +48,7 @@ pub struct Object {
     pub metadata: CachedMetadata,
     /// Whether the object was stored under an earlier storage version of its CRD.
     pub is_of_former_version: bool,
-    layout: Layout,
+    pub(crate) layout: Layout,
     /// The object's JSON as a list item. If this is a slice of the stored bytes, its first byte may
     /// be a comma, and is replaced by `{` on output.
     json: Bytes,
@@ -92,8 +92,8 @@ impl Clone for Object {
 }
 
 impl Object {
-    /// Builds an `Object` from a value that is not in the store, so no resourceVersion is set. The
-    /// value must already be decoded into canonical form.
+    /// Builds an `Object` that is not backed by stored bytes. The value keeps its resourceVersion,
+    /// if it has one, and must already be decoded into canonical form.
     #[must_use]
     pub fn unstored(value: Value, layout: Layout) -> Self {
         Self::with_raw(value, None, layout, RawTexts::default())
@@ -138,7 +138,7 @@ impl Object {
         let metadata = members.get("metadata").and_then(|text| {
             Some(CachedMetadata::read(&Members::parse(text)?, json.slice_ref(text.as_bytes())))
         });
-        let fields = fields.and_then(|names| FieldValues::read(names, &members));
+        let fields = fields.and_then(|names| FieldValues::read(names, layout, &members));
         Self { fields, raw, ..Self::of(metadata.unwrap_or_default(), layout, json.clone()) }
     }
 

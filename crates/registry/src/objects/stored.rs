@@ -65,7 +65,7 @@ fn encode_with_offsets(object: &Value, layout: Layout) -> (Bytes, Option<Metadat
 
 /// Encodes an object for storage. If `fields` is given, it is inserted in place of the empty
 /// `fieldsV1` in managedFields. Also returns an `ObjectSummary` if the object can be served
-/// directly from the stored bytes.
+/// directly from the stored bytes, and its kind has no `RawExtension` fields.
 pub(super) fn encode_and_summarize(
     object: Value,
     resource: &Resource,
@@ -165,7 +165,7 @@ impl ObjectDecoder {
             }
         };
 
-        // A custom resource is served as stored unless its schema has changed since.
+        // If the read has changed nothing, the stored bytes can still be served.
         let is_as_stored = may_change && encode(&value, resource.layout, &raw) == stored.value;
         // Compare the values too, because an earlier version of this server may have stored the
         // same fields in another order.
@@ -196,7 +196,7 @@ fn fields_of_former_version(stored: &Value, resource: &Resource) -> Option<Field
     }
     let mut decoded = stored.clone();
     resource.crd_versions.decode(&mut decoded).ok()?;
-    FieldValues::of(names, &decoded)
+    FieldValues::of(names, resource.layout, &decoded)
 }
 
 /// Replaces the empty `fieldsV1` in a built-in object's JSON with `fields`. The first text match is

@@ -57,7 +57,7 @@ impl ObjectSummary {
         };
         Some(Self {
             metadata: CachedMetadata::read(&metadata, Bytes::new()),
-            fields: FieldValues::read(resource.fields.cached(), &members),
+            fields: FieldValues::read(resource.fields.cached(), resource.layout, &members),
             offsets: MetadataOffsets { metadata: range(metadata_text), version: range(before).end },
         })
     }
@@ -73,7 +73,8 @@ impl ObjectSummary {
         let summary = stored.starts_with(json_prefix(resource).as_bytes()).then(|| {
             let mut metadata = CachedMetadata::read(object.member("metadata"), Bytes::new());
             metadata.resource_version.clear();
-            Self { metadata, fields: FieldValues::of(resource.fields.cached(), object), offsets }
+            let fields = FieldValues::of(resource.fields.cached(), resource.layout, object);
+            Self { metadata, fields, offsets }
         });
         debug_assert_eq!(format!("{summary:?}"), format!("{:?}", Self::read(stored, resource)));
         summary

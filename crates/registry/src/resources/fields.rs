@@ -7,6 +7,7 @@ use std::sync::Arc;
 use serde_json::Value;
 use validation::text::go_quote;
 
+use super::Layout;
 use crate::objects::Object;
 
 const NAME: &str = "metadata.name";
@@ -106,33 +107,33 @@ pub fn field_text<'a>(
     }
     let whole = whole?;
     let at = |path: &str| whole.pointer(&format!("/{}", path.replace('.', "/"))).cloned();
-    Some(selectable_text(field, at))
+    Some(selectable_text(field, object.layout, at))
 }
 
 /// The string that a field selector compares with. `at` finds the value at a dotted path.
 pub(crate) fn selectable_text(
     field: &str,
+    layout: Layout,
     mut at: impl FnMut(&str) -> Option<Value>,
 ) -> Cow<'static, str> {
-    let value = match field {
+    let (value, if_unset) = match field {
+        // A custom resource's field is a plain path, even if a built-in kind has one of that name.
+        _ if layout == Layout::Sorted => (at(field), ""),
         // An Event without `source.component` is matched by its `reportingComponent`.
         "source" => {
-            at("source.component").filter(|text| *text != "").or_else(|| at("reportingComponent"))
+            let component = at("source.component").filter(|text| *text != "");
+            (component.or_else(|| at("reportingComponent")), "")
         }
-        "status.successful" => at("status.succeeded"),
+        "status.successful" => (at("status.succeeded"), "0"),
+        "status.replicas" => (at(field), "0"),
+        "spec.hostNetwork" | "spec.unschedulable" => (at(field), "false"),
         // kube-apiserver accepts the selector, but never gives the field a value.
-        "status.podIPs" => None,
-        other => at(other),
-    };
-
-    let zero = match field {
-        "spec.hostNetwork" | "spec.unschedulable" => "false",
-        "status.replicas" | "status.successful" => "0",
-        _ => "",
+        "status.podIPs" => (None, ""),
+        _ => (at(field), ""),
     };
 
     match value {
-        None | Some(Value::Null) => Cow::Borrowed(zero),
+        None | Some(Value::Null) => Cow::Borrowed(if_unset),
         Some(Value::String(text)) => Cow::Owned(text),
         Some(other) => Cow::Owned(other.to_string()),
     }
@@ -174,7 +175,7 @@ mod tests {
     #[test]
     fn unset_fields_have_their_zero_value() {
         let pod = json!({ "spec": { "hostNetwork": true } });
-        let object = Object::unstored(pod.clone(), crate::resources::Layout::Typed);
+        let object = Object::unstored(pod.clone(), Layout::Typed);
         let text = |field| field_text(&object, Some(&pod), field).unwrap();
         assert_eq!(text("spec.hostNetwork"), "true");
         assert_eq!(text("status.phase"), "");

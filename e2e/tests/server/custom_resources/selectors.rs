@@ -207,3 +207,31 @@ fn a_later_default_is_selected_in_the_only_version_of_a_crd_with_a_webhook() {
         "a"
     );
 }
+
+#[test]
+fn a_field_that_is_named_like_one_of_a_built_in_kind_is_selected_by_its_own_value() {
+    let running = Running::new();
+    let integer = json!({ "type": "integer" });
+    let mut only =
+        version("v1", &json!({ "size": integer, "unschedulable": { "type": "boolean" } }));
+    let properties = &mut only["schema"]["openAPIV3Schema"]["properties"];
+    properties["source"] = json!({ "type": "string" });
+    properties["status"] =
+        json!({ "type": "object", "properties": { "successful": integer, "replicas": integer } });
+    only["subresources"] = Value::Null;
+    let paths = [".source", ".status.successful", ".status.replicas", ".spec.unschedulable"];
+    only["selectableFields"] = paths.map(|path| json!({ "jsonPath": path })).into();
+    running.define(&crd("widgets", "Widget", &[only]));
+
+    let mut kept = widget("a");
+    kept["source"] = json!("git");
+    kept["status"] = json!({ "successful": 3 });
+    running.call_ok("POST", WIDGETS, kept);
+
+    for term in ["source=git", "status.successful=3", "status.replicas=", "spec.unschedulable="] {
+        let others = format!("{WIDGETS}?fieldSelector={}", term.replace('=', "!="));
+        assert_eq!(names(&running.delete(&others).1).concat(), "", "{term}");
+        let (_, list) = running.get(&format!("{WIDGETS}?fieldSelector={term}"));
+        assert_eq!(names(&list).concat(), "a", "{term}");
+    }
+}
