@@ -35,7 +35,7 @@ const DISCARDING_MAX: Duration = Duration::from_secs(30);
 /// The body of a request.
 #[derive(Debug)]
 pub struct IncomingBody {
-    /// The body from the connection; taken on drop.
+    /// The body from the connection; taken on drop, or at the end of an HTTP/1 body.
     incoming: Option<Incoming>,
     /// The body of an in-process request, until it is read.
     whole: Option<Bytes>,
@@ -105,8 +105,10 @@ impl UnreadBody {
         }
     }
 
-    /// Reads and discards the rest of the body, up to a size and time limit. Returns whether the
-    /// end of the body was reached.
+    /// Reads and discards the rest of a dropped body, up to a size and time limit. Returns whether
+    /// its end was reached. A body that is still in use is left alone, and the result is `true`.
+    /// An HTTP/1 body that was read in part is not drained, nor is a body whose client still waits
+    /// for `100 Continue`. For these the result is `false`.
     pub(super) async fn read(&self) -> bool {
         let Some(left) = &self.left else { return true };
         let left = std::mem::take(&mut *left.lock());
@@ -146,10 +148,17 @@ impl Body for IncomingBody {
         context: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, hyper::Error>>> {
         self.was_polled = true;
-        match &mut self.incoming {
-            Some(incoming) => Pin::new(incoming).poll_frame(context),
-            None => Poll::Ready(self.whole.take().map(Frame::data).map(Ok)),
+        let Some(incoming) = &mut self.incoming else {
+            return Poll::Ready(self.whole.take().map(Frame::data).map(Ok));
+        };
+
+        let polled = Pin::new(incoming).poll_frame(context);
+        // hyper's `is_end_stream` stays false for a chunked body, so the end is recorded here. On
+        // HTTP/2, only `is_end_stream` tells a whole body from one that the client has reset.
+        if matches!(polled, Poll::Ready(None)) && !self.rest.is_http_2 {
+            self.incoming = None;
         }
+        polled
     }
 
     fn is_end_stream(&self) -> bool {

@@ -46,6 +46,15 @@ fn ambiguous_framing_cannot_smuggle_a_second_request() {
 }
 
 #[test]
+fn the_connection_is_kept_after_a_chunked_body_that_was_read_to_its_end() {
+    let victim = Victim::start();
+    let next = "GET /version HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n";
+    let body = format!("2\r\n{{}}\r\n0\r\n\r\n{next}");
+    let response = victim.exchange(&review("Transfer-Encoding: chunked", &body));
+    assert_eq!(count_responses(&response), 2, "{}", String::from_utf8_lossy(&response));
+}
+
+#[test]
 fn chunked_bodies_and_chunk_extensions_are_bounded() {
     let victim = Victim::start();
     let chunk = format!("100000\r\n{}\r\n", "x".repeat(0x10_0000));
