@@ -145,7 +145,12 @@ impl<R: BufRead> BodyReader<R> {
     fn next_chunk(&mut self, first: bool) -> io::Result<u64> {
         let bad = |why: String| io::Error::new(io::ErrorKind::InvalidData, why);
         let mut left = MAX_HEAD_BYTES;
-        let mut line = || line(&mut self.from, &mut left).map_err(|why| bad(why.to_string()));
+        let mut line = || match line(&mut self.from, &mut left) {
+            Ok(line) => Ok(line),
+            // Callers tell a timeout from the end of a stream by the kind of the error.
+            Err(Error::Io { source, .. }) => Err(source),
+            Err(why) => Err(bad(why.to_string())),
+        };
         if !first {
             line()?;
         }
@@ -204,6 +209,23 @@ mod tests {
         let text = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n\
                     2\r\nab\r\n3;x\r\ncde\r\n0\r\nT: t\r\n\r\nrest";
         assert_eq!(read(text, "GET").unwrap().body, b"abcde");
+    }
+
+    #[test]
+    fn a_timeout_between_chunks_stays_a_timeout() {
+        struct Silent;
+        impl Read for Silent {
+            fn read(&mut self, _: &mut [u8]) -> io::Result<usize> {
+                Err(io::ErrorKind::TimedOut.into())
+            }
+        }
+
+        let start = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nab\r\n";
+        let mut from = io::BufReader::new(start.as_bytes().chain(Silent));
+        let Err(Error::Io { source, .. }) = read_response(&mut from, "GET") else {
+            panic!("expected an I/O error");
+        };
+        assert_eq!(source.kind(), io::ErrorKind::TimedOut);
     }
 
     #[test]
