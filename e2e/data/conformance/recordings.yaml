@@ -3,7 +3,7 @@
 #
 #   area            the row of the report
 #   origin          if it is not Kubernetes 1.37: {since: 34} for responses of 1.34 that hold up to 1.37, or
-#                   {removed: 31} for an API whose last version was 1.31
+#                   {removed: 31} for responses of 1.31 from an API that has since been removed
 #   needRecentEtcd  cases with streaming lists, consistent reads from the watch cache, or a watch without a resourceVersion
 #   firstVersions   cases whose steps cannot run on older versions of Kubernetes
 #   onlyThisServer  cases that no other server has to pass, with the reason

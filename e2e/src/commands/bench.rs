@@ -15,9 +15,9 @@ use super::print_line;
 const OLD_ETCD: &str = "warning: use etcd 3.6 for a fair baseline; 3.4 before 3.4.31 denies \
                         kube-apiserver streaming lists and consistent reads from its cache";
 
-/// Benchmarks the server with on-disk storage. Measures startup time and memory; GETs, LISTs,
-/// applies, 429s, durable PATCHes and CREATEs sent over TLS by an ordinary user; the cost of API
-/// Priority and Fairness; large lists; watch fan-out; and a cluster workload.
+/// Benchmarks the server. Measures startup time and memory; GETs, LISTs, applies, 429s, durable
+/// PATCHes and CREATEs sent over TLS by an ordinary user; the cost of API Priority and Fairness;
+/// large lists; watch fan-out; and a cluster workload.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Bench {
     /// The server binary; built with cargo if omitted.
@@ -104,14 +104,14 @@ struct Cluster {
     runs: Option<NonZeroUsize>,
 }
 
-/// The flags of the parts `isolation`, `survey`, `list-memory`, `list-growth` and `pod-memory`.
+/// The flags of the parts that print a table with named rows, such as `isolation` and `survey`.
 #[derive(Debug, clap::Args)]
 struct Rows {
-    /// Number of stored pods in `isolation`, `survey`, `list-memory`, `list-growth` and
-    /// `pod-memory`. The number and size of their other objects are proportional to it.
+    /// Number of stored pods in `isolation`, `survey` and `list-memory`. Their other objects, and
+    /// those of `list-growth`, `pod-memory` and `busy-store`, are scaled by it.
     #[arg(long, default_value_t = 1_000, value_parser = clap::value_parser!(u32).range(1..=2_500))]
     stored: u32,
-    /// Measure only the rows of these parts whose name contains TEXT; may be repeated.
+    /// Measure only the rows whose name contains TEXT; may be repeated.
     #[arg(long, value_name = "TEXT")]
     row: Vec<String>,
     /// Seconds for one measurement of a row. The default is 2.5 for `isolation`, 10 for

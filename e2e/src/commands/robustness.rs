@@ -29,7 +29,7 @@ pub(crate) struct Robustness {
     /// How long each seed plays mixed rounds. Before them, a hot loop may run alone for half as long.
     #[arg(long, default_value_t = 60)]
     seconds: u32,
-    /// The most data that a seed may choose. Use about 8 for a debug build of the server.
+    /// Roughly the most data that a seed may choose. Use about 8 for a debug build of the server.
     #[arg(long, default_value_t = 48, value_parser = clap::value_parser!(u16).range(1..=100))]
     megabytes: u16,
 }

@@ -22,7 +22,7 @@ pub(crate) struct Soak {
     /// Number of clients that read and write.
     #[arg(long, default_value_t = 6, value_parser = clap::value_parser!(u32).range(1..=1_000))]
     workers: u32,
-    /// Maximum request rate of all workers together.
+    /// Maximum request rate of all workers together. A paged list counts once.
     #[arg(long, default_value_t = 150, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     requests_per_second: u32,
     /// Number of clients that watch.

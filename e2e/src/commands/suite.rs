@@ -10,8 +10,8 @@ use e2e::{Error, binary};
 
 use super::print_line;
 
-/// Runs a project's envtest suite on kube-apiserver and on this server, and prints the tests whose
-/// results differ. Exits with 1 if there are any.
+/// Runs a project's envtest suite on kube-apiserver and on this server, and prints the tests that
+/// fail more often on one of them. Exits with 1 if there are any.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Suite {
     /// The project's checkout, where the command runs.
@@ -40,7 +40,8 @@ impl Suite {
     pub(crate) fn run(mut self) -> Result<ExitCode, Error> {
         let folder = Folder::new()?;
         let sides = ["kube-apiserver", "apiserver"].map(|name| (name, folder.path().join(name)));
-        // Processes are measured by their path, so a temporary link tells this run's from others.
+        // The processes to measure are found by their program's path, so a temporary link separates
+        // this run's processes from others.
         let real = self.assets.canonicalize().map_err(io("reading --assets"))?;
         std::os::unix::fs::symlink(real, &sides[0].1).map_err(io("linking to --assets"))?;
         self.install(&sides[1].1)?;

@@ -70,7 +70,8 @@ pub struct ObjectMeta {
         validate(alpha(since: "1.37") = optional, alpha(since: "1.37") = immutable)
     )]
     pub creation_timestamp: Option<Timestamp>,
-    /// When deletion was requested; the object stays until it has no finalizers. Set by the server.
+    /// When deletion was requested, plus the grace period. The object stays while it has
+    /// finalizers. Set by the server.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[k8s(
         number = 9,

@@ -43,7 +43,7 @@ pub struct Info {
     /// When it was built.
     #[k8s(required)]
     pub build_date: String,
-    /// The version of the language it is written in.
+    /// The Go version that the server reports.
     #[k8s(required)]
     pub go_version: String,
     /// The compiler that built it.

@@ -129,7 +129,7 @@ static FLAGS: &[Flag] = &[
         "advertise-address",
         Kind::Address,
         "",
-        "The address that discovery gives to clients",
+        "The address in the endpoints of the kubernetes Service and, in cluster mode, in discovery",
     ),
     flag(
         GENERIC,
@@ -511,7 +511,7 @@ pub fn is_flag(name: &str) -> bool {
     kind(name).is_some()
 }
 
-/// Whether the flag restricts or records something that `Config` cannot hold, and so must not be
+/// Whether the flag is marked with `Flag::restricting`: `Config` cannot hold it, and it must not be
 /// ignored.
 pub fn restricts(name: &str) -> bool {
     ours().any(|row| row.name == name && row.restricts)
