@@ -10,8 +10,8 @@ const EPSILON: f64 = 1e-7;
 /// The target and bounds of one priority level, as input to `allocate`.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Item {
-    /// The amount that this item asks for; at least `lower`. Parts are proportional to their
-    /// targets.
+    /// The amount that this item asks for; at least `lower`. Within their bounds, the items'
+    /// amounts are proportional to their targets.
     pub target: f64,
     /// The smallest amount that this item may be given.
     pub lower: f64,

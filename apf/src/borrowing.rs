@@ -99,7 +99,8 @@ pub fn adjust(nominal_sum: u64, levels: &[Borrower]) -> Adjustment {
 }
 
 /// Computes a level's limit when there are too few seats for every level's minimum demand. The
-/// level gets its lower limit, plus a proportional share of the remaining seats.
+/// level gets its lower limit, plus a proportional share of any seats that are left after all lower
+/// limits.
 fn limit_when_seats_are_scarce(
     level: &Borrower,
     remaining: f64,

@@ -36,7 +36,7 @@ pub struct ResourceTarget<'a> {
     pub resource: &'a str,
     /// The subresource.
     pub subresource: &'a str,
-    /// The namespace; empty for cluster-scoped requests.
+    /// The namespace; empty if there is none. For a Namespace object, this is the object's name.
     pub namespace: &'a str,
     /// The object's name, taken from the path or from a field selector on `metadata.name`.
     pub name: &'a str,

@@ -6,8 +6,9 @@
 //! [`estimate`] computes the seats it needs, and the level's [`queueset`] dispatches, queues or
 //! rejects it. A level's seats come from its configuration ([`config`]) and from [`borrowing`].
 //!
-//! These modules, [`level`] and [`seating`] are pure and read no clock, so a simulator can drive
-//! them. A [`gate`] adds locking and waiting to each level. Servers use the [`controller`]:
+//! All of these modules, as well as [`level`] and [`seating`], are pure and read no clock, so a
+//! simulator can drive them. A [`gate`] adds locking and waiting to each level. Servers use the
+//! [`controller`]:
 //!
 //! ```
 //! # use std::sync::Arc;

@@ -29,8 +29,8 @@ pub trait Observer: Send + Sync + 'static {
         Arc::new(Unobserved)
     }
 
-    /// Called after each borrowing adjustment, with the factor by which the levels' targets were
-    /// scaled (metric `seat_fair_frac`).
+    /// Called after each borrowing adjustment, with the factor by which the limited levels' targets
+    /// were scaled, or 0 if they were not scaled (metric `seat_fair_frac`).
     fn seat_fair_frac(&self, _fraction: f64) {}
 }
 
@@ -61,8 +61,8 @@ pub trait FlowObserver: Send + Sync + 'static {
     /// A request was classified and its work estimated (`work_estimated_seats`).
     fn estimated(&self, _max_seats: u64) {}
 
-    /// Called for a mutating request with the number of watches that it will notify (metric
-    /// `watch_count_samples`).
+    /// Called with the number of watches that a write will notify, if its estimate has a
+    /// `watch_count` (metric `watch_count_samples`).
     fn watches_counted(&self, _watches: u64) {}
 
     /// Called when a request joins a queue, even if it is dispatched immediately. The length
@@ -101,9 +101,9 @@ pub trait FlowObserver: Send + Sync + 'static {
 /// The `type` label of `request_execution_seconds`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ExecutionType {
-    /// The request executes until its response is sent.
+    /// The request executes until its response is ready or, for a large response, has been sent.
     Regular,
-    /// The watch executes until its initial events are sent, then continues without seats.
+    /// The watch executes at most until its initial events are sent, then continues without seats.
     Watch,
 }
 

@@ -1,5 +1,5 @@
 //! Rate-limits writes to a FlowSchema's status, so that servers that disagree about it do not
-//! overwrite each other endlessly. Upstream: `shouldDelayUpdate`.
+//! overwrite each other in a tight loop. Upstream: `shouldDelayUpdate`.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::{Duration, Instant};

@@ -14,8 +14,8 @@ use crate::internal::SharedChange;
 /// A boxed future, so that [`Backend`] can be a trait object.
 pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
-/// A counter that increases with every change of the store and survives restarts. A
-/// `resourceVersion` is a revision in decimal.
+/// A counter that increases with every change of the store. A persistent store keeps it across
+/// restarts. A `resourceVersion` is a revision in decimal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct Revision(pub u64);
 
@@ -289,7 +289,7 @@ pub struct Status {
 /// Why a watch ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum WatchEnd {
-    /// The watcher did not keep up.
+    /// The watcher did not keep up, or the store has to reload its contents.
     #[error("the watcher did not keep up")]
     TooSlow,
     /// The store was closed.
@@ -410,8 +410,9 @@ pub trait Backend: Send + Sync + fmt::Debug + 'static {
     /// The store's current size and health.
     fn status(&self) -> Status;
 
-    /// Completes once the store reports a [`Status::failure`]. A store that several replicas share
-    /// must implement this. The returned future must not keep the store open.
+    /// Completes once the store reports a [`Status::failure`]. The default never completes, so a
+    /// store that several replicas share must implement this. The returned future must not keep the
+    /// store open.
     fn failing(&self) -> BoxFuture<'static, ()> {
         Box::pin(std::future::pending())
     }

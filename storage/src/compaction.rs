@@ -41,8 +41,8 @@ pub fn compact_each(
 async fn compact(backend: &Weak<dyn Backend>, up_to: Revision) -> Option<Revision> {
     let backend = backend.upgrade()?;
     if let Err(error) = write_compaction_mark(&*backend, up_to).await {
-        // Continue despite the error. A full store can still be compacted, and if the store is
-        // broken, the `compact` call below reports that.
+        // Continue despite the error, because a store that is full or rejects writes may still be
+        // compacted.
         tracing::debug!(%error, "the compaction mark could not be written");
     }
     let current = backend.status().revision;

@@ -1,6 +1,7 @@
 //! The core that all backends share: the in-memory index of keys and values, and the watches on it.
 //!
-//! Every request needs the index's lock, so long operations work in steps and unlock it in between.
+//! Writes and consistent reads need the index's lock, so long operations work in steps and unlock
+//! it in between.
 //!
 //! Contention: the index is locked for at most 512 keys or changes at a time. Diffs of old versions
 //! are computed and applied without that lock. The exception is a range read of the latest revision

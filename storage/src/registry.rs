@@ -22,8 +22,8 @@ pub enum BackendKind {
 pub struct Options {
     /// The largest value, in bytes.
     pub value_bytes_max: usize,
-    /// The maximum size of all retained versions. Writes beyond it fail with [`Error::NoSpace`];
-    /// reads, deletions and compaction still work.
+    /// The size limit for all retained versions. Ordinary writes beyond it fail with
+    /// [`Error::NoSpace`]; reads, deletions and compaction still work.
     pub total_bytes_max: u64,
 }
 

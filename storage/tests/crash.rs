@@ -29,7 +29,7 @@ fn key(writer: u64, step: u64) -> Key {
     Key::new(&format!("/writer{writer}/{}", step % KEYS_OF_A_WRITER))
 }
 
-/// The value for a step: its number, padded to a size from a few bytes to several chunks.
+/// The value for a step: its number, padded to a size from about 600 bytes to several chunks.
 fn value(step: u64) -> Vec<u8> {
     let filling = match step % 7 {
         0 => 90_000,
@@ -100,8 +100,8 @@ fn the_child_writes_until_it_is_killed() {
     });
 }
 
-/// The first step for a store at this revision. No step repeats, because a writer takes fewer steps
-/// than there are revisions.
+/// The first step for a store at this revision. Each committed step uses up a revision, so a
+/// restarted writer never reuses the number of a step that it has committed.
 fn first_step(revision: Revision) -> u64 {
     revision.0 + 1
 }

@@ -75,7 +75,7 @@ impl<'a> StringList<'a> {
     }
 }
 
-/// A borrowed map of strings, iterated in key order.
+/// A borrowed map of strings. Iteration follows the map's order, which decoding has sorted by key.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct StringMap<'a>(Option<&'a Map<String, Value>>);
 

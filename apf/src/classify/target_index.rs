@@ -46,7 +46,7 @@ pub(super) struct TargetIndex {
 #[derive(Debug, Clone, Default)]
 struct RulesOfValue {
     rules: BTreeSet<IndexedRule>,
-    /// How often any rule names the value, including rules that are indexed under another field.
+    /// How often the indexed rules name the value, whichever field they are indexed under.
     uses: usize,
 }
 

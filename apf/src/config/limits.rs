@@ -2,8 +2,8 @@
 
 use super::level::{LevelKind, LevelSpec};
 
-/// A single request may use at most this fraction of its priority level's nominal seats, rounded
-/// up.
+/// In a priority level with queues, a single request may use at most this fraction of the level's
+/// nominal seats, rounded up.
 const MAX_SEATS_FRACTION: f64 = 0.15;
 
 /// A level's limits, in seats.
@@ -45,8 +45,7 @@ impl Limits {
     }
 
     /// Returns the maximum number of seats for a single request in this level. Returns `None` if
-    /// the level has no queues. Only the work estimator's own maximums for lists and writes apply
-    /// then.
+    /// the level has no queues.
     #[must_use]
     pub fn max_seats(&self, spec: &LevelSpec) -> Option<u64> {
         spec.queuing().map(|queuing| max_seats(self.nominal, queuing.dealer.hand_size()))

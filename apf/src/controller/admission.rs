@@ -42,7 +42,8 @@ pub struct Admitted {
     pub work: WorkEstimate,
     /// The time spent in a queue.
     pub waited: Duration,
-    /// The request's seats. Keep this guard while serving the request; dropping it frees them.
+    /// The request's seats. Keep this guard while serving the request. Dropping it frees them
+    /// after the work estimate's `additional_latency`, if there is any.
     pub seats: Seats,
 }
 
@@ -138,8 +139,8 @@ impl FlowController {
         Ok(SubmittedRequest { classification, work, entered })
     }
 
-    /// Estimates how many seats the request needs and for how long, and records that in the
-    /// metrics.
+    /// Estimates how many seats the request needs and for how long. Records the seats and any watch
+    /// count in the metrics.
     fn estimate(&self, schema: &ActiveSchema, request: &Request<'_>) -> WorkEstimate {
         let estimator = Estimator {
             config: self.options.estimator,

@@ -139,7 +139,7 @@ impl FlowController {
     }
 
     /// Waits until a deleted priority level has finished its remaining requests. The caller should
-    /// then call [`Self::digest`], which removes the level.
+    /// then call [`Self::digest`] or `IncrementalConfig::apply`, which remove the level.
     pub async fn unwanted_level_idle(&self) {
         self.idle.notified().await;
     }

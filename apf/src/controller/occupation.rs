@@ -32,8 +32,8 @@ pub enum NotOccupied {
 
 impl FlowController {
     /// Blocks `level` with a synthetic request, once the level is idle. The request takes as many
-    /// seats as the whole server has, so the level stays full even if it borrows seats. Dumps and
-    /// metrics show `flow` as the request's FlowSchema.
+    /// seats as the whole server has, so the level normally stays full even if it borrows seats.
+    /// Dumps and metrics show `flow` as the request's FlowSchema.
     ///
     /// # Errors
     ///

@@ -15,7 +15,8 @@ use crate::digest::{RequestDigest, Target};
 use crate::gate::{LevelGate, NameAndUid, SchemaAndLevel};
 use crate::observe::Observer;
 
-/// With the default flags, every built-in level that queues has more nominal seats than this.
+/// `Classification::is_level_tight` is true for a queuing level with fewer nominal seats than this.
+/// With the default flags, every built-in level that queues has more.
 const FEW_SEATS: u64 = 20;
 
 /// A snapshot of the active FlowSchemas and priority levels. It is edited only while no request can
@@ -114,7 +115,8 @@ pub struct Precedent {
 }
 
 impl Precedent {
-    /// Whether both requests matched the same FlowSchema and level, possibly in different flows.
+    /// Whether both requests matched the same FlowSchema, with no configuration change in between.
+    /// Their flows may differ.
     #[must_use]
     pub const fn is_classified_as(&self, other: &Self) -> bool {
         self.generation == other.generation && self.route.position == other.route.position
@@ -177,7 +179,7 @@ impl ActiveConfig {
     }
 
     /// Classifies a request, reusing the cached result `earlier` if it is still valid. `earlier`
-    /// must come from a request by the same user.
+    /// must come from a request with the same user name and groups.
     pub(super) fn classify(
         &self,
         digest: &RequestDigest<'_>,

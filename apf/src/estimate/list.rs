@@ -71,7 +71,7 @@ impl Estimator<'_> {
     }
 }
 
-/// Whether a list is served from storage and not from the watch cache.
+/// Whether the estimate assumes that a list is served from storage and not from the watch cache.
 fn is_served_from_storage(query: &ListQuery, config: EstimatorConfig) -> bool {
     match query.resource_version_match.as_str() {
         "NotOlderThan" => false,

@@ -1,5 +1,5 @@
 //! Estimates the cost of a request in seats, APF's unit of concurrency. A request needs its
-//! *initial seats* while it executes. A write also needs *final seats* after its response, to
+//! *initial seats* while it executes. A write may also need *final seats* after its response, to
 //! account for notifying watchers; that extra time is its *additional latency*.
 //! Upstream: `workEstimator`.
 
@@ -125,7 +125,7 @@ impl WorkEstimate {
     }
 
     /// The larger of the initial and final seats. The request holds this many for its whole
-    /// duration.
+    /// duration, but dispatch from a queue first caps `final_seats` at the level's limit.
     #[must_use]
     pub fn max_seats(&self) -> u64 {
         self.initial_seats.max(self.final_seats)

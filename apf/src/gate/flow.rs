@@ -37,7 +37,7 @@ impl SchemaAndLevel {
 pub(crate) struct NameAndUid {
     pub(crate) name: String,
     /// The object's UID. It is empty if a built-in default stands in for a missing mandatory
-    /// object.
+    /// object, and for the synthetic request of `FlowController::occupy`.
     pub(crate) uid: String,
 }
 

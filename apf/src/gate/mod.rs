@@ -6,8 +6,8 @@
 //! and frees its [`Seats`] exactly once, even if its task is cancelled or panics.
 //!
 //! Contention: the time for which a request holds the lock grows linearly with `handSize` and with
-//! the number of non-empty queues. Adding or dumping queues takes time linear in the number of
-//! queues.
+//! the number of non-empty queues. Cancelling a request takes time linear in the length of its
+//! queue. Adding or dumping queues takes time linear in the number of queues.
 
 mod flow;
 mod guards;
@@ -290,7 +290,7 @@ impl LevelGate {
     }
 
     /// Records in the metrics that a request began to execute, and wakes its task if it was queued.
-    /// `seats_waited_for` is `None` if the level has no queues.
+    /// `seats_waited_for` is `None` if the level was not queuing when the request arrived.
     fn report_dispatched(
         &self,
         request: &mut TrackedRequest,
@@ -308,8 +308,8 @@ impl LevelGate {
             (Some(queued_seats), Some(sender)) => {
                 observer.dequeued(queued_seats);
                 in_flight.move_to_executing(now, kind);
-                // Sending fails if the task was cancelled. That is fine, because dropping its
-                // `QueueTicket` frees the seats.
+                // Sending does not fail, because a `QueueTicket` removes its request from the queue
+                // before it drops the receiver.
                 let _gone = sender.send(());
             }
             // The request was enqueued and dispatched in the same call, so it never waited.

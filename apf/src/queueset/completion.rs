@@ -10,7 +10,7 @@ use crate::seat_seconds::SeatSeconds;
 /// The result of [`QueueSet::finish`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Finished {
-    /// The request was not executing, so nothing changed.
+    /// The request was not executing, so there was nothing to finish.
     NotExecuting,
     /// The request's seats were freed.
     SeatsFreed,

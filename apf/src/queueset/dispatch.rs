@@ -13,9 +13,9 @@ struct DispatchChoice {
 }
 
 impl<T> QueueSet<T> {
-    /// Dispatches waiting requests in order of virtual finish time, until the next one needs more
-    /// seats than are free. Requests later in that order keep waiting, even if they need fewer
-    /// seats (kube-apiserver's `dispatchAsMuchAsPossibleLocked`).
+    /// Dispatches waiting requests in order of virtual finish time, until no seat is free or
+    /// `can_accommodate_seats` refuses the next one. Requests later in that order keep waiting,
+    /// even if they need fewer seats (kube-apiserver's `dispatchAsMuchAsPossibleLocked`).
     pub(super) fn dispatch(&mut self, now: Moment, effects: &mut Effects<T>) {
         while self.totals.waiting > 0
             && self.totals.seats_in_use < self.configuration.concurrency_limit

@@ -24,7 +24,7 @@ pub enum Effect<T> {
         /// The request.
         id: RequestId,
         /// The number of seats that the request asked for while it was queued, which can be more
-        /// than `seats`. It is `None` if the level has no queues.
+        /// than `seats`. It is `None` if the request did not join a queue.
         seats_waited_for: Option<u64>,
         /// The number of seats that the request holds while it executes.
         seats: u64,
@@ -77,7 +77,7 @@ pub struct Bounds {
 pub enum RejectReason {
     /// Its queue is full and no seat is free.
     QueueFull,
-    /// The level has no queues and not enough free seats.
+    /// Too few seats are free, and the level does not queue requests.
     ConcurrencyLimit,
     /// It waited too long, or its client went away.
     TimeOut,

@@ -56,9 +56,9 @@ pub use self::slab::RequestId;
 pub enum Intake {
     /// Every request executes immediately.
     Exempt,
-    /// Requests are rejected when no seats are free.
+    /// Requests are rejected when too few seats are free.
     Reject,
-    /// Requests are queued when no seats are free.
+    /// Requests wait in queues when too few seats are free.
     Queue {
         /// Selects the queues that each flow may join, and also holds the configured number of
         /// queues.

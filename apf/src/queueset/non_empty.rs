@@ -1,7 +1,7 @@
 //! The set of queues that have waiting requests.
 
-/// Sorted queue indexes. The set is small and changes with every request, so a `Vec` that reuses
-/// its allocation beats a tree.
+/// Sorted queue indexes. The set is small and changes often while requests wait, so a `Vec` that
+/// reuses its allocation beats a tree.
 #[derive(Debug, Default)]
 pub(super) struct NonEmptyQueues(Vec<usize>);
 

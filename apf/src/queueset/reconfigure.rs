@@ -5,8 +5,9 @@ use super::{Configuration, Effects, Intake, QueueSet};
 use crate::moment::Moment;
 
 impl<T> QueueSet<T> {
-    /// Applies a configuration. New queues are added at once. While there are too many queues, a
-    /// queue is removed when a request frees its seats and none waits or executes in that queue.
+    /// Applies a configuration. New queues are added at once, but surplus queues are removed later:
+    /// when a request frees its seats, its queue is removed if there are still too many queues and
+    /// that queue has no waiting or executing request.
     pub fn reconfigure(
         &mut self,
         now: Moment,
@@ -29,8 +30,8 @@ impl<T> QueueSet<T> {
         }
     }
 
-    /// How many requests the queues can hold in total, at least 1. The utilization metric divides
-    /// the number of waiting requests by this.
+    /// The last configured queue length limit times the configured number of queues, each taken as
+    /// at least 1. The utilization metric divides the number of waiting requests by this.
     #[must_use]
     pub fn waiting_capacity(&self) -> u64 {
         self.queue_length_limit.max(1) * (self.configured_queue_count() as u64).max(1)

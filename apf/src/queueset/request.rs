@@ -28,7 +28,7 @@ pub(super) enum RequestPhase {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum QueueRef {
-    /// The level had no queues when the request arrived.
+    /// The level was not configured to queue when the request arrived.
     Queueless,
     /// The queue with this index.
     Queue(usize),

@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use crate::observe::{ExecutionType, FlowObserver, LevelObserver, Observer};
 use crate::queueset::RejectReason;
 
-/// Records each metric's total over all flows and levels, and the sequence of events.
+/// Records the sequence of flow events, and the totals of some metrics over all flows.
 #[derive(Debug, Default, Clone)]
 pub(crate) struct CountingObserver(Arc<Mutex<ObservedEvents>>);
 

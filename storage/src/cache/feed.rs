@@ -1,9 +1,9 @@
 //! The "feed": a background task that watches the backend and applies each change to the watch
 //! caches.
 //!
-//! Contention: all caches depend on this one task. It decrypts, decodes and applies changes in
-//! batches of up to about 1 MiB, and yields after a batch of that size. It reloads all caches after
-//! etcd is restored from a backup, or if it has missed changes that the backend no longer has.
+//! Contention: all caches depend on this one task. It decodes and applies changes in batches of up
+//! to about 1 MiB, and yields after a batch of that size. It reloads all caches after etcd is
+//! restored from a backup, or if it has missed changes that the backend no longer has.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
@@ -31,9 +31,9 @@ const GROUP_MAX: Tunable = Tunable::new(32);
 /// The size limit for one batch of changes. After a batch of this size, the `Feed` task yields to
 /// other tasks.
 const GROUP_BYTES_MAX: Tunable = Tunable::new(1 << 20);
-/// The retry interval while the backend is reloading.
+/// The retry interval if reloading the caches fails with `Error::ReadOnly` or `Error::Compacted`.
 const RELOAD_POLL: Duration = Duration::from_millis(20);
-/// The retry interval while the backend has unreadable values, as with an unknown encryption key.
+/// The retry interval if reloading the caches fails with another error, such as `Error::Corrupt`.
 const UNREADABLE_PAUSE: Duration = Duration::from_secs(5);
 
 /// A [`Cache`] with its object type erased.
@@ -42,8 +42,9 @@ trait AnyCache: Send + Sync {
     fn apply(&self, events: &[Arc<Event>], fresh_since: Revision);
     /// Replaces the contents with the stored state at a revision.
     fn replace(&self, stored: &[KeyValue], revision: Revision);
-    /// Marks the contents as invalid and ends all watches. Reads that request a freshness wait or
-    /// fail until [`Self::replace`] is called, whereas the `peek` methods return the old contents.
+    /// Marks the contents as invalid and ends all watches. Until [`Self::replace`] is called, a
+    /// read that takes a `Freshness` waits or fails, whereas the `peek` methods return the old
+    /// contents.
     fn invalidate(&self);
     fn prune(&self, fresh_since: Revision);
     /// Estimates the memory held by the cache's event history and list snapshots.
@@ -66,7 +67,8 @@ impl<D: Decoder> AnyCache for Cache<D> {
         let changes = self.decode_changes(events);
         let mut state = self.state.lock();
         // Update the event counter while holding the lock. A reader that sees a change then also
-        // sees it counted, and a counted change has already been sent to all watchers.
+        // sees it counted, and can take the lock to wait until a counted change has been sent to
+        // all watchers.
         self.events.fetch_add(events.len() as u64, Ordering::Relaxed);
         state.apply(changes, fresh_since);
     }
@@ -389,7 +391,7 @@ impl Feed {
             self.publish_progress(run[run.len() - 1].revision());
         }
         // Prune only when the cutoff for old events (`fresh_since`) has advanced. That happens at
-        // most once a second, and on an idle server once per compaction.
+        // most about once a second.
         if std::mem::replace(&mut self.pruned, fresh_since) != fresh_since {
             for cache in self.caches.all() {
                 cache.prune(fresh_since);

@@ -14,7 +14,8 @@ use super::state::CacheState;
 use super::{Cache, Decoder, Entry};
 use crate::backend::{At, Backend, Error, Event, EventKind, KeyValue, Page, Revision};
 
-/// Decoding more bytes than this runs as blocking work, so that it does not delay other tasks.
+/// Decoding a list of more bytes than this runs as blocking work, so that it does not delay other
+/// tasks.
 pub(super) const INLINE_DECODE_BYTES_MAX: Tunable = Tunable::new(128 * 1024);
 
 pub(super) type SharedEntry<D> = Arc<Entry<<D as Decoder>::Object>>;

@@ -164,8 +164,8 @@ impl<D: Decoder> Cache<D> {
         self.state.lock().list(self.progress())
     }
 
-    /// Lists the objects whose keys begin with `prefix`, without waiting. The cost does not depend
-    /// on the number of other objects.
+    /// Lists the objects whose keys begin with `prefix`, without waiting. The other objects are not
+    /// scanned.
     #[must_use]
     pub fn peek_below(&self, prefix: &str) -> Vec<Arc<Entry<D::Object>>> {
         self.state.lock().below(prefix).map(Arc::clone).collect()
@@ -329,7 +329,8 @@ impl<D: Decoder<Object: Attributes>> Cache<D> {
         Subscription::from_state(list, events)
     }
 
-    /// The approximate number of watchers that get the same events as one with this filter.
+    /// The number of watchers that have the same first condition as `filter`, or, if it has none,
+    /// no condition. Key prefixes are ignored, and watchers that have closed may still count.
     #[must_use]
     pub fn peers(&self, filter: &Filter) -> usize {
         self.state.lock().peers(filter)

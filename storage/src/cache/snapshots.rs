@@ -57,8 +57,8 @@ impl<T> ListSnapshots<T> {
         }
     }
 
-    /// An upper bound on the memory that the snapshots keep alive. An object counts once for each
-    /// snapshot that holds it.
+    /// The stored size of the outdated objects that the snapshots keep alive. An object counts once
+    /// for each snapshot that holds it.
     pub(super) fn outdated_bytes(&self) -> u64 {
         self.0.iter().map(|list| list.outdated_bytes).sum()
     }

@@ -1,4 +1,4 @@
-//! Reports each call to etcd, for the server's metrics.
+//! Reports calls to etcd for the server's metrics: writes, catch-up reads, reconnects and reloads.
 
 use std::fmt;
 use std::sync::{Arc, OnceLock};
@@ -13,7 +13,7 @@ use crate::backend::Key;
 pub struct EtcdCall<'a> {
     /// The operation's name in the metrics. Operations that kube-apiserver also has use its names.
     pub operation: &'static str,
-    /// The key that the call changed; `None` for calls that are not about one key.
+    /// The key that the call tried to change; `None` for calls that are not about one key.
     pub key: Option<&'a Key>,
     /// How long it took.
     pub took: Duration,
@@ -28,7 +28,7 @@ type CallObserver = Box<dyn Fn(EtcdCall<'_>) + Send + Sync>;
 pub struct EtcdCalls(Arc<OnceLock<CallObserver>>);
 
 impl EtcdCalls {
-    /// Reports all later calls to `observer`, unless the store has an observer already.
+    /// Sets the observer that later calls are reported to, unless the store has one already.
     pub fn report_to(&self, observer: impl Fn(EtcdCall<'_>) + Send + Sync + 'static) {
         self.0.get_or_init(|| Box::new(observer));
     }

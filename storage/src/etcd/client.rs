@@ -1,8 +1,9 @@
 //! Connections to etcd, and calls on them.
 //!
 //! A connection never reconnects. Restoring a backup restarts etcd and so breaks the connection,
-//! which means that one connection never mixes data from before and after a restore. Calls have an
-//! idle timeout, but no overall deadline.
+//! which means that a direct connection never mixes data from before and after a restore. A
+//! connection to a gRPC proxy can survive a restore. Calls have an idle timeout, but no overall
+//! deadline.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -47,7 +48,7 @@ pub(super) struct EtcdClient {
     tls: Arc<rustls::ClientConfig>,
     /// A round-robin counter for choosing the next member.
     next_member: AtomicUsize,
-    /// How many attempts in a row have timed out.
+    /// How many connection attempts have timed out since the last successful one.
     timeouts: AtomicUsize,
 }
 

@@ -30,9 +30,9 @@ const RECONNECT_PAUSE: Duration = Duration::from_millis(100);
 /// The retry interval while the data in etcd is unusable, for example because the prefix was
 /// deleted.
 const UNUSABLE_PAUSE: Duration = Duration::from_secs(1);
-/// The amount added to all revisions after etcd is restored from a backup. Other replicas may have
-/// seen higher revisions before the restore than this one, and a large jump saves them from adding
-/// a second offset.
+/// After etcd is restored from a backup, the new base revision is this far above the highest known
+/// revision. Other replicas may have seen higher revisions before the restore than this one, and a
+/// large jump saves them from adding a second offset.
 const RESTORE_REVISION_BUMP: u64 = 1_000_000_000;
 const EMPTIED: &str = "was emptied: restore etcd, import a store or restart a server";
 

@@ -3,7 +3,7 @@
 //! Every write also updates the etcd key `head`, except a deletion in a full etcd (see
 //! `CatchUpTarget`). For a consistent read, the server fetches that key with a linearizable read,
 //! and waits until the copy has reached its revision. Watch progress notifications cannot be used
-//! for this, because etcd 3.4 lacks them.
+//! for this, because they are unreliable before etcd 3.4.31 and 3.5.13.
 
 use std::pin::pin;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -31,7 +31,7 @@ use crate::sled::tools::Contents;
 /// The interval between etcd health checks. A successful consistent read or write postpones the
 /// next check.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// How long the in-memory copy may lag behind etcd before reads fail.
+/// How long the in-memory copy may lag behind etcd before consistent reads fail.
 const LAG_MAX: Duration = Duration::from_secs(5);
 /// How often to free the in-memory history that etcd has compacted. Changes younger than this
 /// interval are not freed.
@@ -87,7 +87,8 @@ pub(super) struct EtcdMirror {
     /// The sequence number and result of the last finished read.
     last_read: watch::Sender<(u64, Result<CatchUpTarget, Error>)>,
     read_wanted: Notify,
-    /// When the in-memory copy was last known to contain every write that etcd had acknowledged.
+    /// When a consistent read or write last showed that the in-memory copy was up to date. Health
+    /// checks do not set it.
     current_at: Mutex<Instant>,
 }
 
@@ -143,7 +144,7 @@ impl EtcdMirror {
 
     /// Waits until the in-memory copy contains every write that etcd had acknowledged before this
     /// call. Fails if etcd is restored meanwhile, so that the caller does not act on what it read
-    /// before.
+    /// before. While a `Waiting` guard exists, it retries instead of failing.
     pub(super) async fn catch_up(&self) -> Result<(), Error> {
         let begin = Instant::now();
         loop {
@@ -259,14 +260,14 @@ impl EtcdMirror {
     }
 
     /// Monitors etcd's availability, so that requests and `/readyz` can fail without waiting. A
-    /// request that has reached etcd serves as a check.
+    /// successful consistent read or write serves as a check.
     pub(super) async fn monitor_availability(&self) {
         let mut idle_timeout = IDLE_TIMEOUT_MIN;
         loop {
             self.sleep_until_health_check().await;
             let mut check = pin!(self.check_health(&mut idle_timeout));
-            // Use a plain timeout instead of a `TimeoutBudget`: stale data must not be served even
-            // if this server caused the delay.
+            // Use a plain timeout instead of a `TimeoutBudget`: a stale copy must count as a
+            // failure even if this server caused the delay.
             let (checked, is_late) = match timeout(LAG_MAX, &mut check).await {
                 Ok(checked) => (checked, false),
                 Err(_) => (Err(self.catch_up_timeout_error()), true),

@@ -1,7 +1,7 @@
 //! Reads a range of keys at one revision, in pages.
 //!
 //! On a slow network, etcd may compact that revision before the scan ends. The scan then switches
-//! to the newest revision. For the pages already read, it fetches only the keys that have changed.
+//! to the newest revision. For the pages already read, it tries to fetch only the changed keys.
 
 use std::collections::{BTreeMap, VecDeque};
 

@@ -131,7 +131,7 @@ impl EtcdMirror {
 
     /// Deletes a key from a full etcd with a plain read and delete. Before 3.4.20 and 3.5.7, etcd
     /// rejects every transaction while its file exceeds the quota. It also rejects puts until the
-    /// alarm is disarmed, so the key cannot change after the read here.
+    /// alarm is disarmed, so the key cannot be overwritten after the read here.
     async fn delete_without_transaction(
         &self,
         key: &Key,

@@ -63,8 +63,8 @@ impl VersionValue {
         }
     }
 
-    /// Replaces the value with a diff against `next`, if that at least halves its size. No lock is
-    /// held while the diff is computed.
+    /// Tries to replace the value with a diff against `next`, which must at least halve its size.
+    /// No lock is held while the diff is computed.
     pub(super) fn replace_with_diff(&self, next: &Self) {
         if self.is_opaque() {
             return;

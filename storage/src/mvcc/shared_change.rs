@@ -61,7 +61,7 @@ impl SharedChange {
         self.values().map(VersionValue::len).max().unwrap_or_default()
     }
 
-    /// Stores the value that an update has overwritten as a diff against the new value.
+    /// Tries to store the value that an update has overwritten as a diff against the new value.
     pub(crate) fn replace_previous_with_diff(&self) {
         if let Some(current) = &self.current.value
             && let Some(KeyVersion { value: Some(previous), .. }) = &self.previous

@@ -91,7 +91,7 @@ fn a_log_whose_tail_has_an_erased_segment_keeps_its_snapshot() {
     assert!(!needs_no_trial(mixed.path()));
 
     // Empty the file `tip`, which records the last acknowledged revision. After a power failure it
-    // can be stale, so recovery must not rely on it to detect a truncated log.
+    // can be stale, so recovery must choose the snapshot without its help.
     fs::write(copy.path().join("tip"), "").unwrap();
     subject.assert_opens_in(copy.path());
 }
@@ -204,7 +204,7 @@ fn a_torn_segment_header_stops_no_start_without_a_place_beside_the_log() {
     fs::write(path.join("db"), log).unwrap();
     assert!(!needs_no_trial(path));
 
-    // This has the same effect on a trial as a full disk.
+    // Block every path for a trial copy beside the log, as a full disk would.
     for name in ["db.trial", "db.trial-2", "db.trial-3"] {
         fs::write(path.join(name), "").unwrap();
     }

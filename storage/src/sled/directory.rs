@@ -88,7 +88,8 @@ impl StoreDirectory {
         let opened = writable.or_else(|_| File::open(&self.log)).map_err(cannot("open", &self.log));
         let Some(log) = ignore_not_found(opened)? else { return Ok(None) };
         lock(&log, try_lock).map_err(cannot("lock", &self.log))?;
-        // A server also gives up the lock of a log that it has replaced with a rewritten one.
+        // The lock may have been free only because a running server has just replaced this file
+        // with a rewritten log.
         if self.is_log(&log) { Ok(Some(log)) } else { Err(io::ErrorKind::WouldBlock.into()) }
     }
 
@@ -175,8 +176,8 @@ impl StoreDirectory {
         }
     }
 
-    /// Removes the unused recovery files once the store is open. Then syncs the directory, to
-    /// persist sled's new files and any last change of a process that was killed.
+    /// Removes the snapshots that `prepare_opening` renamed, once the store is open. Then syncs the
+    /// directory, to persist sled's new files and any last change of a process that was killed.
     pub(super) fn finish_opening(&self) -> io::Result<()> {
         for snapshot in self.snapshots()?.iter().filter(|snapshot| is_hidden(snapshot)) {
             remove(snapshot)?;
@@ -220,8 +221,8 @@ impl StoreDirectory {
     }
 
     /// Replaces the log with the new log in `workspace`, keeping the old log's owner and
-    /// permissions. If this fails, the old log is still in place. Otherwise [`Self::finish_swap`]
-    /// must precede any write.
+    /// permissions. If this fails, the old log is still in place. Otherwise the directory must be
+    /// synced before the store accepts a write, which [`Self::finish_swap`] does.
     pub(super) fn swap(&self, workspace: &Path) -> io::Result<()> {
         self.check_directory_not_moved()?;
         let old = self.log.metadata().map_err(cannot("find", &self.log))?;
@@ -243,7 +244,8 @@ impl StoreDirectory {
     /// files.
     pub(super) fn finish_swap(&self) -> io::Result<()> {
         self.sync()?;
-        // The user may have added a file since the store was opened.
+        // Remove only files with a valid checksum, because the user may have added a file since the
+        // store was opened.
         let remove_own =
             |file: &PathBuf| if foreign::has_valid_checksum(file)? { remove(file) } else { Ok(()) };
         for files in [self.snapshots(), blob_files(&self.path)] {
@@ -356,7 +358,8 @@ pub(super) fn snapshot_position(snapshot: &Path) -> Option<u64> {
     u64::from_str_radix(digits, 16).ok()
 }
 
-/// Includes unfinished snapshots, those renamed by `prepare_opening`, and backups made by `cp -b`.
+/// Whether this is the file name of a snapshot. That includes unfinished snapshots, those renamed
+/// by `prepare_opening`, and backups made by `cp -b`.
 pub(super) fn is_snapshot_name(name: &[u8]) -> bool {
     let Some(rest) = name.strip_prefix(b"snap.") else { return false };
     let Some((position, ending)) = rest.split_at_checked(16) else { return false };

@@ -320,7 +320,8 @@ async fn no_change_is_acknowledged_after_a_rewrite_has_lost_the_log_or_panicked(
         for key in ["/waiting", "/later"] {
             let outcome = store.commit(create(key, "1")).await;
             assert!(matches!(outcome, Err(Error::ReadOnly(_))), "{key}: {outcome:?}");
-            // A request that is sent just while the channel closes would get no answer.
+            // Wait until the channel is closed, because a request that is sent while it closes
+            // would get no answer.
             if expected == "the writer panicked" {
                 store.requests.as_ref().unwrap().closed().await;
             }

@@ -75,7 +75,7 @@ pub(super) fn keep_under_second_name(file: &Path) -> io::Result<()> {
     // Files that had the same name at different times must get different second names.
     let name = file.file_name().unwrap_or_default().display();
     let kept = file.with_file_name(format!("kept-{}-{}-{name}", found.ino(), found.mtime()));
-    // A killed start may have left a part of a copy.
+    // Compare the sizes, because a server that was killed while copying leaves a partial copy.
     let is_kept = kept.metadata().is_ok_and(|kept| kept.len() == found.len());
     if !is_kept && fs::hard_link(file, &kept).is_err() {
         let copied = fs::copy(file, &kept).and_then(|_| File::open(&kept)?.sync_all());

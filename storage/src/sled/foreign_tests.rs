@@ -135,7 +135,8 @@ fn a_copy_of_a_store_is_kept_under_any_name() {
     drop(TestStore::open(restarted.path()));
     fs::remove_file(compacted.path().join("tip")).unwrap();
     tools::compact(compacted.path()).unwrap();
-    // Without a snapshot and with an empty tip, it has the same files as an unfinished rewrite.
+    // The compacted store has no snapshot and an empty tip, so it has the same files as an
+    // unfinished rewrite, except for the marker.
     assert_eq!(fs::read(compacted.path().join("tip")).unwrap(), b"");
     for original in [&fresh, &restarted, &compacted] {
         let folder = copy_of(original.path());
@@ -162,7 +163,8 @@ fn what_a_crash_leaves_of_a_workspace_is_removed() {
     let directory = StoreDirectory::lock(store.path()).unwrap();
     let _rewrite = LogRewrite::begin(&directory).unwrap();
     copy_over(small_store().path(), &Workspace::Trial.create(&directory).unwrap());
-    // These were killed before they got a marker.
+    // These have no marker, but are removed because they hold no file. A server that is killed
+    // before it creates the marker leaves the first one.
     fs::create_dir(store.path().join("db.trial-2")).unwrap();
     fs::create_dir_all(store.path().join("db.rewrite-2/blobs")).unwrap();
 

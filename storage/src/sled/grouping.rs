@@ -28,7 +28,7 @@ pub(super) fn is_large(value: Option<&Bytes>) -> bool {
     value.is_some_and(|value| value.len() > SMALL_BYTES_MAX.get())
 }
 
-/// Whether so many requests are waiting that a further one would save no sync.
+/// Whether `waiting` holds so many requests or bytes that the writer should not wait for more.
 pub(super) fn fills_a_group(waiting: &[WriterRequest]) -> bool {
     waiting.len() >= GROUP_MAX.get()
         || waiting.iter().map(value_bytes).sum::<usize>() >= GROUP_BYTES_MAX.get()

@@ -24,7 +24,7 @@ pub(super) struct DiskFailure {
     pub(super) uncertain: Vec<Change>,
     /// The time of the next check, and the current backoff.
     next: Option<(Instant, Duration)>,
-    /// Set if the disk has lost acknowledged changes, from which there is no recovery.
+    /// Set if the log could be reopened but lacks acknowledged changes. No more checks follow.
     is_permanent: bool,
 }
 

@@ -42,7 +42,8 @@ pub(super) trait Journal: Send + 'static {
         Durability::Synced
     }
 
-    /// Does a short step towards freeing disk space. Returns false if there was nothing to do.
+    /// Does a step towards freeing disk space, which is short unless the disk is nearly full.
+    /// Returns false if there was nothing to do.
     ///
     /// # Errors
     ///

@@ -58,8 +58,8 @@ pub(super) struct SledLog {
     pub(super) floor: Revision,
     /// The size of all records, including superseded records and deletions.
     pub(super) record_bytes: u64,
-    /// Tracks the blob files that need syncing. It is `None` for a log that this process created,
-    /// which never gets any.
+    /// Tracks the blob files that need syncing. It is `None` if the log was new when it was opened,
+    /// because such a log never gets any.
     blobs: Option<BlobFiles>,
 }
 

@@ -10,7 +10,7 @@
 //!
 //! sled's own cache keeps the full values of the last few thousand writes in memory until the next
 //! rewrite. After a failed write, the store is read-only until it has reopened its files and found
-//! every acknowledged change in them. A truncated log is rejected, not repaired.
+//! every acknowledged change in them. A log that has lost such a change is rejected, not repaired.
 
 mod directory;
 mod disk;

@@ -90,8 +90,8 @@ fn try_sources<T>(
         |copy: TempStoreCopy| catch_panic_as_corruption(&directory.name, || read(&copy.path));
     let create_copy = |source: &RecoverySource| TempStoreCopy::create(directory, source, folder);
 
-    // Take the room of an interrupted rewrite only if there is no other, so that a store which is
-    // refused keeps all its files.
+    // A store that fails to open should keep all its files. So delete those of an interrupted
+    // rewrite only if the copy does not fit otherwise.
     let mut copy = create_copy(&sources.likeliest);
     if matches!(copy, Ok(None)) {
         Workspace::Rewrite.remove(directory);

@@ -18,8 +18,8 @@ use super::space::GROWTH_FACTOR;
 use super::workspace::Workspace;
 use crate::backend::Revision;
 
-/// The minimum number of bytes that one step of a rewrite copies. A write may have to wait for one
-/// step.
+/// The minimum number of bytes that each step of a rewrite copies, except the last. A write may
+/// have to wait for one step.
 const STEP_BYTES: Tunable = Tunable::new(512 << 10);
 /// Lets a rewrite outpace incoming writes: it copies up to this multiple of the bytes that are
 /// written. Small changes make the next step longer. Large changes add steps instead, for which

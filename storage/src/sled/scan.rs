@@ -88,8 +88,9 @@ impl LogScan {
         self.segments.last_key_value().map_or(0, |(position, _)| position + SEGMENT)
     }
 
-    /// Whether a segment before the segment containing `position` is damaged. Without a snapshot,
-    /// sled would skip the rest of that segment, or cut the log off there.
+    /// Whether any segment header, or a segment before the one containing `position`, is damaged.
+    /// Without a snapshot, sled would skip the rest of the damaged segment, or cut the log off
+    /// there.
     pub(super) fn has_damage_before(&self, position: u64) -> bool {
         let mut earlier = self.segments.range(..segment_start(position));
         self.has_damaged_header || earlier.any(|(_, segment)| !segment.is_finished())
@@ -192,7 +193,7 @@ impl SegmentHeader {
 
 pub(super) struct LogMessage<'a> {
     pub(super) kind: u8,
-    /// The number of the page that it replaces or changes.
+    /// The number of the page that the message replaces or changes.
     pub(super) page: u64,
     pub(super) body: &'a [u8],
     /// The message's length, including its header.

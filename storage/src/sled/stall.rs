@@ -10,8 +10,8 @@ use std::time::Duration;
 /// The interval between checks for a stall. Checks are counted instead of elapsed time, so that a
 /// suspended process does not report a stall when it resumes.
 pub(super) const TICK: Duration = Duration::from_secs(5);
-/// This many ticks without progress count as a stall. That is at least a minute, so a waiting
-/// request has already timed out.
+/// This many ticks without progress count as a stall. That is at least a minute, which is the
+/// default `--request-timeout`.
 pub(super) const STALLED_TICKS: u32 = 13;
 const STALLED: &str = "writes are waiting, but the store has committed none for a minute";
 

@@ -23,7 +23,8 @@ pub struct StartupReserve {
 }
 
 impl StartupReserve {
-    /// Lets writes to `store` use the reserved space until the returned guard is dropped.
+    /// Lets writes to `store` use the reserved space until they total more than `START_BYTES_MAX`,
+    /// or the returned guard is dropped.
     pub fn on(store: &mut Sled) -> Arc<Self> {
         let starting = Arc::default();
         store.starting = Arc::downgrade(&starting);

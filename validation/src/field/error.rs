@@ -108,7 +108,7 @@ impl Shown {
         Self("null".to_owned())
     }
 
-    /// Uses `text` verbatim and unquoted, for numbers that the caller has already formatted.
+    /// Uses `text` verbatim and unquoted, for a value that the caller has already formatted.
     #[must_use]
     pub fn plain(text: String) -> Self {
         Self(text)

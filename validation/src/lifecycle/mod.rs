@@ -23,8 +23,9 @@ use compare::{ErrorComparison, MatchSet};
 /// The settings for merging the handwritten and declarative validation errors of one request.
 #[derive(Clone, Copy)]
 pub struct Lifecycle<'a> {
-    /// Whether to report mismatches between handwritten and declarative errors (feature gate
-    /// `DeclarativeValidation`). Both validations run either way.
+    /// Whether to report mismatches between handwritten and declarative errors. Both validations
+    /// run either way. kube-apiserver takes this from the feature gate `DeclarativeValidation`, but
+    /// this server always compares.
     pub compare: bool,
     /// `DeclarativeValidationBeta`: whether beta validation tags are enforced.
     pub enforce_beta: bool,

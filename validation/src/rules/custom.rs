@@ -16,8 +16,8 @@ pub type CustomRule = fn(&PathRef<'_>, &Value, Option<&Value>) -> ErrorList;
 
 /// A user-defined validation tag.
 ///
-/// A custom tag can be used wherever built-in tags can, including inside `alpha`, `beta` and
-/// `eachVal`. An update does not call it for unchanged values (ratcheting).
+/// A custom tag can be used on fields and types, also inside `alpha`, `beta` and `eachVal`. It is
+/// ratcheted like the built-in tags: an update normally skips it for an unchanged value.
 pub trait CustomTag: Send + Sync + 'static {
     /// The prefixed name, such as `example:even`. In attributes it is written `example::even`.
     fn name(&self) -> &'static str;

@@ -266,7 +266,8 @@ impl<'a> RuleEngine<'a> {
         errors
     }
 
-    /// Calls `check` for each new or changed list item or map value, skipping nil ones.
+    /// Calls `check` for each new or changed list item or map value, skipping nil ones. If the
+    /// items of a list have no identity, all of them count as new.
     pub(super) fn for_each_value(
         &self,
         node: &ValueNode<'_>,

@@ -19,7 +19,8 @@ pub(super) struct TypePlan {
     pub(super) checks: ValueChecks,
     pub(super) struct_checks: Vec<StructCheck>,
     pub(super) fields: Vec<FieldPlan>,
-    /// Whether the type, or any type nested in it, has a check.
+    /// Whether the type, or any type nested in it, may have a check. If not, its values are
+    /// skipped.
     pub(super) is_validated: bool,
 }
 
@@ -131,7 +132,8 @@ fn plan_type(
     }
 }
 
-/// For each type, whether it or any type nested in it has rules.
+/// For each type, whether it or any type nested in it has a field with rules, or a rule of its own
+/// that checks a single value.
 fn validated_types(model: &Model<Rule>) -> Vec<bool> {
     let mut validated: Vec<bool> = model
         .types

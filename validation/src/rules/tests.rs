@@ -1,4 +1,4 @@
-//! Tests every validation tag against recorded inputs and expected errors.
+//! Tests the validation tags against recorded inputs and expected errors.
 
 use std::sync::LazyLock;
 

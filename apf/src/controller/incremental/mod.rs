@@ -155,7 +155,7 @@ impl IncrementalConfig {
         if pending.has_changed_levels || running.in_use.values().any(|level| level.quiescing) {
             controller.activate(&mut running, Vec::new(), self.levels.clone());
         } else {
-            // As in kube-apiserver, every change ends the borrowing period.
+            // As in kube-apiserver, every configuration change triggers a borrowing adjustment.
             controller.adjust_levels(&mut running);
         }
         if pending.has_changed_levels || running.in_use.len() != level_count {

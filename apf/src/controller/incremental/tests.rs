@@ -33,7 +33,7 @@ enum Step {
 
 fn arbitrary_schema_write() -> impl Strategy<Value = Step> {
     let subjects = prop::collection::vec((0..3_usize, 0..3_usize), 1..3);
-    // With 17 copies of a rule, its subjects get a `TargetIndex`.
+    // 17 copies of a rule exceed `FEW_RULES`, so its subjects can get a `TargetIndex`.
     let rule = (arbitrary_schema_for_all_users(), subjects, select(&[1_usize, 17][..]));
     let parts = (
         select(SCHEMA_NAMES),

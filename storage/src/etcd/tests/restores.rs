@@ -233,7 +233,8 @@ async fn a_change_that_is_compacted_between_the_load_and_the_watch_is_not_missed
 #[tokio::test]
 #[ignore = "needs etcd"]
 async fn a_write_that_is_sent_before_a_restore_is_noticed_fails_and_is_not_a_conflict() {
-    // Another replica has raised the revisions, or the key `head` has gone back.
+    // Two signs of a restore: another replica has raised the base revision in the key `format`, or
+    // the key `head` has a lower version than before.
     for (key, value) in [("/a/format", Some("apiserver objects 1 1000")), ("/a/head", None)] {
         let member = EtcdProcess::new().await;
         member.open("/a").await.commit(create("/a", "1")).await.unwrap();

@@ -21,7 +21,8 @@ pub(super) fn would_exhaust_memory(directory: &Path, bytes: u64) -> bool {
     statfs(directory).is_ok_and(|system| system.f_type == TMPFS_MAGIC) && !fits_in_memory(bytes)
 }
 
-/// The kernel kills a process that runs out of memory, so this leaves half for reading the copy.
+/// Whether a copy of this size takes at most half of the free memory. The rest is left for reading
+/// the copy, because the kernel kills a process that runs out of memory.
 fn fits_in_memory(bytes: u64) -> bool {
     free_memory_bytes(Path::new("/")).is_none_or(|free| bytes <= free / 2)
 }

@@ -18,7 +18,7 @@ use crate::sled::source::RecoverySource;
 use crate::sled::space::{OPENING_BYTES, RESERVE_BYTES};
 use crate::sled::workspace::{Workspace, remove_marker_last};
 
-/// A log is at least this many times as large as its snapshot.
+/// The store's size divided by this estimates the size of the snapshot that sled writes for a copy.
 const LOG_TO_SNAPSHOT_RATIO: u64 = 100;
 
 /// Where the directory of a copy may be. When sled reads a store from 0.1.6 or earlier, it can
@@ -45,7 +45,7 @@ impl CopyMethod<'_> {
     fn copies_log_unnamed(self) -> bool {
         match self {
             Self::Full { .. } => false,
-            // A clone has a name, unlike a file in memory.
+            // On Linux the copy is a file in memory. Elsewhere it is a clone, which has a name.
             Self::SpaceSaving => cfg!(target_os = "linux"),
             Self::LogOnDiskOf(_) => true,
         }
@@ -89,7 +89,7 @@ impl TempStoreCopy {
                 let Err(error) = copy.fill(&files, store_bytes, method) else {
                     return Ok(Some(copy));
                 };
-                // The other methods can also fail because the system does not support them.
+                // Methods other than `Full` can also fail because the system does not support them.
                 let lacks_room = matches!(error.kind(), FileTooLarge | QuotaExceeded | StorageFull);
                 if !lacks_room && matches!(method, CopyMethod::Full { .. }) {
                     return Err(error);
@@ -139,7 +139,7 @@ impl TempStoreCopy {
 impl Drop for TempStoreCopy {
     fn drop(&mut self) {
         drop(remove_marker_last(&self.path));
-        // Free its room now, even if one of sled's threads still has the log open.
+        // Free the log's space now, even if one of sled's threads still has the file open.
         if let Some(log) = &self.log {
             drop(log.set_len(0));
         }
