@@ -1,7 +1,7 @@
 //! Checks RBAC manifests against a `TestServer`: `cargo run --example check_rbac`.
 //!
-//! Any client that reads a kubeconfig works. With the feature `kube`, `TestServer::client_as` returns
-//! a kube-rs client, which replaces the function `get` below.
+//! Any client that reads a kubeconfig works. With the feature `kube`, `TestServer::client_as`
+//! returns a kube-rs client, which replaces the function `get` below.
 
 use std::error::Error;
 use std::io::{BufRead, BufReader, Write};

@@ -1,5 +1,5 @@
 //! Keeps the module paths and deprecated functions of earlier versions of this crate working. In
-//! this crate only tests use them, and `cargo doc` hides them.
+//! this crate only `main.rs` and tests use them, and `cargo doc` hides them.
 
 #![expect(missing_docs, reason = "the modules only re-export")]
 

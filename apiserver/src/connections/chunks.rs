@@ -11,7 +11,7 @@ use tuning::Tunable;
 /// The maximum chunk size. A connection buffers a whole chunk even if it can send only one byte.
 const CHUNK_BYTES: Tunable = Tunable::new(32 * 1024).at_least(256);
 
-/// After sending this many bytes, the connection's task yields to the runtime. Otherwise a client
+/// After this many bytes, the task that sends a body yields to the runtime. Otherwise a client
 /// that reads fast would keep the thread busy with encryption until the whole body is sent.
 pub(crate) const BYTES_IN_A_ROW_MAX: Tunable = Tunable::new(256 * 1024);
 

@@ -112,8 +112,8 @@ pub(super) struct ClientChain {
 impl ClientChain {
     /// Verifies the chain that a client sent; `None` if it sent no certificate.
     pub(super) async fn verify(tls: ServerTls, sent: &[CertificateDer<'static>]) -> Option<Self> {
-        // Verify large chains one at a time, so that untrusted clients can keep at most one CPU
-        // busy.
+        // Verify large chains one at a time, so that untrusted clients cannot keep more than one
+        // CPU busy by sending them.
         static UNUSUAL: Semaphore = Semaphore::const_new(1);
         let is_usual = sent.len() <= USUAL_CERTIFICATES_MAX.get()
             && sent.iter().map(|der| der.len()).sum::<usize>() <= USUAL_BYTES_MAX.get();

@@ -1,7 +1,8 @@
 //! Batches the frames of an HTTP/2 connection into fewer socket writes, like `TCP_CORK`.
 //!
-//! h2 flushes after each DATA frame, which is at most 16 KiB. This module encrypts each frame
-//! immediately, but sends the data only when the connection is idle or rustls' buffer is full.
+//! h2 flushes after each DATA frame, which by default is at most 16 KiB. This module encrypts each
+//! frame immediately, but sends the data only when the connection is idle or rustls' buffer is
+//! full.
 
 use std::future::poll_fn;
 use std::io::{self, IoSlice, Write as _};

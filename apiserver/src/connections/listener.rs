@@ -142,8 +142,8 @@ impl TlsListener {
     }
 }
 
-/// Waits for connections to close, and aborts those still open [`limits::DRAIN_MAX`] after the last
-/// response.
+/// Waits for connections to close, and aborts those still open [`limits::DRAIN_MAX`] after
+/// `drained` completes. An immediate shutdown aborts them at once.
 async fn drain(connections: &TaskTracker, shutdown: &Shutdown, drained: impl Future<Output = ()>) {
     let late = async {
         drained.await;

@@ -84,7 +84,8 @@ pub mod limits {
     /// The maximum number of bytes of an unread HTTP/1 request body that the server drains in order
     /// to reuse the connection. kube-apiserver has the same limit.
     pub const UNREAD_BYTES_MAX: u64 = 256 * 1024;
-    /// The timeout for draining an unread body, after which the connection is closed.
+    /// The timeout for draining an unread HTTP/1 body, after which the connection is closed. It is
+    /// also the longest wait for each frame of an HTTP/2 body that is being discarded.
     pub const UNREAD_MAX: Duration = Duration::from_secs(5);
     /// The most headers in an HTTP/1 request. It is high because impersonation sends a header per
     /// group.
@@ -108,7 +109,7 @@ pub mod limits {
     pub const PING_INTERVAL: Duration = Duration::from_secs(30);
     /// The timeout for a ping's acknowledgement.
     pub const PING_TIMEOUT: Duration = Duration::from_secs(15);
-    /// How long connections may stay open during shutdown after the last response.
+    /// How long connections may stay open once shutdown has stopped waiting for running requests.
     pub const DRAIN_MAX: Duration = Duration::from_secs(1);
     /// The listen backlog, unless the OS has a lower limit. When it is full, connection attempts
     /// are dropped, and clients retry only after a second.

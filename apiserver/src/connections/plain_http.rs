@@ -4,7 +4,8 @@ use tokio::io::AsyncWriteExt as _;
 use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout_at};
 
-/// The prefixes of HTTP requests. A TLS record begins with a byte below 0x20.
+/// The prefixes by which plain HTTP requests are recognized. None of them can begin a TLS record,
+/// whose first byte is below 0x20.
 const METHODS: [&[u8; 5]; 5] = [b"GET /", b"HEAD ", b"POST ", b"PUT /", b"OPTIO"];
 
 /// The response that kube-apiserver sends to plain HTTP on its TLS port.

@@ -31,7 +31,7 @@ const HYPERS_HEADERS: &[u8] = b"connection: close\r\ncontent-length: 0\r\ndate: 
 /// Kubernetes Status body.
 pub(super) struct ExplainRejectedHead<IO> {
     stream: IO,
-    /// The bytes read since the last write.
+    /// The number of bytes read since the last write.
     unanswered_bytes: usize,
     /// The first character of the request's URL that should have been escaped, if any.
     unescaped: Option<u8>,
@@ -48,8 +48,8 @@ impl<IO: AsyncWrite + Unpin> ExplainRejectedHead<IO> {
         self.stream
     }
 
-    /// If `written` is hyper's own error response, queues a replacement for the next flush and
-    /// returns true.
+    /// If `written` is hyper's own response to an overlong head or an unescaped character, queues a
+    /// replacement for the next flush and returns true.
     fn intercept_rejection(&mut self, written: &[u8]) -> bool {
         let is_long = std::mem::take(&mut self.unanswered_bytes) > URL_BYTES_MAX;
         let unescaped = self.unescaped.take();

@@ -154,7 +154,7 @@ fn has_one_host(request: &Request<Incoming>) -> bool {
     }
 }
 
-/// kube-apiserver's response to a missing or repeated `Host` header.
+/// The response to a missing or repeated `Host` header, which kube-apiserver also rejects with 400.
 fn bad_host_response() -> Response<Body> {
     let mut response = Response::new(Body::from("400 Bad Request"));
     *response.status_mut() = StatusCode::BAD_REQUEST;

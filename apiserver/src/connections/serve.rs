@@ -30,7 +30,7 @@ pub trait RequestHandler: Clone + Send + Sync + 'static {
     /// Called when a TLS handshake fails.
     fn handshake_failed(&self) {}
 
-    /// Waits until all in-flight requests have completed.
+    /// Waits for in-flight requests during shutdown. It may give up before all have completed.
     fn drained(&self) -> impl Future<Output = ()> + Send {
         std::future::ready(())
     }
@@ -145,8 +145,9 @@ pub(crate) fn when_woken<F: Future>(future: F) -> impl Future<Output = F::Output
     }
 }
 
-/// Completes if no request arrives within [`limits::HEAD_MAX`]. hyper has one timeout for all
-/// HTTP/1 requests, and none for the HTTP/2 preface or first request.
+/// Completes if no request arrives within [`limits::HEAD_MAX`]. hyper cannot enforce this: on
+/// HTTP/1 it uses the same header timeout for the first request as for later ones, and on HTTP/2 it
+/// has no timeout for the preface or the first request.
 async fn first_request_timeout(has_request: &AtomicBool) {
     tokio::time::sleep(limits::HEAD_MAX).await;
     if has_request.load(Ordering::Relaxed) {

@@ -15,7 +15,7 @@ use super::unread_watch::{WatchBody, drop_when_unread};
 use super::{ConnectionInfo, in_chunks, limits};
 
 /// Responses up to this size get no stall timeout. Even if one is stalled on every stream of a
-/// connection, together they use only about a megabyte.
+/// connection, together they use only about a megabyte at the default stream limit.
 const SMALL_BYTES: u64 = 4 * 1024;
 
 /// Tracks when each large response of a connection last made progress.

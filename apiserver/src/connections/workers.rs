@@ -65,7 +65,8 @@ impl ConnectionThreads {
         Self { min_connections: FEW_CONNECTIONS.get(), ..self }
     }
 
-    /// The runtime for a new connection: the worker with the fewest connections and streams.
+    /// The runtime for a new connection: the worker with the fewest connections and streams. It is
+    /// the caller's runtime if there are no workers, or fewer than `min_connections` are open.
     pub(super) fn choose(&self, open_connections: usize) -> Handle {
         if open_connections < self.min_connections {
             return Handle::current();

@@ -18,7 +18,7 @@ pub(crate) async fn read(backend: &dyn Backend) -> Result<Option<ClusterKeys>, O
 
 /// Deletes the ConfigMap of trusted CAs if it lists the CA that a standalone server generated for
 /// this store. A later startup step recreates the ConfigMap without that CA. The deletion is needed
-/// because replicas only ever add CAs to the list.
+/// because replicas otherwise keep a listed CA until it expires.
 pub(crate) async fn unpublish_generated_ca(backend: &dyn Backend) -> Result<(), OpenStoreError> {
     let Some(keys) = read(backend).await? else { return Ok(()) };
     let has_ca = |value: &[u8]| {

@@ -1,4 +1,4 @@
-//! A store for tests of what replicas do to each other.
+//! A store for tests of races between replicas.
 
 use futures_util::future::BoxFuture;
 use storage::memory::Memory;

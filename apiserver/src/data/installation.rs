@@ -23,7 +23,8 @@ pub(crate) async fn initialize_store_if_new(
     now: i64,
     release: Release,
 ) -> Result<bool, OpenStoreError> {
-    // A new store on etcd already has one entry, the `ClusterKeys` that its replicas share.
+    // A new store on etcd may already have one entry: the `ClusterKeys` that replicas share outside
+    // cluster mode.
     let entries_when_new = usize::from(backend.is_shared());
     let is_new = backend.status().keys <= entries_when_new;
     if is_new {
@@ -88,8 +89,8 @@ pub(crate) async fn record_node_simulation_flag(
 }
 
 /// Returns the Unix time at which Event expiry was first enabled for this store, and records `now`
-/// if there is none yet. Earlier versions of this server kept Events forever, so their Events get a
-/// full TTL counted from the upgrade.
+/// if there is none yet. Early versions of this server kept Events forever and recorded no such
+/// time.
 pub(crate) async fn get_or_init_event_expiry_start(backend: &dyn Backend, now: i64) -> i64 {
     let mut since = None;
     let _recorded = update_installation_record(backend, |record| {

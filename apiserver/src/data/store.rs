@@ -60,13 +60,14 @@ impl OpenStoreError {
 }
 
 /// A store that is created lazily. An existing store is opened immediately, but a new store is
-/// created only after the startup checks have passed.
+/// created only after the startup checks have passed. The store in the directory of envtest's
+/// `etcd` stub is an exception: it is created immediately.
 pub(crate) struct LazyStore {
     location: StoreLocation,
     opened: Option<Arc<dyn Backend>>,
-    /// While this guard is held, operations wait for an unavailable etcd instead of failing.
+    /// While this guard is held, operations wait up to a minute for an unavailable etcd.
     waiting: Option<Waiting>,
-    /// While this guard is held, writes may use the disk space that is reserved for startup.
+    /// While this guard is held, writes may use some of the disk space reserved for deletions.
     starting: Option<Arc<StartupReserve>>,
     /// The handle for observing calls to etcd. `None` unless etcd has been opened.
     calls: Option<EtcdCalls>,
@@ -78,7 +79,8 @@ enum StoreLocation {
 }
 
 impl LazyStore {
-    /// Opens the store if it exists. Otherwise only checks that it can be created.
+    /// Opens the store if it exists. Otherwise only checks that it can be created, unless it is
+    /// kept in the directory of envtest's `etcd` stub.
     pub(crate) async fn open_if_exists(settings: &Settings) -> Result<Self, OpenStoreError> {
         if let Some(store) = Self::open_under_envtest(settings).await? {
             return Ok(store);

@@ -3,8 +3,7 @@
 use std::time::Duration;
 
 const INTERVAL: Duration = Duration::from_secs(1);
-/// mimalloc's purge delay. mimalloc keeps freed memory for four times this value, which is one
-/// second.
+/// mimalloc's purge delay. mimalloc multiplies it by four, and so keeps freed memory for a second.
 const PURGE_DELAY_MILLISECONDS: std::ffi::c_long = 250;
 
 /// Periodically returns freed memory to the OS, after keeping it for up to a second for reuse. If

@@ -2,7 +2,7 @@
 //!
 //! The check gets none of the server's flags, so it knows neither the port nor the data directory,
 //! and it has no credentials. The server therefore answers on a local socket of its own, which
-//! only the container image turns on. Nothing is read from that socket.
+//! only the container image turns on. The server reads nothing from that socket.
 
 use std::io::{self, Read as _};
 use std::os::unix::net::{UnixListener, UnixStream};

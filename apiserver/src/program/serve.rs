@@ -29,8 +29,8 @@ pub(super) fn serve(
 
     let parent = config.ends_with_parent.then_some(parent);
     let mut builder = Builder::new_multi_thread();
-    // One thread is enough in cluster mode, where the controllers run in other processes. A second
-    // thread would only add wake-ups.
+    // One thread is enough in cluster mode, where most controllers run in other processes. A
+    // second thread would only add wake-ups.
     builder.worker_threads(if settings.cluster_mode.is_some() { 1 } else { OWN_THREADS });
 
     until_stopped(builder, parent, async |shutdown| {

@@ -116,8 +116,8 @@ impl ShutdownDrain {
         Ok(if info.is_long_running() { None } else { Some(self.running.token()) })
     }
 
-    /// Wraps a large response body, so that a shutdown waits for it as long as its client keeps
-    /// reading.
+    /// Wraps a large response body, so that a shutdown waits for it while its client keeps reading,
+    /// up to the request timeout.
     pub(crate) fn send(&self, body: Body, running: InFlightToken) -> Body {
         let sending = self.sending.token();
         let last_sent = Arc::clone(&self.last_sent);
@@ -129,7 +129,8 @@ impl ShutdownDrain {
         })
     }
 
-    /// Registers a watch, so that a graceful shutdown waits until the returned token is dropped.
+    /// Registers a watch until the returned token is dropped. `drained` waits for registered
+    /// watches for at most `--shutdown-watch-termination-grace-period`, which is 0 by default.
     pub(crate) fn enter_watch(&self) -> InFlightToken {
         self.watches.token()
     }
@@ -182,7 +183,8 @@ impl ShutdownDrain {
             self.wait_for_large_responses(start).await;
         });
         let watches = timeout(self.flags.watch_grace, self.watches.wait());
-        // The caller aborts anything that is still running after the timeouts.
+        // A timeout needs no handling here: the listener later closes any connection that is still
+        // busy.
         let _in_time = tokio::join!(requests, watches);
     }
 

@@ -80,8 +80,8 @@ pub struct SeatRequest<'a> {
 }
 
 impl FlowControl {
-    /// Builds the limiter that the flags select. The built-in priority levels apply until the first
-    /// configuration is read.
+    /// Builds the limiter that the flags select. Only the mandatory priority levels exist until the
+    /// first configuration is read.
     #[must_use]
     pub fn new(
         config: &Config,
@@ -254,9 +254,10 @@ impl FlowControl {
 
         match controller.admit(&request).await {
             Ok(Admitted { classification, work, waited, seats }) => {
-                // A cheap request runs to its end without yielding, so its level would never see
-                // more than one from each thread. Let the requests that have already arrived enter
-                // the level while this one holds its seats, as they would on kube-apiserver.
+                // A cheap request runs to its end without yielding, so a level would hold only one
+                // such request per thread, and a burst might never reach its limit. Yield, so that
+                // requests that have already arrived enter the level while this one holds its
+                // seats, as they would on kube-apiserver.
                 let lets_others_enter = classification.is_level_tight() && waited.is_zero();
                 note(classification, work, waited);
                 if lets_others_enter {
@@ -292,6 +293,7 @@ impl FlowControl {
     }
 
     /// Registers a watch, which raises the work estimate of writes to the objects that it watches.
+    /// Returns `None` if the watch is not counted, like a watch of one node's pods.
     #[must_use]
     pub fn register_watch(
         &self,

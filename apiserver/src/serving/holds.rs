@@ -117,7 +117,8 @@ fn is_exempt(write: &Attributes<'_>, manifest_kind: &str) -> bool {
     match (write.group_kind(), write.name) {
         // Without the server's own Lease, the controllers that `--load` waits for would not run.
         (("coordination.k8s.io", "Lease"), _) if write.operation != Operation::Delete => true,
-        // Every start creates these objects before the quotas, and a loaded pod needs its account.
+        // These objects are normally created before `--load` applies its quotas, so a waiting quota
+        // does not block them. A loaded pod also needs its ServiceAccount.
         (("", "ServiceAccount"), "default") | (("", "ConfigMap"), "kube-root-ca.crt")
             if manifest_kind == "ResourceQuota" =>
         {
@@ -134,7 +135,7 @@ fn rule_field_matches(rule: &Value, field: &str, value: &str) -> bool {
 }
 
 /// The sets of requests that are currently blocked. Each is paired with the kind of the unapplied
-/// manifest, for the error message.
+/// manifest, for the error message and for `is_exempt`.
 #[derive(Debug, Default, Clone)]
 pub(crate) struct ManifestHolds(Arc<ArcSwap<Vec<(HeldRequests, String)>>>);
 
@@ -161,14 +162,15 @@ impl ManifestHolds {
     }
 }
 
-/// The check runs first in the mutating phase, before any other plugin has read an outdated object.
+/// The check runs first in the mutating phase, so that it rejects a write before another mutating
+/// plugin can read an object, such as a LimitRange, that a waiting manifest will change.
 impl Plugin for ManifestHolds {
     fn handles(&self, phase: Phase, request: &Attributes<'_>) -> bool {
         phase == Phase::Mutate && self.blocking_kind(request).is_some()
     }
 
-    /// Reports a blocked write like one that a webhook will see, so that startup and the
-    /// controllers expect that it may be rejected.
+    /// Treats a blocked write as if a webhook matched it, so that startup and the controllers
+    /// expect that it may be rejected.
     fn shows_object(&self, phase: Phase, request: &Attributes<'_>) -> bool {
         self.handles(phase, request)
     }

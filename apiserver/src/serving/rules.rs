@@ -1,8 +1,8 @@
 //! Makes a request wait until recent changes to RBAC, admission and flow control objects have taken
-//! effect, so that outdated rules are never applied to it.
+//! effect, so that rules that were already outdated when it arrived are not applied to it.
 //!
-//! There is no wait for LimitRanges, quotas or the parameters of admission policies, because
-//! admission reads them directly from the watch caches.
+//! This module does not wait for LimitRanges, quotas or the parameters of admission policies,
+//! because admission reads them directly from the watch caches.
 //!
 //! Requests wait for RBAC changes, except most reads by `system:masters`. They wait for flow
 //! control changes, except `/healthz`, `/livez`, `/readyz` and requests by `system:masters`. Writes
@@ -22,7 +22,8 @@ use tokio::time::Instant;
 
 use super::holds::ManifestHolds;
 
-/// The maximum total time that a request waits for rule changes to take effect. It then gets a 429.
+/// The time limit of one wait for rule changes, after which the request gets a 429. A request can
+/// wait more than once, for example if it uses impersonation.
 const WAIT_MAX: Duration = Duration::from_secs(30);
 
 /// Returns the time at which a request stops waiting for rule changes and gets a 429. The wait uses
@@ -53,8 +54,8 @@ impl RulesInForce {
         info: &RequestInfo,
         give_up: Instant,
     ) -> Result<(), Status> {
-        // No stored object can restrict `system:masters`. It bypasses RBAC, and no FlowSchema can
-        // take precedence over `exempt`.
+        // RBAC and flow control objects cannot restrict `system:masters`. It bypasses RBAC, and no
+        // FlowSchema can take precedence over `exempt`.
         let is_limited = !user.is_in(MASTERS_GROUP);
         // Admission runs for writes, which include reviews (verb `create`), and also for a GET of a
         // subresource such as `exec`.

@@ -111,8 +111,8 @@ impl Server {
         self.catalog.now()
     }
 
-    /// Whether kube-controller-manager holds its Lease. The controllers observe that Lease, and tell
-    /// the quota locks.
+    /// Whether kube-controller-manager holds its Lease. The controllers observe that Lease, and
+    /// record the result in `quota_locks`.
     pub(crate) fn has_controller_manager(&self) -> bool {
         self.quota_locks.is_left_to_others()
     }

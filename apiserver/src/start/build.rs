@@ -279,8 +279,9 @@ async fn add_fault_resource(
     Ok((Arc::new(catalog.with(Arc::clone(&faults.store))), Some(faults)))
 }
 
-/// Creates the built-in objects, applies the manifests and starts the controllers. Manifests that
-/// must wait for a webhook are left to the returned [`PendingManifestLoader`].
+/// Creates the built-in objects, applies the manifests and starts the controllers. The last
+/// controllers, and manifests that must wait, for example for a webhook, are left to the returned
+/// [`PendingManifestLoader`].
 pub(super) async fn populate(
     server: &Arc<Server>,
     settings: &Settings,

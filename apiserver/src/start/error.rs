@@ -112,7 +112,7 @@ impl From<AccessError> for StartError {
 impl From<store::OpenStoreError> for StartError {
     fn from(error: store::OpenStoreError) -> Self {
         match error {
-            // These errors concern the files with which the server connects to etcd.
+            // Most of these errors concern the files with which the server connects to etcd.
             store::OpenStoreError::Flags(cause) => Self::file(cause),
             other => Self::store(other),
         }

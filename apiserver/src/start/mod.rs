@@ -2,7 +2,7 @@
 //!
 //! Startup has three phases, so that an invalid flag, file or manifest leaves no data behind:
 //!
-//! 1. `prepare` checks the flags, most files and an existing store, and writes nothing. If a
+//! 1. `prepare` checks the flags, most files and an existing store, and stores nothing. If a
 //!    rejected manifest could leave data behind, it also runs a `trial` start on a copy of the
 //!    store in memory.
 //! 2. `start_with` opens the store, and `build` makes the server and its first objects.
@@ -89,7 +89,8 @@ pub(crate) async fn start_program(
 ) -> Result<(Ready, StartedServer), StartError> {
     let mut workers = ConnectionThreads::start().map_err(StartError::Threads)?;
     if settings.cluster_mode.is_some() {
-        // The first few connections stay on this runtime, which saves waking another thread.
+        // While few connections are open, new ones stay on this runtime, which saves waking another
+        // thread.
         workers = workers.keep_first_connections_local();
     }
     start_with(settings, shutdown, ServerSetup { clock, workers, tokens: None }).await
@@ -123,7 +124,7 @@ async fn prepare_and_build(
     let workers = setup.workers.clone();
     let mut prepared = Box::pin(prepare(settings, &shutdown, setup)).await?;
 
-    // Nothing has been written so far. The steps below write the log files first, and then the
+    // No data has been written so far. The steps below write the log files first, and then the
     // store and the certificates.
     let logs = RequestLogs::open(settings, &prepared.parts)?;
     let raw = open_store(&mut prepared).await?;

@@ -30,8 +30,7 @@ pub(crate) fn check_files(settings: Settings, applies_manifests: bool) -> Result
 /// The steps of [`check_files`]. They read the same files as startup, but create no audit log.
 async fn check(mut settings: Settings, applies_manifests: bool) -> Result<(), StartError> {
     settings.config.audit.log = None;
-    // Use loopback, because with a wildcard the startup dry run would look up this machine's IP
-    // address.
+    // The check does not listen, so it can use loopback instead of the configured address.
     settings.config.bind_address = Ipv4Addr::LOCALHOST.into();
 
     let config = &settings.config;

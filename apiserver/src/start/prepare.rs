@@ -1,4 +1,5 @@
-//! The startup steps that detect an invalid flag, file or manifest. They write nothing.
+//! The startup steps that detect an invalid flag, file or manifest. They write nothing, except that
+//! under envtest they may create the store in the etcd stub's directory.
 
 use std::net::SocketAddr;
 use std::sync::Arc;

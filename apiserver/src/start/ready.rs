@@ -18,8 +18,7 @@ use crate::telemetry::logging;
 
 /// How long the audit log may take to write its last events.
 const AUDIT_CLOSE_MAX: Duration = Duration::from_secs(5);
-/// How long shutdown waits for the server's removal from the endpoints of the Service `kubernetes`,
-/// as in kube-apiserver.
+/// How long shutdown waits for the server's removal from the endpoints of the Service `kubernetes`.
 const LEAVE_MAX: Duration = Duration::from_secs(2);
 
 /// A server that is ready to serve.
@@ -35,7 +34,7 @@ pub struct Ready {
     pub(super) endpoints: Option<EndpointReconciler>,
     /// The controllers' tasks, which must end before the store closes.
     pub(super) tasks: RunningTasks,
-    /// The data directory of the sled store. Under envtest it differs from `--data-dir`.
+    /// The data directory of the sled store. Under envtest it can differ from `--data-dir`.
     pub(super) data_dir: Option<PathBuf>,
 }
 

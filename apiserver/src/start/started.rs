@@ -1,4 +1,4 @@
-//! The last phase of startup, which runs while the server is already serving requests.
+//! The last phase of startup, which can run while the server is already serving requests.
 
 use std::sync::Arc;
 use std::time::Duration;

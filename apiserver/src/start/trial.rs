@@ -30,8 +30,8 @@ use crate::telemetry::metrics::Counting;
 /// The same stack size as a main thread has. Startup needs this much in a debug build.
 const STACK_BYTES: usize = 8 << 20;
 
-/// Whether startup can fail after its first write: a manifest of `--load` may be rejected, or a
-/// controller may need a resource that `--runtime-config` disables.
+/// Whether there is a reason for a trial: a manifest of `--load` may be rejected, or a controller
+/// may need a resource that `--runtime-config` disables.
 pub(super) fn is_needed(config: &Config) -> bool {
     !config.load.is_empty() || config.runtime_config != RuntimeConfig::default()
 }

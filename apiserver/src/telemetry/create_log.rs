@@ -26,7 +26,7 @@ pub(crate) struct OpenCreateLogError {
 }
 
 impl CreateLog {
-    /// Checks that [`Self::open`] would succeed, without creating the file.
+    /// Detects most of the errors that [`Self::open`] would return, without creating the file.
     pub(crate) fn check(path: &Path) -> Result<(), OpenCreateLogError> {
         let checked =
             path.with_file_name(".").metadata().and_then(|_| system::output_file::check(path));

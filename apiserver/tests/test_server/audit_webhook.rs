@@ -10,7 +10,8 @@ use serde_json::{Value, json};
 
 use crate::support::{CONFIG_MAPS, Client, file, flag, kubeconfig_of, reviews, start};
 
-/// A server that audits writes of ConfigMaps, and its webhook, whose first calls fail.
+/// A server that audits the creation of ConfigMaps, and its webhook, whose first `failures` calls
+/// fail.
 async fn audited(failures: usize, flags: &[&str]) -> (TestServer, Client, Mock) {
     let calls = AtomicUsize::new(0);
     let mock = Mock::start(move |_| {

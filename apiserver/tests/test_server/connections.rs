@@ -485,7 +485,7 @@ async fn the_proxy_takes_the_path_that_admission_has_left() {
     let builder = TestServer::builder().manifest_text(configuration.to_string());
     let cluster = MockKubeletCluster::with(builder, switching).await;
     let mut admin = cluster.admin(&[]).await;
-    // Only an empty path is redirected.
+    // Only an empty path is redirected, so the 301 shows that the patched path is used.
     wait_for_code(&mut admin, "/api/v1/nodes/n/proxy/a", 301).await;
 
     for (rest, expected) in [("?path=/a", Value::Null), ("//a//b/", json!("/a/b/"))] {

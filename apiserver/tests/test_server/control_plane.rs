@@ -63,7 +63,8 @@ impl SigningServer {
         Self { server, admin, key, uid: account["metadata"]["uid"].clone() }
     }
 
-    /// A token whose claims `other` adds to or replaces.
+    /// Signs a token for the Secret `secret`. The claims in `other` are added to the default
+    /// claims, or replace them.
     fn token(&self, secret: &str, other: &Value) -> String {
         let mut claims = json!({"iss": "kubernetes/serviceaccount", "sub": "system:serviceaccount:default:robot",
             "kubernetes.io/serviceaccount/namespace": "default", "kubernetes.io/serviceaccount/secret.name": secret,

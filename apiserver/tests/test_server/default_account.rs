@@ -1,4 +1,5 @@
-//! The service account `default` exists only where it is needed, and its kubeconfig context always works.
+//! The service account `default` exists only where it is needed, and its kubeconfig context works
+//! whether or not the server has created it.
 
 use apiserver::TestServer;
 use eventually::wait_for;

@@ -400,7 +400,7 @@ async fn an_api_service_takes_its_version_from_a_crd_until_it_is_deleted() {
     assert_eq!(admin.get(&objects).await.1["kind"], "AList");
 
     // The server has created an APIService for the CRD, and reverts edits of it as long as it has
-    // the `automanaged` label.
+    // the label `automanaged=true`.
     wait_for_code(&mut admin, API_SERVICE, 200).await;
     let mut edited = admin.get(API_SERVICE).await.1;
     let own = edited["spec"].clone();

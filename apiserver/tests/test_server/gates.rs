@@ -1,6 +1,7 @@
 //! Every feature gate that is listed as acting has a case whose result differs between on and off.
 //!
-//! The cases that need only an administrator's requests are in `e2e/data/releases/switches.jsonl`.
+//! The cases that are not declared here are in `e2e/data/releases/switches.jsonl`, which suits
+//! those that need no further flag and only an administrator's requests.
 
 use std::collections::BTreeSet;
 

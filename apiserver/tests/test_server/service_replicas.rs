@@ -44,7 +44,7 @@ impl ReplicatedService {
         Self { admin, live, _dead: dead, _server: server }
     }
 
-    /// How many requests for this path each live replica has received.
+    /// How many requests with the prefix `path` each live replica has received.
     fn received(&self, path: &str) -> [usize; 2] {
         let count = |mock: &Mock| {
             mock.seen.lock().iter().filter(|seen| seen.target().starts_with(path)).count()

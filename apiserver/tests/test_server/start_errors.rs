@@ -2,8 +2,8 @@
 
 use apiserver::{Error, StartError, TestServer, TestServerBuilder};
 
-/// The error of `try_start_blocking`. `start_blocking` must give the same message as `Error::Start`,
-/// as released versions did.
+/// The error of `try_start_blocking`. `start_blocking` must return the same message in an
+/// `Error::Start`, for compatibility with released versions.
 #[track_caller]
 fn refusal(flags: &[&str]) -> StartError {
     let builder = TestServer::builder().flags(flags);

@@ -1,4 +1,4 @@
-//! Parses and validates an `EncryptionConfiguration`. Error messages never include a secret.
+//! Parses and validates an `EncryptionConfiguration`. Validation errors never quote a secret.
 
 use api::Schema;
 use api::decode::null_as_empty;

@@ -23,10 +23,11 @@ const QUARANTINE_KEY_PREFIX: &str = "leftovers:";
 const QUARANTINE_VALUE_PREFIX: &[u8] = b"leftover:";
 
 /// Returns the storage key of the CRD that defines the object at `key`, or `None` if the object is
-/// not a custom resource.
+/// an internal entry or belongs to a built-in API group.
 fn crd_key_of(key: &str) -> Option<String> {
     let (group, plural) = resource_of(key)?;
-    // This lists the built-in groups of every Kubernetes version, including disabled groups.
+    // This lists the built-in groups that the server can serve, even if they are disabled or absent
+    // from the emulated Kubernetes version.
     let built_in = openapi::recorded::group_versions();
     let is_custom =
         group.contains('.') && built_in.iter().all(|known| known.group_version().group != group);
@@ -123,7 +124,7 @@ async fn quarantine(raw: &dyn Backend, stored: KeyValue, seen: Revision) -> Resu
 }
 
 /// Restores the quarantined objects that `keys` can now decrypt, unless their CRD has been
-/// recreated in the meantime.
+/// recreated or another object has taken their storage key in the meantime.
 pub(super) async fn restore(raw: &dyn Backend, keys: &EncryptionKeys) -> Result<(), Error> {
     let aside = raw.range(QUARANTINE_KEY_PREFIX, At::Latest, Page::default()).await?.value;
     if aside.is_empty() {

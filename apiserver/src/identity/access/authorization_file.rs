@@ -142,7 +142,7 @@ impl ReloadedFiles for Arc<AuthorizationFile> {
 }
 
 /// Returns a webhook authorizer that denies every request. `AlwaysDeny` is not enough: it returns
-/// "no opinion", which does not stop the built-in controllers.
+/// "no opinion", which does not always stop the built-in controllers.
 fn deny_all_webhook() -> Configured {
     let policy = Policy {
         authorized_ttl: Duration::ZERO,

@@ -25,9 +25,9 @@ pub(super) fn placeholder_account(stores: &Stores) -> Option<LiveObject> {
     live_object(stores, "namespaces", "", ACCOUNT.namespace)
 }
 
-/// Whether the server creates the account. It does if the ServiceAccount controller runs, or if the
-/// ServiceAccount admission plugin would reject pods without it. Otherwise a test may create the
-/// account itself, as on kube-apiserver.
+/// Whether a standalone server creates the account. It does if the ServiceAccount controller runs,
+/// or if the ServiceAccount admission plugin would reject pods without it. Otherwise a test may
+/// create the account itself, as on kube-apiserver.
 pub(crate) fn is_created_by_server(config: &Config) -> bool {
     config.controllers.has(Controller::ServiceAccount)
         || config.admission.plugins.has("ServiceAccount")

@@ -315,7 +315,8 @@ pub struct TokenKeys {
     pub(crate) issuer: TokenIssuer,
     /// The keys that verify tokens, and that the server publishes.
     pub verifying: Vec<PublicKey>,
-    /// The maximum lifetime of a requested token.
+    /// The cap on a TokenRequest's `expirationSeconds`. It does not limit the extended lifetime of
+    /// a token that is mounted into a pod.
     pub seconds_max: Option<i64>,
 }
 

@@ -29,12 +29,13 @@ pub mod limits {
     pub const REFRESH_INTERVAL: Duration = Duration::from_secs(300);
     /// The delay before a failed fetch is retried.
     pub const RETRY_INTERVAL: Duration = Duration::from_secs(10);
-    /// The minimum delay between two key fetches, no matter how many tokens fail to verify.
+    /// The minimum delay between two refreshes of a trusted issuer's keys, no matter how many
+    /// tokens fail to verify.
     pub const ASK_INTERVAL: Duration = Duration::from_millis(200);
     /// How long a request waits for an issuer's keys if no fetch of them has succeeded yet.
     pub const CATCH_UP_MAX: Duration = Duration::from_secs(2);
     /// How often the configuration file is checked for changes.
     pub const RELOAD_INTERVAL: Duration = Duration::from_secs(1);
-    /// The timeout for fetching the issuers' keys after the file has changed.
+    /// How long a reload waits for all issuers in the changed file to respond.
     pub const RELOAD_MAX: Duration = Duration::from_secs(60);
 }

@@ -42,7 +42,8 @@ impl KeyRefresher {
     }
 
     /// Requests a new key fetch and waits for it, because a fetch that is already running may miss
-    /// a new key. Concurrent callers share the new fetch. Returns `false` on a timeout.
+    /// a new key. Concurrent callers share the new fetch. If the issuer has no keys yet, the wait
+    /// also ends if the running fetch succeeds. Returns `false` on a timeout.
     pub(super) async fn catch_up(&self) -> bool {
         let mut asked = KeyFetchProgress::default();
         self.progress.send_modify(|progress| {

@@ -21,7 +21,7 @@ use super::{Authority, CERTIFICATE_IDENTITIES, Error, Pair, PemFile, Subject, in
 /// The file of the key that signs service account tokens.
 const SIGNING_KEY: &str = "sa.key";
 
-/// The directory for generated certificates and keys. The default keeps them only in memory.
+/// The directory for generated certificates and keys. `default()` keeps them only in memory.
 #[derive(Default)]
 pub(super) struct PkiDirectory {
     directory: Option<PathBuf>,

@@ -6,7 +6,7 @@ use rcgen::{CertificateParams, KeyPair, PublicKeyData as _};
 use super::authority::{CA_NAME, SERVER_NAME};
 use super::{ADMINISTRATORS, CERTIFICATE_IDENTITIES, Pair, Subject, certificates};
 
-/// A start renews a certificate whose remaining lifetime is less than this.
+/// A start renews a certificate whose remaining lifetime is at most this.
 pub(super) const RENEW_BEFORE_SECONDS: i64 = 30 * 86_400;
 
 /// Calls `read` on the first PEM certificate; `None` if there is none or it is malformed.
@@ -63,8 +63,8 @@ pub(super) fn is_generated(certificate: &str) -> bool {
     with_first_certificate(certificate, is_generated) == Some(true)
 }
 
-/// Whether the certificate is for the context `developer`, whoever issued it. Release 0.1.0 signed
-/// with any CA that it found in `--cert-dir`.
+/// Whether the certificate is for the context `developer`. Its issuer is ignored, because release
+/// 0.1.0 signed generated certificates with any CA that it found in `--cert-dir`.
 pub(super) fn is_for_developer(certificate: &str) -> bool {
     with_first_certificate(certificate, |parsed| {
         parsed.subject.organizations().eq([ADMINISTRATORS])

@@ -30,7 +30,7 @@ pub struct Pki {
     pub key: PemFile,
     /// The client CAs: the contents of `--client-ca-file`, plus the generated CA.
     pub client_authorities: PemFile,
-    /// The certificate of the generated CA, in PEM.
+    /// The certificate of the generated CA, in PEM. Empty in cluster mode, which generates no CA.
     pub made_authority: String,
     /// The front proxy CAs.
     pub front_proxy_authorities: Option<PemFile>,

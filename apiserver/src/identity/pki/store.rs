@@ -47,8 +47,8 @@ impl PairFiles {
     }
 }
 
-/// Generated files that have not been written yet. Writing is deferred so that a failed startup
-/// leaves no files behind.
+/// Generated files that have not been written yet. Writing is deferred so that no files are left
+/// behind if a startup check fails.
 #[derive(Default)]
 #[must_use]
 pub(crate) struct UnsavedFiles(Vec<(PemFile, u32)>);

@@ -18,7 +18,7 @@ pub(crate) trait CpuJob {
     /// request is authenticated.
     fn lane(&self) -> Option<UserLane>;
 
-    /// Whether the job is a write that holds reservations, such as quota or a ClusterIP.
+    /// Whether the job is committing a write, for example while it holds quota or a ClusterIP.
     fn is_committing(&self) -> bool;
 
     /// Whether the job consists of many writes, like a `deletecollection`. A started job normally

@@ -5,8 +5,8 @@
 //! *turn*.
 //!
 //! A list, a `deletecollection` and a watch's initial events can release their permit between
-//! objects. Processing a single object, or searching for a selector's matches, is never
-//! interrupted. Response encoding has a separate pool of permits, so it waits only for other
+//! objects. A poll is never interrupted, even if it parses a large object or searches for a
+//! selector's matches. Response encoding has a separate pool of permits, so it waits only for other
 //! responses. After a client disconnects, its request stops running unless it is committing a
 //! write. If Priority and Fairness is disabled, all users count as one priority level.
 //!
@@ -104,8 +104,8 @@ impl CpuScheduler {
 
         loop {
             let is_long = needs_turns || self.is_user_busy(job);
-            // A write that holds reservations, such as quota, blocks other writes, so it skips the
-            // queue.
+            // A committing write skips the queue, because it may hold reservations, such as quota,
+            // that block other writes.
             let must_queue = is_long && !job.is_committing();
             let mut permit = None;
             if must_queue {

@@ -45,8 +45,8 @@ impl UserLane {
     }
 }
 
-/// Whether a job has already had a CPU time slice. If so, it may hold parsed objects, so it goes
-/// before its user's new jobs to free that memory soon.
+/// Whether a job has begun its CPU-heavy work. If so, it may hold parsed objects, so it goes before
+/// its user's new jobs to free that memory soon. A `deletecollection` stays `New`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum WorkProgress {
     New,

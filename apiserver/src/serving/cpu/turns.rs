@@ -1,7 +1,7 @@
 //! Hands out CPU permits, in the order that the `queue` module decides.
 //!
-//! The queue's lock is held only briefly: at worst, for one iteration over the users who have held
-//! a permit in the last few minutes.
+//! The queue's lock is held only briefly. Each waiter that is dequeued costs about one iteration
+//! over the users who are waiting or have held a permit in the last few minutes.
 
 use std::sync::Arc;
 use std::time::Duration;

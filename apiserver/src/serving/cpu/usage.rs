@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// Recorded CPU usage halves after this time. The value is longer than even the slowest poll.
+/// Recorded CPU usage halves after this time. The value is meant to outlast even a slow poll.
 const HALF_LIFE: Duration = Duration::from_secs(10);
 /// Usage that has decayed below this threshold is treated as zero.
 const USED_MIN: Duration = Duration::from_micros(100);

@@ -126,8 +126,8 @@ fn record_metrics(
     received.record.audit.took(Part::Authentication, took);
 }
 
-/// Writes the audit events for a request with invalid credentials, and returns the error to send,
-/// which is usually a 401.
+/// Starts auditing a request whose authentication failed, and returns the error to send, which is
+/// usually a 401.
 fn reject_unauthenticated(
     server: &Server,
     request: &RequestWithDeadline,
@@ -177,14 +177,14 @@ fn check_credentials(server: &Server, request: &RequestWithDeadline, now: i64) -
     server.access.authenticator.authenticate(&credentials, now)
 }
 
-/// Checks a token with the authenticators that may have to wait: the OIDC issuers and the webhook.
+/// Checks a token again, and may wait for an OIDC issuer, the service account cache or the webhook.
 async fn review_token(
     server: &Server,
     request: AuditedRequest<'_>,
     token: &str,
     now: i64,
 ) -> Result<Outcome, RequestFailure> {
-    // If the request is dropped while it waits, this guard still writes its audit events.
+    // If the request is dropped while it waits, this guard ensures that it is still audited.
     let unidentified = server.audit.as_ref().map(|audit| audit.unidentified(request));
     let reviewing = Box::pin(server.access.review_token(token, &[], now));
     let reviewed = server.access.waiting.tokens.run(reviewing).await?;

@@ -58,8 +58,8 @@ pub(super) async fn complete(
     response
 }
 
-/// Releases the request's flow control seats. A large or streamed response keeps them until the
-/// client has read it, or until `deadline`, because it still uses memory and CPU time.
+/// Releases the request's flow control seats. A response that may exceed the send buffer keeps them
+/// until the client has read it, or until `deadline`, because it still uses memory and CPU time.
 fn release_seats(seats: HeldSeats, deadline: Instant, response: &mut Response<Body>) {
     if may_exceed_send_buffer(response) {
         let body = in_chunks(std::mem::take(response.body_mut()), || ());
@@ -67,13 +67,14 @@ fn release_seats(seats: HeldSeats, deadline: Instant, response: &mut Response<Bo
     }
 }
 
-/// Whether the response is too large for the connection's buffer, so that sending it takes as long
+/// Whether the response may be too large for the connection's buffer. Sending it then takes as long
 /// as the client needs to read it.
 pub(super) fn may_exceed_send_buffer(response: &Response<Body>) -> bool {
     is_encoded_while_sent(response) || response.body().size_hint().lower() > BUFFERED_BYTES
 }
 
-/// Whether the body is encoded chunk by chunk while it is sent, for example for a large list.
+/// Whether the body is still being produced while it is sent, as for a large list or the response
+/// of an aggregated server. Watches do not count.
 fn is_encoded_while_sent(response: &Response<Body>) -> bool {
     response.extensions().get::<UnfinishedBody>().is_some()
 }
@@ -98,7 +99,8 @@ async fn audit_response(
 }
 
 /// Records the request as timed out if the client disconnects before the response is ready, as
-/// kube-apiserver does. A disconnect drops the request's future, and this guard with it.
+/// kube-apiserver does. A disconnect drops the request's future, and this guard with it. Watches
+/// and requests that have no metric labels yet are not recorded.
 pub(super) struct ClientDisconnectGuard<'a> {
     server: &'a Server,
     record: Option<&'a RequestContext>,
@@ -124,7 +126,7 @@ impl Drop for ClientDisconnectGuard<'_> {
         if endpoint.is_watch() {
             return;
         }
-        // Long-running requests have no deadline, so the metrics never count them as terminated.
+        // A long-running request has no deadline, so its disconnect is not a termination.
         let is_terminated = !endpoint.is_long_running();
         let mut response = response::write(record, Err(RequestFailure::TimedOut));
         record_metrics(self.server, record, self.since, is_terminated, &mut response);

@@ -115,8 +115,8 @@ fn record_long_running_start(
     }
 }
 
-/// Runs the handler of a resource request inside the request's audit context. The registry uses
-/// that context to record which operation the request is currently blocked on.
+/// Runs the handler of a resource request inside the request's audit context. Through that context,
+/// a write adds audit annotations and reports how long it waited for webhooks and storage.
 async fn serve_resource(
     server: Arc<Server>,
     request: AuthorizedRequest,

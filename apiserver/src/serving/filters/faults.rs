@@ -76,8 +76,7 @@ fn response_for_effect(effect: Effect) -> Result<Option<Response>, RequestFailur
             Err(RequestFailure::Again { status, retry_after_seconds })
         }
         Effect::Disconnect => {
-            // The client gets no response, so only the metrics and the audit log see this status
-            // code.
+            // The client gets no response, so only the metrics and the logs see this status code.
             let mut response = Response::new(Body::empty());
             *response.status_mut() = StatusCode::INTERNAL_SERVER_ERROR;
             response.extensions_mut().insert(AbortResponse);

@@ -22,7 +22,8 @@ pub(super) fn with_user_and_options<'a>(
 }
 
 impl ResourceRequest {
-    /// The admission attributes for a POST of an object of `kind` to a subresource.
+    /// The admission attributes for an object of `kind` that is sent to a subresource. The
+    /// operation is `Create`.
     pub(super) fn attributes<'a>(
         &'a self,
         subresource: &'a str,

@@ -119,8 +119,9 @@ fn storage_condition(failure: Option<&str>) -> Value {
         .map_or_else(healthy, |why| json!({ "type": "Healthy", "status": "False", "error": why }))
 }
 
-/// A program is known to work if this server simulates it, or if its Lease is being renewed.
-/// Otherwise it may still run, without leader election.
+/// The condition of the scheduler or the controller manager. It is healthy if this server simulates
+/// nodes or the component's Lease is held. Otherwise its health is unknown, because it may be
+/// running without leader election.
 fn program_condition(server: &Server, name: &str) -> Value {
     let name = format!("kube-{name}");
     let lease = server.catalog.now().object("coordination.k8s.io", "leases", "kube-system", &name);

@@ -101,15 +101,15 @@ pub(crate) async fn delete_collection(
     let options = call.delete_options().await?.for_many()?;
     let mut list_options = ListOptions::read(&call.request.query, false)?;
     call.drop_limit_if_cached(&mut list_options);
-    // kube-apiserver always lists with a limit here. Setting one gives the same semantics: a
-    // requested resource version is matched exactly.
+    // kube-apiserver always lists with a limit here. Setting one gives the same semantics: by
+    // default, a requested resource version is matched exactly.
     list_options.limit.get_or_insert(usize::MAX);
     call.validate_and_parse_selectors(&mut list_options).await?;
     let mut page = call.page(&list_options).await?;
     page.meta.shard_selector = call.reported_shard_selector(&list_options, accepted.transform);
     if !page.entries.is_empty() {
-        // The list above can span all namespaces, but deleting namespaced objects requires a
-        // namespace in the path.
+        // With an empty namespace in the path (`namespaces//`), the list above spans all
+        // namespaces. Deleting the listed objects still requires a namespace.
         call.check_namespace_given()?;
     }
     call.warn_of_orphans(&options);

@@ -121,8 +121,8 @@ pub(crate) async fn patch(mut call: ResourceRequest) -> Result<HandlerReply, Req
     Ok(call.respond(200, &written, accepted)?)
 }
 
-/// Whether decoding may change the spelling of a quantity, such as `0.5` to `500m`. If not,
-/// [`ObjectPatcher::as_sent`] need not apply the patch a second time.
+/// Whether decoding may change the spelling of a quantity in a list, such as `0.5` to `500m`. If
+/// not, [`ObjectPatcher::as_sent`] need not apply the patch a second time.
 fn may_normalize_quantities(resource: &Resource, patch: &[u8]) -> bool {
     if !resource.is_typed() {
         return false;

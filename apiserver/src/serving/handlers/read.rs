@@ -33,7 +33,7 @@ const EXPIRED: &str = "The provided continue parameter is too old to display a c
     results in an inconsistent list - objects that were created, modified, or deleted between the \
     time the first chunk was returned and now may show up in the list.";
 
-/// The maximum number of objects that are read from the backend at a time.
+/// The maximum number of objects in one batch of a list that is read from the backend.
 const BACKEND_BATCH_MAX: Tunable = Tunable::new(512);
 
 /// Serves a GET of an object or of a subresource.

@@ -95,7 +95,8 @@ impl ResourceRequest {
         Filter { prefix, values }
     }
 
-    /// The filter for a watch, which the cache can also index by namespace.
+    /// The cache filter for a watch. If it has no other value, the namespace is added, so that the
+    /// cache can index the watch by namespace.
     pub(super) fn watch_filter(&self, options: &ListOptions) -> Filter {
         let mut filter = self.filter(options);
         if filter.values.is_empty() && !self.namespace.is_empty() {
@@ -112,7 +113,7 @@ impl ResourceRequest {
 }
 
 /// The maximum number of field and label values in a cache filter, besides the name and namespace.
-/// The filter is evaluated under the cache's lock. [`selects`] checks the other conditions later.
+/// A watch's filter runs under the cache's lock. [`selects`] checks the other conditions later.
 const VALUES_MAX: Tunable = Tunable::new(4);
 
 fn field(name: &str, value: &str) -> (Attribute, String) {

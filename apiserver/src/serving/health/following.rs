@@ -39,7 +39,7 @@ const LAG_MAX: Duration = Duration::from_secs(5);
 /// authorizers time to apply the changes.
 const POLLS_TO_RECOVER: u32 = 3;
 /// The paths, with their subpaths, that are served even while the replica is out of sync. They
-/// reveal no stored data, and load balancers need them.
+/// return no stored objects, and load balancers need them.
 const ALWAYS_SERVED: [&str; 4] = ["healthz", "livez", "readyz", "version"];
 
 /// Why this replica is out of sync with etcd.
@@ -126,9 +126,9 @@ impl PollResult {
 pub(crate) struct ReplicaSync(OnceLock<watch::Receiver<PollResult>>);
 
 impl ReplicaSync {
-    /// Spawns a task that polls a shared backend's status until the backend is dropped.
-    /// `sample_store` can belong to any resource: it is used only to read the revision that the
-    /// watch caches have reached.
+    /// Spawns a task that polls a shared backend's status until the backend or `sample_store` is
+    /// dropped. That store can belong to any resource: it is used only to read the revision that
+    /// the watch caches have reached.
     pub(crate) fn observe(
         &self,
         raw: &Arc<dyn Backend>,
@@ -303,7 +303,8 @@ mod tests {
         ] {
             let body = if method == "POST" { json!({}) } else { Value::Null };
             for (stall, code) in stalls.iter().zip(codes) {
-                // A poll in the future keeps a slow machine from looking like a suspended one.
+                // The poll's wall time is set in the future, so that a slow test machine does not
+                // look like a suspended one.
                 let at = PollTime { wall: SystemClock.now() + 1000 * LAG_MAX, ..PollTime::now() };
                 sender.send_replace(PollResult { stall: stall.clone(), at });
 

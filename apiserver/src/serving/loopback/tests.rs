@@ -58,7 +58,8 @@ impl Servers {
         assert_eq!(self.call_webhook(REVIEWS).unwrap(), "{}");
         // This subresource makes the request long-running.
         assert_eq!(self.call_webhook(&format!("{REVIEWS}/a/proxy")).unwrap(), "{}");
-        // `proxy` refuses loopback addresses, so this call can get only as far as finding a pod.
+        // `proxy` refuses loopback addresses, so it cannot reach the mock. It is enough that the
+        // call gets as far as looking up the Service's endpoints.
         let proxied = self.call_webhook("/api/v1/namespaces/default/services/none/proxy");
         assert_eq!(proxied.unwrap_err().to_string(), "no endpoints available for service \"none\"");
     }

@@ -59,8 +59,8 @@ pub(super) fn all_groups(server: &Server) -> Aggregated {
     Aggregated::new(&groups)
 }
 
-/// The APIGroup for `/apis/GROUP`, including the versions of aggregated API servers. `None` if
-/// there are no such servers, or if the group does not exist.
+/// The APIGroup for `/apis/GROUP`, including the versions of aggregated API servers. `None` if no
+/// group has an aggregated server, or if this group does not exist.
 pub(super) fn group(server: &Server, name: &str) -> Option<Value> {
     if server.aggregator.listing().is_empty() {
         return None;
@@ -135,8 +135,8 @@ pub(super) fn add_to_openapi(server: &Server, index: &mut Value) {
     server.aggregator.listing().add_to_openapi(index);
 }
 
-/// Proxies a request to an aggregated server. Except for watches and upgrades, the request keeps
-/// its seats until the response has ended.
+/// Proxies a request to an aggregated server. Unless the request is long-running or an upgrade, it
+/// keeps its seats until the response has ended or the request timeout has passed.
 pub(crate) async fn forward(
     server: &Server,
     request: AuthorizedRequest,

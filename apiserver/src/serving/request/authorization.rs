@@ -6,7 +6,7 @@ use auth::authorize::{Attributes, Authorizer, Forbidden, Verdict, decide};
 use super::{AuthenticatedRequest, AuthorizedRequest, RequestContext, SeatedRequest};
 
 /// Proof that the authorizer allowed a request. The private field keeps every other module from
-/// building one, and so from building an [`AuthorizedRequest`].
+/// building one, so they can build an [`AuthorizedRequest`] only from an earlier authorization.
 #[derive(Clone)]
 pub(super) struct AuthorizationProof(());
 

@@ -25,7 +25,8 @@ pub(super) type SharedContent = Arc<OnceLock<Bytes>>;
 
 /// A request body that has not been read yet.
 pub struct RequestBody {
-    /// The wrapper lets handlers hold a reference to their request across an await.
+    /// `Body` is not `Sync`. The wrapper is, so handlers can hold a reference to their request
+    /// across an await.
     incoming: SyncWrapper<Body>,
     record: Arc<RequestContext>,
     format: BodyFormat,

@@ -1,5 +1,5 @@
-//! Passes an [`AuthorizedRequest`] through axum: as an HTTP request with its own head and body, and
-//! back as a handler's extractor.
+//! Converts an [`AuthorizedRequest`] to an HTTP request for axum's router, and back again for the
+//! handler's extractor.
 
 use std::sync::Arc;
 

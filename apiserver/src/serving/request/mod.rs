@@ -113,8 +113,8 @@ impl SeatedRequest {
     }
 }
 
-/// A request that has passed flow control and authorization. Handlers accept only this type, so
-/// they cannot run for an unauthorized request.
+/// A request that has passed flow control and authorization. The router is called only with this
+/// type, so no handler can run for an unauthorized request.
 pub struct AuthorizedRequest {
     /// The request context.
     pub record: Arc<RequestContext>,

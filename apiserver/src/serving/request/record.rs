@@ -41,8 +41,8 @@ pub struct RequestContext {
     pub body_bytes: OnceLock<usize>,
     /// The request's metric labels. If they are never set, the request is left out of the metrics.
     pub endpoint: OnceLock<Arc<Endpoint>>,
-    /// The guard that records a watch in the metrics. It is stored here until the response body
-    /// takes ownership of it.
+    /// The guard that records a long-running request in the metrics. It is stored here until the
+    /// response body, or the task of an upgraded connection, takes ownership of it.
     pub watching: Mutex<Option<Watching>>,
     /// The data for the request's audit events.
     pub audit: Arc<Notes>,

@@ -1,8 +1,8 @@
 //! The flow control state of a request: its classification and its seats.
 //!
 //! Seats are normally released when the response is built. A large response keeps them until the
-//! client has read it, and a watch until its initial events are sent. A write keeps them a little
-//! longer, to account for notifying watchers.
+//! client has read it, and a watch until its initial events are sent, but neither past a deadline.
+//! A write may keep seats a little longer, to account for notifying watchers.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -24,7 +24,7 @@ const TIMED_OUT: &str = concat!(
 );
 
 /// Describes a body that is still to be converted or compressed. It shares the body's bytes,
-/// because axum drops the body of a response to HEAD before that is audited.
+/// because axum drops the body of a response to HEAD before the response is audited.
 #[derive(Clone)]
 pub(super) enum Content {
     /// An object or document, and the representation that the client asked for.
@@ -39,7 +39,7 @@ pub(super) enum Content {
     Text(Bytes),
 }
 
-/// Marks the response to a protocol upgrade, which gets no further headers.
+/// Marks the response to a protocol upgrade, which `encode` leaves unchanged.
 #[derive(Clone)]
 pub(super) struct Handshake;
 

@@ -35,7 +35,8 @@ pub(crate) use streamed::{BodyDeadline, ChunkSource, UnfinishedBody, stream_if_l
 #[doc(hidden)]
 pub use self::{HandlerReply as Reply, RequestFailure as Failure};
 
-/// When a filter rejects a request, each string in the error is truncated to this length.
+/// When a filter rejects a request, each string in the error that may echo client input is
+/// truncated to this length.
 const REJECTION_BYTES_MAX: usize = 4096;
 /// Larger bodies are compressed for clients that accept gzip.
 const GZIP_BYTES_MIN: usize = 128 * 1024;
@@ -77,7 +78,7 @@ pub enum HandlerReply {
     },
     /// A complete HTTP response that the handler built itself, such as a stream.
     Raw(Box<Response<Body>>),
-    /// The response to a protocol upgrade, sent without additional headers.
+    /// The response to a protocol upgrade. It gets no warnings, `Audit-ID` or flow control headers.
     Handshake(Box<Response<Body>>),
 }
 

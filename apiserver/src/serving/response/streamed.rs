@@ -101,7 +101,8 @@ struct ChunkSender<S> {
     /// The bytes that are encoded but not sent yet.
     chunk: Vec<u8>,
     gzip: Option<GzipEncoder>,
-    /// The request loses its seats at this deadline, so encoding must stop too.
+    /// The request's deadline. Encoding stops then, so that it does not go on after the request has
+    /// lost its seats.
     deadline: Option<Instant>,
 }
 

@@ -39,8 +39,8 @@ const PROXIED_METHODS: MethodFilter = MethodFilter::GET
     .or(MethodFilter::DELETE);
 
 /// The routes do not change with a CRD, because the catalog says which resources and subresources
-/// exist. Handlers never extract a `Path`: they get their names from the [`Target`], and so act on
-/// what was authorized.
+/// exist. Handlers never extract a `Path`: they get their names from the [`Target`] and the
+/// `RequestInfo`, and so act on what was authorized.
 fn routes() -> Router {
     // The methods that several paths share.
     let part_of_object = get(read).put(update).patch(patch).otherwise(unsupported);

@@ -9,7 +9,7 @@ use http::Uri;
 /// slashes.
 const SLASH_TOLERANT: [&str; 4] =
     ["/api", "/version", "/openid/v1/jwks", "/.well-known/openid-configuration"];
-/// No route has more segments, or a longer fixed one.
+/// No route has more segments than this, or a fixed segment longer than `SEGMENT_BYTES_MAX`.
 const SEGMENTS_MAX: usize = 10;
 const SEGMENT_BYTES_MAX: usize = 32;
 /// Replaces a segment that only a route's parameter can match.

@@ -84,7 +84,8 @@ async fn define_custom_resource(ready: &Ready, plural: &str) {
     }
 }
 
-/// Creates objects with each of the `NAMES` in each position, and returns their places by UID.
+/// Creates objects that have the `NAMES` as their name and namespace, and some of them as their
+/// resource. Returns the objects' places by UID.
 async fn create_objects(ready: &Ready) -> BTreeMap<String, Place> {
     let mut collections = vec![("", "namespaces", ""), ("", "nodes", "")];
     collections.extend(NAMES.map(|namespace| ("", "configmaps", namespace)));

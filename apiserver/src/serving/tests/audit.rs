@@ -44,7 +44,7 @@ async fn events_are_truncated_batched_throttled_and_dropped() {
 
     // The number of new events, the seconds that pass, and the length of the log after that.
     for (events, seconds, lines) in [
-        // Half a batch waits for its second event.
+        // A batch that is only half full is written after the maximum wait.
         (1, 4, 0),
         (0, 2, 1),
         (0, 60, 1),

@@ -122,7 +122,7 @@ impl Row {
             format!("apiserver_flowcontrol_{name}")
         };
 
-        // The start and tokio's timers can add a few milliseconds.
+        // Allow a margin of 2%, because startup and tokio's timers can add a few milliseconds.
         let (lowest, highest) = value.split_once("..").unwrap_or((value, value));
         let lowest = lowest.parse::<f64>().unwrap() * 0.98;
         let highest = highest.parse::<f64>().unwrap() * 1.02;
@@ -166,7 +166,8 @@ async fn write(server: &PausedServer) {
         server.send("admin", "GET", &format!("{LIMIT_RANGES}?watch=1"), &Value::Null).await;
     assert_eq!(server.send("user", "POST", LIMIT_RANGES, &named("a")).await.status(), 201);
 
-    // Only the declared rules check `limited` if the type is unknown.
+    // If the type is unknown, only the declared rules check `limited`. That counts as a mismatch
+    // with the handwritten rules.
     let mut unknown_type = level(5, 0, 0);
     unknown_type["spec"]["type"] = json!("Unknown");
     assert_eq!(server.call("POST", LEVELS, &unknown_type).await.0, 422);

@@ -1,5 +1,6 @@
 //! Tests that a whole server acts on its flags, runs its periodic tasks and updates its metrics.
-//! Both of its clocks are paused, so waiting is free, and a busy machine changes no result.
+//! The wall clock and tokio's clock are paused, so waiting is free, and a busy machine changes no
+//! result.
 
 mod audit;
 mod flags;
@@ -37,7 +38,7 @@ struct PausedClock {
 }
 
 impl PausedClock {
-    /// Begins at a whole second, so that timestamps do not depend on when the test runs.
+    /// Begins at a whole second, so that timestamps are truncated in the same way in every run.
     fn new() -> Self {
         let seconds = SystemClock.timestamp().unix_seconds().unsigned_abs();
         Self {

@@ -75,7 +75,7 @@ async fn a_simulated_cluster_follows_its_flags() {
     ])
     .await;
 
-    // The node has its name, and renews its Lease.
+    // The node gets its name from the flag, and renews its Lease.
     let lease = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/north";
     sleep_seconds(1).await;
     let first = server.get(lease).await;
@@ -94,7 +94,7 @@ async fn a_simulated_cluster_follows_its_flags() {
     let response = server.send(str::from_utf8(&token).unwrap(), "GET", "/api", &Value::Null).await;
     assert_eq!(response.status(), 200);
 
-    // By default, only workloads of up to 100 pods get these events.
+    // By default, only workloads of up to 100 pods get `Started` events.
     let labels = json!({"a": "b"});
     let template = json!({"metadata": {"labels": labels}, "spec": pod("", "north")["spec"]});
     let spec = json!({"replicas": 101, "selector": {"matchLabels": labels}, "template": template});

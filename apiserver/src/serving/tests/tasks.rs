@@ -70,7 +70,7 @@ async fn missing_objects_are_restored_and_obsolete_ones_are_removed() {
         assert_eq!(server.status(path).await, *later, "{path}");
     }
 
-    // The watch cache keeps a compacted revision for 75 seconds.
+    // A superseded revision stays readable for 75 seconds, even if it is compacted.
     let old_list =
         format!("{CONFIG_MAPS}?resourceVersionMatch=Exact&resourceVersion={old_version}");
     sleep_seconds(75).await;
@@ -81,7 +81,8 @@ async fn missing_objects_are_restored_and_obsolete_ones_are_removed() {
 async fn quotas_are_recounted_and_old_faults_are_compacted() {
     let server = PausedServer::start(&["--controllers=resourcequota", "--enable-rehearsal"]).await;
 
-    // A raised usage looks like a charge, and so does not cause a count by itself.
+    // The test raises `status.used`. That looks like a charge by quota admission, so the controller
+    // does not recount at once.
     let spec = json!({"hard": {"secrets": "9"}});
     server.create(QUOTAS, &json!({"metadata": {"name": "a"}, "spec": spec})).await;
     sleep_seconds(1).await;
@@ -99,7 +100,7 @@ async fn quotas_are_recounted_and_old_faults_are_compacted() {
     let old_version = fault["metadata"]["resourceVersion"].as_str().unwrap();
     let old_faults = format!("{FAULTS}?resourceVersionMatch=Exact&resourceVersion={old_version}");
 
-    // The watch cache keeps a compacted revision for 75 seconds.
+    // A superseded revision stays readable for 75 seconds, even if it is compacted.
     for (seconds, usage, status) in [(1, "5", 200), (100, "5", 410), (200, "0", 410)] {
         sleep_seconds(seconds).await;
         assert_eq!(used().await, usage, "{seconds}s");

@@ -1,4 +1,4 @@
-//! Sends manifests to the server from inside the process, as the kubeconfig's administrator.
+//! Sends manifests to the server from inside the process, as an administrator.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -173,7 +173,8 @@ impl<'a> ManifestLoader<'a> {
     }
 
     /// Sends the request for a manifest through the server's filters, and returns the response
-    /// body.
+    /// body. During startup, an object of a known kind is skipped with a warning if an APIService
+    /// has given its group version to an aggregated server.
     async fn send(
         &self,
         manifest: &Manifest,
@@ -269,7 +270,7 @@ impl<'a> ManifestLoader<'a> {
             .map_err(|error| ManifestFault::Malformed(error.to_string()))
     }
 
-    /// Waits until the controllers have made an object usable.
+    /// Waits until the controllers have made an object usable. A CRD is checked without waiting.
     pub(super) async fn wait_until_usable(&self, manifest: &Manifest) -> Result<(), ManifestFault> {
         match manifest.group_kind() {
             CRD => self.check_established(manifest.name()),
@@ -279,7 +280,8 @@ impl<'a> ManifestLoader<'a> {
         }
     }
 
-    /// Waits until the CRD controller has either started serving the CRD or rejected its names.
+    /// Waits, with a timeout, until the CRD controller has either started serving the CRD or
+    /// rejected its names.
     pub(super) async fn wait_for_definition(&self, name: &str) {
         let is_decided = || {
             self.stored_object(CRD.0, "customresourcedefinitions", "", name).is_none_or(|crd| {
@@ -359,8 +361,8 @@ impl<'a> ManifestLoader<'a> {
         .await
     }
 
-    /// Waits until the quota's status is filled in. Until then, admission rejects every create that
-    /// the quota covers.
+    /// Waits until the quota's status is filled in. Until then, admission delays a create that the
+    /// quota would charge, and rejects it after a timeout.
     async fn wait_for_quota_status(&self, quota: &Manifest) -> Result<(), ManifestFault> {
         self.wait_for(Controller::ResourceQuota, "count the quota's usage", || {
             let stored = self.stored_object("", "resourcequotas", quota.namespace(), quota.name());

@@ -9,6 +9,7 @@ use super::apply::FIELD_MANAGER;
 use super::order::RBAC_GROUP;
 use super::{LoadPlan, Manifest, ManifestLoader};
 
+/// Tells the controllers for which roles and bindings the manifests replace the rules or subjects.
 /// Call this before the default roles and bindings are reconciled.
 pub(crate) fn leave_roles_to_manifests(
     loader: &ManifestLoader<'_>,

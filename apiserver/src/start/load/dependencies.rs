@@ -75,8 +75,8 @@ impl<'a> WaitingManifests<'a> {
         lacks_target || lacks_owner || is_repeated
     }
 
-    /// Whether any deferred manifest must be applied before `manifest`, because one affects the
-    /// admission of the other. For example, a pod must wait for its service account.
+    /// Whether any deferred manifest must be applied before `manifest`, because the order can
+    /// change the result. For example, a pod must wait for its service account.
     pub(super) fn must_be_applied_before(&self, manifest: &Manifest) -> bool {
         let namespace = manifest.namespace();
         let spec = manifest.object.member("spec");

@@ -111,7 +111,7 @@ fn unbind_from_missing_node_or_volume(loader: &ManifestLoader<'_>, manifest: &mu
     if name.is_empty() || manifest.is_bound_to_loaded || !loader.controllers.simulates() {
         return;
     }
-    // A simulated node counts as existing, although it is created only after the manifests.
+    // A simulated node counts as existing, although it may not have been created yet.
     let is_simulated = kind == "Node" && simulates_node(loader.controllers, name);
     if !is_simulated && loader.find("v1", kind, "", name).is_none() {
         let location = &manifest.location;

@@ -82,9 +82,9 @@ impl AdmissionSnapshot {
             if is_selected {
                 !was_selected || reads_namespace
             } else {
-                // After the change, the webhook or policy does not select this namespace. Hold
-                // writes only if it still mutates them, because those mutations would be persisted.
-                // A validating rule can at worst reject a request.
+                // After the change, the webhook or policy does not select this namespace. If it
+                // does until then, hold writes only if it is mutating, because its mutations would
+                // be persisted. A validating rule can at worst reject a request.
                 was_selected && is_mutating
             }
         };
@@ -168,7 +168,7 @@ impl AdmissionSnapshot {
         affected
     }
 
-    /// Returns `(policy spec, binding spec)` for each admission policy binding.
+    /// Returns `(policy spec, binding spec)` for each binding whose admission policy exists.
     fn bound_policies(&self) -> impl Iterator<Item = (&Value, &Value)> {
         self.rules.iter().filter_map(|binding| {
             let kind = binding.text("kind").strip_suffix("Binding")?;

@@ -38,7 +38,8 @@ pub(crate) async fn apply_objects(
     Ok(waiting_pods)
 }
 
-/// Waits until the controllers have made these objects usable.
+/// Waits until the controllers have made these objects usable. Gives up on an object after a
+/// timeout if its controller may be blocked.
 async fn wait_until_usable(
     loader: &ManifestLoader<'_>,
     registry: &Registry,

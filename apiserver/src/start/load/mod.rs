@@ -69,13 +69,14 @@ pub enum ManifestFault {
     /// The directory holds no manifest.
     #[error("the directory has no .yaml, .yml or .json file (subdirectories are not read)")]
     EmptyDirectory,
-    /// The file, directory or text holds nothing but comments and empty documents.
+    /// The file, directory or text holds no objects, for example only comments or an empty List.
     #[error("no objects to apply")]
     NoObjects,
-    /// The document is not valid YAML or JSON, or is not a Kubernetes object.
+    /// The document is not valid YAML or JSON, is not a Kubernetes object, or has a name or
+    /// namespace that cannot be part of a URL path.
     #[error("{0}")]
     Malformed(String),
-    /// Neither a built-in resource nor a CRD has this kind.
+    /// No served resource has this kind in this API version.
     #[error(
         "no matches for kind {} in version {}{}",
         go_quote(kind),
@@ -97,7 +98,7 @@ pub enum ManifestFault {
         message: String,
     },
     /// Either the object was stored but did not take effect (such as a CRD with conflicting names),
-    /// or an existing webhook blocked it for too long.
+    /// or a webhook, policy or authorizer held it up for too long.
     #[error("{0}")]
     NotReady(String),
 }

@@ -16,8 +16,8 @@ pub(super) const LIMIT_RANGE: (&str, &str) = ("", "LimitRange");
 pub(super) const POD: (&str, &str) = ("", "Pod");
 pub(super) const RESOURCE_QUOTA: (&str, &str) = ("", "ResourceQuota");
 
-/// The order in which objects are applied. Objects of the same rank are applied in file order,
-/// except that an object comes after the objects that it references by uid.
+/// The order in which objects are applied. Objects of the same rank are sorted by the depth of
+/// their uid references, so that referenced objects come first, and then by file order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum LoadRank {
     /// A namespace or a CRD.

@@ -12,11 +12,11 @@ use serde_json::Value;
 
 use super::{Manifest, ManifestLoader};
 
-/// Limits the depth to which references are followed, so that cycles terminate. An object with a
-/// longer chain of references is just applied a second time.
+/// The number of passes that compute the depths. It is limited so that cycles terminate. An object
+/// with a longer chain of references may be sorted too early, and is then applied a second time.
 const DEPTH_MAX: usize = 8;
 
-/// A field that refers to another loaded object by the uid that it had in its original cluster.
+/// A field that refers to a loaded object by the uid that it had in its original cluster.
 #[derive(Debug, Clone)]
 pub(super) struct UidReference {
     /// The location of the field, as a JSON pointer.
@@ -165,8 +165,8 @@ pub(super) fn resolve(loader: &ManifestLoader<'_>, manifest: &Manifest) -> Manif
     resolved
 }
 
-/// Resolves a reference to an owner that is not among the manifests. Returns `None` if the owner is
-/// missing here too, because the reference would get the dependent garbage-collected. A reference
+/// Resolves an owner reference that was not matched to a manifest. Returns `None` if the owner is
+/// not in the store, because the reference would get the dependent garbage-collected. A reference
 /// to an owner on an aggregated server is kept unchanged.
 fn resolve_owner_from_store(
     loader: &ManifestLoader<'_>,

@@ -95,8 +95,8 @@ impl PendingManifestLoader {
         !self.pending.is_empty() || !self.unsettled.is_empty()
     }
 
-    /// Applies the manifests that need webhooks, and starts the remaining controllers. Fails if
-    /// there is no progress for the duration `limit`.
+    /// Applies the pending manifests, now with webhook calls, and starts the remaining controllers.
+    /// Fails if there is no progress for the duration `limit`.
     pub(crate) async fn run(mut self, limit: Duration) -> Result<(), StartError> {
         self.calls_webhooks = true;
         let mut last_progress = Instant::now();
@@ -113,7 +113,8 @@ impl PendingManifestLoader {
                 return Err(first.manifest.location.error(ManifestFault::NotReady(why)).into());
             }
             // Retrying may take a long time, and the webhook may need the remaining controllers.
-            // The holds reject those of their writes that a pending manifest could forbid.
+            // `restrict_access_while_pending` keeps these controllers from making writes that a
+            // pending manifest could forbid.
             self.start_controllers().await?;
             tokio::time::sleep(PAUSE).await;
         }
@@ -256,7 +257,8 @@ impl PendingManifestLoader {
         }
     }
 
-    /// Applies one manifest. Sets `unanswered` to the webhooks that failed or were not called.
+    /// Applies one manifest. Sets `unanswered` to the webhooks that failed closed or could not be
+    /// called yet. In the startup dry run, it holds the mutating webhooks that were skipped.
     async fn write(
         &mut self,
         loader: &ManifestLoader<'_>,

@@ -56,7 +56,8 @@ impl TestServerBuilder {
     }
 
     /// Runs only these controllers, as `--controllers` names them: `*` for all, `name` for one,
-    /// `-name` to leave one out. An empty list runs none.
+    /// `-name` to leave one out. An empty list runs none. Simulated nodes enable further
+    /// controllers, such as the garbage collector, unless the list excludes them.
     #[must_use]
     pub fn controllers(self, names: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
         let names: Vec<String> = names.into_iter().map(|name| name.as_ref().to_owned()).collect();

@@ -23,7 +23,8 @@ use crate::start::load::ManifestError;
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum Error {
-    /// Flags, feature gates or controller names are invalid. There is one message per problem.
+    /// Flags, feature gates or controller names are rejected while the flags are parsed. There is
+    /// one message per problem.
     #[error("{}", .0.join("; "))]
     Flags(Vec<String>),
     /// A manifest cannot be read or was rejected.
@@ -43,8 +44,8 @@ pub enum Error {
 }
 
 impl Error {
-    /// Converts a `StartError`. Failures without a variant of their own become `Start`, because
-    /// existing callers may match on that variant.
+    /// Converts a `StartError`. Most failures become `Start`, even `StartError::Flags`, because
+    /// existing callers may match on `Start`.
     fn from_start_error(error: StartError) -> Self {
         match error {
             StartError::Manifest(error) => Self::Manifest(error),
@@ -119,7 +120,7 @@ impl TestServer {
         Ok(Self { kubeconfig: access.to_yaml(), access, users, _thread: thread })
     }
 
-    /// The server's URL: `https://127.0.0.1:PORT`.
+    /// The server's URL, by default `https://127.0.0.1:PORT`.
     #[must_use]
     pub fn url(&self) -> &str {
         &self.access.server

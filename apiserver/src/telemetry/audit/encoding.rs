@@ -22,7 +22,8 @@ pub(super) struct AuditLine {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct AuditEncoding {
     pub(super) format: AuditFormat,
-    /// An event larger than this is logged without its request and response objects.
+    /// An event larger than this is logged without its request and response objects, or is dropped
+    /// if it is still too large.
     pub(super) bytes_max: Option<usize>,
 }
 

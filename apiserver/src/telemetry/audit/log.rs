@@ -70,7 +70,7 @@ impl AuditBackend for LogBackend {
 }
 
 impl AuditLineWriter {
-    /// Writes one event. Returns false only on an I/O error.
+    /// Writes one event, and returns whether that succeeded.
     fn write(&mut self, AuditLine { text, audit_id }: &AuditLine) -> bool {
         let written = self.output.write(text);
         written

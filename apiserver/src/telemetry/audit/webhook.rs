@@ -1,5 +1,5 @@
 //! The webhook backend, which sends each batch as an `EventList`. Events count against the queue's
-//! size until they are sent, so a slow or dead receiver costs no more memory than a full queue.
+//! byte limit until they are sent, which bounds the memory that a slow or dead receiver can cost.
 //!
 //! All requests share one sender, so it only concatenates lines that are already encoded. A large
 //! event that a request waits for is sent in a call of its own.
@@ -22,7 +22,7 @@ use super::sink::QueuedEvent;
 use super::writer::{AuditBackend, DEFAULT_BATCH_SIZE};
 use crate::telemetry::metrics::AuditMetrics;
 
-/// The number of concurrent calls, so that a batch in backoff does not block the others.
+/// The limit of concurrent calls. With several, one batch in backoff does not block the others.
 const CALLS_MAX: usize = 8;
 /// The limit of additional concurrent calls for large events. Each such call sends one event that a
 /// request is blocked on.

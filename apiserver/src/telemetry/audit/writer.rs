@@ -71,7 +71,7 @@ pub(super) async fn run(
     }
 }
 
-/// Collects the next batch into `events`, which stays empty if the queue is closed.
+/// Collects the next batch into `events`, which stays empty if the queue is closed and drained.
 async fn collect_batch(
     queue: &mut mpsc::Receiver<QueuedEvent>,
     events: &mut Vec<QueuedEvent>,

@@ -17,7 +17,8 @@ const APPLY: &str = "application/apply-patch+yaml";
 const BUILT_IN_MEDIA_TYPES: [&str; 3] =
     ["application/json", "application/yaml", "application/vnd.kubernetes.protobuf"];
 const CONNECT_SUBRESOURCES: [&str; 5] = ["attach", "exec", "log", "portforward", "proxy"];
-/// The non-resource paths that may appear in labels. A fixed list bounds the cardinality.
+/// The paths that `Endpoint::subresource` may hold for a non-resource request. A fixed list bounds
+/// the cardinality.
 const KNOWN_NON_RESOURCE_PATHS: [&str; 11] = [
     "/api",
     "/apis",
@@ -43,7 +44,7 @@ pub(crate) enum RouteKind {
         /// unknown.
         removed_release: Option<&'static str>,
     },
-    /// A subresource that a served resource does not have.
+    /// A subresource that a served custom resource does not have.
     UnknownSubresource,
     /// Any other path.
     Other,
@@ -91,7 +92,7 @@ pub struct Endpoint {
     by_info: VerbAndScope,
     group: String,
     version: String,
-    /// The subresource or, for a non-resource request, the path.
+    /// The subresource or, for a non-resource request, the path if it is a known one.
     subresource: String,
     dry_run: &'static str,
     counted: CountedAs,

@@ -18,7 +18,8 @@ use super::releases;
 pub(super) const SERIES_MAX: usize = 20_000;
 /// The placeholder that kube-apiserver uses for a label value that is not allowed.
 pub(super) const UNEXPECTED: &str = "unexpected";
-/// Labels with few possible values. They are not replaced when a metric reaches [`SERIES_MAX`].
+/// Labels that have few possible values in most metrics. They are not replaced when a metric
+/// reaches [`SERIES_MAX`].
 const LOW_CARDINALITY_LABELS: [&str; 8] =
     ["code", "component", "dry_run", "operation", "rejected", "scope", "type", "verb"];
 

@@ -107,7 +107,7 @@ impl PriorityLevelSeries {
     }
 }
 
-/// Sets a gauge on the dispatch path with a plain store; `Gauge::set` is an atomic swap.
+/// Sets a virtual time gauge with a plain store; `Gauge::set` is an atomic swap.
 fn set_gauge(gauge: &LazySeries<Gauge>, value: SeatSeconds) {
     gauge.get().inner().store(value.as_f64().to_bits(), Ordering::Relaxed);
 }

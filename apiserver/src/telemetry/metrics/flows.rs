@@ -31,10 +31,11 @@ impl AllFlowSeries {
         Arc::clone(self.0.lock().entry(names).or_default())
     }
 
-    /// Reads all series. A series exists only after its first update.
+    /// Reads all series. A counter or histogram appears after its first update, and a gauge
+    /// together with its related counter or histogram.
     pub(super) fn read(&self) -> Vec<SeriesSnapshot> {
-        // Clone the map to release the lock quickly. A flow's first request takes this lock while
-        // it holds its priority level's lock, so a slow scrape would block the whole level.
+        // Clone the map to release the lock quickly. A flow's first request takes this lock, and
+        // must not wait for a slow scrape.
         let flows = self.0.lock().clone();
         let mut readings = Vec::new();
         for ((flow_schema, priority_level), flow) in &flows {

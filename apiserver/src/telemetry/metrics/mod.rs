@@ -1,9 +1,9 @@
 //! The metrics that the server exposes.
 //!
 //! They are declared in [`apf::metrics::METRICS`], in `table`, and in the `METRICS` constants of
-//! modules such as `admission` and `etcd`. Callers on hot paths usually look up a series
-//! once and keep the handle. Values that other components maintain, such as APF utilization and
-//! storage statistics, are read during each scrape.
+//! modules such as `admission` and `etcd`. Callers on hot paths usually look up a series once and
+//! keep the handle. Values that other components maintain, such as APF utilization and the watch
+//! cache counters, are read during each scrape.
 
 mod admission;
 mod audit;
@@ -165,13 +165,14 @@ impl Metrics {
         ValidationObserver::new(Arc::clone(&self.families))
     }
 
-    /// The metrics in the Prometheus text format, except those of the watch caches and APIServices.
+    /// The metrics in the Prometheus text format, except those that are read from the stores: the
+    /// watch cache counters and the APIServices' current availability.
     #[must_use]
     pub fn text(&self) -> String {
         self.exposition.text(process::read(self.start_seconds))
     }
 
-    /// Like [`Self::text`], and adds the metrics of the watch caches and APIServices.
+    /// Like [`Self::text`], and adds the metrics that are read from the stores of `served`.
     pub(crate) fn text_with(&self, served: &Served) -> String {
         let mut readings = process::read(self.start_seconds);
         readings.extend(stored::read(served));

@@ -1,5 +1,5 @@
 //! Process-wide metrics: resource usage reported by the OS, webhook calls and CEL rule timings.
-//! Servers that run in the same process report the same values.
+//! Servers that run in the same process report the same values, except for the start time.
 
 use std::any::Any;
 use std::sync::LazyLock;

@@ -31,8 +31,9 @@ const TERMINATIONS: &str = "apiserver_request_terminations_total";
 /// is unavailable. The names come from clients, and cannot be checked without that server.
 const AGGREGATED_NAMES_MAX: usize = 128;
 const AGGREGATED_NAME_BYTES_MAX: usize = 256;
-/// The most label sets that unauthorized requests may add. Anybody can send such requests for every
-/// resource and verb, and they must not use up [`SERIES_MAX`].
+/// How many label sets unauthorized requests may add before new ones get a placeholder resource.
+/// Anybody can send such requests for every resource and verb, and they must not use up
+/// [`SERIES_MAX`].
 pub(super) const UNAUTHORIZED_ENDPOINTS_MAX: usize = 1024;
 /// The user names that may appear in labels. A fixed list bounds the cardinality.
 const KNOWN_USERS: [&str; 5] =
@@ -43,8 +44,8 @@ const KNOWN_USERS: [&str; 5] =
 pub struct Answer {
     /// The HTTP status code.
     pub code: u16,
-    /// Whether the request ended early: it was rejected for overload, it timed out, or its client
-    /// disconnected.
+    /// Whether the request ended early: it was rejected for overload, it timed out, or it is not
+    /// long-running and its client disconnected.
     pub is_terminated: bool,
     /// The request's total duration.
     pub took: Duration,
@@ -120,7 +121,7 @@ struct EndpointSeries {
 struct StatusCodeSeries {
     total: LazySeries<Counter>,
     terminations: LazySeries<Counter>,
-    /// The number of requests that flow control rejected.
+    /// The number of requests that were rejected for overload, for example by flow control.
     rejections: LazySeries<Counter>,
 }
 
@@ -303,7 +304,7 @@ impl RequestMetrics {
         }
     }
 
-    /// Records a request that flow control rejected.
+    /// Records a request that was rejected for overload, for example by flow control.
     fn rejected(&self, endpoint: &Endpoint) {
         let mut series = self.endpoint(endpoint);
         let codes = series.series_for_code(&self.families, endpoint, REJECTED);

@@ -111,7 +111,8 @@ fn disk_usage(directory: &Path) -> io::Result<u64> {
 }
 
 impl Metrics {
-    /// Returns a future that counts each time an APIService becomes unavailable after this call.
+    /// Returns a future that counts the changes of APIServices from available to unavailable after
+    /// this call. It can miss changes if it has to subscribe to the watch cache again.
     pub(crate) fn count_outages(&self, catalog: &Catalog) -> impl Future<Output = ()> + use<> {
         let families = Arc::clone(&self.families);
         let store = catalog.now().stores.find(API_SERVICES.0, API_SERVICES.1).cloned();

@@ -30,8 +30,8 @@ pub(crate) struct WriteRecord {
     /// The entries for the writer thread. Sending `None` makes it close the file.
     queue: mpsc::Sender<Option<Fact>>,
     has_overflowed: Arc<AtomicBool>,
-    /// The latest revisions that were recorded as delayed. Every watch reports the same change, and
-    /// this set removes the duplicates.
+    /// The latest revisions that were recorded as delayed. Each watch that delays a change reports
+    /// it, and this set removes the duplicates.
     held: Mutex<BTreeSet<Revision>>,
 }
 

@@ -80,7 +80,8 @@ async fn dependents_are_deleted_only_once_the_aggregated_server_says_their_owner
     }
 }
 
-/// Once the APIService is deleted, the owner would be looked up among the CRD's objects.
+/// The garbage collector postpones its recheck after an APIService is deleted. An early recheck
+/// would look up the owner among the CRD's objects, and conclude that it is gone.
 #[tokio::test]
 async fn another_owners_deletion_does_not_end_the_wait_for_a_replaced_api_service() {
     let mock = Mock::start(|seen| match seen.target().rsplit('/').next() {

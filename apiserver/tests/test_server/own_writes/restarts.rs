@@ -321,7 +321,7 @@ async fn a_waiting_manifest_holds_up_only_what_depends_on_it() {
                 webhook \"a.example.com\"";
     let read = async || server.log().replace('\\', "");
     wait_for("the warning").until_async(read, |log| log.contains(line)).await;
-    // The quota waits for the Secret, and so do the requests that it would count, but no others.
+    // The quota waits for the Secret. Meanwhile, the requests that it would count get a 429.
     assert_eq!(admin.call("POST", SECRETS, &named("a")).await.0, 429);
     create(&mut admin, CONFIG_MAPS, "a", json!({})).await;
     create(&mut admin, &format!("{DOOMED}/secrets"), "a", json!({})).await;

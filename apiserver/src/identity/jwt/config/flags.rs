@@ -7,8 +7,8 @@ use super::types::{
     PrefixedClaimOrExpression,
 };
 
-/// The username prefix. `-` disables it. The default is the issuer URL, unless the username
-/// claim is `email`.
+/// The username prefix. `-` disables it. The default is the issuer URL followed by `#`, or no
+/// prefix if the username claim is `email`.
 fn username_prefix(flags: &OidcFlags) -> String {
     match flags.username_prefix.as_str() {
         "-" => String::new(),

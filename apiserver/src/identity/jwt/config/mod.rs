@@ -76,7 +76,7 @@ pub struct IssuerConfig {
 }
 
 impl AuthenticationConfig {
-    /// Reads the configuration file, and returns it both parsed and as raw bytes. `disallowed`
+    /// Reads the configuration file, and returns it both parsed and as UTF-8 text. `disallowed`
     /// lists the service account issuers, which the file must not use as JWT issuers.
     ///
     /// # Errors

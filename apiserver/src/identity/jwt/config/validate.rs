@@ -23,7 +23,7 @@ const BOTH: &str = "claim and expression can't both be set";
 const EMAIL_UNVERIFIED: &str = "claims.email_verified must be used in \
     claimMappings.username.expression or claimMappings.extra[*].valueExpression or \
     claimValidationRules[*].expression when claims.email is used in claimMappings.username.expression";
-/// The characters allowed in a URL path, besides letters and digits.
+/// The characters allowed after the domain in an extra mapping's key, besides letters and digits.
 const PATH_CHARACTERS: &str = "/-._~%!$&'()*+,;=:";
 
 /// Validates a configuration. `disallowed` lists the service account issuers, which it must not
@@ -233,7 +233,7 @@ impl JwtConfigValidator<'_> {
         }
     }
 
-    /// Validates the rules, and returns whether one of them uses `email_verified`.
+    /// Validates the rules, and returns whether the expression of one uses `email_verified`.
     fn validate_claim_rules(&mut self, rules: &[ClaimValidationRule], path: &Path) -> bool {
         let mut claims = BTreeSet::new();
         let mut expressions = BTreeSet::new();
@@ -291,8 +291,8 @@ impl JwtConfigValidator<'_> {
         }
 
         let verifies = self.validate_extra_mappings(extra, &path.child("extra")) || verifies;
-        // An expression that exceeds this server's limits was not compiled, so assume that it
-        // checks `email_verified`.
+        // An unsupported issuer may have an expression that exceeds this server's limits and so was
+        // not compiled. Assume that such an expression checks `email_verified`.
         let verifies = verifies || !self.restrictions.is_empty();
         if let Some(name) = name
             && name.names("email")

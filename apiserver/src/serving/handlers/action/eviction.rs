@@ -23,7 +23,7 @@ use registry::options::DeleteOptions;
 use registry::resources::GroupVersionKind;
 use registry::write::{Deleted, UpdatedObject, WriteContext, Written};
 
-/// The field manager for updates of a PodDisruptionBudget's status.
+/// The field manager for the eviction's updates of the PodDisruptionBudget and the pod.
 const FIELD_MANAGER: &str = "kube-apiserver";
 
 /// The maximum number of attempts if the pod changes during its eviction.
@@ -152,7 +152,7 @@ struct BudgetCharge {
 
 impl BudgetCharge {
     /// Restores the budget's previous status once etcd is available again, unless the pod's
-    /// deletion has begun or the budget has changed.
+    /// deletion has begun or the budget has changed. Gives up after `UNDO_TIMEOUT`.
     fn refund_after_outage(self: Box<Self>, pods: &Arc<ObjectStore>, pod: ObjectEntry) {
         let budgets = Arc::clone(&self.budgets);
         let pods = Arc::clone(pods);

@@ -177,7 +177,7 @@ fn container_status<'a>(pod: &'a Value, container: &str) -> &'a Value {
     statuses.find(|status| status["name"] == container).unwrap_or_default()
 }
 
-/// Whether a container runs, or is about to.
+/// Whether the container is running or has no status yet, in a pod that has not finished.
 fn may_log_more(pod: &Value, container: &str) -> bool {
     let status = container_status(pod, container);
     !matches!(pod["status"].text("phase"), "Succeeded" | "Failed")

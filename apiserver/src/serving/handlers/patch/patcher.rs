@@ -29,8 +29,8 @@ pub(in crate::serving::handlers) struct ObjectPatcher<'a> {
     pub raw: &'static [RawMember],
     /// The kind that the result must have; `None` if validation checks it.
     pub kind: Option<&'a GroupVersionKind>,
-    /// If true, a patched document without an `apiVersion` is decoded as an empty object, and its
-    /// fields are reported as unknown.
+    /// If true, and a JSON or merge patch leaves the document without an `apiVersion`, it is
+    /// decoded as an empty object and its fields are reported as unknown.
     pub needs_version: bool,
     pub decode: &'a (dyn Fn(Value) -> Result<DecodedObject, String> + Sync),
 }
@@ -72,8 +72,8 @@ impl ObjectPatcher<'_> {
         }
     }
 
-    /// Returns the patched `object` with its quantities spelled as the client sent them (`0.5`, not
-    /// `500m`), for computing managedFields. `None` if no spelling differs.
+    /// Returns the patched `object` with the quantities in its atomic lists spelled as the client
+    /// sent them (`0.5`, not `500m`), for computing managedFields. `None` if no spelling differs.
     pub(super) fn as_sent(&self, live: &Value, object: &Value) -> Option<Value> {
         with_sent_quantities(self.type_def, object, || {
             Some(self.apply_patch(live.clone()).ok()?.value)
@@ -96,7 +96,7 @@ impl ObjectPatcher<'_> {
     }
 
     /// The text that error messages quote: the patched document or, for a strategic merge patch,
-    /// the patch itself.
+    /// the patch without the directives that were applied.
     fn document_for_error(&self, live: &Value) -> String {
         if self.patch_type == PatchType::Strategic {
             let patch = self.patch.clone().into_value();

@@ -33,7 +33,7 @@ const PLACEHOLDER: &str = "items.go.here";
 const ITEM_INDENT: &str = "\n    ";
 /// How many bytes of encoded protobuf items are buffered. A protobuf list starts with its length,
 /// so all items are encoded once to measure it. Items beyond this limit are encoded again when they
-/// are sent.
+/// are sent, unless their message is cached on the object.
 const KEPT_MESSAGE_BYTES_MAX: Tunable = Tunable::new(6 << 20);
 
 /// The output format of a list response.
@@ -209,7 +209,7 @@ impl ObjectPresenter<'_> {
     }
 
     /// Sorts the entries if the response is a Table and the kind defines a sort key for its rows.
-    /// Ties stay in name order.
+    /// Ties keep their order.
     async fn sort_table_rows(&self, entries: PageEntries) -> PageEntries {
         let is_table = matches!(self.form.accepted.transform, Transform::Table(_));
         if !is_table {

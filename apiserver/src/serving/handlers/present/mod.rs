@@ -411,7 +411,7 @@ impl super::ResourceRequest {
     }
 
     /// Negotiates the response's representation from `Accept`. Handlers call this before they
-    /// write, so that a 406 has no side effects.
+    /// write, so that a failed negotiation has no side effects.
     pub(super) fn negotiate(&self, offer: &Offer) -> Result<Accepted, Status> {
         if self.resource.is_typed() {
             return self.request.negotiate(offer);

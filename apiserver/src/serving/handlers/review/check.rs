@@ -107,7 +107,8 @@ fn check(review: &ReviewKind, object: &Value, release: Release) -> ErrorList {
     errors
 }
 
-/// A review's metadata must be empty, except for managedFields and a local review's namespace.
+/// An access review's metadata must be empty, except for managedFields and a local review's
+/// namespace.
 fn check_metadata(namespace: Option<&str>, metadata: &Value, errors: &mut ErrorList) {
     let is_forbidden =
         |name: &str| name != "managedFields" && !(name == "namespace" && namespace.is_some());

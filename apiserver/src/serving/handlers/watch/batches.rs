@@ -15,8 +15,8 @@ use tuning::Tunable;
 use super::events::PendingEvent;
 use super::{EventFraming, WatchContext};
 
-/// Pending events are sent in batches of up to this size, because one large socket write is much
-/// cheaper than many small writes.
+/// Small events are joined into batches of up to about this size, because one large socket write is
+/// much cheaper than many small writes.
 pub(super) const BATCH_BYTES: Tunable = Tunable::new(64 * 1024);
 
 /// How many encoded batches each thread caches. The changes of one commit can fill several batches.

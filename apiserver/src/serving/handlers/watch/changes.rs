@@ -78,9 +78,8 @@ impl ChangeQueue {
     }
 
     /// Returns a revision that is safe to send in a bookmark, because the watch has received every
-    /// change up to it. Returns `None` if there is no such guarantee, for example while changes are
-    /// waiting in the channel. `progress` is the cache's revision, which the caller must read
-    /// before this call.
+    /// change up to it. Returns `None` if no such revision is known. `progress` is the cache's
+    /// revision, which the caller must read before this call.
     pub(super) fn safe_bookmark_revision(&self, progress: Revision) -> Option<Revision> {
         // An empty channel means that the watch has caught up only if the channel is still open. A
         // closed channel no longer receives changes.

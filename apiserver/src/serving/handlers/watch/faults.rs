@@ -10,8 +10,8 @@ use crate::connections::AbortResponse;
 use crate::serving::handlers::ResourceRequest;
 use crate::serving::request::{FAULT_ANNOTATION, caller};
 
-/// How long to wait before an injected connection reset. A reset discards unsent data, so earlier
-/// events need time to be flushed.
+/// How long to wait before an injected reset. A reset discards unsent data, so earlier events
+/// need time to be flushed.
 const FLUSH_WAIT: Duration = Duration::from_millis(20);
 
 /// With `--enable-rehearsal`, registers the watch so that Faults can stall or end it. If a Fault
@@ -28,7 +28,7 @@ pub(super) async fn register(call: &ResourceRequest) -> Option<Box<OpenWatch>> {
 }
 
 /// Like [`WatchStream::next`], but checks before each step whether a Fault stalls or ends the
-/// watch. Returning `AbortResponse` resets the connection.
+/// watch. Returning `AbortResponse` resets the HTTP/2 stream, or closes the HTTP/1 connection.
 pub(super) async fn next(
     stream: &mut WatchStream,
     faults: &mut OpenWatch,
@@ -67,7 +67,7 @@ pub(super) async fn next(
     }
 }
 
-/// Ends the watch as the Fault specifies: with a 410 event, a connection reset or a normal close.
+/// Ends the watch as the Fault specifies: with a 410 event, a reset or a normal close.
 async fn end_with_fault(
     stream: &mut WatchStream,
     end: WatchEnd,

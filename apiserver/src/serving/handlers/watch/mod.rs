@@ -53,7 +53,7 @@ const BOOKMARK_INTERVAL: Duration = Duration::from_secs(60);
 /// Bookmark times are rounded to this granularity, so that many watches send their bookmarks
 /// together, as in kube-apiserver.
 const BOOKMARK_TICK: Duration = Duration::from_secs(1);
-/// A watch sends a final bookmark this long before it times out.
+/// A watch that requests bookmarks gets a final one this long before it times out.
 const LAST_BOOKMARK: Duration = Duration::from_secs(2);
 
 /// The resource version that a watch starts from.
@@ -101,7 +101,8 @@ pub(crate) async fn watch(mut call: ResourceRequest) -> Result<HandlerReply, Req
         EventFraming::Stream
     };
 
-    // The watch takes over the seats, and frees them once its initial events are sent.
+    // The watch takes over the seats, and frees them once its initial events are sent or a
+    // deadline passes.
     let mut seats = call.request.record.take_seats();
     if call.resource.described.plural == "events" && call.resource.kind.group.is_empty() {
         // kube-apiserver has no watch cache for Events, and frees such a watch's seats at once.
@@ -175,7 +176,7 @@ struct WatchContext {
     ends_at: Instant,
     /// Whether shutdown has begun and `ends_at` has been adjusted for it.
     is_ending: bool,
-    /// Makes graceful shutdown wait for this watch.
+    /// Makes shutdown wait for this watch, for at most `--shutdown-watch-termination-grace-period`.
     _running: InFlightToken,
     /// Counts the events sent.
     metrics: WatchMetrics,

@@ -49,7 +49,7 @@ pub(super) struct WatchCursor {
 /// The phases of a watch, in order. A watch may skip the first two.
 enum WatchState {
     /// The watch is sending its initial events, and holds its flow control seats until they are
-    /// sent.
+    /// sent or a deadline passes.
     Initial { cursor: WatchCursor, _seats: SeatsWhileSending },
     /// The watch is streaming live changes. The `alarm` future is kept across changes, because
     /// creating it takes locks that all watches contend for.
@@ -72,7 +72,8 @@ pub(super) enum WatchInput {
     /// The cache ended the watch, because the client read too slowly or the resource's definition
     /// changed.
     Unsubscribed,
-    /// The cache has dropped its history after this revision, so the client must list again.
+    /// The cache has discarded its event history, so the client must list again. The revision is
+    /// the one that the watch had reached.
     HistoryLost(Revision),
     Alarm(WatchAlarm),
 }
@@ -90,13 +91,13 @@ pub(super) enum WatchAlarm {
     End,
     /// A bookmark is due.
     Bookmark,
-    /// The server has begun to shut down.
+    /// The server is shutting down, and has begun to reject new requests.
     Shutdown,
 }
 
 impl WatchAlarm {
     /// Returns a future that resolves when the watch must end, a bookmark is due, or shutdown
-    /// begins. `bookmark` is when the next bookmark is due.
+    /// starts rejecting requests. `bookmark` is when the next bookmark is due.
     fn next(watch: &WatchContext, bookmark: Option<Instant>) -> BoxFuture<'static, Self> {
         let server = Arc::clone(&watch.server);
         let user = Arc::clone(&watch.user);
@@ -128,7 +129,7 @@ pub(super) struct WatchStream {
     pub(super) watch: WatchContext,
     state: WatchState,
     pending: VecDeque<PendingEvent>,
-    /// The number of bytes sent since the watch last yielded to other tasks.
+    /// The number of bytes sent since `batch` last yielded with `work::end_step`.
     bytes_in_a_row: usize,
 }
 
@@ -212,7 +213,8 @@ impl WatchStream {
         };
     }
 
-    /// Ends the watch without its pending events. Returns the revision at which it began.
+    /// Ends the watch without its pending events. Returns the cursor's `skip_up_to`, or 0 if the
+    /// watch was already ending.
     pub(super) fn cancel(&mut self) -> Revision {
         self.pending.clear();
         match std::mem::replace(&mut self.state, WatchState::Ending) {

@@ -27,9 +27,9 @@ const CLOSE_MAX: Duration = Duration::from_millis(500);
 /// The type of the WebSocket messages.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::serving::handlers) enum MessageType {
-    /// Text messages, for JSON.
+    /// Text messages, for JSON events and base64-encoded logs.
     Text,
-    /// Binary messages, for protobuf.
+    /// Binary messages, for protobuf events and raw logs.
     Binary,
 }
 

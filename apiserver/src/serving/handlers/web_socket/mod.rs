@@ -47,8 +47,7 @@ pub(super) fn answer(
         if let Ok(upgraded) = upgrade.await {
             channel::send(TokioIo::new(upgraded), events, message_type, send_max).await;
         }
-        // Dropping the request context reports the end of the watch to the metrics and the audit
-        // log.
+        // Dropping the request context reports the end of the stream to the audit log.
         drop(record);
     });
 
