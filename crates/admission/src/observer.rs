@@ -86,7 +86,8 @@ pub enum CallEnding {
     Allowed,
     /// The webhook rejected the request with this HTTP status code.
     Denied(u16),
-    /// The call failed with this code, so `failurePolicy` decides.
+    /// The call failed with this code, so `failurePolicy` decides. Also reported, with 503, if the
+    /// API request times out during the call.
     Failed(u16),
     /// The client disconnected before the call ended.
     Cancelled,

@@ -2,7 +2,7 @@
 //! tasks, and opens files only in [`text::read`] and `text::read_bytes`.
 //!
 //! Strict decoding, defaulting, validation, patching, server-side apply, OpenAPI, protobuf and
-//! `kubectl explain` all read a type's [`schema::TypeDef`]. The types in this crate get theirs from
+//! `kubectl explain` all read a type's [`schema::TypeDef`]. Rust structs get theirs from
 //! `#[derive(Schema)]`. Other types get theirs from the recorded tables in `openapi`, or from a
 //! CRD.
 

@@ -1,6 +1,6 @@
 //! Query strings, and percent-encoding in paths and header keys, as Go's `net/url` reads them.
 //!
-//! Results borrow from the input unless it contains an escape.
+//! Results borrow from the input unless it contains an escape, such as `%2F` or a query's `+`.
 
 pub(crate) mod parameters;
 

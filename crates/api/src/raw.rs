@@ -1,4 +1,4 @@
-//! Describes the fields that hold raw JSON, whose bytes are kept exactly as the client sent them.
+//! Describes the fields that hold raw JSON, which is stored and compared as text, byte for byte.
 
 /// A field of a kind that holds raw JSON.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

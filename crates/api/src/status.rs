@@ -28,7 +28,7 @@ pub enum Reason {
     ServiceUnavailable,
 }
 
-/// A Kubernetes `Status`. A handler converts each of its errors to one, which becomes the response.
+/// A Kubernetes `Status`. Handlers report most errors as one, which becomes the response.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Status {
@@ -226,7 +226,7 @@ impl Status {
         Self::failure(404, Some(Reason::NotFound), message).with_details(resource.details(name))
     }
 
-    /// 404 for an unknown path inside a known API group.
+    /// 404 for a path that the server does not serve.
     #[must_use]
     pub fn unknown_resource() -> Self {
         Self::failure(

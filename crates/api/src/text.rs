@@ -1,7 +1,7 @@
 //! Decodes text files, and escapes text for safe printing.
 //!
-//! The server and the commands decode their text files here, so that byte order marks and UTF-16
-//! are handled in the same way everywhere.
+//! The server and the commands share this decoder, so that they handle byte order marks and UTF-16
+//! in the same way.
 
 use std::borrow::Cow;
 use std::fs::File;
@@ -27,7 +27,7 @@ pub struct EncodingError {
 }
 
 /// Decodes UTF-8, UTF-16 or UTF-32, and removes the byte order mark. UTF-16 and UTF-32 are detected
-/// by that mark, or by the zero bytes of the first character.
+/// by that mark, or by the zero bytes among the first four bytes.
 ///
 /// # Errors
 ///

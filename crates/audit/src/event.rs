@@ -21,13 +21,13 @@ const TRUNCATED: &str = "...TRUNCATED";
 /// The fields that all events of a request share.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Facts {
-    /// The request's unique ID.
+    /// The request's ID. A client may choose it, so it need not be unique.
     pub audit_id: String,
     /// The path and query as sent.
     pub request_uri: String,
     /// The verb; for a non-resource request, the HTTP method in lower case.
     pub verb: String,
-    /// The authenticated user; `None` if authentication failed.
+    /// The authenticated user; `None` if the request ended before its user was known.
     pub user: Option<Arc<User>>,
     /// The client's address and those of any proxies.
     pub source_ips: Vec<IpAddr>,
@@ -200,7 +200,8 @@ pub struct Event {
 
 impl Event {
     /// The approximate size in memory. It counts the fields that a client can make long, except
-    /// the `details` of a Status, which mostly repeat its message.
+    /// those that mostly repeat others: the `details` of a Status, and the group, version, resource
+    /// and subresource, which are part of the URI.
     #[must_use]
     pub fn size_bytes(&self) -> usize {
         let object = |object: &Option<Bytes>| object.as_ref().map_or(0, Bytes::len);

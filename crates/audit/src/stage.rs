@@ -38,9 +38,10 @@ impl Level {
 pub enum Stage {
     /// The request is authenticated, but not yet handled.
     RequestReceived,
-    /// The response headers of a long-running request, such as a watch, were sent.
+    /// The response headers of a long-running request, such as a watch, were sent. It is also the
+    /// only stage of a request that is rejected before its user is known.
     ResponseStarted,
-    /// The whole response was sent.
+    /// The response is complete, or the request was interrupted.
     ResponseComplete,
     /// The handler panicked.
     Panic,

@@ -41,7 +41,7 @@ impl NodeAuthorizer {
 }
 
 impl RequestInfo {
-    /// The in-flight limit that the request counts against.
+    /// The in-flight limit that the request counts against, unless it is long-running.
     #[must_use]
     #[deprecated(since = "0.1.5", note = "use `apf::digest::RequestKind::of_verb`")]
     pub fn mutating_kind(&self) -> MutatingKind {

@@ -19,9 +19,9 @@ pub const NODES_GROUP: &str = "system:nodes";
 pub const SERVICE_ACCOUNTS_GROUP: &str = "system:serviceaccounts";
 /// Extra key that identifies the credential that was used.
 pub const CREDENTIAL_ID_KEY: &str = "authentication.kubernetes.io/credential-id";
-/// Extra key with the node that a service account's token is bound to.
+/// Extra key with the node that a service account's token is bound to, or the node of its pod.
 pub const NODE_NAME_KEY: &str = "authentication.kubernetes.io/node-name";
-/// Extra key with the UID of the node that a service account's token is bound to.
+/// Extra key with the UID of the node that `NODE_NAME_KEY` names.
 pub const NODE_UID_KEY: &str = "authentication.kubernetes.io/node-uid";
 /// Extra key with the pod that a service account's token is bound to.
 pub const POD_NAME_KEY: &str = "authentication.kubernetes.io/pod-name";

@@ -80,8 +80,8 @@ impl Background {
         self.record.topology.is_some()
     }
 
-    /// Creates the kube-system objects of a kind cluster through `load`, and waits until its nodes
-    /// and system pods are ready. Does nothing for other clusters.
+    /// Creates the kube-system objects of a kind cluster through `load`, and waits up to a minute
+    /// for its nodes and system pods to be ready. Does nothing for other clusters.
     pub async fn install(
         &self,
         catalog: &Catalog,

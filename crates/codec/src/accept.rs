@@ -17,7 +17,7 @@ pub struct Offer {
 pub const DOCUMENT: Offer =
     Offer { media_types: &MediaType::ALL, tables: false, partial_metadata: false };
 
-/// The offer for objects that are not stored, such as the response to a TokenReview.
+/// The offer for the response to a review, such as a TokenReview.
 pub const ANSWER: Offer = Offer { partial_metadata: true, ..DOCUMENT };
 
 /// The offer for stored objects.

@@ -86,7 +86,7 @@ pub trait ReadAs {
     }
 }
 
-/// Decodes a body with a given type. This is for kinds without their own resource, such as Scale.
+/// Decodes a body with a given type. This is for reviews, and for subresource kinds such as Scale.
 pub struct Typed<'a> {
     /// The kind.
     pub kind: &'a GroupVersionKind,
@@ -212,8 +212,8 @@ fn check_type_meta(tree: &Tree, kind: &GroupVersionKind, text: &[u8]) -> Result<
     Ok(())
 }
 
-/// Rejects an `apiVersion` that names another group than the route's, and no version. In the
-/// route's own group, a missing version has already been defaulted.
+/// Rejects an `apiVersion` without a version, such as `other/`. If it names the route's group or no
+/// group, the version has already been defaulted.
 fn check_version(found: &GroupVersionKind, text: &[u8]) -> Result<(), String> {
     if found.version.is_empty() { Err(missing_field_message("apiVersion", text)) } else { Ok(()) }
 }

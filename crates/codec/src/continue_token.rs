@@ -17,7 +17,8 @@ const VERSION: &str = "meta.k8s.io/v1";
 pub struct ContinueToken {
     /// The revision of the list; `None` resumes at the latest one.
     pub revision: Option<u64>,
-    /// The lowest key that the next page may contain, relative to the resource's key prefix.
+    /// The lowest key that the next page may contain, relative to the key prefix of the resource
+    /// or, for a list in one namespace, of that namespace.
     pub start: String,
 }
 

@@ -1,7 +1,7 @@
 //! Hides the messages of two kinds of panic that are not bugs in this program.
 //!
-//! A runtime that shuts down does not wait for tasks that have left their worker thread for long
-//! work. If such a task then polls a timer, tokio panics. The task was about to be dropped anyway.
+//! A runtime that shuts down does not wait for tasks that do long work in `block_in_place`. If such
+//! a task then polls a timer, tokio panics. The task was about to be dropped anyway.
 //!
 //! sled panics on some damaged files, and the store turns that into an error.
 

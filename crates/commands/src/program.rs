@@ -210,8 +210,8 @@ fn stand_in(etcd: &Etcd, parent: Parent) -> Result<(), String> {
     })
 }
 
-/// Runs `run` to completion on a new runtime. The `Shutdown` that `run` gets is initiated when a
-/// signal arrives or `parent` exits.
+/// Runs `run` to completion on a new runtime. The `Shutdown` that `run` gets is initiated when
+/// SIGTERM or SIGINT arrives, or `parent` exits.
 pub fn until_stopped(
     mut builder: Builder,
     parent: Option<Parent>,
@@ -237,7 +237,7 @@ pub fn until_stopped(
         run(shutdown).await
     });
 
-    // Any remaining tasks have already had their grace period.
+    // Wait only briefly for the remaining tasks, because any graceful shutdown is up to `run`.
     runtime.shutdown_timeout(Duration::from_millis(200));
     served
 }

@@ -1,6 +1,6 @@
 //! The environment for the command that `apiserver run` or `stale-check` runs. No variable in it
-//! points a client at another cluster, or makes a shell or make set such a variable. Requests to
-//! the server bypass any HTTP proxy.
+//! points a client at another cluster, or causes a shell or `make` to set such a variable. Requests
+//! to the server bypass any HTTP proxy.
 //!
 //! The pytest plugin does the same in `_environment.py` and `_proxies.py`. Its package has the
 //! data files that both implementations use.
@@ -131,7 +131,8 @@ impl Environment {
     }
 
     /// Rewrites each override of a cluster or startup file variable in `MAKEFLAGS` to the value in
-    /// this environment. If the override were dropped, a default in the Makefile would apply.
+    /// this environment, or drops it if there is none. Dropping every override would let a default
+    /// in the Makefile apply.
     fn corrected_make_flags(&self, flags: &OsStr, directory: &Path) -> OsString {
         let mut is_escaped = false;
         let words = flags.as_bytes().split(|byte| {

@@ -35,7 +35,7 @@ pub trait Server {
     /// The function with which `kind-config` checks the files that the server reads at startup.
     fn file_check(&self) -> CheckFiles;
 
-    /// Waits until the server in the same container is ready.
+    /// Polls the server in the same container until it is ready or `timeout` has passed.
     fn check_health(&self, timeout: Duration) -> Result<(), String>;
 }
 

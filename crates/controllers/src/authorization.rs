@@ -1,9 +1,9 @@
 //! Authorizes the controllers' writes.
 //!
-//! An explicit denial always stops a write. A missing permission stops it only if RBAC is enabled
-//! and the default roles grant that permission, which means that someone has revoked it. So the
-//! controllers also work in authorization modes without roles, and so do the simulated components
-//! for which Kubernetes has no default role.
+//! An explicit denial stops a write, unless that is a write of a Fault. A missing permission stops
+//! a write only if RBAC is enabled and the default roles grant that permission, which means that
+//! someone has revoked it. So the controllers also work in authorization modes without roles, and
+//! so do the simulated components for which Kubernetes has no default role.
 
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
@@ -34,8 +34,8 @@ pub(crate) struct Roles {
     /// Lets a write wait until RBAC changes have taken effect. Unset unless RBAC is enabled.
     pub(crate) in_force: InForce,
     pub(crate) planned: OnceLock<PlannedPolicy>,
-    /// The roles and bindings that `--load` provides. The start must not restore their default
-    /// rules or subjects.
+    /// The `--load` manifests that replace the rules of a role or the subjects of a binding. The
+    /// start must not restore the default rules or subjects of these objects.
     pub(crate) left_to_manifests: OnceLock<BTreeMap<ObjectKey, Value>>,
     defaults: OnceLock<RbacIndex>,
 }
@@ -122,7 +122,7 @@ fn as_in_path<'a>(verb: &str, mut target: ResourceTarget<'a>) -> ResourceTarget<
     target
 }
 
-/// Fails with a 403 if the user may not make the request.
+/// Fails with a 403 if the request is denied, or if its default RBAC permission was revoked.
 pub(crate) async fn check(
     client: &Client,
     user: &User,

@@ -69,8 +69,9 @@ impl Client {
     /// in kube-controller-manager.
     pub(crate) fn of_controller(&self, controller: Controller) -> Self {
         let held_until = match controller {
-            // These controllers delete objects or remove finalizers. They wait for the `--load`
-            // manifests, because a manifest or an authorizer may protect those objects.
+            // These controllers delete objects or remove finalizers. They wait until the start has
+            // tried to apply the `--load` manifests, because a manifest or an authorizer may
+            // protect those objects.
             Controller::GarbageCollector
             | Controller::Namespace
             | Controller::ClaimProtection
@@ -112,7 +113,7 @@ impl Client {
         })
     }
 
-    /// Runs a task until the server stops.
+    /// Runs a task until it ends or this client is told to stop.
     pub fn spawn(&self, work: impl Future<Output = ()> + Send + 'static) {
         self.spawn_boxed(Box::pin(work));
     }
@@ -129,8 +130,8 @@ impl Client {
         tokio::spawn(self.until_stopped(work));
     }
 
-    /// Wraps `work` so that it is cancelled when the server stops, and so that the shutdown waits
-    /// for it to end.
+    /// Wraps `work` so that it is cancelled with `stop`, and so that the shutdown waits a limited
+    /// time for it to end.
     pub(crate) fn until_stopped<F: Future>(
         &self,
         work: F,

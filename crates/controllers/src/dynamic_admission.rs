@@ -33,7 +33,8 @@ pub(crate) struct AdmissionProgress {
     /// Cancelled once the server's start has loaded the stored webhooks and policies. `None` if
     /// controllers need not wait for that.
     started: Option<CancellationToken>,
-    /// Cancelled once the start has also applied its `--load` manifests.
+    /// Cancelled once the start has also tried to apply its `--load` manifests. Some of them may
+    /// still be waiting for a retry.
     pub(crate) loaded: Option<CancellationToken>,
     /// The start's writes that must pass admission. `None` unless the store already had webhooks or
     /// policies at the start.

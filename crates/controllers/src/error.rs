@@ -36,7 +36,7 @@ pub enum Error {
     /// Several writes of one pass failed.
     #[error("{}", Vec::from_iter(.0.iter().map(ToString::to_string)).join("; "))]
     Several(Vec<Self>),
-    /// A write was postponed, because another writer keeps undoing it.
+    /// A write was postponed, because another writer keeps undoing it or it got a 429.
     #[error("the write is held back")]
     HeldBack,
     /// The built-in roles and bindings cannot be read.

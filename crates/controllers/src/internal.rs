@@ -48,7 +48,7 @@ pub fn with_tasks(mut client: Client, tasks: RunningTasks) -> Client {
 }
 
 /// Releases the controllers that delete objects or remove finalizers. They wait for this call, so
-/// that they do not run before the `--load` manifests are applied.
+/// that they do not run before each `--load` manifest has been tried.
 pub fn allow_deletions(client: &Client) {
     if let Some(loaded) = &client.rules.loaded {
         loaded.cancel();

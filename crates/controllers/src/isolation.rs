@@ -3,9 +3,8 @@
 use crate::error::Error;
 use api::status::Status;
 
-/// Logs a rejected write (400, 403, 413 or 422) and treats it as a success. Retrying is useless
-/// until the object changes, and the controller sees that change. Any other failure is returned, so
-/// that the pass is repeated.
+/// Logs a rejected write (400, 403, 413 or 422) and treats it as a success, because an
+/// immediate retry would be rejected too. Any other failure is returned.
 pub(crate) fn unless_rejected<T: Default>(
     resource: &str,
     name: &str,

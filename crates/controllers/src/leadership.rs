@@ -69,7 +69,7 @@ pub(crate) async fn try_start(client: &Client, needs: Needs) -> Result<(), Error
     Ok(())
 }
 
-/// Stops the controllers, and returns once this replica has freed the Lease.
+/// Stops the controllers. If this replica holds the Lease, waits for its attempt to free it.
 pub(crate) async fn hand_over(client: &Client) {
     client.resign.cancel();
     while client.leads.load(Ordering::Relaxed) && holder(&peek(client, LEADER_LEASE)).is_some() {
@@ -94,9 +94,10 @@ struct Leadership {
     holder: String,
     leader_lease: ObservedLease,
     controller_manager_lease: ObservedLease,
-    /// When the last successful write of our Lease began, by the monotonic and the wall clock.
+    /// When the last write of our Lease began, by the monotonic and the wall clock. `None` if that
+    /// write failed, or there was none.
     renewed: Option<(Instant, SystemTime)>,
-    /// Cancelled once the start has applied its `--load` manifests, and then set to `None`.
+    /// Cancelled once the start has tried each `--load` manifest, and then set to `None`.
     loading: Option<CancellationToken>,
     /// Set while the controllers run. Dropping it stops them.
     running: Option<DropGuard>,

@@ -20,10 +20,11 @@ pub(super) fn pause_after(pass: Duration) -> Duration {
 }
 
 /// Sleeps briefly if a client's watch is far behind, so that the watch is not ended and the client
-/// need not relist. A client that has stopped reading causes such pauses only until its buffer is
-/// full and its watch is ended.
+/// need not relist. A client that has stopped reading cannot cause pauses forever, because its
+/// watch is ended once its buffer is full.
 pub(super) async fn let_watchers_catch_up(store: &ObjectStore) {
-    // The simulation plans at least eight writes from one pause to the next.
+    // The simulation plans at least eight writes between two calls, so the pause costs at most
+    // 10 ms for each write.
     const PAUSE: Duration = Duration::from_millis(80);
     if store.cache.has_lagging_watcher() {
         tokio::time::sleep(PAUSE).await;

@@ -88,7 +88,8 @@ impl Batch {
         });
     }
 
-    /// Begins the writes, and waits for their first attempts.
+    /// Begins the writes, and waits for their first attempts. Stops waiting if none finishes for
+    /// `START_TIMEOUT`.
     pub(crate) async fn run(&self) {
         let mut untried = self.untried.subscribe();
         self.begun.cancel();

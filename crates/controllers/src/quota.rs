@@ -51,7 +51,7 @@ const SHARED_BATCH_WINDOW: Duration = Duration::from_millis(500);
 /// The interval of full recalculations.
 const RESYNC: Duration = Duration::from_secs(300);
 
-/// Runs the controller until the server stops.
+/// Runs the controller until `client` is stopped.
 pub(super) fn start(client: &Client, locks: QuotaLocks) -> Result<(), Error> {
     let quotas = ResourceClient::find(client, "", "resourcequotas")?;
     client.spawn(async move {

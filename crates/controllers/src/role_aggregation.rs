@@ -110,8 +110,9 @@ impl Reconciler for Aggregation {
                 let context = context(roles, name);
                 let mut role = with_rules(name, rules);
                 let purpose = role.to_string();
-                // While the write waits for a webhook, the role may lose its `aggregationRule`.
-                // Nothing would remove the copied rules then.
+                // The resourceVersion is a precondition, because the role may lose its
+                // `aggregationRule` while the write waits for a webhook. Nothing would remove the
+                // copied rules then.
                 role["metadata"]["resourceVersion"] = stored.modified.to_string().into();
                 let permitted = roles.client.permit("escalate", &context).await;
                 permitted.map_err(|status| Failure::Blocked(status.message))?;

@@ -22,7 +22,7 @@ impl RunningTasks {
         self.0.track_future(task)
     }
 
-    /// Waits for the end of the tasks, which must have been told to stop.
+    /// Waits up to `END_MAX` for the end of the tasks, which must have been told to stop.
     pub async fn ended(&self) {
         self.0.close();
         let _in_time = tokio::time::timeout(END_MAX, self.0.wait()).await;

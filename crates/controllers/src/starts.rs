@@ -111,8 +111,8 @@ pub fn start_leadership(client: &Client, needs: Needs) -> Starting<'_> {
 
 /// Creates and restores the default FlowSchemas and priority levels.
 pub fn start_flow_control_producer(client: &Client) -> Starting<'_> {
-    // The server spawns this future, and does not join the task if its start fails. So the future
-    // must end on the signal to stop, and the shutdown must wait for it.
+    // The server spawns this future, and does not join the task if another step of the start fails.
+    // So the future must end on the signal to stop, and the shutdown must wait for it.
     let starting = client.until_stopped(Box::pin(producer::try_start(client)));
     Box::pin(async move { starting.await.unwrap_or(Ok(())) })
 }

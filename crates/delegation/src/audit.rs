@@ -22,7 +22,7 @@ impl AuditWebhook {
         kubeconfig::read(path, false).map(Self)
     }
 
-    /// Sends an `EventList`. It is sent again if the response has a `Retry-After` header, or if the
+    /// Sends an `EventList`. It is sent again after a 429 or 5xx with `Retry-After`, or if the
     /// client falls back from HTTP/2 to HTTP/1.1. Retrying other failures is up to the caller.
     ///
     /// # Errors

@@ -1,4 +1,4 @@
-//! The authentication webhook, for bearer tokens that no other authenticator recognizes.
+//! The authentication webhook, for bearer tokens that no other authenticator accepts.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

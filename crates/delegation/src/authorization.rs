@@ -27,7 +27,7 @@ const CACHED_REQUEST_BYTES_MAX: usize = 10_000;
 /// The settings of an authorization webhook: cache TTLs, `failurePolicy` and `matchConditions`.
 #[derive(Debug)]
 pub struct Policy {
-    /// How long a response that allows the request is cached.
+    /// How long a response with `allowed: true` is cached.
     pub authorized_ttl: Duration,
     /// How long any other response is cached.
     pub unauthorized_ttl: Duration,

@@ -42,8 +42,8 @@ pub struct Wait<'a> {
 }
 
 impl<'a> Wait<'a> {
-    /// Sets the time limit. Use it only if the value would also appear after one of the server's
-    /// own timeouts, so that the test must show that it appears sooner.
+    /// Sets the time limit. A shorter limit is needed if one of the server's own timeouts would
+    /// also produce the value, and the test must show that the value appears sooner.
     pub fn within(self, limit: Duration) -> Self {
         Self { limit, ..self }
     }

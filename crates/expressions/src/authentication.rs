@@ -11,7 +11,7 @@ use crate::cel::value::Value;
 use crate::cel::{ANY, Dialect, Program, Type, Variable};
 use crate::declared::{map, user_info};
 
-/// The cost limit of one evaluation. kube-apiserver has none here.
+/// The cost limit of one evaluation.
 const COST_MAX: u64 = 1_000_000;
 
 static CLAIMS: LazyLock<Type> = LazyLock::new(|| map(Type::Opaque(ANY)));

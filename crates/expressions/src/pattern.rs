@@ -29,8 +29,8 @@ pub(crate) const TOO_DEEP: &str = "expression nests too deeply";
 /// The large patterns in use in this process.
 static LARGE: LargePatterns = LargePatterns(Mutex::new(Vec::new()));
 
-/// All patterns in use in this process. They are shared because CRDs repeat a few patterns in
-/// thousands of places.
+/// The patterns from `Pattern::compile` that are in use in this process. They are shared because
+/// CRDs repeat a few patterns in thousands of places.
 static SHARED: Mutex<PatternCache> =
     Mutex::new(PatternCache { by_source: BTreeMap::new(), sweep_at: 0 });
 

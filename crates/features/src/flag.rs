@@ -9,7 +9,7 @@ use api::strconv::parse_bool;
 use crate::gate::Stage;
 use crate::{Features, Gate, Release};
 
-/// An invalid flag value. Where kube-apiserver rejects it too, the message is the same.
+/// An invalid flag value. Where kube-apiserver rejects it too, the message follows its wording.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 #[expect(missing_docs, reason = "the messages describe the variants")]

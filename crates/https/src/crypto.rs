@@ -52,7 +52,7 @@ impl KeyProvider for RingFirst {
     }
 }
 
-/// A key that signs certificates. P-256 keys, which include all generated keys, sign with ring.
+/// A key that signs certificates. P-256 keys, such as those from `generate_key`, sign with ring.
 pub struct CertificateSigner {
     key: KeyPair,
     p256: Option<EcdsaKeyPair>,

@@ -24,7 +24,7 @@ pub use crate::webhook::loopback::Loopback;
 pub use crate::webhook::retries::{is_transient, send_obeying_retry_after};
 pub use crate::webhook_threads::WebhookThreads;
 
-/// The addresses of a Service's ready replicas.
+/// The addresses at which a Service can be called, normally those of its ready replicas.
 ///
 /// # Errors
 ///

@@ -37,7 +37,7 @@ pub(crate) fn is_webhook_thread() -> bool {
 pub struct WebhookThreads(Mutex<Option<Runtime>>);
 
 impl WebhookThreads {
-    /// The threads that all webhooks of this process share.
+    /// Returns the instance that is shared within this process.
     #[must_use]
     pub fn shared() -> Arc<Self> {
         static SHARED: Mutex<Weak<WebhookThreads>> = Mutex::new(Weak::new());

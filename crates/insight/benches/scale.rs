@@ -1,8 +1,8 @@
 //! How long `simulate` and `lint` take, and how that grows: `cargo bench -p insight`.
 //!
 //! `simulate` is compared with merely checking that each line of the log is JSON. `lint` is
-//! compared with a run on a tenth of the FlowSchemas. Set `CARGO_PROFILE_BENCH_OPT_LEVEL=3` to
-//! optimise as the released packages do.
+//! compared with a run on a tenth of the FlowSchemas. Add `--profile dist` to optimise as the
+//! released packages do.
 
 #![expect(clippy::print_stdout, clippy::unwrap_used, reason = "a benchmark")]
 #![expect(clippy::disallowed_methods, reason = "it measures real time")]
@@ -23,8 +23,8 @@ fn timed<T>(work: impl FnOnce() -> T) -> (T, f64) {
     (work(), start.elapsed().as_secs_f64())
 }
 
-/// A thousand requests a second from 500 service accounts in 100 namespaces, each for an object of
-/// its own name.
+/// A thousand requests a second from 500 service accounts in 100 namespaces. Each get or update is
+/// for a different object.
 fn write_log(mut out: impl Write, requests: i64) {
     let mut random = fastrand::Rng::with_seed(1);
     for number in 0..requests {

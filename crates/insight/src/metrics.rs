@@ -60,10 +60,10 @@ pub(crate) struct ResourceStats {
 /// Why a text cannot be read as kube-apiserver's metrics.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum MetricsError {
-    /// The sample on this line (1-based) belongs to a required metric but cannot be parsed.
+    /// The sample on this line (1-based) belongs to a metric that is used, but cannot be parsed.
     #[error("line {0}: not a sample in Prometheus' text format")]
     Sample(usize),
-    /// The text contains none of the required metrics.
+    /// The text contains none of the metrics that are used.
     #[error("no metrics of kube-apiserver: save the output of `kubectl get --raw /metrics`")]
     Empty,
 }
@@ -85,7 +85,8 @@ const READ: [&str; 13] = [
 ];
 
 impl Metrics {
-    /// Parses the Prometheus text format. A truncated last line is ignored.
+    /// Parses the Prometheus text format. A last line without a newline is ignored if it cannot be
+    /// parsed, because it may be truncated.
     ///
     /// # Errors
     ///

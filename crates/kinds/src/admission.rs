@@ -1,7 +1,7 @@
 //! The logic of the built-in admission plugins.
 //!
 //! These are pure functions: the caller passes in any other objects that a plugin needs. A
-//! [`Refusal`] holds the part of the error message that follows `… is forbidden: `.
+//! [`Refusal`] holds only the reason, which the caller usually puts after `… is forbidden: `.
 
 mod classes;
 mod devices;
@@ -48,7 +48,8 @@ pub fn taint_node(node: &mut Value) {
     }
 }
 
-/// StorageObjectInUseProtection: adds the finalizer that keeps storage in use from being deleted.
+/// StorageObjectInUseProtection and PodGroupProtection: adds the finalizer that keeps an object in
+/// use from being deleted.
 pub fn protect(object: &mut Value, finalizer: &str) {
     let metadata = object.ensure("metadata");
     if !metadata.items("finalizers").iter().any(|each| each == finalizer) {

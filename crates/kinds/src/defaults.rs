@@ -141,7 +141,7 @@ impl BuiltInKind {
     }
 }
 
-/// The error of converting a decoded object to its storage form, if any.
+/// The error of converting a decoded object to kube-apiserver's internal type, if any.
 #[must_use]
 #[doc(hidden)]
 pub fn conversion_error(group: &str, kind: &str, object: &Value) -> Option<String> {
@@ -164,8 +164,8 @@ pub fn unnoted_members(
     listed.iter().find(|(name, _)| *name == subresource).map(|(_, fields)| *fields)
 }
 
-/// Whether the server maintains `metadata.generation` for a kind. If that depends on a feature
-/// gate, the gate is assumed to be on.
+/// Whether a kind lists fields whose change increments `metadata.generation`, regardless of feature
+/// gates. False for a kind that sets its generation by other means, as CSIDriver does.
 #[must_use]
 pub fn has_generation(group: &str, kind: &str) -> bool {
     groups::find(group, kind).is_some_and(|kind| kind.generation.is_some())
@@ -182,7 +182,8 @@ pub fn deletion_grace_seconds(kind: &str, object: &Value, requested: Option<i64>
 ///
 /// # Errors
 ///
-/// An untyped part cannot be decoded, or the object cannot be converted to its storage form.
+/// An untyped part cannot be decoded, or the object cannot be converted to kube-apiserver's
+/// internal type.
 pub fn finish_decoding(group: &str, kind: &str, object: &mut Value) -> Result<(), String> {
     groups::find(group, kind).map_or(Ok(()), |kind| (kind.finish_decoding)(object))?;
     conversion_error(group, kind, object).map_or(Ok(()), Err)

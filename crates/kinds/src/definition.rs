@@ -11,8 +11,9 @@ pub use condition::{Condition, is_true, set_condition};
 pub use names::{TakenNames, accepted_names};
 
 /// Returns the CRD with updated `status.acceptedNames` and updated naming and API approval
-/// conditions, or `None` if they are up to date. `taken` holds the names that are already accepted
-/// in the CRD's group, and `now` is an RFC 3339 timestamp.
+/// conditions, or `None` if they are up to date. An `Established` condition that is not yet true is
+/// updated too. `taken` holds the names that are already accepted in the CRD's group, and `now` is
+/// an RFC 3339 timestamp.
 #[must_use]
 pub fn with_names(crd: &Value, taken: &TakenNames, now: &str) -> Option<Value> {
     let mut named = crd.clone();
@@ -53,7 +54,7 @@ pub fn established(crd: &Value, now: &str) -> Option<Value> {
     (established != *crd).then_some(established)
 }
 
-/// Whether the CRD's custom resources are served.
+/// Whether the CRD's conditions allow its custom resources to be served.
 #[must_use]
 pub fn is_served(crd: &Value) -> bool {
     is_true(crd, NAMES_ACCEPTED) || is_true(crd, ESTABLISHED)
@@ -83,7 +84,7 @@ pub enum Cleanup {
     Waiting,
     /// All custom resources are gone.
     Done,
-    /// The CRD was never established, so it has no custom resources.
+    /// The CRD was never established and has no custom resources.
     NeverEstablished,
     /// The CRD overlaps a built-in resource, whose objects must not be deleted.
     Overlapping,
@@ -121,7 +122,7 @@ impl Cleanup {
 }
 
 const NAMES_ACCEPTED: &str = "NamesAccepted";
-/// The condition type of a CRD whose custom resources are served.
+/// The type of the condition that tells clients that a CRD's custom resources can be used.
 pub const ESTABLISHED: &str = "Established";
 const TERMINATING: &str = "Terminating";
 const INITIAL_NAMES: &str = "the initial names have been accepted";

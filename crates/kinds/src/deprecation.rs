@@ -36,7 +36,8 @@ pub fn deprecation(group: &str, version: &str, kind: &str) -> Option<Deprecation
     Some(deprecation_with_warning((group, version, kind), since, gone, instead))
 }
 
-/// The deprecation of a beta version that is an alias of `v1`, if `release` deprecates it.
+/// The deprecation of a kind in the API version of `row`, if `release` deprecates that version. It
+/// is usually a beta version that is an alias of `v1`.
 #[must_use]
 pub fn of_alias(row: &ResourceHistory, kind: &str, release: Release) -> Option<Deprecation> {
     let (since, gone) = row.deprecation(release)?;

@@ -13,7 +13,7 @@ use crate::raw::RawMember;
 use crate::table_choice::TableChoice;
 use crate::traits::Traits;
 
-/// Everything that is specific to one built-in kind.
+/// The hooks and settings of one built-in kind.
 pub(crate) struct Kind {
     pub(crate) group: &'static str,
     pub(crate) kind: &'static str,
@@ -48,11 +48,11 @@ pub(crate) struct Kind {
     /// If this feature gate is off, a write to the main resource can set the status despite
     /// `no_status`.
     pub(crate) status_gate: Option<Gate>,
-    /// Validates a new object, except for its metadata.
+    /// Validates a new object. The general metadata rules run separately.
     pub(crate) validate_create: fn(&mut Errors, &Value),
     /// An additional check of the name that runs only on create.
     pub(crate) validate_new_name: fn(&mut Errors, &Value),
-    /// Validates an update, except for its metadata; `None` to use `validate_create`.
+    /// Validates an update, after the general metadata rules; `None` to use `validate_create`.
     pub(crate) validate_update: Option<UpdateRules>,
     /// JSON pointers to the fields whose change increments `metadata.generation`. `None` if the
     /// kind has no generation, or sets it by other means, as CSIDriver does.
@@ -85,7 +85,7 @@ pub(crate) struct Kind {
     /// Kubernetes version.
     pub(crate) gated_subresource: fn(&str, &mut Value, &Value, &Features),
     /// For each listed subresource, the fields that a write leaves out of `managedFields`. An
-    /// unlisted subresource leaves out the fields that it resets.
+    /// unlisted subresource uses the registry's default for that subresource.
     pub(crate) reset_fields: &'static [(&'static str, &'static [&'static str])],
     /// Paths of fields that belong to removed features. Such a field is dropped unless the old
     /// object already uses it.
@@ -110,7 +110,7 @@ pub(crate) struct Kind {
     pub(crate) selects_namespace: bool,
     /// The error message for a field that is not selectable.
     pub(crate) selector_error: fn(&str) -> String,
-    /// Selectable fields that are named differently in the storage version, as (name, stored name).
+    /// Field selector keys that differ from the name of the stored field, as (key, stored name).
     pub(crate) renamed_fields: &'static [(&'static str, &'static str)],
     /// Whether an update may set `generateName` to any valid path segment.
     pub(crate) lenient_generate_name: bool,
@@ -313,7 +313,7 @@ pub(crate) enum Names {
     Service,
     /// Any valid URL path segment.
     PathSegment,
-    /// Any valid URL path segment, checked only if the kind's own rules find no errors.
+    /// Any valid URL path segment. A create checks it only if the kind's own rules find no errors.
     Anything,
 }
 
@@ -334,7 +334,7 @@ pub struct Column {
     pub name: &'static str,
     /// The JSON type of its cells: `string`, `integer`, `number`, `boolean` or `date`.
     pub cell_type: &'static str,
-    /// The OpenAPI format: `name` for the Name column, and usually empty otherwise.
+    /// The OpenAPI format. It is usually `name` for the Name column and empty for the others.
     pub format: &'static str,
     /// A human-readable description. Descriptions of at most 40 characters match kube-apiserver's,
     /// because clients may compare them. The longer ones are this project's own text.
@@ -420,7 +420,7 @@ impl Table {
     }
 }
 
-/// The maximum number of warnings collected per request. It is more than fit in a response.
+/// The maximum number of warnings collected at once. A response rarely has room for more.
 const WARNINGS_MAX: usize = 100;
 
 /// Collects the warnings for one request.
@@ -448,7 +448,8 @@ impl Warnings {
         self.list.len() >= WARNINGS_MAX
     }
 
-    /// Warns if the object's name, which becomes part of pod names, is not a DNS label.
+    /// Warns if the object's name is not a DNS label. `used_in` says what is derived from the name,
+    /// such as a pod's hostname.
     pub(crate) fn name(&mut self, object: &Value, used_in: &str) {
         let errors = dns_label(object.member("metadata").text("name"), Unit::Bytes);
         if !errors.is_empty() {

@@ -6,12 +6,13 @@
 //!
 //! 1. It is decoded with its type definition, and [`api::quantity`] normalizes its quantities.
 //! 2. The type's defaults and [`BuiltInKind::fill`] are applied.
-//! 3. It gets its name, UID and creation time.
-//! 4. The [`admission`] plugins and [`BuiltInKind::prepare_create`] run.
-//! 5. The caller allocates addresses and ports, and [`BuiltInKind::validate`] validates the object.
-//! 6. Before it is stored, it is decoded once more to restore the field order.
+//! 3. The mutating [`admission`] plugins run.
+//! 4. It gets its UID, its creation time and, if needed, a generated name.
+//! 5. [`BuiltInKind::prepare_create`] runs, and the caller restores the field order.
+//! 6. [`BuiltInKind::validate`] validates the object, and the validating admission plugins run.
+//! 7. The caller reserves addresses and ports, and stores the object.
 //!
-//! An update takes the same steps with the corresponding methods.
+//! An update takes the same steps, except for step 4, with the corresponding methods.
 
 pub mod admission;
 pub mod api_service;

@@ -23,7 +23,7 @@ use crate::kind::{Kind, Names, StatusRules, Subresource};
 pub use own_tags::meaning_of_own_tag;
 pub use wording::reword;
 
-/// The feature gates that change which values are valid, each with the setting that accepts more.
+/// The feature gates that `needed_features` may relax, each with the setting that accepts more.
 const LENIENT: [(Gate, bool); 14] = [
     (Gate::ContainerRestartRules, true),
     (Gate::HPAScaleToZero, true),
@@ -177,7 +177,7 @@ mod tests {
     use super::*;
     use crate::{defaults, groups};
 
-    /// Objects whose fields all have the wrong type.
+    /// Values with missing fields or with the wrong JSON types.
     fn malformed_objects() -> Vec<Value> {
         let lists =
             ["containers", "volumes", "tolerations", "taints", "ports", "accessModes", "rules"];

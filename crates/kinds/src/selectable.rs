@@ -15,7 +15,7 @@ pub fn selector_error(group: &str, plural: &str) -> fn(&str) -> String {
     find_resource(group, plural).map_or(unsupported_field, |kind| kind.selector_error)
 }
 
-/// The selectable fields that are named differently in the storage version, as (name, stored name).
+/// The field selector keys that differ from the name of the stored field, as (key, stored name).
 #[must_use]
 pub fn renamed_fields(group: &str, plural: &str) -> &'static [(&'static str, &'static str)] {
     find_resource(group, plural).map_or(&[], |kind| kind.renamed_fields)

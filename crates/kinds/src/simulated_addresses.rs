@@ -8,8 +8,8 @@ use std::ops::Range;
 pub const FIRST_RANGE: Range<u32> =
     Ipv4Addr::new(198, 18, 0, 0).to_bits()..Ipv4Addr::new(198, 20, 0, 0).to_bits();
 
-/// 240.0.0.0/12, from the reserved IPv4 space. A large cluster needs it, because it has more pods
-/// than `FIRST_RANGE` has addresses.
+/// 240.0.0.0/12, from the reserved IPv4 space. It is used in large clusters, whose pods could
+/// exhaust `FIRST_RANGE`.
 pub const SECOND_RANGE: Range<u32> =
     Ipv4Addr::new(240, 0, 0, 0).to_bits()..Ipv4Addr::new(240, 16, 0, 0).to_bits();
 

@@ -28,7 +28,8 @@ pub struct Traits {
     /// Every change outside metadata and status increments `metadata.generation`, as for custom
     /// resources. Other kinds list the fields that count in their `Kind::generation`.
     pub counts_every_change: bool,
-    /// Replacing an absent list or map with an empty one counts as a change.
+    /// In an update, validation and `metadata.generation` treat an empty list or map as different
+    /// from an absent one.
     pub tells_empty_from_absent: bool,
     /// Converting an object to another API version and back may change it.
     pub has_lossy_conversion: bool,

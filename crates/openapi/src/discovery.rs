@@ -1,7 +1,7 @@
 //! The discovery documents, which list the served groups, versions and resources.
 //!
 //! The functions return wire types, whose fields serialize in kube-apiserver's order. The ETag of
-//! an aggregated document is the [`sha512_hex`](crate::digest::sha512_hex) of its bytes.
+//! an aggregated document is the [`sha512_hex`](crate::digest::sha512_hex) of its JSON.
 
 use std::iter;
 

@@ -3,7 +3,7 @@
 /// A field's `x-kubernetes-map-type`, which controls how server-side apply merges its value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum MapType {
-    /// The value has one field manager and is replaced as a whole.
+    /// The value is owned and replaced as a whole.
     Atomic,
     /// Each field of the value is managed separately, even if the value's type is atomic.
     Granular,

@@ -8,7 +8,7 @@ use crate::operation::{Body, Content, Method, Operation, PathItem, SuccessCodes,
 use crate::paths::{object_of, of_group_version};
 use crate::resource::{Group, GroupVersion};
 
-/// Returns all paths of the server: the non-resource paths, then those of each group version.
+/// Returns all documented paths: the non-resource paths, then those of each group version.
 pub(crate) fn all(groups: &[Group]) -> Vec<PathItem> {
     let fixed = [core_versions(), self::groups(), openid_configuration(), openid_keys(), version()];
     let named = groups.iter().filter(|served| !served.name.is_empty());

@@ -88,7 +88,7 @@ pub enum Verb {
 }
 
 impl Verb {
-    /// All verbs, in discovery order.
+    /// All verbs, in the order in which discovery lists them for built-in resources.
     pub const ALL: [Self; 8] = [
         Self::Create,
         Self::Delete,
@@ -139,7 +139,7 @@ pub struct Resource {
     pub type_def: Arc<TypeDef>,
     /// The group and version that objects are stored in; `None` for kinds that are not stored.
     pub storage: Option<GroupVersion>,
-    /// Whether a delete responds with the deleted object instead of a Status.
+    /// Whether the documented response to a delete is the deleted object instead of a Status.
     pub returns_deleted_object: bool,
     /// The subresources.
     pub subresources: Vec<Subresource>,
@@ -168,7 +168,7 @@ pub trait Published: fmt::Debug + Send + Sync {
 }
 
 impl Resource {
-    /// Whether the OpenAPI documents have an operation for this verb.
+    /// Whether the resource has a route for this verb.
     #[must_use]
     pub fn offers(&self, verb: Verb) -> bool {
         // A custom resource keeps all its routes, even while discovery omits write verbs.

@@ -47,8 +47,8 @@ pub fn document(groups: &[Group]) -> Value {
 /// Renders paths, and collects the schemas and parameters that they refer to.
 struct DocumentWriter<'a> {
     definitions: Definitions<'a>,
-    /// The document's shared `parameters`. Most are used by hundreds of operations, so inlining
-    /// them would double the size of the document.
+    /// The document's shared `parameters`. Many are used by hundreds of operations, so inlining
+    /// them would make the document much larger.
     parameters: BTreeMap<String, Value>,
 }
 

@@ -7,8 +7,8 @@ use api::decode::Tree;
 /// The maximum number of problems to report.
 pub(crate) const PROBLEMS_MAX: usize = 100;
 
-/// Adds `duplicate field "a.b[0].c"` for each repeated field, in document order. `path` is the
-/// field path of `tree`, empty for the root.
+/// Adds `duplicate field "a.b[0].c"` for each repeated field, in document order, until `problems`
+/// has 100 entries. `path` is the field path of `tree`, empty for the root.
 pub fn note_duplicates(tree: &Tree, path: &str, problems: &mut Vec<String>) {
     note_below(tree, &mut path.to_owned(), problems);
 }

@@ -10,8 +10,8 @@ use serde::{Deserialize, Serialize};
 /// The file name extension of a recording.
 pub const EXTENSION: &str = "jsonl";
 
-/// The longest valid object name. Names in owner references are not limited, so they are clipped to
-/// this length.
+/// The longest name that most kinds allow. Names of RBAC objects and in owner references are not
+/// limited, so they are clipped to this length.
 const NAME_CHARACTERS_MAX: usize = 253;
 
 /// Milliseconds since the recording began.

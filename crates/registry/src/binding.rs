@@ -42,7 +42,7 @@ impl WriteContext<'_> {
             request.subresource = Subresource::BINDING.name;
         }
 
-        // An in-process caller, which has no user, may leave the pod's name out of the Binding.
+        // An in-process caller without a user may leave the pod's name out of the Binding.
         if request.user.is_none() {
             metadata::set(&mut binding, "name", request.name.into());
         }
@@ -64,7 +64,7 @@ impl WriteContext<'_> {
         let now = self.registry.clock.timestamp().to_string();
         let uid = metadata::uid(binding);
         let propose = |live: &Value| {
-            // A UID mismatch takes precedence, and is reported by the update itself.
+            // Check the UID first, because a mismatch takes precedence over the other errors.
             self.check_uid(live, uid.as_deref())?;
             self.check_resource_version(
                 live,

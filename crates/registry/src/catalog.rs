@@ -149,8 +149,8 @@ impl Catalog {
         self.current.load_full()
     }
 
-    /// Whether a custom resource collides with the URL or storage prefix of a built-in one. If so,
-    /// it is not served.
+    /// Whether a custom resource collides with the URL or storage prefix of a built-in one, or is
+    /// in one of the `REVIEW_GROUPS`. If so, it is not served.
     #[must_use]
     pub fn is_built_in(&self, custom: &Resource) -> bool {
         let group = &custom.kind.group;
@@ -204,7 +204,8 @@ impl Catalog {
         self.opener.open(stored).await
     }
 
-    /// Waits until the writes of `parent` that have begun so far are stored or rejected.
+    /// Waits until the writes that may already have passed their last check of `parent` are stored
+    /// or rejected. For a namespace, only creates are tracked.
     pub(crate) async fn wait_for_writes(&self, parent: ObjectParent) {
         self.running_writes.wait_for(&parent).await;
         // A write that was aborted after a timeout can still be in the store's queue. An error means

@@ -1,6 +1,6 @@
 //! Converts custom resources between API versions in two cases: the CRD has a conversion webhook,
-//! or an object was stored under an earlier storage version. All other conversions happen when the
-//! object is read.
+//! or an object was stored under an earlier storage version. In all other cases,
+//! `Resource::to_served` and `Resource::to_stored` do the conversion.
 //!
 //! With a webhook, the cache holds objects as stored and each read converts them, so no cache waits
 //! for a webhook.

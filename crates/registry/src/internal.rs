@@ -25,8 +25,8 @@ pub use crate::write::committing::UncancellableWrite;
 pub use crate::write::label_source::LabelSource;
 pub use custom::internal::{RuleWork, time_rules_with};
 
-/// Builds the 429 for a request that has waited too long for a configuration change to take effect.
-/// Clients retry it.
+/// Builds a 429 that clients retry after a second, for example for a request that has waited too
+/// long for a configuration change to take effect.
 #[must_use]
 pub fn try_again_later(cause: &str) -> Status {
     let message = format!("{cause}, please try again later");

@@ -2,8 +2,8 @@
 //! This crate does not handle HTTP requests.
 //!
 //! Start at [`write`](mod@write): every write by a client goes through it, and so do most writes by
-//! controllers. That module is independent of specific kinds and plugins. Kind-specific code is in
-//! a [`resources::Strategy`] and in [`hooks`]; plugins implement [`admission::Plugin`].
+//! controllers. That module is generic, apart from a few special cases. Kind-specific code belongs
+//! in a [`resources::Strategy`] or in [`hooks`]; plugins implement [`admission::Plugin`].
 
 pub mod admission;
 mod binding;

@@ -43,8 +43,8 @@ impl Default for ServerModes {
 }
 
 impl Catalog {
-    /// Sets whether the store may hold objects that were written while another Kubernetes version
-    /// was emulated.
+    /// Sets whether the store may hold objects that were written under another emulated Kubernetes
+    /// version or other feature gates, and so may have other fields.
     #[must_use]
     pub fn with_other_releases(mut self, has_other_releases: bool) -> Self {
         self.modes.has_other_releases = has_other_releases;

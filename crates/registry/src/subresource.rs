@@ -23,8 +23,8 @@ pub struct Subresource {
     reset: ResetFields,
 }
 
-/// The part of the object that a write copies from the request. All other fields keep their stored
-/// values.
+/// The part of the object that a write copies from the request. Apart from some metadata, the other
+/// fields keep their stored values.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum WrittenPart {
     Object,
@@ -34,8 +34,9 @@ enum WrittenPart {
     Resources,
 }
 
-/// The metadata fields that a subresource write copies from the request, in addition to the uid and
-/// managedFields.
+/// The metadata fields that a subresource write copies from the request, in addition to
+/// managedFields. `metadata_to_validate` may add others, such as the uid, and decides whether
+/// `generateName` applies to the kind.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum WrittenMetadata {
     None,
@@ -203,8 +204,8 @@ impl Subresource {
             || (self.is_status() && resource.is_typed() && resource.kind.kind == "APIService")
     }
 
-    /// Returns additional metadata fields to copy from the request, so that validation sees a
-    /// change to them and can reject it.
+    /// Returns additional metadata fields to copy from the request. Except for `generateName`, they
+    /// are immutable, and are copied only so that validation can reject a change.
     fn metadata_to_validate(
         self,
         resource: &Resource,

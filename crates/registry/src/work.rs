@@ -1,9 +1,10 @@
 //! Keeps CPU-bound work off the threads that serve connections and feed the watch caches.
 //!
 //! tokio cannot preempt a task, so a request runs in *steps*: one step is one poll of its future. A
-//! short step runs on the connection's thread. A long step first waits for a *turn*, which is a CPU
-//! time slice that the server hands out. It runs after the thread's other tasks have moved to
-//! another thread. Code inside a step uses this module to declare how much work it is about to do.
+//! short step runs on the connection's thread. A long step normally first waits for a *turn*, which
+//! is a CPU time slice that the server hands out. Before a long step runs, the thread's other tasks
+//! move to another thread. Code inside a step uses this module to declare how much work it is about
+//! to do.
 
 use std::cell::Cell;
 use std::future::poll_fn;

@@ -29,7 +29,7 @@ pub struct Caller {
 /// The point in the request pipeline at which a Fault applies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Stage {
-    /// Where API Priority and Fairness admits the request. Injected 429s apply here, except with
+    /// Before the request reaches API Priority and Fairness. Injected 429s apply here, except with
     /// `afterCommit`.
     Admission,
     /// After authorization. All other actions apply here, except `watch` and `occupy`.

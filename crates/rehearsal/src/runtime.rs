@@ -1,7 +1,8 @@
 //! Runs the active Faults: follows their store, applies them to requests, and writes their status.
 //!
-//! Contention: a request locks `state` for one pass over the Faults. A request that matches a Fault
-//! can also wait for `publishing`, which is held while statuses are written.
+//! Contention: a request locks `state` for one pass over the Faults. A request that matches a
+//! Fault, accesses Faults or opens a watch can also wait for `publishing`, which is held while
+//! statuses are written.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -59,9 +59,9 @@ pub enum Reach {
 /// The TLS settings for a backend.
 #[derive(Debug, Clone)]
 pub struct Tls {
-    /// The trusted CAs, and this server's certificate.
+    /// How the backend's certificate is verified, and this server's client certificate, if any.
     pub config: Arc<ClientConfig>,
-    /// The name that the backend's certificate must have.
+    /// The TLS server name. The backend's certificate must have it, unless verification is off.
     pub name: String,
 }
 

@@ -17,9 +17,9 @@ use crate::web_socket::{self, Receiver, Sender};
 
 /// How long a backend may take to accept the streams.
 const ACCEPT_MAX: Duration = Duration::from_secs(30);
-/// The pause before a failure is sent to a client. Older releases of client-go discard a message
-/// that arrives before they have set up their streams. kube-apiserver gives them that time by
-/// calling the kubelet only after the handshake.
+/// The pause before a client is told that the upgrade to the backend failed. Older releases of
+/// client-go discard a message that arrives before they have set up their streams. kube-apiserver
+/// gives them that time by calling the kubelet only after the handshake.
 const REFUSAL_PAUSE: Duration = Duration::from_millis(200);
 /// How long a command may keep reading its buffered stdin after the client has disconnected.
 const ABANDONED_MAX: Duration = Duration::from_secs(300);

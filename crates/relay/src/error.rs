@@ -30,8 +30,8 @@ pub enum Error {
     /// An upgrade got neither 101 nor an error, or another request got 101.
     #[error("invalid upgrade response: status code {0}")]
     Status(u16),
-    /// The client asked for another protocol, such as h2c, over which it could send further
-    /// requests with this server's identity.
+    /// The client asked for a protocol other than WebSocket or SPDY. Over one such as h2c, it could
+    /// send further requests with this server's identity.
     #[error("only WebSocket and SPDY/3.1 upgrades are passed on to this backend")]
     ProtocolNotAllowed,
     /// The backend chose none of the offered subprotocols.

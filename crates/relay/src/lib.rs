@@ -1,5 +1,6 @@
-//! Proxies requests and upgraded connections to kubelets, pods and aggregated API servers. This
-//! crate knows no kinds: the caller has authorized the request, and says where it goes.
+//! Proxies requests and upgraded connections to kubelets and pods, and upgraded connections to
+//! aggregated API servers. This crate knows no kinds: the caller has authorized the request, and
+//! says where it goes.
 //!
 //! Each request has its own backend connection, and no redirect is followed. A client's raw bytes
 //! reach the backend only through a `Switched`, which holds the backend connection only if the

@@ -85,7 +85,8 @@ impl<S: AsyncRead + AsyncWrite> Sender<S> {
         }
     }
 
-    /// Sends what is queued, closes the WebSocket, and waits for the client to do the same.
+    /// Sends what is queued, closes the WebSocket, and waits at most `LINGER` for the client to
+    /// close it too.
     pub(crate) async fn close(mut self, mut receiver: Receiver<S>) {
         // Discard input while flushing, because some clients read only after sending all input.
         tokio::select! {

@@ -70,9 +70,9 @@ pub fn refused_flag(settings: &Settings) -> Option<&'static str> {
     settings.config.without_effect.iter().copied().find(|flag| cause(flag, settings).is_some())
 }
 
-/// Returns why a flag in `Config::without_effect` fails startup, or `None` if it can be ignored. A
-/// flag fails startup if ignoring it would change who gets access, what is recorded or where
-/// traffic goes.
+/// Returns why a flag in `Config::without_effect` fails startup, or `None` if it can be ignored.
+/// Startup fails for flags that are unsafe to ignore, such as those that control access, auditing
+/// or where traffic goes.
 pub fn cause(flag: &str, settings: &Settings) -> Option<&'static str> {
     Some(match flag {
         _ if flags::restricts(flag) => {

@@ -132,7 +132,8 @@ fn clamp_replicas(
     Some(conditions::new(ABLE, true, "SucceededRescale", &message))
 }
 
-/// Warns that each type of metric is unavailable, and returns the first warning's reason.
+/// Warns that each type of metric in the spec is unavailable, and returns the reason for the first
+/// metric.
 fn warn_of_missing_metrics(pass: &mut ReconcilePass<'_>) -> &'static str {
     let metrics = pass.object.spec().items("metrics").iter();
     let reasons: Vec<_> = metrics

@@ -19,8 +19,8 @@ const VALUE_BYTES: usize = 100;
 /// keeps the earlier versions of a pod.
 const TEXT_COPIES: usize = 3;
 
-/// The limit on the writes in one plan. If more are needed, the controller runs again immediately,
-/// so it notices a spec change between two batches.
+/// The limit on the writes in one plan, in size units. If more are needed, the controller runs
+/// again immediately, so it notices a spec change between two batches.
 pub(crate) const PLAN_MAX: usize = 250 / SCALE;
 /// How many succeeded or failed pods (in size units) an owner keeps when old pods are trimmed.
 pub(crate) const ENDED_MAX: usize = 1000 / SCALE;

@@ -1,8 +1,8 @@
 //! Enforces the limits from `bounds` on the writes of one reconcile.
 //!
 //! Once a plan has reached its size limit, further writes are dropped, except status updates.
-//! Controllers handle a dropped write as if the server had rejected it, so they stay correct no
-//! matter which write is the last to fit.
+//! A dropped write does not count as a failure, and is left to a later plan. Controllers must stay
+//! correct no matter which write is the last to fit.
 
 use api::json::Fields;
 use serde_json::Value;

@@ -101,8 +101,8 @@ pub struct Cluster {
     pub(crate) parsed: ParsedQueue,
     pub(crate) verdicts: AssertUnwindSafe<Mutex<SchedulerCache>>,
     index: BTreeMap<Index, IndexMembers>,
-    /// The node or IP address that is reserved for each object while the write that assigns it is
-    /// pending.
+    /// The node or IP address that has been chosen for each object, but is not assigned to it yet.
+    /// A node also stays reserved while its pod waits for volumes.
     reserved: BTreeMap<Id, BTreeSet<Index>>,
 }
 

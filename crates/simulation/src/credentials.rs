@@ -40,7 +40,7 @@ pub trait Signer: Debug + Send + Sync {
     /// The CA with which clients verify the server, in PEM.
     fn root_ca(&self) -> &str;
 
-    /// Issues a token that is valid for as long as this Secret and this ServiceAccount exist.
+    /// Issues a legacy token, which has no expiry time, for this Secret and this ServiceAccount.
     fn token(&self, namespace: &str, secret: &str, account: &str, uid: &str) -> Signed;
 
     /// Issues a client certificate for a PEM-encoded request. `valid` is its lifetime in Unix

@@ -11,7 +11,8 @@ use crate::{Cluster, Millis, ReconcilePass, Verb, conditions, node, time};
 
 pub(crate) const TARGET: &str = "DisruptionTarget";
 const BY_TAINT: &str = "DeletionByTaintManager";
-/// If a pod still exists this long after it got `DisruptionTarget`, its eviction has failed.
+/// If a pod has no `deletionTimestamp` this long after it got `DisruptionTarget`, its eviction is
+/// assumed to have failed.
 const STALE_SECONDS: i64 = 120;
 const REASON: &str = "TaintManagerEviction";
 
@@ -77,7 +78,8 @@ pub(crate) fn clear_stale_disruption_target(pass: &mut ReconcilePass<'_>) {
     let mark = conditions::find(pod.status(), TARGET);
     let stays = match mark.text("reason") {
         "TerminationByKubelet" => true,
-        // These controllers are still trying to delete the pod.
+        // Keep the condition while the taint eviction controller or the pod garbage collector is
+        // still trying to delete the pod.
         BY_TAINT => tolerated_time(cluster, pod).is_some(),
         _ => node::needs_garbage_collection(cluster, pod),
     };

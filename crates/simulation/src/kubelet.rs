@@ -17,8 +17,8 @@ use crate::{
 
 /// The exit code after SIGKILL.
 const KILLED: u8 = 137;
-/// A DELETE request first sets `deletionTimestamp`, and then removes the pod. The kubelet waits
-/// this long for the second step before it removes the pod itself.
+/// A DELETE with no grace period first sets `deletionTimestamp`, and then removes the pod. The
+/// kubelet waits this long for the second step before it removes the pod itself.
 const REMOVAL_WAIT: Millis = 2000;
 /// Each list of containers in a pod's spec, with the matching list in its status.
 pub(crate) const CONTAINER_LISTS: [(&str, &str); 2] =
@@ -169,7 +169,7 @@ fn first_container_status(pod: &Object) -> &Value {
 }
 
 /// Returns the pod's simulated behaviour, from its annotation or from the rules. `None` means that
-/// its status is left alone.
+/// the annotation is invalid, or that the pod has started and its container ID encodes no outcome.
 fn desired_outcome(pass: &mut ReconcilePass<'_>) -> Option<PodOutcome> {
     let pod = pass.object;
     let (place, state) = if let Some(own) = pod.annotation(ANNOTATION) {
@@ -298,7 +298,7 @@ fn apply_stage(
                 containers == "initContainers" && container["restartPolicy"] != "Always";
             let old = old.get(container.text("name")).copied().unwrap_or_default();
             let own_stage = if runs_once { ContainerStage::Ended(0) } else { stage };
-            // An ended container keeps its ID, whatever suffix the others get.
+            // An ended container keeps its ID. A rebuilt ID could have a different `suffix`.
             let id = match (own_stage, old["containerID"].as_str()) {
                 (ContainerStage::Ended(_), Some(id)) => id.to_owned(),
                 _ => container_id(pod, container, &suffix),

@@ -115,8 +115,9 @@ pub struct Controller {
     /// The `source.component` of the controller's Events. It defaults to `account`.
     source: &'static str,
     sync: fn(&mut ReconcilePass<'_>),
-    /// Cheap predicates that an object must satisfy for `sync` to run. They save work, because most
-    /// changes to a pod concern only one of the pod controllers.
+    /// Cheap predicates that an object must satisfy for `sync` to run, unless the previous plan has
+    /// left a `deadline`. They save work, because most changes to a pod concern only one of the pod
+    /// controllers.
     conditions: &'static [fn(&Cluster, &Object) -> bool],
 }
 

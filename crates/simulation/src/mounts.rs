@@ -12,8 +12,8 @@ use crate::volume;
 
 const NO_VOLUME: &str = "node(s) didn't find available persistent volumes to bind";
 
-/// Filters nodes by a pod's claims. Whatever does not depend on the node is computed once, in
-/// `new`.
+/// Filters nodes by a pod's claims. `attachments` and `unbound` do not depend on the node, so `new`
+/// computes them once.
 pub(crate) struct VolumeFilter<'a> {
     cluster: &'a Cluster,
     claims: &'a [&'a Object],

@@ -163,9 +163,9 @@ fn was_marked_failed_by_gc(pod: &Object) -> bool {
         && conditions::find(pod.status(), eviction::TARGET)["message"] == ORPHANED
 }
 
-/// Whether the pod garbage collector must clean up this pod. A pod whose node never existed is left
-/// waiting, unless the pod is being deleted. A pod that [`gc_pod`] has marked as failed is deleted
-/// even if its node is back.
+/// Whether the pod garbage collector must clean up this pod. A pod that was created with the name
+/// of a node that never existed is left waiting, unless the pod is being deleted. A pod that
+/// [`gc_pod`] has marked as failed is deleted even if its node is back.
 pub(crate) fn needs_garbage_collection(cluster: &Cluster, pod: &Object) -> bool {
     if cluster.get(Resource::Node, "", pod.node()).is_some() {
         return !pod.is_deleted && was_marked_failed_by_gc(pod);

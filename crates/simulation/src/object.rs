@@ -118,7 +118,7 @@ pub(crate) struct Object {
     pub(crate) summary: ObjectSummary,
     pub(crate) pod: Arc<PodSummary>,
     pub(crate) is_deleted: bool,
-    /// Whether it is a pod that has succeeded or failed.
+    /// Whether `status.phase` is `Succeeded` or `Failed`, as it is for a pod that has ended.
     pub(crate) has_ended: bool,
     pub(crate) ready_since: Option<Millis>,
     /// The parsed `spec.selector`, for objects that select pods.

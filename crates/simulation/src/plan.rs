@@ -20,28 +20,28 @@ pub struct Plan {
     /// The writes, in order. After a failure, only status writes are still sent, and with
     /// `skips_status_on_failure` none.
     pub writes: Vec<Write>,
-    /// Warning events. Every plan repeats them for as long as their cause remains.
+    /// Warning events. Later plans may repeat them for as long as their cause remains.
     pub warnings: Vec<Event>,
     /// When to run again even if nothing changes.
     pub wake: Option<Millis>,
     /// An ObjectReference to the object, for events.
     pub subject: Value,
     pub(crate) reserved: Option<Index>,
-    /// Whether the plan has reached its size limit, so that further writes are left to the next
-    /// plan.
+    /// Whether the plan has reached its size limit, so that further writes, except status updates,
+    /// are left to the next plan.
     pub(crate) is_full: bool,
     /// Whether the status write must be skipped if another write fails, because it describes their
     /// result.
     pub(crate) skips_status_on_failure: bool,
     /// Normal events that are recorded if all writes succeed.
     pub(crate) success_events: Vec<Event>,
-    /// Normal events that describe a lasting state. Like the warnings, every plan repeats them.
+    /// Normal events that describe a state. Like the warnings, later plans may repeat them.
     pub(crate) state_events: Vec<Event>,
     /// Whether routine pod events were skipped because the cluster or the workload has too many
     /// pods.
     pub(crate) omits_events: bool,
-    /// Overrides the default event for a rejected write. The server's error message is appended to
-    /// it.
+    /// Overrides the default event for a rejected write other than a status update. The
+    /// rejection's message is appended to it.
     pub(crate) rejection: Option<Event>,
     /// Overrides the controller's name as the source of the events.
     pub(crate) source: Option<String>,
@@ -62,7 +62,8 @@ pub struct Write {
     pub verb: Verb,
     /// The resource of the object.
     pub resource: Resource,
-    /// The object. Its uid and resourceVersion, where present, are preconditions.
+    /// The object. Its uid, if present, is a precondition, and so is the resourceVersion of an
+    /// update.
     pub object: Value,
     /// The event to record if the write succeeds. `{name}` in its message is replaced by the
     /// written object's name.
@@ -88,12 +89,13 @@ pub enum Verb {
     DeleteForeground,
 }
 
-/// A write that the server has rejected.
+/// A rejected write. The rejection comes from the server, or from the simulation if it finds that
+/// the owner could not use the object that the write creates.
 #[derive(Debug, Clone)]
 pub struct Failure {
     /// The kind of the write.
     pub verb: Verb,
-    /// The server's message.
+    /// Why the write was rejected.
     pub message: String,
 }
 

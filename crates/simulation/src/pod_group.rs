@@ -8,7 +8,8 @@ use crate::cluster::{Cluster, Index};
 use crate::object::Object;
 use crate::references::ReferenceKind::PodGroup;
 
-/// Whether the pod may be scheduled: it needs no PodGroup, or its group exists and has enough pods.
+/// Whether the pod may be scheduled: it names no PodGroup, PodGroups are not served, or its group
+/// exists and has enough pods.
 /// Upstream: `GangScheduling.PreEnqueue`.
 pub(crate) fn allows_scheduling(cluster: &Cluster, pod: &Object) -> bool {
     let Some(name) = &pod.pod.group else { return true };

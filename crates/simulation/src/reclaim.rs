@@ -2,7 +2,8 @@
 //!
 //! With the policy `Delete`, provisioned volumes and `hostPath` volumes under `/tmp/` are deleted.
 //! Other CSI volumes, including those migrated to CSI, stay `Released`. All remaining volumes
-//! become `Failed`, and get a `VolumeFailedDelete` event.
+//! become `Failed`, and get a `VolumeFailedDelete` event. A `hostPath` volume from the provisioner
+//! `kubernetes.io/host-path` does not count as provisioned.
 
 use api::json::Fields;
 

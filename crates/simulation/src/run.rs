@@ -113,9 +113,9 @@ pub struct Step {
 /// Why a request has failed.
 #[derive(Debug)]
 pub enum Refusal {
-    /// The write conflicted with a concurrent change to the object.
+    /// The write conflicted with a concurrent change to the object, or the object is gone.
     Outdated,
-    /// The server rejected the write with this message.
+    /// The server or the run's own checks rejected the write, with this message.
     Rejected(String),
 }
 

@@ -79,8 +79,8 @@ pub(crate) fn find_node_and_claims<'a>(
         .map_err(|why| format!("0/{nodes} nodes are available: {why}."))
 }
 
-/// Continues binding the pod to its reserved node. If that node is no longer usable, frees the
-/// reservation and schedules the pod again.
+/// Continues binding the pod to its reserved node. If that node is gone, or the pod cannot use its
+/// claims there, frees the reservation and schedules the pod again.
 fn bind_to_reserved_node(pass: &mut ReconcilePass<'_>) {
     let cluster = pass.cluster;
     let pod = pass.object;

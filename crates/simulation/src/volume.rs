@@ -351,7 +351,8 @@ pub(crate) fn provision(pass: &mut ReconcilePass<'_>) {
         .event("ProvisioningSucceeded", "Successfully provisioned volume {name}");
 }
 
-/// Returns an error message if the VolumeAttributesClass is missing or belongs to another driver.
+/// Returns an error message if the VolumeAttributesClass belongs to another driver, or is missing
+/// although the server serves that kind.
 /// Upstream: `prepareProvision`.
 fn attributes_class_error(cluster: &Cluster, name: &str, driver: &str) -> Option<String> {
     let Some(class) = cluster.references.get(AttributesClass, "", name) else {
@@ -371,7 +372,8 @@ fn attributes_class_error(cluster: &Cluster, name: &str, driver: &str) -> Option
 }
 
 /// Returns the volume that is bound or pre-bound to this claim, through the claim's `volumeName` or
-/// the volume's `claimRef`. Returns `None` if there is none, or the two are incompatible.
+/// the volume's `claimRef`. If only one of them names the other, and not by uid, the volume must
+/// also satisfy the claim.
 pub(crate) fn bound_or_prebound_volume<'a>(
     cluster: &'a Cluster,
     claim: &Object,

@@ -32,15 +32,15 @@ pub struct Round {
     /// The remaining pods, in reverse order.
     pods: Vec<Id>,
     /// Caches this round's failures: maps the hash of a pod's requirements to the hash of its
-    /// failure message. If scheduling another pod makes an entry stale, that pod's binding triggers
-    /// a new round.
+    /// failure message. If scheduling another pod satisfies those requirements, that pod's binding
+    /// triggers a new round.
     unmet: BTreeMap<u64, u64>,
 }
 
 /// The result of trying to find a node for one pod.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Offer {
-    /// A node is reserved for the pod, and the scheduler's next plan binds it.
+    /// A node is reserved for the pod, and the scheduler must now run to bind the pod.
     Taken,
     /// No node fits, and the pod's `PodScheduled` condition does not show the current reason yet.
     Unreported,

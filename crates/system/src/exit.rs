@@ -8,7 +8,7 @@ use validation::text::go_quote;
 pub enum Exit {
     /// Text for standard output, with exit code 0.
     Success(String),
-    /// Errors for standard error, one per line, with exit code 1.
+    /// Errors for standard error, with a nonzero exit code.
     Failure(String),
 }
 

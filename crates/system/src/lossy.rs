@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 
 use crate::os;
 
-/// How long a line waits for a reader that is behind.
+/// How long a write waits for a reader that is behind. A long line takes several writes.
 const WRITE_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// One lock for all logs, because two logs may be the same pipe. Without it, one writer could fill

@@ -1,5 +1,4 @@
-//! System calls that the standard library lacks, and everything that differs between Linux and
-//! macOS.
+//! System calls that the standard library lacks, and helpers that differ between Linux and macOS.
 
 use std::fs::{File, Metadata};
 use std::io::{self, IsTerminal as _};

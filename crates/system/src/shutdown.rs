@@ -13,7 +13,7 @@ pub struct Shutdown {
     /// New requests are rejected.
     pub refusing: CancellationToken,
     /// No new connections are accepted. Open connections are closed at the latest
-    /// `limits::DRAIN_MAX` after the last response.
+    /// `limits::DRAIN_MAX` after the running requests have finished or timed out.
     pub graceful: CancellationToken,
     /// Everything ends at once.
     pub immediate: CancellationToken,

@@ -12,7 +12,7 @@ use super::request::Request;
 use super::webhook::AdmissionWebhook;
 use crate::observer::{CallEnding, WebhookCall};
 
-/// The HTTP status code that is recorded for a call without a usable response.
+/// The HTTP status code that is recorded for a failed call that has no error code of its own.
 pub(super) const UNAVAILABLE: u16 = 503;
 
 /// The round and index of a webhook call, which appear in the keys of its audit annotations.

@@ -170,7 +170,7 @@ impl Request<'_> {
     }
 
     /// Returns the Namespace that `namespaceSelector` is matched against: `None` for a
-    /// cluster-scoped request, and a 404 if the namespace does not exist.
+    /// cluster-scoped resource other than Namespaces, and a 404 if the namespace does not exist.
     pub(super) fn namespace_of(&self, objects: Objects<'_>) -> Result<Option<Value>, Status> {
         let own = self.written_namespace(objects);
         if own.is_some() || self.namespace.is_empty() {

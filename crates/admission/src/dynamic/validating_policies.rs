@@ -47,7 +47,7 @@ struct PolicyDenial<'p> {
 /// One evaluation of a policy.
 struct PolicyEvaluation {
     outcome: Outcome,
-    /// The errors that `failurePolicy: Ignore` left out of the outcome.
+    /// The errors of `validations` that `failurePolicy: Ignore` left out of the outcome.
     ignored: Vec<String>,
     took: Duration,
 }

@@ -216,7 +216,7 @@ impl AdmissionWebhook {
     pub(super) fn log_failure(&self, why: &str, request_rejected: bool) {
         let Some(skipped) = FAILURES.admit(&self.name) else { return };
         let failure_policy = if self.fails_closed { "Fail" } else { "Ignore" };
-        // The cause can hold a whole response.
+        // Truncate the cause, because it can hold a whole response.
         let why = format!("{why:.1000}");
         tracing::warn!(webhook = self.name, failure_policy, request_rejected, %why, skipped, "an admission webhook failed");
     }
@@ -288,8 +288,8 @@ impl AdmissionWebhook {
 struct CallFailure {
     code: u16,
     why: String,
-    /// Whether no connection could be made. Under `Ignore`, the client then gets no warning, as
-    /// with kube-apiserver.
+    /// Whether the TCP connect failed, which excludes a failed DNS lookup. Under `Ignore`, the
+    /// client then gets no warning, as with kube-apiserver.
     is_unreachable: bool,
 }
 

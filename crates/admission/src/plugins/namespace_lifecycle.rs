@@ -59,7 +59,8 @@ impl Plugin for NamespaceLifecycle {
         object: &'a Value,
     ) -> Admitting<'a, Option<Box<dyn Reservation>>> {
         Box::pin(async {
-            // An Event that outlives its namespace expires by itself.
+            // The cache is good enough for an Event: if it outlives its namespace, it expires by
+            // itself.
             let is_event = matches!(request.group_kind(), ("" | "events.k8s.io", "Event"));
             if !(is_event && is_cached_as_active(request)) {
                 check_namespace(request, object).await?;

@@ -33,8 +33,8 @@ impl Plugin for NodeRestriction {
             Operation::Connect => return Ok(()),
         };
 
-        // A `deletecollection` is admitted once without a name, and then once for each object. For
-        // ResourceSlices only the second check applies, because their content alone decides.
+        // In a `deletecollection`, each object is checked twice: without its name, then with it.
+        // For ResourceSlices only the second check applies, because their content alone decides.
         let is_collection = request.operation == Operation::Delete && name.is_empty();
         if is_collection && request.group_kind() == ("resource.k8s.io", "ResourceSlice") {
             return Ok(());

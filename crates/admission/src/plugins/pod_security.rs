@@ -123,7 +123,7 @@ impl Enforcer {
     }
 
     /// Returns warnings about a namespace's existing pods. It is called when the namespace's
-    /// enforced level is raised or its enforced version changes.
+    /// enforced standard may have become stricter, through a higher level or another version.
     fn check_existing_pods(&self, request: &Attributes<'_>, standard: Standard) -> Vec<String> {
         let served = request.registry.served();
         let namespace = request.name;

@@ -38,16 +38,16 @@ use tokio::sync::{Mutex, OwnedMutexGuard};
 use super::namespace_lifecycle::has_active_namespace;
 
 const FIELD_MANAGER: &str = "kube-apiserver";
-/// The pause before a write that conflicted on the barrier is retried. It gives the recount time to
-/// drop the write's earlier charge, which could otherwise get the retry rejected.
+/// The pause before a charged write that conflicted on the barrier is retried. It gives the recount
+/// time to drop the write's earlier charge, which could otherwise get the retry rejected.
 const BARRED_PAUSE: Duration = Duration::from_millis(100);
 /// How often a waiting write checks whether the controller has recounted a changed quota.
 const RECOUNT_POLL: Duration = Duration::from_millis(20);
 /// How long a write waits for the recount before it gets a 429. It keeps its APF seats meanwhile.
 const RECOUNT_WAIT_MAX: Duration = Duration::from_secs(5);
 
-/// Serializes charging and recounting in a namespace, so that `status.used` is never behind the
-/// objects. Clones share the locks.
+/// Serializes charging and recounting in a namespace, so that a recount does not miss a write that
+/// is charged but not yet stored. Clones share the locks.
 #[derive(Debug, Clone)]
 pub struct QuotaLocks {
     namespaces: Arc<parking_lot::Mutex<QuotaLockState>>,
@@ -150,7 +150,8 @@ fn counted<'a>(request: &Attributes<'a>) -> Counted<'a> {
     Counted { group: &request.resource.kind.group, plural: &request.resource.described.plural }
 }
 
-/// Whether the stored object is a pod whose deletion grace period is over. It uses no quota.
+/// Whether the stored object is a pod that is still there one grace period after its
+/// `deletionTimestamp`. Updates of such a pod are not charged.
 fn is_overdue_pod(request: &Attributes<'_>) -> bool {
     let Some(pod) = request.old.filter(|_| request.group_kind() == ("", "Pod")) else {
         return false;
@@ -236,7 +237,8 @@ impl Plugin for ResourceQuota {
                 let guard = || Guard::new(QuotaLocks::barrier(namespace), store.cache.progress());
                 (store.is_shared() && !request.dry_run).then(guard)
             };
-            // Another replica may know a quota that this one does not.
+            // An uncharged write needs the barrier too, because another replica may know a quota
+            // that this one does not.
             let uncharged = || guard().map(|guard| Box::new(BarrierOnly(guard)) as _);
             if cached.is_empty() {
                 return Ok(uncharged());
@@ -392,8 +394,9 @@ impl Reservation for QuotaCharge {
     }
 }
 
-/// Retries a failed refund once etcd is reachable again. A quota that changes meanwhile gets no
-/// refund, because a recount may already have dropped the charge.
+/// Retries a failed refund in the background, for a limited time, while etcd is unavailable. A
+/// quota that changes meanwhile gets no refund, because a recount may already have dropped the
+/// charge.
 fn refund_after_outage(store: &Arc<ObjectStore>, quota: &ObjectEntry, delta: &Amounts) {
     let mut status = quota.object.value(&store.resource)["status"].take();
     status["used"] = subtract_refund(&status["used"], delta);

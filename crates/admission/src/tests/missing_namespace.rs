@@ -1,5 +1,5 @@
-//! Tests policies in a namespace that does not exist. Requests get that far only if the plugin
-//! NamespaceLifecycle is disabled.
+//! Tests policies in a namespace that does not exist. A pod's create gets that far only if the
+//! plugin NamespaceLifecycle is disabled.
 
 use super::*;
 

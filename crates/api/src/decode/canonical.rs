@@ -22,7 +22,9 @@ const STRUCTS_MAX: usize = 250_000;
 /// An object in canonical form, and the problems that strict decoding rejects.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Decoded {
-    /// The object: known fields only, in schema order, zero values treated as the schema says.
+    /// The object, with its known fields in schema order and zero values treated as the schema
+    /// says. Unknown fields remain only in open structs.
+    ///
     /// Empty lists are kept; [`TypeDef::prune`] drops them from fields that omit empty values.
     pub value: Value,
     /// The `unknown field "…"` and `duplicate field "…"` messages, in document order, each once.
@@ -65,8 +67,8 @@ pub fn decode(type_def: &TypeDef, tree: Tree) -> Result<Decoded, Mismatch> {
     reader.finish(value)
 }
 
-/// Puts a value into canonical form, and drops unknown fields and the empty values that the schema
-/// omits.
+/// Puts a value into canonical form. It drops the empty values that the schema omits, and the
+/// unknown fields of structs that are not open.
 ///
 /// # Errors
 ///

@@ -11,7 +11,7 @@ use crate::schema::{Shape, TypeDef};
 #[derive(Deserialize, Default)]
 struct GoNames {
     name: &'static str,
-    /// The Go type of each field whose type is a named type or contains one.
+    /// The Go type of each field whose shape does not determine it, such as a named string type.
     #[serde(default)]
     types: BTreeMap<&'static str, &'static str>,
     /// For each field that comes from an embedded struct, the path of embedded structs to it.

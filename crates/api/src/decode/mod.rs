@@ -1,4 +1,5 @@
-//! Decodes JSON into canonical objects: first into a lossless tree, then by the type's schema.
+//! Decodes JSON into canonical objects: first into a tree that keeps duplicate keys and their
+//! order, then by the type's schema.
 
 mod bytes;
 pub(crate) mod canonical;

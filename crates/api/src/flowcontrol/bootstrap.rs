@@ -9,8 +9,8 @@ use super::v1::{FlowSchemaSpec, PriorityLevelConfigurationSpec};
 /// A FlowSchema or PriorityLevelConfiguration that the server creates by default.
 #[derive(Debug, Clone, PartialEq, Deserialize)]
 pub struct Bootstrap<Spec> {
-    /// Whether the spec is fixed. Otherwise the object is suggested, and administrators may change
-    /// it.
+    /// Whether the spec is fixed, apart from a priority level's `spec.exempt`. Otherwise the object
+    /// is suggested, and administrators may change it.
     pub mandatory: bool,
     /// The object's name.
     pub name: String,

@@ -1,8 +1,8 @@
 //! Parses JSON into values.
 //!
-//! This replaces `Value`'s own `Deserialize`, which grows each map incrementally. It also misreads
-//! an object whose first key is one of `serde_json`'s private keys, such as
-//! `$serde_json::private::RawValue`, and a custom resource may contain such a key.
+//! This replaces `Value`'s own `Deserialize`, which grows each map incrementally, and misreads an
+//! object whose first key is one of `serde_json`'s private keys, such as
+//! `$serde_json::private::RawValue`. A custom resource may contain such a key.
 
 use std::fmt;
 

@@ -1,4 +1,5 @@
-//! The schema of the Status object. Its constructors are in [`crate::status`].
+//! The schema of the Status object, for OpenAPI and protobuf. Handlers build their responses with
+//! a separate type, which is in [`crate::status`].
 
 use serde::{Deserialize, Serialize};
 

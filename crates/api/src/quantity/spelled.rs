@@ -1,4 +1,5 @@
-//! Quantities in CEL, whose conversions to numbers depend on how they were spelled.
+//! Conversions between quantities and numbers. In Kubernetes, their results depend on how a
+//! quantity was spelled.
 
 use super::{NANOS, Quantity, QuantityError, SHORT_DIGITS_MAX, SuffixScale};
 

@@ -1,4 +1,4 @@
-//! `TypeDef`: one table per type, read by everything that handles objects.
+//! `TypeDef`: the table of a type's fields, used for decoding, encoding, patches and OpenAPI.
 
 mod build;
 mod described;
@@ -74,11 +74,12 @@ pub struct Field {
     pub atomic: bool,
     /// The validation tags of the field.
     pub rules: Vec<Tag>,
-    /// The tags and constants of the field's type, if that is a named string type.
+    /// The tags and constants declared for the named string type of the field or of its list items.
     pub value_type: Option<ValueType>,
 }
 
-/// The tags and constants of a named string type. Messages show its values as JSON.
+/// The tags and constants of a named string type, such as Go's `type Protocol string`. Validation
+/// errors format its values as JSON instead of with Go's `%q`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ValueType {
     /// The validation tags of the type.
@@ -103,7 +104,7 @@ pub enum Presence {
 /// The type of a field, list item or map value.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Shape {
-    /// A string, with its documented values (OpenAPI `enum`); empty if any value is allowed.
+    /// A string, with its documented values (OpenAPI `enum`), if it has any.
     String(&'static [&'static str]),
     /// `true` or `false`.
     Bool,

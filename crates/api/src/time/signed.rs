@@ -1,4 +1,4 @@
-//! Signed durations in Go's notation, as in flags and query parameters: `1h30m`, `250ms`, `-1s`.
+//! Signed durations in Go's notation, as in flags: `1h30m`, `250ms`, `-1s`.
 
 use std::time::Duration;
 

@@ -31,7 +31,7 @@ pub struct Plan {
 
 impl Policy {
     /// The decision of the first matching rule; level `None` if no rule matches. `user` is `None`
-    /// if authentication failed.
+    /// if the request ended before its user was known.
     #[must_use]
     pub fn plan(&self, user: Option<&User>, info: &RequestInfo) -> Plan {
         let found = self.rules.iter().find(|rule| rule.matches(user, info));

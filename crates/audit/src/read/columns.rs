@@ -67,7 +67,7 @@ pub(super) fn event(members: &[Member<'_>], prefix: &str) -> Result<String, Reco
     }
 
     // Reject an export that lacks the status or the groups. Without the status, the 429s would be
-    // lost. Without the groups, all requests would be classified as `catch-all`.
+    // lost. Without the groups, requests would match the wrong FlowSchemas.
     let event = Value::Object(event);
     let is_flat = members.iter().any(|(name, _)| name.0.ends_with("user.username"));
     if event["responseStatus"].is_null() && event["stage"] != "RequestReceived" {

@@ -1,5 +1,5 @@
-//! Reads multi-line JSON, as cloud CLIs and `jq` print it. The events of a list are streamed, so
-//! the list is never in memory.
+//! Reads multi-line JSON, as cloud CLIs and `jq` print it. A list of records is streamed or
+//! searched in parts, so it need not fit in memory.
 
 use std::collections::BTreeMap;
 use std::fmt;

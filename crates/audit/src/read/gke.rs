@@ -52,7 +52,7 @@ pub(super) fn read(members: &[Member<'_>], sink: &mut dyn Sink) -> Result<(), Re
         return Ok(());
     }
 
-    // Map the gRPC status code to HTTP. Only 429 and 401 matter to flow control.
+    // Map the gRPC status code to HTTP. Any status but 429 and 401 counts as a served request.
     let code = match entry.text(&[PAYLOAD, "status", "code"]).as_str() {
         "8" => 429,
         "16" => 401,

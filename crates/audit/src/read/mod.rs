@@ -84,7 +84,7 @@ pub enum RecordError {
     /// The record is invalid JSON, a field has the wrong type, or the fields exceed a size limit.
     #[error("{}", without_position(.0))]
     Json(#[from] serde_json::Error),
-    /// The line contains no JSON object.
+    /// The line contains no non-empty JSON object.
     #[error("not JSON")]
     NotJson,
     /// The record is JSON, but lacks the named field of an event.
@@ -146,8 +146,9 @@ pub trait Sink {
 ///
 /// # Errors
 ///
-/// Errors from reading or decompressing `input`, and [`io::ErrorKind::FileTooLarge`] for a JSON,
-/// YAML or CSV record above [`LINE_BYTES_MAX`]. A truncated file is reported to the sink instead.
+/// Errors from reading or decompressing `input`, and [`io::ErrorKind::FileTooLarge`] for a record
+/// above [`LINE_BYTES_MAX`] in a JSON, YAML or CSV document. An overlong line outside a document,
+/// or a truncated file, is reported to the sink instead.
 pub fn read(input: impl Read, sink: &mut dyn Sink) -> io::Result<()> {
     let mut number = 0;
     match plain_text(input)
@@ -199,7 +200,8 @@ fn read_lines(
             continue;
         }
 
-        // Until a line with a JSON object is seen, any line may start a JSON, YAML or CSV document.
+        // Any of the first lines may start a JSON, YAML or CSV document, unless an earlier line had
+        // a JSON object.
         if is_first && *number <= TITLE_LINES_MAX {
             if starts_json_document(text, is_cut) {
                 return document::read(unmarked.chain(input), &budget, *number, sink);
@@ -225,7 +227,7 @@ fn read_lines(
         } else if text.ends_with(b"}") {
             envelope::read_line(text, position, sink);
         } else {
-            // Either the lines end in a lone CR, or this line is truncated.
+            // This may be several lines that each end in a lone CR.
             for part in text.split(|byte| *byte == b'\r') {
                 envelope::read_line(part, position, sink);
             }

@@ -69,8 +69,8 @@ impl JsonBuilder {
         self.text.extend(self.open.pop().map(|it| it.closer));
     }
 
-    /// Takes the record if it is complete. Otherwise, if a top-level list of records has grown
-    /// long, returns the mapping so far, and removes the list's elements from the text.
+    /// Takes the record if it is complete. Otherwise, if a list of records in the top-level mapping
+    /// has grown long, returns the mapping so far, and removes the list's elements from the text.
     pub(super) fn take(&mut self) -> Option<String> {
         match self.open.as_mut_slice() {
             [] => Some(std::mem::take(self).text),

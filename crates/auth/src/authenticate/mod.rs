@@ -67,9 +67,9 @@ pub struct Credentials<'a> {
 pub struct PeerCertificate<'a> {
     /// The subject of the leaf certificate.
     pub holder: &'a Holder,
-    /// Whether the certificate chains to a CA of `--client-ca-file`.
+    /// Whether the certificate chains to a client CA, such as one of `--client-ca-file`.
     pub is_client: bool,
-    /// Whether the certificate chains to a CA of `--requestheader-client-ca-file`.
+    /// Whether the certificate chains to a trusted CA of `--requestheader-client-ca-file`.
     pub is_front_proxy: bool,
 }
 
@@ -91,7 +91,7 @@ pub enum Outcome {
     Authenticated(Arc<User>),
     /// The request has no credential, and anonymous access is allowed.
     Anonymous,
-    /// The credential is invalid, or is missing but required. The response is 401.
+    /// The credential is invalid, or is missing but required. The response is usually 401.
     Unauthorized(AuthenticationError),
 }
 
@@ -146,16 +146,16 @@ pub fn bearer_token(headers: &HeaderMap) -> Option<String> {
     }
 }
 
-/// All configured authenticators.
+/// The configured authenticators that need no network call.
 #[derive(Default)]
 pub struct Authenticator {
     /// The `--requestheader-*` settings; `None` without `--requestheader-client-ca-file`.
     pub front_proxy: Option<FrontProxy>,
-    /// Whether there is a `--client-ca-file`.
+    /// Whether client certificates are used to authenticate.
     pub client_certificates: bool,
     /// The token authenticators, in the order in which they are tried.
     pub tokens: Vec<Box<dyn TokenAuthenticator>>,
-    /// The authenticator for external JWT issuers, which is tried last.
+    /// The authenticator for external JWT issuers, which is tried after `tokens`.
     pub external: Option<ExternalTokens>,
     /// The cache of recently authenticated tokens.
     pub cache: TokenCache,

@@ -41,8 +41,9 @@ impl From<TokenUser> for Known {
 
 /// Authenticates one kind of token.
 pub trait TokenAuthenticator: Send + Sync {
-    /// The token's user; `None` if the token is unknown or of another kind, or if it has only
-    /// implicit audiences and none of them is in `audiences`.
+    /// The token's user; `None` if the token is unknown or of another kind. An invalid bootstrap
+    /// token counts as unknown. Tokens other than service account tokens have the server's
+    /// audiences, and also give `None` if `audiences` lists only other audiences.
     ///
     /// # Errors
     /// A message, if the token is of this kind but invalid. For a service account token, that

@@ -67,7 +67,7 @@ impl TokenFile {
     /// empty token are ignored. If several lines have the same token, the last one is used.
     ///
     /// # Errors
-    /// [`TokenFileError`] with the line of the first mistake.
+    /// [`TokenFileError`] with the line of the mistake.
     pub fn parse(text: &str, api_audiences: Vec<String>) -> Result<Self, TokenFileError> {
         let mut file = Self::empty(api_audiences);
         for record in csv::records(text)? {

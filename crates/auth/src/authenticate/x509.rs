@@ -1,4 +1,4 @@
-//! Users from client certificates that TLS has verified.
+//! Reads users from client certificates. The caller verifies the certificate chain.
 
 use std::fmt::Write as _;
 

@@ -75,7 +75,8 @@ struct Question {
 }
 
 impl<'a> Deferred<'a> {
-    /// Wraps an authorizer. If it has no webhook, each check runs once and nothing is recorded.
+    /// Wraps an authorizer. If its `remote` is `None`, each check runs once and nothing is
+    /// recorded.
     #[must_use]
     pub fn new(authorizer: &'a dyn Authorizer) -> Self {
         Self { authorizer, state: Mutex::default() }
@@ -123,8 +124,8 @@ impl<'a> Deferred<'a> {
         is_allowed
     }
 
-    /// Returns the decision on a request. If the authorizer has a webhook and the decision is not
-    /// known yet, the request is provisionally allowed inside `settle`, and denied outside it.
+    /// Returns the decision on a request. If the authorizer may call a webhook and the decision is
+    /// not known yet, the request is provisionally allowed inside `settle`, and denied outside it.
     pub fn verdict(&self, attributes: &Attributes<'_>) -> Verdict {
         if self.authorizer.remote().is_none() {
             return Verdict::new(self.authorizer.authorize(attributes), None);

@@ -62,7 +62,7 @@ pub trait Authorizer: Send + Sync {
     fn rules_for(&self, user: &User, namespace: &str) -> UserRules;
 
     /// Returns the asynchronous interface of an authorizer that may call a webhook. Synchronous
-    /// code must use such an authorizer through [`Deferred`].
+    /// code needs [`Deferred`] to have the webhook called.
     fn remote(&self) -> Option<&dyn RemoteAuthorizer> {
         None
     }

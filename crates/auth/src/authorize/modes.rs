@@ -9,7 +9,7 @@ use validation::text::go_quote;
 use super::{Attributes, Authorization, Authorizer, Decision, UserRules, node, rbac};
 use crate::user::{MASTERS_GROUP, User};
 
-/// One entry of `--authorization-mode`.
+/// One entry of `--authorization-mode`, other than `Webhook`, which the caller handles.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum AuthorizationMode {
     /// Allows every request.

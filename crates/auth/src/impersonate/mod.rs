@@ -32,7 +32,7 @@ pub enum ConstrainedImpersonation {
 /// A mode of constrained impersonation. The modes are tried in this order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum ConstrainedMode {
-    /// A service account acts as the node that its own token is bound to.
+    /// A service account acts as the node that its own token names.
     AssociatedNode,
     /// Any requester acts as any node.
     ArbitraryNode,
@@ -53,7 +53,7 @@ pub struct Impersonated {
 }
 
 /// In the mode `associated-node`, the requester's extras are replaced by this one key, which lists
-/// their keys. The permission checks then cannot depend on which node the token is bound to.
+/// their keys. The permission checks then cannot depend on which node the token names.
 const ASSOCIATED_NODE_KEYS: &str = "authentication.kubernetes.io/associated-node-keys";
 
 /// Decides whether the user of `attributes` may make that request as the `wanted` user, who comes
@@ -138,7 +138,7 @@ impl ConstrainedMode {
     }
 }
 
-/// The node that a service account's token is bound to.
+/// The node that a service account's token names: the bound node, or the node of the bound pod.
 fn bound_node(requester: &User) -> Option<&str> {
     ServiceAccountName::from_user_name(&requester.name)?;
     match requester.extra.get(NODE_NAME_KEY)?.as_slice() {

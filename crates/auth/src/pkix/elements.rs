@@ -105,7 +105,8 @@ impl<'a> Element<'a> {
     }
 }
 
-/// Splits an OID into its arcs (the numbers between the dots), which stay encoded.
+/// Splits an OID into its arcs (the numbers between the dots), which stay encoded. The first two
+/// arcs are encoded as one number, and so form one item.
 pub(super) fn arcs(oid: &[u8]) -> impl Iterator<Item = &[u8]> {
     oid.split_inclusive(|byte| *byte < 0x80)
 }

@@ -64,7 +64,7 @@ pub struct NameConstraints<'a> {
 }
 
 /// A certificate's policies and policy constraints. The number in a constraint says how many
-/// further certificates of the chain are exempt from it.
+/// further certificates may follow in the chain before the constraint takes effect.
 #[derive(Debug, Clone, Default)]
 #[non_exhaustive]
 pub struct Policies<'a> {

@@ -41,7 +41,7 @@ pub enum Key<'a> {
     Ecdsa(Curve, &'a [u8]),
     /// Ed25519.
     Ed25519(&'a [u8]),
-    /// An unsupported key, which verifies no signature.
+    /// An unsupported key, which verifies no certificate's signature.
     Other,
 }
 

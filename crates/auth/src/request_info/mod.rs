@@ -29,18 +29,18 @@ pub struct RequestInfo {
     /// Subresource, such as `status`.
     pub subresource: String,
     /// The object's name. For a list or watch, the `metadata.name` that its field selector
-    /// requires.
+    /// requires. Deprecated paths such as `/api/v1/watch/nodes/x` take it only from the path.
     pub name: String,
-    /// Field selector of a list, watch or deletecollection, as written. Empty for the deprecated
-    /// paths such as `/api/v1/watch/pods`.
+    /// Field selector of a list, watch or deletecollection, decoded but not parsed. Empty for the
+    /// deprecated paths such as `/api/v1/watch/pods`.
     pub field_selector: String,
-    /// Label selector of a list, watch or deletecollection, as written. Empty for the deprecated
-    /// paths such as `/api/v1/watch/pods`.
+    /// Label selector of a list, watch or deletecollection, decoded but not parsed. Empty for the
+    /// deprecated paths such as `/api/v1/watch/pods`.
     pub label_selector: String,
 }
 
 /// Whether a request counts against `--max-requests-inflight` or
-/// `--max-mutating-requests-inflight`.
+/// `--max-mutating-requests-inflight`. Long-running requests count against neither.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum MutatingKind {
     /// `get`, `list` and `watch`.

@@ -1,7 +1,7 @@
 //! The query parameters of a list that determine its verb and name.
 //!
-//! The full query is decoded and validated elsewhere. Here, an invalid query is not an error, but
-//! yields no object name.
+//! The full query is decoded and validated elsewhere. Here, an invalid `limit`, `timeoutSeconds` or
+//! `fieldSelector` is not an error, but yields no object name.
 
 use api::query::{first, is_true};
 

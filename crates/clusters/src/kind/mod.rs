@@ -1,5 +1,6 @@
-//! The commands of this program when it runs as `kind`. They see only the clusters that were
-//! created by `kind create`, not by `apiserver cluster create`.
+//! The commands of this program when it runs as `kind`. They ignore the clusters of
+//! `apiserver cluster create`, but `kind create` fails if one of the same name is running, and
+//! replaces it otherwise.
 
 mod config;
 mod load;

@@ -81,8 +81,8 @@ fn node(node: &Node, is_alone: bool, release: Release) -> Value {
     })
 }
 
-/// Creates the objects of kube-system, and waits until the nodes and system pods are ready. This
-/// runs after startup, because a mirror pod refers to the UID of its Node.
+/// Creates the objects of kube-system, and waits up to `READY_WAIT` for the nodes and system pods
+/// that can become ready. This runs after startup, because a mirror pod refers to its Node's UID.
 pub(crate) async fn install(
     topology: &Topology,
     catalog: &Catalog,

@@ -99,7 +99,7 @@ impl Drop for Locked {
     }
 }
 
-/// Fails if [`Locked::replace`] would fail. Leaves no files behind.
+/// Detects most of the errors of [`Locked::replace`] in advance. Leaves no files behind.
 pub(super) fn check_replace(path: &Path, text: &str) -> Result<(), Error> {
     let names = link_chain(path);
     let exists = |path: &&Path| path.symlink_metadata().is_ok();
@@ -126,7 +126,8 @@ fn lock_directory(path: &Path) -> Result<File, Error> {
 }
 
 fn try_lock(lock: &Path) -> io::Result<bool> {
-    // On a network file system, the directory's lock may hold only for this machine.
+    // The link's target names the host, because on a network file system the directory's lock may
+    // hold only for this machine.
     let mark = PathBuf::from(format!("held-by-apiserver@{}", os::hostname().unwrap_or_default()));
     // Fall back to a regular file, because some file systems have no symbolic links.
     match symlink(&mark, lock).or_else(|_| File::create_new(lock).map(drop)) {
@@ -144,6 +145,7 @@ fn write(draft: &Path, text: &str, original: &Path) -> io::Result<File> {
         let before = original.metadata()?;
         let now = file.metadata()?;
         // After `sudo cp` and `chown $USER`, the user is not in the file's group, so fchown fails.
+        // Losing the group is harmless if it has the same rights as others.
         let group_matters = (before.mode() >> 3) & 0o7 != before.mode() & 0o7;
         if (now.uid(), now.gid()) != (before.uid(), before.gid())
             && let Err(error) = fchown(&file, Some(before.uid()), Some(before.gid()))

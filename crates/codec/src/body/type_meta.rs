@@ -56,7 +56,7 @@ fn check_type_meta_strings(tree: &Tree) -> Result<(), String> {
     Ok(())
 }
 
-/// The string value of the last field whose name matches `wanted`.
+/// The last string value among the fields whose names match `wanted`; empty if there is none.
 fn last_string_field<'t>(tree: &'t Tree, wanted: &str) -> &'t str {
     let Tree::Object(fields) = tree else { return "" };
     let texts = fields.iter().rev().filter(|(name, _)| type_meta_field(name) == Some(wanted));

@@ -9,7 +9,8 @@ use serde_json::value::RawValue;
 
 use super::Name;
 
-/// Longer paths are cut to this depth, and the whole value there is kept. This bounds stack use.
+/// Longer paths are cut to this depth, and the value there is kept whole or counted. This bounds
+/// stack use.
 const DEPTH_MAX: usize = 8;
 
 /// The parts of a JSON value to keep.
@@ -52,8 +53,8 @@ impl Projection {
         })
     }
 
-    /// The text with only the kept parts; `None` if it is not JSON. A scalar in the place of an
-    /// object becomes `null`.
+    /// The text with only the kept parts; `None` if it does not start with a JSON value. A scalar
+    /// in the place of an object becomes `null`.
     #[must_use]
     pub fn apply(&self, json: &[u8]) -> Option<String> {
         let mut out = String::new();

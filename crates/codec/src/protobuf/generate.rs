@@ -1,4 +1,5 @@
-//! Generates random objects in canonical form for tests, from a `TypeDef` and a seed.
+//! Generates random objects for tests, from a `TypeDef` and a seed. Their fields are ordered and
+//! omitted as in canonical form.
 
 use std::collections::BTreeMap;
 

@@ -127,7 +127,7 @@ pub fn write(document: &Value) -> Option<Vec<u8>> {
     let of = |name: &str| GroupVersionKind { kind: name.to_owned(), ..kind.clone() };
     match (kind.group.as_str(), kind.kind.as_str()) {
         ("", "Status") => encode_as::<Status>(&kind, document),
-        // The core group's discovery documents have no `apiVersion`.
+        // The version is not matched, because `/api` and `/api/v1` return no `apiVersion`.
         ("", "APIVersions") => encode_as::<ApiVersions>(&kind, document),
         ("", "APIGroupList") => encode_as::<ApiGroupList>(&kind, document),
         ("", "APIGroup") => encode_as::<ApiGroup>(&kind, document),

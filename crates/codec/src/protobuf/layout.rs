@@ -8,7 +8,7 @@ use openapi::internal::wire_paths;
 
 const META: &str = "io.k8s.apimachinery.pkg.apis.meta.v1.";
 
-/// The types whose encoding is selected by name.
+/// The OpenAPI names of two free-form types that the encoders treat specially.
 pub(super) const FIELDS_V1: &str = "io.k8s.apimachinery.pkg.apis.meta.v1.FieldsV1";
 pub(super) const RAW_EXTENSION: &str = "io.k8s.apimachinery.pkg.runtime.RawExtension";
 

@@ -145,8 +145,8 @@ pub fn encode_status(status: &Status) -> Vec<u8> {
     envelope::seal("v1", "Status", &raw)
 }
 
-/// Decodes an object in its envelope into canonical form, without defaulting. Missing parts of the
-/// kind come from `default`.
+/// Decodes an object in its envelope, without applying field defaults or normalizing quantities.
+/// Missing parts of the kind come from `default`.
 ///
 /// # Errors
 ///

@@ -18,7 +18,7 @@ use api::meta::GroupVersionKind;
 /// The maximum nesting of messages, which bounds stack use.
 const DEPTH_MAX: usize = 64;
 /// Bounds the size of a decoded object, because two bytes can expand to a struct of many fields.
-/// Each field, list item and map entry costs 1.
+/// Each struct field that is not omitted costs 1, and so does each item of a list or map field.
 const COST_MAX: usize = 1 << 20;
 /// The cost of a struct, excluding its fields.
 const STRUCT_COST: usize = 4;
@@ -70,7 +70,7 @@ impl<'l> Reader<'l> {
         Ok((kind, object))
     }
 
-    /// Decodes a message into an object in canonical form.
+    /// Decodes a message into an object, with its fields in the order of the type.
     pub(super) fn message(
         &mut self,
         type_def: &TypeDef,
@@ -89,8 +89,8 @@ impl<'l> Reader<'l> {
 
         let mut members = Vec::with_capacity(found.iter().flatten().count());
         for (index, (field, found)) in type_def.fields.iter().zip(found).enumerate() {
-            // Skip fields that the message lacks, such as `apiVersion` and `kind`, which are in the
-            // envelope. `field.number` is tested first, because `number_of` is a linear search.
+            // Skip fields that have no field number, such as `apiVersion` and `kind`, which are in
+            // the envelope. `field.number` is tested first, because `number_of` is a linear search.
             if field.number == 0 && found.is_none() && layout.number_of(index).is_none() {
                 continue;
             }
@@ -212,7 +212,7 @@ impl<'l> Reader<'l> {
         })
     }
 
-    /// The canonical value of a field; `None` if it is omitted.
+    /// The value of a field according to its `Presence`; `None` if the field is omitted.
     fn canonical_value(
         &mut self,
         field: &Field,

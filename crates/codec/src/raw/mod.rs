@@ -83,8 +83,8 @@ impl RawTexts {
         for path in paths {
             if let Some(value) = value_at_mut(object, &path) {
                 let text = text::canonical_json(value);
-                // Set the value from the text, so that the text is kept only if it differs from the
-                // value's serialization.
+                // The object must hold the normalized value too: if `note` does not keep the text,
+                // the field is serialized from its value.
                 if let Some(said) = api::json::parse(text.as_bytes()) {
                     *value = said;
                 }

@@ -1,4 +1,5 @@
-//! Writes a string as a YAML scalar: plain if it reads back unchanged, otherwise quoted.
+//! Writes a string as a YAML scalar: plain if it reads back unchanged, otherwise quoted or as a
+//! literal block.
 
 use std::fmt::Write as _;
 
@@ -82,7 +83,8 @@ fn is_base_sixty(text: &str) -> bool {
         })
 }
 
-/// Whether a character needs no escape. kube-apiserver escapes all above U+FFFF, such as emoji.
+/// Whether kube-apiserver's YAML writer counts a character as printable. None above U+FFFF is, so
+/// emoji are escaped.
 fn is_printable(character: char) -> bool {
     matches!(character, '\n' | ' '..='~' | '\u{a0}'..='\u{d7ff}' | '\u{e000}'..='\u{fffd}')
         && character != BYTE_ORDER_MARK

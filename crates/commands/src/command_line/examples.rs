@@ -2,7 +2,7 @@
 
 use clap::Command;
 
-/// Each command with the arguments of its example.
+/// The commands that have an example, each with the example's arguments.
 const EXAMPLES: [(&str, &str); 13] = [
     ("run", "--load config/crd -- go test ./..."),
     ("stale-check", "-- make test"),

@@ -31,7 +31,8 @@ impl Console {
     pub fn show(&self, text: &str) {
         let lines = text.lines().map(|line| format!("apiserver: {}\n", api::text::printable(line)));
         let write = |mut file: &File| drop(file.write_all(lines.collect::<String>().as_bytes()));
-        // Not kept open, because the go command waits until every holder closes a test's output.
+        // The test's standard error is not kept open, because the go command waits until every
+        // process has closed it.
         let of_test = || ancestors(self.test).next().and_then(os::standard_error_of);
         if let Some(runner) = &self.runner {
             write(runner);

@@ -148,7 +148,7 @@ impl Bound {
         let Etcd { data_dir, max_request_bytes, .. } = self.flags;
         let router = Router::new()
             .route("/health", get(|| async { ([(CONTENT_TYPE, "application/json")], HEALTHY) }))
-            // Servers of every release recognize the stub by this 404 with an empty body.
+            // Servers, including older ones, recognize the stub by this 404 with an empty body.
             .route("/version", get(|| async { StatusCode::NOT_FOUND }))
             .route(STORES_ROUTE, post(move || std::future::ready(create_stores(&data_dir))))
             .route(LIMIT_ROUTE, get(move || std::future::ready(max_request_bytes.clone())))

@@ -1,4 +1,4 @@
-//! Sets up the environment so that a test suite uses this server, however it looks for one.
+//! Sets up the environment so that envtest, Makefiles and the pytest plugin use this server.
 //!
 //! The user's own `APISERVER_FLAGS` are kept, but must not include `--watch-lag` or
 //! `--record-writes`.
@@ -19,7 +19,8 @@ use crate::subcommands::{envtest_assets, setup_envtest};
 
 const MAKEFILE: &str = include_str!("use_this_server.mk");
 
-/// Makes each server that the suite starts use `flags`. Generated files go into `directory`.
+/// Points the suite at this program, and sets `APISERVER_FLAGS` to `flags`. Generated files go into
+/// `directory`.
 pub(super) fn prepare(
     environment: &mut Environment,
     flags: &str,

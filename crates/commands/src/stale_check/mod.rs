@@ -2,8 +2,8 @@
 //!
 //! `runner` saves each run in a `folder`. The `report` is a pure function of the two folders.
 //!
-//! As under `run`, a command that cannot be run gives the exit code 126 or 127, and a signal 128
-//! plus its number. After Ctrl-C, the process dies of SIGINT.
+//! As under `run`, a command that cannot be run gives the exit code 126 or 127. A signal that
+//! interrupts the check gives 128 plus its number. After Ctrl-C, the process dies of SIGINT.
 
 mod environment;
 mod failures;

@@ -70,7 +70,8 @@ impl<'a> Runner<'a> {
         drop(writeln!(io::stderr(), "stale-check: run {title}"));
         let status = self.execute(&environment, output, folder.path())?;
         drop(server);
-        // envtest's servers have their own process groups, and exit only after their parent has.
+        // Servers that envtest has not stopped are in their own process groups, so they exit only
+        // once they notice that their parent has exited.
         wait_until(|| !folder.is_being_written());
         self.check_interruption()?;
         folder.finish(&Ending { exit_code: exit_code(status), lag: lag.map(str::to_owned) })

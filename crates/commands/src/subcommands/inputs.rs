@@ -89,8 +89,8 @@ impl Inputs {
     ) -> Vec<Input> {
         let mut inputs = Vec::new();
         for path in &self.paths {
-            // Only the last component of an absolute path is matched, so that the directories
-            // above a repository cannot exclude all of it.
+            // The ancestors of an absolute path are not matched, so that the directories above a
+            // repository cannot exclude all of it.
             let depth = if path.is_relative() { usize::MAX } else { 1 };
             if path
                 .ancestors()

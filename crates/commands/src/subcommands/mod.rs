@@ -115,7 +115,8 @@ impl Subcommand {
         Ok(Some(subcommand))
     }
 
-    /// Runs the subcommand. `stdin` is read only if the arguments name it.
+    /// Runs the subcommand. `stdin` is read only for the file name `-`, which is the default of
+    /// `storage import`.
     ///
     /// # Errors
     ///

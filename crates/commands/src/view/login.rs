@@ -42,8 +42,8 @@ impl Login {
         self.is_asked_for.store(has_failed, Ordering::Relaxed);
     }
 
-    /// Sends a request, unless the login has failed and no retry is due. Until the cluster has
-    /// accepted the credentials, requests are sent one at a time.
+    /// Sends a request, unless the login has failed and no retry is due. Requests are sent one at a
+    /// time until one ends with neither a login failure nor a timeout.
     pub(super) async fn guard<T>(
         &self,
         request: impl Future<Output = Result<T, FetchError>>,

@@ -1,8 +1,8 @@
 //! `apiserver apf view`: reads a cluster through `kubectl proxy`, and serves a page about it.
 //!
-//! This process renders the page, with the charts of `simulate`. The page's script only fetches the
-//! HTML and patches it in. 429s are counted from `/metrics`, because only that response identifies
-//! the server process that it comes from.
+//! This process renders the page, with the charts of `simulate`. The page's script fetches the HTML
+//! and patches it in. 429s are counted from `/metrics` if possible, because only that response
+//! identifies the server process that it comes from.
 
 mod demo;
 mod login;

@@ -106,7 +106,7 @@ async fn scrape(upstream: &Upstream, monitor: &Mutex<Monitor>) -> Duration {
     took
 }
 
-/// The seats and the resourceVersions of all objects.
+/// The server's number of seats, and the resourceVersions of all flow control objects.
 type Fingerprint = (Option<u64>, Vec<String>);
 
 /// Fetches and lints the flow control objects. Returns `None` if nothing has changed since `last`.

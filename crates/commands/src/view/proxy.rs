@@ -1,4 +1,4 @@
-//! `kubectl proxy`, which adds the credentials to the page's requests.
+//! `kubectl proxy`, which adds the user's credentials to this process's requests to the cluster.
 
 use std::io::{BufRead as _, BufReader, Read, Write as _};
 use std::path::{Path, PathBuf};

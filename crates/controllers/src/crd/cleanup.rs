@@ -107,7 +107,8 @@ impl Cleanup {
     }
 
     /// Returns the resource's current store. A terminating CRD can still be updated, which replaces
-    /// its store, and the old store then rejects writes.
+    /// its store. The old store then rejects writes if the update has changed how objects are
+    /// validated or stored.
     fn current_store(&self, store: &Arc<ObjectStore>) -> Arc<ObjectStore> {
         Arc::clone(self.crds.client.served().stores.of(&store.resource).unwrap_or(store))
     }

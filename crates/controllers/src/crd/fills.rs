@@ -2,7 +2,7 @@
 //!
 //! A watch cache holds objects in the form in which they are served: pruned and defaulted by the
 //! schema, with their selectable fields and Table rows. So a changed CRD needs a new cache.
-//! Requests for the resource wait until the new cache is filled.
+//! Requests that the change can affect wait until the new cache is filled.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};

@@ -20,7 +20,8 @@ use registry::resources::custom::Compiled;
 
 /// A cached CRD.
 pub(super) struct CachedCrd {
-    /// The CRD without its versions and managedFields, which are nearly all of its size.
+    /// The few fields that decide the CRD's names and conditions. The versions and managedFields,
+    /// which are nearly all of its size, are left out.
     pub(super) summary: Value,
     modified: Revision,
     state: CrdState,
@@ -113,7 +114,8 @@ pub(super) struct CrdCache {
     changed: BTreeSet<String>,
     /// The CRDs that wait to be established or cleaned up.
     unfinished: BTreeSet<String>,
-    /// Whether a served CRD was deleted or recompiled.
+    /// Whether a served CRD was deleted or recompiled, or the last attempt to serve the CRDs
+    /// failed.
     must_serve_again: bool,
 }
 
@@ -328,7 +330,7 @@ impl CrdCache {
         self.must_serve_again = true;
     }
 
-    /// Queues a name check again after its write failed.
+    /// Queues a CRD's name check again, for example after its write failed or was skipped.
     pub(super) fn requeue(&mut self, name: String) {
         if let Some(known) = self.all.get(&name) {
             self.unsettled.insert((known.modified, name));

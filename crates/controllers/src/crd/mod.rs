@@ -4,8 +4,8 @@
 //! accepted names, and visits every CRD. Separate tasks fill the watch caches. The catalog is
 //! swapped without a lock.
 //!
-//! A resource is served before its CRD becomes `Established`, and stops being served before the
-//! CRD's last finalizer is removed.
+//! A resource is served before its CRD becomes `Established`. If the cleanup finalizer is the CRD's
+//! last one, the resource stops being served before that finalizer is removed.
 
 pub(crate) mod api_services;
 mod cleanup;
@@ -118,7 +118,8 @@ impl Controller {
         }
     }
 
-    /// Waits for a CRD event, a finished cleanup or fill, or a retry.
+    /// Waits until a CRD event arrives, a cleanup ends, a changed CRD's new watch cache is filled,
+    /// or a retry is due.
     async fn next(&mut self, watch: &mut Watch) {
         self.forget_cleanups_after_reset();
         tokio::select! {
@@ -244,7 +245,8 @@ impl Controller {
         Ok(())
     }
 
-    /// Sets the Established condition of CRDs that are now served.
+    /// Sets the `Established` condition of the CRDs whose names are accepted and that are not
+    /// established yet. It is set to false if the conversion webhook's `caBundle` is invalid.
     async fn establish(&mut self) {
         let now = self.now();
         let ready = |known: &CachedCrd| definition::established(&known.summary, &now).is_some();

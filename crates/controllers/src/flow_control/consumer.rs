@@ -1,8 +1,8 @@
 //! Applies changes of FlowSchemas and priority levels, and maintains the Dangling condition.
 //!
 //! Contention: applying a change holds the lock that covers all priority levels, for one pass over
-//! the levels and the changed FlowSchemas. Only a change of a priority level visits all
-//! FlowSchemas.
+//! the levels and the changed FlowSchemas. A change of a priority level visits all FlowSchemas. So
+//! does the rare change that must copy the configuration because a request still reads it.
 
 use std::sync::Arc;
 use std::time::Duration;

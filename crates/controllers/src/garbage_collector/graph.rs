@@ -67,7 +67,8 @@ impl Task {
     }
 }
 
-/// The most objects visited when searching for a cycle of foreground deletions.
+/// The search for a cycle of foreground deletions goes no deeper once it has found more objects
+/// than this.
 const CYCLE_SEARCH_MAX: usize = 1_000;
 
 /// A task, and what the graph knows about it.
@@ -102,7 +103,7 @@ pub(super) struct Graph {
     blocking: Edges,
     /// The dependents in foreground deletion.
     waiting: Edges,
-    /// The key prefixes of the resources that have had objects.
+    /// The key prefixes of the resources that have had objects in or since their last list.
     prefixes: BTreeSet<Arc<str>>,
     /// Owners whose deletion was seen, for as long as they have dependents.
     deleted: BTreeSet<Uid>,

@@ -41,12 +41,14 @@ use tuning::Tunable;
 
 /// The most jobs in flight, besides those in [`Lanes`].
 const CONCURRENCY: Tunable = Tunable::new(32);
-/// How often the jobs whose back-off has ended are queued again.
+/// How often the jobs whose back-off has ended are queued again. Also the pause before retrying a
+/// list on an aggregated API server.
 const RETRY: Duration = Duration::from_secs(1);
-/// The recheck interval for owners whose kind is not served or not watched.
+/// The recheck interval for owners whose kind is not served or not watched. Also the interval
+/// between background lists of the aggregated API servers.
 const RECHECK: Duration = Duration::from_secs(30);
 
-/// Runs the collector until the server stops.
+/// Runs the collector until `client` is stopped, as at shutdown or on a loss of leadership.
 pub(super) fn start(client: &Client) {
     client.spawn(Collector::new(client).run());
 }

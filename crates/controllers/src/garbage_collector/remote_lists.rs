@@ -2,8 +2,9 @@
 //!
 //! While such a server is down, Kubernetes' collector waits only for the dependents that its watch
 //! has seen. Here a deletion retries a failed list for a limited time, once per outage. After that,
-//! deletions use the last successful list and the watch events since, so the outage delays only
-//! owners with known dependents on that server.
+//! a failed list is not retried, and deletions use the last successful list and the watch events
+//! since. So apart from the time that a list takes to fail, the outage delays only owners with
+//! known dependents on that server.
 //!
 //! A server that keeps responding with 429 is treated in the same way. It may reject a new watch
 //! too, so the old watch stays open until a new one has replaced it.

@@ -1,5 +1,5 @@
-//! Polls the owners that are on aggregated API servers. Jobs only read the results, so a slow
-//! server holds up none of them. An owner counts as existing until its server says otherwise.
+//! Polls the owners that are on aggregated API servers. Checks only read the results, so they do
+//! not wait for a slow poll. A polled owner counts as existing until its server says otherwise.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -24,8 +24,8 @@ use crate::Client;
 const PAUSE: Duration = Duration::from_secs(1);
 const PAUSE_PER_OWNER: Duration = Duration::from_millis(20);
 const CALLS_MAX: usize = 4;
-/// An owner is no longer polled once no job has asked for it for this long. Dependents ask at every
-/// recheck, so the owner then has none.
+/// An owner is no longer polled once no job has asked for it for this long. The jobs of its
+/// dependents ask at every recheck, so such an owner has no dependents left.
 const UNWANTED_AFTER: Duration = RECHECK.saturating_mul(3);
 
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]

@@ -25,7 +25,7 @@ use crate::runtime::IN_FLIGHT_MAX;
 pub(super) enum PassResult {
     /// The owner still waits for aggregated dependents, and needs another pass.
     Held,
-    /// The job may run once.
+    /// No aggregated dependent holds up the job. This result is discarded when the job begins.
     Clear { has_dependents: bool },
 }
 

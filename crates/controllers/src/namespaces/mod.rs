@@ -42,7 +42,7 @@ const SHARED_GRACE_PERIOD: Duration = Duration::from_secs(5);
 const DELAY_FIRST: Duration = Duration::from_millis(20);
 const DELAY_MAX: Duration = Duration::from_secs(1);
 
-/// Runs the controller until the server stops.
+/// Runs the controller until `client` is stopped.
 pub(super) fn start(client: &Client) -> Result<(), Error> {
     let namespaces = ResourceClient::find(client, "", "namespaces")?;
     let options = Options {

@@ -33,7 +33,7 @@ use crate::pause::pause_after;
 /// The default limit on the writes of one controller that wait for admission at a time. In the
 /// garbage collector, the limit applies to each resource.
 pub(crate) const IN_FLIGHT_MAX: usize = 64;
-/// The longest wait after a failure of the store.
+/// The longest back-off after `Failure::Unavailable`, and the pause after a failed scan.
 const RETRY: Duration = Duration::from_secs(1);
 /// How often to look for newly served resources.
 const CATCH_UP: Duration = Duration::from_secs(1);

@@ -95,7 +95,7 @@ pub(crate) async fn start_with(
     postponed.run().await;
 
     let mut enabled = settings.controllers.clone();
-    // Without ServiceAccounts, the token controller would delete every token Secret as orphaned.
+    // Without ServiceAccounts, the token controller would delete token Secrets as orphaned.
     if client_for(client, Resource::ServiceAccount).is_err() {
         enabled.retain(|index| CONTROLLERS[*index].resource != Resource::Secret);
     }

@@ -22,7 +22,8 @@ const LANE_RUNNING_MAX: usize = 64;
 const WEIGHT_MAX: usize = 128;
 /// The most that one plan weighs, so that a few large workloads leave room for their neighbours.
 const PLAN_WEIGHT_MAX: usize = 16;
-/// After a plan with at least this many writes, the key's next run is queued in its lane's backlog.
+/// After a workload controller's plan with at least this many writes, the key's next run is queued
+/// in its lane's backlog.
 const LARGE_PLAN_WRITES: usize = 8;
 
 /// An object, and an index into [`simulation::CONTROLLERS`].
@@ -85,7 +86,7 @@ pub(super) struct Queue {
     postponed: VecDeque<LaneId>,
     weights: BTreeMap<Key, usize>,
     weight: usize,
-    /// The keys whose last plan had at least `LARGE_PLAN_WRITES` writes.
+    /// The keys of workload controllers whose last plan had at least `LARGE_PLAN_WRITES` writes.
     large: BTreeSet<Key>,
     /// The waiting keys, and the running ones that must run again.
     due: BTreeSet<Key>,

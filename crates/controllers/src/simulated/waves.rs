@@ -4,8 +4,8 @@
 //! The controllers of workloads, Services and PodDisruptionBudgets are called *owners* here. A
 //! *wave* is a burst of activity in one workload. It lasts while the workload's controller is
 //! writing, or while its pods have work for the scheduler or a kubelet. Owners that the workload's
-//! changes affect are held back until the wave ends. A small cluster becomes idle before it counts
-//! as busy, so its owners never wait.
+//! changes affect are held back until the wave ends or a deadline passes. A small cluster becomes
+//! idle before it counts as busy, so its owners never wait.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -26,9 +26,11 @@ const WRITES_MAX: Tunable = Tunable::new(128).at_least(8);
 const WAIT_PER_WAVE: Duration = Duration::from_millis(200);
 const WAIT_MIN: Duration = Duration::from_secs(1);
 const WAIT_MAX: Duration = Duration::from_secs(10);
-/// If a wave has more members than this, its pods are queued in their lane's backlog.
+/// If a wave of a busy simulation has more members than this, its pods are queued in their lane's
+/// backlog.
 const FEW_MEMBERS: usize = 16;
-/// While a wave has at least this many members, its workload waits before it creates another pod.
+/// While a wave of a busy simulation has at least this many members, its workload waits for a
+/// limited time before it creates another pod.
 const CROWDED_MEMBERS: usize = 6;
 
 pub(super) fn is_owner(resource: Resource) -> bool {
@@ -47,7 +49,7 @@ pub(super) fn is_owner(resource: Resource) -> bool {
 
 #[derive(Default)]
 struct Wave {
-    /// The number of keys that have joined. The wave ends when all have left.
+    /// The number of keys that have joined and not left. The wave ends when all have left.
     members: usize,
     /// The owners that wait for the wave to end.
     held: BTreeSet<Key>,
@@ -130,8 +132,8 @@ impl Waves {
         Some(wave.held)
     }
 
-    /// Holds back an owner that a change of `workload` affects, until that workload's wave ends.
-    /// Returns false if the owner should run now.
+    /// Holds back an owner that a change of `workload` affects, until that workload's wave ends or
+    /// its deadline passes. Returns false if the owner should run now.
     pub(super) fn hold(&mut self, owner: &Key, workload: &Id, now: Instant) -> bool {
         if self.writes < WRITES_MAX.get() {
             return false;

@@ -1,4 +1,4 @@
-//! Local APIServices: one without a Service for each built-in group version.
+//! Local APIServices: one without a Service for each served group version in `PRIORITIES`.
 
 use api::json::Fields as _;
 use futures_util::future::join_all;

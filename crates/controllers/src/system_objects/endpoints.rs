@@ -112,7 +112,8 @@ impl EndpointReconciler {
     async fn keep_lease(&self, maintained: &Notify, stopping: &CancellationToken) {
         let mut leases = self.leases.clone();
         let mut is_failing = false;
-        // A renewal is not cancelled, or it could arrive after the deletion below.
+        // Let a running renewal finish, because a cancelled one could reach the store after the
+        // deletion below.
         while !stopping.is_cancelled() {
             let now = self.client.clock.timestamp().unix_seconds();
             let failure = Box::pin(leases.maintain(now)).await.err();

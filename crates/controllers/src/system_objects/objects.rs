@@ -61,7 +61,7 @@ pub struct ClusterInfo<'a> {
     pub address: Option<IpAddr>,
     /// The port that it listens on.
     pub port: u16,
-    /// The ClusterIP of the `kubernetes` Service, if a flag sets the range.
+    /// The ClusterIP of the `kubernetes` Service. `None` means 10.0.0.1.
     pub service_address: Option<IpAddr>,
     /// The IP ranges of Services.
     pub services: &'a ServiceNetwork,

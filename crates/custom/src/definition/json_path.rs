@@ -1,7 +1,7 @@
 //! JSONPath for printer columns, such as `.status.conditions[?(@.type=="Ready")].status`.
 //!
-//! As in client-go, a missing field is skipped, but any other mismatch, such as an index out of
-//! range or a comparison of a string with a number, fails the whole path. The cell is then empty.
+//! As in client-go, a missing field is skipped, but a mismatch such as an index out of range, or a
+//! comparison of a string with a number, fails the whole path. The cell is then empty.
 
 pub(crate) mod syntax;
 

@@ -409,8 +409,9 @@ fn validate_schema(
     ));
 }
 
-/// Checks the root of a schema that has the status subresource. A status update is validated only
-/// against `properties.status`, so root keywords that could constrain the status are forbidden.
+/// Checks the root of a schema that has the status subresource. OpenAPI validation of a status
+/// update uses only `properties.status`, so it would miss root keywords such as `allOf`. They are
+/// therefore forbidden.
 fn validate_root(errors: &mut ErrorList, schema: &Value, path: &Path) {
     let kind = schema.text("type");
     if !kind.is_empty() && kind != "object" {

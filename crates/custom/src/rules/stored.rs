@@ -1,6 +1,6 @@
 //! The CEL expressions that a CRD has before an update. As in Kubernetes, an expression counts as
-//! stored if its text occurs anywhere in any version. A stored expression is exempt from the
-//! restrictions on new ones.
+//! stored if its text occurs anywhere in any version. A stored expression may call functions that
+//! the release does not yet offer to new ones.
 
 use std::cell::OnceCell;
 use std::collections::BTreeSet;

@@ -218,7 +218,7 @@ fn check_metadata(errors: &mut ErrorList, metadata: &Value, path: &Path) {
         return;
     }
 
-    // With server-side apply, the metadata has not been decoded yet.
+    // Server-side apply ignores an error in decoding the metadata, so it is reported here.
     if let Err(error) =
         read_metadata(&mut Map::from_iter([(METADATA.to_owned(), metadata.clone())]), path)
     {

@@ -247,7 +247,7 @@ impl Schema {
         findings::check_status(self, object, old).errors
     }
 
-    /// Whether the schema has `x-kubernetes-validations` at any level.
+    /// Whether the schema has `x-kubernetes-validations` at any level, and its root has a CEL type.
     #[must_use]
     pub fn has_rules(&self) -> bool {
         self.source.has_rules

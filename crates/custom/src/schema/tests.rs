@@ -2,7 +2,7 @@ use serde_json::{Value, json};
 
 use super::{KindName, Schema};
 
-/// The schema of the recorded case `crd-objects`, without its rules.
+/// The schema of the recorded case `crd-objects`, without its rules and `status.replicas`.
 fn widget() -> Value {
     json!({
         "type": "object",

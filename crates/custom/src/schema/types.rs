@@ -75,8 +75,8 @@ fn structure(name: &str, openapi_name: &str, node: &Node, scope: StructScope) ->
     }
 }
 
-/// Builds an optional field. The default is for documentation only: defaulting is done from the
-/// schema, which also handles `nullable`.
+/// Builds an optional field. Server-side apply uses the default for an omitted key field of a list
+/// item. Defaulting is done from the schema instead, which also handles `nullable`.
 fn field(name: &str, shape: Shape, default: Option<Value>) -> Field {
     let parts = FieldParts {
         name: "",

@@ -40,7 +40,7 @@ const DELETE_OPTIONS: &str =
 /// Why objects on an aggregated API server could not be read, patched or deleted.
 #[derive(Debug, thiserror::Error)]
 pub enum ContentError {
-    /// There was no response.
+    /// The request could not be sent, or its response could not be read.
     #[error(transparent)]
     Call(#[from] ForwardError),
     /// The server responded with a failure Status that has this message.

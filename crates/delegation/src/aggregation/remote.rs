@@ -24,7 +24,8 @@ use super::discovery;
 use super::forwarding::set_identity_headers;
 
 const CHECK_MAX: Duration = Duration::from_secs(5);
-/// How many replicas an availability check calls at once. It succeeds if one of them responds.
+/// How many replicas an availability check calls at most. The calls run concurrently, and the check
+/// succeeds if one of them does.
 const CHECKED_REPLICAS_MAX: usize = 5;
 const RECHECK_AFTER_SUCCESS: Duration = Duration::from_secs(30);
 const RECHECK_AFTER_FAILURE: Duration = Duration::from_secs(1);
@@ -175,7 +176,8 @@ impl Remote {
             .map_or(Ok(()), Err)
     }
 
-    /// The resources of the first replica that responds, and whether it has an OpenAPI document.
+    /// The resources of the first replica that responds successfully, and whether it has an OpenAPI
+    /// document.
     async fn discover(
         &self,
         addresses: &[Address],

@@ -85,8 +85,8 @@ struct CostBudget {
     /// The budget that kube-apiserver would have left. It deducts only the CEL cost, whereas `left`
     /// also accounts for the real work (see `cel::effort`).
     left_upstream: u64,
-    /// Whether a limit that kube-apiserver does not have stopped an evaluation. The flag is never
-    /// cleared, because another error in an expression can hide the error of a variable.
+    /// Whether a limit that kube-apiserver does not have may have affected an evaluation. The flag
+    /// is never cleared, because another error in an expression can hide the error of a variable.
     hit_own_limit: bool,
 }
 

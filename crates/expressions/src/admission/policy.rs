@@ -114,7 +114,7 @@ impl Policy {
         }
     }
 
-    /// Whether `failurePolicy` is `Fail`: an evaluation error rejects the request.
+    /// Whether `failurePolicy` is `Fail`, so that evaluation errors are not ignored.
     #[must_use]
     pub fn fails(&self) -> bool {
         self.frame.fails
@@ -138,8 +138,7 @@ impl Policy {
         problems
     }
 
-    /// Evaluates the policy for a request. If it has a `paramKind`, the subject must carry
-    /// `params`.
+    /// Evaluates the policy for a request. `params` is `null` unless the subject binds it.
     #[must_use]
     pub fn decide(&self, subject: &Subject<'_>) -> Outcome {
         self.evaluate(subject, &mut Vec::new())

@@ -365,7 +365,7 @@ impl<'p> Checker<'p> {
         Some(Checked { expr: Expr::Map(entries), ty, cost })
     }
 
-    /// The type inside an optional; records an error for other types.
+    /// The type inside an optional, or `dyn` for `dyn` and `any`. Records an error for other types.
     pub(super) fn unwrapped(&mut self, id: u64, ty: Type) -> Type {
         match ty {
             Type::Optional(inner) => (*inner).clone(),
@@ -409,7 +409,7 @@ impl<'p> Checker<'p> {
         self.resolve(id, &name, is_member, args, call)
     }
 
-    /// Checks an operand of `&&` or `||`.
+    /// Checks an operand of `&&` or `||`, or the predicate of `all` or `exists`.
     pub(super) fn check_bool_operand(&mut self, parsed: &IdedExpr) -> Checked {
         let checked = self.check_or_error(parsed);
         if matches!(checked.ty, Type::Bool) || checked.ty.is_open() {

@@ -1,9 +1,10 @@
 //! A limit on the real work of an evaluation, in addition to its CEL cost.
 //!
-//! Costs match kube-apiserver's so that the same rules are rejected, but they miss work: comparing
-//! two lists costs their length, whatever they contain. So code that walks or copies values counts
-//! steps of about eight bytes each, and too many steps abort the evaluation. The counter is
-//! thread-local because values and functions have no access to the evaluator.
+//! Costs match kube-apiserver's so that the same rules are rejected, but they miss work: the cost
+//! of comparing two lists depends only on their lengths, whatever they contain. So code that walks
+//! or copies values counts steps of about eight bytes each, and too many steps abort the
+//! evaluation. The counter is thread-local because values and functions have no access to the
+//! evaluator.
 
 use std::cell::Cell;
 

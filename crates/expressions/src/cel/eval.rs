@@ -13,7 +13,7 @@ use super::value::Value;
 /// The size limit on computed strings (in bytes) and lists (in items).
 const RESULT_SIZE_MAX: usize = 10_000_000;
 
-/// Rejects a result that would exceed the size limit, before it is built.
+/// Fails if a result of this size exceeds `RESULT_SIZE_MAX`.
 pub(super) fn bounded(size: usize) -> Result<(), EvalError> {
     if size > RESULT_SIZE_MAX { Err(EvalError::TooCostly) } else { Ok(()) }
 }
@@ -220,7 +220,8 @@ impl<'v> Evaluator<'v> {
         }
     }
 
-    /// `&&` and `||`: an operand that decides the result wins over an error in the other.
+    /// `&&` and `||`: an operand that decides the result wins over an error in the other, except
+    /// for `TooCostly`.
     fn both(&mut self, left: &'v Expr, right: &'v Expr, deciding: bool) -> Evaluated<'v> {
         let decides =
             |value: &Evaluated<'v>| matches!(value, Ok(Value::Bool(flag)) if *flag == deciding);

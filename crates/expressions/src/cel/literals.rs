@@ -18,7 +18,7 @@ use crate::pattern::{TOO_DEEP, TOO_LARGE};
 const CONVERSIONS: [&str; 9] =
     ["bool", "bytes", "double", "duration", "dyn", "int", "string", "timestamp", "uint"];
 
-/// The common type of the items of a list literal so far.
+/// The common type so far of a list literal's items, or of a map literal's keys or values.
 pub(super) enum CommonItemType {
     /// No item was seen yet.
     Unknown,

@@ -13,7 +13,7 @@ use super::origin::{Origin, PathStep};
 use super::sizes;
 use super::types::Type;
 
-/// The accumulator variable of expanded macros.
+/// The name that cel-go reserves for the accumulator of a comprehension.
 const ACCUMULATOR: &str = "__result__";
 
 const OVERWRITING: &str = "iteration variable overwrites accumulator variable";
@@ -146,7 +146,7 @@ impl Checker<'_> {
         })
     }
 
-    /// `cel.bind(name, value, body)`, which costs as much as a fold over an empty list.
+    /// `cel.bind(name, value, body)`, whose estimated cost is that of a fold over an empty list.
     fn with_variable(
         &mut self,
         name: &IdedExpr,
@@ -372,7 +372,8 @@ impl Checker<'_> {
             return self.fail(id, problem);
         };
 
-        // `sortBy` binds the list to a name, collects the keys and compares them pairwise.
+        // The estimate follows cel-go, which binds the list to a name, collects the keys and
+        // charges for comparing them pairwise.
         let are_texts = matches!(key.ty, Type::Text(_) | Type::Bytes(_) | Type::Dyn(_));
         let step = key.cost.saturating_add(cost::APPENDING);
         let cost = fold_cost(range.cost, size, step, 2 * cost::LIST + 3)

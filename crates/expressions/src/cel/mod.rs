@@ -2,7 +2,7 @@
 //! and evaluation are done here, because they must match kube-apiserver, which types its variables,
 //! rejects expressions by estimated cost and aborts them by actual cost.
 //!
-//! Anything unsupported is a compile error; it is never ignored.
+//! Anything unsupported is an error, usually at compile time; it is never ignored.
 //!
 //! This module does not read schemas: the caller declares each variable with a [`Type`].
 
@@ -81,8 +81,8 @@ pub struct Variable {
     pub value_type: Type,
 }
 
-/// A compile error: `compilation failed: ERROR: <input>:1:5: undefined field 'z'` and a source
-/// snippet, for each problem.
+/// A compile error, such as `compilation failed: ERROR: <input>:1:5: undefined field 'z'` with a
+/// source snippet. It may list several problems.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct CompileError(pub(crate) CompileFailure);
@@ -193,7 +193,8 @@ impl Program {
         }
     }
 
-    /// Whether the expression refers to the variable at that index.
+    /// Whether the expression refers to the variable at that index. References to a variable with a
+    /// dot in its name, such as `authorizer.requestResource`, are not tracked.
     #[must_use]
     pub fn uses(&self, variable: usize) -> bool {
         self.used.get(variable).is_some_and(|used| used.references > 0)

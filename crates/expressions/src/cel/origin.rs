@@ -15,7 +15,7 @@ use super::types::Type;
 
 /// The name of the first variable of a CRD rule. No other kind of expression declares it first.
 const SCHEMA_ROOT: &str = "self";
-/// The maximum size of a timestamp or a duration in JSON.
+/// The maximum size that kube-apiserver assumes for a timestamp or a duration in JSON.
 const TIME_BYTES_MAX: u64 = 32;
 
 #[derive(Clone)]
@@ -89,7 +89,7 @@ impl Checker<'_> {
     }
 
     /// The size that the schema gives an expression. `None` if the expression has no path in the
-    /// schema, or is an item of a literal or a comprehension, whose own expression gives its size.
+    /// schema, or is an item whose own expression gives its size (see `has_item_expressions`).
     pub(super) fn declared_size(&self, parsed: &IdedExpr) -> Option<u64> {
         self.origin(parsed).size().filter(|_| !is_item_with_own_expression(parsed))
     }
@@ -126,8 +126,8 @@ fn is_item_with_own_expression(parsed: &IdedExpr) -> bool {
     matches!(last_step(parsed), Some((list, PathStep::Item)) if has_item_expressions(list))
 }
 
-/// Whether a list or map is built from expressions for its items, as a literal or a comprehension
-/// is. The size of an item then comes from its expression, not from the schema.
+/// Whether a list or map is built from expressions for its items, as a literal or a list
+/// comprehension is. The size of an item then comes from its expression, not from the schema.
 fn has_item_expressions(parsed: &IdedExpr) -> bool {
     match &parsed.expr {
         Parsed::List(_) | Parsed::Map(_) | Parsed::Comprehension(_) => true,

@@ -1,5 +1,5 @@
 //! Rejects syntax and functions that an older Kubernetes release does not allow in a new
-//! expression. Stored expressions are not checked, and may use everything.
+//! expression. The compiler does not make this check, so stored expressions keep working.
 
 use ::cel::IdedExpr;
 use ::cel::common::ast::{EntryExpr, Expr, MapExpr, StructExpr};

@@ -87,8 +87,8 @@ impl<'v> Value<'v> {
 }
 
 impl Program {
-    /// Evaluates the expression, and returns the result with its actual cost. `variables` are in
-    /// declaration order.
+    /// Evaluates the expression, and returns the result with its cost: the actual CEL cost, or the
+    /// real work in the same units if that is larger. `variables` are in declaration order.
     ///
     /// # Errors
     ///

@@ -1,9 +1,9 @@
 //! The variables `claims` and `user` of JWT authenticators, whose fields are selected by escaped
 //! names: `claims.is__dash__admin` is the claim `is-admin`.
 //!
-//! kube-apiserver unescapes a name in `a.b` and `a['b']`, but not in `'b' in a`, and not inside the
-//! loop variable of most comprehensions. These details decide which tokens a rule accepts, so they
-//! are reproduced here.
+//! kube-apiserver unescapes `b` in `a.b` and `a['b']`, but not in `'b' in a`. In most
+//! comprehensions it does not unescape the fields of a loop variable either. These details decide
+//! which tokens a rule accepts, so they are reproduced here.
 
 use std::borrow::Cow;
 

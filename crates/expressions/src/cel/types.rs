@@ -10,7 +10,7 @@ use super::cost::UNKNOWN;
 /// The type of a value, with a bound on its size for cost estimation.
 #[derive(Debug, Clone)]
 pub enum Type {
-    /// `dyn`, with the maximum size in bytes if it is a string.
+    /// `dyn`, with the maximum size of the value: bytes of a string, or items of a list or map.
     Dyn(u64),
     /// `null`
     Null,
@@ -81,7 +81,7 @@ pub struct MapType {
 pub struct ObjectType {
     /// The name. Objects with different names have different types, even if their fields are equal.
     pub name: Arc<str>,
-    /// The fields, by escaped name.
+    /// The fields, by their name in CEL. For a CRD, that is the escaped name.
     pub fields: BTreeMap<String, FieldType>,
 }
 
@@ -217,8 +217,9 @@ impl Type {
         matches!(self, Self::Object(object) if &*object.name == WIDENED)
     }
 
-    /// The same type, in which an object, also inside containers, matches every type. An unnamed
-    /// object stays as it is, so that stored rules get the types that they were accepted with.
+    /// Changes an object type, also inside containers, so that it matches every type. Unnamed
+    /// object types stay as they are: they serve to compile CRD rules that earlier releases of this
+    /// server stored, and those rules must get the types that they were accepted with.
     pub(super) fn widened(self) -> Self {
         match self {
             Self::Object(object) if !object.name.is_empty() && &*object.name != WIDENED => {
@@ -373,7 +374,7 @@ impl fmt::Display for Type {
     }
 }
 
-/// The reserved words of CEL, which must be escaped as field names.
+/// The reserved words of CEL. A field with such a name is escaped, as in `__namespace__`.
 pub(super) const RESERVED: [&str; 21] = [
     "true",
     "false",

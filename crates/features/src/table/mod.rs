@@ -3,9 +3,10 @@
 //! 1.38 follows the Go libraries v0.38.0, and otherwise a draft of the release notes. Its types and
 //! Pod Security are checked by `e2e/clients/run PROGRAM newest`, but the states of its gates are
 //! not. The gates of new fields are assumed to be alpha, unless k8s.io/api describes the field as
-//! beta. Older gates keep their stages. Most new alpha fields are checked only by their validation
-//! tags. The Status of an unknown path, and the handling of an empty `runtimeClassName`, of
-//! `authorizationOptions` and of a kubelet's change to `extraNodeAllocatableResources` are assumed.
+//! beta. Older gates keep their stages unless these sources change them. Most new alpha fields are
+//! checked only by their validation tags. The Status of an unknown path, and the handling of an
+//! empty `runtimeClassName`, of `authorizationOptions` and of a kubelet's change to
+//! `extraNodeAllocatableResources` are assumed.
 //!
 //! The validation rules for `DRAFractionalCapacityRange`, for a `validRange` with a step, and for
 //! `GenericWorkload` follow undated Kubernetes source from around 1.37. The Table columns and API

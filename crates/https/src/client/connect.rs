@@ -27,7 +27,7 @@ use super::stream::EofTolerantStream;
 use super::{Cause, Failure, Proxies};
 use crate::names::SERVICES;
 
-/// The connect timeout. The pool keeps connecting even after the request has ended.
+/// The connect timeout. The pool may keep connecting after the request has ended.
 const CONNECT_MAX: Duration = Duration::from_secs(30);
 /// How long a direct connection to a Service may take before the proxy is tried too.
 const PROXY_AFTER: Duration = Duration::from_millis(500);

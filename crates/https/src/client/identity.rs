@@ -42,7 +42,7 @@ struct ReloadingCertificate(Mutex<CertificateFiles>);
 struct CertificateFiles {
     chain: WatchedFile,
     key: WatchedFile,
-    /// The last valid pair. It stays in use while only one of the two files has been replaced.
+    /// The last valid pair. It stays in use while the files do not match, as during a rotation.
     last_good: Arc<CertifiedKey>,
     read_at: Instant,
 }

@@ -53,7 +53,8 @@ use crate::checked_body::CheckedBody;
 const IDLE_MAX: Duration = Duration::from_secs(90);
 /// The maximum number of requests in one call, counting redirects.
 const REQUESTS_MAX: usize = 10;
-/// How long a replica may take to respond, if its calls have no timeout of their own.
+/// The timeout that is assumed for a call without a deadline, to decide whether a replica has timed
+/// out when the request is dropped. It does not end the request.
 const REPLICA_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Calls servers whose certificates chain to the same roots. Clones share their connections.
@@ -107,7 +108,7 @@ impl Client {
         Self { pools, response_bytes_max, rotation, deadline: None }
     }
 
-    /// Returns a clone for a single call that starts now. If its request is dropped before
+    /// Returns a clone for a single call that starts now. If its request is dropped well before
     /// `timeout`, that does not count as a timeout of the replica.
     pub(crate) fn timing_out_after(&self, timeout: Duration) -> Self {
         Self { deadline: Instant::now().checked_add(timeout), ..self.clone() }

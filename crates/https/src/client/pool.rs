@@ -114,8 +114,8 @@ impl Pool {
         }))
     }
 
-    /// A connection stays on the thread that opened it. If webhook calls and proxied requests
-    /// shared connections to an aggregated server, each would wait for the other's thread.
+    /// A connection stays on the runtime that opened it. If webhook calls and proxied requests
+    /// shared connections to an aggregated server, each would wait for the other's threads.
     fn is_usable_for(&self, destination: &Destination) -> bool {
         self.0.destination == *destination && self.0.is_on_webhook_threads == is_webhook_thread()
     }

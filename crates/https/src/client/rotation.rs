@@ -25,7 +25,7 @@ const AVOIDED_AFTER_FAILURE: Duration = Duration::from_secs(5);
 const AVOIDED_AFTER_TIMEOUT: Duration = Duration::from_secs(2);
 const AVOIDED_AFTER_TIMEOUT_MAX: Duration = Duration::from_secs(16);
 /// If a request is abandoned after waiting this long for its response, the replica's connections
-/// are dropped, because they may be dead.
+/// are dropped, because they may be dead. `Replica::outcome_count` describes the exception.
 const DROP_CONNECTIONS_AFTER: Duration = Duration::from_millis(500);
 
 pub(super) struct ReplicaRotation {
@@ -160,8 +160,8 @@ impl Drop for ReplicaCall {
             return;
         }
         replica.pool = None;
-        // The 10% margin allows for the caller's timer, which started a little earlier. A shorter
-        // wait means that the API client cancelled the request.
+        // The 10% margin allows for imprecise timing, because the caller has its own timer. A
+        // shorter wait means that the request was cancelled, for example by the API client.
         if waited >= self.timeout.mul_f32(0.9) {
             let factor = 2_u32.saturating_pow(replica.timeouts);
             let duration = AVOIDED_AFTER_TIMEOUT.saturating_mul(factor);

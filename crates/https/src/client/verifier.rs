@@ -26,7 +26,7 @@ pub enum Roots {
     System,
     /// Only these CAs.
     Only(CaBundle),
-    /// Any server is trusted, because the operator has turned verification off.
+    /// Any server is trusted. Its certificate chain and name are not verified.
     Unverified,
 }
 

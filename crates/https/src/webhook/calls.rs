@@ -7,7 +7,8 @@ use parking_lot::Mutex;
 use crate::client::Cause;
 use crate::x509::ChainError;
 
-/// Above this number of entries, calls to further hosts are counted without the host.
+/// Once there are this many entries, a call with a new pair of host and code is counted without its
+/// host.
 const ENTRIES_MAX: usize = 1024;
 
 static CALLS: Mutex<WebhookCalls> = Mutex::new(WebhookCalls::NONE);
@@ -15,7 +16,7 @@ static CALLS: Mutex<WebhookCalls> = Mutex::new(WebhookCalls::NONE);
 /// The numbers of calls so far.
 #[derive(Debug, Clone)]
 pub struct WebhookCalls {
-    /// Calls by host and HTTP status code. The code is `None` if there was no response.
+    /// Calls by host and HTTP status code. The code is `None` if there was no complete response.
     pub by_host_and_code: BTreeMap<(String, Option<u16>), u64>,
     /// Calls that failed because the certificate has a common name, but no SAN.
     pub without_san: u64,

@@ -31,7 +31,7 @@ pub use target::{ConfigError, Target, roots};
 
 /// How large a response may be.
 const RESPONSE_BYTES_MAX: usize = 64 * 1024 * 1024;
-/// How often a call is repeated when the webhook asks for that with `Retry-After`.
+/// The maximum number of retries when the webhook asks for them with `Retry-After`.
 const RETRIES_MAX: usize = 10;
 
 /// Resolves Services to addresses.
@@ -43,7 +43,8 @@ pub trait Services: Send + Sync {
     /// A message, if the Service cannot be resolved.
     fn address(&self, namespace: &str, name: &str, port: u16) -> Result<String, String>;
 
-    /// Like [`Self::address`], but returns every ready replica. The list is never empty.
+    /// Like [`Self::address`], but returns every ready replica. For a Service without one, it may
+    /// return the ClusterIP or the external name. The list is never empty.
     #[doc(hidden)]
     fn addresses(&self, namespace: &str, name: &str, port: u16) -> Result<Vec<String>, String> {
         Ok(vec![self.address(namespace, name, port)?])
@@ -89,7 +90,8 @@ impl CallError {
         }
     }
 
-    /// Whether the call failed because no TCP connection could be made.
+    /// Whether the operating system failed to make the TCP connection, for example because it was
+    /// refused. A failed DNS lookup and the call's own timeout do not count.
     #[doc(hidden)]
     pub fn is_unreachable(&self) -> bool {
         matches!(&self.0, CallFailure::Call(error) if matches!(error.cause, Cause::Unreachable { .. }))

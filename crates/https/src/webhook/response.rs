@@ -16,7 +16,7 @@ use codec::{MediaType, body};
 /// How much of a failed response is quoted.
 const QUOTED_BYTES_MAX: usize = 2048;
 
-/// How long to wait before the next try, if the response asks for one.
+/// How long to wait before the next try, if the response is a 429 or 5xx with `Retry-After`.
 pub fn retry_after(response: &Response<Bytes>) -> Option<Duration> {
     let seconds: i64 = header_text(response.headers(), &RETRY_AFTER).parse().ok()?;
     matches!(response.status().as_u16(), 429 | 500..)

@@ -30,7 +30,7 @@ pub enum ConfigError {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Target {
     host: Host,
-    /// `None` for the default port.
+    /// `None` for a URL without a port.
     port: Option<u16>,
     /// The cleaned and escaped path, which begins with a slash.
     path: String,
@@ -95,7 +95,7 @@ impl Target {
         name.map(Some).map_err(|error| ConfigError::Target(error.to_string()))
     }
 
-    /// The value of the `Host` header: the host, and the port if one was given.
+    /// The value of the `Host` header: the host and the port, which a URL may omit.
     pub(super) fn authority(&self) -> String {
         let host = self.host();
         let host = if host.contains(':') { format!("[{host}]") } else { host };

@@ -26,7 +26,8 @@ pub use error::ChainError;
 
 /// How many certificates a peer may send beside its own.
 const INTERMEDIATES_MAX: usize = 100;
-/// The maximum total size of a peer's certificates. TLS has the same limit.
+/// The maximum total size of a peer's certificates. rustls has the same limit for a handshake
+/// message.
 const CHAIN_BYTES_MAX: usize = 64 * 1024;
 
 /// The certificate blocks of a text; everything else is skipped.

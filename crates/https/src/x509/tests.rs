@@ -256,7 +256,7 @@ fn odd_chains_get_the_verdict_and_the_subject_that_go_gives_them() {
 fn a_chain_that_only_go_accepts_is_rejected_as_a_restriction() {
     for line in include_str!("../../verdicts/chains.jsonl").lines() {
         let case: RecordedChain = serde_json::from_str(line).unwrap();
-        // An unreadable CA is reported only for servers, and these are clients' chains.
+        // Skip chains with an unreadable CA, which is reported as a restriction only for servers.
         let has_readable_roots =
             || case.roots.iter().all(|it| Certificate::parse(&der(it)).is_ok());
         if case.stricter && case.error.is_none() && has_readable_roots() {

@@ -25,8 +25,8 @@ pub struct Attempt {
     /// The fields of `rule` that do not match the request.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub failed_fields: Vec<&'static str>,
-    /// Text for the user: the matching subject, or the values that `rule` would need in order to
-    /// match.
+    /// Text for the user: the matching subject, the values that `rule` would need in order to
+    /// match, or `other subjects` if no subject matches.
     pub detail: String,
 }
 

@@ -45,7 +45,8 @@ pub struct Placement {
     pub queues: Vec<u32>,
     /// How long the request may wait in a queue.
     pub wait_limit_seconds: f64,
-    /// The seats that the request holds while it executes.
+    /// The seats that the request is charged for executing. It holds the larger of `seats` and
+    /// `final_seats`.
     pub seats: u64,
     /// The seats that a write is charged for notifying watchers.
     pub final_seats: u64,

@@ -55,8 +55,8 @@ impl RuleClause<'_> {
         }
     }
 
-    /// Generates a request for each combination of the clause's values. Each `*`, except among the
-    /// verbs, expands to two kinds of value: a familiar value such as `pods`, which gives a
+    /// Generates a request for each combination of the clause's values. A lone `*`, except among
+    /// the verbs, expands to two kinds of value: a familiar value such as `pods`, which gives a
     /// readable example, and `unnamed`, a name that no rule mentions. Callers must check that a
     /// request still matches the clause after its URI is parsed.
     pub(super) fn sample_requests<'s>(

@@ -84,9 +84,9 @@ fn check_reverted_by_autoupdate<T, Spec: BootstrapSpec>(
         return None;
     }
 
-    // The server reverts the spec only if the autoupdate annotation is true. If the manifest omits
-    // the annotation, applying it keeps the built-in object's annotation. A value that is not a
-    // boolean counts as false.
+    // The server reverts or deletes the object if its autoupdate annotation is true. If the
+    // manifest omits the annotation, applying it keeps the built-in object's annotation. This check
+    // treats a value that is not a boolean as false.
     let is_inherited = !metadata.annotations.contains_key(AUTOUPDATE_ANNOTATION);
     if !autoupdate_annotation(metadata).unwrap_or(entry.replaces_built_in && is_inherited) {
         return None;

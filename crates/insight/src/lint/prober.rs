@@ -14,7 +14,7 @@ use crate::configuration::{Classification, level_name};
 use crate::request::{digest, parse_request, target};
 use crate::{Configuration, Entry};
 
-/// The maximum number of sample requests that are classified for one configuration.
+/// The budget of sample requests for one configuration. Lint fails if it is exceeded.
 pub(super) const PROBES_MAX: u64 = 5_000_000;
 /// Rules with long lists are slow to match, so their probes use more of the `PROBES_MAX` budget.
 /// Every `VALUES_PER_EXTRA_PROBE` values in the rule add the cost of one probe.

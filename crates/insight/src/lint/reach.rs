@@ -101,8 +101,9 @@ fn shadowed_finding(
     schema.linted_object().finding(Rule::Shadowed, field, message, &fix)
 }
 
-/// Whether it is harmless that `earlier` shadows `schema`. It is if both use the same priority
-/// level, and `earlier` does not merge flows that `schema` would queue separately.
+/// Whether it is harmless that `earlier` shadows `schema`. Both must use the same priority level.
+/// If that level has queues, `earlier` must also have the same distinguisher method, or `ByUser`
+/// where `schema` has none, so that no flows are merged.
 fn has_equivalent_level_and_flows(
     prober: &Prober<'_>,
     earlier: &FlowSchema,

@@ -83,7 +83,7 @@ fn resource_mistake(resource: &str) -> Option<MalformedValue> {
     Some(MalformedValue { why, meant })
 }
 
-/// Guesses a kind's plural, as kubectl does without discovery.
+/// Guesses the plural of a lower-case kind.
 fn guess_plural(kind: &str) -> String {
     match kind.strip_suffix('y') {
         Some(stem) if !stem.ends_with(['a', 'e', 'o']) => format!("{stem}ies"),

@@ -319,7 +319,8 @@ impl Monitor {
         self.users.heaviest(count)
     }
 
-    /// Returns the `count` flows with the most seats in use plus queued requests, busiest first.
+    /// Returns the `count` busiest flows, busiest first. A flow's load is its seats in use plus its
+    /// queued requests, and flows are ranked by their mean load plus their current load.
     pub(crate) fn heaviest_flows(&self, count: usize) -> Vec<FlowUsage<'_>> {
         self.flows.heaviest(count)
     }

@@ -11,7 +11,8 @@ use crate::text::{count_with_noun, format_seconds};
 use crate::top::Top;
 
 const TITLE: &str = "Priority and Fairness simulation";
-/// The maximum numbers of entries in the page's sections. The worst entries are shown first.
+/// The maximum numbers of entries in the page's sections. `CHANGES` limits the changes of each
+/// verdict, and the worker pools.
 const LEVELS: usize = 24;
 const FLOWS: usize = 200;
 const CHANGES: usize = 12;

@@ -13,7 +13,8 @@ use crate::trace::SECOND;
 
 /// How many times client-go retries a request after a 429.
 pub(super) const RETRIES: u8 = 10;
-/// The worker count of an open-loop client, which sends without waiting for responses.
+/// The worker count of a client whose tasks never wait for a free worker, such as an open-loop
+/// client.
 pub(super) const UNLIMITED: usize = usize::MAX;
 
 pub(super) struct Client<'a> {

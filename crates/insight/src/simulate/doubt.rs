@@ -5,11 +5,11 @@ use std::fmt;
 /// `Display` gives all parts in one line, as `Report::distrust` has them.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Doubt {
-    /// One sentence that starts in lower case, because it follows a label.
+    /// The reason for the doubt. It starts in lower case, because it follows a label.
     pub(crate) cause: String,
     /// Further sentences about the cause.
     pub(crate) details: Vec<String>,
-    /// One sentence about what to try or record next.
+    /// What to try or record next. May be empty.
     pub(crate) advice: String,
 }
 

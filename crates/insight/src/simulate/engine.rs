@@ -62,7 +62,8 @@ pub(super) fn moment_to_micros(moment: Moment) -> u64 {
     moment.since(Moment::ZERO).as_nanos().div_ceil(1000) as u64
 }
 
-/// Simulates one server, starting idle, until every request is answered. Adds the outcome to `run`.
+/// Simulates one server, starting idle, until every request is answered or `run` exceeds its
+/// request limit. Adds the outcome to `run`.
 pub(super) fn simulate_server(
     plan: &RoutingPlan<'_>,
     (traffic, backoff): (ClientScheduler<'_>, RetryAfterState),

@@ -84,7 +84,7 @@ pub enum Error {
     /// The traffic has more than [`REQUESTS_MAX`] requests.
     #[error("the traffic has more than the limit of {REQUESTS_MAX} requests")]
     TooMany,
-    /// The log has no request durations, and the metrics have no execution time for this
+    /// No served request in the log has a duration, and the metrics have no execution time for this
     /// FlowSchema.
     #[error(
         "the log has no durations: give --metrics, for the mean execution time of FlowSchema {0}"

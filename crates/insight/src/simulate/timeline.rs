@@ -18,7 +18,7 @@ const STEPS: [u64; 14] = [
 ];
 
 /// A time series for each priority level that gets requests. Time is divided into steps of equal
-/// length.
+/// length, except that the last step ends with the traffic.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Timelines {

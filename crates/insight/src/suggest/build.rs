@@ -8,8 +8,8 @@ use crate::lint::{self, Policy};
 use crate::simulate::{Forecast, Intent, Simulation};
 use crate::trace::Trace;
 
-/// The simulation starts from an idle server, so it does not see that the user's old level still has
-/// the seats that the new level would borrow.
+/// The simulation starts from an idle server, so it does not see that the user's old level still
+/// has the seats that the new level would borrow.
 const BORROWED_SEATS_STAY: &str = "The user's old level keeps the seats that it has borrowed for \
     some minutes. Until then the new level may be unable to borrow, and the user can still get 429s.";
 

@@ -53,7 +53,7 @@ pub struct Suggestion {
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum Error {
-    /// The user name is empty or contains `*`.
+    /// The user name is blank or contains `*`.
     #[error("{0:?} is not the name of one user, such as system:serviceaccount:ci:bot")]
     Name(String),
     /// The log has no request from this user. The second field is a similar user name from the log,

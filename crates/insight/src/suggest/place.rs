@@ -1,4 +1,4 @@
-//! Chooses an unused name and unused `matchingPrecedence` values for the suggested objects.
+//! Chooses a name and unused `matchingPrecedence` values for the suggested objects.
 //!
 //! Without a log that records groups, the groups of a user other than a service account are
 //! unknown, so any group outside `system:` is assumed to match.
@@ -137,9 +137,9 @@ fn has_lease_schema(
     })
 }
 
-/// Chooses a name such as `jail-ci-bot`. An earlier suggestion for the same user gets overwritten,
-/// because it has the same name. If the name is taken by a FlowSchema for other subjects, or by
-/// that FlowSchema's level, a number is appended.
+/// Chooses a name such as `jail-ci-bot`. An earlier suggestion for the same user and goal gets
+/// overwritten, because it has the same name. If the name is taken by a FlowSchema for other
+/// subjects, or by that FlowSchema's level, a number is appended.
 fn choose_object_name(goal: Goal, user: &str, before: &Configuration) -> String {
     let prefix = if goal == Goal::Jail { "jail" } else { "protect" };
     let short = user.trim_start_matches("system:").trim_start_matches("serviceaccount:");

@@ -52,7 +52,8 @@ impl Top {
         Ok(())
     }
 
-    /// Names the row that has more than half of the seat time, if there is one.
+    /// Names the row that has more than half of the seat time, or warns instead if some seat times
+    /// are unknown. Returns `None` for a table with a single row.
     fn describe_heaviest(&self) -> Option<String> {
         let all = self.total.seat_seconds.filter(|_| self.rows.len() > 1)?;
         if self.has_unknown_seat_time {

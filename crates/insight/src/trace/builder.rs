@@ -19,7 +19,7 @@ use super::{
 use crate::Metrics;
 use crate::request::{http_method_for_verb, parse_request, user_with_implied_groups};
 
-/// The maximum number of requests in a trace or a simulation.
+/// The maximum number of requests in a trace, or in the traffic that a simulation is given.
 pub const REQUESTS_MAX: usize = 20_000_000;
 /// The maximum length of a trace or a simulation, in days.
 pub const SPAN_DAYS_MAX: u64 = 31;
@@ -35,7 +35,8 @@ pub enum TraceError {
     /// No logged request reached flow control.
     #[error("the log has no request that reached flow control{}", format_input_notes(.0))]
     Empty(Reading),
-    /// The logs have more than [`REQUESTS_MAX`] requests.
+    /// The logs have more than [`REQUESTS_MAX`] requests, counted before the events of each request
+    /// are merged.
     #[error("the log has more than the limit of {REQUESTS_MAX} requests: take a shorter time")]
     TooMany,
     /// The logs span more than [`SPAN_DAYS_MAX`] days.

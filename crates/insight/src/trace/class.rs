@@ -23,8 +23,8 @@ pub(crate) struct RequestClass {
     pub(crate) agent: Arc<str>,
 }
 
-/// A request's verb, target and parameters. Omits the object's name and any value that does not
-/// affect the request's cost.
+/// A request's verb, target and parameters. Omits the object's name, and keeps only `timeout` and
+/// the parameters that affect the request's cost.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub(crate) struct RequestShape {
     pub(crate) verb: String,

@@ -60,7 +60,8 @@ pub(crate) struct LoggedRequest {
     /// A hash of the request's audit ID.
     id: u64,
     pub(crate) class: u32,
-    /// The microseconds from the request's arrival until it freed its seats or was rejected.
+    /// The microseconds from the request's arrival until it freed its seats or was rejected. For a
+    /// watch whose seat time is unknown, this is the time until its response started.
     pub(crate) duration: Option<u32>,
     /// The part of `duration` in which the request executed.
     pub(crate) service: u32,
@@ -68,7 +69,8 @@ pub(crate) struct LoggedRequest {
     /// A hash of the requested object's name; 0 if the request names no object.
     pub(crate) name: u32,
     /// This field has two meanings. For a watch, it is how long the watch was open, in
-    /// milliseconds. For a write, it is the number of watches that the write notifies.
+    /// milliseconds, or `u32::MAX` if the log does not show its end. For a write, it is the number
+    /// of watches that the write notifies.
     pub(crate) watch: u32,
     /// A hash of the request's user and source address.
     pub(crate) client: u16,

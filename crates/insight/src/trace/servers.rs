@@ -64,8 +64,8 @@ fn contains_ipv4_address(name: &str) -> bool {
 }
 
 /// Whether the file seems to have been written directly by one API server, and not exported from a
-/// logging service. That is assumed if `name` ends in `audit` and its directory is not named after
-/// a date.
+/// logging service. That is assumed if `name` ends in `audit`, unless its directory's name has no
+/// letter, as with a date.
 fn is_apiserver_audit_file(name: &str) -> bool {
     let folder = name.rsplit('/').nth(1);
     name.ends_with("audit") && folder.is_none_or(|it| it.contains(char::is_alphabetic))

@@ -106,7 +106,7 @@ impl Trace {
         untimed.into_iter().chain(averaged).collect()
     }
 
-    /// Finds the successful, non-exempt watches in `window` that pass the filter, and formats their
+    /// Finds the served, non-exempt watches in `window` that pass the filter, and formats their
     /// users' names as a list. Returns `None` if there are no such watches.
     fn matching_non_exempt_users(
         &self,

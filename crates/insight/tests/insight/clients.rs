@@ -98,7 +98,7 @@ fn the_development_loads_are_predicted() {
         ]
     );
 
-    // On the busy machine, a client outside the jail got 40 of the 130 recorded 429s.
+    // In this recording from a busy machine, a client outside the jail got 40 of the 130 429s.
     assert_eq!(shortfalls.outside_range, ["retries-jail"]);
     assert_eq!(shortfalls.outside_throughput_range, ["script-queue"]);
     assert_eq!(

@@ -1,4 +1,4 @@
-//! A log gives the same report in every log store's format and every encoding.
+//! Reads one log in the formats of several log stores, and in several encodings.
 
 use std::io::Write as _;
 

@@ -19,7 +19,8 @@ fn random_requests_get_the_recorded_schema_level_and_seats() {
             let explanation = explain::request(&configuration, &metrics, &request(recorded));
             let mut placement = json!(explanation.placement);
 
-            // 1.37 charges these watches as lists (`apf/tests/data/work-estimator.json`), 1.34 not.
+            // 1.37 charges these watches as lists (`apf/tests/data/work-estimator.json`). The
+            // recording is from 1.34, which charges them one seat.
             let uri = recorded["uri"].as_str().unwrap();
             if uri.ends_with("?watch=true") || uri.ends_with("?watch=true&resourceVersion=0") {
                 newer_seats += u32::from(placement["seats"] != 1);
@@ -81,13 +82,14 @@ fn a_log_is_counted_by_schema_and_user_and_says_who_moves() {
         let landings = explanation.landings.iter().filter(|landing| landing.user == user);
         landings.fold((0, 0), |sum, it| (sum.0 + it.requests, sum.1 + it.rejected))
     };
-    // admin impersonated carol. bob timed out or left. The node was not allowed to impersonate, so
-    // its request was never classified.
+    // admin impersonated carol. Three of bob's requests timed out or were abandoned in a queue. The
+    // node was not allowed to impersonate, so its request was never classified.
     assert_eq!(
         [of("carol"), of("admin"), of("bob"), of("system:node:n1")],
         [(2, 0), (0, 0), (4, 3), (0, 0)]
     );
-    // The 401, the 403 of the refused impersonation, and both events of a pod's log.
+    // The 401, the 403 of the refused impersonation, and the two response events of a request for
+    // a pod's log.
     assert_eq!(explanation.log.bypassed, 4);
     let moves = explanation.moves.unwrap();
     let moves: Vec<_> = moves.iter().map(|it| (&*it.from.user, &*it.new_level)).collect();

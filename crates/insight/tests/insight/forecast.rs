@@ -8,7 +8,7 @@ use crate::support::{
     event, level, lines, on_bootstrap, one_level, rejected, schema, simulation, trace,
 };
 
-/// Predicts one seat and a queue of 25, from a log in which no request had to wait.
+/// Predicts one seat and a queue of 25, from a base configuration with seats to spare.
 fn at_one_seat(events: impl IntoIterator<Item = Value>, expectation: &str) -> Forecast {
     let metrics = Metrics::default();
     let server = Server { seats: 240, ..Server::default() };

@@ -62,7 +62,8 @@ fn no_random_request_reaches_a_shadowed_schema() {
     assert!(checked > 50, "{checked}");
 }
 
-/// Impersonation can also make users that no authenticator does, such as a node outside its group.
+/// Whether the request's user and groups could come from a real credential. Impersonation also
+/// allows other combinations, such as a node outside its group.
 fn has_a_credential(sent: &Value) -> bool {
     let user = sent["user"].as_str().unwrap();
     let groups = sent["groups"].as_array().unwrap();

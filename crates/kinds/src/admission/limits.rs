@@ -20,7 +20,7 @@ pub fn is_limited(group: &str, kind: &str) -> bool {
     group.is_empty() && matches!(kind, "Pod" | "PersistentVolumeClaim")
 }
 
-/// Sets the default requests and limits of a LimitRange on the containers of a new pod.
+/// Sets the default requests and limits of a LimitRange on the containers of a pod.
 pub fn fill_limits(pod: &mut Value, range: &Value) {
     let mut defaults = json!({});
     for item in items(range, "Container") {

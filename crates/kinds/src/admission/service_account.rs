@@ -20,7 +20,7 @@ const TOKEN_SECONDS: i64 = 3607;
 /// `0644` in octal.
 const FILE_MODE: i64 = 420;
 
-/// The name of a new pod's service account; `None` for a mirror pod.
+/// The name of a pod's service account; `None` for a mirror pod.
 #[must_use]
 pub fn account_name(pod: &Value) -> Option<&str> {
     if pod.member("metadata").member("annotations").has(MIRROR) {
@@ -61,7 +61,8 @@ pub fn no_such_account(namespace: &str, name: &str) -> Refusal {
     ))
 }
 
-/// Applies a service account to a new pod. The token volume is named `kube-api-access-<suffix>`.
+/// Applies a service account to a new pod. An added token volume is named
+/// `kube-api-access-<suffix>`.
 pub fn set_account(pod: &mut Value, account: &Value, suffix: &str) {
     let Some(spec) = pod.present_mut("spec") else { return };
     let name = account.member("metadata").text("name");

@@ -124,9 +124,9 @@ fn is_compute_resource(name: &str) -> bool {
         || (name.starts_with("requests.") && name != "requests.storage")
 }
 
-/// Returns a pod's spec with each container's requests and limits raised to the values in its
-/// status, which the container still holds during a resize. If the resize is infeasible, only the
-/// values in the status count.
+/// Returns a pod's spec with the requests and limits of each regular container and sidecar raised
+/// to the values in its status, which the container still holds during a resize. If the resize is
+/// infeasible, only the values in the status count.
 fn with_held_resources(pod: &Value) -> Cow<'_, Value> {
     let mut spec = Cow::Borrowed(pod.member("spec"));
     let status = pod.member("status");

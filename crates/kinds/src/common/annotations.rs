@@ -1,4 +1,4 @@
-//! Annotations that several modules read.
+//! Well-known annotation keys.
 
 /// The deprecated annotation that `spec.ingressClassName` replaces.
 pub(crate) const OLD_INGRESS_CLASS: &str = "kubernetes.io/ingress.class";

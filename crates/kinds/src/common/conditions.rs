@@ -74,7 +74,7 @@ pub(crate) fn validate_health(errors: &mut ErrorList, health: &Value, path: &Pat
     }
 }
 
-/// Validates a status update of a kind whose status has no rules besides those of conditions.
+/// Validates `status.conditions` in a status update.
 pub(crate) fn validate_status(errors: &mut Errors, object: &Value, _: &Value) {
     validate(errors, object.member("status"), &Path::new("status"));
 }

@@ -41,8 +41,8 @@ pub fn accepted_names(crd: &Value) -> &Value {
     crd.member("status").member("acceptedNames")
 }
 
-/// Accepts the requested names that no other CRD has, and returns the `NamesAccepted` condition,
-/// which reports only the last conflict. Upstream: `calculateNamesAndConditions`.
+/// Accepts each field of `spec.names` that has no conflict, and returns the `NamesAccepted`
+/// condition, which reports only the last conflict. Upstream: `calculateNamesAndConditions`.
 pub(super) fn accept(crd: &mut Value, taken: &TakenNames) -> Condition {
     let requested = crd.member("spec").member("names").clone();
     let mut accepted = accepted_names(crd).clone();
@@ -72,7 +72,7 @@ pub(super) fn accept(crd: &mut Value, taken: &TakenNames) -> Condition {
     conflict.unwrap_or_else(|| Condition::met(NAMES_ACCEPTED, "NoConflicts", "no conflicts found"))
 }
 
-/// An error message for each name in `field` that another CRD has.
+/// An error message for each newly requested name in `field` that is already taken.
 fn conflicts(
     requested: &Value,
     accepted: &Value,

@@ -1,6 +1,6 @@
 //! The built-in kinds by API group. A kind's `Kind` row lists its defaulting, validation and other
-//! hooks. A kind without a row has DNS subdomain names and no handwritten defaults of its own, and
-//! only its metadata and validation tags are checked.
+//! hooks. A stored kind without a row has DNS subdomain names and no handwritten defaults of its
+//! own, and only its metadata and validation tags are checked.
 
 mod admissionregistration;
 pub(crate) mod apiextensions;

@@ -35,7 +35,7 @@ const DETAILS_WITH_FIELD_NAME: &[(&str, &str)] = &[
     (".selectableFields", "may only be set when `version.schema.openAPIV3Schema` is not included"),
 ];
 
-/// Field path suffixes of the fields whose Go type is `[]string`.
+/// Path suffixes of the metadata and CRD fields that Kubernetes 1.33 prints as a Go `[]string`.
 const STRING_LISTS: [&str; 4] = [
     "metadata.finalizers",
     ".x-kubernetes-list-map-keys",

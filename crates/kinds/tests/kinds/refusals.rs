@@ -1,7 +1,7 @@
-//! Replays kube-apiserver's validation of objects that have one invalid field.
+//! Replays kube-apiserver's validation of invalid objects.
 //!
 //! Each line of `data/refusals.jsonl` has a body and the causes of its rejection, as
-//! `[field, message]`. An accepted object has no causes.
+//! `[field, message]`.
 
 use serde_json::Value;
 

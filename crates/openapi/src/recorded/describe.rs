@@ -1,6 +1,6 @@
 //! Builds this server's own descriptions of the recorded types and fields. A field's description is
-//! its entry in `data/descriptions.txt`, followed by its enum values, default and bounds. A field
-//! with none of these has no description.
+//! its entry in `data/descriptions.txt` or `FIELDS_OF_KINDS`, followed by its enum values, default
+//! and bounds. A field with none of these has no description.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;

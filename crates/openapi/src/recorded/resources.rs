@@ -81,7 +81,8 @@ pub(super) fn key(line: &str) -> GroupVersion {
     GroupVersion::new(line.group, line.version)
 }
 
-/// Returns the resources of a line, except resources whose type exists only in later releases.
+/// Returns the resources of a line. Skips those whose type is recorded only in a later release's
+/// own file, such as `data/types-1.38.jsonl`.
 pub(super) fn parse(line: &str, release: Release) -> Vec<Resource> {
     let mut lines = version_line(line).resources;
     lines.retain(|line| types::find(&line.type_name, types::ReleaseScope::Of(release)).is_some());

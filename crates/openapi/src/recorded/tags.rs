@@ -25,11 +25,11 @@ struct ReleaseTags {
     recorded: LinesByName,
     /// This server's own tags, for checks that are handwritten in kube-apiserver.
     own: LinesByName,
-    /// Fields whose recorded tags are not enforced, because a recorded response has the error of
-    /// the handwritten rule.
+    /// Fields whose recorded tags are not enforced, because a recorded response shows that
+    /// kube-apiserver returns the error of its handwritten rule instead.
     contradicted: LinesByName,
     /// Whether a tag's stage (alpha, beta or stable) decides if it is enforced. Stages came with
-    /// the gate `DeclarativeValidationBeta`. Earlier releases treat every tag as alpha.
+    /// the gate `DeclarativeValidationBeta`. Earlier releases treat every recorded tag as alpha.
     has_stages: bool,
 }
 

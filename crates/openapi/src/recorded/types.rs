@@ -1,6 +1,6 @@
 //! Parses the lines of `data/types.jsonl` into the [`TypeDef`]s of a release.
 //! `data/removed-types.jsonl` adds the types and fields that only earlier releases have, and
-//! each later release has a file with the types that it adds or changes.
+//! each release after the default one has a file with the types that it adds or changes.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock, OnceLock};
@@ -372,7 +372,7 @@ pub(super) fn names() -> impl Iterator<Item = &'static str> {
     lines.map(|line| line.split('"').nth(3).expect("a name"))
 }
 
-/// All types, with the fields of all releases.
+/// All recorded types, with the fields of all releases.
 #[cfg(test)]
 pub(super) fn of_any_release() -> impl Iterator<Item = &'static Arc<TypeDef>> {
     entries(ReleaseScope::AnyRelease)

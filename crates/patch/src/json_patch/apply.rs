@@ -34,7 +34,7 @@ impl OperationError {
         Self::Other(format!("{op} operation failed to decode {field}: missing value"))
     }
 
-    /// The error for a path whose parent does not exist.
+    /// The error for a path whose parent does not exist, or for a `replace` of a missing item.
     fn missing_path(op: &str, place: &str, path: &str) -> Self {
         Self::Other(format!("{op} operation does not apply: {place}: {path}: missing value"))
     }

@@ -41,7 +41,7 @@ pub enum ApplyError {
 /// the body's fields, except the endpoint's `reset_fields` and fields that never have an owner,
 /// such as `metadata.name`. Fields that it no longer applies are removed, unless another manager
 /// owns them. Changing another manager's field is a conflict unless `force` is set. The entry's
-/// time is set only by an apply that changes the object.
+/// time is set only if the merge changes the object.
 ///
 /// # Errors
 ///
@@ -315,7 +315,7 @@ impl ValidatedApply<'_> {
     }
 
     /// Removes the fields that the manager no longer applies and no other manager owns. Returns
-    /// `None` if the version of `last` is not served, or a conversion to or from it fails.
+    /// `None` if the version of `last` is unknown, or a conversion to or from it fails.
     fn pruned(&self, merged: &Value, entries: &Entries, last: &OwnedFields) -> Option<Value> {
         let own = self.endpoint.group_version;
         let version = last.group_version.as_str();

@@ -166,8 +166,9 @@ impl Entries {
         }
     }
 
-    /// Removes the entry `identity`, and returns its fields for the caller to add to `bucket`. If
-    /// the entry `bucket` does not exist yet, the entry `first` is renamed to it.
+    /// Removes the entry `identity`, unless it is `bucket`, and returns its fields for the caller
+    /// to add to `bucket`. If the entry `bucket` does not exist yet, the entry `first` is renamed
+    /// to it.
     fn fold(
         &mut self,
         identity: &EntryIdentity,

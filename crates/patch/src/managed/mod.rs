@@ -2,7 +2,7 @@
 //!
 //! [`apply()`] is server-side apply, and [`update`] tracks ownership for all other writes. Objects
 //! include `apiVersion` and `kind`. Neither function resets fields: the caller must copy the
-//! endpoint's reset fields from the live object.
+//! fields that the endpoint cannot change from the live object.
 //!
 //! Upstream: `FieldManager` in `k8s.io/apimachinery/pkg/util/managedfields`.
 
@@ -35,7 +35,7 @@ use crate::fieldset::{FieldSet, Path};
 const BEFORE_FIRST_APPLY: &str = "before-first-apply";
 /// The manager into which the oldest `Update` entries are merged.
 const ANCIENT_CHANGES: &str = "ancient-changes";
-/// The maximum number of `Update` entries per object.
+/// The number of `Update` entries per object above which the oldest ones are merged.
 const UPDATE_ENTRIES_MAX: usize = 10;
 /// The maximum length of a manager name derived from `User-Agent`.
 const MANAGER_BYTES_MAX: usize = 128;
@@ -50,8 +50,8 @@ pub struct Endpoint<'a> {
     pub kind: &'a str,
     /// The subresource, such as `status`; empty for the object itself.
     pub subresource: &'a str,
-    /// The fields that this endpoint cannot change, such as `status` for the object itself. Writes
-    /// to this endpoint never gain ownership of them.
+    /// The fields of which writes to this endpoint never gain ownership. These are usually fields
+    /// that it cannot change, such as `status` for the object itself.
     pub reset_fields: &'a FieldSet,
     /// The versions of the kind.
     pub versions: &'a dyn Versions,

@@ -44,7 +44,7 @@ impl Entries {
         let mut tried = BTreeSet::new();
         for owned in self.0.values_mut().filter(|_| !versions.is_typed()) {
             // The result is not needed, but `versions` records a failed conversion. As in
-            // kube-apiserver, the write fails if the live object does not fit a manager's version.
+            // kube-apiserver, an apply fails if the live object does not fit a manager's version.
             if tried.insert(&owned.group_version) {
                 drop(converted(versions, "", live, endpoint.group_version, &owned.group_version));
             }
@@ -55,7 +55,7 @@ impl Entries {
     }
 
     /// Removes the changed and deleted fields from all other managers. Drops entries that become
-    /// empty, or whose version is no longer served or cannot be converted to.
+    /// empty, or whose version is unknown or cannot be converted to.
     ///
     /// # Errors
     ///
@@ -110,7 +110,7 @@ impl Entries {
     }
 
     /// Records an update from `old` to `new`. Returns false and changes nothing if the endpoint's
-    /// version is not served or an object does not fit the schema; rejecting the write is left to
+    /// version is unknown or an object does not fit the schema; rejecting the write is left to
     /// validation.
     pub(super) fn track_update(
         &mut self,

@@ -11,12 +11,12 @@ use super::metadata::copy_without_managed_fields;
 use crate::fieldset::FieldSet;
 use crate::typed::{Comparison, compare_objects};
 
-/// The versions in which a kind is served.
+/// The known versions of a kind. For a custom resource, they include the CRD's unserved versions.
 pub trait Versions {
-    /// The kind's type in that group and version; `None` if it is not served in it.
+    /// The kind's type in that group and version; `None` if the version is unknown.
     fn type_def(&self, group_version: &str) -> Option<&TypeDef>;
 
-    /// Converts a canonical object between served versions. Returns `None` on failure, which drops
+    /// Converts a canonical object between known versions. Returns `None` on failure, which drops
     /// the entries of that version.
     fn convert(&self, object: &Value, from: &str, to: &str) -> Option<Value>;
 
@@ -56,7 +56,7 @@ impl Versions for OneVersion<'_> {
     }
 }
 
-/// Converts an object to version `to`; `None` if that is not served or the conversion fails.
+/// Converts an object to version `to`; `None` if that is unknown or the conversion fails.
 /// managedFields are dropped, unless both versions are the same.
 pub(super) fn converted<'v>(
     versions: &dyn Versions,
@@ -105,7 +105,7 @@ impl<'a> ObjectChange<'a> {
         }
     }
 
-    /// The diff in `group_version`; `None` if that is not served or a conversion fails.
+    /// The diff in `group_version`; `None` if that is unknown or a conversion fails.
     pub(super) fn in_version(&mut self, group_version: &str) -> Option<&Comparison> {
         if !self.seen.contains_key(group_version) {
             let comparison = self.compared(group_version);

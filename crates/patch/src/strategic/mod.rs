@@ -25,9 +25,10 @@ use crate::{PatchError, Patched};
 ///
 /// # Errors
 ///
-/// [`PatchError::BadRequest`] for a malformed patch or directive, [`PatchError::Unprocessable`] for
-/// lists of lists, and, as in kube-apiserver, [`PatchError::Internal`] for unknown directives,
-/// missing merge keys and mixed lists.
+/// [`PatchError::BadRequest`] for a patch that is not an object, a malformed directive name or an
+/// invalid `$retainKeys`, [`PatchError::Unprocessable`] for lists of lists, and, as in
+/// kube-apiserver, [`PatchError::Internal`] for other errors, such as an unknown `$patch` value, a
+/// missing merge key or a mixed list.
 pub fn strategic(type_def: &TypeDef, target: Value, patch: Tree) -> Result<Patched, PatchError> {
     let mut problems = Vec::new();
     note_duplicates(&patch, "", &mut problems);

@@ -61,7 +61,7 @@ impl std::error::Error for Invalid {}
 ///
 /// # Errors
 ///
-/// [`Invalid`] with the first 100 violations, in document order.
+/// [`Invalid`] with up to 100 violations, in document order.
 pub fn validate(type_def: &TypeDef, value: &Value, duplicates: Duplicates) -> Result<(), Invalid> {
     let mut validator = Validator { duplicates, problems: Vec::new() };
     validator.value(SchemaNode::Struct(type_def), TraversalScope::Everything, value);

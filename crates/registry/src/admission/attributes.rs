@@ -80,9 +80,10 @@ pub struct Attributes<'a> {
     pub name: &'a str,
     /// The stored object, in updates and in deletions after [`super::Phase::Restrict`].
     pub old: Option<&'a Value>,
-    /// The requesting user; `None` when the server itself writes.
+    /// The requesting user; `None` when the server writes on its own behalf, rather than as a
+    /// simulated controller.
     pub user: Option<&'a User>,
-    /// Collects warnings and audit annotations; `None` when the server itself writes.
+    /// Collects warnings and audit annotations; `None` for most of the server's own writes.
     pub recorder: Option<&'a dyn Recorder>,
     /// Whether the request is a dry run, which stores nothing.
     pub dry_run: bool,

@@ -78,7 +78,8 @@ impl Chain {
         self.handles(Phase::Restrict, request)
     }
 
-    /// Whether a webhook or policy matches the request in this phase. See [`Plugin::shows_object`].
+    /// Whether a webhook or policy may match the request in this phase. See
+    /// [`Plugin::shows_object`].
     pub(crate) fn shows_object(&self, phase: Phase, request: &Attributes<'_>) -> bool {
         self.plugins.iter().any(|each| each.plugin.shows_object(phase, request))
     }

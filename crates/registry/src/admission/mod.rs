@@ -20,8 +20,8 @@ use crate::Registry;
 pub type Admitting<'a, T = ()> = BoxFuture<'a, Result<T, Status>>;
 
 /// The points at which a write calls plugins, in the order of a create or an update. The order
-/// decides which error clients get. For a deletion, and for an object that is never stored,
-/// `Restrict` comes before `Mutate`.
+/// decides which error clients get. Some writes run `Restrict` before `Mutate`, such as a deletion,
+/// a Binding or an update of a subresource.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Phase {
     /// Plugins may change the object, in [`Plugin::mutate`].
@@ -39,9 +39,10 @@ pub trait Plugin: Send + Sync {
     /// Whether this plugin should be called for this request in `phase`.
     fn handles(&self, phase: Phase, request: &Attributes<'_>) -> bool;
 
-    /// Whether this plugin would pass the object to a webhook or policy, that is, whether any of
-    /// them matches the request. If not, the write skips the extra work of building the object
-    /// exactly as kube-apiserver would pass it.
+    /// Whether this plugin may pass the object to a webhook or policy whose rules match the
+    /// request. If not, the write skips the extra work of building the object exactly as
+    /// kube-apiserver would pass it. A plugin that blocks a write for now may also return `true`,
+    /// so that the server expects a rejection of its own write.
     fn shows_object(&self, _phase: Phase, _request: &Attributes<'_>) -> bool {
         false
     }
@@ -136,11 +137,12 @@ pub trait Reservation: Send {
         false
     }
 
-    /// Called after the object is stored.
+    /// Called after the object is stored, or after AlreadyExists if `outlives_taken_name` is true.
     fn commit(self: Box<Self>, _registry: &Registry) -> BoxFuture<'_, ()> {
         Box::pin(async {})
     }
 
-    /// Called if the object is not stored.
+    /// Called instead of `commit` if the write fails. Neither is called if it is unknown whether
+    /// the object was stored.
     fn cancel(self: Box<Self>, registry: &Registry) -> BoxFuture<'_, ()>;
 }

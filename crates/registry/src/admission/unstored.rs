@@ -28,7 +28,7 @@ pub fn resource_of<'r>(
     all.iter().find(|resource| resource.kind == *kind).ok_or_else(Status::unknown_resource)
 }
 
-/// Whether the rules of any webhook or policy match the request.
+/// Whether a webhook or policy may see the request, according to `Plugin::shows_object`.
 #[must_use]
 pub fn is_shown(request: &Attributes<'_>) -> bool {
     let admission = &request.registry.admission;

@@ -142,7 +142,8 @@ pub enum CrdRequirement<'a> {
 }
 
 /// Waits until the catalog serves the newest stored CRD of a resource, or at least the part of it
-/// that `needs` names. Returns at once if the resource has no CRD.
+/// that `needs` names. If the CRD was deleted, waits until the catalog has dropped it. Returns at
+/// once if the resource never had a CRD.
 ///
 /// # Errors
 ///

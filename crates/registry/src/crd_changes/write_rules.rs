@@ -1,7 +1,7 @@
 //! Decides whether a change to a CRD can affect writes of its custom resources.
 //!
-//! Names, printer columns, selectable fields, deprecation and a schema's documentation affect no
-//! write.
+//! The singular name, short names, categories, printer columns, selectable fields, deprecation and
+//! a schema's documentation affect no write.
 
 use kinds::definition::accepted_names;
 use kinds::internal::awaits_ca_bundle;

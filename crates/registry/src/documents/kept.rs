@@ -1,6 +1,6 @@
 //! Cached discovery and OpenAPI documents and response bodies. A request waits for a CPU time slice
-//! only if it has to build one. The cached data belongs to one snapshot of the catalog, and is
-//! dropped with that snapshot.
+//! only if it has to build one. The cached data is dropped with its snapshot of the catalog, except
+//! for OpenAPI v3 documents, which later snapshots can reuse.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -95,8 +95,8 @@ pub struct Documents {
 }
 
 impl Documents {
-    /// Sets up the lazily built documents for `resources`. Unchanged OpenAPI documents are reused
-    /// from `before`, the documents of the previous snapshot.
+    /// Sets up the lazily built documents for `resources`. Unchanged OpenAPI v3 documents are
+    /// reused from `before`, the documents of the previous snapshot.
     #[must_use]
     pub fn new(resources: &Resources, about: &Arc<AboutServer>, before: Option<&Self>) -> Self {
         let groups = Arc::new(DiscoveryGroups::new(resources));
@@ -111,7 +111,7 @@ impl Documents {
         }
     }
 
-    /// The paths of all groups and group versions.
+    /// The paths of all group versions, and of all groups except the core group.
     pub fn paths(&self) -> impl Iterator<Item = String> {
         self.groups.get().iter().flat_map(|group| {
             let own = (!group.name.is_empty()).then(|| format!("/apis/{}", group.name));

@@ -73,7 +73,7 @@ pub struct OpenApi {
 }
 
 impl OpenApi {
-    /// Reuses unchanged documents from the previous snapshot, `before`, because a CRD change
+    /// Reuses unchanged v3 documents from the previous snapshot, `before`, because a CRD change
     /// affects only a few of them.
     pub(super) fn new(groups: &Arc<DiscoveryGroups>, before: Option<&Self>) -> Self {
         let latest = before.map(|before| Arc::clone(&before.latest.lock())).unwrap_or_default();

@@ -83,7 +83,8 @@ pub(crate) trait ResourceHook: Send + Sync {
         Ok(())
     }
 
-    /// Allocates scarce values, such as a ClusterIP, as the last step before the commit.
+    /// Allocates scarce values, such as a ClusterIP, shortly before the commit. It may also run
+    /// earlier as a dry run, to preview those values.
     fn allocate<'a>(
         &'a self,
         _write: &'a WriteContext<'a>,
@@ -93,9 +94,9 @@ pub(crate) trait ResourceHook: Send + Sync {
         Box::pin(async { Ok(None) })
     }
 
-    /// Runs when a client deletes a single object with a grace period of 0: after the
-    /// deletionTimestamp is stored, and before the object is removed. It does not run if the object
-    /// was already in a grace period.
+    /// Runs when a client deletes a single object of a kind that has grace periods, and the period
+    /// is 0: after the deletionTimestamp is stored, and before the object is removed. It does not
+    /// run if the object was already in a grace period.
     fn before_removal(&self) -> BoxFuture<'_, ()> {
         Box::pin(async {})
     }

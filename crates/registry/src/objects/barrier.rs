@@ -2,7 +2,7 @@
 //!
 //! A barrier is a storage key without an object, and to *raise* it is to write that key. A write
 //! that has the barrier as its [`Guard`] conflicts if the barrier was raised after the write read
-//! its inputs, however long the write is delayed.
+//! its inputs, however long the write is delayed, unless the barrier has been removed again.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -29,7 +29,7 @@ impl ObjectStore {
     }
 
     /// Whether a write has conflicted on the precondition given to [`Self::guarded`]. Later creates
-    /// and updates through this handle will then fail too.
+    /// and updates through this handle will then fail too, as long as the barrier exists.
     #[must_use]
     pub fn is_barred(&self) -> bool {
         self.guard.as_ref().is_some_and(|(_, is_barred)| is_barred.load(Ordering::Relaxed))

@@ -1,4 +1,4 @@
-//! The writes that the watch cache has not seen yet. Each write leaves a [`PreparedCacheEntry`]
+//! The writes that the watch cache has not seen yet. A write can leave a [`PreparedCacheEntry`]
 //! here, so that the single task which feeds all caches need not parse JSON that this process has
 //! just encoded.
 
@@ -16,8 +16,8 @@ use super::summary::ObjectSummary;
 pub(super) enum PreparedCacheEntry {
     /// The summary of an object that is served as it is stored.
     Summary(Box<ObjectSummary>),
-    /// A large object that cannot be served from its stored bytes. It is decoded with revision 0,
-    /// which the cache replaces with the real revision.
+    /// A large object for which the write made no summary. It is decoded with revision 0, which the
+    /// cache replaces with the real revision.
     Decoded(Box<Object>),
 }
 

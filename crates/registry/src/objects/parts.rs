@@ -15,7 +15,7 @@ use super::{Object, VERSION_START};
 use crate::resources::{Layout, Resource};
 use crate::work;
 
-/// The length of the object's metadata as JSON.
+/// The length of the object's cached metadata JSON, which may lack the resourceVersion.
 #[must_use]
 pub fn metadata_len(object: &Object) -> usize {
     object.metadata.json.len()

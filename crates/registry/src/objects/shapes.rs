@@ -13,8 +13,8 @@ const SHAPES_MAX: Tunable = Tunable::new(16);
 /// The serialized `fieldsV1` of a new object, which has only one managedFields entry.
 pub(crate) type FieldsText = Arc<[u8]>;
 
-/// Caches the managedFields of new objects. Objects with the same fields and list items get the
-/// same managedFields, so that structure is the cache key. Each value is a pair: the managedFields
+/// Caches the managedFields of new objects. Objects with the same manager, fields and list items
+/// get the same managedFields, so those form the cache key. Each value is a pair: the managedFields
 /// entries with `fieldsV1` left empty, and the serialized `fieldsV1`.
 #[derive(Debug, Default)]
 pub(crate) struct ManagedFieldsCache(Mutex<BTreeMap<Vec<u8>, (Value, FieldsText)>>);

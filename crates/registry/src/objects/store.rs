@@ -35,7 +35,7 @@ pub struct ObjectStore {
     pub(crate) shapes: ManagedFieldsCache,
     pub(super) in_flight: Arc<UncachedWrites>,
     pub(super) undoing: undo::PendingUndoCount,
-    /// Receives the key and revision of each create and update. See
+    /// Receives the key and revision of each create and update, unless the channel is full. See
     /// [`crate::internal::report_writes`].
     pub(crate) written: OnceLock<mpsc::Sender<(Key, Revision)>>,
 }

@@ -19,8 +19,8 @@ use tokio::sync::watch;
 use super::{ObjectEntry, ObjectStore};
 
 const POLL: Duration = Duration::from_millis(100);
-/// How long an undo is retried. By then clients have stopped retrying, and the controllers repair
-/// any remaining inconsistency.
+/// How long an undo is retried. By then clients have stopped retrying, and any remaining
+/// inconsistency is left to the controllers.
 const UNDO_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// Counts the writes to one store that still have to be undone.
@@ -33,7 +33,8 @@ impl Default for PendingUndoCount {
     }
 }
 
-/// Repeats `undo` in the background for as long as etcd is unavailable.
+/// Repeats `undo` in the background while etcd is unavailable, for up to `UNDO_TIMEOUT`. Does
+/// nothing for a local store.
 pub fn after_outage<F>(store: &ObjectStore, undo: impl Fn() -> F + Send + 'static)
 where
     F: Future<Output = Result<(), Error>> + Send,

@@ -34,8 +34,9 @@ fn resource(
 }
 
 impl Resource {
-    /// Rebuilds this built-in resource for another Kubernetes version or other feature gates;
-    /// `None` if it does not exist there.
+    /// Rebuilds this built-in resource for another Kubernetes version or other feature gates.
+    /// Returns `None` if that Kubernetes version lacks its type, or if its API version is not
+    /// recorded but derived from `v1`, as the older beta versions are.
     pub(crate) fn rebuild_for_features(&self, features: Features) -> Option<Self> {
         let key = GroupVersion::new(&self.kind.group, &self.kind.version);
         let version =

@@ -273,7 +273,7 @@ impl Resource {
         self.strategy.read_stored(object)
     }
 
-    /// Converts from this version to the storage version.
+    /// Converts from this version to the storage version. Does nothing if a webhook converts.
     #[must_use]
     pub fn to_stored(&self, object: Value) -> Value {
         match &self.conversion {
@@ -298,7 +298,7 @@ impl Resource {
         self.conversion.is_some() && self.strategy.traits().has_lossy_conversion
     }
 
-    /// Converts from the storage version to this one.
+    /// Converts from the storage version to this one. Does nothing if a webhook converts.
     #[must_use]
     pub fn to_served(&self, object: Value) -> Value {
         match &self.conversion {
@@ -328,7 +328,7 @@ impl Resource {
     ///
     /// # Errors
     ///
-    /// A message about a field of the wrong type.
+    /// If the object cannot be decoded, for example because a field has the wrong type.
     pub fn decode(&self, tree: Tree) -> Result<Decoded, String> {
         self.strategy.decode(self.type_def(), tree)
     }

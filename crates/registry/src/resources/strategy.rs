@@ -1,4 +1,4 @@
-//! Kind-specific behavior. Most kinds override little or nothing.
+//! Kind-specific behavior. Most methods have a default.
 
 use api::decode::{Decoded, Tree, decode};
 use api::schema::TypeDef;
@@ -43,13 +43,13 @@ pub trait Strategy: Send + Sync {
     ///
     /// # Errors
     ///
-    /// A message about a field of the wrong type.
+    /// If the object cannot be decoded, for example because a field has the wrong type.
     fn decode(&self, type_def: &TypeDef, tree: Tree) -> Result<Decoded, String> {
         decode(type_def, tree).map_err(|mismatch| mismatch.to_string())
     }
 
-    /// After a server-side apply, drops the fields that the merge accepted but that are not in the
-    /// schema.
+    /// After a server-side apply to a custom resource, drops the fields that the merge accepted but
+    /// that are not in the schema.
     fn prune_applied(&self, _object: &mut Value) {}
 
     /// Normalizes a validated object, so that it equals what a later read from storage would
@@ -77,7 +77,7 @@ pub trait Strategy: Send + Sync {
         false
     }
 
-    /// Prunes and defaults an object that is read from storage.
+    /// Adjusts an object that is read from storage. A custom resource is pruned and defaulted here.
     fn read_stored(&self, object: Value) -> Value {
         object
     }
@@ -109,7 +109,7 @@ pub trait Strategy: Send + Sync {
         None
     }
 
-    /// The finalizer added to every object when its deletion begins.
+    /// The finalizer that the first delete adds to an object. A `deletecollection` does not add it.
     fn finalizer(&self) -> Option<&'static str> {
         None
     }
@@ -121,7 +121,7 @@ pub trait Strategy: Send + Sync {
         true
     }
 
-    /// The versions in which the kind has been defined, served or not.
+    /// API versions, served or not, in which the kind counts as known besides the resource's own.
     fn known_versions(&self) -> &'static [&'static str] {
         &[]
     }
@@ -137,12 +137,13 @@ pub trait Strategy: Send + Sync {
         false
     }
 
-    /// Whether a create keeps the status that the client sent.
+    /// Whether the status that a client sends on create reaches `prepare_create`, which may
+    /// still replace it.
     fn keeps_status_on_create(&self) -> bool {
         false
     }
 
-    /// Whether an object created without a name gets a UUID as its name.
+    /// Whether an object created with neither `name` nor `generateName` gets a UUID as its name.
     fn names_the_nameless(&self) -> bool {
         false
     }
@@ -250,7 +251,8 @@ pub trait Strategy: Send + Sync {
         false
     }
 
-    /// Makes kind-specific changes when deletion begins.
+    /// Makes kind-specific changes when deletion begins, if the object must wait for cleanup (see
+    /// `marks_first` and `holds`).
     fn begin_deletion(&self, _object: &mut Value) {}
 
     /// The field paths of a custom resource's scale subresource; `None` for built-in kinds.

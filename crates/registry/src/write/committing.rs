@@ -1,16 +1,16 @@
-//! Marks the part of a write that must finish even if its request ends.
+//! Marks the part of a write that should finish even if its request ends.
 
 use std::ops::Deref;
 
 use crate::admission::Recorder;
 
-/// While this guard is held, a write continues even if its request is abandoned. Guards may be
-/// nested.
+/// While this guard is held, a write whose request is abandoned continues in the background, for a
+/// limited time. Guards may be nested.
 #[must_use]
 pub struct UncancellableWrite<R: Deref<Target: Recorder>>(R);
 
 impl<R: Deref<Target: Recorder>> UncancellableWrite<R> {
-    /// Tells the request's recorder that the write must now run to its end.
+    /// Tells the request's recorder that the write has begun to commit.
     pub fn begin(recorder: R) -> Self {
         recorder.set_committing(true);
         Self(recorder)

@@ -83,7 +83,7 @@ impl WriteContext<'_> {
         Ok(self.validate_and_store_new(object, &sent_name, raw, fields, labels).await?)
     }
 
-    /// Creates an object through server-side apply, which has already set its managedFields. A
+    /// Creates an object whose managedFields are already set, as after a server-side apply. A
     /// resourceVersion in the object must be well-formed, but is otherwise ignored.
     pub async fn create_applied(&self, object: Value) -> Result<Written, Status> {
         self.create_applied_with(object, LabelSource::Defaulted).await

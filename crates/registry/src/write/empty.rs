@@ -1,5 +1,5 @@
-//! Handles empty lists and maps in an update. They count as equal to absent ones, but a few
-//! validation rules reject them.
+//! Handles empty lists and maps in an update. For most kinds they count as equal to absent ones,
+//! but a few validation rules reject them.
 
 use std::collections::BTreeSet;
 
@@ -14,8 +14,9 @@ use super::WriteContext;
 use crate::objects::metadata;
 
 impl WriteContext<'_> {
-    /// Drops empty lists and maps. If validation may reject one of them, returns a copy of the
-    /// object that still has them.
+    /// Drops empty lists and maps, unless this is a subresource write or the kind tells them from
+    /// absent ones. If validation may reject one of them, returns a copy of the object that still
+    /// has them.
     pub(super) fn drop_empty(&self, object: &mut Value) -> Option<Value> {
         let strategy = &self.resource.strategy;
         let has_empty = |object: &Value| strategy.has_empty(self.resource.type_def(), object);

@@ -176,8 +176,8 @@ impl<'c> WriteContext<'c> {
         }
     }
 
-    /// Adds the kind's warnings to the response. For a built-in kind, only writes to the main
-    /// resource and to `scale` get warnings.
+    /// Adds the kind's warnings to the response of an update. For a built-in kind, this is skipped
+    /// for every subresource but `scale`.
     fn warn(&self, warnings: impl FnOnce() -> Vec<String>) {
         let Some(recorder) = &self.options.recorder else { return };
         if self.resource.is_typed() && !matches!(self.subresource.name, "" | "scale") {
@@ -235,7 +235,8 @@ impl<'c> WriteContext<'c> {
         set_or_remove_status(object, status);
     }
 
-    /// Fails with a 429 if the resource's CRD has changed since the write began.
+    /// Fails with a 429 if, since the write began, the CRD has changed in a way that affects
+    /// writes.
     fn check_crd_unchanged(&self) -> Result<(), Status> {
         crd_changes::check_crd_unchanged(&self.registry.catalog, self.resource, self.store)
     }

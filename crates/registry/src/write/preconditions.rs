@@ -139,7 +139,7 @@ pub fn precondition_failure(field: &str, wanted: Option<&str>, actual: &str) -> 
 }
 
 /// Builds the 409 Conflict that kube-apiserver's storage layer returns when a precondition fails.
-/// The message starts with `StorageError: invalid object` and includes the etcd key.
+/// The message contains `StorageError: invalid object` and the etcd key.
 pub(super) fn precondition_failed_error(
     resource: &Resource,
     (namespace, name): (&str, &str),

@@ -156,10 +156,10 @@ pub(super) fn check_immutable_fields(
     }
 }
 
-/// Returns `live` with a placeholder in place of each changed `RawExtension` inside an atomic list.
-/// The managedFields code and validation compare parsed values, so this makes them notice a change
-/// in the text alone. The placeholder must pass validation, because some rules are relaxed if the
-/// old object is invalid.
+/// Returns `live` with a placeholder for each changed `RawExtension` field inside a list, in every
+/// item of that list. The managedFields code and validation compare parsed values, so this makes
+/// them notice a change in the text alone. The placeholder must pass validation, because some rules
+/// are relaxed if the old object is invalid.
 pub(super) fn mask_changed_raw_json<'a>(live: &'a Value, changed: &[&RawMember]) -> Cow<'a, Value> {
     fn mask(value: &mut Value, path: &[&str]) {
         match (path, value) {

@@ -114,7 +114,7 @@ impl<'c> WriteContext<'c> {
         let registry = self.registry;
         let mut held = Vec::new();
 
-        // Reservations hold locks. This guard makes the write finish even if the client
+        // Reservations hold locks. This guard lets the write go on for a limited time if the client
         // disconnects, and keeps it from queuing for a CPU time slice while it holds them. That
         // applies to a dry run too.
         let committing = self.options.recorder.clone().map(UncancellableWrite::begin);
@@ -169,7 +169,8 @@ impl WriteReservations<'_> {
         (held().find_map(|held| held.fence()), held().find_map(|held| held.guard()))
     }
 
-    /// Commits the reservations if the write succeeded, and cancels them if it failed.
+    /// Commits the reservations if the write succeeded. After a failure they are cancelled, unless
+    /// the outcome is unknown. After AlreadyExists, those with `outlives_taken_name` are committed.
     pub(super) async fn commit_or_cancel(self, failure: Option<&PutError>) {
         match failure {
             // It is unknown whether the write was stored, so do not cancel the reservations. A

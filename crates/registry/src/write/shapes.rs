@@ -18,9 +18,8 @@ use crate::objects::{FieldsText, metadata};
 const SHAPE_BYTES_MAX: Tunable = Tunable::new(16 << 10);
 
 impl WriteContext<'_> {
-    /// Sets the managedFields of a new object. If they come from the cache, `fieldsV1` is left
-    /// empty in the object and is returned as serialized JSON, to be inserted when the object is
-    /// stored.
+    /// Sets the managedFields of a new object. If they can be cached, `fieldsV1` is left empty in
+    /// the object and is returned as serialized JSON, to be inserted when the object is stored.
     pub(super) fn set_initial_managed_fields(&self, object: &mut Value) -> Option<FieldsText> {
         let Some((mut entries, text)) = self.cached_managed_fields(object) else {
             let entries = self.managed_fields(None, object);

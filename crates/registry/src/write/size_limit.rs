@@ -1,8 +1,8 @@
 //! Stores an object unless it is too large for Kubernetes.
 //!
 //! The limit applies to the bytes that kube-apiserver would send to etcd, not to the JSON that this
-//! server stores. It is enforced on etcd and under envtest. Otherwise the client only gets a
-//! warning.
+//! server stores. It is enforced on etcd, and under envtest if the suite's limit is known.
+//! Otherwise the client only gets a warning.
 
 use api::status::Status;
 use bytes::Bytes;

@@ -477,8 +477,8 @@ impl<'c> WriteContext<'c> {
         !self.resource.is_typed() || self.resource.is_lossy() || object == live
     }
 
-    /// Carries out the decision. It conflicts if the stored object is no longer at revision
-    /// `expected`.
+    /// Carries out the decision. Storing or deleting the object conflicts if it is no longer at
+    /// revision `expected`.
     async fn commit(
         &self,
         decision: UpdateDecision<'_>,
@@ -537,8 +537,8 @@ impl<'c> WriteContext<'c> {
     /// Deletes the object once its last finalizer is removed.
     async fn remove(&self, key: &str, expected: Revision, live: &Value) -> Result<(), StoreError> {
         if !self.options.dry_run {
-            // The deletion and the hook both finish even if the client leaves. Otherwise a deleted
-            // Service could keep its addresses.
+            // The deletion and the hook go on for a limited time if the client leaves. Otherwise a
+            // deleted Service could keep its addresses.
             let _committing = self.options.recorder.as_deref().map(UncancellableWrite::begin);
             self.store.delete(key, expected).await?;
             self.registry.hooks.after_delete(self.registry, self.resource, live).await;

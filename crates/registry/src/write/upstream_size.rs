@@ -1,7 +1,7 @@
 //! The size of the transaction in which kube-apiserver would send an object to etcd.
 //!
-//! It can be off by a few dozen bytes: a CRD has a few more fields there, and encryption is not
-//! counted.
+//! The estimate can be off by a few dozen bytes: kube-apiserver stores a CRD with a few more
+//! fields, and encryption is not counted.
 
 use api::json::Fields as _;
 use codec::json::to_vec;

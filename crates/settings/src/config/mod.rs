@@ -50,7 +50,8 @@ pub struct Config {
     pub storage_backend: BackendKind,
     /// The etcd that objects are stored in.
     pub etcd: Option<EtcdFlags>,
-    /// How long old revisions stay readable.
+    /// How often the store is compacted. An old revision stays readable for one to two intervals.
+    /// Zero disables periodic compaction.
     pub compaction_interval: Duration,
     /// How often stored objects are counted. Zero disables counting.
     pub count_objects_period: Duration,
@@ -68,7 +69,8 @@ pub struct Config {
     pub tls_protocol: Protocol,
     /// Connection and stream limits.
     pub connections: Bounds,
-    /// The address advertised in discovery.
+    /// The address for the endpoints of the Service `kubernetes` and the generated serving
+    /// certificate. In a real cluster, discovery advertises it too.
     pub advertise_address: Option<IpAddr>,
     /// A host name for the generated serving certificate.
     pub external_hostname: Option<String>,
@@ -78,7 +80,7 @@ pub struct Config {
     pub service_networks: Vec<Network>,
     /// The NodePort range.
     pub service_node_ports: NodePorts,
-    /// How long a request may take.
+    /// How long a request may take, unless it is long-running.
     pub request_timeout: Duration,
     /// The minimum timeout of a watch that sets none.
     pub min_request_timeout: Duration,
@@ -121,7 +123,8 @@ pub struct Config {
     pub service_account_signing_key_file: Option<PathBuf>,
     /// The accepted issuers of service account tokens. New tokens name the first one.
     pub service_account_issuers: Vec<String>,
-    /// The maximum lifetime of a requested service account token; `None` is unlimited.
+    /// The maximum lifetime that a service account token can be requested for; `None` is unlimited.
+    /// A token that is mounted into a pod may still be extended to a year.
     pub token_seconds_max: Option<i64>,
     /// The audiences of which a token must have at least one.
     pub api_audiences: Vec<String>,
@@ -162,7 +165,7 @@ pub struct Config {
     /// How much to log.
     pub verbosity: u8,
     /// Flags that were given but are not applied, or not fully. Startup warns about them or fails,
-    /// except for the flags that lead to the etcd stub if objects are stored in its directory.
+    /// except for `--etcd-servers` and `--etcd-prefix` when they locate the store under envtest.
     pub without_effect: Vec<&'static str>,
 }
 

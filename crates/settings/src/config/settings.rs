@@ -32,7 +32,7 @@ pub struct Settings {
     pub encryption: Option<EncryptionFlags>,
     /// Set under envtest, if `--etcd-servers` is given.
     pub etcd_stub: Option<EtcdStubFlags>,
-    /// How long an Event is kept after its last write.
+    /// How long an Event is kept after its last write. Less than a second disables expiry.
     pub event_ttl: Duration,
     /// `--pod-deletion-pause`
     pub pod_deletion_pause: Duration,
@@ -43,8 +43,8 @@ pub struct Settings {
     pub kubelet: Option<KubeletFlags>,
     /// `--watch-lag`
     pub watch_lag: Lags,
-    /// Whether the user has chosen the kubeconfig's path, which allows an existing file there to be
-    /// replaced.
+    /// Whether the user has chosen the kubeconfig's path. If so, even a file that this server did
+    /// not generate is replaced, unless it is a kubeconfig with another cluster.
     pub names_kubeconfig: bool,
     /// `--log-creates`
     pub create_log: Option<PathBuf>,
@@ -54,7 +54,7 @@ pub struct Settings {
     pub keeps_endpoints: bool,
     /// `--enable-garbage-collector`
     pub collects_garbage: bool,
-    /// Whether an admission webhook behind simulated pods allows every request.
+    /// Whether an admission webhook whose pods are simulated is skipped instead of called.
     pub simulates_webhooks: bool,
     /// Whether the server keeps renewing its identity Lease after creating it.
     pub renews_identity: bool,
@@ -68,9 +68,10 @@ pub struct Settings {
     pub server_names: Vec<String>,
     /// The `jwks_uri` to publish in the OpenID configuration, instead of this server's own.
     pub jwks_uri: Option<String>,
-    /// Whether the tokens that kubelets mount into pods last a year.
+    /// Whether the default service account token that a kubelet mounts into a pod lasts a year.
     pub extends_tokens: bool,
-    /// Whether a value of `--oidc-required-claim` has a comma, at which only this server splits.
+    /// Whether a value of `--oidc-required-claim` has a comma. This server splits the value there,
+    /// but kube-apiserver does not.
     pub splits_required_claim: bool,
     /// The integer flags whose value has a leading zero, which makes it octal in kube-apiserver.
     /// This server reads it as decimal.
@@ -86,8 +87,8 @@ pub struct EtcdStubFlags {
     pub server: String,
     /// `--etcd-prefix`
     pub prefix: String,
-    /// Whether objects are stored in the etcd stub's data directory. `--storage-backend` and
-    /// `--data-dir` can choose another place.
+    /// Whether the server tries to store objects in the etcd stub's data directory.
+    /// `--storage-backend` and `--data-dir` can choose another place.
     pub keeps_objects: bool,
 }
 

@@ -16,7 +16,7 @@ pub struct Lag {
     pub delay: Duration,
 }
 
-/// The resources that an item of `--watch-lag` applies to.
+/// The resources that an item of `--watch-lag` applies to. Faults are always exempt.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Lagging {
     /// Every resource.

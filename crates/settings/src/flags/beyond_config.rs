@@ -104,7 +104,7 @@ impl From<Config> for Settings {
 }
 
 /// Reduces the settings to their `Config`. The flags that it cannot hold are added to
-/// `without_effect`. If such a flag restricts or records something, startup then fails.
+/// `without_effect`. Startup then fails if one of them is marked with `Flag::restricting`.
 pub fn into_config(settings: Settings) -> Config {
     let Settings { mut config, beyond_config, .. } = settings;
     config.without_effect.extend(beyond_config);

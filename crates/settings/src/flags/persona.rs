@@ -42,7 +42,7 @@ impl Persona {
         }
     }
 
-    /// Whether the program exits when its parent process does.
+    /// Whether the program exits when its parent process does. This does not apply in cluster mode.
     #[must_use]
     pub fn ends_with_parent(self) -> bool {
         self != Self::Own

@@ -27,8 +27,9 @@ struct ReplicaSets<'a> {
     old: Vec<&'a Object>,
     /// The ReplicaSet of the current template.
     new: Option<&'a Object>,
-    /// The name and hash that `new` has, or will get.
+    /// The name that `new` has, or will get.
     name: String,
+    /// The `pod-template-hash` for `new`, if it must be created.
     hash: String,
 }
 

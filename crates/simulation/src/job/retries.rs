@@ -38,7 +38,7 @@ pub(super) fn is_last_attempt(job: &Object, pod: &Object) -> bool {
     }
 }
 
-/// Whether this failed pod must still wait for its replacement.
+/// Whether it is still too early to replace this failed pod.
 pub(super) fn is_backing_off(pass: &mut ReconcilePass<'_>, pod: &Object) -> bool {
     !pass.has_waited(pod.pod.finished.unwrap_or(0), time::backoff(earlier_failures(pod) + 1))
 }

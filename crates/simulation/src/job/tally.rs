@@ -28,7 +28,8 @@ pub(super) struct JobPodCounts<'a> {
     pub(super) failed_indexes: CompletionIndexes,
     /// The message of a `FailJob` rule that a pod has matched.
     pub(super) fatal: Option<String>,
-    /// The pods whose outcome is recorded in the Job's status, so their finalizer can be removed.
+    /// The pods whose outcome is recorded in the Job's status or is ignored, so their finalizer can
+    /// be removed.
     pub(super) counted: Vec<&'a Object>,
     /// The latest failed pod of each completion index that awaits a retry. These pods [keep their
     /// finalizer](super::retries), and are not counted in the status yet.

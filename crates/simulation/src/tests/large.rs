@@ -1,4 +1,4 @@
-//! Tests with very long lists, on which a quadratic algorithm would take billions of steps.
+//! Tests with very long lists, on which a quadratic algorithm would take about a billion steps.
 
 use api::json::Fields;
 use serde_json::{Value, json};

@@ -239,8 +239,8 @@ fn any_workload_stays_within_the_bounds_and_comes_to_rest() {
 
         let room = max_units_per_owner(&model.cluster);
         let start = model.now;
-        // Allow for overshoot: the largest pod here has 16 size units, and admission may orphan up
-        // to `STRAYS_MAX` objects both before and after the restart.
+        // Allow for overshoot: a large pod here has about 16 size units, and admission may orphan
+        // up to `STRAYS_MAX` objects both before and after the restart.
         let slack = 16 * (1 + 2 * STRAYS_MAX);
         let check = |model: &ClusterModel| {
             assert!(model.size(&[Resource::Pod, Resource::Claim]) <= room + slack);

@@ -76,7 +76,7 @@ impl<'b> Text<'b> {
     }
 
     /// Like `documents`, but if `word` is given, skips the documents that do not contain it without
-    /// parsing them.
+    /// parsing them. A sequence of JSON values is skipped only as a whole.
     pub fn documents_with(&self, word: Option<&str>) -> impl Iterator<Item = Document<'_>> {
         let documents = chunks(&self.text).into_iter().flat_map(move |chunk| match chunk {
             Ok((_, chunk)) if word.is_some_and(|word| !chunk.contains(word)) => Vec::new(),

@@ -33,7 +33,7 @@ pub struct Finding {
     pub text: String,
 }
 
-/// Lints a model's tags. The fields of types with an unknown definition are skipped.
+/// Lints a model's tags. An untagged field is skipped if its type has an unknown definition.
 #[must_use]
 pub fn lint(model: &Model<Tag>, level: PackageLevel) -> Vec<Finding> {
     let mut findings = Vec::new();

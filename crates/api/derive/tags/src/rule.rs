@@ -164,7 +164,7 @@ impl Rule {
         RuleReader { tag }.read(info, inner)
     }
 
-    /// The tag's name, by which the rules of a field or type are ordered.
+    /// The tag's name, which is part of the sort key that decides the order in which rules run.
     #[must_use]
     pub fn name(&self) -> &str {
         match self {
@@ -214,7 +214,8 @@ impl Rule {
         }
     }
 
-    /// Whether a failure stops the other checks of the same field.
+    /// Whether a failure skips the checks of the same value that do not short-circuit. Inside
+    /// `item` or `subfield`, that value is the selected item or subfield.
     #[must_use]
     pub fn short_circuits(&self) -> bool {
         match self {

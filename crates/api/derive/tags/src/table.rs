@@ -116,7 +116,7 @@ pub struct TagInfo {
     /// The type, detail and origin of the tag's field error, for the documentation. Empty if the
     /// tag produces no error itself.
     pub error: &'static str,
-    /// Whether a failure stops the field's other checks.
+    /// Whether a failure skips the checks of the same value that do not short-circuit.
     pub short_circuits: bool,
     /// A description of the tag, for the documentation.
     pub meaning: &'static str,

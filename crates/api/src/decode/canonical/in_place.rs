@@ -1,5 +1,5 @@
-//! Decodes a value that is mostly in canonical form already, such as a patched object. Only the
-//! structs that change are built again.
+//! Decodes a value that is mostly in canonical form already, such as a patched object. A struct
+//! that is already canonical is usually not built again.
 
 use serde_json::{Map, Value};
 

@@ -19,7 +19,7 @@ pub struct IssueError(#[from] jsonwebtoken::errors::Error);
 pub struct TokenIssuer {
     /// The first `--service-account-issuer`.
     pub issuer: String,
-    /// The key of `--service-account-signing-key-file`.
+    /// The key of `--service-account-signing-key-file`, or a generated one.
     pub key: SigningKey,
 }
 

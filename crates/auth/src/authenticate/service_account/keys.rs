@@ -31,7 +31,7 @@ pub enum KeyError {
         /// The I/O error.
         source: std::io::Error,
     },
-    /// The text is not PEM.
+    /// The text has PEM blocks, but all of them are broken.
     #[error("malformed PEM: {0}")]
     Pem(String),
     /// No PEM block holds a usable private key.
@@ -180,7 +180,7 @@ impl SigningKey {
         Self::from_pem(&read(path)?)
     }
 
-    /// Generates a P-256 key in PEM format, for a server that has no configured signing key.
+    /// Generates a P-256 private key in PEM format.
     ///
     /// # Errors
     /// [`KeyError::Generation`] if the system gives no randomness.

@@ -53,7 +53,7 @@ pub trait TokenSecrets: ObjectLookup {
     /// Returns the Secret, if it exists.
     fn token_secret(&self, namespace: &str, name: &str) -> Option<TokenSecret>;
 
-    /// Whether the Secret has the label [`INVALID_SINCE`].
+    /// Whether the Secret has the label [`INVALID_SINCE`] with a non-empty value.
     fn is_marked_invalid(&self, _namespace: &str, _name: &str) -> bool {
         false
     }
@@ -65,7 +65,7 @@ pub trait TokenSecrets: ObjectLookup {
 
 /// Authenticates legacy, Secret-based service account tokens.
 pub struct LegacyTokens {
-    /// Keys of `--service-account-key-file`.
+    /// The keys that verify tokens, such as those of `--service-account-key-file`.
     pub keys: Vec<PublicKey>,
     /// `--api-audiences`, the implicit audiences of these tokens.
     pub api_audiences: Vec<String>,

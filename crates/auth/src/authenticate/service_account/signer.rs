@@ -1,7 +1,7 @@
 //! Signs tokens with ring if it supports the key, and otherwise with AWS-LC.
 //!
-//! ring is preferred because AWS-LC's first random number takes over 100 ms, and the server signs a
-//! token for its kubeconfig at every start.
+//! ring is preferred because AWS-LC's first random number takes over 100 ms, and a standalone
+//! server signs a token for its kubeconfig at startup.
 
 use aws_lc_rs::signature as aws;
 use base64::Engine as _;
@@ -18,7 +18,7 @@ pub(super) enum Signer {
     Rsa(Box<RsaKeyPair>),
     /// A P-521 key, which ring does not support.
     OtherEcdsa(aws::EcdsaKeyPair),
-    /// An RSA key that ring rejects, because it has more than 4,096 bits or a small exponent.
+    /// An RSA key that ring rejects, such as one with more than 4,096 bits or a small exponent.
     OtherRsa(aws::RsaKeyPair),
 }
 

@@ -65,7 +65,7 @@ pub trait ObjectLookup: Send + Sync {
 pub struct ServiceAccountTokens {
     /// `--service-account-issuer`. Tokens of other issuers are skipped.
     pub issuers: Vec<String>,
-    /// Keys of `--service-account-key-file`.
+    /// The keys that verify tokens, such as those of `--service-account-key-file`.
     pub keys: Vec<PublicKey>,
     /// `--api-audiences`
     pub api_audiences: Vec<String>,

@@ -11,7 +11,8 @@ pub(super) const MIRROR_ANNOTATION: &str = "kubernetes.io/config.mirror";
 pub(super) const POD_CERTIFICATE_REQUESTS: (&str, &str) =
     ("certificates.k8s.io", "podcertificaterequests");
 
-/// The kinds of objects that add edges to the graph.
+/// The kinds of objects that add edges to the graph, except PodCertificateRequests, which only
+/// `GraphSource` covers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum NodeObject {
     /// A Pod links its node to the objects that it references.

@@ -1,5 +1,5 @@
 //! The node authorizer's graph. Each edge leads from an object to an object that needs it, such as
-//! from a Secret to a pod and from that pod to its node. So paths end at nodes.
+//! from a Secret to a pod and from that pod to its node. No edge leads away from a node.
 
 use std::collections::{BTreeMap, BTreeSet};
 

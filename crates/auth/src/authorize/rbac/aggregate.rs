@@ -207,8 +207,8 @@ impl ClusterRoles {
         }
     }
 
-    /// The rules of a role's parts, in the order of their names. Aggregation can nest and form
-    /// cycles, so each role is visited once.
+    /// A role's stored rules, and then those of its parts, depth first and in the order of their
+    /// names. Aggregation can nest and form cycles, so each role is visited once.
     fn search(&self, role: &ClusterRole) -> Vec<Rules> {
         let mut waiting = vec![role];
         let mut visited = BTreeSet::new();

@@ -7,8 +7,8 @@ use super::kubeadm::{self, Document, Flags};
 use super::{ConfigError, Warnings};
 
 const COLLECTS_GARBAGE: &str = "enable-garbage-collector";
-/// The names of the controller that assigns pod CIDRs to nodes. In a simulated cluster they are
-/// assigned before the server starts.
+/// The names of the controller that assigns pod CIDRs to nodes. In a simulated cluster the CIDRs
+/// are assigned before the server starts.
 const NODE_IPAM: [&str; 2] = ["nodeipam", "node-ipam-controller"];
 const ROLE_AGGREGATION: [&str; 2] =
     ["clusterrole-aggregation", "clusterrole-aggregation-controller"];

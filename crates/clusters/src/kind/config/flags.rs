@@ -30,7 +30,7 @@ const NODE_ONLY_FLAGS: [&str; 13] = [
 ];
 
 /// Each flag for a key or certificate, with the file that kubeadm generates for it. If that file is
-/// not mounted, this server uses its own keys.
+/// not mounted, the flag is left out. The server then uses its own keys, and trusts no front proxy.
 pub(super) const KEYS: [(&str, &str); 8] = [
     ("client-ca-file", "ca.crt"),
     ("tls-cert-file", "apiserver.crt"),
@@ -120,8 +120,9 @@ pub(super) fn server_flags(
     Ok(all.map(|(name, value)| format!("--{name}={value}")).collect())
 }
 
-/// The format of the file that a flag names, or `None` if it names no file. Most flags are
-/// recognized by their suffix, so that flags which are added to the server later are covered too.
+/// The format of the file that a flag names. `None` for flags without a file, and for a few whose
+/// file the server does not read, such as `--log-creates`. Most flags are recognized by their
+/// suffix, so that flags which are added to the server later are covered too.
 pub(super) fn format(name: &str) -> Option<FileFormat> {
     match name {
         "runtime-config" => None,
@@ -136,7 +137,7 @@ pub(super) fn format(name: &str) -> Option<FileFormat> {
     }
 }
 
-/// The flags for which `path` is kubeadm's generated file, which the server's own key can replace.
+/// The flags for which `path` is kubeadm's generated file. They can be left out if it is missing.
 fn key_flags(path: &str, keys: &Path) -> impl Iterator<Item = &'static str> {
     let all = KEYS.into_iter().chain([("service-account-key-file", "sa.key")]);
     all.filter(move |(_, file)| Path::new(path) == keys.join(file)).map(|(flag, _)| flag)

@@ -175,7 +175,7 @@ pub(super) fn plan(
 
     let issuer = format!("https://kubernetes.default.svc.{}", topology.dns_domain);
     let version = patched.unwrap_or(release).to_string();
-    // What kubeadm sets differently from this server's defaults.
+    // What kubeadm sets differently from this server's defaults, and the release to serve.
     let usual = [
         ("authorization-mode", "Node,RBAC"),
         ("enable-admission-plugins", "NodeRestriction"),

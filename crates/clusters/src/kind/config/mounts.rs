@@ -75,8 +75,8 @@ pub(super) struct Mounts {
     volumes: Vec<Volume>,
     /// The indexes of the mounts through which a path was resolved.
     used: BTreeSet<usize>,
-    /// The path and content of each copy that [`Self::readable`] has planned. The caller writes
-    /// them.
+    /// The path and content of each copy that [`Self::readable`] has planned. They are written
+    /// later, by `lifecycle::create`.
     pub(super) copies: Vec<(PathBuf, String)>,
     /// A message for the user about each file that the server reads or writes.
     pub(super) reached: BTreeSet<String>,

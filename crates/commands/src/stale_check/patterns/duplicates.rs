@@ -45,7 +45,7 @@ impl<'a> Parent<'a> {
     }
 }
 
-/// The children that one owner has of one resource.
+/// The children that one `Parent` has of one resource.
 #[derive(Default)]
 struct Family<'a> {
     owner: &'a str,
@@ -187,7 +187,8 @@ fn with_usual_peaks<'f, 'a>(
     classes.push(unmatched);
 
     let pairs = classes.into_iter().flat_map(|(families, peaks)| {
-        // Extra owners in the run with lag may have any size, so they shift the ranks.
+        // The run with lag may have extra owners, whose peaks could be the highest. So each family
+        // is compared with a peak that ranks higher by the number of extra owners.
         let further = families.len().saturating_sub(peaks.len());
         let ranked = families.into_iter().enumerate();
         ranked.filter_map(move |(rank, it)| Some((it, *peaks.get(rank.saturating_sub(further))?)))

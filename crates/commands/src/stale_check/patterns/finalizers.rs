@@ -97,7 +97,7 @@ fn finalizers_done(write: &Write) -> &[String] {
 /// owner's, or starts or ends with it.
 #[derive(Default)]
 struct Namesakes<'a> {
-    /// The uids of the objects that lose a finalizer at some time.
+    /// The uids of the objects that lose a finalizer while they are terminating.
     finalized: BTreeSet<&'a str>,
     /// For each name, the most recently created object of `finalized`.
     by_name: BTreeMap<&'a str, &'a Names>,
@@ -112,7 +112,8 @@ impl<'a> Namesakes<'a> {
         Self { finalized, ..Self::default() }
     }
 
-    /// Returns the uid of the written object's owner. Must be called for every write, in order.
+    /// Returns the uid of the written object's owner, if one was found by name. Must be called for
+    /// every write, in order.
     fn owner_after(&mut self, write: &'a Write) -> Option<&'a str> {
         let object = &write.object;
         if write.outcome == Outcome::Created {
@@ -122,7 +123,8 @@ impl<'a> Namesakes<'a> {
                 .filter_map(|part| self.by_name.get(part).copied())
                 .filter(|it| it.resource != object.resource && it.namespace != object.namespace)
                 .max_by_key(|it| it.name.len());
-            // Skip an object that has an owner reference: it is released when it loses that.
+            // Skip an object that has an owner reference, so that removing the reference releases
+            // the object.
             if let (Some(owner), None) = (owner, &object.owner) {
                 self.owners.insert(&object.uid, &owner.uid);
             }

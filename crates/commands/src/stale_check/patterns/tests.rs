@@ -4,7 +4,7 @@ use super::*;
 
 /// Builds a server's record. Each step is `TIME ACTION NAME`. `OWNER.NAME` is a pod of a pool.
 /// `/NAME` is a namespace, and `PREFIX+NAME` a Job with a `generateName`, both without an owner.
-/// The watch events of these three kinds are delayed by `lag`.
+/// The ADDED and MODIFIED events of these three kinds are delayed by `lag`.
 fn record(lag: Millis, steps: &str) -> Vec<Fact> {
     let mut facts = Vec::new();
     for step in steps.split(", ") {

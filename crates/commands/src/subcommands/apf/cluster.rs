@@ -104,7 +104,7 @@ impl Flags {
     }
 
     /// These flags as arguments for another `apf` command. `--seats` is left out if it contradicts
-    /// the metrics, which only `simulate` accepts.
+    /// the metrics, because `top` and `suggest` refuse to read an audit log with such a value.
     pub(super) fn words(&self, metrics: &Metrics) -> Vec<String> {
         let seats = self.seats.filter(|given| metrics.seats().is_none_or(|it| it == *given));
         let timeout = self.request_timeout.map(|timeout| format!("{}s", timeout.as_secs_f64()));

@@ -39,7 +39,7 @@ pub(crate) enum Apf {
     View(view::Arguments),
 }
 
-/// The commands that need no server.
+/// The commands that print a report and exit. Unlike `view`, they serve nothing.
 #[derive(Debug, Clone, PartialEq, clap::Subcommand)]
 pub(crate) enum Report {
     /// Show which FlowSchema matches a request and why, or classify the requests of an audit log

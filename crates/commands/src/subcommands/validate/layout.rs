@@ -29,7 +29,7 @@ const LISTS: [(&str, FileRole); 7] = [
 pub(super) enum FileRole {
     Resource,
     Patch,
-    /// The input of a generator or of Helm, whatever it looks like.
+    /// The input of Helm or of a kustomize plugin such as a generator, whatever it looks like.
     Data,
 }
 
@@ -44,8 +44,8 @@ pub(super) struct Layout {
 }
 
 impl Layout {
-    /// Reads the kustomizations and charts in all directories above the inputs, so that a single
-    /// file gets the same result as it does when its whole repository is checked.
+    /// Reads the kustomizations and charts in all directories above the inputs, so that they also
+    /// apply to a file that is checked alone.
     pub(super) fn around(inputs: &[Input]) -> Self {
         let files: Vec<_> = inputs.iter().filter_map(canonical).collect();
         let directories: BTreeSet<_> = files.iter().flat_map(|it| it.ancestors().skip(1)).collect();

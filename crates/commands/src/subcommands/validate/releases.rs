@@ -26,8 +26,8 @@ pub(super) fn dropped(field: String, gate: Gate, release: Release) -> Problem {
     Problem { reason: DROPPED.to_owned(), field, ..Problem::whole(why) }
 }
 
-/// Explains why `served` lacks an object's API version, or returns `None` if its kind is not built
-/// in. [`merge`] completes the message.
+/// Explains why `served` lacks an object's API version, or returns `None` if its kind is neither in
+/// `served` nor served by default in the latest release. [`merge`] completes the message.
 pub(super) fn not_served(object: &Object, served: &Resources) -> Option<Problem> {
     static LATEST: LazyLock<Resources> = LazyLock::new(|| {
         Resources::for_features(Features::of(Release::LATEST), &registry::RuntimeConfig::default())

@@ -16,7 +16,7 @@ use super::unrendered::Unrendered;
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct Entry {
-    /// The path as given; `-` is standard input.
+    /// The path as given, or the name of a flag; `-` is standard input.
     pub(super) file: String,
     /// The line where the document starts, from 1; absent for a whole file or a flag.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -52,7 +52,7 @@ pub(in crate::subcommands) struct Problem {
     /// Empty for other errors, such as those of reading and decoding.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub(super) reason: String,
-    /// The field's path; empty if it is the whole object.
+    /// The field's path; empty if no field is at fault, or if only `message` names the field.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub(in crate::subcommands) field: String,
     pub(in crate::subcommands) message: String,

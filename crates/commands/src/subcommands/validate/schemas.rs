@@ -14,7 +14,7 @@ use validation::text::go_quote;
 pub(super) enum NoSchema {
     /// It may be a custom resource whose CRD was not given.
     Missing(String),
-    /// No cluster would accept the object.
+    /// The cause is not a missing CRD, so `--ignore-missing-schemas` does not skip the object.
     Wrong(String),
 }
 

@@ -99,7 +99,7 @@ pub(super) fn validate(
         PLACEHOLDERS.map(|it| check(it.fill(resource, tree.clone(), is_encrypted, &mut unknown)));
     let others: BTreeSet<_> = others.iter().map(|it| (&it.field, &it.message)).collect();
     errors.retain(|it| others.contains(&(&it.field, &it.message)) && !unknown.explains(it));
-    // A patch is incomplete, so only errors about field names and types are reported for it.
+    // A patch is incomplete, so the errors of validation rules are not reported for it.
     errors.retain(|it| !is_patch || !it.is_invalid_value());
     // CEL rules are skipped after a type error, which a placeholder may have caused.
     errors.retain(|it| !it.is_about_skipped_rules());

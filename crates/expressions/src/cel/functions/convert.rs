@@ -12,7 +12,7 @@ pub(super) fn same<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
 
 pub(super) fn type_of<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     match args {
-        // At run time an object has the type `map`. Only the type checker distinguishes them.
+        // An object in a document reports `map`, although the type checker tells the two apart.
         [Value::Object(..)] => Ok(Value::Type("map")),
         // No expression can name the type of `claims` or `user`, so one name serves for both.
         [value] if value.is_token() => Ok(Value::Type("kubernetes.claims")),

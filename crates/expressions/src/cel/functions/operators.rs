@@ -230,8 +230,8 @@ fn position(index: &Value<'_>) -> Option<i64> {
 }
 
 fn found<'v>(range: &Value<'v>, index: &Value<'v>) -> Result<Option<Value<'v>>, EvalError> {
-    // A list from an object does not accept a `uint` or a `double` as an index. Other lists, such
-    // as those that the expression builds, do.
+    // A document's list with a declared type does not accept a `uint` or a `double` as an index.
+    // Other lists, such as those declared as `dyn` or those that the expression builds, do.
     if let (Value::JsonList(..), Value::Uint(_) | Value::Double(_), Some(at)) =
         (range, index, position(index))
     {

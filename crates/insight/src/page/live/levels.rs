@@ -16,7 +16,8 @@ pub(super) fn is_exempt(monitor: &Monitor, level: &LevelState) -> bool {
     monitor.level_kind(&level.row.level) == Some(LevelKind::Exempt)
 }
 
-/// The level named `chosen`, or else the level that rejects, queues or serves the most.
+/// The level named `chosen`, or else the level that rejects, queues or serves the most. Exempt
+/// levels rank last.
 pub(super) fn selected_level<'m>(monitor: &'m Monitor, chosen: &str) -> Option<&'m LevelState> {
     let trouble = |level: &&LevelState| {
         let sums =

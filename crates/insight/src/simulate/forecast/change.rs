@@ -25,7 +25,8 @@ pub struct Change {
     pub verdict: Verdict,
     /// The user.
     pub user: String,
-    /// The flow's name under the new configuration, in the form `schema/distinguisher`.
+    /// The flow's name under the new configuration: `schema/distinguisher`, or only the FlowSchema
+    /// if there is no distinguisher.
     pub flow: String,
     /// The flow's level under the new configuration.
     pub level: String,
@@ -40,7 +41,8 @@ pub struct Change {
     /// `new.requests`.
     #[serde(skip)]
     pub(super) most_requests: u64,
-    /// Whether the level seems to be made to limit the user, who can still gain from it.
+    /// Whether the level seems to be a jail, made to limit this user. The verdict can still be
+    /// `Gains`.
     #[serde(skip)]
     pub(crate) is_in_jail: bool,
     #[serde(skip)]
@@ -48,8 +50,8 @@ pub struct Change {
 }
 
 impl Change {
-    /// Whether a trusted report may show the row's prediction. A report about a jail is trusted if
-    /// the range of the other users' 429s is narrow, even if the jailed user's own range is wide.
+    /// Whether a trusted report may show the row's prediction. A report about a jail can be trusted
+    /// even if the jailed user's range of 429s is wide, because only the other users' range counts.
     pub(super) fn is_certain(&self) -> bool {
         !(self.is_in_jail && self.has_wide_range)
     }

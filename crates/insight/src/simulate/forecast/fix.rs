@@ -20,7 +20,7 @@ use crate::{Configuration, Objects};
 const NAME: &str = "%trial-level";
 /// Kubernetes' default `queueLengthLimit`.
 const QUEUE_LENGTH_MIN: usize = 50;
-/// How many level sizes are tried. The shares double with each try.
+/// The maximum number of level sizes to try. The shares double with each try.
 const CANDIDATE_COUNT: usize = 6;
 
 /// A proposed priority level that is reserved for one user. It has a single queue, and neither
@@ -32,7 +32,7 @@ pub(crate) struct DedicatedLevel {
     seats: u64,
     shares: u64,
     queue_length: usize,
-    /// The words of the flags that describe the cluster and its log.
+    /// The command-line arguments that describe the cluster and its log. `command` appends them.
     #[serde(skip)]
     pub(super) input_flags: Vec<String>,
 }

@@ -30,7 +30,7 @@ pub(crate) use pools::PoolRow;
 /// A prediction is reported as unreliable if its relative error may exceed this value.
 const RELATIVE_ERROR_MAX: f64 = 0.25;
 /// The log shows service times only for some range of concurrency. The report warns if more than
-/// this fraction of the simulated execution time is spent outside that range.
+/// this fraction of the simulated execution time is spent outside that range and its margin.
 const EXTRAPOLATION_WARNING_THRESHOLD: f64 = 0.1;
 
 /// A [`Report`], plus its uncertainty and the users who gain or lose.
@@ -43,7 +43,7 @@ pub struct Forecast {
     /// The seats of each server under the base configuration.
     pub base_seats: u64,
     /// The names of the API servers, taken from the logging service's metadata or from the file
-    /// names.
+    /// names. If `--servers` regroups the requests, the servers are numbered instead.
     pub server_names: Vec<String>,
     /// The range of the total number of 429s under the new configuration, or under the base if
     /// there is no new one. `None` if the traffic comes from a workload file.
@@ -54,7 +54,7 @@ pub struct Forecast {
     /// The kinds of requests that the log shows to be slower at higher concurrency.
     pub slowdowns: Vec<Slowed>,
     /// A warning, set if more than 10 % of the simulated execution time was spent at a concurrency
-    /// for which the log has no service times.
+    /// too far from those for which the log has service times.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub extrapolation: Option<String>,
     /// The throughput and latency of closed-loop clients, which wait for a response before they
@@ -87,9 +87,10 @@ pub struct Forecast {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Range {
-    /// The 429s under the most favourable assumptions about service times and clients.
+    /// The 429s under the most favourable assumptions about service times and clients, minus a
+    /// margin for random variation.
     pub least: u64,
-    /// The 429s under the least favourable assumptions.
+    /// The 429s under the least favourable assumptions, plus a margin for random variation.
     pub most: u64,
 }
 
@@ -250,8 +251,8 @@ impl Forecast {
         self.passes
     }
 
-    /// Sets the flags that describe the cluster and its log, for the command that writes the level
-    /// which the report names.
+    /// Sets the command-line arguments that describe the cluster and its log. If the report
+    /// proposes a priority level, it appends them to the `apf suggest` command that it prints.
     #[doc(hidden)]
     pub fn set_input_flags(&mut self, words: Vec<String>) {
         if let Some(fix) = &mut self.fix {

@@ -11,11 +11,12 @@ pub(in crate::simulate) struct ClientAssumptions {
     /// The index of the `Pace` candidate to use for each client; 0 is the most likely. The special
     /// value [`PACE_CANDIDATES`] means that clients send only the calls in the log.
     pub(super) pace: usize,
-    /// If the log does not show whether a client retries, the default guess is that only worker
-    /// pools do. This flag inverts that guess. With `Pace::LoggedWork`, it also assumes retries for
-    /// a client that resends most rejected calls on its own schedule.
+    /// If it is unknown whether a client retries (`RetryPolicy::Unknown`), the default guess is
+    /// that it does only if it is a worker pool. This flag inverts that guess. With
+    /// `Pace::LoggedWork`, it also assumes retries for a client that resends most rejected calls on
+    /// its own schedule.
     pub(super) inverts_retry_guess: bool,
-    /// Assume that each client has the shortest timeout that is consistent with the log.
+    /// Assume that foreground clients have the shortest timeout that is consistent with the log.
     pub(super) uses_shortest_timeout: bool,
 }
 

@@ -30,9 +30,9 @@ const CONCLUSIVE_SCORE_GAP: f64 = 0.5;
 /// Deliberately wrong offsets, in microseconds, that are added to the expected retry times to
 /// measure how many requests match by chance.
 const CONTROL_OFFSETS: [i64; 3] = [1_000_000, -130_000, -370_000];
-/// A client counts as retrying only if its [`retry_lateness`] score is below this fraction of the
-/// scores at the `CONTROL_OFFSETS`. And it counts as retrying consistently only if this fraction of
-/// the expected retries arrives.
+/// A client's retries count as detected only if their [`retry_lateness`] score is below this
+/// fraction of the scores at the `CONTROL_OFFSETS`. And a client counts as retrying consistently
+/// only if this fraction of the expected retries arrives.
 const EVIDENCE_RATIO: f64 = 0.7;
 /// `Retry-After` depends on the number of 429s in each one-second bucket. kube-apiserver aligns the
 /// buckets with the wall clock, but other servers may not, so this many alignments are tried.

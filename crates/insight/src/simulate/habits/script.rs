@@ -29,7 +29,7 @@ pub(super) struct PoolReplayScript {
     busy_periods: Vec<BusyPeriod>,
     /// The `steps` of all entries in `busy_periods`, concatenated.
     all_steps: Vec<(u64, SimulatedRequest)>,
-    /// The median pause between a worker's calls.
+    /// The median pause between a worker's calls, not counting the `ExtraPause`.
     pub(super) pause: u64,
     span: u64,
 }

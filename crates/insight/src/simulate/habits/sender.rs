@@ -1,4 +1,5 @@
-//! Turns the logged requests with the same user, user agent and address into a simulated client.
+//! Turns the logged calls of one client into a simulated client. The calls have the same user and
+//! user agent, and, except in a background client, the same address.
 
 use std::collections::BTreeSet;
 
@@ -19,8 +20,8 @@ const TIMEOUT_MIN: u64 = SECOND;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum LoggedClientKind {
-    /// Sends watches, Lease requests or requests without a logged duration. These are always
-    /// replayed at their logged times.
+    /// Sends a program's watches and Lease requests, or all its calls if none has a logged
+    /// duration. The calls are replayed as an open loop.
     Background,
     Informer,
     Foreground,
@@ -30,7 +31,8 @@ pub(super) struct LoggedClient {
     pub(super) calls: Vec<ClientCall>,
     pub(super) classes: BTreeSet<usize>,
     /// Whether the client starts a burst only when the previous burst is answered. The replay
-    /// cannot model that, so the report warns of it.
+    /// cannot model that, so the report warns if such clients get many 429s under the new
+    /// configuration.
     pub(super) waits_between_bursts: bool,
     retries: RetryPolicy,
     /// Whether the client resends most rejected calls, but not at the time that `Retry-After`
@@ -135,7 +137,7 @@ impl LoggedClient {
     }
 
     /// The client's peak number of concurrent calls: the logged peak or the largest inferred worker
-    /// count, whichever is higher.
+    /// count, whichever is higher, multiplied as `--scale` asks.
     pub(super) fn max_concurrent_calls(&self) -> usize {
         let workers = self.paces.iter().filter_map(|pace| match pace {
             Pace::Pool(workers, _) | Pace::Capped(workers) => Some(*workers),
@@ -156,7 +158,7 @@ impl LoggedClient {
             && self.classes.iter().any(|class| run.tallies[*class].has_rejections())
     }
 
-    /// Whether the client waits longer in this run than it was seen to wait in the log.
+    /// Whether the client may have waited longer in this run than it was seen to wait in the log.
     pub(super) fn might_time_out(&self, run: &RunResults) -> bool {
         self.shortest_timeout.is_some_and(|timeout| {
             self.classes

@@ -177,7 +177,7 @@ impl SimilarRequests {
     }
 
     /// Sets the service time of each request in `unknown` to the group's mean estimate, capped at
-    /// the request's duration.
+    /// the request's duration. What the cap removes is added to the other requests.
     fn assign_mean_service_time(&self, arrivals: &mut [Arrival]) {
         // If there is no estimate for any of these requests, use each request's full duration as
         // its service time.

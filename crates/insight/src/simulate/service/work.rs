@@ -13,8 +13,8 @@ use crate::trace::Trace;
 /// A group of similar requests needs this many served requests to get its own slowdown curve.
 const CURVE_SAMPLES_MIN: usize = 20;
 
-/// The execution time of each request of one server, in microseconds; 0 for a request that did not
-/// execute.
+/// The execution time of each request of one server, in microseconds; 0 if the request did not
+/// execute or its time is unknown.
 pub(super) type ExecutionMicros = Vec<u32>;
 
 struct Execution {

@@ -168,8 +168,8 @@ impl SlowdownCurve {
             .map_or(edge, |(least, most)| concurrency.clamp(least, most));
         let beyond = concurrency / known;
 
-        // Far above the trusted range, use the geometric mean of these two extremes, unless the log
-        // shows that concurrency causes no slowdown.
+        // Far above the trusted range, use the geometric mean of the continued trend and the
+        // saturated case, unless the log shows that concurrency causes no slowdown.
         let middle =
             beyond.powf((1.0 - trend) / 2.0).min(concurrency / (most * EXTRAPOLATION_FACTOR_MAX));
         let only_waits = self.is_flat() && most - least >= FLAT_SPAN_MIN;

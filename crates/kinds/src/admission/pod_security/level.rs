@@ -48,7 +48,7 @@ impl fmt::Display for Level {
 pub enum Version {
     /// `v1.<minor>`.
     Minor(u64),
-    /// The newest checks.
+    /// The newest checks of the server's Kubernetes release.
     #[default]
     Latest,
 }

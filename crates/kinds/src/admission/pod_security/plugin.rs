@@ -17,7 +17,7 @@ use crate::admission::Refusal;
 pub struct PodSecurity {
     /// The policy for modes that a namespace's labels do not set.
     pub defaults: Policy,
-    /// The users whose requests are not checked.
+    /// The users whose writes of pods and pod templates are not checked.
     pub exempt_users: Vec<String>,
     /// The namespaces whose pods are not checked.
     pub exempt_namespaces: Vec<String>,

@@ -130,7 +130,8 @@ struct MatchingRun {
 struct LineMatcher<'t> {
     old: &'t [&'t str],
     new: &'t [&'t str],
-    /// The indexes at which each line occurs in the new input.
+    /// The indexes at which each line occurs in the new input. Frequent lines are left out (see
+    /// `MANY_LINES`).
     positions: BTreeMap<&'t str, Vec<usize>>,
     steps_left: usize,
 }

@@ -383,8 +383,8 @@ fn check_binding(errors: &mut Errors, spec: &Value, path: &Path) {
     check_match_resources(errors, spec.member("matchResources"), &path.child("matchResources"));
 }
 
-/// Called after the other rules, because kube-apiserver checks `policyName` with a validation tag,
-/// and tags run last.
+/// Called after the rules that are handwritten in kube-apiserver, which checks a validating binding
+/// for a missing `policyName` with a validation tag, and runs tags last.
 fn require_policy_name(errors: &mut Errors, spec: &Value) {
     checks::required(errors, spec, &Path::new("spec"), "policyName");
 }

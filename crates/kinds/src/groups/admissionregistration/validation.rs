@@ -140,7 +140,8 @@ fn validate_wildcard_is_alone(
 }
 
 /// Rejects resources that a wildcard in the list covers. `pods/*` and `*/status` count only against
-/// later entries. Upstream: `validateResources`.
+/// later entries, and `*` only if the last entry without a subresource is another one. Upstream:
+/// `validateResources`.
 fn validate_resources(errors: &mut Errors, rule: &Value, path: &Path) {
     checks::required(errors, rule, path, "resources");
     let items = rule.items("resources");

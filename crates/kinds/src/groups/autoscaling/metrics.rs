@@ -92,7 +92,7 @@ pub(super) fn from_v1(flat: &Value, part: &str) -> Value {
                 _ if target.has("averageUtilization") => "Utilization",
                 _ => "AverageValue",
             };
-            // v1 requires `targetValue` in an Object metric, so "0" means unset.
+            // An Object metric in v1 requires `targetValue`, so "0" beside an average means unset.
             if kind == "AverageValue" && target.text("value") == "0" {
                 target.take_member("value");
             }

@@ -62,7 +62,7 @@ pub(super) fn check(schedule: &str) -> Result<(), String> {
 }
 
 impl Schedule {
-    /// Parses a cron schedule. Errors have the same messages as in kube-apiserver.
+    /// Parses a cron schedule. The error messages are modeled on kube-apiserver's.
     pub fn parse(schedule: &str) -> Result<Self, String> {
         if schedule.is_empty() {
             return Err("empty spec string".to_owned());

@@ -25,7 +25,7 @@ pub(super) const KINDS: &[Kind] = &[
         .on_update(keep_spec)
         .status(empty)
         .on_subresource(defaults::prepare_subresource)
-        // An update cannot change the spec.
+        // An update cannot change the spec, so managedFields ignore it.
         .reset_fields(&[("", &["spec", "status"]), ("status", &["spec", "status.conditions"])])
         .traits(Traits { metadata_with_status: metadata::STATUS_METADATA, ..Traits::PLAIN })
         .subresources(&[("approval", Subresource::Rules(signing::validate_conditions))])

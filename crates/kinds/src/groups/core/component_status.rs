@@ -26,8 +26,9 @@ fn component_status(object: &Value, _: Timestamp) -> Vec<Value> {
     };
     let status = match string(healthy, "/status") {
         "True" => "Healthy",
-        // kube-apiserver would print `Unhealthy` here, but its conditions are never `Unknown`,
-        // because it always probes the component.
+        // kube-apiserver, which probes the component, would print `Unhealthy` here. In this server,
+        // `Unknown` means that nobody holds the component's leader election Lease. The component
+        // may still be healthy and running without leader election.
         "Unknown" => "Unknown",
         _ => "Unhealthy",
     };

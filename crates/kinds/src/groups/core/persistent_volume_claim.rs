@@ -65,8 +65,8 @@ fn prepare_update_claim(claim: &mut Value, old: &Value) {
 /// to the other. A `dataSourceRef` with a namespace is not copied.
 /// Upstream: `NormalizeDataSources`.
 fn normalize_data_sources(spec: &mut Value, old: &Value) {
-    // A `dataSource` other than a claim or VolumeSnapshot is kept only if `dataSourceRef` is set
-    // too, or if the old claim had a data source.
+    // A `dataSource` whose kind is neither PersistentVolumeClaim nor VolumeSnapshot is kept only if
+    // `dataSourceRef` is set too, or if the old spec had a data source.
     let source = spec.member("dataSource");
     let known = matches!(
         (source.text("apiGroup"), source.text("kind")),

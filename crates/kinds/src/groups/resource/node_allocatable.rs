@@ -72,8 +72,8 @@ pub(crate) fn validate_pod_status(errors: &mut Errors, spec: &Value, status: &Va
     }
 }
 
-/// Validates an entry of `nodeAllocatableResourceClaimStatuses` as Kubernetes 1.36 defines it. That
-/// definition has no validation tags.
+/// Validates an entry of `nodeAllocatableResourceClaimStatuses` as Kubernetes 1.36 defines it. In
+/// that release, kube-apiserver has no validation tags for these fields.
 fn validate_claimed_resources(errors: &mut Errors, claim: &Value, path: &Path) {
     for field in ["resourceClaimName", "containers", "resources"] {
         if claim.is_blank(field) {

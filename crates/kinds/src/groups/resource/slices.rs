@@ -17,7 +17,8 @@ use crate::groups::core::pod::validation::{affinity, volume_source};
 const NODE_SELECTION_FIELDS: [&str; 4] =
     ["nodeName", "nodeSelector", "allNodes", "perDeviceNodeSelection"];
 const DEVICES_MAX: usize = 128;
-/// The device limit if any device has taints or a list attribute, or consumes counters.
+/// With `Change::SeparateCounterSets`, the device limit if any device has taints or a list
+/// attribute, or consumes counters.
 const ADVANCED_DEVICES_MAX: usize = 64;
 const COUNTER_SETS_MAX: usize = 8;
 

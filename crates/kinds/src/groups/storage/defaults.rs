@@ -33,7 +33,7 @@ pub(super) fn default_driver(driver: &mut Value, features: &Features) {
     }
 }
 
-/// Increments `metadata.generation` if the spec changed. A new CSIDriver has no generation.
+/// Increments `metadata.generation` if the spec changed. A create does not set that field.
 pub(super) fn prepare_update_driver(driver: &mut Value, old: &Value) {
     if driver.member("spec") != old.member("spec") {
         let generation = old.member("metadata").int("generation").unwrap_or(0);

@@ -5,8 +5,8 @@ use api::status::Status;
 
 use crate::resources::Resource;
 
-/// Fails if the CRD's conversion webhook has an invalid `caBundle`. A bundle of only whitespace
-/// counts as absent, and does not fail.
+/// Fails if the CRD is not established and its conversion webhook has an invalid `caBundle`. A
+/// bundle of only whitespace counts as absent, and does not fail.
 ///
 /// # Errors
 ///

@@ -17,7 +17,8 @@ impl Convert for PruningConversion {
         to_version(object, &self.stored)
     }
 
-    /// This version's defaults are not applied here, because they apply only to request bodies.
+    /// This version's defaults are not applied here, because a read applies only the defaults of
+    /// the version that the object is stored in.
     fn to_served(&self, object: Value) -> Value {
         to_version(object, &self.served)
     }

@@ -1,6 +1,7 @@
 //! Builds the [`Resource`]s that serve a CRD's objects. Crate [`custom`] interprets the CRD.
 //!
-//! A version's schema tree, CEL rules, discovery and OpenAPI are built when first needed.
+//! A version's CEL rules, discovery and OpenAPI are built when first needed. Its schema tree is
+//! dropped after compiling, and parsed again when first needed.
 
 pub(crate) mod ca_bundle;
 mod convert;

@@ -9,9 +9,9 @@ use crate::objects::metadata;
 use crate::options::DeleteOptions;
 
 impl Deletion<'_> {
-    /// Whether the object is already waiting for its deletion, and this request does not shorten
-    /// the wait. Such a request changes nothing: it skips admission, and its propagation policy is
-    /// ignored.
+    /// Whether the object is already being deleted, and either waits for a grace period that this
+    /// request does not shorten, or is held by its strategy. Such a request changes nothing: it
+    /// skips mutating and validating admission, and its propagation policy is ignored.
     pub(super) fn is_redundant_delete(&self, object: &Value, options: &DeleteOptions) -> bool {
         let keeps_grace_period = current_grace_period(object).is_some_and(|current| {
             requested_grace_period(options).is_none_or(|asked| asked >= current)

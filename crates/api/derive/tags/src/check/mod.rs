@@ -22,7 +22,7 @@ pub struct CheckError {
     pub type_index: usize,
     /// The JSON name of the field; `None` for the type itself.
     pub field: Option<String>,
-    /// The index of the tag within the field or type. `None` if no single tag is at fault.
+    /// The index of the faulty tag among the tags of the field or type, if it is known.
     pub tag: Option<usize>,
     /// The error message, worded like that of Kubernetes' `validation-gen`.
     pub text: String,

@@ -8,8 +8,8 @@ use super::super::edges::MIRROR_ANNOTATION;
 use super::{Lookup, Operation, Write, items};
 use crate::authorize::ResourceTarget;
 
-/// The verb that lets a kubelet use a signer that the pod does not name. The signer's name is the
-/// resource of that permission.
+/// The verb that lets a kubelet use a signer that the pod does not name. The resource of that
+/// permission is the signer's name, with `:` in place of `/`.
 const SIGNER_VERB: &str = "request-serviceaccounts-podcertificate-signer";
 
 pub(super) fn check(node: &str, write: &Write<'_>, lookup: &dyn Lookup) -> Result<(), String> {

@@ -1,4 +1,5 @@
-//! Restricts a kubelet's TokenRequests to its own pods and the audiences that they use.
+//! Restricts a kubelet's TokenRequests to its own pods, and to the audiences that the pod uses or
+//! that the kubelet has been granted.
 
 use serde_json::Value;
 use validation::text::go_quote;

@@ -47,7 +47,8 @@ impl PolicyLine {
     }
 
     /// A key that is equal for objects that differ only in their names and in their rules or
-    /// subjects and `roleRef`. Such objects can be created as copies of one another.
+    /// subjects and `roleRef`. Such objects can be created as copies of one another. An object with
+    /// neither rules nor subjects has a key of its own.
     #[must_use]
     pub fn form(&self) -> [&str; 2] {
         let [before, _, after, content] = self.parts();

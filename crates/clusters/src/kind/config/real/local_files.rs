@@ -56,11 +56,12 @@ pub(super) struct LocalFiles<'a> {
     written: usize,
     /// The path of each copy, and the path of the user's original.
     copies: Vec<(String, String)>,
-    /// Each flag whose file is mounted, with that file's path on this machine.
+    /// The mounted files that the check reads: the flag that leads to each, and its local path.
     pub(super) mounted: Flags,
     /// The files that a node has only through its mounts. Maps container paths to local paths.
     pub(super) needed: BTreeMap<PathBuf, String>,
-    /// Each flag whose file no mount provides, with the reason.
+    /// The flag and the reason for each file that the container may lack. Files that kubeadm
+    /// generates, the system's CAs and devices are not listed, because they need no mount.
     pub(super) unseen: Vec<(String, FileError)>,
     /// The paths of a generated certificate and key, which replace any that are not mounted.
     stand_ins: [String; 2],
@@ -144,8 +145,8 @@ impl<'a> LocalFiles<'a> {
         self.file(name, name, Path::new(value), format(name).unwrap_or(FileFormat::Plain))
     }
 
-    /// Checks a path that the server would write. The startup checks cannot be used for that: they
-    /// write files, and the server runs as root while this command may not.
+    /// Checks a path that the server would write. The server's own code cannot be used for that: it
+    /// would create files, and the server runs as root while this command may not.
     fn check_written(&mut self, name: &str, path: &Path) -> Result<(), FileError> {
         let Ok(on_host) = self.mounts.in_container(path) else { return Ok(()) };
         if on_host.is_read_only {

@@ -140,7 +140,7 @@ fn check_planes(
         }
 
         let checked = server_on(node)?.check(check)?;
-        // kind copies the first node's keys to the others.
+        // Warn about token keys only for the first node, because kind copies its keys to the rest.
         if position == 0 {
             warnings.extend(checked.warning.map(str::to_owned));
         }

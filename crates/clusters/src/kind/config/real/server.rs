@@ -23,7 +23,8 @@ use super::{CheckFiles, Error, token_keys};
 pub(super) const RELEASE: &str = "emulated-version";
 const ADMISSION: &str = "admission-control-config-file";
 
-/// kubeadm's default flags that matter to the checks, except for key files and `FRONT_PROXY`.
+/// kubeadm's default flags that matter to the checks. `Server::all_flags` adds the key files, the
+/// Service range and `FRONT_PROXY`.
 const KUBEADM_FLAGS: [(&str, &str); 4] = [
     ("allow-privileged", "true"),
     ("enable-admission-plugins", "NodeRestriction"),
@@ -83,7 +84,7 @@ impl Server {
         let generator =
             Generator { config: &config, cluster: "kind", release: release.unwrap_or_default() };
 
-        // These warnings are discarded, because they concern only simulated clusters.
+        // Discard the warnings, which even our own patches for the other format cause.
         let mut warnings = Warnings::default();
         let mut nodes = configure(&generator, &mut warnings)?;
 
@@ -197,7 +198,7 @@ impl Server {
         }
 
         // Whether a manifest is accepted depends on the stored objects, the other manifests
-        // and admission.
+        // and admission, so the manifests are tried only if all three are known here.
         let is_store_new =
             !self.has_external_etcd && kubeadm::last(&self.flags, "etcd-servers").is_none();
         let count = |flags: &Flags, name| flags.iter().filter(|flag| flag.0 == name).count();

@@ -6,7 +6,7 @@ use serde_json::Value;
 use super::{Finding, container_finding, forbidden_values};
 use crate::admission::pod_security::pod::{Pod, containers, quoted};
 
-/// The capabilities that container runtimes grant by default.
+/// The capabilities that Docker and containerd grant by default, except `NET_RAW`.
 const RUNTIME_DEFAULTS: [&str; 13] = [
     "AUDIT_WRITE",
     "CHOWN",

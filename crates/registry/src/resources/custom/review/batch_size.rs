@@ -32,8 +32,8 @@ impl BatchSize {
         self.next
     }
 
-    /// Records a successful call, and picks the largest next batch that is expected to finish
-    /// within [`TARGET_CALL_DURATION`].
+    /// Records a successful call, and uses its duration to size the next batch, aiming for
+    /// [`TARGET_CALL_DURATION`].
     pub(super) fn record_success(&mut self, objects: usize, took: Duration) {
         // Ignore a partial batch: its duration says little about a full one.
         if objects < self.next {

@@ -21,8 +21,8 @@ pub(crate) fn fill(pod: &mut Value, features: &Features) {
     }
 }
 
-/// With `PodLevelResourcesFixDefaulting`, defaults a new pod's pod-level resources after admission,
-/// so that injected containers are counted. Upstream: `DefaultPodLevelResources`.
+/// With `PodLevelResourcesFixDefaulting`, defaults a new pod's pod-level resources after mutating
+/// admission, so that injected containers are counted. Upstream: `DefaultPodLevelResources`.
 pub(super) fn prepare(pod: &mut Value, old: Option<&Value>, features: &Features) {
     if !features.on(Gate::PodLevelResourcesFixDefaulting) {
         return;
@@ -83,8 +83,8 @@ fn default_requests(spec: &mut Value) {
     add_missing(spec, "requests", requests);
 }
 
-/// If every container has a limit for CPU or memory, the pod-level limit defaults to their sum, or
-/// to the pod-level request if that is higher.
+/// If every container has a limit for CPU or memory, the pod-level limit defaults to the aggregate
+/// of those limits, or to the pod-level request if that is higher.
 fn default_limits(spec: &mut Value) {
     let mut limits = container_sums(spec, "limits");
     limits.retain(|name, sum| {

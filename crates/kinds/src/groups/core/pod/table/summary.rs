@@ -53,7 +53,8 @@ impl PodSummary {
         }
     }
 
-    /// Adds the init container statuses, and returns whether the pod is still initializing.
+    /// Adds the init container statuses up to the first container that has neither succeeded nor
+    /// started as a sidecar. Returns whether there is such a container.
     fn add_init_containers(&mut self, pod: &Value, sidecars: &Sidecars<'_>) -> bool {
         let total = list(pod, "/spec/initContainers").len();
         for (index, status) in list(pod, "/status/initContainerStatuses").iter().enumerate() {

@@ -1,4 +1,5 @@
-//! Validation of containers. Errors are reported in kube-apiserver's order.
+//! Validation of containers. The order of the checks matters, because tests compare the errors in
+//! order with those recorded from kube-apiserver.
 
 use std::collections::BTreeSet;
 
