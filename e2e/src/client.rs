@@ -21,7 +21,7 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// [`Error::Io`] or [`Error::Tls`]
+    /// [`Error::Io`] or [`Error::Tls`], or `Error::Address` if the host is not a valid server name.
     pub fn connect(target: &Target) -> Result<Self, Error> {
         let timeouts = Timeouts::of_seconds(REQUEST_WAIT.as_secs());
         let connection = BufReader::new(target.address.connect(timeouts)?);

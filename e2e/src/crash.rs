@@ -29,7 +29,7 @@ use crate::usage;
 const OBJECT_BYTES: [usize; 4] = [300, 3_000, 30_000, 200_000];
 const OBJECTS: usize = 6;
 
-/// The maximum number of acknowledged writes before a kill.
+/// The maximum number of acknowledged writes that a kill waits for.
 const CHANGES_MAX: u64 = 120;
 
 /// The maximum extra delay before the kill, so that it can hit any stage of a write.
@@ -65,9 +65,9 @@ pub struct Plan {
 pub struct Report {
     /// Kills while the server was serving.
     pub serving: u32,
-    /// Kills while the server was creating its store.
+    /// Kills that were timed to hit the server while it creates its store.
     pub first_starts: u32,
-    /// Kills while the server was loading its store.
+    /// Kills that were timed to hit the server while it loads its store.
     pub starts: u32,
     /// Acknowledged writes, all of which survived.
     pub acknowledged: u64,
@@ -81,7 +81,7 @@ pub struct Report {
     pub resumed_after_kill: u32,
     /// Watches that got 410 Gone after a kill.
     pub expired_after_kill: u32,
-    /// The largest size of the store on disk, in bytes.
+    /// The largest size of the store on disk at the end of a round, in bytes.
     pub disk_bytes: u64,
 }
 

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 /// An error in running a step, reading a file or controlling a server.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// I/O on a socket or a pipe failed.
+    /// I/O on a socket or a pipe, or another system call, failed.
     #[error("{doing}: {source}")]
     Io {
         /// The operation that failed.
@@ -13,7 +13,7 @@ pub enum Error {
         /// The underlying error.
         source: std::io::Error,
     },
-    /// A file cannot be read or written.
+    /// A file cannot be read, written or executed.
     #[error("{}: {source}", path.display())]
     File {
         /// The file.
@@ -44,7 +44,7 @@ pub enum Error {
     /// A step names a stream that no step opened.
     #[error("no stream named {0} is open")]
     Stream(String),
-    /// `--server` or the server's ready line holds no usable address.
+    /// A URL, such as that of `--server` or of a server's ready line, holds no usable address.
     #[error("{0} does not look like https://host:port")]
     Address(String),
     /// A program cannot be run, or misbehaves.

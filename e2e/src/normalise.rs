@@ -145,7 +145,7 @@ impl Symbols {
 const FRACTION_BYTES: usize = ".123456789".len();
 
 /// The placeholder for a time and the padding after it in a text table. A fraction that happens to
-/// end in zeros is printed shorter and padded more, so that extra padding is removed.
+/// end in zeros is printed shorter and padded more. This function removes the extra padding.
 fn time_symbol(time: &Captures<'_>) -> String {
     let fraction = time.get(1).map_or(FRACTION_BYTES, |fraction| fraction.len());
     let padding = time.get(2).map_or("", |padding| padding.as_str());

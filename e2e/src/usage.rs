@@ -11,7 +11,7 @@ pub fn kilobytes(pid: u32, line: &str) -> Option<u64> {
     number(&process_status(pid)?, line, " kB")
 }
 
-/// The number of threads of a process; `None` if there is no such process.
+/// The number of threads of a process; `None` if it does not exist or the system is not Linux.
 #[must_use]
 pub fn threads(pid: u32) -> Option<u64> {
     number(&process_status(pid)?, "Threads", "")

@@ -438,8 +438,8 @@ mod etcd {
         assert_eq!(review["status"]["user"]["username"], "system:bootstrap:abcdef");
     }
 
-    /// An import gives all keys new revisions in arbitrary order, so revisions do not show whether
-    /// an object is older than its CRD.
+    /// An import into etcd gives all keys new revisions in arbitrary order, so revisions do not
+    /// show whether an object is older than its CRD.
     #[test]
     #[ignore = "needs etcd"]
     fn replicas_that_start_together_migrate_an_imported_object_in_a_removed_version() {

@@ -19,7 +19,7 @@ const FLOW_CONTROL: &str = "/apis/flowcontrol.apiserver.k8s.io/v1";
 const RESOURCES: [&str; 2] = ["flowschemas", "prioritylevelconfigurations"];
 /// With this many ConfigMaps of 10 kB, a LIST takes several seats.
 const CONFIG_MAPS: usize = 60;
-/// The metrics that `apiserver apf` reads or predicts.
+/// The metrics that are recorded. `apiserver apf` reads or predicts them.
 const METRICS: [&str; 7] = [
     "apiserver_resource_objects{",
     "apiserver_resource_size_estimate_bytes{",

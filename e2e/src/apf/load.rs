@@ -18,7 +18,7 @@ use crate::harness::all_at_once;
 use crate::http::Timeouts;
 use crate::rng::SeededRng;
 
-/// More than the number of requests that can be queued and executing at once.
+/// More than the number of requests that the recorded loads have queued and executing at once.
 const CONNECTIONS: usize = 400;
 /// The recording fails if a request is sent this much later than planned, because the load would
 /// no longer be an open loop.

@@ -36,7 +36,7 @@ impl Program {
         }
     }
 
-    /// Starts the server without waiting until it is ready.
+    /// Starts the server without extra flags. It may not be ready when this returns.
     pub(super) fn start(&self, folder: &Path) -> Result<Running, Error> {
         self.start_with(folder, &[])
     }

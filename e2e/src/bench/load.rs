@@ -155,7 +155,8 @@ enum Prepared {
 }
 
 impl<'a> Trial<'a> {
-    /// Creates the objects that the requests need, and opens the connections.
+    /// Creates the objects that the requests need, and opens the connections. For `GetSame`, call
+    /// `create_same` first.
     pub(super) fn new(
         target: &'a Target,
         kind: RequestKind,

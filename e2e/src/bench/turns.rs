@@ -14,7 +14,8 @@ use crate::harness::{Folder, Program, Running};
 /// concurrency drops to one at the end of a turn.
 const TURN: Duration = Duration::from_millis(500);
 
-/// The wait for a server's background work after start-up. kube-apiserver needs a few seconds more.
+/// The wait for a server's background work after start-up. kube-apiserver's background work goes on
+/// for a few seconds after this wait.
 const SETTLING: Duration = Duration::from_secs(2);
 
 /// A server that is paused between its turns.

@@ -50,7 +50,7 @@ pub enum Action {
     Open(Open),
     /// Sends a GET without waiting for its response.
     BeginGet(Open),
-    /// Collects the events that an open watch has received so far.
+    /// Waits for events of an open watch, and takes all that have not been collected yet.
     Collect(Collect),
     /// Sends requests except for their last byte, so that they hold their seats.
     Begin(Begin),
@@ -156,7 +156,7 @@ pub struct Look {
     pub compare: Compare,
     /// The headers to compare, in lower case. `None` selects a default set.
     pub keep_headers: Option<Vec<String>>,
-    /// If set, only the values at these JSON pointers are compared.
+    /// If set, a JSON body is compared only at these JSON pointers.
     pub select: Option<Vec<String>>,
     /// Variables to capture for later steps, as name and JSON pointer.
     pub capture: Vec<(String, String)>,

@@ -84,7 +84,8 @@ impl Upstream {
         Ok(if broken.is_empty() && !ran_none { ExitCode::SUCCESS } else { ExitCode::FAILURE })
     }
 
-    /// Returns the specs to run, and the claimed specs that are missing from the test binary.
+    /// Returns the specs to run and, with `--claimed`, the claimed specs that the test binary
+    /// lacks.
     fn choose(&self, claims: &Claims) -> Result<(Vec<String>, Vec<String>), Error> {
         let listing = Listing::of(&self.test_binary)?;
         if self.claimed {

@@ -53,7 +53,8 @@ pub(super) enum Origin {
     Default,
     /// An earlier version. The behaviour has not changed up to the default version.
     Since(Version),
-    /// The last version that had these API versions. This project's server can still serve them.
+    /// An earlier version, whose beta API has since been removed. This project's server can still
+    /// serve that API.
     Removed(Version),
 }
 

@@ -120,7 +120,7 @@ fn has_status(step: &ObservedStep<'_>, listed: Option<u16>) -> bool {
     }
 }
 
-/// `None` if the step agrees, or was not reached because an earlier one failed.
+/// `None` if the step agrees, or was not reached because an earlier one could not be run.
 fn failure(step: &ObservedStep<'_>) -> Option<Failure> {
     let (expected, actual) = match &step.observation {
         Observation::NotReached => return None,

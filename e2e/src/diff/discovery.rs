@@ -76,7 +76,7 @@ impl Resource {
     }
 
     /// Whether a stored object configures the server, or the server's own controllers write to it.
-    /// Only built-in seeds of these kinds are stored, because a seed from the user's manifests
+    /// Trials store only built-in seeds of these kinds, because a seed from the user's manifests
     /// could make the server call a webhook.
     pub(super) fn configures_server(&self) -> bool {
         let groups = ["admissionregistration", "apiextensions", "apiregistration", "flowcontrol"];

@@ -1,9 +1,10 @@
 //! The differential tester: sends the same mutants of valid objects to kube-apiserver (the
 //! reference) and to this project's server (the candidate), and reports where they differ.
 //!
-//! A seed is a valid object, and a mutant is a seed with a few edits. Seeds are really stored, and
-//! mutants are sent as dry runs. A mutant that both servers accept can become a seed. For mutants,
-//! neither server runs controllers or the ServiceAccount plugin.
+//! A seed is a valid object, and a mutant is a seed with a few edits. `run` sends mutants as dry
+//! runs, after really storing the seed if the operation needs an existing object. A mutant that
+//! both servers accept can become a seed. While mutants are compared, neither server runs the
+//! ServiceAccount plugin or the controllers of kube-controller-manager.
 
 pub(crate) mod admission;
 pub(crate) mod applies;
@@ -49,7 +50,7 @@ const MUTANTS_SHARE: f64 = 0.7;
 /// Settings of a differential test.
 #[derive(Debug, Clone, Default)]
 pub struct Plan {
-    /// The same seed and manifests give the same mutants.
+    /// The seed of the RNG that chooses the mutants.
     pub seed: u64,
     /// Files and folders with more objects to start from.
     pub manifests: Vec<PathBuf>,
@@ -59,7 +60,7 @@ pub struct Plan {
     pub count: Option<usize>,
     /// How long the run may take.
     pub time_limit: Option<Duration>,
-    /// The maximum number of attempts to shrink each difference.
+    /// The maximum number of attempts to shrink each difference, besides dropping a mutant's edits.
     pub shrink_steps: usize,
 }
 

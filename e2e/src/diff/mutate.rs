@@ -9,7 +9,7 @@ use super::values;
 use crate::harness::items;
 use crate::rng::SeededRng;
 
-/// The percentage of mutants that also change a neighbouring field.
+/// The percentage of mutants that also try to change a neighbouring field.
 const PAIR_PERCENT: u64 = 30;
 
 struct Mutant<'a> {

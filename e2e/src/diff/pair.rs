@@ -223,7 +223,8 @@ impl Pair {
             self.send(side, &delete)?;
         }
 
-        // If the object is not deleted, the next create reports that as a difference.
+        // A timeout is ignored: if only one server keeps the object, creating it again shows a
+        // difference.
         if released.is_accepted() {
             self.wait(side, path, |outcome| (outcome.code == 404).then_some(()))?;
         }

@@ -35,7 +35,7 @@ pub struct Tally {
     pub sent: usize,
     /// Requests that kube-apiserver rejected.
     pub rejected: usize,
-    /// Requests whose responses differ, by their worst difference.
+    /// Requests whose responses differ, by their worst difference. Known changes do not count.
     pub differing: BTreeMap<Class, usize>,
     /// How many schema fields could be mutated. A field counts once for each operation that can
     /// write it.

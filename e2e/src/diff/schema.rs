@@ -40,7 +40,7 @@ pub(super) enum Shape {
 
 #[derive(Debug)]
 pub(super) struct Field {
-    /// A name of the form `Type.field`, which is the same wherever the type is used.
+    /// A name such as `Type.field` or `Type.field[]`, which is the same wherever the type is used.
     pub(super) label: String,
     pub(super) step: FieldAccess,
     pub(super) shape: Shape,
@@ -53,7 +53,7 @@ pub(super) struct Field {
     pub(super) edges: Vec<Value>,
 }
 
-/// All fields of a kind. Index 0 is the object itself.
+/// The fields of a kind that can be mutated. Index 0 is the object itself.
 #[derive(Debug)]
 pub(super) struct Schema(pub(super) Vec<Field>);
 
@@ -71,7 +71,7 @@ impl Schema {
         Some(Self(builder.fields))
     }
 
-    /// The indexes of the fields on the path from the object to `field`, inclusive.
+    /// The indexes of the fields on the path from a top-level field to `field`, inclusive.
     pub(super) fn chain(&self, field: usize) -> Vec<usize> {
         let up = std::iter::successors(Some(field), |id| Some(self.0[*id].parent));
         let mut chain: Vec<_> = up.take_while(|id| *id != 0).collect();

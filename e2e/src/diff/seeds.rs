@@ -18,7 +18,7 @@ use crate::harness::items;
 
 pub(super) const CRDS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 
-/// The size limit of a seed. Larger objects are slow and add little coverage.
+/// The size limit of a seed that is not built in. Larger objects are slow and add little coverage.
 pub(super) const MAX_SEED_BYTES: usize = 16 << 10;
 
 #[derive(Debug, Clone)]
@@ -109,8 +109,8 @@ fn read(plan: &Plan, report: &mut Report) -> Result<Vec<Seed>, Error> {
     Ok(manifests.objects.into_iter().enumerate().map(seed).collect())
 }
 
-/// Makes a seed of a manifest. Of its metadata, the labels and annotations are kept. `None` if it
-/// is too large.
+/// Makes a seed of a manifest. Of its metadata, the labels and annotations are kept, and the name
+/// if the kind does not allow an arbitrary one. `None` if the manifest is too large.
 fn adapted(manifest: &Value) -> Option<Seed> {
     if manifest.to_string().len() > MAX_SEED_BYTES {
         return None;

@@ -17,7 +17,7 @@ pub(super) const NO_CONTROLLERS: &str = "--controllers=-namespace";
 
 const PRIVILEGED: &str = "--allow-privileged=true";
 
-/// The feature gates that change the API, and are on in 1.37 but off in 1.34.
+/// Feature gates that bring the API of 1.34 closer to that of 1.37, where they are on by default.
 const GATES: &str = "ClearingNominatedNodeNameAfterBinding ClusterTrustBundle \
     ClusterTrustBundleProjection ContainerRestartRules DRAConsumableCapacity \
     DRADeviceBindingConditions DRADeviceTaints DRAExtendedResource DRAPartitionableDevices \
@@ -26,7 +26,8 @@ const GATES: &str = "ClearingNominatedNodeNameAfterBinding ClusterTrustBundle \
     NominatedNodeNameForExpectation PodCertificateRequest PodTopologyLabelsAdmission \
     RelaxedServiceNameValidation ResourceHealthStatus SELinuxMount StrictIPCIDRValidation";
 
-/// Launch settings for this project's server, without controllers, as kube-apiserver has none.
+/// Launch settings for this project's server. Its controllers are off, because kube-apiserver is
+/// compared without a kube-controller-manager.
 #[must_use]
 pub fn launch(binary: &Path, folder: &Path) -> Launch {
     Launch::new(binary, folder, Backend::Memory)
@@ -59,7 +60,7 @@ impl KubeApiserver {
         Self::start_with_gates(programs, folder, &gates.join(","))
     }
 
-    /// Like [`Self::start`], with these feature gates instead of the latest release's gates.
+    /// Like [`Self::start`], with these feature gates instead of those that imitate 1.37.
     ///
     /// # Errors
     ///

@@ -78,7 +78,7 @@ pub(super) fn map_key(map: &Field, rng: &mut SeededRng) -> String {
     }
 }
 
-/// Go's zero value for a shape, which means unset unless the field is a pointer.
+/// The empty value of a shape. For most fields that are not pointers in Go, it means unset.
 pub(super) fn empty(shape: Shape) -> Value {
     match shape {
         Shape::Object | Shape::Map | Shape::Any => json!({}),

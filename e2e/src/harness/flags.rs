@@ -70,8 +70,9 @@ pub(crate) fn signing_key_flags(folder: &Path) -> Result<Vec<String>, Error> {
     ])
 }
 
-/// Returns a symlink named `kube-apiserver` to `binary`, and certificate flags. Together they put
-/// this project's server into cluster mode. They also work for kube-apiserver.
+/// Returns a symlink named `kube-apiserver` to `binary`, and certificate flags. Together with
+/// `--etcd-servers`, they put this project's server into cluster mode. They also work for
+/// kube-apiserver.
 pub(crate) fn cluster_mode(binary: &Path, folder: &Path) -> Result<(PathBuf, Vec<String>), Error> {
     let link = folder.join("kube-apiserver");
     if !link.exists() {

@@ -92,7 +92,7 @@ impl Address {
     ///
     /// # Errors
     ///
-    /// [`Error::Io`] or [`Error::Tls`]
+    /// [`Error::Io`] or [`Error::Tls`], or `Error::Address` if the host is not a valid server name.
     pub fn connect(&self, timeouts: Timeouts) -> Result<Connection, Error> {
         self.connect_as(timeouts, &Introduction::default())
     }
@@ -101,7 +101,7 @@ impl Address {
     ///
     /// # Errors
     ///
-    /// [`Error::Io`] or [`Error::Tls`]
+    /// Those of `connect`, or `Error::Http` if the client certificate or key is not valid PEM.
     pub fn connect_as(
         &self,
         timeouts: Timeouts,

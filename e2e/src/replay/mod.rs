@@ -35,7 +35,7 @@ pub struct Options {
 ///
 /// # Errors
 ///
-/// If the file cannot be read. A failing case is an outcome, not an error.
+/// If the file cannot be read or parsed. A failing case is an outcome, not an error.
 pub fn file(
     target: &Target,
     path: &Path,

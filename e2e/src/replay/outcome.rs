@@ -53,7 +53,7 @@ pub struct CaseOutcome {
     pub name: String,
     /// The steps that were compared or could not be run. Empty if the case was skipped.
     pub steps: Vec<StepOutcome>,
-    /// Whether the case was skipped because kubectl is missing.
+    /// Whether the case was skipped because no suitable kubectl was found.
     pub skipped: bool,
 }
 

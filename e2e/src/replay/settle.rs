@@ -60,7 +60,7 @@ fn unsettled(target: &Target) -> Option<BTreeSet<String>> {
     Some(schemas.chain(left).map(str::to_owned).collect())
 }
 
-/// The priority levels in a debug dump that are not quiescing.
+/// The priority levels in a debug dump whose `IsQuiescing` column is `false`.
 fn active_levels(dump: &str) -> impl Iterator<Item = &str> {
     let column = dump.lines().next().unwrap_or_default();
     let column = column.split(',').position(|heading| heading.trim() == "IsQuiescing");

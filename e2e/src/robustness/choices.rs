@@ -24,7 +24,8 @@ const WIDE_BYTES_PER_MEGABYTE: usize = 8_000;
 const CROWD_PER_MEGABYTE: usize = 8;
 const PACKAGES_PER_MEGABYTE: usize = 2;
 const REJECTED_CLIENTS_PER_MEGABYTE: usize = 1;
-/// The `Crowd` may have this many times more ClusterRoles than CRDs, policies or FlowSchemas.
+/// The limit on ClusterRoles in the `Crowd`, divided by this, limits its CRDs, its policies and its
+/// FlowSchemas.
 const ROLES_PER_OTHER: usize = 8;
 /// A mixed round installs only one in this many of the packages of the controllers' round.
 const MIXED_PACKAGES_DIVISOR: usize = 8;
@@ -295,7 +296,7 @@ fn controllers(collections: &[Collection], megabytes: usize, rng: &mut SeededRng
     round
 }
 
-/// A round in which `count` clients of one user repeat one job, and nothing else happens.
+/// A round with only `count` clients, which all repeat one job as the same user.
 pub(super) fn alone(count: usize, job: Job) -> Round {
     let clients = vec![Client { job, user: 0, pause: Duration::ZERO }; count];
     Round { clients, failure: None, summary: vec![format!("only {count} × {job:?}")] }

@@ -63,7 +63,8 @@ struct ControlSample {
 pub(super) struct Control {
     server: Running,
     samples: Mutex<Vec<ControlSample>>,
-    /// When each renewal on the server under test began, and how long it took.
+    /// When each renewal on the server under test began, and how long it took. Renewals during or
+    /// just after an injected failure are left out.
     renewals: Mutex<Vec<(Instant, Duration)>>,
 }
 
@@ -179,7 +180,7 @@ impl Control {
 }
 
 /// Whether `APISERVER_TEST_SEED` is unset or empty. With that seed's small thresholds, the server
-/// treats a Lease renewal as long work, and queues it behind large requests.
+/// may treat a Lease renewal as long work, and queue it behind large requests.
 fn has_usual_thresholds() -> bool {
     std::env::var_os("APISERVER_TEST_SEED").is_none_or(|seed| seed.is_empty())
 }

@@ -199,8 +199,8 @@ impl Collection {
         &TEXT[start..start + bytes]
     }
 
-    /// Reads an object, and checks that it is intact. `api_version` is `None` if only its metadata
-    /// was requested. Returns `None` for an object without an index, such as the marker.
+    /// Reads an object, and checks that it is intact. Without `api_version`, only its metadata is
+    /// checked. Returns `None` for an object without an index, such as the marker.
     pub(super) fn read(
         &self,
         object: &Value,

@@ -67,7 +67,8 @@ pub struct Plan {
     /// The total time of the mixed rounds. Before them, a hot loop may run alone for half to twice
     /// as long.
     pub lasts: Duration,
-    /// The most data that a seed may choose, in megabytes. It also scales the costliest objects.
+    /// The scale of the data, in megabytes: each collection holds up to about a third of it, but
+    /// at least a few objects. It also scales the costliest objects and the configuration.
     pub megabytes: usize,
 }
 

@@ -23,7 +23,8 @@ const BASE_BYTES: usize = 200 * MEGABYTE;
 const WATCH_HISTORY_BYTES: usize = 64 * MEGABYTE;
 const ALL_WATCH_HISTORIES_BYTES: usize = 192 * MEGABYTE;
 const STORE_HISTORY_BYTES: usize = 256 * MEGABYTE;
-/// A server that keeps every old version exceeds the memory bound only after this many bytes.
+/// How many bytes a hot loop should write, so that a server that keeps every old version exceeds
+/// the memory bound.
 const CONCLUSIVE_BYTES: usize = 4 * STORE_HISTORY_BYTES;
 /// How many times its size an object may take in memory while it is stored.
 const STORED_FACTOR: usize = 4;
@@ -50,7 +51,8 @@ const OVERWRITTEN_BYTES: usize = 1_000_000;
 /// interval must be free of periodic work.
 const REST_MIN: Duration = Duration::from_secs(3);
 const REST_MAX: Duration = Duration::from_secs(12);
-/// The writes that are allowed while idle on etcd, where replicas renew their Lease and their keys.
+/// The writes that are allowed while idle on etcd. There the leader may renew its Lease, and each
+/// replica may renew a key that shows that it is alive.
 const WRITES_PER_SECOND_ON_ETCD: u64 = 2;
 /// An idle server may use at most `1 / CORE_PARTS` of a CPU core.
 const CORE_PARTS: u32 = 20;
@@ -187,7 +189,8 @@ fn in_use(scenario: &Scenario, job: Job) -> usize {
         return if let Job::Install { packages } = job { packages * PACKAGE_BYTES } else { 0 };
     };
     let collection = &scenario.collections[at];
-    // The server holds a whole list in memory for custom resources, and when it audits responses.
+    // The server holds a whole list in memory if it converts custom resources between versions, or
+    // if it audits responses.
     let is_held = collection.kind == Kind::Widget
         || scenario.setup.audit.is_some_and(|audit| audit.level == "RequestResponse");
     let bytes = if is_held && matches!(job, Job::Read(_) | Job::Herd(_)) {

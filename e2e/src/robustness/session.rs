@@ -25,7 +25,7 @@ pub(super) const PATIENCE: Duration = Duration::from_secs(120);
 /// A request that has taken this long may have met the server's request timeout.
 const TIMED_OUT: Duration = Duration::from_secs(50);
 /// The limit for a request that timed out, or that got a 429 while waiting for changed rules.
-/// Either is a violation, unless the machine was very slow or a failure was injected meanwhile.
+/// If it took longer than this, that is a violation, unless a failure was injected meanwhile.
 const HANG: WaitAllowance = WaitAllowance { fixed: Duration::from_secs(20), work: 1_000 };
 /// The server may reject a body above this size without reading it, and then closes an HTTP/1.1
 /// connection.
@@ -39,7 +39,8 @@ const STREAM_TIMEOUTS: Timeouts = Timeouts { each: Duration::from_secs(60), whol
 /// Why a request did not get an expected response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum RequestFailure {
-    /// It had no effect: it was not sent, or it got a 429 or (on etcd) a 503 with `Retry-After`.
+    /// It had no effect: it was not sent, or it got a 429 or (on etcd) a 503 with `Retry-After`. A
+    /// list that got a 410 also counts as rejected.
     Rejected,
     /// It may or may not have had its effect.
     Unknown,

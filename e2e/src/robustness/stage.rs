@@ -79,7 +79,8 @@ pub(crate) struct Shared {
     pub(super) webhooks: Webhooks,
     pub(super) generations: Generations,
     pub(crate) tally: Tally,
-    /// The total bytes of all versions that were written, by kind.
+    /// An estimate of the bytes of all versions that were written, by kind. The writes of
+    /// `note_small_writes` count as ConfigMaps.
     pub(super) written: Mutex<BTreeMap<Kind, usize>>,
     pub(super) last_timeout: Mutex<Option<Instant>>,
     pub(super) suspects: Mutex<Vec<SuspectWait>>,

@@ -31,8 +31,8 @@ pub(crate) enum Count {
     Cascades,
     /// Finished installations, including failed ones.
     Installations,
-    /// An upper bound on the writes outside the collections, including the resulting writes of
-    /// controllers.
+    /// An upper bound on the writes of elections, operators and installers, including the resulting
+    /// writes of controllers.
     OtherWrites,
     Violations,
 }

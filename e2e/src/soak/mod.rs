@@ -41,8 +41,8 @@ pub struct Plan {
     pub lasts: Duration,
     /// The number of clients that read and write.
     pub workers: u32,
-    /// The maximum request rate of all workers together. The watch cache's size depends on the
-    /// rate, so memory is flat only if the rate is steady.
+    /// The maximum request rate of all workers together, where a paged list counts once. The watch
+    /// cache's size depends on the rate, so memory is flat only if the rate is steady.
     pub requests_per_second: u32,
     /// The number of clients that watch.
     pub watchers: u32,
@@ -53,7 +53,7 @@ pub struct Plan {
 pub struct Soak {
     /// The samples taken after the warm-up, in order.
     pub samples: Vec<Sample>,
-    /// The number of requests that got a response.
+    /// The number of requests that got a response, without watches and slowly read lists.
     pub requests: u64,
     /// The number of watches opened.
     pub watches: u64,

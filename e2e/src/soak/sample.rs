@@ -28,7 +28,7 @@ pub struct Sample {
     pub median: Duration,
     /// The 99th percentile of latency since the previous sample.
     pub slowest: Duration,
-    /// The number of responses since the previous sample.
+    /// The number of responses whose latency was measured since the previous sample.
     pub requests: usize,
 }
 

@@ -20,7 +20,7 @@ pub use report::{Report, Spec, State};
 
 /// The specs of the API machinery.
 pub const FOCUS: &str = r"\[sig-api-machinery\]";
-/// Specs that need running pods, or that test a cluster's machines.
+/// Specs that need running pods or a feature that is off, or that test a cluster's machines.
 pub const SKIP: &str = "AdmissionWebhook|CustomResourceConversionWebhook|CustomResourceFieldSelectors\
     |Sample API Server|all pods are removed when a namespace is deleted|OrderedNamespaceDeletion\
     |Etcd failure|identity|StorageVersion resources|CoordinatedLeaderElection|CBOR\
@@ -67,7 +67,7 @@ pub struct Plan {
 ///
 /// # Errors
 ///
-/// [`Error::Program`] if a server or the test binary does not start, or no report is written.
+/// If a server or the test binary does not start, or no report is written.
 pub fn run(plan: &Plan) -> Result<Report, Error> {
     let parts = listing::distribute(&plan.specs, plan.jobs);
     let reports = all_at_once(parts.iter().enumerate(), |(number, specs)| {

@@ -29,7 +29,7 @@ pub struct Spec {
 pub enum State {
     /// It passed.
     Passed,
-    /// It failed, panicked, was interrupted or aborted.
+    /// It failed, panicked, timed out, or was interrupted or aborted.
     Failed,
     /// It skipped itself.
     Skipped,

@@ -78,7 +78,7 @@ fn assert_fails(server: &Path, version: &str, check: &str, fault: &str) {
     }
 }
 
-/// The name sorts early, because the test waits for up to four APF seat adjustments, 10 s apart.
+/// The name sorts early, because the test waits for APF seat adjustments, which are 10 s apart.
 #[test]
 fn a_busy_level_borrows_seats_and_gives_them_back() {
     assert_passes(&["--only=borrowing/"]);

@@ -14,7 +14,7 @@ fn a_failure_is_printed_at_once_and_is_in_the_junit_of_an_interrupted_run() {
     let folder = tempfile::tempdir().unwrap();
     let temporary = tempfile::tempdir().unwrap();
     let junit = folder.path().join("junit.xml");
-    // The first check fails at once, and a later one waits for its defaults for ten minutes.
+    // The first check fails at once. A later one would wait ten minutes for LimitRange defaults.
     let server =
         server_with(folder.path(), "--disable-admission-plugins=NamespaceLifecycle,LimitRanger");
     let mut command = checker(&server, &["--area=admission", "--wait=600", "--junit"]);

@@ -24,7 +24,7 @@ const PUBLIC: [&str; 6] = [
     r"/objects/(conf|tip|snap\.\w+)$",
     r"^/assets/",
     r"/kind-version\.txt$",
-    // These files contain only the names of resources and objects.
+    // These files may name resources and objects, but do not hold the objects' contents.
     r"^/creates$",
     r"^/kept/[\w-]+/(output\.txt|ending\.json|[\w-]+\.jsonl)$",
 ];
@@ -227,8 +227,7 @@ fn write_inputs(directory: &Path) {
         fs::write(directory.join(name), text).unwrap();
     }
 
-    // The smallest file that `kind-config` accepts as a static binary: an ELF header and one
-    // segment.
+    // A tiny file that `kind-config` accepts as a static binary: an ELF header and one segment.
     let mut program = b"\x7fELF\x02\x01\x01".to_vec();
     program.resize(128, 0);
     let machine = if cfg!(target_arch = "aarch64") { 183 } else { 62 };

@@ -35,7 +35,8 @@ enum RevocationScenario {
     LoadWithRules,
     /// A stopped webhook blocks only manifests that revoke nothing.
     LoadWithUnrelatedWebhookDown,
-    /// A stopped webhook blocks every changed manifest, and ClusterRole aggregation.
+    /// A stopped webhook blocks ClusterRole aggregation and the changed manifests, except those of
+    /// webhooks, policies and policy bindings.
     LoadWithWebhookDown,
     LoadWithWebhookThatReadsTheApi,
     /// Like `LoadWithUnrelatedWebhookDown`, and then a restart without `--load`.

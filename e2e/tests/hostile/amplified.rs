@@ -1,5 +1,5 @@
-//! Requests that combine one long value with many items. A server that copied the value for each
-//! item would need gigabytes of memory or minutes of CPU time.
+//! Requests with many items, most of them combined with one long value. A server that copied the
+//! value for each item would need gigabytes of memory or minutes of CPU time.
 
 use e2e::case::{Body, Call};
 use e2e::usage;

@@ -19,7 +19,8 @@ const GROWTH_MAX_KIB: u64 = 16 << 10;
 fn closed_connections_leak_no_memory() {
     let victim = Victim::start();
     let wave = || {
-        // On a loaded machine the server may time out the first connection before the last is open.
+        // Write to each connection as soon as it is open: on a loaded machine, the server may time
+        // out the first connection before the last is open.
         let half = |mut connection: Connection| {
             let _sent = connection.write_all(b"GET /readyz HTTP/1.1\r\nHost: a\r\nX: ");
             connection

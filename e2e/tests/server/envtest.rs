@@ -1,6 +1,6 @@
 //! The server as a replacement for envtest's binaries: starts control planes from an assets folder,
-//! and checks that nothing is left once their parent process dies. `e2e/clients/envtest` tests the
-//! same with controller-runtime itself.
+//! and checks that nothing is left once their parent process dies. In `e2e/clients/envtest`,
+//! controller-runtime itself starts and stops the server.
 //!
 //! The server is the one that `$APISERVER_BINARY` names, or else it is built. `$E2E_PLANES` sets
 //! the number of concurrent control planes (default [`PLANES`]). Processes are looked up in

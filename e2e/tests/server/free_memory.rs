@@ -1,4 +1,5 @@
-//! Freed memory returns to the system. Only the program has the allocator that this concerns.
+//! Freed memory returns to the system. This depends on the allocator, which only the server binary
+//! sets, so an in-process server cannot test it.
 
 use e2e::usage;
 use eventually::wait_for;

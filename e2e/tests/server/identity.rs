@@ -14,8 +14,7 @@ use crate::support::{
     json_call, launch, start,
 };
 
-/// How long a change may take to apply. With a longer wait, a controller's periodic resync could
-/// hide a missed event.
+/// How long a change may take to apply.
 const PROMPTLY: std::time::Duration = std::time::Duration::from_secs(20);
 const ISSUER: &str = "https://issuer.example.com";
 const REVIEWS: &str = "/apis/authentication.k8s.io/v1/selfsubjectreviews";

@@ -96,8 +96,8 @@ fn a_start_outside_cluster_mode_needs_no_etcd() {
     assert_test_defaults(
         &launch("envtest").flag("--tls-cert-file=").flag("--tls-private-key-file="),
     );
-    // With a serving certificate and no storage backend, the start fails, because this could be a
-    // real cluster whose etcd is not up yet.
+    // With a serving certificate and no storage backend, this could be a real cluster whose etcd is
+    // not up yet. So the server enters cluster mode, which rejects the `--data-dir` of a `Launch`.
     let Err(error) = launch("doubt").start() else { panic!("it started") };
     assert!(error.to_string().contains("this is a real cluster"), "{error}");
 }
@@ -113,8 +113,8 @@ mod etcd {
 
     const CONFIG_MAPS: &str = "/api/v1/namespaces/kube-system/configmaps";
 
-    /// A launch in which the flags that a [`Launch`] sets, but kubeadm does not, are reset to
-    /// empty.
+    /// A launch without a data directory, an output kubeconfig or a storage backend. A [`Launch`]
+    /// sets these flags, but kubeadm does not.
     fn as_kubeadm(cluster: &Cluster, name: &str) -> Launch {
         cluster
             .launch(name)
@@ -201,8 +201,8 @@ mod etcd {
     #[ignore = "needs etcd"]
     fn a_store_with_generated_keys_opens_and_they_are_not_trusted() {
         let cluster = Cluster::new(false);
-        // This standalone server moves the CA from `data/pki` into etcd, so the client certificates
-        // in `data/pki` are signed by the stored CA.
+        // This standalone server copies the CA from `data/pki` into etcd, so the client
+        // certificates in `data/pki` are signed by the stored CA.
         let earlier = launch(cluster.folder.path(), Backend::Memory)
             .flag("--storage-backend=etcd")
             .flag(format!("--etcd-servers={}", cluster.url));

@@ -13,7 +13,7 @@ use tempfile::TempDir;
 
 use crate::support::{Requests as _, launch, server_binary, with_default_signals};
 
-/// The working, home and temporary directory of a run, which must stay empty.
+/// The working, home and temporary directory of a run, which must be left empty.
 struct Sandbox(TempDir);
 
 impl Sandbox {

@@ -1,4 +1,4 @@
-//! `run` and `stale-check`, which wrap another command, treat signals as the `env` program does.
+//! How `run` and `stale-check`, which wrap another command, treat signals when a shell starts them.
 
 use std::io::{BufRead as _, BufReader};
 use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};

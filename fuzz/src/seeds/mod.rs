@@ -13,7 +13,7 @@ use std::{fs, io};
 
 use serde_json::{Value, json};
 
-/// The maximum seed size. Larger ones are slower and add no coverage.
+/// The maximum seed size, which equals the `-max_len` in `fuzz/run`. Larger inputs are slower.
 const INPUT_BYTES_MAX: usize = 4096;
 
 /// Pairs of target name and input.

@@ -27,7 +27,7 @@ pub(super) fn run(data: &[u8]) {
         assert!(mutating || answer.patch.is_none());
         if version == Version::V1 {
             assert_eq!(said["uid"], UID);
-            // As in kube-apiserver, the value of `patchType` is checked only when patching.
+            // As in kube-apiserver, reading the response accepts any non-empty `patchType`.
             let has_type = said["patchType"].as_str().is_some_and(|name| !name.is_empty());
             assert!(answer.patch.is_none() || has_type);
         }

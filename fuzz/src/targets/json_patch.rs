@@ -18,7 +18,7 @@ pub(super) fn run(data: &[u8]) {
         return;
     };
     bounded(|| {
-        // A document passes a `test` against itself, and its root can be replaced.
+        // A document passes a `test` against itself.
         let test = json!([{"op": "test", "path": "", "value": document}]);
         let tested = json_patch(document.clone(), Tree::from(test)).map(|tested| tested.value);
         assert_eq!(tested.as_ref(), Ok(&document));

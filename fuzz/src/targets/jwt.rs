@@ -1,5 +1,5 @@
-//! JWTs: `MODE HEADER \0 CLAIMS`. The first byte selects whether header and claims are JSON to sign
-//! with a trusted key, or raw token parts.
+//! JWTs: `MODE HEADER \0 CLAIMS`. The first byte selects how the token is built: with a trusted
+//! signature, an empty one or a wrong one, or from the two parts without encoding them.
 //!
 //! What must hold: only a signed, unexpired token for this server authenticates.
 

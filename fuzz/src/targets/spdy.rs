@@ -1,8 +1,8 @@
 //! SPDY frames from a kubelet. The first byte sets the size of the chunks in which the remaining
 //! bytes are passed to the decoder.
 //!
-//! What must hold: the result does not depend on how the bytes are split, and no frame is buffered
-//! whole.
+//! What must hold: the result does not depend on how the bytes are split, and the decoder leaves
+//! fewer than 12 bytes unread, which is the size of a frame header plus an ID.
 
 use relay::internal::{Decoder, Event};
 

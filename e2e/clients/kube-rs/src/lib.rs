@@ -12,7 +12,7 @@ use kube::{Api, Client};
 
 pub use control_plane::ControlPlane;
 
-/// The timeout for every wait, long enough for a busy machine.
+/// The usual timeout for a wait, long enough for a busy machine.
 pub const PATIENCE: Duration = Duration::from_secs(60);
 
 /// A client of the server that `$KUBECONFIG` names.

@@ -143,8 +143,9 @@ async fn pages_make_up_a_list_and_a_collection_is_deleted() {
     assert!(api.list(&selected).await.unwrap().items.is_empty());
 }
 
-/// The test runs itself again under `apiserver run`. There `~/.kube/config` and the environment
-/// variables point to a listener that stands for the user's cluster and must get no connection.
+/// The test runs itself again under `apiserver run`. That command is started with a
+/// `~/.kube/config` and environment variables that point to a listener, which stands for the user's
+/// cluster and must get no connection.
 #[tokio::test]
 async fn under_run_no_request_reaches_the_users_cluster() {
     const NAME: &str = "under_run_no_request_reaches_the_users_cluster";

@@ -25,8 +25,8 @@ pub(super) const FULL_WATCHES: usize = 100;
 /// Reads are repeated until they have used this much CPU time.
 const READ_TIME: Duration = Duration::from_millis(500);
 
-/// Disables the ServiceAccount admission plugin. No kube-controller-manager runs, so nothing
-/// creates the ServiceAccounts that the plugin needs.
+/// Disables the ServiceAccount admission plugin. No kube-controller-manager runs, so kube-apiserver
+/// would lack the ServiceAccounts that the plugin needs.
 const FLAGS: [&str; 1] = ["--disable-admission-plugins=ServiceAccount"];
 
 /// Starts a server for the workload; it may not respond yet.
@@ -47,7 +47,7 @@ pub(super) struct Driver {
     pub(super) running: Running,
     pub(super) size: Size,
     pub(super) encoding: Encoding,
-    /// How many times pods were patched so far.
+    /// The number of rounds of patches so far.
     rounds: usize,
 }
 

@@ -1,4 +1,4 @@
-//! Watches that stay open during a measurement, each of which must get exactly its events.
+//! Watches that stay open during a measurement, and checks that the expected events arrive.
 
 use std::io::{self, BufRead as _, BufReader, Read};
 use std::ops::Range;
@@ -14,7 +14,7 @@ use crate::target::Target;
 /// How long a watcher waits for its next event, which may come only at the end of a phase.
 const EVENT_WAIT: Duration = Duration::from_secs(600);
 
-/// The stack size of a watcher thread. Each watcher that expects events gets one.
+/// The stack size of the thread that `receive_during` starts for each watcher that expects events.
 const STACK_BYTES: usize = 256 << 10;
 
 /// The version of HTTP. client-go uses HTTP/2, and most other clients HTTP/1.1.
@@ -36,7 +36,7 @@ pub(super) struct Watcher {
 }
 
 impl Watcher {
-    /// Opens a watch on a new connection. It must receive `events` events.
+    /// Opens a watch on a new connection. `receive_during` reads `events` events from it.
     pub(super) fn open(
         target: &Target,
         path: &str,

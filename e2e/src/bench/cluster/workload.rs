@@ -16,7 +16,7 @@ use crate::clock::{now, poll};
 use crate::error::Error;
 use crate::harness::{APPLY_PATCH, Folder, Program, wait_until};
 
-// The maximum number of requests in each phase. A smaller cluster gets fewer.
+// The maximum number of requests in one round of a phase. A smaller cluster gets fewer.
 const PATCHES: usize = 2_000;
 const PATCHES_UNDER_NODE_WATCHES: usize = 2_000;
 const PATCHES_UNDER_FULL_WATCHES: usize = 300;
@@ -29,8 +29,8 @@ const LISTS: usize = 200;
 /// round kube-apiserver would end the watches that fall behind.
 const FULL_WATCH_ROUNDS: usize = 3;
 
-/// Makes lists come from the watch cache. With etcd 3.4, kube-apiserver reads other lists from
-/// etcd.
+/// Makes lists come from the watch cache. With an etcd older than 3.4.31 or 3.5.13, kube-apiserver
+/// reads other lists from etcd.
 const CACHED: &str = "&resourceVersion=0";
 
 const CRDS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";

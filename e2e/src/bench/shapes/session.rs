@@ -37,7 +37,7 @@ pub(super) fn unique_marker() -> String {
 }
 
 pub(super) struct Session {
-    /// Concurrent sessions have different numbers, and write to different objects.
+    /// Selects the session's object, so that concurrent sessions can write to different ones.
     pub(super) number: usize,
     /// Whether the bodies of reads are decompressed and checked.
     pub(super) checks_bodies: bool,

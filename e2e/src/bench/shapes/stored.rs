@@ -13,7 +13,7 @@ use crate::error::Error;
 use crate::harness::{Running, STRATEGIC_PATCH, all_at_once, retry};
 use crate::target::Target;
 
-/// Shapes create their objects in this namespace, so that the lists of `default` keep their length.
+/// A namespace in which shapes create objects, so that the lists of `default` keep their length.
 pub(super) const WRITES: &str = "/api/v1/namespaces/writes";
 pub(super) const CUSTOM_WRITES: &str = "/apis/example.test/v1/namespaces/writes";
 pub(super) const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases";

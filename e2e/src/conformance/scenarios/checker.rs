@@ -39,7 +39,7 @@ pub(super) fn unanswered(call: &Call) -> impl FnOnce(Error) -> ScenarioStop {
     move |why| ScenarioStop::Failed(Failure::new(describe(call), "a response", why.to_string()))
 }
 
-/// For `map_err`: the failure of a step that could not be started.
+/// For `map_err`: the failure of a step that could not be run.
 pub(super) fn could_not_run<E: Display>(what: &str) -> impl FnOnce(E) -> ScenarioStop {
     move |why| ScenarioStop::Failed(Failure::new(what, "it runs", why.to_string()))
 }

@@ -1,10 +1,10 @@
 //! Scenarios: checks that are written in Rust or YAML, unlike the recorded cases.
 //!
-//! `upstream/scenarios.md` says which of Kubernetes' conformance specs each of them follows.
+//! `upstream/scenarios.md` maps Kubernetes' conformance specs to the scenarios that follow them.
 //!
 //! `operations` reads each resource's kind, scope, verbs and subresources from discovery, and takes
-//! a valid object from `e2e/data/conformance/samples.yaml`. A test fails if this server has a
-//! stored resource without a sample.
+//! a valid object from `e2e/data/conformance/samples.yaml`. A test fails if a stored resource that
+//! this server serves by default has no sample.
 
 mod checker;
 mod fairness;
@@ -32,7 +32,8 @@ pub(super) struct Group {
     scenarios: fn() -> Result<Vec<Scenario>, Error>,
 }
 
-/// Without kube-controller-manager, no namespace has the ServiceAccount that this plugin requires.
+/// The plugin requires a namespace's default ServiceAccount, which kube-apiserver alone does not
+/// create.
 const NO_SERVICE_ACCOUNTS: Setup =
     Setup::with_flags(&["--disable-admission-plugins=ServiceAccount"]);
 

@@ -345,7 +345,7 @@ impl<'a> Resource<'a> {
         let mut whole = self.checker.get(from)?.json;
         merge(&mut whole, &change);
         let mut calls = vec![Call::json("PUT", to, &whole)];
-        // A subresource that cannot be read cannot be patched either.
+        // The paths differ only for `finalize`, which can be neither read nor patched.
         if from == to {
             let replace =
                 json!([{ "op": "replace", "path": "/metadata/resourceVersion", "value": version }]);

@@ -45,7 +45,7 @@ fn every_spec_of_the_table_has_scenarios_that_exist() {
     assert!(page.contains(&format!("these {} specs", specs.len())), "there are {}", specs.len());
     assert!(page.contains(&format!("that {partial} are checked only in part")), "{partial} are");
 
-    // The names in `claimed.txt` were copied separately, so a misspelt name shows as unclaimed.
+    // `claimed.txt` has its own copy of the names, so a typo in the table shows as unclaimed.
     let claims = Claims::parse(&read("upstream/claimed.txt"));
     let unclaimed: Vec<_> = specs.iter().filter(|spec| !claims.contains(spec)).collect();
     assert!(unclaimed.len() <= NOT_CLAIMED, "{unclaimed:#?}");

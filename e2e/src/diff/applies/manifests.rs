@@ -12,7 +12,7 @@ use crate::diff::trial::{Operation, Trial};
 use crate::error::Error;
 use crate::rng::SeededRng;
 
-/// The maximum number of fields that are mutated. Both manifests mutate the same fields.
+/// The maximum number of fields that are picked for mutation. Both manifests use the same pick.
 const FIELDS_MAX: usize = 3;
 
 /// How often a field is mutated in search of a valid object.
@@ -30,7 +30,8 @@ const DRIFT_PERCENT: u64 = 30;
 /// Kinds whose names are determined by their content, so that a seed cannot be renamed.
 const FIXED_NAMES: [&str; 3] = ["APIService", "CustomResourceDefinition", "IPAddress"];
 
-/// A seed uses at most this many consecutive node ports.
+/// How far node ports are shifted from one slot to the next. The built-in seeds use at most this
+/// many consecutive ones.
 const NODE_PORTS: usize = 3;
 
 /// The writes to one object: two manifests that are applied, and perhaps a patch in between.
@@ -79,7 +80,8 @@ impl ManifestAuthor<'_> {
         Ok(History { first: Rc::new(first), drift, second })
     }
 
-    /// A seed with a name and node ports that no other slot has.
+    /// A random seed, with its name and node ports adapted to `slot` to avoid collisions in a
+    /// batch.
     fn seed(&mut self, slot: usize) -> Value {
         let mut seed = (*self.rng.pick(&self.subject.seeds).object).clone();
         if !has_fixed_name(self.subject) {

@@ -116,8 +116,8 @@ impl Batch<'_> {
         Ok(())
     }
 
-    /// Applies the first manifests, then another client's patches. Returns the histories on which
-    /// both servers agree so far.
+    /// Applies the first manifests, then another client's patches. Returns the histories whose
+    /// object both servers created alike, and whose patch, if any, both accepted or both rejected.
     fn create<'h>(&mut self, histories: &'h [History]) -> Result<Vec<&'h History>, Error> {
         let manifests: Vec<_> = histories.iter().map(|history| &*history.first).collect();
         // The manifests are known to be valid, and to validate them kubectl would parse the OpenAPI
@@ -184,7 +184,7 @@ impl Batch<'_> {
         Ok([reference.apply(manifests, flags)?, candidate.apply(manifests, flags)?])
     }
 
-    /// kubectl's last request about an object to each server; `None` if it did not get that far.
+    /// kubectl's last request about an object to each server; `None` if either server got none.
     fn take(
         &mut self,
         seen: &mut [BTreeMap<String, SeenRequest>; 2],

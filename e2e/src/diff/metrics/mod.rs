@@ -120,7 +120,7 @@ impl Observed {
     }
 
     /// Compares a candidate with `self`, the reference. A metric that the candidate lacks is a
-    /// difference only if it is stable or beta.
+    /// difference only if it is stable or beta, or has samples that are compared.
     #[must_use]
     pub fn compare(&self, candidate: &Self) -> Comparison {
         let expected = self.metrics();

@@ -1,6 +1,6 @@
 //! Sends both servers the same sequences of real writes, and compares the responses. After a write
-//! that changes the observed object, it also compares the stored object, its Table and its watch
-//! events.
+//! that changes the observed object, it also compares the stored object, its Table and usually its
+//! watch events.
 //!
 //! A sequence with a new difference is played again with longer pauses, in case the cause was only
 //! that kube-apiserver's informers lagged.

@@ -11,7 +11,7 @@ use crate::case::Body;
 use crate::diff::compare::Signature;
 use crate::error::Error;
 
-/// Longer bodies and values are cut; a saved case has them whole.
+/// The report cuts longer request bodies and values. A saved case has the whole request bodies.
 const SHOWN_CHARS: usize = 600;
 
 pub(super) struct Group {
@@ -32,7 +32,7 @@ pub struct Report {
     pub accepted: usize,
     /// The sequences that differ in a status code, an object, a Table or an event.
     pub differing: usize,
-    /// The sequences that differ only in a message or a warning.
+    /// The sequences that differ only in an error's causes or message, or in a warning.
     worded: usize,
     pub(super) not_repeated: usize,
     pub(super) groups: BTreeMap<Signature, Group>,

@@ -29,7 +29,7 @@ impl Format {
     pub(super) const ALL: [Self; 5] =
         [Self::Json, Self::Gzip, Self::Protobuf, Self::Table, Self::Metadata];
 
-    /// The formats for watches. Gzip is left out, because a watch is never compressed.
+    /// The formats for watches. Gzip is left out, because this server does not compress a watch.
     pub(super) const OF_WATCHES: [Self; 5] =
         [Self::Json, Self::Json, Self::Protobuf, Self::Table, Self::Metadata];
 
@@ -97,8 +97,8 @@ impl Format {
         Ok(Some(event))
     }
 
-    /// Decodes a list into an object with `metadata` and `items`. A malformed body gives `None`, or
-    /// null if it should have been a JSON list.
+    /// Decodes a list into an object with `metadata` and `items`. A malformed body gives `None` or
+    /// a JSON null.
     pub(super) fn decode(self, response: &Response, kind: Kind) -> Option<Value> {
         match self {
             Self::Gzip if response.head.header("content-encoding") == Some("gzip") => {

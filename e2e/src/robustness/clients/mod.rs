@@ -1,4 +1,4 @@
-//! The clients of a round. Each is a thread that repeats one job as one user.
+//! The clients of a round. Each is a thread that does one job, usually again and again.
 
 mod contention;
 mod election;

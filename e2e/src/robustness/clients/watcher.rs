@@ -81,8 +81,8 @@ impl Worker<'_, '_> {
                 shared
                     .tally
                     .add(if has_failed { Count::ResumedAfterFailure } else { Count::Resumed }, 1);
-                // The watch has advanced, so a later 410 counts as caused by a failure only if
-                // there was one since this watch was opened. A restart can lose earlier events.
+                // A restart can lose the watch history, and so cause a 410. This watch has
+                // advanced, so only a failure since it was opened can explain a later 410.
                 epoch = opening;
             }
             if matches!(end, WatchEnd::Finished) {

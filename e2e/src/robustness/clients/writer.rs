@@ -238,7 +238,7 @@ pub(in crate::robustness) fn load(shared: &Shared, at: usize) -> Result<History,
     Ok(History::new(collection.objects, &objects, revision))
 }
 
-/// Ends a round with a write to each collection that every watcher must see.
+/// Ends a round with a write to each collection's marker, which every watcher selects.
 pub(in crate::robustness) fn write_markers(
     shared: &Shared,
     round: &Round<'_>,

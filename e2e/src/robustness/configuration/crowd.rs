@@ -14,8 +14,8 @@ const RULES_PER_ROLE: usize = 3;
 
 #[derive(Debug, Default)]
 pub(in crate::robustness) struct Crowd {
-    /// The number of ClusterRoles. Half of them have rules. Each of the rest aggregates the roles
-    /// with its `team` label.
+    /// The number of ClusterRoles. Half of them have rules and a `team` label. Each of the rest
+    /// aggregates the roles of one team.
     pub(in crate::robustness) roles: usize,
     pub(in crate::robustness) teams: usize,
     /// How many CRDs, ValidatingAdmissionPolicies and FlowSchemas there are, of each.

@@ -20,8 +20,8 @@ use crate::robustness::session::{PATIENCE, Session, apply, path_of};
 use crate::robustness::stage::Shared;
 use crate::robustness::tally::Count;
 
-/// The first generation. It is in force before any client starts, so a probe must always find its
-/// mark reached.
+/// The first generation. It is in force before any client starts, so a probe with this mark must
+/// always find it reached.
 const FIRST: u64 = 1;
 /// The time within which a change must be in force.
 const IN_FORCE_WITHIN: WaitAllowance = WaitAllowance { fixed: Duration::from_secs(3), work: 300 };

@@ -18,7 +18,8 @@ const KEPT_PERCENT: u64 = 15;
 /// The percentage of packages with their own namespace. Deleting a namespace costs a pass over all
 /// resources.
 const NAMESPACE_PERCENT: u64 = 10;
-/// An upper bound on the writes of the installer and the controllers to one object.
+/// A generous estimate of the writes to an average object of a package, by the installer and the
+/// controllers together.
 const WRITES_PER_OBJECT: usize = 4;
 
 /// A CRD with its objects, a role with its binding, and a policy with its binding.
@@ -33,7 +34,7 @@ struct Package<'a> {
 
 type PackageStep = fn(&mut Package<'_>) -> Result<(), Error>;
 
-/// Installs and deletes `size` packages, each with up to twice as many custom resources.
+/// Installs and deletes `size` packages, each with up to `2 * size` custom resources.
 pub(in crate::robustness) fn install_and_delete(
     shared: &Shared,
     size: usize,

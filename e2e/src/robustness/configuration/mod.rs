@@ -56,7 +56,7 @@ pub(crate) struct Configuration {
     pub(super) is_converted: bool,
     /// Whether the CRDs check a probe's mark with a CEL rule instead of `minimum`.
     pub(super) has_cel: bool,
-    /// The timeout of the webhook whose failures are ignored.
+    /// The timeout of the webhooks of `Rule::OptionalWebhook`.
     pub(super) webhook_timeout_seconds: u64,
     /// Whether each call to a webhook needs a new connection.
     pub(super) do_webhooks_close: bool,
@@ -85,7 +85,8 @@ impl fmt::Display for Configuration {
     }
 }
 
-/// Creates the whole configuration, and waits until it is in force on every replica.
+/// Creates the whole configuration. Waits until the users' roles, the webhooks and the rules are in
+/// force on every replica, but does not wait for the crowd.
 pub(super) fn install(shared: &Shared) -> Result<(), Error> {
     let scenario = &shared.scenario;
     let mut admin = Session::admin(shared);

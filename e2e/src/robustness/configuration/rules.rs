@@ -219,8 +219,9 @@ impl RuleCopy {
         definition
     }
 
-    /// Builds a probe with `bytes` of content. With `variant`, a CRD probe checks that the new
-    /// field is not pruned, and other probes with a body also pass through the failing webhook.
+    /// Builds a probe whose content, if it has any, is `bytes` long. With `variant`, a CRD probe
+    /// checks that the new field is not pruned, and other probes with a body also match the failing
+    /// webhook.
     pub(super) fn probe(self, mark: u64, bytes: usize, variant: bool) -> Probe {
         let labels =
             json!({ "rule": self.name(), "mark": mark.to_string(), "fail": variant.to_string() });

@@ -19,7 +19,7 @@ pub(super) type Objects = BTreeMap<usize, Seen>;
 pub(super) struct Moment {
     /// A counter. A write that is sent at this moment uses it as its step.
     pub(super) tick: u64,
-    /// The highest revision that a client has seen so far.
+    /// The highest revision of the writes, lists and watches that have been recorded so far.
     pub(super) newest: u64,
 }
 
@@ -27,7 +27,7 @@ pub(super) struct Moment {
 #[derive(Debug, Clone, Default)]
 struct RecordedWrite {
     verb: String,
-    /// `None` for a deletion.
+    /// `None` for a deletion, or if the object did not exist when the round began.
     stamp: Option<Stamp>,
     sent: Moment,
     acknowledged: Option<u64>,

@@ -1,7 +1,8 @@
 //! Denials by each kind of webhook, with various HTTP and TLS settings, on new, reused and closed
 //! connections.
 //!
-//! All webhooks fail open, so a failed call would let the request through and fail the row.
+//! All webhooks are configured to fail open, and each row expects the webhook's own message, so a
+//! failed call fails the row.
 
 use rustls::{CipherSuite, NamedGroup};
 use serde_json::{Value, json};

@@ -37,7 +37,8 @@ pub(super) struct Cluster {
 pub(super) struct RequestOutcome {
     pub(super) status: u16,
     message: Value,
-    /// The objects that were created, updated or deleted, as `resource/name`.
+    /// The objects in `COLLECTIONS` that were created, updated or deleted, as `resource/name`. Any
+    /// other unexpected write shows as "the store's revision" if none of them has changed.
     pub(super) changes: Vec<String>,
 }
 

@@ -89,7 +89,7 @@ fn wrong_objects(write: &ValidWrite) -> Vec<ObstacleRow> {
 
     if write.status == 200 || is_binding {
         rows.push(row("an old resourceVersion", with("resourceVersion", "1"), 409));
-        // Kubernetes ignores the UID in these requests.
+        // Kubernetes ignores the UID in `bindings` and in a custom resource's subresources.
         if !call.path.ends_with("/bindings") && !call.path.contains("/widgets/a/") {
             let status = if is_patch && !call.path.contains("/scale") { 422 } else { 409 };
             rows.push(row("another UID", with("uid", "other"), status));

@@ -1,5 +1,5 @@
-//! While manifests wait for a stopped webhook, the webhook's operator can still make every write
-//! that these manifests cannot affect.
+//! While manifests wait for a stopped webhook, the webhook's operator can still write its Lease and
+//! its Secrets, unless these manifests may restrict those writes.
 
 use serde_json::{Value, json};
 

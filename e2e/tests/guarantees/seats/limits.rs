@@ -9,7 +9,7 @@ use super::mock::AUTHORIZE;
 use super::table::{TestTable, assert_becomes, wait_briefly_for};
 use crate::support::{FLOW_SCHEMAS, LEVELS, PODS, Requests as _};
 
-/// The priority level of one row.
+/// The priority level that one test case uses.
 struct TestLevel<'a> {
     cluster: &'a Cluster,
     name: String,

@@ -18,7 +18,7 @@ pub(super) type StoreFiles = BTreeMap<PathBuf, Vec<u8>>;
 pub(super) enum StoreHealth {
     /// The store opens with all its objects, although unused files or bytes may be damaged.
     Intact,
-    /// The store has lost data, so every command must refuse it.
+    /// The store has lost data, or its `tip` or `conf` is damaged. Every command must refuse it.
     Broken,
 }
 

@@ -13,14 +13,14 @@ const BYTES_PER_ITEM: usize = 64;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum GrowthMode {
-    /// Lists repeat their items.
+    /// Lists repeat their first item. Maps get entries with new keys.
     Repeated,
     /// Lists and maps get items with new names.
     Distinct,
     /// Like `Distinct`, and the original names become long.
     Long,
-    /// Like `Long`, even where validation rejects the result. Defaulting and admission run before
-    /// validation, so they still see it.
+    /// Like `Long`, even where validation rejects the result. Defaulting and mutating admission run
+    /// before validation, so they still see it.
     Invalid,
 }
 

@@ -61,7 +61,7 @@ const ATTEMPTS: usize = 6;
 #[derive(Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct SampleObject {
-    /// The collection, with `NS` for the sample's namespace.
+    /// The collection's path, in which `NS` stands for `namespaces/` and the sample's namespace.
     to: String,
     user: Option<String>,
     object: Value,
@@ -172,7 +172,7 @@ impl<'a> GrowthTrial<'a> {
             );
         }
 
-        // A forbidden request is compared with every authorization rule.
+        // No rule allows these requests, so the authorizers cannot stop at an early match.
         for user in ["alice", "node"] {
             let call = Call::of("GET", format!("/api/v1/namespaces/{}/secrets/s", self.namespace));
             assert_eq!(send(client, &call.sent_by(Sender::Named(user.to_owned()))).0, 403);
@@ -236,7 +236,7 @@ fn no_cost_is_the_product_of_two_parts() {
             let trial = GrowthTrial::plan(&plain, name, steps.clone(), way);
             let work = |added| trial.work(&server, &blocks, BASE_ITEMS + added);
             if way == GrowthMode::Repeated {
-                // Warm up: the first use of a kind builds its tables.
+                // Warm up, so that the one-time work at the first use of a kind is not measured.
                 work(0);
             }
 

@@ -28,8 +28,8 @@ const ONLY_KIND: [&str; 7] = [
     "CustomResourceDefinition",
 ];
 
-/// Prefixes of ignored annotations. Only slow requests get the latency annotations, and the
-/// PodSecurity ones were not recorded.
+/// Prefixes of ignored annotations. Only slow requests get the latency annotations, and
+/// `recorded.json` lacks the PodSecurity ones.
 const IGNORED_PREFIXES: [&str; 2] = ["apiserver.latency.k8s.io/", "pod-security.kubernetes.io/"];
 
 pub(crate) fn event(event: &Value) -> Value {

@@ -93,7 +93,8 @@ fn a_slow_client_gets_the_whole_of_an_audited_list() {
     server.signal(Signal::TERM);
     let connect = || server.target().address.tcp(Duration::from_secs(5)).map(drop);
     wait_for("the listener to close").until(connect, Result::is_err).unwrap_err();
-    // Pause for longer than the one second that a shutdown gives idle connections.
+    // Pause for longer than the one second that connections get once a shutdown has stopped waiting
+    // for running requests.
     std::thread::sleep(Duration::from_secs(2));
     let mut text = Vec::new();
     body.read_to_end(&mut text).unwrap();

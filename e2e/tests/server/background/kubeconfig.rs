@@ -267,7 +267,7 @@ fn a_create_that_the_kubeconfig_fails_has_not_opened_its_store() {
         assert!(!home.path("data").exists(), "{file}");
     }
 
-    // The permission rows need a user other than root, and the mount row needs root.
+    // The "Permission denied" cases need a user other than root. The mount point case needs root.
     home.ok("mkdir closed; ln -s ../new/config closed/link");
     if home.ok("chmod 500 closed; test -w closed || echo closed") == "closed\n" {
         for file in ["closed/config", "closed/new/config", "closed/link"] {

@@ -1,4 +1,4 @@
-//! A background server never outlives its cluster, and never blocks the command that started it.
+//! A background server is detached from the command that started it, and ends with its cluster.
 
 use std::fs;
 use std::os::unix::fs::MetadataExt as _;

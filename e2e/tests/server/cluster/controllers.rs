@@ -372,7 +372,7 @@ fn a_quota_is_refunded_for_an_object_that_is_deleted_just_after_its_crd_was_crea
             json!({ "apiVersion": "example.com/v1", "kind": kind, "metadata": { "name": "a" } });
         let create = json_call("POST", &things, thing);
         server.repeat(&create, |status, _| status == 201);
-        // The create's quota charge triggers a recount. Wait for that recount, so that only the
+        // The new quota and the new CRD trigger recounts. Wait for those recounts, so that only the
         // deletion can trigger the next one.
         std::thread::sleep(std::time::Duration::from_millis(200));
         server.delete_with(&format!("{things}/a"), "Background");

@@ -1,4 +1,5 @@
-//! Lists and watches that the watch cache serves from its indexes.
+//! Label and field selectors in lists and watches, including those that the watch cache serves from
+//! its indexes.
 
 use serde_json::json;
 

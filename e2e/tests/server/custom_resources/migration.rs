@@ -17,7 +17,8 @@ use crate::support::{CRDS, Requests as _, Running, launch, storage};
 const WIDGETS: &str = "/apis/example.com/v1/namespaces/shop/widgets";
 const ONE: &str = "/apis/example.com/v1/namespaces/shop/widgets/one";
 
-/// Imports that release's store into a new folder, with `change` applied to each widget and CRD.
+/// Imports the export of release 0.1.1 into a new folder, with `change` applied to its widget, the
+/// widget's CRD and the CRD's APIService.
 fn imported(change: impl Fn(&mut Value)) -> TempDir {
     let mut export = String::new();
     let released = File::open(binary::home().join("data/release-0.1.1/export.jsonl.gz"));

@@ -1,4 +1,4 @@
-//! The `scale` and `eviction` subresources.
+//! The `scale`, `status` and `eviction` subresources.
 
 use e2e::case::Call;
 use serde_json::{Value, json};

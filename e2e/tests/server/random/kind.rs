@@ -91,7 +91,7 @@ impl TestedKind {
                 },
             };
 
-            // Never remove a required field: defaulting would restore it without an owner.
+            // Never remove `matchingPrecedence`: defaulting would restore it without an owner.
             let ops: &[&str] = if path.starts_with("/spec") {
                 &["add", "replace", "test"]
             } else {

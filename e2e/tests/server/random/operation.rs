@@ -86,7 +86,8 @@ impl Operation {
         version.as_str()
     }
 
-    /// The object's expected fields after this operation; `None` if the operation must fail.
+    /// The object's expected fields after this operation; `None` for a delete, or if the operation
+    /// must fail. The resourceVersion precondition is not checked here.
     pub(crate) fn expected(&self, before: Option<&Value>) -> Option<Fields> {
         match (self, before) {
             (Self::Create(body), None) => Some(fields(body)),

@@ -47,7 +47,7 @@ pub(crate) struct Worker {
     manager: String,
     /// The version of each object that this worker last received.
     seen: BTreeMap<(TestedKind, &'static str), Value>,
-    /// The last apply for each object, so that it can be repeated.
+    /// The last successful apply to each object, not to its status, so that it can be repeated.
     applied: BTreeMap<(TestedKind, &'static str), Operation>,
     pub(crate) acknowledged: Vec<Acknowledged>,
     pub(crate) tally: Tally,
@@ -66,7 +66,7 @@ impl Worker {
         }
     }
 
-    /// Sends one random request.
+    /// Takes one random step, which usually sends one request.
     pub(crate) fn step(&mut self) {
         let kind = *self.rng.pick(&TestedKind::ALL);
         let name = *self.rng.pick(&NAMES);
@@ -191,8 +191,8 @@ impl Worker {
     }
 }
 
-/// Whether a 500 is about a patch that does not fit the type. kube-apiserver also returns those as
-/// 500 without a reason; panics and other internal errors look different.
+/// Whether a 500 may be about a patch that does not fit the type, which kube-apiserver also returns
+/// as a 500 without a reason. Panics are excluded, but other errors without a reason match too.
 fn is_patch_type_error(status: &Value) -> bool {
     let message = status["message"].as_str().unwrap_or_default();
     status["kind"] == "Status" && status["reason"].is_null() && !message.contains("panic")

@@ -27,8 +27,8 @@ fn items(list: &Value) -> impl Iterator<Item = &Value> {
     list.as_array().into_iter().flatten()
 }
 
-/// Describes a newly started server, with one line for each version, feature gate, default object,
-/// resource and schema.
+/// Describes a newly started server in lines of text: its version, feature gates, default objects,
+/// resources, Table columns and schemas.
 pub(crate) fn of(target: &Target) -> BTreeSet<String> {
     let version = get(target, "/version");
     let version = ["gitVersion", "minor", "emulationMinor", "minCompatibilityMinor"]

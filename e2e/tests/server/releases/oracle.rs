@@ -64,7 +64,7 @@ fn between<'t>(text: &'t str, before: &str, after: &str) -> Option<&'t str> {
 }
 
 /// Maps each CEL rule to its compile error, or to its estimated cost followed by the validation
-/// error, if any, that it gives for `subject.json`.
+/// error, if any, that it gives for `subject.json`. Costly rules are not evaluated.
 fn rule_results(target: &Target) -> Results {
     let subject: Value = serde_json::from_str(&read("subject.json")).unwrap();
     let schema = |rules: Value| json!({"type": "object", "properties": subject["properties"], "x-kubernetes-validations": rules});

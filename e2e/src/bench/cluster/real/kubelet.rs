@@ -48,8 +48,8 @@ pub(super) fn token_line(number: usize) -> String {
     format!("{0},system:node:{0},{0},system:nodes\n", name(number))
 }
 
-/// Registers the node, and starts two threads: one renews the Lease, and one runs the pods. Both
-/// end when a request fails, for example because the server has exited.
+/// Registers the node, and starts two threads: one renews the Lease, and one runs the pods. Each
+/// ends when one of its requests fails, for example because the server has exited.
 pub(super) fn start(
     server: &Address,
     number: usize,

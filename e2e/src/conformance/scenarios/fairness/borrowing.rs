@@ -13,7 +13,7 @@ use super::{DUMP, Flow, Load, add_limited_level, queue, seats};
 pub(in super::super) const FLAGS: &[&str] =
     &["--max-requests-inflight=10", "--max-mutating-requests-inflight=10", "--request-timeout=10m"];
 
-/// Each of the two levels gets half of the seats, and each built-in level only one.
+/// Each of the two levels gets half of the seats, and each built-in level at most one.
 const SHARES: u32 = 10_000;
 
 pub(in super::super) fn scenarios() -> Vec<Scenario> {
