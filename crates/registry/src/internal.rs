@@ -139,7 +139,8 @@ pub mod kept {
 pub mod serving {
     pub use crate::serving::{
         AUTOMANAGED, AggregatedKindLookup, KindLocation, KindMapping, api_service_of, catch_up,
-        holds_api_services, is_hidden, is_taken_over, locate, mapping, preferred, with_discovery,
+        holds_api_services, is_hidden, is_taken_over, locate, locate_owner, mapping, maps_to,
+        preferred, with_discovery,
     };
 }
 

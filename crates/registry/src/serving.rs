@@ -14,8 +14,8 @@ use storage::cache::Freshness;
 use crate::catalog::{Catalog, REVIEW_GROUPS, Served};
 use crate::internal::{is_damaged, is_disabled, is_group_disabled};
 use crate::objects::ObjectStore;
-use crate::resources::Resource;
 use crate::resources::custom::version_order;
+use crate::resources::{GroupVersionKind, Resource};
 
 const GROUP: &str = "apiregistration.k8s.io";
 const PLURAL: &str = "apiservices";
@@ -112,12 +112,36 @@ pub fn locate<'a>(served: &'a Served, api_version: &str, kind: &str) -> KindLoca
     found.map_or(KindLocation::Unserved, |(resource, store)| KindLocation::Local(resource, store))
 }
 
-/// Finds the resource of a kind, here or on an aggregated API server. Like client-go's RESTMapper,
-/// it also accepts a kind in lower case, and `/v1` for the core group.
+/// Like [`locate`], but accepts each spelling of a local kind that [`maps_to`] does.
+#[must_use]
+pub fn locate_owner<'a>(served: &'a Served, api_version: &str, kind: &str) -> KindLocation<'a> {
+    let location = locate(served, api_version, kind);
+    if matches!(location, KindLocation::Unserved)
+        && let Some(it) = served.resources.iter().find(|it| maps_to(api_version, kind, &it.kind))
+    {
+        return locate(served, it.api_version(), &it.kind.kind);
+    }
+    location
+}
+
+/// Whether client-go's RESTMapper takes `api_version` and `kind` for `listed`. It also accepts a
+/// kind in lower case, and `/v1` for the core group.
+#[must_use]
+pub fn maps_to(api_version: &str, kind: &str, listed: &GroupVersionKind) -> bool {
+    let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
+    listed.group == group && listed.version == version && is_spelling_of(kind, &listed.kind)
+}
+
+fn is_spelling_of(kind: &str, listed: &str) -> bool {
+    listed == kind || listed.to_ascii_lowercase() == kind
+}
+
+/// Finds the resource of a kind, here or on an aggregated API server, in each spelling that
+/// [`maps_to`] accepts.
 #[must_use]
 pub fn mapping(catalog: &Catalog, api_version: &str, kind: &str) -> Option<KindMapping> {
     let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
-    let is_kind = |listed: &str| listed == kind || listed.to_ascii_lowercase() == kind;
+    let is_kind = |listed: &str| is_spelling_of(kind, listed);
     let served = catalog.peek();
     if let Some(name) = api_service_of(&served, group, version) {
         return catalog.discovery.as_ref()?.mapping(&name, &is_kind);

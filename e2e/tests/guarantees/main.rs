@@ -7,6 +7,7 @@
 
 mod denials;
 mod file_modes;
+mod garbage_collection;
 mod refusals;
 mod revoked_access;
 mod seats;

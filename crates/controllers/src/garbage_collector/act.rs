@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use storage::cache::Freshness;
 
 use super::events::{FOREGROUND, ORPHAN};
-use super::graph::{Dependents, Job, ObjectRef, Task, Uid};
+use super::graph::{DeletedOwners, Dependents, Job, ObjectRef, Task, Uid};
 use super::remote_lists::{RemoteLists, RemoteObject};
 use super::remote_owners::RemoteOwners;
 use super::remote_pass::PassResult;
@@ -136,7 +136,7 @@ impl Actor {
         uid: &Uid,
         object_ref: &ObjectRef,
         dependents: Dependents,
-        deleted_owners: &BTreeSet<Uid>,
+        deleted_owners: &DeletedOwners,
     ) -> Result<Outcome, Status> {
         let Some(live) = live(&resource_client.store, object_ref).await? else {
             return Ok(Outcome::Done);
@@ -149,8 +149,11 @@ impl Actor {
         let mut owners = Vec::new();
         for owner in &found.owner_references {
             let uid = Uid::from(owner.uid.as_str());
+            let deleted = deleted_owners.get(&uid);
+            let is_deleted =
+                deleted.is_some_and(|it| it.was_found_by(owner, &object_ref.namespace));
             let state = match self.look_up(owner, &object_ref.namespace).await? {
-                OwnerState::Unknown if deleted_owners.contains(&uid) => OwnerState::Absent,
+                OwnerState::Unknown if is_deleted => OwnerState::Absent,
                 state => state,
             };
             owners.push((uid, state));
@@ -203,7 +206,7 @@ impl Actor {
         namespace: &str,
     ) -> Result<OwnerState, Status> {
         let served = self.client.served();
-        let locate = || serving::locate(&served, &owner.api_version, &owner.kind);
+        let locate = || serving::locate_owner(&served, &owner.api_version, &owner.kind);
         let (resource, store) = match locate() {
             KindLocation::Local(resource, store) => (resource, store),
             KindLocation::Aggregated(name) => {

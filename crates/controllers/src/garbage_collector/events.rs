@@ -4,16 +4,18 @@ use std::sync::Arc;
 
 use openapi::resource::Verb;
 
+use super::deleted_owner::DeletedOwner;
 use super::graph::{DeletionPhase, Graph, Node, ObjectRef, Owner, Uid};
 use crate::informer::InformerEvent;
 use registry::objects::{ObjectEntry, ObjectStore};
+use registry::resources::Resources;
 
 /// The finalizer of an owner whose dependents must be orphaned.
 pub(super) const ORPHAN: &str = "orphan";
 /// The finalizer of an owner whose dependents must be deleted first.
 pub(super) const FOREGROUND: &str = "foregroundDeletion";
 
-pub(super) fn apply(graph: &mut Graph, event: InformerEvent) {
+pub(super) fn apply(graph: &mut Graph, event: InformerEvent, served: &Resources) {
     match event {
         InformerEvent::All(store, list) => {
             let prefix: Arc<str> = store.resource.key_prefix().into();
@@ -26,7 +28,12 @@ pub(super) fn apply(graph: &mut Graph, event: InformerEvent) {
                 graph.observe(&uid, node);
             }
             storage::EventKind::Delete => {
-                graph.delete(&event.current.object.metadata.uid.as_str().into());
+                let metadata = &event.current.object.metadata;
+                graph.delete(&metadata.uid.as_str().into(), || DeletedOwner {
+                    kinds: served.versions_of(&store.resource).map(|it| it.kind.clone()).collect(),
+                    namespace: metadata.namespace.clone(),
+                    name: metadata.name.clone(),
+                });
             }
         },
         InformerEvent::Unserved(prefix) => graph.replace(&prefix, Vec::new()),

@@ -4,10 +4,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use super::deleted_owner::DeletedOwner;
 use super::edges::Edges;
 
 /// An object's uid.
 pub(super) type Uid = Arc<str>;
+
+/// The owners whose deletion was seen, by uid.
+pub(super) type DeletedOwners = BTreeMap<Uid, Arc<DeletedOwner>>;
 
 /// An object's resource, namespace and name.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -75,7 +79,7 @@ const CYCLE_SEARCH_MAX: usize = 1_000;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Job {
     /// Look up the owners, and act on [`super::verdict::judge`].
-    Check { object_ref: ObjectRef, dependents: Dependents, deleted_owners: BTreeSet<Uid> },
+    Check { object_ref: ObjectRef, dependents: Dependents, deleted_owners: DeletedOwners },
     /// No dependent blocks any more: remove the finalizer.
     Finish { object_ref: ObjectRef },
     /// Remove the owner reference from each dependent, then remove the finalizer.
@@ -105,8 +109,8 @@ pub(super) struct Graph {
     waiting: Edges,
     /// The key prefixes of the resources that have had objects in or since their last list.
     prefixes: BTreeSet<Arc<str>>,
-    /// Owners whose deletion was seen, for as long as they have dependents.
-    deleted: BTreeSet<Uid>,
+    /// A deleted owner is remembered for as long as it has dependents.
+    deleted: DeletedOwners,
     tasks: BTreeSet<Task>,
 }
 
@@ -143,10 +147,10 @@ impl Graph {
 
     /// Removes a deleted object. While it has dependents, the deletion is remembered, even if its
     /// kind is no longer served.
-    pub(super) fn delete(&mut self, uid: &Uid) {
+    pub(super) fn delete(&mut self, uid: &Uid, describe: impl FnOnce() -> DeletedOwner) {
         self.forget(uid);
         if self.dependents.has(uid) {
-            self.deleted.insert(Arc::clone(uid));
+            self.deleted.insert(Arc::clone(uid), Arc::new(describe()));
         }
     }
 
@@ -241,9 +245,11 @@ impl Graph {
         match task {
             Task::Check(uid) => {
                 let Node { object_ref, owners, .. } = self.nodes.get(uid)?;
-                let deleted = owners.iter().filter_map(|owner| self.deleted.get(&owner.uid));
+                let deleted =
+                    owners.iter().filter_map(|owner| self.deleted.get_key_value(&owner.uid));
                 let object_ref = object_ref.clone();
-                let deleted_owners = deleted.cloned().collect();
+                let deleted_owners =
+                    deleted.map(|(uid, owner)| (Arc::clone(uid), Arc::clone(owner))).collect();
                 Some(Job::Check {
                     object_ref,
                     dependents: self.dependents_state(uid),

@@ -7,6 +7,7 @@
 //! object's uid.
 
 mod act;
+mod deleted_owner;
 mod edges;
 mod events;
 mod graph;
@@ -246,7 +247,7 @@ impl Collector {
         {
             self.surveys.are_needed = None;
         }
-        events::apply(&mut self.graph, event);
+        events::apply(&mut self.graph, event, self.informer.resources());
     }
 
     fn end(&mut self, task: Task, outcome: Outcome) {

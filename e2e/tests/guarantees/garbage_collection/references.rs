@@ -1,0 +1,95 @@
+//! Which owner references make their dependent garbage once the owner is deleted.
+
+use e2e::server::Server;
+use serde_json::{Value, json};
+
+use super::model::Kind;
+use super::wait_for_collector;
+use crate::support::{
+    CONFIG_MAPS, CRDS, NAMESPACES, ROLES, Requests as _, Running, crd_in, crd_version, reference,
+};
+
+pub(super) const UNSERVED_VERSION: &str = "v1alpha1";
+
+/// Creates a CRD that serves `v1` and `v2`, and has [`UNSERVED_VERSION`] too.
+pub(super) fn define(server: &Server, kind: &Kind) {
+    let mut versions =
+        ["v1", "v2", UNSERVED_VERSION].map(|it| crd_version(it, &json!({"type": "object"})));
+    versions[2]["served"] = json!(false);
+    let scope = if kind.is_namespaced { "Namespaced" } else { "Cluster" };
+    server.create(CRDS, crd_in(&kind.group, scope, kind.plural, kind.name, &versions));
+    server.wait_for_status(&kind.collection(""), 200);
+}
+
+/// The dependent's name and collection, the `apiVersion` and `kind` in its reference to a
+/// namespaced owner, and whether it is collected.
+const ROWS: [(&str, &str, &str, &str, bool); 9] = [
+    ("exact", CONFIG_MAPS, "example.com/v1", "Tenant", true),
+    ("other-version", CONFIG_MAPS, "example.com/v2", "Tenant", true),
+    ("lower-case", CONFIG_MAPS, "example.com/v1", "tenant", true),
+    ("unserved-version", CONFIG_MAPS, "example.com/v1alpha1", "Tenant", false),
+    ("other-group", CONFIG_MAPS, "example.org/v1", "Tenant", false),
+    ("other-kind", CONFIG_MAPS, "example.com/v1", "Tenants", false),
+    ("namespace", NAMESPACES, "example.com/v1", "Tenant", false),
+    ("role", ROLES, "example.com/v1", "Tenant", false),
+    ("role-with-unserved-version", ROLES, "example.com/v1alpha1", "Tenant", false),
+];
+
+#[test]
+fn a_deleted_owner_takes_only_the_dependents_whose_reference_could_find_it() {
+    for deletes_crd in [false, true] {
+        let server = Running::with(&["--controllers=*"]);
+        let kind = Kind {
+            group: "example.com".into(),
+            name: "Tenant",
+            plural: "tenants",
+            is_namespaced: true,
+        };
+        define(&server, &kind);
+        let tenants = kind.collection("default");
+        let owner =
+            json!({"apiVersion": "example.com/v1", "kind": "Tenant", "metadata": {"name": "a"}});
+        let owner = server.create(&tenants, owner);
+
+        let references = |api_version: &str, kind: &str, blocks: bool| {
+            let mut reference = reference(&owner);
+            reference["apiVersion"] = json!(api_version);
+            reference["kind"] = json!(kind);
+            reference["blockOwnerDeletion"] = json!(blocks);
+            json!([reference])
+        };
+        for (name, path, api_version, kind, _) in ROWS {
+            let metadata =
+                json!({"name": name, "ownerReferences": references(api_version, kind, true)});
+            server.create(path, json!({"metadata": metadata}));
+        }
+        wait_for_collector(&server);
+
+        let deleted = if deletes_crd {
+            format!("{CRDS}/tenants.example.com")
+        } else {
+            format!("{tenants}/a")
+        };
+        assert_eq!(server.delete(&deleted).0, 200);
+        server.wait_for_status(&deleted, 404);
+        server.wait_for_status(&tenants, if deletes_crd { 404 } else { 200 });
+        // A changed reference has the dependent checked again, now that the CRD may be gone.
+        for (name, path, api_version, kind, is_collected) in ROWS {
+            let metadata = json!({"ownerReferences": references(api_version, kind, false)});
+            server.patch(&format!("{path}/{name}"), json!({"metadata": metadata}));
+            if is_collected {
+                server.wait_for_status(&format!("{path}/{name}"), 404);
+            }
+        }
+        wait_for_collector(&server);
+
+        let is_deleted = |path: &str, name: &str| {
+            let (status, object) = server.get(&format!("{path}/{name}"));
+            status != 200 || object["metadata"]["deletionTimestamp"] != Value::Null
+        };
+        let lost = ROWS
+            .iter()
+            .filter(|(name, path, .., is_collected)| !is_collected && is_deleted(path, name));
+        assert_eq!(Vec::from_iter(lost.map(|row| row.0)), [""; 0], "deletes_crd: {deletes_crd}");
+    }
+}
