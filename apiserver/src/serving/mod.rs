@@ -13,6 +13,7 @@ pub mod nonresource;
 pub(crate) mod relayed;
 pub mod request;
 pub mod response;
+pub(crate) mod review_kind;
 mod router;
 pub(crate) mod rules;
 pub(crate) mod server;

@@ -4,15 +4,13 @@
 //! result. The router later chooses the handler. Names come from `RequestInfo`, as the authorizer's
 //! do.
 
-mod review_kind;
-
 use std::sync::Arc;
 
 use auth::request_info::RequestInfo;
 use registry::internal::{is_disabled, is_group_disabled, serving};
 use registry::resources::{Resource, Resources};
 
-pub(crate) use self::review_kind::ReviewKind;
+use super::review_kind::ReviewKind;
 use super::server::Server;
 use crate::connections::ConnectionInfo;
 use crate::telemetry::metrics::RouteKind;
@@ -160,6 +158,25 @@ impl Target {
     }
 }
 
+/// `RequestInfo` takes the `team` of `/namespaces/team` for a namespace too, as is right for a core
+/// Namespace. For a cluster-scoped custom resource with that plural this removes the namespace
+/// again, because a RoleBinding in it would otherwise give access to the object.
+pub(crate) fn clear_namespace_of_cluster_scoped_object(
+    server: &Server,
+    connection: &ConnectionInfo,
+    info: &mut RequestInfo,
+) {
+    if info.resource != "namespaces" || info.api_group.is_empty() {
+        return;
+    }
+    let namespace = std::mem::take(&mut info.namespace);
+    let is_cluster_scoped = matches!(Target::find(server, connection, info),
+        Target::Stored(stored) if !stored.resource.described.namespaced);
+    if !is_cluster_scoped {
+        info.namespace = namespace;
+    }
+}
+
 /// If an aggregated API server serves this path, returns the name of its APIService.
 fn api_service_for_path(server: &Server, path: &str) -> Option<String> {
     match path.strip_prefix("/openapi/v3/") {
@@ -214,6 +231,8 @@ impl StoredObjects {
         let has_subresource = described.subresources.iter().any(|it| it.name == info.subresource);
         let is_served = match form.segments_after_resource {
             _ if form.has_namespace && !described.namespaced => false,
+            // The request was authorized in a namespace, before its CRD was served.
+            _ if is_custom && !described.namespaced && !info.namespace.is_empty() => false,
             0 => true,
             _ if is_across_namespaces => false,
             1 => true,

@@ -17,6 +17,7 @@ use crate::serving::request::query::{PARAMETERS_MAX, has_too_many_parameters};
 use crate::serving::request::{ReceivedRequest, RequestWithDeadline};
 use crate::serving::response::RequestFailure;
 use crate::serving::server::Server;
+use crate::serving::target::clear_namespace_of_cluster_scoped_object;
 
 /// Resolves the request's `RequestInfo` and sets its deadline. Also returns the guard that makes a
 /// graceful shutdown wait for the request.
@@ -25,6 +26,7 @@ pub(super) fn set_deadline(
     received: ReceivedRequest,
 ) -> Result<(RequestWithDeadline, Option<InFlightToken>), RequestFailure> {
     let mut info = resolve(&received)?;
+    clear_namespace_of_cluster_scoped_object(server, &received.connection, &mut info);
     // Without this gate, authorizers must not see the selectors. Lists and watches are still
     // filtered, because handlers parse the selectors from the query.
     if !server.catalog.features().on(Gate::AuthorizeWithSelectors) {

@@ -8,7 +8,8 @@ use registry::internal::work::CpuCost;
 use registry::objects::ObjectStore;
 
 use crate::serving::request::AuthorizedRequest;
-use crate::serving::target::{ReviewKind, StoredObjects, Target};
+use crate::serving::review_kind::ReviewKind;
+use crate::serving::target::{StoredObjects, Target};
 
 /// Paths whose responses are small and need no stored object.
 const CHEAP_PATHS: [&str; 4] = ["healthz", "livez", "readyz", "version"];

@@ -9,6 +9,7 @@ mod metrics;
 mod pod_certificates;
 mod races;
 mod role_changes;
+mod role_scopes;
 mod selectors;
 mod services;
 mod subresources;
