@@ -6,8 +6,8 @@ use apiserver::{TestServer, TestServerBuilder};
 use serde_json::{Value, json};
 
 use crate::support::{
-    CONFIG_MAPS, Client, NAMESPACES, SECRETS, on_disk, start_from, wait_for_code, wait_for_field,
-    wait_until_gone, webhook_entry,
+    CONFIG_MAPS, Client, NAMESPACES, SECRETS, crd, crd_version, on_disk, start_from, wait_for_code,
+    wait_for_field, wait_until_gone, webhook_entry,
 };
 
 const DUMP: &str = include_str!("dump.yaml");
@@ -175,6 +175,22 @@ async fn a_claim_a_volume_and_a_token_are_usable_without_their_counterparts() {
     let annotation = "/metadata/annotations/kubernetes.io~1service-account.uid";
     wait_for_field(&mut admin, &format!("{SECRETS}/token"), annotation, &account).await;
     assert_ne!(admin.get(&format!("{SECRETS}/token")).await.1["data"]["token"], "b2xk");
+}
+
+#[tokio::test]
+async fn a_custom_resource_of_the_kind_node_is_not_the_node_of_a_pod() {
+    let version = crd_version("v1", &json!({"type": "object"}));
+    let node =
+        json!({"apiVersion": "example.com/v1", "kind": "Node", "metadata": {"name": "worker"}});
+    let pod = json!({"spec": {"nodeName": "worker", "containers": [{"name": "a", "image": "a"}]}});
+    let builder = TestServer::builder()
+        .simulate_nodes(1)
+        .manifest_text(crd("nodes", "Node", &[version]).to_string())
+        .manifest_text(node.to_string())
+        .manifest_text(dumped("Pod", "pod", pod));
+    let (_server, mut admin) = start(builder).await;
+    let pod = format!("{NAMESPACES}/default/pods/pod");
+    wait_for_field(&mut admin, &pod, "/status/phase", &json!("Running")).await;
 }
 
 #[tokio::test]

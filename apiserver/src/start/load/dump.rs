@@ -40,8 +40,8 @@ fn bound_kind_and_field(manifest: &Manifest) -> Option<(&'static str, &'static s
 /// Marks each pod or claim whose node or volume is also among the manifests.
 pub(super) fn mark_bound_pods_and_claims(manifests: &mut [Manifest]) {
     let key = |kind: &str, name: &str| (kind.to_owned(), name.to_owned());
-    let loaded =
-        BTreeSet::from_iter(manifests.iter().map(|manifest| key(manifest.kind(), manifest.name())));
+    let core = manifests.iter().filter(|manifest| manifest.group_kind().0.is_empty());
+    let loaded = BTreeSet::from_iter(core.map(|manifest| key(manifest.kind(), manifest.name())));
     for manifest in manifests {
         let spec = manifest.object.member("spec");
         manifest.is_bound_to_loaded = bound_kind_and_field(manifest)
