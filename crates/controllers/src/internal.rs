@@ -11,6 +11,7 @@ use crate::dynamic_admission::AdmissionProgress;
 pub use crate::early_rules::EarlyRules;
 pub use crate::enabled::SimulationOptions;
 pub use crate::error::Error;
+pub use crate::observed_lease::LOAD_FIELD_MANAGER;
 pub use crate::role_aggregation::has_own_rules;
 pub use crate::running::RunningTasks;
 pub use crate::simulated::writer::{Rescale, Rescaled};

@@ -11,11 +11,11 @@ use api::time::MicroTime;
 use registry::Subresource;
 use serde_json::{Value, json};
 use tokio::time::Instant;
-use tokio_util::sync::{CancellationToken, DropGuard};
+use tokio_util::sync::DropGuard;
 
 use crate::client::ResourceClient;
 use crate::error::Error;
-use crate::observed_lease::{ObservedLease, holder};
+use crate::observed_lease::{ObservedLease, holder, peek};
 use crate::write::Write;
 use crate::{Client, Controllers, start_enabled};
 
@@ -83,11 +83,6 @@ pub(crate) fn is_led_by_earlier_version(client: &Client) -> bool {
     holder(&peek(client, LEADER_LEASE)).is_some_and(|holder| !holder.ends_with(SHARES_ENDPOINTS))
 }
 
-/// The cached Lease; null if there is none.
-fn peek(client: &Client, name: &str) -> Value {
-    client.served().object("coordination.k8s.io", "leases", NAMESPACE, name).unwrap_or_default()
-}
-
 struct Leadership {
     leases: ResourceClient,
     needs: Needs,
@@ -97,8 +92,6 @@ struct Leadership {
     /// When the last write of our Lease began, by the monotonic and the wall clock. `None` if that
     /// write failed, or there was none.
     renewed: Option<(Instant, SystemTime)>,
-    /// Cancelled once the start has tried each `--load` manifest, and then set to `None`.
-    loading: Option<CancellationToken>,
     /// Set while the controllers run. Dropping it stops them.
     running: Option<DropGuard>,
 }
@@ -106,7 +99,6 @@ struct Leadership {
 impl Leadership {
     fn new(leases: ResourceClient, needs: Needs) -> Self {
         Self {
-            loading: leases.client.rules.loaded.clone(),
             leases,
             needs,
             holder: format!("{}{SHARES_ENDPOINTS}", uuid::Uuid::new_v4()),
@@ -119,12 +111,7 @@ impl Leadership {
 
     async fn keep_deciding(&mut self) {
         loop {
-            let tick = tasks::next_tick(CHECK_INTERVAL);
-            if let Some(loaded) = &self.loading {
-                loaded.run_until_cancelled(tick).await;
-            } else {
-                tick.await;
-            }
+            tasks::next_tick(CHECK_INTERVAL).await;
 
             let was_running = self.running.is_some();
             match self.decide().await {
@@ -156,22 +143,18 @@ impl Leadership {
     }
 
     fn has_controller_manager(&mut self) -> bool {
-        self.loading.take_if(|loaded| loaded.is_cancelled());
         let client = &self.leases.client;
         let lease = peek(client, CONTROLLER_MANAGER_LEASE);
-        // While manifests are loading, do not record that the Lease is missing. A cluster dump may
-        // still add an old Lease, which would then look like a fresh renewal.
-        if self.loading.is_some() && lease.is_null() {
-            return false;
-        }
-        self.controller_manager_lease.live_holder(&lease, &*client.clock).is_some()
+        self.controller_manager_lease
+            .live_holder(&lease, || lease.clone(), &*client.clock)
+            .is_some()
     }
 
     /// Takes or renews our Lease, and returns whether this replica has it.
     async fn acquire_or_renew(&mut self) -> bool {
         let client = &self.leases.client;
         let lease = peek(client, LEADER_LEASE);
-        match self.leader_lease.live_holder(&lease, &*client.clock) {
+        match self.leader_lease.live_holder(&lease, || lease.clone(), &*client.clock) {
             Some(holder) if holder != self.holder => return false,
             Some(_) if !self.is_renewal_due() => return true,
             _ => {}
@@ -225,6 +208,7 @@ mod tests {
     use api::time::Clock;
     use registry::testing::TestCluster;
     use tokio::time::advance;
+    use tokio_util::sync::CancellationToken;
 
     use super::*;
 

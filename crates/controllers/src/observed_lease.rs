@@ -2,8 +2,8 @@
 //!
 //! As in client-go, a Lease lasts for its duration from when it was last seen to change, so the
 //! holder's clock need not agree with this server's. Unlike in client-go, `renewTime` can shorten
-//! the wait when the Lease is first seen. Otherwise every start would wait for a holder that is
-//! long gone.
+//! the wait when the Lease is first seen, or was written by `--load`. Otherwise every start would
+//! wait for a holder that is long gone.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -11,6 +11,11 @@ use api::json::Fields as _;
 use api::time::Clock;
 use serde_json::Value;
 use tokio::time::Instant;
+
+use crate::Client;
+
+/// The field manager of `--load`.
+pub const LOAD_FIELD_MANAGER: &str = "apiserver-load";
 
 /// A warning is logged if a Lease can keep this server's controllers stopped for longer than this
 /// without being renewed.
@@ -28,10 +33,12 @@ pub(crate) struct ObservedLease {
 
 impl ObservedLease {
     /// Who holds the Lease, unless it has run out. Call this often, also while the Lease is
-    /// missing: a renewal counts from the call that first sees it.
+    /// missing: a renewal counts from the call that first sees it. `stored` returns the Lease with
+    /// its managedFields, and is called only after a change.
     pub(crate) fn live_holder<'a>(
         &mut self,
         lease: &'a Value,
+        stored: impl FnOnce() -> Value,
         clock: &dyn Clock,
     ) -> Option<&'a str> {
         let spec = lease.member("spec");
@@ -39,10 +46,9 @@ impl ObservedLease {
         let end = match &self.latest {
             Some((seen, end)) if seen == spec => *end,
             earlier => {
-                let lasts = if earlier.is_some() {
-                    duration(spec)
-                } else {
-                    time_left_by_renew_time(spec, clock)
+                let lasts = match earlier {
+                    Some((seen, _)) if !is_changed_by_load(seen, &stored()) => duration(spec),
+                    _ => time_left_by_renew_time(spec, clock),
                 };
                 self.warn_if_long(lease, lasts);
                 self.latest.insert((spec.clone(), now + lasts)).1
@@ -63,6 +69,22 @@ impl ObservedLease {
             );
         }
     }
+}
+
+/// The cached Lease with this name in `kube-system`; null if there is none.
+pub(crate) fn peek(client: &Client, name: &str) -> Value {
+    client.served().object("coordination.k8s.io", "leases", "kube-system", name).unwrap_or_default()
+}
+
+/// Whether `--load` has set every field of the Lease's `spec` that differs from the spec `seen`.
+fn is_changed_by_load(seen: &Value, lease: &Value) -> bool {
+    let entries = lease.member("metadata").items("managedFields");
+    let Some(loaded) = entries.iter().find(|it| it.text("manager") == LOAD_FIELD_MANAGER) else {
+        return false;
+    };
+    let loaded = loaded.member("fieldsV1").member("f:spec");
+    let mut fields = lease.member("spec").as_object().into_iter().flatten();
+    fields.all(|(name, value)| seen.member(name) == value || loaded.has(&format!("f:{name}")))
 }
 
 /// Whom the Lease names as its holder, whether or not it has run out.
@@ -111,9 +133,13 @@ mod tests {
         json!({"spec": {"holderIdentity": holder, "leaseDurationSeconds": 15, "renewTime": renewed}})
     }
 
+    fn live_holder<'a>(observed: &mut ObservedLease, lease: &'a Value) -> Option<&'a str> {
+        observed.live_holder(lease, || lease.clone(), &FixedClock)
+    }
+
     async fn seconds_until_it_runs_out(observed: &mut ObservedLease, lease: &Value) -> u32 {
         let mut seconds = 0;
-        while seconds < 100 && observed.live_holder(lease, &FixedClock).is_some() {
+        while seconds < 100 && live_holder(observed, lease).is_some() {
             advance(SECOND).await;
             seconds += 1;
         }
@@ -124,15 +150,15 @@ mod tests {
     async fn a_lease_lasts_for_its_duration_after_each_renewal_whatever_its_date() {
         for ahead in [-3600, -60, 0, 3600] {
             let mut observed = ObservedLease::default();
-            assert_eq!(observed.live_holder(&Value::Null, &FixedClock), None);
+            assert_eq!(live_holder(&mut observed, &Value::Null), None);
             for renewal in 0..2 {
                 let mut lease = lease("a", ahead + renewal);
                 assert_eq!(seconds_until_it_runs_out(&mut observed, &lease).await, 15, "{ahead}");
 
                 lease["metadata"] = json!({"labels": {"edited": ""}});
-                assert_eq!(observed.live_holder(&lease, &FixedClock), None, "{ahead}");
+                assert_eq!(live_holder(&mut observed, &lease), None, "{ahead}");
             }
-            assert_eq!(observed.live_holder(&lease("", ahead), &FixedClock), None, "released");
+            assert_eq!(live_holder(&mut observed, &lease("", ahead)), None, "released");
         }
     }
 
@@ -142,7 +168,31 @@ mod tests {
             let mut observed = ObservedLease::default();
             let seconds = seconds_until_it_runs_out(&mut observed, &lease("a", ahead)).await;
             assert_eq!(seconds, expected, "{ahead}");
-            assert_eq!(observed.live_holder(&lease("a", ahead + 1), &FixedClock), Some("a"));
+            assert_eq!(live_holder(&mut observed, &lease("a", ahead + 1)), Some("a"));
         }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_lease_from_a_manifest_is_judged_by_its_date_until_another_client_writes_it() {
+        let loaded = |holder, ahead| {
+            let mut lease = lease(holder, ahead);
+            let spec =
+                json!({"f:holderIdentity": {}, "f:leaseDurationSeconds": {}, "f:renewTime": {}});
+            lease["metadata"]["managedFields"] =
+                json!([{"manager": LOAD_FIELD_MANAGER, "fieldsV1": {"f:spec": spec}}]);
+            lease
+        };
+        let mut observed = ObservedLease::default();
+        assert_eq!(live_holder(&mut observed, &Value::Null), None);
+        for (holder, ahead, expected) in
+            [("a", -99, 0), ("a", -98, 0), ("b", -98, 0), ("b", -10, 5)]
+        {
+            let seconds = seconds_until_it_runs_out(&mut observed, &loaded(holder, ahead)).await;
+            assert_eq!(seconds, expected, "{holder} {ahead}");
+        }
+
+        let mut edited = loaded("b", -10);
+        edited["spec"]["leaseTransitions"] = json!(1);
+        assert_eq!(seconds_until_it_runs_out(&mut observed, &edited).await, 15);
     }
 }

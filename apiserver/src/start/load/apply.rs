@@ -20,14 +20,12 @@ use super::{Manifest, ManifestError, ManifestFault, dump};
 use crate::connections::{ConnectionInfo, IncomingBody, RequestHandler as _};
 use crate::serving::filters::FilterChain;
 use crate::serving::server::Server;
-use controllers::internal::has_own_rules;
+use controllers::internal::{LOAD_FIELD_MANAGER, has_own_rules};
 use controllers::{Controller, Controllers};
 use registry::catalog::Catalog;
 use registry::internal::crd_changes::{CrdRequirement, wait_for_crd};
 use registry::internal::serving::{self, KindLocation};
 use registry::objects::metadata;
-
-pub(super) const FIELD_MANAGER: &str = "apiserver-load";
 
 /// How long a controller may take to react to a loaded object.
 const CONTROLLER_WAIT_MAX: Duration = Duration::from_secs(30);
@@ -246,7 +244,7 @@ impl<'a> ManifestLoader<'a> {
         path += &format!("/{}", resource.described.plural);
 
         let dry_run = if action == ManifestAction::DryRun { "&dryRun=All" } else { "" };
-        let query = format!("fieldManager={FIELD_MANAGER}&fieldValidation=Strict{dry_run}");
+        let query = format!("fieldManager={LOAD_FIELD_MANAGER}&fieldValidation=Strict{dry_run}");
         let (method, uri, content_type) = match manifest.name() {
             "" => (Method::POST, format!("{path}?{query}"), "application/json"),
             name if action == ManifestAction::Read => (
@@ -265,7 +263,7 @@ impl<'a> ManifestLoader<'a> {
             .method(method)
             .uri(uri)
             .header(CONTENT_TYPE, content_type)
-            .header(USER_AGENT, FIELD_MANAGER)
+            .header(USER_AGENT, LOAD_FIELD_MANAGER)
             .body(IncomingBody::whole(object.to_string().into()))
             .map_err(|error| ManifestFault::Malformed(error.to_string()))
     }

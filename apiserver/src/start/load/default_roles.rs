@@ -4,8 +4,8 @@
 //! until after the manifest, and other replicas grant the restored permissions in between.
 
 use api::json::Fields as _;
+use controllers::internal::LOAD_FIELD_MANAGER;
 
-use super::apply::FIELD_MANAGER;
 use super::order::RBAC_GROUP;
 use super::{LoadPlan, Manifest, ManifestLoader};
 
@@ -39,7 +39,7 @@ fn replaces_permissions(loader: &ManifestLoader<'_>, manifest: &Manifest) -> boo
         loader.find(manifest.api_version(), manifest.kind(), manifest.namespace(), manifest.name());
     let stored = stored.unwrap_or_default();
     stored.member("metadata").items("managedFields").iter().any(|entry| {
-        entry.text("manager") == FIELD_MANAGER
+        entry.text("manager") == LOAD_FIELD_MANAGER
             && entry["fieldsV1"].get(format!("f:{field}")).is_some()
     })
 }

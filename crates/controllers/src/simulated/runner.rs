@@ -25,7 +25,7 @@ use super::waves::{Waves, is_owner};
 use super::writer::{Rescale, Writer};
 use super::{client_for, devices, now, references};
 use crate::informer::{Informer, InformerEvent};
-use crate::observed_lease::ObservedLease;
+use crate::observed_lease::{self, ObservedLease};
 use crate::pause::{let_watchers_catch_up, pause_after};
 use crate::{Client, hot_loops};
 
@@ -318,7 +318,8 @@ impl Runner {
     fn choose_active(&mut self) {
         let is_held = |observed: &mut ObservedLease, name| {
             let lease = self.cluster.value(&Resource::Lease.id("kube-system", name));
-            observed.live_holder(lease.unwrap_or_default(), &*self.client.clock).is_some()
+            let stored = || observed_lease::peek(&self.client, name);
+            observed.live_holder(lease.unwrap_or_default(), stored, &*self.client.clock).is_some()
         };
         let manager = is_held(&mut self.manager_lease, "kube-controller-manager");
         let scheduler = is_held(&mut self.scheduler_lease, "kube-scheduler");

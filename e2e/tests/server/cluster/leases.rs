@@ -1,6 +1,8 @@
 //! The built-in and simulated controllers stop while a real kube-controller-manager or
 //! kube-scheduler renews its Lease, whatever the Lease's `renewTime` is.
 
+use std::path::Path;
+
 use e2e::server::Backend;
 use eventually::wait_for;
 use serde_json::{Value, json};
@@ -84,15 +86,31 @@ fn a_start_does_not_wait_for_old_leases_in_its_store() {
     wait_until_a_new_workload_is_ready(&server.restarted());
 }
 
+/// Writes a dump of both Leases, and returns the flag that loads it.
+fn dump_leases(folder: &Path, year: u32) -> String {
+    let path = folder.join("leases.yaml");
+    let leases = PROGRAMS
+        .map(|name| manifest("coordination.k8s.io/v1", "Lease", name, lease(name, year, 3600)));
+    std::fs::write(&path, leases.join("\n---\n")).unwrap();
+    format!("--load={}", path.display())
+}
+
+#[test]
+fn old_leases_that_a_newer_dump_changes_stop_nothing_until_they_are_renewed() {
+    let server = Running::launched(|folder| {
+        with_flags(launch(folder, Backend::Sled), &FLAGS).flag(dump_leases(folder, 2001))
+    });
+    dump_leases(server.folder(), 2002);
+    let server = server.restarted();
+    wait_until_a_new_workload_is_ready(&server);
+    assert!(!server.log_tail().contains("the built-in controllers stop"));
+    renew_until_the_controllers_stop(&server);
+}
+
 #[test]
 fn a_start_does_not_wait_for_old_leases_in_its_manifests() {
     let server = Running::launched(|folder| {
-        let path = folder.join("leases.yaml");
-        let leases = PROGRAMS
-            .map(|name| manifest("coordination.k8s.io/v1", "Lease", name, lease(name, 2001, 3600)));
-        std::fs::write(&path, leases.join("\n---\n")).unwrap();
-        with_flags(launch(folder, Backend::Memory), &FLAGS)
-            .flag(format!("--load={}", path.display()))
+        with_flags(launch(folder, Backend::Memory), &FLAGS).flag(dump_leases(folder, 2001))
     });
     assert!(server.find(&format!("{LEASES}/kube-controller-manager")).is_some());
     wait_until_a_new_workload_is_ready(&server);
