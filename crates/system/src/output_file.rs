@@ -3,7 +3,7 @@
 use std::fs::{self, File, Metadata, Permissions};
 use std::io::{self, Write as _};
 use std::os::fd::AsFd as _;
-use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _};
+use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _, fchown};
 use std::path::Path;
 
 /// Writes a file with the given mode, and creates its parent directories.
@@ -64,8 +64,21 @@ fn replace(directory: &Path, path: &Path, content: &[u8], mode: u32) -> io::Resu
     let mut draft = tempfile::Builder::new()
         .permissions(Permissions::from_mode(mode))
         .tempfile_in(directory)?;
+    keep_owner(directory, path, draft.as_file());
     draft.write_all(content)?;
     draft.persist(path).map(drop).map_err(|failed| failed.error)
+}
+
+/// Gives `draft` the owner of the file that it replaces, so that one run under `sudo` does not lock
+/// that user out. Only the directory's owner is trusted with the content: in a shared directory,
+/// anyone could have put the former file there.
+fn keep_owner(directory: &Path, path: &Path, draft: &File) {
+    if let (Ok(directory), Ok(former)) = (fs::metadata(directory), fs::symlink_metadata(path))
+        && former.uid() == directory.uid()
+    {
+        // Ignore a failure: only root can give a file away.
+        drop(fchown(draft, Some(former.uid()), Some(former.gid())));
+    }
 }
 
 fn write_in_place(path: &Path, content: &[u8], mode: u32) -> io::Result<()> {
@@ -91,7 +104,7 @@ fn is_stdout(file: &Metadata) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use std::os::unix::fs::{FileTypeExt as _, symlink};
+    use std::os::unix::fs::{FileTypeExt as _, chown, symlink};
 
     use super::*;
 
@@ -112,6 +125,25 @@ mod tests {
             assert_eq!(fs::metadata(target).unwrap().mode() & 0o777, 0o600);
         }
         assert!(soft.is_symlink() && dangling.is_symlink());
+    }
+
+    #[test]
+    fn a_replaced_file_keeps_its_owner_only_in_that_owners_directory() {
+        const USER: u32 = 54_321;
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("file");
+        let owner_after_write = || {
+            fs::write(&path, "before").unwrap();
+            chown(&path, Some(USER), Some(USER)).ok()?;
+            write(&path, b"secret", 0o600).unwrap();
+            fs::metadata(&path).ok().map(|found| (found.uid(), found.gid()))
+        };
+        let Some((in_shared_directory, _)) = owner_after_write() else {
+            return eventually::skip("needs root");
+        };
+        assert_ne!(in_shared_directory, USER);
+        chown(&directory, Some(USER), None).unwrap();
+        assert_eq!(owner_after_write(), Some((USER, USER)));
     }
 
     #[test]

@@ -6,6 +6,9 @@ use std::fs;
 use std::path::Path;
 use std::process::{Command, Output};
 
+use rustls::pki_types::CertificateDer;
+use rustls::pki_types::pem::PemObject as _;
+
 use crate::support::server_binary;
 
 const START: &str = "run --data-dir=data --storage-backend=memory -- true";
@@ -88,7 +91,14 @@ fn a_kubeconfig_is_replaced_only_if_it_was_generated_or_is_named() {
         refused("a namesake", |_, _| b"clusters: [{name: apiserver}]".to_vec()),
         refused("a second document", |_, ours| format!("{ours}---\nusers: [{{name: a}}]").into()),
         refused("appended to the user's", |_, ours| format!("users: [{{name: a}}]\n{ours}").into()),
+        refused("only comments", |_, _| b"# token: a".to_vec()),
+        refused("another tool's", |_, _| b"kind: Config\npassword: a".to_vec()),
         replaced("empty", |_, _| Vec::new()),
+        replaced("as kubectl creates it", |_, _| {
+            let context = "contexts: [{name: admin, context: {cluster: '', namespace: a}}]";
+            format!("kind: Config\nclusters: null\nusers: []\npreferences: {{}}\n{context}").into()
+        }),
+        replaced("between separators", |_, ours| format!("---\n{ours}---\n# end\n").into()),
         replaced("zeros from a power failure", |_, ours| vec![0; ours.len()]),
         replaced("edited", |_, ours| {
             let renamed = ours.replace("name: admin", "name: mine");
@@ -146,8 +156,31 @@ fn a_key_is_replaced_only_if_it_was_generated() {
         ),
         ("empty", START, serving, |_, _| Vec::new(), FileOutcome::Replaced),
         ("generated", RENEW, serving, UNCHANGED, FileOutcome::Replaced),
+        ("zeros", START, serving, |_, ours| vec![0; ours.len()], FileOutcome::Replaced),
     ];
     check(START, rows);
+}
+
+/// A start that is killed between writing a key and its certificate leaves such a pair.
+#[test]
+fn a_key_that_does_not_match_its_generated_certificate_gets_a_new_one_and_is_never_replaced() {
+    let folder = tempfile::tempdir().unwrap();
+    let [key_file, certificate_file] =
+        ["key", "crt"].map(|ending| folder.path().join(format!("data/pki/apiserver.{ending}")));
+    assert!(run(folder.path(), START).status.success());
+    let key = rcgen::KeyPair::generate().unwrap();
+    fs::write(&key_file, key.serialize_pem()).unwrap();
+
+    for command in [START, RENEW] {
+        let former = fs::read(&certificate_file).unwrap();
+        let output = run(folder.path(), command);
+        assert!(output.status.success() && output.stderr.is_empty(), "{output:?}");
+        assert_eq!(fs::read_to_string(&key_file).unwrap(), key.serialize_pem());
+        assert_ne!(fs::read(&certificate_file).unwrap(), former);
+        let certificate = CertificateDer::from_pem_file(&certificate_file).unwrap();
+        let public_key = key.public_key_raw();
+        assert!(certificate.windows(public_key.len()).any(|bytes| bytes == public_key));
+    }
 }
 
 #[test]

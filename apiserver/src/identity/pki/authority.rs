@@ -24,6 +24,9 @@ pub(super) const AUTHORITY: &str = "ca";
 /// The common names of the generated CA and serving certificate.
 pub(super) const CA_NAME: &str = "apiserver-ca";
 pub(super) const SERVER_NAME: &str = "apiserver";
+/// The organizational unit of a certificate that was issued for a key on disk. That key may be the
+/// user's, so a renewal must keep it too.
+pub(super) const FOUND_KEY: &str = "existing-key";
 
 /// A certificate authority.
 pub struct Authority {
@@ -124,6 +127,19 @@ impl Authority {
         let key = generate_key()?;
         let certificate = parameters(subject, now)?.signed_by(&key, &self.issuer)?;
         Ok(Pair { certificate: certificate.pem(), key: key.serialize_pem() })
+    }
+
+    /// Issues a certificate for a key, in PEM, that may not be this server's own.
+    pub(super) fn issue_for_found_key(
+        &self,
+        subject: &Subject<'_>,
+        key: String,
+        now: i64,
+    ) -> Result<Pair, Error> {
+        let mut params = parameters(subject, now)?;
+        params.distinguished_name.push(DnType::OrganizationalUnitName, FOUND_KEY);
+        let certificate = params.signed_by(&KeyPair::from_pem(&key)?, &self.issuer)?;
+        Ok(Pair { certificate: certificate.pem(), key })
     }
 
     pub(crate) fn issue_rsa(

@@ -10,7 +10,7 @@
 use std::path::{Path, PathBuf};
 
 use auth::authenticate::service_account::SigningKey;
-use rcgen::KeyPair;
+use rcgen::{KeyPair, PKCS_ECDSA_P256_SHA256};
 use settings::config::Config;
 use system::os;
 
@@ -136,6 +136,13 @@ impl PkiDirectory {
                 let pair = self.unsaved.add_pair(&files, authority.issue(subject, now)?);
                 return Ok(IssuedCertificate::new(pair, files));
             }
+            if self.is_writable
+                && let Some(key) = key_to_certify(&files)?
+            {
+                let pair = authority.issue_for_found_key(subject, key, now)?;
+                let pair = self.unsaved.add_certificate(&files, pair);
+                return Ok(IssuedCertificate::new(pair, files));
+            }
 
             let path = files.certificate.display();
             let why = match self.is_writable {
@@ -164,7 +171,7 @@ fn make_signing_key() -> Result<String, Error> {
 }
 
 /// Whether each of the two files is missing, empty or generated. A key counts as generated only if
-/// it matches a generated certificate.
+/// it matches a certificate that was generated with it.
 fn is_replaceable(files: &PairFiles) -> Result<bool, Error> {
     let key = store::read_if_non_empty(&files.key)?;
     let Some(certificate) = store::read_if_non_empty(&files.certificate)? else {
@@ -172,8 +179,23 @@ fn is_replaceable(files: &PairFiles) -> Result<bool, Error> {
     };
     let is_its_key = |text: String| {
         KeyPair::from_pem(&text).is_ok_and(|key| inspect::matches_key(&certificate, &key))
+            && !inspect::is_for_found_key(&certificate)
     };
     Ok(inspect::is_generated(&certificate) && key.is_none_or(is_its_key))
+}
+
+/// Returns the key if it is of the generated type, and its certificate is generated or empty. An
+/// interrupted start leaves such a pair. The key cannot be told from a user's own, so the pair is
+/// repaired by replacing only the certificate.
+fn key_to_certify(files: &PairFiles) -> Result<Option<String>, Error> {
+    let certificate = store::read_if_non_empty(&files.certificate)?;
+    if !certificate.map_or_else(|| files.certificate.exists(), |it| inspect::is_generated(&it)) {
+        return Ok(None);
+    }
+    let has_generated_type = |text: &String| {
+        KeyPair::from_pem(text).is_ok_and(|key| key.algorithm() == &PKCS_ECDSA_P256_SHA256)
+    };
+    Ok(store::read_if_non_empty(&files.key)?.filter(has_generated_type))
 }
 
 /// Whether the file holds the key of the CA that issued the directory's generated client

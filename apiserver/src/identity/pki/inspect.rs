@@ -3,7 +3,7 @@
 use auth::pkix::{AltName, Certificate, Curve, Key};
 use rcgen::{CertificateParams, KeyPair, PublicKeyData as _};
 
-use super::authority::{CA_NAME, SERVER_NAME};
+use super::authority::{CA_NAME, FOUND_KEY, SERVER_NAME};
 use super::{ADMINISTRATORS, CERTIFICATE_IDENTITIES, Pair, Subject, certificates};
 
 /// A start renews a certificate whose remaining lifetime is at most this.
@@ -61,6 +61,13 @@ pub(super) fn is_generated(certificate: &str) -> bool {
             && matches!(parsed.key_info.key, Key::Ecdsa(Curve::P256, _))
     };
     with_first_certificate(certificate, is_generated) == Some(true)
+}
+
+/// Whether the certificate was issued for a key that was already on disk.
+pub(super) fn is_for_found_key(certificate: &str) -> bool {
+    with_first_certificate(certificate, |parsed| {
+        parsed.subject.attributes.iter().any(|attribute| attribute.text == FOUND_KEY)
+    }) == Some(true)
 }
 
 /// Whether the certificate is for the context `developer`. Its issuer is ignored, because release

@@ -9,6 +9,7 @@ use aws_lc_rs::signature::{ECDSA_P256_SHA256_ASN1_SIGNING, EcdsaKeyPair};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
+use system::manifests::documents::{Document, Text};
 
 use super::{Error, Pair, inspect, store};
 
@@ -142,10 +143,20 @@ fn check_is_generated(path: &Path) -> Result<(), NotGenerated> {
     }
 
     // A second document or repeated keys mean that another file was appended.
-    let config = match codec::yaml::read_manifest(&text) {
-        Ok((tree, repeated_keys)) if repeated_keys.is_empty() => tree.into_value(),
+    let text = Text::new(text.as_bytes());
+    let mut documents = text.documents();
+    let config = match (documents.next(), documents.next()) {
+        (Some(Document { content: Ok(tree), repeated_keys, .. }), None)
+            if repeated_keys.is_empty() =>
+        {
+            tree.into_value()
+        }
         _ => return Err(NotGenerated::Content),
     };
+    if has_nothing_to_connect_with(&config) {
+        return Ok(());
+    }
+
     let entries = |list: &str| config[list].as_array().into_iter().flatten();
     let authorities = entries("clusters").map(|it| &it["cluster"]["certificate-authority-data"]);
     let clients = entries("users").map(|it| &it["user"]["client-certificate-data"]);
@@ -155,6 +166,17 @@ fn check_is_generated(path: &Path) -> Result<(), NotGenerated> {
         true => Ok(()),
         false => Err(NotGenerated::Content),
     }
+}
+
+/// Whether this is a kubeconfig without clusters and users. `kubectl config set-context` writes one
+/// if its file is missing.
+fn has_nothing_to_connect_with(config: &Value) -> bool {
+    let is_empty = |list: &Value| list.is_null() || list.as_array().is_some_and(Vec::is_empty);
+    config["kind"] == "Config"
+        && config.as_object().into_iter().flatten().all(|(name, value)| match name.as_str() {
+            "apiVersion" | "kind" | "contexts" | "current-context" | "preferences" => true,
+            _ => is_empty(value),
+        })
 }
 
 /// Returns the name of an unrelated cluster in the kubeconfig at `path`. Overwriting the file would

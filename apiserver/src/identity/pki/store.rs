@@ -1,7 +1,8 @@
 //! Reads and atomically writes certificate and key files.
 //!
 //! Files are not fsynced, because that would take longer than the rest of the first startup. A
-//! power failure may therefore leave empty files, which are treated as missing.
+//! power failure may therefore leave files that are empty or full of zeros, which are treated as
+//! missing.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -60,6 +61,11 @@ impl UnsavedFiles {
 
     pub(super) fn add_pair(&mut self, files: &PairFiles, pair: Pair) -> Pair {
         self.add(&files.key, &pair.key, 0o600);
+        self.add_certificate(files, pair)
+    }
+
+    /// Leaves the key's file as it is.
+    pub(super) fn add_certificate(&mut self, files: &PairFiles, pair: Pair) -> Pair {
         self.add(&files.certificate, &pair.certificate, 0o644);
         pair
     }
@@ -104,7 +110,7 @@ pub(super) fn read(path: &Path) -> Result<PemFile, Error> {
 /// Reads a file; `None` if it is missing or empty.
 pub(super) fn read_if_non_empty(path: &Path) -> Result<Option<String>, Error> {
     match read_pem_text(path) {
-        Ok(text) => Ok(Some(text).filter(|text| !text.is_empty())),
+        Ok(text) => Ok(Some(text).filter(|text| !text.trim().is_empty())),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         Err(source) => Err(file_error(path, source)),
     }
