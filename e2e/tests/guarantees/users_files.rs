@@ -91,6 +91,9 @@ fn a_kubeconfig_is_replaced_only_if_it_was_generated_or_is_named() {
         refused("a namesake", |_, _| b"clusters: [{name: apiserver}]".to_vec()),
         refused("a second document", |_, ours| format!("{ours}---\nusers: [{{name: a}}]").into()),
         refused("appended to the user's", |_, ours| format!("users: [{{name: a}}]\n{ours}").into()),
+        refused("another cluster after an empty document", |_, ours| {
+            format!("---\n---\n{}", ours.replace("name: apiserver", "name: production")).into()
+        }),
         refused("only comments", |_, _| b"# token: a".to_vec()),
         refused("another tool's", |_, _| b"kind: Config\npassword: a".to_vec()),
         replaced("empty", |_, _| Vec::new()),

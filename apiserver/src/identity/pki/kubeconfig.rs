@@ -186,10 +186,16 @@ fn other_cluster(path: &Path) -> Option<String> {
         return None;
     }
     let text = api::text::read(path).ok()?;
-    let config = codec::yaml::parse(text.as_bytes()).ok()?.into_value();
-    let mut names =
-        config["clusters"].as_array()?.iter().filter_map(|cluster| cluster["name"].as_str());
-    names.find(|name| *name != CLUSTER).map(str::to_owned)
+    let whole = Text::new(text.as_bytes());
+    // The lenient parser also reads a first document that is followed by other text.
+    let first = codec::yaml::parse(text.as_bytes()).ok();
+    let mut configs = first.into_iter().chain(whole.documents().filter_map(|it| it.content.ok()));
+    configs.find_map(|config| {
+        let config = config.into_value();
+        let mut names =
+            config["clusters"].as_array()?.iter().filter_map(|cluster| cluster["name"].as_str());
+        names.find(|name| *name != CLUSTER).map(str::to_owned)
+    })
 }
 
 #[cfg(test)]
