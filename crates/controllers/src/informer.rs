@@ -16,7 +16,6 @@ use self::watch::Watch;
 use crate::Client;
 use registry::catalog::Served;
 use registry::objects::{Object, ObjectEntry, ObjectStore};
-use registry::resources::Resources;
 
 /// An event for one resource.
 pub(super) enum InformerEvent {
@@ -50,7 +49,6 @@ pub(super) struct Informer {
     client: Client,
     /// The served resources at the last [`Self::catch_up`].
     served: Weak<Served>,
-    resources: Resources,
     /// Selects the resources to watch.
     wanted: fn(&ObjectStore) -> bool,
     stores: BTreeMap<Arc<str>, Arc<ObjectStore>>,
@@ -62,7 +60,6 @@ impl Informer {
         Self {
             client: client.clone(),
             served: Weak::new(),
-            resources: Resources::default(),
             wanted,
             stores: BTreeMap::new(),
             next: FuturesUnordered::new(),
@@ -73,11 +70,6 @@ impl Informer {
         self.stores.get(prefix)
     }
 
-    /// The resources that the events are for. The catalog may have dropped some of them already.
-    pub(super) fn resources(&self) -> &Resources {
-        &self.resources
-    }
-
     /// Starts watching newly served resources, and drops those no longer served.
     pub(super) fn catch_up(&mut self) -> Vec<InformerEvent> {
         let served = self.client.served();
@@ -85,7 +77,6 @@ impl Informer {
             return Vec::new();
         }
         self.served = Arc::downgrade(&served);
-        self.resources = served.resources.clone();
 
         let current: BTreeMap<Arc<str>, Arc<ObjectStore>> = served
             .stores

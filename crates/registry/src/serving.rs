@@ -112,14 +112,18 @@ pub fn locate<'a>(served: &'a Served, api_version: &str, kind: &str) -> KindLoca
     found.map_or(KindLocation::Unserved, |(resource, store)| KindLocation::Local(resource, store))
 }
 
-/// Like [`locate`], but accepts each spelling of a local kind that [`maps_to`] does.
+/// Like [`locate`], but also accepts a local kind in lower case. It does not accept `/v1`, because
+/// Kubernetes' collector keeps a dependent that spells the version of a missing owner so.
 #[must_use]
 pub fn locate_owner<'a>(served: &'a Served, api_version: &str, kind: &str) -> KindLocation<'a> {
     let location = locate(served, api_version, kind);
+    let is_named = |it: &&Arc<Resource>| {
+        it.api_version() == api_version && is_spelling_of(kind, &it.kind.kind)
+    };
     if matches!(location, KindLocation::Unserved)
-        && let Some(it) = served.resources.iter().find(|it| maps_to(api_version, kind, &it.kind))
+        && let Some(resource) = served.resources.iter().find(is_named)
     {
-        return locate(served, it.api_version(), &it.kind.kind);
+        return locate(served, api_version, &resource.kind.kind);
     }
     location
 }

@@ -25,3 +25,33 @@ impl DeletedOwner {
             && self.kinds.iter().any(is_named)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_owner_is_found_only_by_its_name_and_from_its_namespace() {
+        let is_found = |owner_namespace: &str, namespace, name: &str| {
+            let kind =
+                GroupVersionKind { group: "a".into(), version: "v1".into(), kind: "A".into() };
+            let owner = DeletedOwner {
+                kinds: vec![kind],
+                namespace: owner_namespace.to_owned(),
+                name: "owner".to_owned(),
+            };
+            let reference = OwnerReference {
+                api_version: "a/v1".to_owned(),
+                kind: "A".to_owned(),
+                name: name.to_owned(),
+                ..OwnerReference::default()
+            };
+            owner.was_found_by(&reference, namespace)
+        };
+        assert!(
+            is_found("n", "n", "owner") && is_found("", "n", "owner") && is_found("", "", "owner")
+        );
+        assert!(!is_found("n", "n", "other"));
+        assert!(!is_found("n", "other", "owner") && !is_found("n", "", "owner"));
+    }
+}

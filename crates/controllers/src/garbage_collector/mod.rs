@@ -38,6 +38,7 @@ use crate::informer::{Informer, InformerEvent};
 use crate::runtime::IN_FLIGHT_MAX;
 use crate::runtime::work_queue::{BACK_OFF_MAX, WorkQueue};
 use registry::internal::serving;
+use registry::resources::Resources;
 use tuning::Tunable;
 
 /// The most jobs in flight, besides those in [`Lanes`].
@@ -59,6 +60,8 @@ type Running = Pin<Box<dyn Future<Output = (Task, Outcome)> + Send>>;
 
 struct Collector {
     informer: Informer,
+    /// The resources that the informer's events are for. The catalog may have dropped some already.
+    resources: Resources,
     graph: Graph,
     actor: Arc<Actor>,
     in_flight: BTreeSet<Task>,
@@ -81,6 +84,7 @@ impl Collector {
     fn new(client: &Client) -> Self {
         Self {
             informer: Informer::new(client, events::is_collectable),
+            resources: Resources::default(),
             graph: Graph::default(),
             actor: Arc::new(Actor::new(client)),
             in_flight: BTreeSet::new(),
@@ -126,6 +130,7 @@ impl Collector {
             while let Some(event) = self.informer.next_ready() {
                 self.handle_event(event);
             }
+            self.resources = self.actor.client.served().resources.clone();
             let lists = self.informer.catch_up();
             if !lists.is_empty() {
                 for event in lists {
@@ -247,7 +252,7 @@ impl Collector {
         {
             self.surveys.are_needed = None;
         }
-        events::apply(&mut self.graph, event, self.informer.resources());
+        events::apply(&mut self.graph, event, &self.resources);
     }
 
     fn end(&mut self, task: Task, outcome: Outcome) {

@@ -146,11 +146,11 @@ impl Model {
         }
     }
 
-    /// Takes over the stored objects, which are given by uid. Returns the objects that have been
-    /// deleted although Kubernetes keeps them.
+    /// Takes over the stored objects, which are given by uid. Returns the objects and references
+    /// that are gone although Kubernetes keeps them.
     pub(super) fn observe(&mut self, stored: &BTreeMap<String, Value>) -> Vec<String> {
         let uids = Vec::from_iter(self.objects.iter().map(|object| object.uid.clone()));
-        let mut lost = Vec::new();
+        let mut lost = self.lost_references(stored);
         for object in &mut self.objects {
             let metadata = stored.get(&object.uid).map(|it| &it["metadata"]);
             object.fate.state = metadata.map_or(State::Gone, state_of);
@@ -162,10 +162,25 @@ impl Model {
                 self.collected += 1;
             }
 
-            let left = metadata.and_then(|it| it["ownerReferences"].as_array());
             object.references.retain(|reference| {
-                left.into_iter().flatten().any(|it| it["uid"] == uids[reference.owner])
+                metadata.is_some_and(|metadata| refers_to(metadata, &uids[reference.owner]))
             });
+        }
+        lost
+    }
+
+    fn lost_references(&self, stored: &BTreeMap<String, Value>) -> Vec<String> {
+        let mut lost = Vec::new();
+        for object in &self.objects {
+            let Some(found) = stored.get(&object.uid) else { continue };
+            for reference in &object.references {
+                let owner = &self.objects[reference.owner];
+                let may_go =
+                    owner.fate.may_go || self.look_up(object, reference) == Lookup::Nothing;
+                if !may_go && !refers_to(&found["metadata"], &owner.uid) {
+                    lost.push(format!("{reference:?} of {object:?}"));
+                }
+            }
         }
         lost
     }
@@ -234,6 +249,10 @@ impl Model {
         };
         !object.references.is_empty() && object.references.iter().all(dangles)
     }
+}
+
+fn refers_to(metadata: &Value, uid: &str) -> bool {
+    metadata["ownerReferences"].as_array().into_iter().flatten().any(|it| it["uid"] == uid)
 }
 
 fn state_of(metadata: &Value) -> State {

@@ -93,3 +93,17 @@ fn a_deleted_owner_takes_only_the_dependents_whose_reference_could_find_it() {
         assert_eq!(Vec::from_iter(lost.map(|row| row.0)), [""; 0], "deletes_crd: {deletes_crd}");
     }
 }
+
+/// The results are those of kube-controller-manager 1.34.3.
+#[test]
+fn an_owner_that_never_existed_is_missed_in_lower_case_but_not_with_an_empty_group() {
+    let server = Running::with(&["--controllers=*"]);
+    for (name, api_version, kind) in [("kept", "/v1", "ConfigMap"), ("garbage", "v1", "configmap")]
+    {
+        let owner = json!({"apiVersion": api_version, "kind": kind, "name": "none", "uid": name});
+        server.create(CONFIG_MAPS, json!({"metadata": {"name": name, "ownerReferences": [owner]}}));
+    }
+    server.wait_for_status(&format!("{CONFIG_MAPS}/garbage"), 404);
+    wait_for_collector(&server);
+    assert_eq!(server.get(&format!("{CONFIG_MAPS}/kept")).0, 200);
+}
