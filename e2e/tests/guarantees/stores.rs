@@ -6,6 +6,7 @@
 #![cfg(target_os = "linux")]
 
 mod machine;
+mod restores;
 mod samples;
 
 use std::path::{Path, PathBuf};

@@ -13,12 +13,14 @@ use std::path::{Path, PathBuf};
 use std::sync::Once;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use rustix::fs::{AtFlags, fstat, statat};
 use rustix::io::Errno;
 
 use super::errors::cannot;
 use super::foreign;
 use super::journal::Durability;
+use super::own_log::OwnLog;
 use super::scan::begins_with_segment;
 use super::source::RecoverySource;
 use super::workspace::{LINK, Workspace};
@@ -48,6 +50,7 @@ pub(super) struct StoreDirectory {
     handle: File,
     /// The directory of `log`.
     log_parent: File,
+    pub(super) own_log: Mutex<OwnLog>,
 }
 
 impl StoreDirectory {
@@ -74,7 +77,15 @@ impl StoreDirectory {
             ignore_not_found(log.canonicalize().map_err(cannot("open", &log)))?.unwrap_or(log);
         let parent = log.parent().unwrap_or(&path);
         let log_parent = File::open(parent).map_err(cannot("open", parent))?;
-        Ok(Self { name: name.to_owned(), path, durability, log, handle, log_parent })
+        Ok(Self {
+            name: name.to_owned(),
+            path,
+            durability,
+            log,
+            handle,
+            log_parent,
+            own_log: Mutex::default(),
+        })
     }
 
     /// Takes sled's lock on the log file. Versions of this server up to 0.1.6 use only that lock,
@@ -96,8 +107,7 @@ impl StoreDirectory {
     /// Returns false if an open file is known not to be the store's log any more. It still is if
     /// the whole directory was renamed.
     pub(super) fn is_log(&self, file: &File) -> bool {
-        let name = self.log.file_name().unwrap_or_default();
-        match (statat(&self.log_parent, name, AtFlags::empty()), fstat(file)) {
+        match (statat(&self.handle, LOG, AtFlags::empty()), fstat(file)) {
             (Ok(named), Ok(open)) => named.st_ino == open.st_ino,
             (Err(Errno::NOENT | Errno::STALE), _) => false,
             _ => true,
@@ -108,7 +118,7 @@ impl StoreDirectory {
     /// extension that sled ignores. Also removes leftover temporary directories. The log must be
     /// closed.
     pub(super) fn prepare_opening(&self, source: &RecoverySource) -> io::Result<()> {
-        self.check_directory_not_moved()?;
+        self.check_is_in_place()?;
         let log = self.lock_log()?;
 
         // Free disk space first, because even a rename can fail on a full disk.
@@ -166,8 +176,7 @@ impl StoreDirectory {
     /// Undoes the renaming of snapshots by `prepare_opening`, after the store failed to open.
     /// Errors are ignored, because the chosen recovery source needs none of these snapshots.
     pub(super) fn restore_snapshots(&self) {
-        for snapshot in
-            self.check_directory_not_moved().and_then(|()| self.snapshots()).unwrap_or_default()
+        for snapshot in self.check_is_in_place().and_then(|()| self.snapshots()).unwrap_or_default()
         {
             let original = snapshot.with_extension("");
             if is_hidden(&snapshot) && !original.exists() {
@@ -224,7 +233,7 @@ impl StoreDirectory {
     /// permissions. If this fails, the old log is still in place. Otherwise the directory must be
     /// synced before the store accepts a write, which [`Self::finish_swap`] does.
     pub(super) fn swap(&self, workspace: &Path) -> io::Result<()> {
-        self.check_directory_not_moved()?;
+        self.check_is_in_place()?;
         let old = self.log.metadata().map_err(cannot("find", &self.log))?;
         let new = workspace.join(LOG);
         drop(self.chown_to_log_owner(&new));
@@ -315,9 +324,10 @@ impl StoreDirectory {
         ignore_not_found(self.log.metadata()).is_ok_and(|log| log.is_none_or(|log| log.len() == 0))
     }
 
-    /// Fails if `path` no longer leads to the locked directory. If the user has moved the
-    /// directory, another store may be at that path now.
-    pub(super) fn check_directory_not_moved(&self) -> io::Result<()> {
+    /// Fails if `path` no longer leads to this store: the user has deleted or replaced its files,
+    /// or has moved the directory. Every step that changes files by their paths begins with this.
+    pub(super) fn check_is_in_place(&self) -> io::Result<()> {
+        self.check_log_is_own()?;
         let locked = self.handle.metadata().map_err(cannot("find", &self.path))?;
         let found = self.path.metadata().map_err(cannot("find", &self.path))?;
         if (locked.dev(), locked.ino()) != (found.dev(), found.ino()) {

@@ -16,7 +16,7 @@ use super::log::SledLog;
 use super::opening;
 use super::rewrite::LogRewrite;
 use super::space::{self, DiskUsage};
-use super::tools::{Contents, require_store};
+use super::tools::Contents;
 use super::workspace::Workspace;
 use crate::backend::Error;
 use crate::engine::SpaceClass;
@@ -56,8 +56,7 @@ impl DiskJournal {
         if !contents.entries.is_empty() {
             contents.revision = contents.revision.next();
             disk.live.revision = contents.revision;
-            disk.log()
-                .and_then(|log| log.store_revision_and_sync(contents.revision))
+            disk.write_log(|log| log.store_revision_and_sync(contents.revision))
                 .map_err(|error| unusable_store_error(path, &error))?;
         } else if disk.room(SpaceClass::Usual) < space::RESERVE_BYTES {
             return Err(unusable_store_error(path, &io::Error::other("its disk is nearly full")));
@@ -69,6 +68,7 @@ impl DiskJournal {
         let directory = StoreDirectory::lock_with(path, durability)
             .map_err(|error| unusable_store_error(path, &error))?;
         let (log, live) = opening::open(&directory)?;
+        directory.remember_log(&log);
         let log = Some(log);
         let contents = live.contents();
         Ok((
@@ -85,19 +85,13 @@ impl DiskJournal {
         ))
     }
 
-    fn log(&mut self) -> io::Result<&mut SledLog> {
-        self.log.as_mut().ok_or_else(|| io::Error::other("the log is not open"))
-    }
-
-    /// Fails if the open log file was deleted or replaced. Writes to such a file still succeed, but
-    /// the next start would not find them.
-    fn check_log_is_in_place(&self) -> io::Result<()> {
-        match &self.log {
-            Some(log) if !self.directory.is_log(&log.file) => {
-                Err(io::Error::other(format!("{} was deleted or replaced", log.path.display())))
-            }
-            _ => Ok(()),
-        }
+    /// Runs a write to the open log, provided that its file is the store's before and after.
+    fn write_log(&mut self, write: impl FnOnce(&mut SledLog) -> io::Result<()>) -> io::Result<()> {
+        self.directory.check_log_is_own()?;
+        let log = self.log.as_mut().ok_or_else(log_is_closed)?;
+        write(log)?;
+        self.directory.remember_log(log);
+        self.directory.check_log_is_own()
     }
 
     fn is_rewrite_due(&self, cause: MaintenanceCause) -> bool {
@@ -128,7 +122,9 @@ impl DiskJournal {
     /// Begins or continues a rewrite, and returns whether the new log has replaced the old one.
     pub(super) fn rewrite_step(&mut self) -> io::Result<bool> {
         let stepped = catch_panic(|| {
-            let mut rewrite = match self.rewrite.take() {
+            let running = self.rewrite.take();
+            self.directory.check_log_is_own()?;
+            let mut rewrite = match running {
                 Some(rewrite) => rewrite,
                 None => LogRewrite::begin(&self.directory)?,
             };
@@ -147,11 +143,11 @@ impl DiskJournal {
     }
 
     fn swap(&mut self, mut new: SledLog, workspace: &Path) -> io::Result<()> {
-        self.check_log_is_in_place()?;
+        let old = self.log.as_mut().ok_or_else(log_is_closed)?;
         self.directory.swap(workspace)?;
-        let old = self.log()?;
         std::mem::swap(&mut new.tip, &mut old.tip);
         std::mem::swap(&mut new.path, &mut old.path);
+        self.directory.remember_log(&new);
         let old = self.log.take();
         self.directory.finish_swap()?;
         tracing::debug!(bytes = new.file_bytes(), "the store's file was rewritten");
@@ -203,8 +199,7 @@ impl DiskJournal {
 
 impl Journal for DiskJournal {
     fn append(&mut self, records: &[LogRecord]) -> io::Result<()> {
-        let appended = self.log().and_then(|log| log.append(records));
-        if let Err(error) = appended.and_then(|()| self.check_log_is_in_place()) {
+        if let Err(error) = self.write_log(|log| log.append(records)) {
             self.clear_rewrite();
             return Err(error);
         }
@@ -255,16 +250,20 @@ impl Journal for DiskJournal {
         let (log, live) = catch_panic_as_corruption(&self.directory.name, || {
             // After a failure sled accepts no writes, and holds its lock until it is dropped.
             drop(old);
-            require_store(&self.directory.path)?;
             let (mut log, live) = opening::open(&self.directory)?;
             log.check_writable()
                 .map_err(|error| unusable_store_error(&self.directory.name, &error))?;
             Ok((log, live))
         })?;
+        self.directory.remember_log(&log);
         self.log = Some(log);
         self.live.replace(live);
         Ok(self.live.contents())
     }
+}
+
+fn log_is_closed() -> io::Error {
+    io::Error::other("the log is not open")
 }
 
 impl Drop for DiskJournal {

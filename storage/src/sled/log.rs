@@ -5,6 +5,7 @@ use std::ffi::CString;
 use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use rustix::fs::{Dir, Mode, OFlags, openat};
 use tuning::Tunable;
@@ -48,7 +49,7 @@ pub(super) struct SledLog {
     records: sled::Tree,
     pub(super) meta: sled::Tree,
     /// A second handle on the log file, used to sync it, which sled's flush does not do.
-    pub(super) file: File,
+    pub(super) file: Arc<File>,
     /// The file's path as shown in error messages.
     pub(super) path: PathBuf,
     durability: Durability,
@@ -58,6 +59,8 @@ pub(super) struct SledLog {
     pub(super) floor: Revision,
     /// The size of all records, including superseded records and deletions.
     pub(super) record_bytes: u64,
+    /// The record that was written last.
+    pub(super) newest: Option<LogRecord>,
     /// Tracks the blob files that need syncing. It is `None` if the log was new when it was opened,
     /// because such a log never gets any.
     blobs: Option<BlobFiles>,
@@ -120,13 +123,16 @@ impl SledLog {
         let mut log = Self::open_without_reading_records(directory, name, durability)?;
         let mut live = LiveRecords::empty_at(log.floor);
         let mut record_bytes = 0;
+        let mut newest = None;
         for record in log.records() {
             let record =
                 record.map_err(|error| unusable_store_error(name, &io::Error::other(error)))?;
             record_bytes += record.bytes();
+            newest = Some(record.clone());
             live.apply(record);
         }
         log.record_bytes = record_bytes;
+        log.newest = newest;
         log.tip.check(live.revision)?;
         log.sync().map_err(|error| unusable_store_error(name, &error))?;
         Ok((log, live))
@@ -163,12 +169,13 @@ impl SledLog {
         Ok(Self {
             records: db.open_tree(RECORDS_TREE).map_err(cannot("open", &path))?,
             meta: db.open_tree(META_TREE).map_err(cannot("open", &path))?,
-            file: File::open(directory.join(LOG)).map_err(cannot("open", &path))?,
+            file: Arc::new(File::open(directory.join(LOG)).map_err(cannot("open", &path))?),
             path,
             durability,
             tip: TipFile::open(directory, name)?,
             floor: Revision::FIRST,
             record_bytes: 0,
+            newest: None,
             blobs: if db.was_recovered() {
                 Some(BlobFiles::open(&directory.join(BLOBS))?)
             } else {
@@ -278,6 +285,7 @@ impl SledLog {
             self.record_bytes += chunk.len() as u64;
             self.records.insert(key, chunk).map_err(cannot("write", &self.path))?;
         }
+        self.newest = records.last().cloned().or(self.newest.take());
         // Flush now, or sled's buffers would pile up in memory.
         self.db.flush().map(drop).map_err(cannot("write", &self.path))
     }
@@ -335,6 +343,7 @@ impl SledLog {
         self.sync()?;
         if let Some(newest) = records.last() {
             self.tip.write(newest.revision)?;
+            self.newest = Some(newest.clone());
         }
         self.record_bytes += bytes as u64;
         Ok(())

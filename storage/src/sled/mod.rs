@@ -11,6 +11,7 @@
 //! sled's own cache keeps the full values of the last few thousand writes in memory until the next
 //! rewrite. After a failed write, the store is read-only until it has reopened its files and found
 //! every acknowledged change in them. A log that has lost such a change is rejected, not repaired.
+//! If the files were deleted or replaced, the store stays read-only, and never touches them again.
 
 mod directory;
 mod disk;
@@ -25,6 +26,7 @@ mod layout;
 mod live;
 mod log;
 mod opening;
+mod own_log;
 pub(crate) mod ownership;
 mod replay;
 mod rewrite;

@@ -24,7 +24,7 @@ use crate::backend::Error;
 pub(super) fn open(directory: &StoreDirectory) -> Result<(SledLog, LiveRecords), Error> {
     let failed = |error| unusable_store_error(&directory.name, &error);
     let read = |path: &Path| SledLog::open_with(path, &directory.name, directory.durability);
-    directory.check_directory_not_moved().map_err(failed)?;
+    directory.check_is_in_place().map_err(failed)?;
     foreign::check_directory(directory).map_err(failed)?;
     let source = if directory.files().map_err(failed)?.is_empty() {
         RecoverySource::LogAlone

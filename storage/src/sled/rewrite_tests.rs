@@ -278,26 +278,93 @@ fn a_log_rewrite_does_not_modify_a_store_that_replaced_its_directory() {
     other.assert_stored_in(&store);
 }
 
-#[test]
-fn no_write_is_acknowledged_once_the_log_is_gone() {
-    for script in
-        ["rm -r store", "rm -r store/*", "mv store/db old", "mv store/db old; cp old store/db"]
-    {
-        let folder = tempdir().unwrap();
-        let mut subject = TestStore::open(&folder.path().join("store"));
-        subject.write(0, Some(100));
-        let mut shell = std::process::Command::new("sh");
-        assert!(shell.args(["-ec", script]).current_dir(&folder).status().unwrap().success());
-        let has_log = || folder.path().join("store/db").exists();
-        let had_log = has_log();
+/// Runs a shell script in `folder`, and returns what it prints.
+fn run_script(folder: &Path, script: &str) -> String {
+    let mut shell = std::process::Command::new("sh");
+    let output = shell.args(["-ec", script]).current_dir(folder).output().unwrap();
+    assert!(output.status.success(), "{script}: {output:?}");
+    String::from_utf8(output.stdout).unwrap()
+}
 
-        let record = LogRecord::new(Revision(3), Revision(3), Key::new("/a"), Some(b"a"));
-        let error = subject.disk.append(&[record]).expect_err(script).to_string();
-        assert!(error.ends_with("store/db was deleted or replaced"), "{error}");
-        assert!(subject.disk.rewrite_step().is_err(), "{script}");
-        assert!(subject.disk.reopen().is_err(), "{script}");
-        assert_eq!(has_log(), had_log, "{script}");
+#[test]
+fn a_store_whose_files_were_deleted_or_replaced_changes_nothing_any_more() {
+    const SCRIPTS: [&str; 9] = [
+        "rm -r store",
+        "rm -r store/*",
+        "mv store/db old",
+        "mv store/db old; cp old store/db",
+        "rm -r store/*; cp -R backup/* store",
+        "rm store/db; cp backup/* store || true",
+        "cp backup/db store/db",
+        "head -c 100000 backup/db >store/db",
+        "cp backup/tip store/tip",
+    ];
+    let steps: [fn(&mut DiskJournal) -> String; 3] = [
+        |disk| {
+            let record = LogRecord::new(Revision(9), Revision(9), Key::new("/a"), Some(b"a"));
+            disk.append(&[record]).unwrap_err().to_string()
+        },
+        |disk| disk.rewrite_step().unwrap_err().to_string(),
+        |disk| disk.reopen().unwrap_err().to_string(),
+    ];
+    let list_files = "find . | sort; find . -type f -exec cksum {} + | sort";
+
+    for script in SCRIPTS {
+        // Each step in turn is the first to meet the new files. In the last case, only the shutdown
+        // does.
+        for first in 0..=steps.len() {
+            let folder = tempdir().unwrap();
+            let mut subject = TestStore::open(&folder.path().join("store"));
+            (0..3).for_each(|key| subject.write(key, Some(LARGE_BYTES)));
+            assert!(!subject.disk.rewrite_step().unwrap());
+            run_script(folder.path(), "cp -R store backup");
+            subject.write(0, Some(100));
+            run_script(folder.path(), script);
+            let before = run_script(folder.path(), list_files);
+
+            for step in &steps[first..] {
+                let error = step(&mut subject.disk);
+                assert!(error.contains("store/db was deleted or replaced"), "{script}: {error}");
+            }
+            drop(subject);
+            assert_eq!(run_script(folder.path(), list_files), before, "{script}, step {first}");
+        }
     }
+}
+
+#[test]
+fn no_write_is_acknowledged_once_the_link_to_the_log_is_gone() {
+    let folder = tempdir().unwrap();
+    run_script(folder.path(), "mkdir store; ln -s ../log store/db");
+    let mut subject = TestStore::open(&folder.path().join("store"));
+    subject.write(0, Some(100));
+    run_script(folder.path(), "rm store/db");
+    let record = LogRecord::new(Revision(3), Revision(3), Key::new("/a"), Some(b"a"));
+    assert!(subject.disk.append(&[record]).is_err());
+}
+
+#[test]
+fn a_store_whose_files_were_only_touched_or_copied_takes_writes() {
+    let folder = tempdir().unwrap();
+    let store = folder.path().join("store");
+    let mut subject = TestStore::filled(&store);
+    let touch = || {
+        run_script(
+            folder.path(),
+            "touch -t 202001010000 store/*; chmod 600 store/db; cp -R store copy",
+        )
+    };
+    for bytes in [Some(100), Some(LARGE_BYTES), None] {
+        touch();
+        subject.write(0, bytes);
+    }
+    touch();
+    subject.rewrite();
+    touch();
+    subject.disk.reopen().unwrap();
+    touch();
+    subject.write(0, Some(100));
+    subject.assert_stored_in(&store);
 }
 
 #[test]

@@ -171,6 +171,32 @@ fn segment_start(position: u64) -> u64 {
     position - position % SEGMENT
 }
 
+/// Whether `bytes` occur in a segment of the log. The newest segments are searched first.
+pub(super) fn contains(log: &File, bytes: &[u8]) -> io::Result<bool> {
+    let mut buffer = vec![0; SEGMENT_BYTES];
+    let mut segments = BTreeMap::new();
+    for offset in (0..log.metadata()?.len()).step_by(SEGMENT_BYTES) {
+        let header = read_up_to_end(log, offset, &mut buffer[..SEGMENT_HEADER_BYTES])?;
+        segments.extend(SegmentHeader::parse(header).map(|header| (header.position, offset)));
+    }
+    for offset in segments.into_values().rev() {
+        let segment = read_up_to_end(log, offset, &mut buffer)?;
+        if segment.windows(bytes.len()).any(|window| window == bytes) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// Fills `buffer` as far as the file reaches, and returns the filled part.
+fn read_up_to_end<'a>(file: &File, offset: u64, buffer: &'a mut [u8]) -> io::Result<&'a [u8]> {
+    let mut filled = 0;
+    while let read @ 1.. = file.read_at(&mut buffer[filled..], offset + filled as u64)? {
+        filled += read;
+    }
+    Ok(&buffer[..filled])
+}
+
 struct SegmentHeader {
     position: u64,
     /// The log position up to which data was durable when sled started this segment.

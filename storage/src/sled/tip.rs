@@ -8,6 +8,7 @@ use std::fs::{File, OpenOptions};
 use std::io;
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use super::directory::ignore_not_found;
 use super::errors::cannot;
@@ -15,10 +16,12 @@ use crate::backend::{Error, Revision};
 
 /// The name of the file in the store's directory.
 pub(super) const NAME: &str = "tip";
+/// The size of the file: a revision and its checksum.
+pub(super) const BYTES: usize = 12;
 
 /// The file `tip`, which stores the last acknowledged revision in order to detect a truncated log.
 pub(super) struct TipFile {
-    file: File,
+    pub(super) file: Arc<File>,
     /// The file's path as shown in error messages.
     path: PathBuf,
 }
@@ -30,21 +33,21 @@ impl TipFile {
         let mut options = OpenOptions::new();
         options.read(true).write(true).create(true).truncate(false);
         let file = options.open(directory.join(NAME)).map_err(cannot("open", &path))?;
-        Ok(Self { file, path })
+        Ok(Self { file: Arc::new(file), path })
     }
 
     /// Reads the tip file in `directory` without creating it. Returns `None` if it cannot be used.
     pub(super) fn read_revision_in(directory: &Path) -> Option<Revision> {
         let path = directory.join(NAME);
         match ignore_not_found(File::open(&path)).ok()? {
-            Some(file) => Self { file, path }.read().ok(),
+            Some(file) => Self { file: Arc::new(file), path }.read().ok(),
             None => Some(Revision::FIRST),
         }
     }
 
     /// Records that a revision was reached.
     pub(super) fn write(&self, revision: Revision) -> io::Result<()> {
-        let mut bytes = [0; 12];
+        let mut bytes = [0; BYTES];
         bytes[..8].copy_from_slice(&revision.0.to_be_bytes());
         let checksum = crc32fast::hash(&bytes[..8]);
         bytes[8..].copy_from_slice(&checksum.to_be_bytes());
@@ -62,7 +65,7 @@ impl TipFile {
         if self.file.metadata().map_err(|error| damaged(&error))?.len() == 0 {
             return Ok(Revision::FIRST);
         }
-        let mut bytes = [0; 12];
+        let mut bytes = [0; BYTES];
         self.file.read_exact_at(&mut bytes, 0).map_err(|error| damaged(&error))?;
         let [revision @ .., _, _, _, _] = bytes;
         if bytes[8..] != crc32fast::hash(&revision).to_be_bytes() {

@@ -32,7 +32,7 @@ pub(super) enum Workspace {
 impl Workspace {
     /// Creates the directory, on the same file system as the log.
     pub(super) fn create(self, directory: &StoreDirectory) -> io::Result<PathBuf> {
-        directory.check_directory_not_moved()?;
+        directory.check_is_in_place()?;
         self.remove(directory);
         let paths = self.paths(directory);
         let path = paths.iter().find(|path| path.symlink_metadata().is_err()).unwrap_or(&paths[0]);
@@ -53,7 +53,7 @@ impl Workspace {
     /// Removes the directory under each of its possible names, if the server has made it. Returns
     /// the reason for each one that stays. Only the opening of a store reports them.
     pub(super) fn remove(self, directory: &StoreDirectory) -> Vec<io::Error> {
-        if let Err(error) = directory.check_directory_not_moved() {
+        if let Err(error) = directory.check_is_in_place() {
             return vec![error];
         }
         let remove = |path: &PathBuf| {

@@ -1,0 +1,113 @@
+//! Detects that the user has deleted or replaced the files of an open store. From then on the
+//! directory is left alone, because a backup may be on its way back into it.
+//!
+//! `cp` onto an existing file keeps its inode. So the contents are checked too: the tip, and, if
+//! the log was modified since our last write, whether it still has the newest record.
+
+use std::fs::File;
+use std::io;
+use std::os::unix::fs::FileExt as _;
+use std::sync::Arc;
+use std::time::SystemTime;
+
+use super::directory::{LOG, StoreDirectory};
+use super::errors::cannot;
+use super::layout::LogRecord;
+use super::log::SledLog;
+use super::{scan, tip};
+
+/// The end of a record is enough to recognize it, because it has the record's checksum.
+const RECORD_END_BYTES: usize = 32;
+
+/// Which files a [`StoreDirectory`] must hold for the server to change it.
+#[derive(Default)]
+pub(super) enum OwnLog {
+    /// No log has been opened yet.
+    #[default]
+    Unknown,
+    Known(WrittenFiles),
+    /// This state is final.
+    Lost,
+}
+
+/// The files as our last write has left them. They stay open while the log is reopened, so that no
+/// new file can get their inodes.
+pub(super) struct WrittenFiles {
+    log: Arc<File>,
+    stamp: Option<FileStamp>,
+    newest: Option<LogRecord>,
+    tip: Arc<File>,
+    tip_content: Option<[u8; tip::BYTES]>,
+}
+
+/// A file's size and modification time.
+type FileStamp = (u64, SystemTime);
+
+impl StoreDirectory {
+    /// Remembers the state of the store's files. Call this after each write to `log`.
+    pub(super) fn remember_log(&self, log: &SledLog) {
+        let mut own_log = self.own_log.lock();
+        if !matches!(*own_log, OwnLog::Lost) {
+            *own_log = OwnLog::Known(WrittenFiles {
+                log: Arc::clone(&log.file),
+                stamp: read_stamp(&log.file).ok(),
+                // If there are blob files, the record may be in one of them.
+                newest: if log.has_blobs() { None } else { log.newest.clone() },
+                tip: Arc::clone(&log.tip.file),
+                tip_content: read_tip(&log.tip.file).ok(),
+            });
+        }
+    }
+
+    /// Fails for good once the files were deleted or replaced. Writes to them would still succeed,
+    /// but would be lost at the next start, or would damage the user's copy.
+    pub(super) fn check_log_is_own(&self) -> io::Result<()> {
+        let mut own_log = self.own_log.lock();
+        let is_own = match &mut *own_log {
+            OwnLog::Unknown => true,
+            OwnLog::Known(files) => {
+                self.is_log(&files.log)
+                    && files.have_our_content().map_err(cannot("read the files in", &self.name))?
+            }
+            OwnLog::Lost => false,
+        };
+        if is_own {
+            return Ok(());
+        }
+        *own_log = OwnLog::Lost;
+        Err(io::Error::other(format!("{} was deleted or replaced", self.name.join(LOG).display())))
+    }
+}
+
+impl WrittenFiles {
+    fn have_our_content(&mut self) -> io::Result<bool> {
+        if let Some(written) = self.tip_content
+            && read_tip(&self.tip)? != written
+        {
+            return Ok(false);
+        }
+
+        // A new stamp alone proves nothing: `touch` changes it, and so does sled when it shortens
+        // the file in the background.
+        let stamp = Some(read_stamp(&self.log)?);
+        if stamp != self.stamp
+            && let Some((_, chunk)) = self.newest.iter().flat_map(LogRecord::chunks).last()
+            && !scan::contains(&self.log, &chunk[chunk.len().saturating_sub(RECORD_END_BYTES)..])?
+        {
+            return Ok(false);
+        }
+        self.stamp = stamp;
+        Ok(true)
+    }
+}
+
+fn read_stamp(file: &File) -> io::Result<FileStamp> {
+    let metadata = file.metadata()?;
+    Ok((metadata.len(), metadata.modified()?))
+}
+
+/// The bytes that a short file lacks are zero.
+fn read_tip(file: &File) -> io::Result<[u8; tip::BYTES]> {
+    let mut content = [0; tip::BYTES];
+    file.read_at(&mut content, 0).map(|_| content)
+}
