@@ -378,7 +378,8 @@ pub trait Backend: Send + Sync + fmt::Debug + 'static {
         )
     }
 
-    /// Nothing calls this. It remains because its signature is released.
+    /// Returns the change made to a key at a revision, without copying its values out of the store.
+    /// Returns `None` if the change is compacted, or if the store cannot share its values.
     #[doc(hidden)]
     fn shared_change(&self, _key: &Key, _revision: Revision) -> Option<SharedChange> {
         None

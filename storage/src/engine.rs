@@ -21,7 +21,7 @@ use crate::backend::{
     Status, WATCH_EVENTS_MAX, Watch,
 };
 use crate::failure::ReadOnlyCause;
-use crate::mvcc::shared_change::SharedVersion;
+use crate::mvcc::shared_change::{SharedChange, SharedVersion};
 use crate::mvcc::{Index, rebuild_values, stored_bytes};
 use crate::queue::EventSender;
 use crate::registry::Options;
@@ -141,6 +141,10 @@ impl StoreEngine {
             };
         }
         Ok(rebuild_values(read))
+    }
+
+    pub(crate) fn shared_change(&self, key: &Key, revision: Revision) -> Option<SharedChange> {
+        self.index.read().shared_change(key, revision)
     }
 
     /// Counts the keys under `prefix`, starting at `from`. The index is unlocked between steps, so

@@ -4,7 +4,9 @@
 //! them.
 
 use crate::backend::BoxFuture;
+pub use crate::cache::backlog::WatchBacklog;
 pub use crate::cache::past::{PastList, StoredList};
+pub use crate::cache::versions::{Outline, OutlineFilter};
 pub use crate::compressed::{compress, decompress, decompress_all, is_compressed};
 pub use crate::etcd::calls::{EtcdCall, EtcdCalls};
 pub use crate::etcd::failed::{ETCD_REQUEST_BYTES_MAX, may_be_sent_again};

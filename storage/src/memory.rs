@@ -9,6 +9,7 @@ use crate::backend::{
     Snapshot, Status, Watch,
 };
 use crate::engine::{SpaceClass, StoreEngine};
+use crate::internal::SharedChange;
 use crate::mvcc::Index;
 use crate::registry::Options;
 
@@ -63,6 +64,10 @@ impl Backend for Memory {
         at: At,
     ) -> BoxFuture<'a, Result<Snapshot<Option<KeyValue>>, Error>> {
         Box::pin(std::future::ready(self.engine.get(key, at)))
+    }
+
+    fn shared_change(&self, key: &Key, revision: Revision) -> Option<SharedChange> {
+        self.engine.shared_change(key, revision)
     }
 
     fn count_keys<'a>(

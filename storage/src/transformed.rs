@@ -36,6 +36,12 @@ pub trait Transformer: Send + Sync + fmt::Debug + 'static {
 
     /// Whether [`Self::store`] would now use another form, such as a newer key.
     fn is_stale(&self, key: &Key, stored: &Bytes) -> bool;
+
+    /// Whether every stored form that differs from its value begins with `k8s:enc:`.
+    #[doc(hidden)]
+    fn marks_transformed_values(&self) -> bool {
+        false
+    }
 }
 
 /// A store whose values pass through a [`Transformer`]. An unreadable value is not skipped: a read
@@ -154,9 +160,13 @@ impl Backend for Transformed {
         })
     }
 
-    /// Returns `None`, because the inner store's change would hold values in their stored form.
-    fn shared_change(&self, _key: &Key, _revision: Revision) -> Option<SharedChange> {
-        None
+    /// Returns only changes whose values are stored untransformed. An encrypted value's key may be
+    /// gone by the time a cache reads the value again.
+    fn shared_change(&self, key: &Key, revision: Revision) -> Option<SharedChange> {
+        if !self.reader.transformer.marks_transformed_values() {
+            return None;
+        }
+        self.inner.shared_change(key, revision).filter(|change| !change.has_opaque_value())
     }
 
     fn count_keys<'a>(

@@ -29,6 +29,7 @@ mod interrupts;
 mod large_objects;
 mod life;
 mod manual;
+mod old_versions;
 mod operator_log;
 mod paths;
 mod pipes;

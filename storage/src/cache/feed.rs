@@ -71,6 +71,8 @@ impl<D: Decoder> AnyCache for Cache<D> {
         // all watchers.
         self.events.fetch_add(events.len() as u64, Ordering::Relaxed);
         state.apply(changes, fresh_since);
+        drop(state);
+        self.pack_old_events();
     }
 
     fn replace(&self, stored: &[KeyValue], revision: Revision) {

@@ -1,6 +1,7 @@
 //! Equality filters on fields and labels, which the cache can answer from its indexes.
 
 use super::Entry;
+use super::versions::ObjectVersion;
 
 /// A field or label that objects are selected by.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -34,5 +35,14 @@ impl Filter {
     pub(super) fn matches<T>(&self, entry: &Entry<T>, read: AttributeReader<T>) -> bool {
         entry.key.as_str().starts_with(&self.prefix)
             && self.values.iter().all(|(name, value)| read(&entry.object, name) == Some(value))
+    }
+
+    pub(super) fn matches_version<T>(
+        &self,
+        version: &ObjectVersion<T>,
+        read: AttributeReader<T>,
+    ) -> bool {
+        version.key().as_str().starts_with(&self.prefix)
+            && self.values.iter().all(|(name, value)| version.attribute(name, read) == Some(value))
     }
 }

@@ -9,7 +9,8 @@ use tokio::sync::watch;
 
 use super::past::{PastList, StoredList};
 use super::selection::select;
-use super::state::{CacheState, List, ListLookup};
+use super::snapshots::PastEntries;
+use super::state::{CacheState, List, ListLookup, ResumedWatch};
 use super::timeline::RevisionTimeline;
 use super::watchers::EventFilter;
 use super::{Attributes, Decoder, Entry, Filter, Freshness, ReadError, Subscription};
@@ -180,7 +181,10 @@ impl<D: Decoder> Cache<D> {
         revision: Revision,
     ) -> Option<Vec<Arc<Entry<D::Object>>>> {
         let rollback = self.state.lock().rollback_for_prefix(prefix, revision)?;
-        Some(rollback.list().entries.to_vec())
+        Some(match rollback.list().entries {
+            PastEntries::Whole(entries) => entries.to_vec(),
+            PastEntries::Packed(versions) => self.unpack_listed(versions.iter()),
+        })
     }
 
     /// Lists all objects.
@@ -210,8 +214,8 @@ impl<D: Decoder> Cache<D> {
         }
     }
 
-    /// Like [`Self::list_exact`], but if the cache no longer has the revision, returns a handle for
-    /// reading it from the backend page by page.
+    /// Like [`Self::list_exact`], but if the cache no longer has all objects of the revision whole,
+    /// returns a handle for reading them page by page.
     #[doc(hidden)]
     pub async fn past(&self, revision: Revision) -> Result<PastList<'_, D>, ReadError> {
         self.wait_until(Freshness::NotOlderThan(revision)).await?;
@@ -224,15 +228,20 @@ impl<D: Decoder> Cache<D> {
             ListLookup::Cached(entries) => entries,
             ListLookup::Rollback(rollback) => {
                 let list = rollback.list();
-                let entries = Arc::clone(&list.entries);
+                let entries = list.entries.clone();
                 self.state.lock().cache_snapshot(list);
                 entries
             }
             ListLookup::TooOld => {
-                return Ok(PastList::Stored(StoredList { cache: self, revision }));
+                return Ok(PastList::Stored(StoredList { cache: self, revision, versions: None }));
             }
         };
-        Ok(PastList::Cached(List { entries, revision }))
+        Ok(match entries {
+            PastEntries::Whole(entries) => PastList::Cached(List { entries, revision }),
+            PastEntries::Packed(versions) => {
+                PastList::Stored(StoredList { cache: self, revision, versions: Some(versions) })
+            }
+        })
     }
 
     /// Watches for changes after a revision. If the revision is in the future, the caller must skip
@@ -242,7 +251,9 @@ impl<D: Decoder> Cache<D> {
     ///
     /// [`ReadError::TooOld`].
     pub fn subscribe(&self, after: Revision) -> Result<Subscription<D::Object>, ReadError> {
-        self.state.lock().subscribe(EventFilter::Internal, after, self.progress())
+        let (subscription, backlog) =
+            self.state.lock().resume(EventFilter::Internal, after, self.progress())?;
+        Ok(Subscription { backlog: backlog.take_all(self), ..subscription })
     }
 
     /// Watches from the current state, which is returned too. Call [`Self::wait_until`] first to
@@ -314,7 +325,19 @@ impl<D: Decoder<Object: Attributes>> Cache<D> {
         filter: Filter,
         after: Revision,
     ) -> Result<Subscription<D::Object>, ReadError> {
-        self.state.lock().subscribe(self.event_filter_for(filter), after, self.progress())
+        let (subscription, backlog) = self.resume_matching(filter, after)?;
+        Ok(Subscription { backlog: backlog.take_all(self), ..subscription })
+    }
+
+    /// Like [`Self::subscribe_matching`], but returns the past events beside the subscription, so
+    /// that the caller can unpack them one at a time.
+    #[doc(hidden)]
+    pub fn resume_matching(
+        &self,
+        filter: Filter,
+        after: Revision,
+    ) -> Result<ResumedWatch<D::Object>, ReadError> {
+        self.state.lock().resume(self.event_filter_for(filter), after, self.progress())
     }
 
     /// Like [`Self::subscribe_with_state`], with only the objects that match and their changes.

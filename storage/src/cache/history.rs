@@ -1,7 +1,4 @@
-//! A cache's history of recent events.
-//!
-//! The events stay decoded. Keeping only their bytes would save memory, but a list or watch from an
-//! earlier revision would then have to decode every changed object just to apply its selectors.
+//! A cache's history of recent events. Only the newest stay whole; `packing` shrinks the others.
 //!
 //! Watches resume from their own cache's history only. So heavy writes to one resource do not cause
 //! 410 Gone for the watches of a quiet resource.
@@ -9,19 +6,65 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use tuning::Tunable;
+
 use super::Event;
-use crate::backend::Revision;
+use super::versions::ObjectVersion;
+use crate::backend::{EventKind, Key, Revision};
+
+/// The number of newest events that stay whole. Most watches and paginated lists start from a
+/// recent revision, and so need to unpack nothing.
+pub(super) const WHOLE_EVENTS_MAX: Tunable = Tunable::new(512);
+/// Fewer events stay whole if their objects total more than this size.
+pub(super) const WHOLE_BYTES_MAX: Tunable = Tunable::new(4 << 20);
+
+/// An [`Event`] whose objects may be packed.
+#[derive(Debug)]
+pub(super) struct PastEvent<T> {
+    pub(super) kind: EventKind,
+    pub(super) current: ObjectVersion<T>,
+    pub(super) previous: Option<ObjectVersion<T>>,
+}
+
+impl<T> Clone for PastEvent<T> {
+    fn clone(&self) -> Self {
+        Self { kind: self.kind, current: self.current.clone(), previous: self.previous.clone() }
+    }
+}
+
+impl<T> PastEvent<T> {
+    pub(super) fn key(&self) -> &Key {
+        self.current.key()
+    }
+
+    pub(super) fn revision(&self) -> Revision {
+        self.current.modified()
+    }
+
+    pub(super) fn versions(&self) -> impl Iterator<Item = &ObjectVersion<T>> {
+        self.previous.iter().chain([&self.current])
+    }
+
+    /// Like [`Event::bytes`]. Packing does not change it, so clients cannot tell what is packed.
+    fn bytes(&self) -> u64 {
+        self.versions().map(ObjectVersion::bytes).max().unwrap_or_default() as u64
+    }
+}
 
 #[derive(Debug)]
 pub(super) struct EventHistory<T> {
     /// Oldest first.
-    events: VecDeque<Arc<Event<T>>>,
+    events: VecDeque<PastEvent<T>>,
     bytes: u64,
+    /// How many of the newest events have not been through packing yet.
+    newest_count: usize,
+    /// The part of `bytes` that those events take.
+    newest_bytes: u64,
 }
 
 impl<T> Default for EventHistory<T> {
     fn default() -> Self {
-        Self { events: VecDeque::new(), bytes: 0 }
+        Self { events: VecDeque::new(), bytes: 0, newest_count: 0, newest_bytes: 0 }
     }
 }
 
@@ -30,23 +73,34 @@ impl<T> EventHistory<T> {
         self.events.len()
     }
 
-    /// The stored size of the objects in the history.
+    /// The stored size of the objects in the history, with packed ones at their full size.
     pub(super) fn bytes(&self) -> u64 {
         self.bytes
     }
 
-    pub(super) fn push(&mut self, event: Arc<Event<T>>) {
-        self.bytes += event.bytes() as u64;
+    pub(super) fn push(&mut self, event: &Event<T>) {
+        let event = PastEvent {
+            kind: event.kind,
+            current: ObjectVersion::Whole(Arc::clone(&event.current)),
+            previous: event.previous.clone().map(ObjectVersion::Whole),
+        };
+        self.bytes += event.bytes();
+        self.newest_count += 1;
+        self.newest_bytes += event.bytes();
         self.events.push_back(event);
     }
 
     pub(super) fn oldest_revision(&self) -> Option<Revision> {
-        self.events.front().map(|event| event.revision())
+        self.events.front().map(PastEvent::revision)
     }
 
     pub(super) fn pop_oldest(&mut self) -> Option<Revision> {
         let event = self.events.pop_front()?;
-        self.bytes -= event.bytes() as u64;
+        self.bytes -= event.bytes();
+        if self.newest_count > self.events.len() {
+            self.newest_count -= 1;
+            self.newest_bytes -= event.bytes();
+        }
         Some(event.revision())
     }
 
@@ -55,8 +109,39 @@ impl<T> EventHistory<T> {
         Some(self.events[self.count_up_to(revision).checked_sub(1)?].revision())
     }
 
-    pub(super) fn events_after(&self, revision: Revision) -> impl Iterator<Item = &Arc<Event<T>>> {
+    pub(super) fn events_after(&self, revision: Revision) -> impl Iterator<Item = &PastEvent<T>> {
         self.events.range(self.count_up_to(revision)..)
+    }
+
+    /// Returns a copy of the next event that is too old to stay whole. Each is returned only once.
+    /// The copy shares its previous version with the key's earlier event, which was packed before.
+    pub(super) fn next_to_pack(&mut self) -> Option<PastEvent<T>> {
+        if self.newest_count <= WHOLE_EVENTS_MAX.get()
+            && self.newest_bytes <= WHOLE_BYTES_MAX.get() as u64
+        {
+            return None;
+        }
+        let mut event = self.events[self.events.len() - self.newest_count].clone();
+        self.newest_count -= 1;
+        self.newest_bytes -= event.bytes();
+
+        if let Some(previous) = &mut event.previous
+            && let Some(earlier) = self.event_that_wrote(previous)
+        {
+            *previous = earlier.current.clone();
+        }
+        Some(event)
+    }
+
+    /// Puts a packed event in its place, and returns its former form for the caller to free.
+    pub(super) fn replace(&mut self, packed: PastEvent<T>) -> Option<PastEvent<T>> {
+        let event = self.event_that_wrote(&packed.current)?;
+        Some(std::mem::replace(event, packed))
+    }
+
+    fn event_that_wrote(&mut self, version: &ObjectVersion<T>) -> Option<&mut PastEvent<T>> {
+        let at = self.events.binary_search_by_key(&version.modified(), PastEvent::revision).ok()?;
+        Some(&mut self.events[at]).filter(|event| event.key() == version.key())
     }
 
     fn count_up_to(&self, revision: Revision) -> usize {

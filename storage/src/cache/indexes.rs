@@ -13,7 +13,8 @@ use tuning::Tunable;
 
 use super::Entry;
 use super::filter::{Attribute, AttributeReader, Filter};
-use crate::backend::Key;
+use super::history::PastEvent;
+use crate::backend::{EventKind, Key};
 
 /// The maximum number of label indexes per cache. A limit is needed because clients can select by
 /// any label key. Once it is reached, a list that selects only by unindexed labels scans all
@@ -80,14 +81,20 @@ impl<T> AttributeIndex<T> {
         index
     }
 
-    pub(super) fn update(
-        &mut self,
-        attribute: &Attribute,
-        key: &Key,
-        before: Option<&T>,
-        after: Option<&T>,
-    ) {
+    /// Applies an event that happened while the index was built.
+    pub(super) fn replay(&mut self, attribute: &Attribute, event: &PastEvent<T>) {
+        let after = (event.kind == EventKind::Put).then_some(&event.current);
+        let [before, after] = [event.previous.as_ref(), after]
+            .map(|version| version?.attribute(attribute, self.read));
+        self.move_key(event.key(), before, after);
+    }
+
+    fn update(&mut self, attribute: &Attribute, key: &Key, before: Option<&T>, after: Option<&T>) {
         let [before, after] = [before, after].map(|object| (self.read)(object?, attribute));
+        self.move_key(key, before, after);
+    }
+
+    fn move_key(&mut self, key: &Key, before: Option<&str>, after: Option<&str>) {
         if before != after {
             before.into_iter().for_each(|value| self.remove(value, key));
             after.into_iter().for_each(|value| self.insert(value, key));

@@ -8,6 +8,7 @@
 //! too many label indexes. Watchers that select by fields or labels are indexed by their first
 //! condition.
 
+pub(crate) mod backlog;
 mod feed;
 mod fill;
 mod filter;
@@ -15,6 +16,7 @@ mod handle;
 mod history;
 mod indexes;
 mod pace;
+mod packing;
 pub(crate) mod past;
 mod routes;
 mod selection;
@@ -22,12 +24,14 @@ mod shares;
 mod snapshots;
 mod state;
 mod timeline;
+pub(crate) mod versions;
 mod watchers;
 
 use std::sync::Arc;
 
 use tokio::sync::mpsc;
 
+use self::versions::Outline;
 use crate::backend::{Error, EventKind, Key, KeyValue, Revision};
 
 pub use feed::{CacheSet, Caches, Feed};
@@ -51,6 +55,13 @@ pub trait Decoder: Send + Sync + 'static {
     #[doc(hidden)]
     fn decode_deleted(&self, stored: &KeyValue, _last: &Self::Object) -> Self::Object {
         self.decode(stored)
+    }
+
+    /// Returns what the history keeps of an old version in place of `object`. With `None`, it keeps
+    /// the whole object.
+    #[doc(hidden)]
+    fn outline(&self, _object: &Self::Object) -> Option<Box<dyn Outline<Self::Object>>> {
+        None
     }
 }
 

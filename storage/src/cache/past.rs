@@ -1,8 +1,11 @@
-//! Lists that are older than a cache's history. They are read from the backend, one page at a time.
+//! Earlier lists whose objects must be rebuilt from the store's copies, one page at a time.
+
+use std::sync::Arc;
 
 use tasks::run_blocking;
 
 use super::fill::{INLINE_DECODE_BYTES_MAX, SharedEntry, read_all, read_page};
+use super::versions::{ObjectVersion, OutlineFilter};
 use super::{Cache, Decoder, Entry, List, ReadError};
 use crate::backend::{Error, Key, KeyValue, Page, Revision};
 
@@ -10,20 +13,23 @@ use crate::backend::{Error, Key, KeyValue, Page, Revision};
 pub enum PastList<'a, D: Decoder> {
     /// The complete list, served from the cache.
     Cached(List<D::Object>),
-    /// The revision is too old for the cache, so the list must be read from the backend.
+    /// The cache has packed some objects of the revision, or no longer has the revision.
     Stored(StoredList<'a, D>),
 }
 
-/// A handle for reading the objects at an old revision from the backend.
+/// A handle for reading the objects at an old revision.
 pub struct StoredList<'a, D: Decoder> {
     pub(super) cache: &'a Cache<D>,
     /// The revision.
     pub revision: Revision,
+    /// The objects in key order, if the cache's history reaches back to the revision. Otherwise
+    /// they are read from the backend.
+    pub(super) versions: Option<Arc<[ObjectVersion<D::Object>]>>,
 }
 
 impl<D: Decoder> StoredList<'_, D> {
     /// Reads up to `limit` objects below `prefix`, beginning at the key `from`. Also returns the
-    /// key of the object after them.
+    /// key of the object after them. Packed objects that `may_select` rejects are skipped.
     ///
     /// # Errors
     ///
@@ -33,7 +39,16 @@ impl<D: Decoder> StoredList<'_, D> {
         prefix: &str,
         from: String,
         limit: usize,
+        may_select: OutlineFilter<'_, D::Object>,
     ) -> Result<(Vec<SharedEntry<D>>, Option<Key>), ReadError> {
+        if let Some(versions) = &self.versions {
+            let mut rest = versions_from(versions, prefix, &from).iter();
+            let wanted = rest.by_ref().filter(|version| !version.is_left_out(may_select));
+            let wanted: Vec<_> = wanted.take(limit).collect();
+            let entries = self.cache.unpack_listed(wanted.into_iter());
+            return Ok((entries, rest.next().map(|next| next.key().clone())));
+        }
+
         let page = Page { from: Some(from), limit: Some(limit + 1) };
         let stored = read_page(&*self.cache.backend, prefix, self.revision, page).await;
         let stored = stored.map_err(|error| self.read_error(error))?;
@@ -42,6 +57,9 @@ impl<D: Decoder> StoredList<'_, D> {
     }
 
     pub(super) async fn read_all(&self) -> Result<Vec<SharedEntry<D>>, ReadError> {
+        if let Some(versions) = &self.versions {
+            return Ok(self.cache.unpack_listed(versions.iter()));
+        }
         let stored = read_all(&*self.cache.backend, &self.cache.prefix, self.revision).await;
         Ok(self.decode_changed(&stored.map_err(|error| self.read_error(error))?))
     }
@@ -63,6 +81,9 @@ impl<D: Decoder> StoredList<'_, D> {
     ///
     /// [`ReadError::TooOld`] if the revision is compacted.
     pub async fn count(&self, prefix: &str, from: &str) -> Result<usize, ReadError> {
+        if let Some(versions) = &self.versions {
+            return Ok(versions_from(versions, prefix, from).len());
+        }
         let counted = self.cache.backend.count_keys(prefix, from, self.revision).await;
         counted.map_err(|error| self.read_error(error))
     }
@@ -75,4 +96,15 @@ impl<D: Decoder> StoredList<'_, D> {
             error => error.into(),
         }
     }
+}
+
+/// The versions below `prefix`, beginning at the key `from`.
+fn versions_from<'a, T>(
+    versions: &'a [ObjectVersion<T>],
+    prefix: &str,
+    from: &str,
+) -> &'a [ObjectVersion<T>] {
+    let first = from.max(prefix);
+    let rest = &versions[versions.partition_point(|version| version.key().as_str() < first)..];
+    &rest[..rest.partition_point(|version| version.key().as_str().starts_with(prefix))]
 }

@@ -3,7 +3,7 @@
 //! Separate limits bound the old versions in the store's index (`engine`) and in each watcher's
 //! buffer (`queue`). The index and the histories share an object's bytes, unless decryption or
 //! decoding changes them, or the index keeps only a diff. In the worst case all these limits add
-//! up. Parsed metadata and protobuf encodings take additional memory.
+//! up. Objects that are not packed also hold their parsed metadata and their protobuf encoding.
 
 /// The memory limit for the histories and list snapshots of all caches together.
 pub(super) const ALL_HISTORY_BYTES_MAX: u64 = 192 << 20;

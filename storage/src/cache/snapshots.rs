@@ -5,7 +5,9 @@ use std::sync::Arc;
 
 use tuning::Tunable;
 
-use super::{Entry, Event};
+use super::Entry;
+use super::history::PastEvent;
+use super::versions::ObjectVersion;
 use crate::backend::{Key, Revision};
 
 /// The maximum number of list snapshots per cache. They are cheap, because they share most objects
@@ -15,10 +17,27 @@ const LISTS_MAX: Tunable = Tunable::new(8);
 /// Objects in key order.
 pub(super) type SortedEntries<T> = Arc<[Arc<Entry<T>>]>;
 
+/// The objects of an earlier list, in key order.
+#[derive(Debug)]
+pub(super) enum PastEntries<T> {
+    Whole(SortedEntries<T>),
+    /// Some objects are packed.
+    Packed(Arc<[ObjectVersion<T>]>),
+}
+
+impl<T> Clone for PastEntries<T> {
+    fn clone(&self) -> Self {
+        match self {
+            Self::Whole(entries) => Self::Whole(Arc::clone(entries)),
+            Self::Packed(versions) => Self::Packed(Arc::clone(versions)),
+        }
+    }
+}
+
 /// A list and the range of revisions in which it was current.
 #[derive(Debug)]
 pub(super) struct ListSnapshot<T> {
-    pub(super) entries: SortedEntries<T>,
+    pub(super) entries: PastEntries<T>,
     pub(super) from: Revision,
     /// The first revision at which the list was no longer current.
     pub(super) until: Revision,
@@ -38,7 +57,7 @@ impl<T> Default for ListSnapshots<T> {
 }
 
 impl<T> ListSnapshots<T> {
-    pub(super) fn at(&self, revision: Revision) -> Option<&SortedEntries<T>> {
+    pub(super) fn at(&self, revision: Revision) -> Option<&PastEntries<T>> {
         let found = self.0.iter().find(|list| (list.from..list.until).contains(&revision));
         found.map(|list| &list.entries)
     }
@@ -79,7 +98,7 @@ impl<T> ListSnapshots<T> {
 pub(super) struct ListRollback<T> {
     pub(super) now: SortedEntries<T>,
     /// The events to undo, oldest first.
-    pub(super) undo: Vec<Arc<Event<T>>>,
+    pub(super) undo: Vec<PastEvent<T>>,
     pub(super) from: Revision,
     pub(super) until: Revision,
 }
@@ -88,23 +107,28 @@ impl<T> ListRollback<T> {
     /// Builds the earlier list. The time this takes grows with the number of objects, so do not
     /// hold the cache's lock.
     pub(super) fn list(self) -> ListSnapshot<T> {
-        let mut before: BTreeMap<&Key, Option<&Arc<Entry<T>>>> = BTreeMap::new();
+        let mut before: BTreeMap<&Key, Option<&ObjectVersion<T>>> = BTreeMap::new();
         for event in &self.undo {
             // Keep only each key's earliest event: its `previous` is the object at the target
             // revision.
-            before.entry(&event.current.key).or_insert(event.previous.as_ref());
+            before.entry(event.key()).or_insert(event.previous.as_ref());
         }
-        let outdated_bytes = before.values().flatten().map(|entry| entry.bytes as u64).sum();
-        let mut entries = Vec::with_capacity(self.now.len() + before.len());
-        let mut now = self.now.iter().peekable();
+        let outdated_bytes = before.values().flatten().map(|old| old.bytes() as u64).sum();
+
+        let mut versions = Vec::with_capacity(self.now.len() + before.len());
+        let mut now = self.now.iter().cloned().map(ObjectVersion::Whole).peekable();
         for (key, previous) in before {
-            while let Some(entry) = now.next_if(|entry| entry.key < *key) {
-                entries.push(Arc::clone(entry));
+            while let Some(unchanged) = now.next_if(|version| version.key() < key) {
+                versions.push(unchanged);
             }
-            now.next_if(|entry| entry.key == *key);
-            entries.extend(previous.map(Arc::clone));
+            now.next_if(|version| version.key() == key);
+            versions.extend(previous.cloned());
         }
-        entries.extend(now.map(Arc::clone));
-        ListSnapshot { entries: entries.into(), from: self.from, until: self.until, outdated_bytes }
+        versions.extend(now);
+
+        let whole: Option<_> = versions.iter().map(|version| version.whole().cloned()).collect();
+        let entries =
+            whole.map_or_else(|| PastEntries::Packed(versions.into()), PastEntries::Whole);
+        ListSnapshot { entries, from: self.from, until: self.until, outdated_bytes }
     }
 }

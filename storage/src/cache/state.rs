@@ -12,11 +12,12 @@ use tokio::sync::mpsc;
 use tokio::time::Instant;
 use tuning::Tunable;
 
+use super::backlog::WatchBacklog;
 use super::filter::{Attribute, Filter};
-use super::history::EventHistory;
+use super::history::{EventHistory, PastEvent};
 use super::indexes::{AttributeIndex, AttributeIndexes};
 use super::shares::EVENT_OVERHEAD_BYTES;
-use super::snapshots::{ListRollback, ListSnapshot, ListSnapshots, SortedEntries};
+use super::snapshots::{ListRollback, ListSnapshot, ListSnapshots, PastEntries, SortedEntries};
 use super::watchers::{EventFilter, WatcherIndex};
 use super::{Entry, Event, ReadError, Subscription};
 use crate::backend::{EventKind, Key, Revision};
@@ -72,11 +73,14 @@ impl<T> Clone for List<T> {
     }
 }
 
+/// A subscription from a past revision. Its past events are in the second part.
+pub(super) type ResumedWatch<T> = (Subscription<T>, WatchBacklog<T>);
+
 /// The result of looking up the list at an earlier revision.
 #[derive(Debug)]
 pub(super) enum ListLookup<T> {
     /// The list is cached.
-    Cached(SortedEntries<T>),
+    Cached(PastEntries<T>),
     /// The list must be built from the history.
     Rollback(ListRollback<T>),
     /// The history does not reach back to the revision.
@@ -88,7 +92,7 @@ pub(super) enum ListLookup<T> {
 pub(super) struct CacheState<T> {
     objects: BTreeMap<Key, Arc<Entry<T>>>,
     bytes: u64,
-    history: EventHistory<T>,
+    pub(super) history: EventHistory<T>,
     /// Changes after this revision are all in the history.
     oldest: Revision,
     /// The revision of the last change, or of the state that the cache was filled with.
@@ -136,7 +140,7 @@ impl<T> CacheState<T> {
         let events: Vec<_> =
             changes.into_iter().map(|(kind, current)| self.apply_change(kind, current)).collect();
         self.watchers.send(&events);
-        events.into_iter().for_each(|event| self.history.push(event));
+        events.iter().for_each(|event| self.history.push(event));
         self.drop_expired(fresh_since);
     }
 
@@ -154,7 +158,7 @@ impl<T> CacheState<T> {
         let until = current.modified;
         if let Some(entries) = self.listed.take() {
             self.snapshots.cache_snapshot(ListSnapshot {
-                entries,
+                entries: PastEntries::Whole(entries),
                 from: self.newest,
                 until,
                 outdated_bytes: 0,
@@ -242,17 +246,14 @@ impl<T> CacheState<T> {
         let since = self.events_after(revision)?;
         Some(ListRollback {
             now: self.below(prefix).cloned().collect(),
-            undo: since
-                .filter(|event| event.current.key.as_str().starts_with(prefix))
-                .cloned()
-                .collect(),
+            undo: since.filter(|event| event.key().as_str().starts_with(prefix)).cloned().collect(),
             from: revision,
             until: revision.next(),
         })
     }
 
     /// The changes after a revision, if the history reaches back to it.
-    fn events_after(&self, revision: Revision) -> Option<impl Iterator<Item = &Arc<Event<T>>>> {
+    fn events_after(&self, revision: Revision) -> Option<impl Iterator<Item = &PastEvent<T>>> {
         if revision < self.oldest {
             return None;
         }
@@ -286,9 +287,7 @@ impl<T> CacheState<T> {
     ) {
         let Some(events) = self.events_after(from) else { return };
         for event in events {
-            let before = event.previous.as_ref().map(|entry| &entry.object);
-            let after = (event.kind == EventKind::Put).then_some(&event.current.object);
-            index.update(attribute, &event.current.key, before, after);
+            index.replay(attribute, event);
         }
         self.indexes.add(attribute, index);
     }
@@ -310,15 +309,15 @@ impl<T> CacheState<T> {
     /// Looks up the list at a revision that the cache has reached.
     pub(super) fn list_at(&mut self, revision: Revision) -> ListLookup<T> {
         if revision >= self.newest {
-            return ListLookup::Cached(self.entries());
+            return ListLookup::Cached(PastEntries::Whole(self.entries()));
         }
         if let Some(entries) = self.snapshots.at(revision) {
-            return ListLookup::Cached(Arc::clone(entries));
+            return ListLookup::Cached(entries.clone());
         }
         let Some(since) = self.events_after(revision) else { return ListLookup::TooOld };
         let undo: Vec<_> = since.cloned().collect();
         let from = self.history.last_revision_up_to(revision).unwrap_or(self.oldest);
-        let until = undo.first().map_or(self.newest, |event| event.revision());
+        let until = undo.first().map_or(self.newest, PastEvent::revision);
         ListLookup::Rollback(ListRollback { now: self.entries(), undo, from, until })
     }
 
@@ -329,18 +328,19 @@ impl<T> CacheState<T> {
         }
     }
 
-    pub(super) fn subscribe(
+    pub(super) fn resume(
         &mut self,
         wanted: EventFilter<T>,
         after: Revision,
         progress: Revision,
-    ) -> Result<Subscription<T>, ReadError> {
+    ) -> Result<ResumedWatch<T>, ReadError> {
         let too_old = ReadError::TooOld { requested: after, oldest: self.oldest };
         let since = self.events_after(after).ok_or(too_old)?;
-        let backlog = since.filter(|event| wanted.includes(event)).cloned().collect();
+        let past = since.filter(|event| wanted.includes_past(event)).cloned().collect();
         let events = self.add_watcher(wanted);
         let revision = self.revision(progress);
-        Ok(Subscription { initial: None, backlog, events, revision })
+        let subscription = Subscription { initial: None, backlog: Vec::new(), events, revision };
+        Ok((subscription, WatchBacklog { revision, events: past }))
     }
 
     /// Watches all objects from their current state.

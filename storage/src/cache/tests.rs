@@ -206,34 +206,6 @@ async fn current_and_historical_lists_reuse_decoded_objects() {
 }
 
 #[tokio::test]
-async fn lists_and_watches_within_the_history_decode_nothing() {
-    for (objects, bytes) in [(20, 400_000), (1_000, 2_000)] {
-        let store = Arc::new(Memory::new());
-        let decoded = Arc::new(AtomicUsize::new(0));
-        let set = CacheSet::new(Arc::clone(&store) as _).unwrap();
-        let cache = set.cache("/x/", CountingDecoder(Arc::clone(&decoded))).await.unwrap();
-        tokio::spawn(set.feed().0.run());
-        let value = "x".repeat(bytes);
-        let mut created = Vec::new();
-        for number in 0..objects {
-            let key = format!("/x/{number}");
-            created.push((store.commit(create(&key, &value)).await.unwrap().revision, key));
-        }
-        let listed = store.status().revision;
-        for (revision, key) in &created {
-            let updated = store.commit(update(key, &value, *revision)).await.unwrap();
-            cache.wait_for(updated.revision).await.unwrap();
-        }
-        decoded.store(0, Ordering::Relaxed);
-
-        assert_eq!(cache.list_exact(listed).await.unwrap().entries.len(), objects);
-        assert_eq!(cache.peek_below_at("/x/", listed).unwrap().len(), objects);
-        assert_eq!(cache.subscribe(listed).unwrap().backlog.len(), objects);
-        assert_eq!(decoded.load(Ordering::Relaxed), 0, "objects of {bytes} bytes");
-    }
-}
-
-#[tokio::test]
 async fn a_list_page_read_from_the_backend_decodes_only_changed_objects() {
     let store = Arc::new(Memory::new());
     let mut created = Vec::new();
@@ -252,7 +224,7 @@ async fn a_list_page_read_from_the_backend_decodes_only_changed_objects() {
     decoded.store(0, Ordering::Relaxed);
 
     let Ok(past::PastList::Stored(list)) = cache.past(listed).await else { panic!("it is cached") };
-    let (entries, next) = list.read("/x/", "/x/10".to_owned(), 4).await.unwrap();
+    let (entries, next) = list.read("/x/", "/x/10".to_owned(), 4, &|_| true).await.unwrap();
     assert_eq!(next, Some(Key::new("/x/14")));
     let read = entries.iter().map(|entry| (entry.modified, entry.key.as_str().to_owned()));
     assert_eq!(read.collect::<Vec<_>>(), created[10..14]);

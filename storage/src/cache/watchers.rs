@@ -8,6 +8,7 @@ use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 use super::filter::{Attribute, AttributeReader, Filter};
+use super::history::PastEvent;
 use super::pace::DeletionPacer;
 use super::{Entry, Event};
 use crate::queue::EventSender;
@@ -94,9 +95,14 @@ pub(super) enum EventFilter<T> {
 }
 
 impl<T> EventFilter<T> {
-    pub(super) fn includes(&self, event: &Event<T>) -> bool {
+    fn includes(&self, event: &Event<T>) -> bool {
         let Self::Matching(filter, read) = self else { return true };
         event.previous.iter().chain([&event.current]).any(|entry| filter.matches(entry, *read))
+    }
+
+    pub(super) fn includes_past(&self, event: &PastEvent<T>) -> bool {
+        let Self::Matching(filter, read) = self else { return true };
+        event.versions().any(|version| filter.matches_version(version, *read))
     }
 }
 

@@ -47,6 +47,7 @@ use crate::backend::{
     At, Backend, BoxFuture, Change, Committed, Error, Fence, Guard, Key, KeyValue, Page, Revision,
     Snapshot, Status, Watch,
 };
+use crate::internal::SharedChange;
 
 /// The etcd cluster and key prefix of a store.
 #[derive(Debug, Clone)]
@@ -186,6 +187,10 @@ impl Backend for Etcd {
         Box::pin(async move {
             self.wait_until_readable(at).await.and_then(|()| self.mirror.engine.get(key, at))
         })
+    }
+
+    fn shared_change(&self, key: &Key, revision: Revision) -> Option<SharedChange> {
+        self.mirror.engine.shared_change(key, revision)
     }
 
     fn count_keys<'a>(

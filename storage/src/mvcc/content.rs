@@ -27,7 +27,7 @@ enum ValueForm {
     Whole {
         value: Bytes,
         /// The length of the chain of diffs that ends at this version. It includes compacted
-        /// versions, because a watch's backlog may still refer to them.
+        /// versions, because a watch cache may still refer to them.
         diffs_before: u8,
     },
     /// A diff against the key's `next` version.
@@ -50,7 +50,7 @@ impl VersionValue {
 
     /// Whether the value is encrypted or compressed. Such a value does not resemble its successor,
     /// so it is never stored as a diff.
-    fn is_opaque(&self) -> bool {
+    pub(super) fn is_opaque(&self) -> bool {
         matches!(&*self.0.read(), ValueForm::Whole { value, .. } if value.starts_with(OPAQUE_PREFIX))
     }
 

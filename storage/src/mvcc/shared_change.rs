@@ -6,15 +6,20 @@ use super::content::VersionValue;
 use crate::backend::{Event, EventKind, Key, KeyValue, Revision};
 
 /// A version of a key whose value is shared with the index.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct SharedVersion {
-    pub(super) key: Key,
-    pub(super) modified: Revision,
+    pub(crate) key: Key,
+    pub(crate) modified: Revision,
     pub(super) created: Revision,
     pub(super) value: VersionValue,
 }
 
 impl SharedVersion {
+    /// The full size of the value.
+    pub(crate) fn bytes(&self) -> usize {
+        self.value.len()
+    }
+
     /// Rebuilds the value, if it is stored as a diff.
     pub(crate) fn into_key_value(self) -> KeyValue {
         let Self { key, modified, created, value } = self;
@@ -37,7 +42,7 @@ impl SharedChange {
     }
 
     /// The new version. For a deletion, it has the last value and the revision of the deletion.
-    pub(super) fn current(&self) -> SharedVersion {
+    pub(crate) fn current(&self) -> SharedVersion {
         let value = self.values().next().cloned();
         SharedVersion {
             key: self.key.clone(),
@@ -47,7 +52,7 @@ impl SharedChange {
         }
     }
 
-    fn previous(&self) -> Option<SharedVersion> {
+    pub(crate) fn previous(&self) -> Option<SharedVersion> {
         self.previous.as_ref()?.share(&self.key)
     }
 
@@ -59,6 +64,11 @@ impl SharedChange {
     /// The full size of the new or the previous value, whichever is larger.
     pub(crate) fn bytes(&self) -> usize {
         self.values().map(VersionValue::len).max().unwrap_or_default()
+    }
+
+    /// Whether the new or the previous value is encrypted or compressed.
+    pub(crate) fn has_opaque_value(&self) -> bool {
+        self.values().any(VersionValue::is_opaque)
     }
 
     /// Tries to store the value that an update has overwritten as a diff against the new value.

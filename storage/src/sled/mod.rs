@@ -52,6 +52,7 @@ use crate::backend::{
 };
 use crate::engine::{SpaceClass, StoreEngine};
 use crate::fault::Faults;
+use crate::internal::SharedChange;
 use crate::mvcc::Index;
 use disk::DiskJournal;
 use faulty::FaultyJournal;
@@ -196,6 +197,10 @@ impl Backend for Sled {
         at: At,
     ) -> BoxFuture<'a, Result<Snapshot<Option<KeyValue>>, Error>> {
         Box::pin(std::future::ready(self.engine.get(key, at)))
+    }
+
+    fn shared_change(&self, key: &Key, revision: Revision) -> Option<SharedChange> {
+        self.engine.shared_change(key, revision)
     }
 
     fn count_keys<'a>(

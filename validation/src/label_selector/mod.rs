@@ -4,7 +4,7 @@ mod lexer;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use api::selector::{Condition, Requirement, Selector};
+use api::selector::{Condition, Labels, Requirement, Selector};
 
 use self::lexer::{SelectorToken, tokens};
 use crate::field::{Error, ErrorList, Path};
@@ -42,6 +42,12 @@ impl LabelSelector {
     /// Whether an object with these labels matches.
     #[must_use]
     pub fn matches(&self, labels: &BTreeMap<String, String>) -> bool {
+        self.0.matches(labels)
+    }
+
+    /// Like [`Self::matches`], for labels that are not in a map.
+    #[doc(hidden)]
+    pub fn matches_labels(&self, labels: &impl Labels) -> bool {
         self.0.matches(labels)
     }
 

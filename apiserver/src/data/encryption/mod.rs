@@ -46,6 +46,10 @@ impl Transformer for StoreEncryption {
         self.keys.load().read(key.as_str(), stored)
     }
 
+    fn marks_transformed_values(&self) -> bool {
+        true
+    }
+
     fn is_stale(&self, key: &Key, stored: &Bytes) -> bool {
         self.keys.load().is_stale(key.as_str(), stored)
     }

@@ -8,12 +8,12 @@ use features::Change;
 use openapi::resource::Verb;
 use storage::Revision;
 use storage::cache::{Decoder, Filter, Freshness, List, ReadError};
-use storage::internal::{PastList, StoredList};
+use storage::internal::{Outline, PastList, StoredList};
 use tuning::Tunable;
 
 use super::options::{ListOptions, ResourceVersionMatch};
 use super::present::{ListMeta, ObjectPresenter};
-use super::selection::{depends_on_version, selects};
+use super::selection::{depends_on_version, may_select, selects};
 use super::{LIST_TYPES, OBJECT_TYPES, ResourceRequest, watch};
 use crate::serving::response::{HandlerReply, RequestFailure};
 use api::strconv::parse_uint;
@@ -33,7 +33,7 @@ const EXPIRED: &str = "The provided continue parameter is too old to display a c
     results in an inconsistent list - objects that were created, modified, or deleted between the \
     time the first chunk was returned and now may show up in the list.";
 
-/// The maximum number of objects in one batch of a list that is read from the backend.
+/// The maximum number of objects in one batch of a list that is rebuilt from the store's copies.
 const BACKEND_BATCH_MAX: Tunable = Tunable::new(512);
 
 /// Serves a GET of an object or of a subresource.
@@ -200,8 +200,8 @@ impl ResourceRequest {
         Ok(ListPage { entries, meta })
     }
 
-    /// Like [`Self::page_from_cache`], for a revision that must be read from the storage backend.
-    /// It reads batches of doubling size, to avoid reading all the objects after the page.
+    /// Like [`Self::page_from_cache`], for a revision whose objects must be rebuilt from the store's
+    /// copies. It reads batches of doubling size, to avoid reading all the objects after the page.
     async fn page_from_backend(
         &self,
         list: StoredList<'_, impl Decoder<Object = Object>>,
@@ -220,10 +220,12 @@ impl ResourceRequest {
         let selected_prefix = self.filter(options).prefix;
         let selects_one_name = self.selects_one_name(options);
         let mut step = if selects_one_name { 1 } else { limit.min(BACKEND_BATCH_MAX.get()) };
+        let is_candidate =
+            |outline: &dyn Outline<Object>| may_select(options, &self.resource, outline);
 
         loop {
             let (read, key_after) =
-                list.read(&selected_prefix, from, step).await.map_err(failure)?;
+                list.read(&selected_prefix, from, step, &is_candidate).await.map_err(failure)?;
             let (picked, examined) =
                 self.select_matching(&read, options, limit - entries.len()).await?;
             entries.extend_from_slice(&picked);

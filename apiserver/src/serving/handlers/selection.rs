@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 use std::cell::OnceCell;
 
+use api::selector::Labels;
 use api::status::Status;
 use codec::accept::Transform;
 use expressions::internal::ShardSelector;
@@ -12,6 +13,7 @@ use registry::internal::work::{self, CpuCost};
 use registry::objects::Object;
 use registry::resources::{Resource, field_text, needs_whole};
 use storage::cache::{Attribute, Filter};
+use storage::internal::Outline;
 use tuning::Tunable;
 
 use super::ResourceRequest;
@@ -19,6 +21,7 @@ use super::options::ListOptions;
 
 const NAME: &str = "metadata.name";
 const NAMESPACE: &str = "metadata.namespace";
+const UID: &str = "metadata.uid";
 
 impl ResourceRequest {
     /// Validates the field selector, and parses the `shardSelector` parameter into `options`.
@@ -133,6 +136,32 @@ pub(super) fn depends_on_version(options: &ListOptions, resource: &Resource) -> 
     // differ from the served fields even if the CRD has only one version.
     let labels_may_differ = has_several_versions(resource) && !options.labels.is_empty();
     resource.reviewed.is_some() && (labels_may_differ || needs_whole(options.fields.fields()))
+}
+
+/// Whether the selectors may match an old version of an object, judging by its outline alone.
+pub(super) fn may_select(
+    options: &ListOptions,
+    resource: &Resource,
+    outline: &dyn Outline<Object>,
+) -> bool {
+    let field = |name: &str| outline.field(resource.fields.stored_name(name));
+    if depends_on_version(options, resource)
+        || options.fields.fields().any(|name| field(name).is_none())
+    {
+        return true;
+    }
+    let identity = |name| outline.field(name).unwrap_or_default();
+    options.shards.as_ref().is_none_or(|shards| shards.matches(identity(UID), identity(NAMESPACE)))
+        && options.labels.matches_labels(&OutlineLabels(outline))
+        && options.fields.matches(|name| field(name).map(Cow::Borrowed))
+}
+
+struct OutlineLabels<'a>(&'a dyn Outline<Object>);
+
+impl Labels for OutlineLabels<'_> {
+    fn label(&self, key: &str) -> Option<&str> {
+        self.0.label(key)
+    }
 }
 
 /// Whether the selectors match an object.

@@ -5,6 +5,7 @@ mod cached_metadata;
 mod field_values;
 mod in_flight;
 pub mod metadata;
+mod outline;
 pub(crate) mod parts;
 pub(crate) mod rows;
 mod shapes;

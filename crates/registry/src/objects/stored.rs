@@ -11,10 +11,11 @@ use codec::raw::RawTexts;
 use serde_json::Value;
 use storage::KeyValue;
 use storage::cache::Decoder;
-use storage::internal::{decompress, is_compressed};
+use storage::internal::{Outline, decompress, is_compressed};
 
 use super::field_values::FieldValues;
 use super::in_flight::{PreparedCacheEntry, UncachedWrites};
+use super::outline::ObjectOutline;
 use super::summary::{MetadataOffsets, ObjectSummary, precedes_resource_version};
 use super::{Object, metadata};
 use crate::resources::{Layout, Resource};
@@ -129,6 +130,10 @@ impl Decoder for ObjectDecoder {
 
     fn decode_deleted(&self, stored: &KeyValue, last: &Object) -> Object {
         last.copy_at_revision(stored.modified.0).unwrap_or_else(|| self.decode(stored))
+    }
+
+    fn outline(&self, object: &Object) -> Option<Box<dyn Outline<Object>>> {
+        Some(Box::new(ObjectOutline::of(object)))
     }
 }
 

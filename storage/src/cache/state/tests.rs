@@ -5,12 +5,36 @@ use std::collections::BTreeMap;
 use proptest::prelude::*;
 
 use super::*;
+use crate::cache::versions::ObjectVersion;
 
 type NumberEntry = Arc<Entry<u64>>;
 
 fn entry(key: u8, revision: u64) -> NumberEntry {
     let key = Key::new(&format!("/{key}"));
     Arc::new(Entry { key, modified: Revision(revision), bytes: 1, object: revision })
+}
+
+impl<T> CacheState<T> {
+    /// Like `resume`, for a history without packed events.
+    pub(super) fn subscribe(
+        &mut self,
+        wanted: EventFilter<T>,
+        after: Revision,
+        progress: Revision,
+    ) -> Result<Subscription<T>, ReadError> {
+        let (subscription, backlog) = self.resume(wanted, after, progress)?;
+        let whole = |version: &ObjectVersion<T>| Arc::clone(version.whole().unwrap());
+        let backlog = backlog.events.iter().map(|PastEvent { kind, current, previous }| {
+            let previous = previous.as_ref().map(whole);
+            Arc::new(Event { kind: *kind, current: whole(current), previous })
+        });
+        Ok(Subscription { backlog: backlog.collect(), ..subscription })
+    }
+}
+
+fn whole_entries(entries: &PastEntries<u64>) -> &[NumberEntry] {
+    let PastEntries::Whole(entries) = entries else { panic!("an object is packed") };
+    entries
 }
 
 /// Generates changes as (key, true for a put or false for a delete, revision increment).
@@ -28,10 +52,10 @@ fn keys_and_revisions<'a>(
 
 fn list_at(state: &mut CacheState<u64>, revision: Revision) -> Option<Vec<(String, u64)>> {
     match state.list_at(revision) {
-        ListLookup::Cached(entries) => Some(keys_and_revisions(&*entries)),
+        ListLookup::Cached(entries) => Some(keys_and_revisions(whole_entries(&entries))),
         ListLookup::Rollback(rollback) => {
             let list = rollback.list();
-            let entries = keys_and_revisions(&*list.entries);
+            let entries = keys_and_revisions(whole_entries(&list.entries));
             state.cache_snapshot(list);
             Some(entries)
         }
@@ -75,7 +99,7 @@ proptest! {
         for (at, expected) in states.iter().enumerate() {
             let expected: Vec<_> = expected.clone().into_iter().collect();
             let below = state.rollback_for_prefix("/1", Revision(at as u64 + 1)).unwrap().list();
-            prop_assert!(keys_and_revisions(&*below.entries).iter().eq(expected.iter().filter(|(key, _)| key == "/1")));
+            prop_assert!(keys_and_revisions(whole_entries(&below.entries)).iter().eq(expected.iter().filter(|(key, _)| key == "/1")));
             prop_assert_eq!(list_at(&mut state, Revision(at as u64 + 1)), Some(expected));
         }
         prop_assert!(list_at(&mut state, Revision(0)).is_none());

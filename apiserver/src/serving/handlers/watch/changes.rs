@@ -31,25 +31,21 @@ struct DelayedChanges {
 }
 
 impl ChangeQueue {
-    /// Creates the queue. If there is a `delay`, changes in `backlog` that must still be delayed
-    /// are moved into the queue.
-    pub(super) fn new(
-        channel: Receiver<ObjectChange>,
-        backlog: &mut Vec<ObjectChange>,
-        delay: Option<ResourceLag>,
-    ) -> Self {
-        let held = delay.map(|delay| {
-            let due = backlog
-                .iter()
-                .take_while(|change| delay.schedule_delivery(change) <= Instant::now())
-                .count();
-            let mut held = Box::new(DelayedChanges { delay, changes: VecDeque::new(), bytes: 0 });
-            for change in backlog.drain(due..) {
-                held.push(change);
-            }
-            held
-        });
+    pub(super) fn new(channel: Receiver<ObjectChange>, delay: Option<ResourceLag>) -> Self {
+        let held = delay
+            .map(|delay| Box::new(DelayedChanges { delay, changes: VecDeque::new(), bytes: 0 }));
         Self { channel, held }
+    }
+
+    /// Returns a change from before the watch's start if it is due. Otherwise the queue keeps it,
+    /// and delivers it before the live changes.
+    pub(super) fn delay_unless_due(&mut self, change: ObjectChange) -> Option<ObjectChange> {
+        let Some(held) = &mut self.held else { return Some(change) };
+        if held.changes.is_empty() && held.delay.schedule_delivery(&change) <= Instant::now() {
+            return Some(change);
+        }
+        held.push(change);
+        None
     }
 
     /// Returns the next change without waiting. `None` if there is no change, or if it is still
@@ -94,8 +90,7 @@ impl DelayedChanges {
         self.changes.push_back((self.delay.schedule_delivery(&change), change));
     }
 
-    /// Whether the queue has reached the same size limits as the cache's event history. Below those
-    /// limits the queue needs little extra memory, because it shares its objects with that history.
+    /// Whether the queue has reached the same size limits as the cache's event history.
     fn is_full(&self) -> bool {
         self.changes.len() >= HISTORY_EVENTS_MAX || self.bytes >= HISTORY_BYTES_MAX
     }

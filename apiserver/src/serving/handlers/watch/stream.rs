@@ -12,6 +12,7 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use storage::Revision;
 use storage::cache::{Event, ReadError};
+use storage::internal::WatchBacklog;
 use tokio::time::Instant;
 
 use super::batches::{self, BATCH_BYTES};
@@ -34,6 +35,8 @@ const BATCH_EVENTS: Tunable = Tunable::new(32);
 
 /// A watch's queue of changes, and the revision that the watch has reached.
 pub(super) struct WatchCursor {
+    /// The changes from before the watch's start that are not queued yet.
+    pub(super) backlog: Option<Box<WatchBacklog<Object>>>,
     pub(super) changes: ChangeQueue,
     /// Changes up to this revision are not sent, because the client has them already.
     pub(super) skip_up_to: Revision,
@@ -280,12 +283,28 @@ impl WatchStream {
             }
         }
 
+        self.continue_backlog().await;
         if self.pending.is_empty() {
             // Free the capacity that the initial events needed, since watches are long-lived.
             self.pending.shrink_to(IDLE_QUEUE_CAPACITY);
             self.release_seats();
         }
         if out.is_empty() { None } else { Some(out) }
+    }
+
+    /// Queues more past events, once all pending events are sent.
+    async fn continue_backlog(&mut self) {
+        if let WatchState::Initial { cursor, .. } | WatchState::Following { cursor, .. } =
+            &mut self.state
+            && cursor.backlog.is_some()
+            && self.pending.is_empty()
+        {
+            let queued = Box::pin(self.watch.queue_past_events(cursor, &mut self.pending)).await;
+            self.watch.metrics.begins_with(self.pending.len());
+            if let Err(status) = queued {
+                self.end_with(status);
+            }
+        }
     }
 
     /// Queues the events for `first` and for further changes that are ready, up to the size of a

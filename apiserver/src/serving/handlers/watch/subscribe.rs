@@ -8,10 +8,13 @@ use api::status::Status;
 use bytes::Bytes;
 use features::Gate;
 use registry::errors;
+use registry::internal::work::{self, CpuCost};
 use registry::objects::Object;
 use rehearsal::OpenWatch;
 use storage::Revision;
 use storage::cache::{Filter, Freshness, ReadError, Subscription};
+use storage::internal::WatchBacklog;
+use tuning::Tunable;
 
 use super::changes::ChangeQueue;
 use super::events::PendingEvent;
@@ -19,10 +22,24 @@ use super::stream::{WatchCursor, WatchStream};
 use super::{WatchContext, WatchStart, error_event_status, faults};
 use crate::connections::AbortResponse;
 use crate::serving::cpu::StreamJob;
+use crate::serving::handlers::selection::may_select;
 use crate::serving::request::seats::HeldSeats;
 
 /// An upper bound on the revision at which the watch caches start when the storage backend is new.
 const REVISIONS_BEFORE_CACHES_MAX: Revision = Revision(16);
+
+/// A watch sends the past events that it has queued once it has unpacked this many bytes for them.
+const BACKLOG_STEP_BYTES: Tunable = Tunable::new(2 << 20);
+
+/// What a new watch gets from the cache.
+struct CacheSubscription {
+    subscription: Subscription<Object>,
+    /// The changes since the requested revision, if the watch resumes from one.
+    backlog: Option<Box<WatchBacklog<Object>>>,
+    /// The cache's reset counter, by which the watch detects that the cache has discarded its
+    /// history.
+    resets: u64,
+}
 
 impl WatchContext {
     /// Subscribes to the cache, and returns the chunks of the response. If the cache cannot serve
@@ -38,8 +55,8 @@ impl WatchContext {
     {
         let mut pending = VecDeque::new();
         let cursor = match self.subscribe(filter, start).await {
-            Ok((subscription, resets)) => {
-                Some(self.queue_first_events(subscription, start, resets, &mut pending).await?)
+            Ok(subscription) => {
+                Some(self.queue_first_events(subscription, start, &mut pending).await?)
             }
             Err(error @ ReadError::Store(_)) => return Err(errors::read(&error)),
             Err(error) => {
@@ -66,14 +83,12 @@ impl WatchContext {
         }))
     }
 
-    /// Waits until the cache is fresh enough for the watch, and subscribes to it. Also returns the
-    /// cache's reset counter, so that the watch can detect if the cache later discards its event
-    /// history.
+    /// Waits until the cache is fresh enough for the watch, and subscribes to it.
     async fn subscribe(
         &self,
         filter: Filter,
         start: WatchStart,
-    ) -> Result<(Subscription<Object>, u64), ReadError> {
+    ) -> Result<CacheSubscription, ReadError> {
         let cache = &self.store.cache;
         let wants_initial_events = self.options.wants_initial_events();
         let freshness = match start {
@@ -86,22 +101,28 @@ impl WatchContext {
         cache.wait_until(freshness).await?;
 
         let resets = cache.resets();
-        let subscription = match start {
+        let (subscription, backlog) = match start {
             WatchStart::After(revision) if !wants_initial_events => {
                 let first = self.effective_start_revision(revision).await;
                 // A future revision is not an error: the watch skips changes until it is reached.
-                match cache.subscribe_matching(filter, first.min(cache.progress())) {
+                match cache.resume_matching(filter, first.min(cache.progress())) {
                     Err(ReadError::TooOld { oldest, .. }) => {
                         return Err(ReadError::TooOld { requested: revision, oldest });
                     }
-                    subscribed => subscribed?,
+                    Err(error) => return Err(error),
+                    Ok((subscription, mut backlog)) => {
+                        backlog.leave_out(&|outline| {
+                            may_select(&self.options, &self.resource, outline)
+                        });
+                        (subscription, Some(Box::new(backlog)))
+                    }
                 }
             }
-            _ => cache.subscribe_matching_with_state(filter),
+            _ => (cache.subscribe_matching_with_state(filter), None),
         };
 
         registry::internal::crd_changes::end_watches_if_retired(&self.store);
-        Ok((subscription, resets))
+        Ok(CacheSubscription { subscription, backlog, resets })
     }
 
     /// Returns the revision to subscribe from. It differs from `asked` only if `asked` is one of
@@ -128,11 +149,11 @@ impl WatchContext {
     /// since the requested revision. Returns the cursor for receiving later changes.
     async fn queue_first_events(
         &self,
-        Subscription { initial, mut backlog, events, revision }: Subscription<Object>,
+        CacheSubscription { subscription, backlog, resets }: CacheSubscription,
         start: WatchStart,
-        resets: u64,
         pending: &mut VecDeque<PendingEvent>,
     ) -> Result<WatchCursor, Status> {
+        let Subscription { initial, events, revision, .. } = subscription;
         let wants_initial_events = self.options.wants_initial_events();
         let requested = match start {
             WatchStart::After(revision) => revision,
@@ -152,23 +173,49 @@ impl WatchContext {
             }
         }
 
-        // With `--watch-lag`, this moves the changes that are not due yet out of the backlog.
         let delay = self.server.watch_lag.as_ref().and_then(|lag| lag.delay_of(&self.store));
-        let changes = ChangeQueue::new(events, &mut backlog, delay);
-        for change in backlog {
-            if change.revision() > requested {
+        let mut cursor = WatchCursor {
+            // The existing objects already include every change up to `revision`.
+            skip_up_to: if wants_initial_events { requested.max(revision) } else { requested },
+            position: if backlog.is_some() { requested } else { requested.max(revision) },
+            resets,
+            backlog,
+            changes: ChangeQueue::new(events, delay),
+            next_bookmark: self.first_bookmark(),
+        };
+        self.queue_past_events(&mut cursor, pending).await?;
+        Ok(cursor)
+    }
+
+    /// Queues the next events of the cursor's backlog. Afterwards `pending` is empty only if the
+    /// backlog is finished, so no live change or bookmark can overtake a past event.
+    pub(super) async fn queue_past_events(
+        &self,
+        cursor: &mut WatchCursor,
+        pending: &mut VecDeque<PendingEvent>,
+    ) -> Result<(), Status> {
+        let Some(backlog) = &mut cursor.backlog else { return Ok(()) };
+        let mut unpacked_bytes = 0;
+        while let Some(bytes) = backlog.bytes_to_unpack_next() {
+            if unpacked_bytes >= BACKLOG_STEP_BYTES.get() && !pending.is_empty() {
+                return Ok(());
+            }
+            if bytes > 0 {
+                unpacked_bytes += bytes;
+                work::announce(CpuCost::parsing(bytes)).await;
+            }
+            if let Some(change) = backlog.take_next(&self.store.cache)
+                && let Some(change) = cursor.changes.delay_unless_due(change)
+                && change.revision() > cursor.skip_up_to
+            {
                 pending.extend(self.event_for_change(change).await?);
             }
         }
 
-        Ok(WatchCursor {
-            // The existing objects already include every change up to `revision`.
-            skip_up_to: if wants_initial_events { requested.max(revision) } else { requested },
-            // Changes that `--watch-lag` still holds back have not been queued yet.
-            position: requested.max(changes.revision_before_delayed().unwrap_or(revision)),
-            resets,
-            changes,
-            next_bookmark: self.first_bookmark(),
-        })
+        // Changes that `--watch-lag` still holds back have not been queued yet.
+        let queued = cursor.changes.revision_before_delayed().unwrap_or(backlog.revision);
+        cursor.position = cursor.position.max(queued);
+        cursor.backlog = None;
+        Ok(())
     }
 }

@@ -56,6 +56,32 @@ fn pod() -> Value {
 }
 
 #[test]
+fn an_outline_selects_and_restores_like_its_object() {
+    let widget = json!({ "apiVersion": "example.com/v1", "kind": "Widget",
+        "metadata": { "labels": { "a": "", "app": "b" }, "name": "a", "uid": "u" },
+        "spec": { "size": 1, "color": "red" } });
+    for (resource, value) in [(built_in("pods"), pod()), (widgets(), widget)] {
+        let stored = stored_bytes(&resource, &value);
+        let object = decode(&resource, &stored);
+        let outline = ObjectOutline::of(&object);
+        for name in ["metadata.name", "metadata.namespace", "spec.nodeName", "spec.unknown"] {
+            assert_eq!(outline.field(name), object.field(name), "{name}");
+        }
+        assert_eq!(outline.field("metadata.uid"), Some("u"));
+        for key in ["a", "app", "b", "u"] {
+            assert_eq!(outline.label(key), object.metadata.labels.get(key).map(String::as_str));
+        }
+        let restored = outline.restore(&key_value(&stored)).unwrap();
+        assert_eq!(format!("{restored:?}"), format!("{object:?}"));
+    }
+
+    // This object is not served from its stored bytes, so it must be decoded again.
+    let indented = Bytes::from(format!("{:#}", pod()));
+    let outline = ObjectOutline::of(&decode(&built_in("pods"), &indented));
+    assert!(outline.restore(&key_value(&indented)).is_none());
+}
+
+#[test]
 fn a_built_in_object_is_served_from_the_stored_bytes() {
     let pods = built_in("pods");
     let bytes = stored_bytes(&pods, &pod());
