@@ -72,3 +72,21 @@ pub struct Documentation;
 /// ```
 #[cfg(doctest)]
 struct MisplacedTag;
+
+/// Checks that rustc warns about a tag that serde hides, unless the field allows that.
+///
+/// ```
+/// #![deny(deprecated)]
+/// #[derive(serde::Serialize, api::Schema)]
+/// #[k8s(package = "example.v1")]
+/// struct T { #[allow(deprecated)] #[serde(skip)] #[k8s(validate(required))] f: i32 }
+/// ```
+///
+/// ```compile_fail
+/// #![deny(deprecated)]
+/// #[derive(serde::Serialize, api::Schema)]
+/// #[k8s(package = "example.v1")]
+/// struct T { #[serde(skip)] #[k8s(validate(required))] f: i32 }
+/// ```
+#[cfg(doctest)]
+struct HiddenTag;

@@ -1,5 +1,7 @@
 //! Items for the other crates of the workspace. They may change in any commit.
 
+pub use validation_tags::internal::Note;
+
 pub use crate::decode::canonical::in_place::decode_in_place;
 pub use crate::decode::canonical::zero_time::ZERO_TIME;
 pub use crate::field_selector::matching::FieldSelector;

@@ -39,7 +39,8 @@ impl FlowControlKind {
         let names = type_def.fields.iter().map(|field| field.name.clone());
         Self {
             name: type_def.name.clone(),
-            validator: Validator::new(type_def, CustomRules::default()).expect("valid tags"),
+            validator: Validator::of_built_in(type_def, CustomRules::default())
+                .expect("valid tags"),
             untagged: names.filter(|name| !is_tagged(name)).collect(),
         }
     }

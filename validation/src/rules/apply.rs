@@ -138,7 +138,7 @@ impl RuleEngine<'_> {
             return RuleOutcome::default();
         }
         let subfield = ValueNode {
-            path: &node.path.child(name),
+            path: &self.field_path(node.path, &field.value_type, name),
             value_type: &field.value_type,
             new,
             old,

@@ -28,7 +28,11 @@ struct Parcel {
     route: String,
 }
 
-fn error_messages(validator: &Validator, new: &Value, old: Option<&Value>) -> Vec<String> {
+pub(super) fn error_messages(
+    validator: &Validator,
+    new: &Value,
+    old: Option<&Value>,
+) -> Vec<String> {
     let options = BTreeMap::new();
     let request = Request { object: new, old, subresource: "", options: &options };
     validator.validate(request).iter().map(ToString::to_string).collect()
@@ -80,7 +84,7 @@ fn a_subresource_that_the_type_does_not_support_is_an_internal_error() {
     );
 }
 
-fn field(name: &'static str, shape: Shape, presence: Presence, tags: &[&str]) -> Field {
+pub(super) fn field(name: &'static str, shape: Shape, presence: Presence, tags: &[&str]) -> Field {
     let parts = FieldParts {
         name,
         description: "",
@@ -94,7 +98,7 @@ fn field(name: &'static str, shape: Shape, presence: Presence, tags: &[&str]) ->
     Field::described(parts).with_rules(tags, None)
 }
 
-fn struct_type(name: &str, fields: Vec<Field>, tags: &[&str]) -> TypeDef {
+pub(super) fn struct_type(name: &str, fields: Vec<Field>, tags: &[&str]) -> TypeDef {
     TypeDef {
         name: name.to_owned(),
         openapi_name: format!("example.com.v1.{name}"),

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use api::internal::Note;
 use api::schema::tag::Tag;
 use api::schema::{Shape, TypeDef};
 
@@ -42,17 +43,21 @@ fn disables_type_tags(tag: &Tag) -> bool {
 
 struct RuleCollector<'a> {
     rules: &'a mut Vec<DescribedRule>,
-    inside: BTreeSet<String>,
+    /// By address, because types from different Rust modules can have one name.
+    inside: BTreeSet<*const TypeDef>,
 }
 
 impl RuleCollector<'_> {
     fn visit_type(&mut self, type_def: &TypeDef, path: &PathRef<'_>) {
-        if !self.inside.insert(type_def.openapi_name.clone()) {
+        if !self.inside.insert(type_def) {
             return;
         }
         self.push(path, &type_def.rules);
         for field in &type_def.fields {
-            let path = path.child(&field.name);
+            if field.rules.iter().any(|tag| Note::of(tag) == Some(Note::Promoted)) {
+                continue;
+            }
+            let path = if field.name.is_empty() { *path } else { path.child(&field.name) };
             self.push(&path, &field.rules);
             if field.rules.iter().any(disables_type_tags) {
                 continue;
@@ -62,7 +67,7 @@ impl RuleCollector<'_> {
             }
             self.visit_shape(&field.shape, &path);
         }
-        self.inside.remove(&type_def.openapi_name);
+        self.inside.remove(&std::ptr::from_ref(type_def));
     }
 
     fn visit_shape(&mut self, shape: &Shape, path: &PathRef<'_>) {
@@ -86,7 +91,7 @@ impl RuleCollector<'_> {
 
     fn push(&mut self, path: &PathRef<'_>, tags: &[Tag]) {
         let rule = |tag: &Tag| DescribedRule { path: path.to_string(), tag: tag.clone() };
-        self.rules.extend(tags.iter().map(rule));
+        self.rules.extend(tags.iter().filter(|tag| Note::of(tag).is_none()).map(rule));
     }
 }
 

@@ -44,7 +44,7 @@ impl RuleOutcome {
         Self { errors: ErrorList::default(), stop: true }
     }
 
-    fn skips_remaining_rules(&self) -> bool {
+    pub(super) fn skips_remaining_rules(&self) -> bool {
         self.stop || !self.errors.is_empty()
     }
 
@@ -68,7 +68,7 @@ impl From<Option<Error>> for RuleOutcome {
 
 impl<'a> RuleEngine<'a> {
     pub(super) fn typed_values(&self) -> TypedValues<'a> {
-        TypedValues(&self.plan.model)
+        self.plan.typed_values()
     }
 
     /// Validates a value against the rules of the named type `id`.
@@ -90,7 +90,7 @@ impl<'a> RuleEngine<'a> {
         if let Some(fields_of) = self.resolve_struct_type(id) {
             self.check_fields(fields_of, &node, &mut errors);
         } else {
-            errors.extend(self.check_contents(&plan.checks, &node));
+            errors.extend(self.check_contents(Some(&plan.checks), &node));
         }
         errors
     }
@@ -118,7 +118,7 @@ impl<'a> RuleEngine<'a> {
                 continue;
             }
             let node = ValueNode {
-                path: &parent.path.child(&field.name),
+                path: &self.field_path(parent.path, value_type, &field.name),
                 value_type,
                 new,
                 old,
@@ -127,6 +127,16 @@ impl<'a> RuleEngine<'a> {
             };
             errors.extend(self.check_field(&field_plan.checks, &node));
         }
+    }
+
+    /// The path of a field. A flattened struct has that of its parent.
+    pub(super) fn field_path<'p>(
+        &self,
+        parent: &'p PathRef<'p>,
+        field_type: &Type,
+        name: &'p str,
+    ) -> PathRef<'p> {
+        if self.plan.layout.is_embedded(field_type) { *parent } else { parent.child(name) }
     }
 
     /// Whether a value is unchanged by an update, so that its validation is skipped (ratcheting).
@@ -152,15 +162,20 @@ impl<'a> RuleEngine<'a> {
         }
         self.run_remaining_checks(checks, node, &mut errors);
         if !checks.is_opaque {
-            match self.typed_values().dereferenced_type(node.value_type) {
-                Type::Named(id) => {
-                    let node = ValueNode { value_type: &Type::Named(*id), ..*node };
-                    errors.extend(self.check_type(*id, &node));
-                }
-                _ => errors.extend(self.check_contents(checks, node)),
-            }
+            errors.extend(self.check_nested_types(Some(checks), node));
         }
         errors
+    }
+
+    /// Validates a value against the rules of its named type, or of the named types in it. A
+    /// collection inside another has no `checks` of its own.
+    fn check_nested_types(&self, checks: Option<&ValueChecks>, node: &ValueNode<'_>) -> ErrorList {
+        match self.typed_values().dereferenced_type(node.value_type) {
+            Type::Named(id) => {
+                self.check_type(*id, &ValueNode { value_type: &Type::Named(*id), ..*node })
+            }
+            _ => self.check_contents(checks, node),
+        }
     }
 
     /// Reports a `Required` error for each `null` item in a list of pointers. `null` items are
@@ -241,23 +256,20 @@ impl<'a> RuleEngine<'a> {
     }
 
     /// Validates the keys, items or values of a collection against the rules of their types.
-    fn check_contents(&self, checks: &ValueChecks, node: &ValueNode<'_>) -> ErrorList {
+    fn check_contents(&self, checks: Option<&ValueChecks>, node: &ValueNode<'_>) -> ErrorList {
+        let keys_are_opaque = checks.is_some_and(|checks| checks.keys_are_opaque);
+        let values_are_opaque = checks.is_some_and(|checks| checks.values_are_opaque);
         let mut errors = ErrorList::default();
-        let mut check = |node: &ValueNode<'_>| {
-            if let Type::Named(id) = self.typed_values().dereferenced_type(node.value_type) {
-                let node = ValueNode { value_type: &Type::Named(*id), ..*node };
-                errors.extend(self.check_type(*id, &node));
-            }
-        };
+        let mut check = |node: &ValueNode<'_>| errors.extend(self.check_nested_types(None, node));
         match self.plan.model.kind(node.value_type) {
-            Kind::List(item) if !checks.values_are_opaque && self.plan.is_validated(item) => {
+            Kind::List(item) if !values_are_opaque && self.plan.is_validated(item) => {
                 self.for_each_value(node, &mut check);
             }
             Kind::Map(key, value) => {
-                if !checks.keys_are_opaque && self.plan.is_validated(key) {
+                if !keys_are_opaque && self.plan.is_validated(key) {
                     self.for_each_key(node, &mut check);
                 }
-                if !checks.values_are_opaque && self.plan.is_validated(value) {
+                if !values_are_opaque && self.plan.is_validated(value) {
                     self.for_each_value(node, &mut check);
                 }
             }

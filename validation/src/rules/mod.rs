@@ -7,13 +7,16 @@
 
 mod apply;
 mod built_in;
+mod compat;
 mod custom;
 mod describe;
 mod engine;
 mod formats;
+mod layout;
 mod plan;
 mod structs;
 mod type_def;
+mod unenforced;
 mod unions;
 mod update;
 mod value;
@@ -29,9 +32,12 @@ use crate::field::{Error, ErrorList, PathRef};
 
 pub use custom::{CustomRule, CustomRules, CustomTag};
 pub use describe::{DescribedRule, describe};
+pub use unenforced::UnenforcedTag;
 
 use engine::{RuleEngine, ValueNode};
+use layout::JsonLayout;
 use plan::{ItemIdentity, ValidationPlan};
+use type_def::ConvertedType;
 use value::NonNil;
 
 /// The input of one validation.
@@ -54,17 +60,35 @@ pub struct Validator {
     root: TypeId,
     custom: CustomRules,
     subresources: Vec<String>,
+    unenforced: Vec<UnenforcedTag>,
 }
 
 impl Validator {
-    /// Compiles the tags of `type_def`.
+    /// Compiles the tags of `type_def`. Each of the [`Self::unenforced_tags`] is logged as a
+    /// warning, through `tracing`.
     ///
     /// # Errors
     ///
     /// Fails if a tag is on a field or type that it cannot apply to. The derive macro catches most
     /// such mistakes at compile time, but not all, because it sees only one struct at a time.
     pub fn new(type_def: &TypeDef, custom: CustomRules) -> Result<Self, CheckError> {
-        Self::of_model(&type_def::model(type_def), TypeId(0), custom)
+        let ConvertedType { mut model, layout, mut unenforced } = type_def::convert(type_def);
+        let checked = match check(&model, &custom) {
+            Err(_) if check(&type_def::former_model(type_def), &custom).is_ok() => {
+                compat::check_without_refused_tags(&mut model, &custom, &mut unenforced)?
+            }
+            checked => checked?,
+        };
+        let validator = Self::of_checked(checked, layout, TypeId(0), custom);
+        Ok(validator.with_unenforced_tags(&model, unenforced))
+    }
+
+    /// Like [`Self::new`], but does not search for unenforced tags. Tests do that for the server's
+    /// own types, and its users could not change them.
+    #[doc(hidden)]
+    pub fn of_built_in(type_def: &TypeDef, custom: CustomRules) -> Result<Self, CheckError> {
+        let ConvertedType { model, layout, .. } = type_def::convert(type_def);
+        Ok(Self::of_checked(check(&model, &custom)?, layout, TypeId(0), custom))
     }
 
     /// Compiles the tags of the type `root` in `model`.
@@ -77,12 +101,37 @@ impl Validator {
         root: TypeId,
         custom: CustomRules,
     ) -> Result<Self, CheckError> {
-        let model = validation_tags::internal::check_for_engine(model, &|name| {
-            custom.has_function_or_tag(name)
-        })?;
+        let checked = check(model, &custom)?;
+        let validator = Self::of_checked(checked, JsonLayout::default(), root, custom);
+        Ok(validator.with_unenforced_tags(model, Vec::new()))
+    }
+
+    fn of_checked(
+        model: Model<Rule>,
+        layout: JsonLayout,
+        root: TypeId,
+        custom: CustomRules,
+    ) -> Self {
         let subresources = model.get(root).map(|named| subresources(&named.rules));
         let subresources = subresources.unwrap_or_default();
-        Ok(Self { plan: ValidationPlan::new(model), root, custom, subresources })
+        let plan = ValidationPlan::new(model, layout);
+        Self { plan, root, custom, subresources, unenforced: Vec::new() }
+    }
+
+    fn with_unenforced_tags(mut self, declared: &Model<Tag>, left_out: Vec<UnenforcedTag>) -> Self {
+        self.unenforced = left_out;
+        self.unenforced.extend(unenforced::find(declared, &self.plan, self.root));
+        for tag in &self.unenforced {
+            tracing::warn!("{tag}");
+        }
+        self
+    }
+
+    /// The tags that this validator cannot enforce as they are written, such as a union member
+    /// below `ifEnabled`, or a tag on a field that serde skips. Assert in a test that there are none.
+    #[must_use]
+    pub fn unenforced_tags(&self) -> &[UnenforcedTag] {
+        &self.unenforced
     }
 
     /// The subresources that this validator supports, as paths such as `/status`. `/` is the object
@@ -128,6 +177,10 @@ impl Validator {
     }
 }
 
+fn check(model: &Model<Tag>, custom: &CustomRules) -> Result<Model<Rule>, CheckError> {
+    validation_tags::internal::check_for_engine(model, &|name| custom.has_function_or_tag(name))
+}
+
 fn subresources(rules: &[Rule]) -> Vec<String> {
     let mut paths = vec!["/".to_owned()];
     for rule in rules {
@@ -141,6 +194,10 @@ fn subresources(rules: &[Rule]) -> Vec<String> {
 }
 
 #[cfg(test)]
+mod combination_tests;
+#[cfg(test)]
 mod derived_tests;
+#[cfg(test)]
+mod rust_type_tests;
 #[cfg(test)]
 mod tests;

@@ -3,12 +3,15 @@
 use validation_tags::model::{Default, Definition, Field, Kind, Model, NamedType, Type, TypeId};
 use validation_tags::{ListKind, Rule};
 
+use super::layout::JsonLayout;
 use super::structs::{self, StructCheck};
+use super::value::TypedValues;
 use crate::field::Level;
 
 #[derive(Debug)]
 pub(super) struct ValidationPlan {
     pub(super) model: Model<Rule>,
+    pub(super) layout: JsonLayout,
     pub(super) types: Vec<TypePlan>,
 }
 
@@ -80,11 +83,16 @@ pub(super) enum ItemIdentity {
 }
 
 impl ValidationPlan {
-    pub(super) fn new(model: Model<Rule>) -> Self {
+    pub(super) fn new(model: Model<Rule>, layout: JsonLayout) -> Self {
         let validated = validated_types(&model);
         let types = model.types.iter().enumerate();
-        let types = types.map(|(index, named)| plan_type(&model, &validated, index, named));
-        Self { types: types.collect(), model }
+        let types =
+            types.map(|(index, named)| plan_type(&model, &layout, &validated, index, named));
+        Self { types: types.collect(), model, layout }
+    }
+
+    pub(super) fn typed_values(&self) -> TypedValues<'_> {
+        TypedValues { model: &self.model, layout: &self.layout }
     }
 
     pub(super) fn get(&self, id: TypeId) -> Option<(&NamedType<Rule>, &TypePlan)> {
@@ -102,6 +110,7 @@ impl ValidationPlan {
 
 fn plan_type(
     model: &Model<Rule>,
+    layout: &JsonLayout,
     validated: &[bool],
     index: usize,
     named: &NamedType<Rule>,
@@ -118,14 +127,15 @@ fn plan_type(
         struct_checks: structs::plan(model, fields),
         fields: fields
             .iter()
-            .map(|field| {
+            .enumerate()
+            .map(|(position, field)| {
                 let rules = rules_adjusted_for_default(model, field);
                 let checks = ValueChecks::new(model, &field.value_type, &rules, Some(&field.name));
-                FieldPlan {
-                    is_validated: !field.rules.is_empty()
-                        || contains_validated_type(&is_validated, &field.value_type),
-                    checks,
-                }
+                let has_checks = !field.rules.is_empty()
+                    || contains_validated_type(&is_validated, &field.value_type);
+                // A promoted field is validated with the struct that declares it.
+                let is_promoted = layout.field(TypeId(index), position).is_promoted;
+                FieldPlan { is_validated: has_checks && !is_promoted, checks }
             })
             .collect(),
         is_validated: validated[index],

@@ -4,35 +4,107 @@
 use std::collections::BTreeMap;
 
 use api::flowcontrol::v1::{FlowSchemaSpec, PriorityLevelConfigurationSpec};
+use api::internal::Note;
 use api::schema::tag::Tag;
 use api::schema::{Described as _, Field, Presence, Shape, TypeDef, ValueType};
 use validation_tags::Model;
-use validation_tags::model::{self, Constant, Default, Definition, Int, NamedType, Type, TypeId};
+use validation_tags::model::{self, Constant, Definition, Int, NamedType, Type, TypeId};
 
-/// Builds a `Model` that contains `type_def` and all types nested in it. `type_def` gets index 0.
-pub(super) fn model(type_def: &TypeDef) -> Model<Tag> {
-    let mut builder = ModelBuilder { types: Vec::new(), known: BTreeMap::new() };
-    builder.add(type_def);
-    Model { types: builder.types }
+use super::UnenforcedTag;
+use super::layout::{FieldLayout, JsonLayout};
+
+/// A type and all types nested in it. The type itself has index 0.
+pub(super) struct ConvertedType {
+    pub(super) model: Model<Tag>,
+    pub(super) layout: JsonLayout,
+    /// The tags that are left out of the model.
+    pub(super) unenforced: Vec<UnenforcedTag>,
 }
 
-struct ModelBuilder {
+pub(super) fn convert(type_def: &TypeDef) -> ConvertedType {
+    ModelBuilder::default().build(type_def)
+}
+
+/// The model as version 0.1.10 built it; see [`super::compat`].
+pub(super) fn former_model(type_def: &TypeDef) -> Model<Tag> {
+    ModelBuilder { is_former: true, ..ModelBuilder::default() }.build(type_def).model
+}
+
+#[derive(Default)]
+struct ModelBuilder<'a> {
     types: Vec<NamedType<Tag>>,
-    known: BTreeMap<String, TypeId>,
+    /// By name and address, because types from different Rust modules can have one name.
+    known: BTreeMap<(&'a str, Option<*const TypeDef>), TypeId>,
+    layout: JsonLayout,
+    unenforced: Vec<UnenforcedTag>,
+    is_former: bool,
 }
 
-impl ModelBuilder {
-    fn add(&mut self, type_def: &TypeDef) -> TypeId {
-        if let Some(id) = self.known.get(&type_def.openapi_name) {
+/// The tags that say whether a field must be set, and the wrappers that they can have.
+const PRESENCE_TAGS: &[&str] =
+    &["optional", "required", "forbidden", "alpha", "beta", "ifEnabled", "ifDisabled"];
+
+type FieldWithLayout = (model::Field<Tag>, FieldLayout);
+
+impl<'a> ModelBuilder<'a> {
+    fn build(mut self, type_def: &'a TypeDef) -> ConvertedType {
+        self.add(type_def);
+        let Self { types, layout, unenforced, .. } = self;
+        ConvertedType { model: Model { types }, layout, unenforced }
+    }
+
+    fn add(&mut self, type_def: &'a TypeDef) -> TypeId {
+        let address = (!self.is_former).then_some(std::ptr::from_ref(type_def));
+        let key = (type_def.openapi_name.as_str(), address);
+        if let Some(id) = self.known.get(&key) {
             return *id;
         }
-        let rules = engine_tags(&type_def.rules, is_flow_control(type_def));
-        let id = self.push(short_name(&type_def.openapi_name), rules);
-        self.known.insert(type_def.openapi_name.clone(), id);
-        let fields =
-            type_def.fields.iter().map(|field| self.convert_field(type_def, field)).collect();
+        self.known.insert(key, TypeId(self.types.len()));
+        self.add_struct(type_def)
+    }
+
+    fn add_struct(&mut self, type_def: &'a TypeDef) -> TypeId {
+        let name = short_name(&type_def.openapi_name);
+        let rules = self.engine_tags(&type_def.rules, is_flow_control(type_def), || name.clone());
+        let id = self.push(name, rules);
+
+        let mut fields: Vec<FieldWithLayout> =
+            type_def.fields.iter().filter_map(|it| self.convert_field(id, type_def, it)).collect();
+        let promoted: Vec<_> =
+            fields.iter().flat_map(|(field, _)| self.promoted_fields(&field.value_type)).collect();
+        fields.extend(promoted);
+
+        let (fields, layouts): (Vec<_>, Vec<_>) = fields.into_iter().unzip();
+        for (index, layout) in layouts.into_iter().enumerate() {
+            if layout != FieldLayout::default() {
+                self.layout.fields.insert((id, index), layout);
+            }
+        }
         self.types[id.0].definition = Definition::Struct(fields);
         id
+    }
+
+    /// The fields that a flattened struct adds to its parent's object. They keep only the tags that
+    /// a `subfield` tag inherits.
+    fn promoted_fields(&self, field_type: &Type) -> Vec<FieldWithLayout> {
+        let id = match field_type {
+            Type::Pointer(target) => return self.promoted_fields(target),
+            Type::Named(id) if self.layout.embedded.contains(id) => *id,
+            _ => return Vec::new(),
+        };
+        let Definition::Struct(fields) = &self.types[id.0].definition else { return Vec::new() };
+
+        let mut promoted = Vec::new();
+        for (index, field) in fields.iter().enumerate() {
+            if self.layout.is_embedded(&field.value_type) {
+                continue;
+            }
+            let mut field = model::Field { omitted_when_unset: true, ..field.clone() };
+            field.rules.retain(|tag| tag.chain().all(|tag| PRESENCE_TAGS.contains(&&*tag.name)));
+            let layout = FieldLayout { is_promoted: true, ..self.layout.field(id, index).clone() };
+            promoted.push((field, layout));
+        }
+        promoted
     }
 
     fn push(&mut self, name: String, rules: Vec<Tag>) -> TypeId {
@@ -45,35 +117,113 @@ impl ModelBuilder {
         TypeId(self.types.len() - 1)
     }
 
-    fn convert_field(&mut self, owner: &TypeDef, field: &Field) -> model::Field<Tag> {
-        let value_type = match &field.value_type {
-            Some(items) if matches!(field.shape, Shape::List(_)) => {
-                Type::List(Box::new(self.add_named_string_type(&field.name, items)))
-            }
-            Some(value_type) => self.add_named_string_type(&field.name, value_type),
-            None => self.convert_shape(&field.shape),
+    /// Returns `None` for a field that belongs to a flattened struct.
+    fn convert_field(
+        &mut self,
+        owner_id: TypeId,
+        owner: &TypeDef,
+        field: &'a Field,
+    ) -> Option<FieldWithLayout> {
+        let mut name = field.name.clone();
+        let mut layout = FieldLayout::default();
+        let mut is_pointer = match field.presence {
+            Presence::Optional => true,
+            Presence::Nullable => matches!(field.shape, Shape::Struct(_)),
+            Presence::Always | Presence::OmitZero => false,
         };
-
-        let many = matches!(value_type, Type::List(_) | Type::Map(..));
-        let value_type = match field.presence {
-            Presence::Optional if !many => Type::Pointer(Box::new(value_type)),
-            Presence::Nullable if matches!(field.shape, Shape::Struct(_)) => {
-                Type::Pointer(Box::new(value_type))
+        let mut is_flattened = false;
+        let mut hidden_by = None;
+        for note in field.rules.iter().filter_map(Note::of) {
+            match note {
+                Note::Promoted => return None,
+                Note::Flattened(declared) => {
+                    if name.is_empty() {
+                        // A later note says whether the struct is optional.
+                        is_pointer = false;
+                        name = declared;
+                    }
+                    is_flattened = !self.is_former;
+                }
+                Note::Pointer => is_pointer = true,
+                Note::Skipped(attribute) => hidden_by = Some(attribute),
+                Note::Converted(attribute) => {
+                    self.layout.converted.insert(owner_id);
+                    hidden_by = Some(attribute);
+                }
+                Note::FormerName(former) if self.is_former => name = former,
+                Note::SuggestedMemberName(value) => layout.suggested_member_name = Some(value),
+                Note::FormerName(_) | Note::Ignored(..) => {}
             }
+        }
+        if field.value_type.is_some() && !is_string_or_strings(&field.shape) {
+            self.layout.converted.insert(owner_id);
+            hidden_by =
+                Some("`value_type`, which is for a string or a list of strings,".to_owned());
+        }
+
+        let value_type = self.convert_field_type(field, is_flattened);
+        let value_type = match value_type {
+            Type::List(_) | Type::Map(..) => value_type,
+            _ if is_pointer => Type::Pointer(Box::new(value_type)),
             _ => value_type,
         };
 
-        let zero = field.shape.zero();
-        model::Field {
-            name: field.name.clone(),
+        let place = || format!("{}.{name}", short_name(&owner.openapi_name));
+        layout.hidden_by = hidden_by.map(|cause| format!("{cause} can hide {}", place()));
+        let has_apf_tags = is_flow_control(owner) || is_copied(field);
+        let converted = model::Field {
+            rules: self.engine_tags(&field.rules, has_apf_tags, place),
+            name,
             value_type,
-            rules: engine_tags(&field.rules, is_flow_control(owner) || is_copied(field)),
-            default: field.default.as_ref().map(|default| match *default == zero {
-                true => Default::Zero,
-                false => Default::Other,
+            default: field.default.as_ref().map(|default| {
+                match *default == field.shape.zero() || default.as_f64() == Some(0.0) {
+                    true => model::Default::Zero,
+                    false => model::Default::Other,
+                }
             }),
             omitted_when_unset: matches!(field.presence, Presence::Optional | Presence::OmitZero),
+        };
+        Some((converted, layout))
+    }
+
+    fn convert_field_type(&mut self, field: &'a Field, is_flattened: bool) -> Type {
+        match (&field.value_type, &field.shape) {
+            (Some(items), Shape::List(_)) => {
+                Type::List(Box::new(self.add_named_string_type(&field.name, items)))
+            }
+            (Some(value_type), _) => self.add_named_string_type(&field.name, value_type),
+            (None, Shape::Struct(inner)) if is_flattened => {
+                let id = self.add_struct(inner);
+                self.layout.embedded.insert(id);
+                Type::Named(id)
+            }
+            (None, shape) => self.convert_shape(shape),
         }
+    }
+
+    /// Leaves out the derive's notes, and the `apf:` tags that belong to a flow control type. Other
+    /// `apf:` tags are kept, to be rejected as unknown.
+    fn engine_tags(
+        &mut self,
+        tags: &[Tag],
+        has_apf_tags: bool,
+        place: impl Fn() -> String,
+    ) -> Vec<Tag> {
+        let mut kept = Vec::new();
+        for tag in tags {
+            match Note::of(tag) {
+                Some(Note::Ignored(reason, tag)) => {
+                    self.unenforced.push(UnenforcedTag::new(&place(), &tag, &reason));
+                }
+                Some(_) => {}
+                None if has_apf_tags && tag.is_apf() => {
+                    let reason = "only `validation::flowcontrol` runs `apf:` tags";
+                    self.unenforced.push(UnenforcedTag::new(&place(), tag, reason));
+                }
+                None => kept.push(tag.clone()),
+            }
+        }
+        kept
     }
 
     fn add_named_string_type(&mut self, name: &str, value_type: &ValueType) -> Type {
@@ -85,7 +235,7 @@ impl ModelBuilder {
         Type::Named(id)
     }
 
-    fn convert_shape(&mut self, shape: &Shape) -> Type {
+    fn convert_shape(&mut self, shape: &'a Shape) -> Type {
         let opaque = |name: &str| Type::Opaque(name.to_owned());
         match shape {
             Shape::String(_) => Type::String,
@@ -108,10 +258,12 @@ impl ModelBuilder {
     }
 }
 
-/// Leaves out the `apf:` tags of a flow control type, because [`crate::flowcontrol`] runs them.
-/// Nothing runs such tags on other types, so they are kept there, to be rejected as unknown.
-fn engine_tags(tags: &[Tag], is_flow_control: bool) -> Vec<Tag> {
-    tags.iter().filter(|tag| !(is_flow_control && tag.is_apf())).cloned().collect()
+fn is_string_or_strings(shape: &Shape) -> bool {
+    let item = if let Shape::List(list) = shape { &list.item } else { shape };
+    matches!(
+        item,
+        Shape::String(_) | Shape::Bytes | Shape::Time | Shape::MicroTime | Shape::Quantity
+    )
 }
 
 fn is_flow_control(type_def: &TypeDef) -> bool {

@@ -1,8 +1,9 @@
 //! Runs the checks that involve several struct fields or list items, such as unions.
 
+use validation_tags::Rule;
 use validation_tags::model::Kind;
 
-use super::engine::{RuleEngine, ValueNode};
+use super::engine::{RuleEngine, RuleOutcome, ValueNode};
 use super::plan::ItemIdentity;
 use super::structs::{FieldRef, ItemUnion, ModeMember, StructCheck, UnionKind, UnionMember};
 use super::value::MaybeNil;
@@ -113,7 +114,7 @@ impl RuleEngine<'_> {
         });
 
         let member_node = ValueNode {
-            path: &node.path.child(&member.field.name),
+            path: &self.field_path(node.path, &member.field.value_type, &member.field.name),
             value_type: &member.field.value_type,
             new: self.field_value(&member.field, node.new),
             old: self.field_value(&member.field, node.old),
@@ -121,14 +122,36 @@ impl RuleEngine<'_> {
             function: None,
         };
 
-        let mut rules = member.rules.iter().filter(|(of, _)| of == mode).peekable();
-        if rules.peek().is_some() {
-            return rules.flat_map(|(_, rule)| self.apply(rule, &member_node).errors).collect();
+        let rules = member.rules.iter().filter(|(of, _)| of == mode).map(|(_, rule)| rule);
+        if rules.clone().next().is_some() {
+            return self.apply_mode_rules(rules, &member_node);
         }
         if !self.typed_values().is_set(member_node.value_type, member_node.new) {
             return ErrorList::default();
         }
         ErrorList::from_iter([Error::forbidden(member_node.path, "").with_level(member.level)])
+    }
+
+    /// Applies the rules of one mode. As on a field, rules such as `optional` run first, and can
+    /// skip the others.
+    fn apply_mode_rules<'r>(
+        &self,
+        rules: impl Iterator<Item = &'r Rule> + Clone,
+        node: &ValueNode<'_>,
+    ) -> ErrorList {
+        let can_skip_others = |rule: &&Rule| {
+            rule.short_circuits()
+                && !matches!(rule.unconditional(), Rule::Item { .. } | Rule::Subfield(..))
+        };
+        let mut first = RuleOutcome::default();
+        for rule in rules.clone().filter(can_skip_others) {
+            first.add(self.apply(rule, node));
+        }
+        if first.skips_remaining_rules() {
+            return first.errors;
+        }
+        let others = rules.filter(|rule| !can_skip_others(rule));
+        others.flat_map(|rule| self.apply(rule, node).errors).collect()
     }
 
     fn check_dependent_field(

@@ -5,6 +5,7 @@ use serde_json::{Map, Value};
 use validation_tags::model::{Kind, Model, Type};
 use validation_tags::{Literal, Rule};
 
+use super::layout::JsonLayout;
 use crate::field::Shown;
 use crate::view::get_field;
 
@@ -68,14 +69,17 @@ impl<'a> NonNil<'a> {
 
 /// Reads and compares JSON values as Go would, using the type definitions in a `Model`.
 #[derive(Clone, Copy)]
-pub(super) struct TypedValues<'a>(pub(super) &'a Model<Rule>);
+pub(super) struct TypedValues<'a> {
+    pub(super) model: &'a Model<Rule>,
+    pub(super) layout: &'a JsonLayout,
+}
 
 impl<'a> TypedValues<'a> {
     /// Interprets a JSON field, list item or map value as a Go value of `element_type`. An absent
     /// value becomes nil (`None`) for a pointer type, and the zero value for any other type.
     pub(super) fn element<'v>(self, element_type: &Type, value: Option<&'v Value>) -> MaybeNil<'v> {
         let non_nil = NonNil(value.filter(|value| !value.is_null()));
-        match (self.0.kind(element_type), non_nil.0) {
+        match (self.model.kind(element_type), non_nil.0) {
             (Kind::Pointer(_), None) => None,
             _ => Some(non_nil),
         }
@@ -88,19 +92,33 @@ impl<'a> TypedValues<'a> {
         parent: MaybeNil<'v>,
         name: &str,
     ) -> MaybeNil<'v> {
+        if self.layout.is_embedded(field_type) {
+            return self.embedded(field_type, parent?);
+        }
         self.element(field_type, parent?.0.map(|object| get_field(object, name)))
+    }
+
+    /// A flattened struct, which is read from the object of its parent. An optional one is nil if
+    /// that object has none of its fields.
+    fn embedded<'v>(self, field_type: &Type, parent: NonNil<'v>) -> MaybeNil<'v> {
+        let fields = self.model.fields(field_type).unwrap_or_default();
+        let is_present = !matches!(field_type, Type::Pointer(_))
+            || fields.iter().any(|field| parent.entry(&field.name).is_some());
+        is_present.then_some(parent)
     }
 
     /// Whether a value is set: a non-nil pointer, a struct, or any other non-zero value.
     pub(super) fn is_set(self, value_type: &Type, slot: MaybeNil<'_>) -> bool {
         let Some(non_nil) = slot else { return false };
-        match self.0.kind(value_type) {
+        match self.model.kind(value_type) {
             Kind::Pointer(_) | Kind::Struct(_) => true,
             Kind::List(_) | Kind::Map(..) => non_nil.len() > 0,
             Kind::String => !non_nil.text().is_empty(),
             Kind::Bool => non_nil.as_bool(),
             Kind::Int(_) => non_nil.int() != 0,
             Kind::Float => non_nil.float() != 0.0,
+            // A default `Quantity` is written as an empty string.
+            Kind::Opaque if is_quantity(value_type) => non_nil.0.is_some_and(|value| value != ""),
             Kind::Opaque | Kind::Unknown => non_nil.0.is_some(),
         }
     }
@@ -113,16 +131,17 @@ impl<'a> TypedValues<'a> {
             _ => return false,
         };
 
-        match self.0.kind(value_type) {
+        match self.model.kind(value_type) {
             Kind::Pointer(target) => self.equal(target, Some(a), Some(b)),
             Kind::String => a.text() == b.text(),
             Kind::Bool => a.as_bool() == b.as_bool(),
             Kind::Int(_) => a.int() == b.int(),
-            Kind::Float => a.float().to_bits() == b.float().to_bits(),
+            Kind::Float => a.float() == b.float(),
             Kind::Opaque if is_quantity(value_type) => {
                 a.0 == b.0 || a.quantity().equals(b.quantity())
             }
             Kind::Opaque | Kind::Unknown => a.0 == b.0,
+            Kind::Struct(_) if self.layout.is_converted(value_type) => a.0 == b.0,
             Kind::Struct(_) if a.0.zip(b.0).is_some_and(|(a, b)| api::json::is_copy(a, b)) => true,
             Kind::Struct(fields) => fields.iter().all(|field| {
                 let of = |parent| self.field(&field.value_type, Some(parent), &field.name);
@@ -151,19 +170,29 @@ impl<'a> TypedValues<'a> {
     /// unless they are `omitempty`.
     pub(super) fn json(self, value_type: &Type, slot: MaybeNil<'_>) -> Value {
         let Some(non_nil) = slot else { return Value::Null };
-        match self.0.kind(value_type) {
+        match self.model.kind(value_type) {
             Kind::Pointer(target) => self.json(target, slot),
             Kind::String => non_nil.text().into(),
             Kind::Bool => non_nil.as_bool().into(),
-            Kind::Int(_) | Kind::Float => non_nil.0.cloned().unwrap_or_else(|| 0.into()),
+            Kind::Int(_) => non_nil.0.cloned().unwrap_or_else(|| 0.into()),
+            Kind::Float => float_json(non_nil.float()),
             Kind::Opaque | Kind::Unknown => non_nil.0.cloned().unwrap_or_default(),
+            Kind::Struct(_) if self.layout.is_converted(value_type) && non_nil.0.is_some() => {
+                non_nil.0.cloned().unwrap_or_default()
+            }
             Kind::Struct(fields) => {
                 let mut object = Map::new();
                 for field in fields {
                     let slot = self.field(&field.value_type, slot, &field.name);
                     let unset = field.omitted_when_unset && !self.is_set(&field.value_type, slot);
-                    if !unset {
-                        object.insert(field.name.clone(), self.json(&field.value_type, slot));
+                    if unset {
+                        continue;
+                    }
+                    match self.json(&field.value_type, slot) {
+                        Value::Object(inner) if self.layout.is_embedded(&field.value_type) => {
+                            object.extend(inner);
+                        }
+                        value => drop(object.insert(field.name.clone(), value)),
                     }
                 }
                 Value::Object(object)
@@ -208,10 +237,11 @@ impl<'a> TypedValues<'a> {
         match literal {
             Literal::Text(text) => non_nil.text() == text,
             Literal::Bool(flag) => non_nil.as_bool() == *flag,
-            Literal::Int(digits) => {
-                matches!(self.0.target_kind(value_type), Kind::Int(_) | Kind::Float)
-                    && non_nil.int().to_string() == *digits
-            }
+            Literal::Int(digits) => match self.model.target_kind(value_type) {
+                Kind::Int(_) => digits.parse() == Ok(non_nil.int()),
+                Kind::Float => digits.parse() == Ok(non_nil.float()),
+                _ => false,
+            },
         }
     }
 
@@ -225,11 +255,17 @@ impl<'a> TypedValues<'a> {
 
     /// Dereferences a pointer type, and returns any other type unchanged.
     pub(super) fn dereferenced_type(self, value_type: &'a Type) -> &'a Type {
-        match self.0.kind(value_type) {
+        match self.model.kind(value_type) {
             Kind::Pointer(target) => target,
             _ => value_type,
         }
     }
+}
+
+/// Go writes a whole float without a fraction, so `1` and `1.0` are one value.
+fn float_json(number: f64) -> Value {
+    let whole = number as i64;
+    if whole as f64 == number && whole < i64::MAX { whole.into() } else { number.into() }
 }
 
 fn is_quantity(value_type: &Type) -> bool {

@@ -2,8 +2,11 @@
 
 use proc_macro2::{Span, TokenStream};
 use quote::quote;
+use syn::ext::IdentExt;
 use syn::{Attribute, Expr, Ident, Lit, LitInt, LitStr, Type, meta::ParseNestedMeta};
+use validation_tags::internal::Note;
 
+use crate::serde::{self, camel_case, pascal_case};
 use crate::validate::{self, SpannedTag, TaggedField, ValueType};
 
 /// The parsed attributes of a struct.
@@ -17,6 +20,9 @@ pub(crate) struct StructAttributes {
     /// Another struct, whose fields are appended to this struct's `TypeDef`.
     pub(crate) added_fields: Option<syn::Path>,
     camel_case: bool,
+    /// The serde attribute that writes the struct as another type.
+    converted_by: Option<String>,
+    allow: Vec<Attribute>,
 }
 
 impl StructAttributes {
@@ -63,13 +69,19 @@ impl StructAttributes {
             tags,
             added_fields,
             camel_case: is_camel_case(ident, attributes)?,
+            converted_by: serde::find(attributes, &["transparent", "into"])?,
+            allow: allow_attributes(attributes),
         })
     }
 }
 
+fn allow_attributes(attributes: &[Attribute]) -> Vec<Attribute> {
+    attributes.iter().filter(|attribute| attribute.path().is_ident("allow")).cloned().collect()
+}
+
 /// Whether serde renames the fields to camel case. Otherwise their JSON names are the Rust names.
 fn is_camel_case(ident: &Ident, attributes: &[Attribute]) -> syn::Result<bool> {
-    match serde_value(attributes, "rename_all")?.as_deref() {
+    match serde::value(attributes, "rename_all")?.as_deref() {
         None => Ok(false),
         Some("camelCase") => Ok(true),
         Some(other) => {
@@ -123,6 +135,9 @@ pub(crate) struct FieldAttributes {
     openapi: Option<String>,
     tags: Vec<SpannedTag>,
     value_type: Option<ValueType>,
+    notes: Vec<Note>,
+    /// The `allow` attributes of the field and of its struct.
+    allow: Vec<Attribute>,
 }
 
 impl FieldAttributes {
@@ -130,9 +145,20 @@ impl FieldAttributes {
         let Some(ident) = &field.ident else {
             return Err(syn::Error::new_spanned(field, "a field needs a name"));
         };
-        let rename = serde_value(&field.attrs, "rename")?;
+        let rust_name = ident.unraw().to_string();
+        let mut notes = Vec::new();
+        let name = match serde::value(&field.attrs, "rename")? {
+            Some(name) => name,
+            None if container.camel_case => {
+                if rust_name.starts_with(|first: char| first == '_' || first.is_ascii_uppercase()) {
+                    notes.push(Note::FormerName(pascal_case(&rust_name)));
+                }
+                camel_case(&rust_name)
+            }
+            None => rust_name.clone(),
+        };
         let mut parsed = Self {
-            name: rename.unwrap_or_else(|| json_name(ident, container.camel_case)),
+            name,
             span: ident.span(),
             description: description(&field.attrs),
             field_type: field.ty.clone(),
@@ -146,12 +172,76 @@ impl FieldAttributes {
             openapi: None,
             tags: Vec::new(),
             value_type: None,
+            notes,
+            allow: [container.allow.clone(), allow_attributes(&field.attrs)].concat(),
         };
 
         for attribute in field.attrs.iter().filter(|attribute| attribute.path().is_ident("k8s")) {
             attribute.parse_nested_meta(|meta| parsed.read(&meta))?;
         }
+        parsed.note_layout(&field.attrs, container)?;
+        parsed.note_member_name(&rust_name);
         Ok(parsed)
+    }
+
+    /// Notes how the field's JSON differs from what its name, shape and presence say.
+    fn note_layout(
+        &mut self,
+        attributes: &[Attribute],
+        container: &StructAttributes,
+    ) -> syn::Result<()> {
+        let is_collection = validate::is_collection(&self.field_type);
+        let skipped_by = serde::find(attributes, &["skip", "skip_serializing"])?;
+        let converted_by = serde::find(attributes, &["with", "serialize_with"])?;
+        if let Some(attribute) = container.converted_by.clone().or(converted_by) {
+            self.notes.push(Note::Converted(attribute));
+        } else if let Some(attribute) = skipped_by {
+            self.notes.push(Note::Skipped(attribute));
+        } else if serde::find(attributes, &["flatten"])?.is_some() {
+            self.notes.push(Note::Flattened(self.name.clone()));
+        } else if is_collection && !self.values.is_empty() {
+            // `values` gives every field the shape of a string.
+            self.notes.push(Note::Converted("#[k8s(values)]".to_owned()));
+        }
+
+        let is_nullable = self.presence.as_ref().is_some_and(|it| it.to_string() == "Nullable");
+        let is_validated = self.tags.iter().any(|spanned| !spanned.tag.is_apf());
+        if is_nullable && is_validated && validate::is_pointer(&self.field_type) {
+            self.notes.push(Note::Pointer);
+        }
+        Ok(())
+    }
+
+    fn note_member_name(&mut self, rust_name: &str) {
+        let suggested = pascal_case(rust_name);
+        let mut tags = self.tags.iter().flat_map(|spanned| spanned.tag.chain());
+        if tags.any(|tag| tag.name == "unionMember") && !suggested.eq_ignore_ascii_case(&self.name)
+        {
+            self.notes.push(Note::SuggestedMemberName(suggested));
+        }
+    }
+
+    pub(crate) fn is_flattened(&self) -> bool {
+        self.notes.iter().any(|note| matches!(note, Note::Flattened(_)))
+    }
+
+    /// A compiler warning, if the field has tags that may not see its value.
+    pub(crate) fn warning(&self) -> Option<TokenStream> {
+        let attribute = self.notes.iter().find_map(|note| match note {
+            Note::Skipped(attribute) | Note::Converted(attribute) => Some(attribute.as_str()),
+            Note::Flattened(_) if validate::is_collection(&self.field_type) => {
+                Some("#[serde(flatten)]")
+            }
+            _ => None,
+        })?;
+        let can_reject = |spanned: &SpannedTag| {
+            !spanned.tag.chain().any(|tag| matches!(tag.name.as_str(), "optional" | "opaqueType"))
+        };
+        if !self.tags.iter().any(can_reject) && self.value_type.is_none() {
+            return None;
+        }
+        let text = format!("{attribute} can hide `{}` from its validation tags", self.name);
+        Some(serde::warning(&text, self.span, &self.allow))
     }
 
     fn read(&mut self, meta: &ParseNestedMeta<'_>) -> syn::Result<()> {
@@ -167,7 +257,10 @@ impl FieldAttributes {
             "always" => self.presence = Some(quote!(Always)),
             "nullable" => self.presence = Some(quote!(Nullable)),
             "validate" => self.tags.extend(validate::parse_tags(meta)?),
-            "value_type" => self.value_type = Some(ValueType::parse(meta)?),
+            "value_type" => {
+                let replaced = self.value_type.replace(ValueType::parse(meta, &mut self.notes)?);
+                self.notes.extend(replaced.into_iter().flat_map(ValueType::into_ignored));
+            }
             "openapi" => self.openapi = Some(string(meta)?),
             "patch_merge" => self.patch_merge = Some(quote!(Primitives)),
             "patch_merge_key" => {
@@ -204,7 +297,7 @@ impl FieldAttributes {
 
     pub(crate) fn tokens(&self) -> TokenStream {
         let Self { name, description, field_type, number, required, .. } = self;
-        let rules = validate::tokens(&self.tags);
+        let rules = validate::tokens(&self.tags, &self.notes);
         let value_type = match &self.value_type {
             Some(value_type) => {
                 let value_type = value_type.tokens();
@@ -245,6 +338,16 @@ impl FieldAttributes {
             tags: &self.tags,
             value_type: self.value_type.as_ref(),
         }
+    }
+
+    /// The field without tags, under a name by which the tags of its siblings may still refer to it.
+    pub(crate) fn under_former_name(&self) -> Option<TaggedField<'_>> {
+        self.notes.iter().find_map(|note| match note {
+            Note::FormerName(name) => {
+                Some(TaggedField { name, tags: &[], value_type: None, ..self.tagged() })
+            }
+            _ => None,
+        })
     }
 
     fn shape(&self) -> TokenStream {
@@ -289,38 +392,6 @@ fn description(attributes: &[Attribute]) -> String {
         .map(|part| part.replace('\n', " "))
         .collect::<Vec<_>>()
         .join("\n\n")
-}
-
-/// The value of `#[serde(key = "value")]`.
-fn serde_value(attributes: &[Attribute], key: &str) -> syn::Result<Option<String>> {
-    let mut found = None;
-    for attribute in attributes.iter().filter(|attribute| attribute.path().is_ident("serde")) {
-        attribute.parse_nested_meta(|meta| {
-            if meta.path.is_ident(key) {
-                found = Some(string(&meta)?);
-            } else if meta.input.peek(syn::Token![=]) {
-                meta.value()?.parse::<Expr>()?;
-            }
-            Ok(())
-        })?;
-    }
-    Ok(found)
-}
-
-fn json_name(ident: &Ident, camel: bool) -> String {
-    let name = ident.to_string();
-    let name = name.strip_prefix("r#").unwrap_or(&name);
-    if camel { camel_case(name) } else { name.to_owned() }
-}
-
-fn camel_case(name: &str) -> String {
-    let mut words = name.split('_');
-    let first = words.next().unwrap_or_default().to_owned();
-    words.fold(first, |joined, word| {
-        let mut letters = word.chars();
-        let head = letters.next().map(|letter| letter.to_ascii_uppercase());
-        joined + &head.into_iter().chain(letters).collect::<String>()
-    })
 }
 
 #[cfg(test)]

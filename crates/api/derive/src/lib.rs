@@ -4,6 +4,7 @@
 //! that a field is named once; descriptions come from doc comments.
 
 mod attributes;
+mod serde;
 #[cfg(test)]
 mod tests;
 mod validate;
@@ -31,6 +32,9 @@ use attributes::{FieldAttributes, StructAttributes};
 /// On both: `validate(tag, tag(argument: value) = payload, …)` with validation tags as
 /// `docs/reference/validation-tags.md` lists them. On a field of a named string type:
 /// `value_type(tag, …, constants("A", "B"))` with the tags and constants of that type.
+///
+/// If a serde attribute such as `skip`, `with` or `transparent` hides a tagged field from
+/// validation, the derive warns. `#[allow(deprecated)]` on the field or struct silences that.
 #[proc_macro_derive(Schema, attributes(k8s))]
 pub fn derive_schema(input: proc_macro::TokenStream) -> proc_macro::TokenStream {
     let input = parse_macro_input!(input as DeriveInput);
@@ -52,23 +56,25 @@ fn expand(input: &DeriveInput) -> syn::Result<TokenStream> {
         .map(|field| FieldAttributes::parse(field, &container))
         .collect::<syn::Result<Vec<_>>>()?;
 
-    let tagged: Vec<_> = fields.iter().map(FieldAttributes::tagged).collect();
+    let mut tagged: Vec<_> = fields.iter().map(FieldAttributes::tagged).collect();
+    tagged.extend(fields.iter().filter_map(FieldAttributes::under_former_name));
     validate::check(&container.openapi_name, input.ident.span(), &container.tags, &tagged)?;
 
+    let warnings = fields.iter().filter_map(FieldAttributes::warning);
+    let has_flattened = fields.iter().any(FieldAttributes::is_flattened);
+    let flatten = has_flattened.then(|| quote!(.with_flattened_fields()));
+    let add_fields = container
+        .added_fields
+        .as_ref()
+        .map(|other| quote!(.with_added_fields(<#other as ::api::schema::Described>::type_def())));
     let fields = fields.iter().map(FieldAttributes::tokens);
-    let fields = match &container.added_fields {
-        None => quote!(::std::vec![#(#fields),*]),
-        Some(other) => quote! {
-            <#other as ::api::schema::Described>::type_def()
-                .into_iter()
-                .fold(::std::vec![#(#fields),*], |own, other| [own, other.fields.clone()].concat())
-        },
-    };
-    let rules = validate::tokens(&container.tags);
+    let rules = validate::tokens(&container.tags, &[]);
 
     let ident = &input.ident;
     let StructAttributes { name, openapi_name, description, atomic, unions, .. } = &container;
     Ok(quote! {
+        #(#warnings)*
+
         impl ::api::schema::Described for #ident {
             fn shape() -> ::api::schema::Shape {
                 ::api::schema::Shape::Struct(::api::schema::TypeRef::Lazy(|| {
@@ -78,12 +84,12 @@ fn expand(input: &DeriveInput) -> syn::Result<TokenStream> {
                                 name: ::std::string::String::from(#name),
                                 openapi_name: ::std::string::String::from(#openapi_name),
                                 description: ::std::string::String::from(#description),
-                                fields: #fields,
+                                fields: ::std::vec![#(#fields),*],
                                 atomic: #atomic,
                                 open: false,
                                 unions: ::std::vec![#(#unions),*],
                                 rules: #rules,
-                            })
+                            } #flatten #add_fields)
                         });
                     &TYPE
                 }))

@@ -35,3 +35,27 @@ fn wrong_tags_are_compile_errors() {
         assert_eq!(diagnostics(name, &fs::read_to_string(&case).unwrap()), expected);
     }
 }
+
+#[test]
+fn a_serde_attribute_that_hides_a_tagged_field_is_a_warning() {
+    let tagged = "#[k8s(validate(optional, maxLength = 3))] f: String";
+    for (on_struct, on_field, field, warns) in [
+        ("", "skip", tagged, true),
+        ("", "skip_serializing", tagged, true),
+        ("", "with = \"m\"", tagged, true),
+        ("", "serialize_with = \"f\"", tagged, true),
+        ("transparent", "", tagged, true),
+        ("into = \"U\"", "", tagged, true),
+        ("", "flatten", "#[k8s(validate(required))] f: BTreeMap<String, String>", true),
+        ("", "flatten", "#[k8s(validate(required))] f: Option<U>", false),
+        ("from = \"U\"", "deserialize_with = \"f\", skip_serializing_if = \"f\"", tagged, false),
+        ("", "skip", "f: String", false),
+    ] {
+        let source = format!(
+            "#[k8s(package = \"x.v1\")] #[serde({on_struct})] \
+             struct T {{ #[serde({on_field})] {field} }}"
+        );
+        let code = crate::expand(&syn::parse_str(&source).unwrap()).unwrap().to_string();
+        assert_eq!(code.contains("can hide `f` from its validation tags"), warns, "{source}");
+    }
+}

@@ -9,6 +9,7 @@ use quote::quote;
 use syn::ext::IdentExt;
 use syn::parse::{Parse, ParseStream};
 use syn::{GenericArgument, Ident, Lit, PathArguments, Token, Type, meta::ParseNestedMeta};
+use validation_tags::internal::Note;
 use validation_tags::model::{self, Definition, Model, NamedType, TypeId};
 use validation_tags::{Argument, Literal, PackageLevel, Payload, PayloadKind, Tag, info};
 
@@ -32,10 +33,20 @@ pub(crate) struct ValueType {
 }
 
 impl ValueType {
-    /// Reads `value_type(tag, …, constants("A", "B"))`.
-    pub(crate) fn parse(meta: &ParseNestedMeta<'_>) -> syn::Result<Self> {
+    /// Reads `value_type(tag, …, constants("A", "B"))`, and notes the parts that have no effect.
+    pub(crate) fn parse(meta: &ParseNestedMeta<'_>, notes: &mut Vec<Note>) -> syn::Result<Self> {
         let (constants, tags): (Vec<_>, Vec<_>) =
             parse_tags(meta)?.into_iter().partition(|spanned| spanned.tag.name == "constants");
+        let is_enum = tags.iter().flat_map(|it| it.tag.chain()).any(|tag| tag.name == "enum");
+        for SpannedTag { tag, .. } in &constants {
+            let reason = match tag.payload {
+                Payload::None if is_enum => continue,
+                Payload::None => "constants restrict a value only together with `enum`",
+                Payload::Literal(_) | Payload::Tag(_) => "constants cannot have tags in Rust",
+            };
+            notes.push(Note::Ignored(reason.to_owned(), tag.clone()));
+        }
+
         let arguments = constants.into_iter().flat_map(|spanned| spanned.tag.arguments);
         let constants = arguments.map(|argument| match argument.value {
             Literal::Text(text) => Ok(text),
@@ -44,9 +55,14 @@ impl ValueType {
         Ok(Self { tags, constants: constants.collect::<syn::Result<_>>()? })
     }
 
+    pub(crate) fn into_ignored(self) -> impl Iterator<Item = Note> {
+        let reason = "a later `value_type` of the field replaces it";
+        self.tags.into_iter().map(|spanned| Note::Ignored(reason.to_owned(), spanned.tag))
+    }
+
     pub(crate) fn tokens(&self) -> TokenStream {
         let Self { tags, constants } = self;
-        let rules = tokens(tags);
+        let rules = tokens(tags, &[]);
         quote! {
             ::api::schema::ValueType {
                 rules: #rules,
@@ -117,10 +133,12 @@ fn parse_literal(input: ParseStream<'_>) -> syn::Result<Literal> {
     }
 }
 
-/// The tags as an expression of type `Vec<Tag>`.
-pub(crate) fn tokens(tags: &[SpannedTag]) -> TokenStream {
+/// The tags and notes as an expression of type `Vec<Tag>`.
+pub(crate) fn tokens(tags: &[SpannedTag], notes: &[Note]) -> TokenStream {
     let tags = tags.iter().map(|spanned| tag_tokens(&spanned.tag));
-    quote!(::std::vec![#(#tags),*])
+    let notes = notes.iter().map(|note| tag_tokens(&note.clone().into_tag()));
+    let all = tags.chain(notes);
+    quote!(::std::vec![#(#all),*])
 }
 
 fn tag_tokens(tag: &Tag) -> TokenStream {
@@ -243,6 +261,14 @@ fn model_field(field: &TaggedField<'_>, types: &mut Vec<NamedType<Tag>>) -> mode
         default: None,
         omitted_when_unset: false,
     }
+}
+
+pub(crate) fn is_collection(field_type: &Type) -> bool {
+    matches!(model_type(field_type, &mut Vec::new()), model::Type::List(_) | model::Type::Map(..))
+}
+
+pub(crate) fn is_pointer(field_type: &Type) -> bool {
+    matches!(model_type(field_type, &mut Vec::new()), model::Type::Pointer(_))
 }
 
 /// Infers the model type from the Rust type's name. An unrecognised type becomes

@@ -2,6 +2,7 @@
 
 mod build;
 mod described;
+mod flatten;
 mod walk;
 
 use std::sync::Arc;
@@ -52,7 +53,7 @@ pub struct Union {
 /// One field of a struct.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Field {
-    /// The JSON name.
+    /// The JSON name. It is empty for a `#[serde(flatten)]` struct, whose fields come before it.
     pub name: String,
     /// The field's description, for OpenAPI and `kubectl explain`.
     pub description: String,

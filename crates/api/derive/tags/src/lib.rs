@@ -10,6 +10,7 @@ mod format;
 mod lint;
 pub mod model;
 mod notation;
+mod note;
 mod parse;
 mod read;
 mod rule;
@@ -29,4 +30,5 @@ pub use table::{Arguments, PayloadKind, Scope, Stability, TAGS, TagInfo, info};
 #[doc(hidden)]
 pub mod internal {
     pub use crate::check::check_for_engine;
+    pub use crate::note::Note;
 }

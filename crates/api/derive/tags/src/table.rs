@@ -289,7 +289,7 @@ pub static TAGS: &[TagInfo] = &[
     tag("unionDiscriminator", &[Field, ListValue], "The field that names the union's member.")
         .with_stability(Beta)
         .arguments(Named(&["union"])),
-    tag("unionMember", &[Field, ListValue], "One of these must be set, and only one.")
+    tag("unionMember", &[Field, ListValue], "Exactly one of these must be set. A discriminator selects it by `memberName`, or else by its capitalized JSON name.")
         .arguments(Named(&["union", "memberName"]))
         .error("Invalid, ``must specify exactly one of: `a`, `b` `` and the like, union"),
     tag("unique", ANYWHERE, "Items of an atomic list must be unique, as in a `set` or `map`.")
@@ -304,7 +304,7 @@ pub static TAGS: &[TagInfo] = &[
     .error("Invalid or Forbidden, `field cannot be set once created` and the like, update")
     .stops(),
     tag("zeroOrOneOfMember", &[Field, ListValue], "At most one of these may be set.")
-        .arguments(Named(&["union"]))
+        .arguments(Named(&["union", "memberName"]))
         .error("Invalid, ``must specify at most one of: `a`, `b` ``, zeroOrOneOf"),
 ];
 

@@ -1,0 +1,47 @@
+//! How the JSON of a Rust type differs from what its `Model` describes.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use validation_tags::model::{Type, TypeId};
+
+/// It is empty unless a struct has serde attributes that change its JSON.
+#[derive(Debug, Default)]
+pub(super) struct JsonLayout {
+    /// The flattened structs, whose fields are in the object of their parent. Each flattened field
+    /// has a type of its own.
+    pub(super) embedded: BTreeSet<TypeId>,
+    /// The structs whose JSON may hold more than their fields describe. They are compared as JSON.
+    pub(super) converted: BTreeSet<TypeId>,
+    /// By struct and index of the field.
+    pub(super) fields: BTreeMap<(TypeId, usize), FieldLayout>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq)]
+pub(super) struct FieldLayout {
+    /// Whether this repeats a field of a flattened struct, so that tags can name it.
+    pub(super) is_promoted: bool,
+    /// Why tags may not see the field's value.
+    pub(super) hidden_by: Option<String>,
+    /// The discriminator value that the Rust name suggests, if the JSON name gives another.
+    pub(super) suggested_member_name: Option<String>,
+}
+
+impl JsonLayout {
+    pub(super) fn field(&self, owner: TypeId, index: usize) -> &FieldLayout {
+        static PLAIN: FieldLayout =
+            FieldLayout { is_promoted: false, hidden_by: None, suggested_member_name: None };
+        self.fields.get(&(owner, index)).unwrap_or(&PLAIN)
+    }
+
+    pub(super) fn is_embedded(&self, field_type: &Type) -> bool {
+        match field_type {
+            Type::Named(id) => self.embedded.contains(id),
+            Type::Pointer(target) => self.is_embedded(target),
+            _ => false,
+        }
+    }
+
+    pub(super) fn is_converted(&self, value_type: &Type) -> bool {
+        matches!(value_type, Type::Named(id) if self.converted.contains(id))
+    }
+}
