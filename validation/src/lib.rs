@@ -17,6 +17,7 @@ pub mod lifecycle;
 pub mod object_meta;
 pub mod rules;
 pub mod text;
+mod value_checks;
 mod view;
 
 /// Internal API for the other crates in this workspace, with no stability guarantee.
@@ -26,6 +27,7 @@ pub mod internal {
 
     pub use crate::flowcontrol::kind::FlowControlKind;
     pub use crate::flowcontrol::tag::ApfTag;
+    pub use crate::value_checks::{at_least, label, one_of, subdomain};
 
     /// Checks the characters of a status condition's `reason`, and returns the error messages. Its
     /// length is not checked.

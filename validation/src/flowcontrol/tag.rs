@@ -5,7 +5,8 @@ use api::schema::tag::Tag;
 use serde_json::{Value, json};
 
 use crate::field::{Error, ErrorList, PathRef, Shown};
-use crate::format::{Unit, dns_label, dns_subdomain};
+use crate::format::{Unit, dns_label};
+use crate::value_checks;
 use crate::view::{StringList, get_field, string};
 
 /// A parsed `apf:` tag. A field's tags run in the order in which they are written, until one fails
@@ -100,8 +101,8 @@ impl ApfTag {
             (Self::Required(detail), _) if is_empty(value) => {
                 errors.push(Error::required(path, detail));
             }
-            (Self::AtLeast(min, detail), Some(number)) if number < *min => {
-                errors.push(Error::invalid(path, number, detail));
+            (Self::AtLeast(min, detail), _) => {
+                value_checks::at_least(errors, path, value, *min, detail);
             }
             (Self::AtMost(max), Some(number)) if number > *max => {
                 let detail = format!("must not be greater than {max}");
@@ -111,20 +112,18 @@ impl ApfTag {
                 let detail = format!("must be between {min} and {max}, inclusive");
                 errors.push(Error::invalid(path, number, detail));
             }
-            (Self::OneOf(values, go_field), _) if !contains(values, text) => {
-                let shown = match go_field {
+            (Self::OneOf(values, go_field), _) => {
+                let shown = || match go_field {
                     Some(field) => json!({ field: text }),
                     None => json!(text),
                 };
-                errors.push(not_supported(path, &shown, values));
+                value_checks::one_of(errors, path, text, values.iter().map(String::as_str), shown);
             }
             (Self::SubsetOf(values), _) if !list.iter().all(|item| contains(values, item)) => {
                 errors.push(not_supported(path, value, values));
             }
-            (Self::Label, _) => errors.push_invalid(path, text, dns_label(text, Unit::Characters)),
-            (Self::Subdomain, _) => {
-                errors.push_invalid(path, text, dns_subdomain(text, Unit::Characters));
-            }
+            (Self::Label, _) => value_checks::label(errors, path, text),
+            (Self::Subdomain, _) => value_checks::subdomain(errors, path, text),
             (Self::EachLabel, _) => check_labels(errors, list, path),
             (Self::EachUrlPath, _) => check_url_paths(errors, list, path),
             (Self::WildcardAlone(noun), _) if list.len() > 1 && list.contains("*") => {

@@ -10,11 +10,12 @@ use features::{Change, Gate};
 use serde_json::Value;
 use validation::field::{Error, ErrorList, ErrorType, Path, Shown};
 use validation::format;
-use validation::format::Unit;
 
 use super::Errors;
 use super::cidr;
 use crate::common::internal;
+
+pub(crate) use validation::internal::{label, subdomain};
 
 pub(crate) const NOT_NEGATIVE: &str = "must be greater than or equal to 0";
 pub(crate) const IMMUTABLE: &str = "field is immutable";
@@ -82,16 +83,6 @@ pub(crate) fn required_label(errors: &mut ErrorList, object: &Value, path: &Path
     if required(errors, object, path, field) {
         label(errors, &path.child(field), object.text(field));
     }
-}
-
-/// Upstream: `ValidateDNS1123Label`.
-pub(crate) fn label(errors: &mut ErrorList, path: &impl Display, text: &str) {
-    errors.push_invalid(path, text, format::dns_label(text, Unit::Characters));
-}
-
-/// Upstream: `ValidateDNS1123Subdomain`.
-pub(crate) fn subdomain(errors: &mut ErrorList, path: &impl Display, text: &str) {
-    errors.push_invalid(path, text, format::dns_subdomain(text, Unit::Characters));
 }
 
 /// Validates `field` as one segment of a URL path.

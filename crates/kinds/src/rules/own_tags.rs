@@ -3,7 +3,8 @@
 
 use api::schema::tag::{Literal, Tag};
 use serde_json::Value;
-use validation::field::{Error, ErrorList, Shown, Trail};
+use validation::field::{Error, ErrorList, Trail};
+use validation::internal::{at_least, one_of};
 use validation::rules::{CustomRules, CustomTag};
 
 use crate::common::checks;
@@ -24,8 +25,8 @@ const TAGS: &[OwnTag] = &[
                 Literal::Int(min) => min.parse::<i64>().ok(),
                 Literal::Text(_) | Literal::Bool(_) => None,
             });
-            if let Some(number) = value.as_i64().filter(|number| Some(*number) < min) {
-                errors.push(Error::invalid(path, number, strings(tag).collect::<String>()));
+            if let Some(min) = min {
+                at_least(errors, path, value, min, strings(tag).next().unwrap_or_default());
             }
         },
     },
@@ -51,10 +52,7 @@ const TAGS: &[OwnTag] = &[
         name: "own:oneOf",
         meaning: "Must be one of these values.",
         check: |errors, path, value, tag| {
-            if !strings(tag).any(|supported| supported == text(value)) {
-                let supported: Vec<_> = strings(tag).collect();
-                errors.push(Error::not_supported(path, Shown::json(value), &supported));
-            }
+            one_of(errors, path, text(value), strings(tag), || value.clone());
         },
     },
     OwnTag {
@@ -79,7 +77,7 @@ fn text(value: &Value) -> &str {
 }
 
 /// The tag's string arguments.
-fn strings(tag: &Tag) -> impl Iterator<Item = &str> {
+fn strings(tag: &Tag) -> impl Iterator<Item = &str> + Clone {
     tag.arguments.iter().filter_map(|argument| match &argument.value {
         Literal::Text(text) => Some(text.as_str()),
         Literal::Int(_) | Literal::Bool(_) => None,
