@@ -16,7 +16,7 @@ use crate::field::{Error, ErrorList, PathRef};
 use crate::object_meta::{self, Metadata, NameRule};
 use crate::view::{get_field, int32, items, string};
 
-const CROSS_FIELD_RULES: CrossFieldRules = &[
+pub(super) const CROSS_FIELD_RULES: CrossFieldRules = &[
     ("PolicyRulesWithSubjects", require_some_rule),
     ("Subject", forbid_members_of_other_kinds),
     ("ResourcePolicyRule", require_some_scope),

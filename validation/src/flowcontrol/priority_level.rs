@@ -26,7 +26,7 @@ const PRESERVE_ZERO: &str = "flowcontrol.k8s.io/v1beta3-preserve-zero-concurrenc
 /// The number of bits of a flow's hash that shuffle sharding may use.
 const ENTROPY_BITS_MAX: i32 = 60;
 
-const CROSS_FIELD_RULES: CrossFieldRules =
+pub(super) const CROSS_FIELD_RULES: CrossFieldRules =
     &[("LimitResponse", validate_response_twins), ("QueuingConfiguration", validate_hand_size)];
 
 static SPEC: LazyLock<StructRules> =

@@ -21,7 +21,7 @@ pub(super) type CrossFieldRules = &'static [(&'static str, CrossFieldRule)];
 /// The rules of a struct and of all structs inside it.
 pub(super) struct StructRules {
     fields: Vec<FieldRules>,
-    cross_field: Option<CrossFieldRule>,
+    cross_field: Vec<CrossFieldRule>,
 }
 
 struct FieldRules {
@@ -49,15 +49,15 @@ impl StructRules {
             fields.sort_by_key(|field| names.iter().position(|name| *name == field.name));
         }
 
-        let cross_field = cross_field_rules.iter().find(|(name, _)| *name == type_def.name);
-        Self { fields, cross_field: cross_field.map(|(_, rule)| *rule) }
+        let cross_field = cross_field_rules.iter().filter(|(name, _)| *name == type_def.name);
+        Self { fields, cross_field: cross_field.map(|(_, rule)| *rule).collect() }
     }
 
     pub(super) fn validate(&self, errors: &mut ErrorList, value: &Value, path: &PathRef<'_>) {
         for field in &self.fields {
             field.validate(errors, value, &path.child(&field.name));
         }
-        if let Some(rule) = self.cross_field {
+        for rule in &self.cross_field {
             rule(errors, value, path);
         }
     }
@@ -107,4 +107,56 @@ impl FieldRules {
 fn parse_tags(tags: &[Tag]) -> Vec<ApfTag> {
     let ours = tags.iter().filter(|tag| tag.is_apf());
     ours.map(|tag| ApfTag::parse(tag).unwrap_or_else(|| panic!("invalid tag {tag}"))).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use api::flowcontrol::v1::{FlowSchemaSpec, PriorityLevelConfigurationSpec};
+    use serde_json::json;
+
+    use super::super::{flow_schema, priority_level};
+    use super::*;
+    use crate::field::Error;
+
+    fn count_cross_field_rules(rules: &StructRules) -> usize {
+        let inner = rules.fields.iter().filter_map(|field| field.inner.as_ref());
+        rules.cross_field.len() + inner.map(count_cross_field_rules).sum::<usize>()
+    }
+
+    fn assert_each_names_a_struct<Spec: Described>(rules: CrossFieldRules, file: &str) {
+        for row in rules.chunks(1) {
+            assert!(
+                count_cross_field_rules(&StructRules::of::<Spec>(row)) > 0,
+                "CROSS_FIELD_RULES in validation/src/flowcontrol/{file} names {:?}, but the spec has \
+                 no such struct, so the rule never runs. Name a struct of the spec in \
+                 crates/api/src/flowcontrol/v1.rs; for `added_fields`, the one that gets the fields.",
+                row[0].0
+            );
+        }
+    }
+
+    #[test]
+    fn every_cross_field_rule_names_a_struct_of_its_spec() {
+        assert_each_names_a_struct::<FlowSchemaSpec>(
+            flow_schema::CROSS_FIELD_RULES,
+            "flow_schema.rs",
+        );
+        assert_each_names_a_struct::<PriorityLevelConfigurationSpec>(
+            priority_level::CROSS_FIELD_RULES,
+            "priority_level.rs",
+        );
+    }
+
+    #[test]
+    fn a_struct_can_have_several_cross_field_rules() {
+        const TWO: CrossFieldRules = &[
+            ("FlowSchemaSpec", |errors, _, path| errors.push(Error::forbidden(path, "one"))),
+            ("FlowSchemaSpec", |errors, _, path| errors.push(Error::forbidden(path, "two"))),
+        ];
+        let rules = StructRules::of::<FlowSchemaSpec>(TWO);
+        let spec = json!({"matchingPrecedence": 2, "priorityLevelConfiguration": {"name": "a"}});
+        let mut errors = ErrorList::default();
+        rules.validate(&mut errors, &spec, &PathRef::new("spec"));
+        assert_eq!(errors.aggregate().unwrap(), "[spec: Forbidden: one, spec: Forbidden: two]");
+    }
 }

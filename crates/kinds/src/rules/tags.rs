@@ -52,7 +52,7 @@ impl BuiltInKind {
 
 #[expect(clippy::expect_used, reason = "a test compiles the tags of every kind")]
 pub(super) fn compile(type_def: &TypeDef) -> Validator {
-    Validator::new(type_def, functions::register(own_tags::all())).expect("valid tags")
+    Validator::of_built_in(type_def, functions::register(own_tags::all())).expect("valid tags")
 }
 
 /// Merges the errors from `run_tags` into the `handwritten` errors. A tag's stage (alpha, beta or
@@ -133,7 +133,7 @@ mod violations;
 #[cfg(test)]
 #[expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 mod tests {
-    use validation::rules::describe;
+    use validation::rules::{UnenforcedTag, describe};
 
     use super::*;
 
@@ -151,18 +151,27 @@ mod tests {
         );
     }
 
+    /// Whether other code runs the tag, or it has the same effect in Kubernetes.
+    fn is_harmless(unenforced: &UnenforcedTag) -> bool {
+        unenforced.tag.is_apf()
+            || unenforced.reason.starts_with("a struct is always set")
+            || unenforced.place.starts_with("v1.ObjectMeta.")
+    }
+
     #[test]
-    fn the_tags_of_every_kind_compile_and_use_only_known_options() {
+    fn the_tags_of_every_kind_are_enforced_and_use_only_known_options() {
         let mut wrong = Vec::new();
         let of_release = |release| {
             recorded::group_versions().iter().flat_map(move |each| each.resources_in(release))
         };
         for version in features::Release::all().flat_map(of_release) {
             let name = &version.type_def.openapi_name;
-            if let Err(error) =
-                Validator::new(&version.type_def, functions::register(own_tags::all()))
-            {
-                wrong.push(format!("{name}: {error}"));
+            match Validator::new(&version.type_def, functions::register(own_tags::all())) {
+                Ok(validator) => {
+                    let tags = validator.unenforced_tags().iter().filter(|it| !is_harmless(it));
+                    wrong.extend(tags.map(|tag| format!("{name}: {tag}")));
+                }
+                Err(error) => wrong.push(format!("{name}: {error}")),
             }
             for rule in describe(&version.type_def) {
                 for tag in rule.tag.chain().filter(|tag| tag.name.ends_with("abled")) {

@@ -173,6 +173,8 @@ fn attach_tag_to_field(field: &mut Field, mut tag: Tag) {
 
 #[cfg(test)]
 mod tests {
+    use api::internal::Note;
+
     use super::*;
     use crate::recorded::types;
 
@@ -200,6 +202,78 @@ mod tests {
             }
         }
         assert_eq!(Vec::from_iter(unknown.into_keys()), [""; 0]);
+    }
+
+    /// The tags of a type and of its fields, each with the name of its place and with the constants
+    /// of its `enum`.
+    fn placed_tags(type_def: &TypeDef) -> Vec<(String, Tag, Vec<String>)> {
+        let name = short_name(&type_def.openapi_name);
+        let mut placed = Vec::new();
+        placed.extend(type_def.rules.iter().map(|tag| (name.to_owned(), tag.clone(), Vec::new())));
+        for field in &type_def.fields {
+            let name = format!("{name}.{}", field.name);
+            placed.extend(field.rules.iter().map(|tag| (name.clone(), tag.clone(), Vec::new())));
+            if let Some(ValueType { rules, constants }) = &field.value_type {
+                placed.extend(rules.iter().map(|it| (name.clone(), it.clone(), constants.clone())));
+            }
+        }
+        placed
+    }
+
+    /// Collects the tags in attributes of `type_def` and of its nested types that no release runs.
+    fn find_discarded(type_def: &TypeDef, discarded: &mut Vec<String>) {
+        let mut of_releases = Vec::new();
+        for release in Release::all() {
+            let mut copy = type_def.clone();
+            attach_tags(&mut copy, release);
+            of_releases.extend(placed_tags(&copy));
+        }
+
+        for placed in placed_tags(type_def) {
+            let (name, tag, _) = &placed;
+            let (tag, is_kept) = match Note::of(tag) {
+                Some(Note::Ignored(_, tag)) => (tag, false),
+                Some(_) => continue,
+                None if tag.is_apf() => (tag.clone(), name.starts_with("flowcontrol.")),
+                None => (tag.clone(), of_releases.contains(&placed)),
+            };
+            // The derive asks for `optional` beside other tags, and it rejects nothing.
+            let is_optional =
+                tag.chain().all(|it| ["alpha", "beta", "optional"].contains(&&*it.name));
+            if !is_kept && !is_optional {
+                discarded.push(format!("{name} {tag}"));
+            }
+        }
+
+        for field in &type_def.fields {
+            let shape = match &field.shape {
+                Shape::List(list) => &list.item,
+                Shape::Map(value) => value,
+                shape => shape,
+            };
+            if let Shape::Struct(inner) = shape {
+                find_discarded(inner, discarded);
+            }
+        }
+    }
+
+    #[test]
+    fn no_tag_in_an_attribute_of_a_built_in_type_is_discarded() {
+        let mut discarded = Vec::new();
+        for type_def in types::all_in_rust().into_iter().flatten() {
+            find_discarded(type_def, &mut discarded);
+        }
+        discarded.sort();
+        discarded.dedup();
+        assert!(
+            discarded.is_empty(),
+            "The server never runs these tags, because it replaces the attributes of a built-in \
+             type with the tags of the Kubernetes version:\n\n{}\n\nIn the spec of a FlowSchema \
+             or priority level, write an `apf::` tag on the field instead. For any other field, \
+             move the tag to crates/openapi/data/tags/own.txt. See \
+             docs/development/adding-a-validation-rule.md.",
+            discarded.join("\n")
+        );
     }
 
     #[test]

@@ -111,19 +111,24 @@ pub(super) fn is_described(openapi_name: &str, field: &str) -> bool {
         .is_some_and(|entry| !entry.parsed().undescribed.contains(&field))
 }
 
-/// Looks up a type that is defined in Rust and so has no line.
-fn in_rust(openapi_name: &str, scope: ReleaseScope) -> Option<&'static Arc<TypeDef>> {
-    const COUNT: usize = 5;
-    static TAGGED: PerRelease<[OnceLock<Arc<TypeDef>>; COUNT]> =
-        PerRelease::new(|_| Default::default());
-    let known: [_; COUNT] = [
+const IN_RUST_COUNT: usize = 5;
+
+/// The types that are defined in Rust and so have no line.
+pub(super) fn all_in_rust() -> [Option<&'static Arc<TypeDef>>; IN_RUST_COUNT] {
+    [
         ObjectMeta::type_def(),
         ListMeta::type_def(),
         DeleteOptions::type_def(),
         FlowSchema::type_def(),
         PriorityLevelConfiguration::type_def(),
-    ];
-    let mut known = known.into_iter().flatten().enumerate();
+    ]
+}
+
+/// Looks up a type that is defined in Rust.
+fn in_rust(openapi_name: &str, scope: ReleaseScope) -> Option<&'static Arc<TypeDef>> {
+    static TAGGED: PerRelease<[OnceLock<Arc<TypeDef>>; IN_RUST_COUNT]> =
+        PerRelease::new(|_| Default::default());
+    let mut known = all_in_rust().into_iter().flatten().enumerate();
     let (index, type_def) = known.find(|(_, type_def)| type_def.openapi_name == openapi_name)?;
     let ReleaseScope::Of(release) = scope else { return Some(type_def) };
     Some(TAGGED.get(release)[index].get_or_init(|| tags::copy_with_tags(type_def, release)))
