@@ -7,6 +7,7 @@ use std::sync::{Arc, OnceLock};
 
 use api::flowcontrol::v1::FlowSchema;
 
+use crate::bootstrap;
 use crate::classify::{
     Claim, DistinguisherMethod, RankedSchema, Route, SubjectIndex, effective_method,
 };
@@ -15,8 +16,8 @@ use crate::digest::{RequestDigest, Target};
 use crate::gate::{LevelGate, NameAndUid, SchemaAndLevel};
 use crate::observe::Observer;
 
-/// `Classification::is_level_tight` is true for a queuing level with fewer nominal seats than this.
-/// With the default flags, every built-in level that queues has more.
+/// A built-in level that queues is tight only with fewer nominal seats than this. With the default
+/// flags they all have more, so most requests do not pay for the yield of a tight level.
 const FEW_SEATS: u64 = 20;
 
 /// A snapshot of the active FlowSchemas and priority levels. It is edited only while no request can
@@ -82,7 +83,9 @@ impl ActiveLevel {
             LevelKind::Exempt => false,
             LevelKind::Limited { response: LimitResponse::Reject, .. } => true,
             LevelKind::Limited { response: LimitResponse::Queue(_), .. } => {
-                self.nominal_seats < FEW_SEATS
+                let is_built_in =
+                    bootstrap::priority_levels().any(|level| level.name == self.identity.name);
+                !is_built_in || self.nominal_seats < FEW_SEATS
             }
         }
     }
@@ -224,8 +227,8 @@ impl Classification {
         self.precedent
     }
 
-    /// Whether the priority level rejects instead of queuing, or has few seats. An ordinary burst of
-    /// requests reaches the limit of such a level.
+    /// Whether a burst of cheap requests must be able to reach the priority level's limit. That holds
+    /// for every limited level, except the built-in ones that queue and have many seats.
     #[doc(hidden)]
     #[must_use]
     pub const fn is_level_tight(&self) -> bool {

@@ -36,6 +36,9 @@ pub use self::{HeldSeats as Seats, SeatRequest as Applicant};
 
 /// A request without a deadline waits in a queue for at most `--request-timeout` divided by this.
 const DEFAULT_WAIT_DIVISOR: u32 = 4;
+/// The defaults of `--max-requests-inflight` and `--max-mutating-requests-inflight`.
+const DEFAULT_READS_IN_FLIGHT: u32 = 400;
+const DEFAULT_WRITES_IN_FLIGHT: u32 = 200;
 /// How often the high watermarks of concurrent requests are recorded.
 const WATERMARK_PERIOD: Duration = Duration::from_secs(1);
 /// The query parameter that adds request details to a debug dump.
@@ -57,6 +60,8 @@ pub struct FlowControl {
     /// The counts of in-flight requests, kept with either limiter.
     in_flight: Arc<InFlight>,
     default_wait: Duration,
+    /// Whether the flags lower a max-in-flight limit, which a burst must then be able to reach.
+    has_tight_in_flight_limit: bool,
 }
 
 /// What flow control needs to know to give a request its seats.
@@ -90,6 +95,10 @@ impl FlowControl {
         clock: &dyn Clock,
     ) -> Self {
         let default_wait = config.request_timeout / DEFAULT_WAIT_DIVISOR;
+        let has_tight_in_flight_limit = (1..DEFAULT_READS_IN_FLIGHT)
+            .contains(&config.max_requests_inflight)
+            || (1..DEFAULT_WRITES_IN_FLIGHT).contains(&config.max_mutating_requests_inflight);
+
         if config.priority_and_fairness {
             let options = Options {
                 server_concurrency_limit: config.server_concurrency(),
@@ -101,7 +110,8 @@ impl FlowControl {
                 FlowController::new(options, clock).in_release(config.features().release()),
             );
             let in_flight = Arc::clone(controller.in_flight());
-            Self { limiter: ConcurrencyLimiter::Levels(controller), in_flight, default_wait }
+            let limiter = ConcurrencyLimiter::Levels(controller);
+            Self { limiter, in_flight, default_wait, has_tight_in_flight_limit }
         } else {
             let in_flight = Arc::new(InFlight::new(Moment::now()));
             let limits = MaxInFlight::new(
@@ -110,7 +120,7 @@ impl FlowControl {
                 Arc::clone(&in_flight),
             );
             let limiter = limits.map_or(ConcurrencyLimiter::Nothing, ConcurrencyLimiter::InFlight);
-            Self { limiter, in_flight, default_wait }
+            Self { limiter, in_flight, default_wait, has_tight_in_flight_limit }
         }
     }
 
@@ -210,7 +220,12 @@ impl FlowControl {
             ConcurrencyLimiter::InFlight(limits) if !seat_request.info.is_long_running() => {
                 let kind = RequestKind::of_verb(&seat_request.info.verb);
                 match limits.try_acquire(kind, &seat_request.user.groups) {
-                    Ok(permit) => Ok(HeldSeats::InFlight(permit)),
+                    Ok(permit) => {
+                        if self.has_tight_in_flight_limit {
+                            let_arrived_requests_enter().await;
+                        }
+                        Ok(HeldSeats::InFlight(permit))
+                    }
                     Err(_no_room) => Err(RequestFailure::TooManyRequests {
                         retry_after_seconds: RETRY_AFTER_SECONDS,
                     }),
@@ -254,14 +269,10 @@ impl FlowControl {
 
         match controller.admit(&request).await {
             Ok(Admitted { classification, work, waited, seats }) => {
-                // A cheap request runs to its end without yielding, so a level would hold only one
-                // such request per thread, and a burst might never reach its limit. Yield, so that
-                // requests that have already arrived enter the level while this one holds its
-                // seats, as they would on kube-apiserver.
                 let lets_others_enter = classification.is_level_tight() && waited.is_zero();
                 note(classification, work, waited);
                 if lets_others_enter {
-                    tokio::task::yield_now().await;
+                    let_arrived_requests_enter().await;
                 }
                 Ok(HeldSeats::Level(seats))
             }
@@ -325,6 +336,13 @@ impl FlowControl {
             _ => None,
         }
     }
+}
+
+/// Lets the requests that have already arrived ask for seats while this one holds its own, as they
+/// would on kube-apiserver. A cheap request otherwise runs to its end without yielding, so each
+/// thread would hold seats for only one of them, and a burst might never reach a limit.
+async fn let_arrived_requests_enter() {
+    tokio::task::yield_now().await;
 }
 
 /// A request's details for debug dumps, formatted only when a dump is requested.
