@@ -3,6 +3,7 @@ use std::time::Duration;
 
 use auth::request_info::RequestInfo;
 use fastrand::Rng;
+use features::Release;
 use http::header::{ALLOW, CONTENT_LENGTH, CONTENT_TYPE};
 use http::{HeaderValue, StatusCode};
 use http_body_util::BodyExt as _;
@@ -230,31 +231,54 @@ async fn axum_adds_no_method_and_no_header() {
     }
 }
 
-#[tokio::test]
-async fn every_verb_of_every_built_in_subresource_has_a_route() {
-    let ready = start("", Shutdown::default()).await;
+async fn document(ready: &Ready, path: &str) -> Value {
+    let body = succeed(ready, request("admin", "GET", path, &Value::Null)).await;
+    serde_json::from_slice(&body).unwrap()
+}
 
-    let mut checked = 0;
-    for api in ["/api/v1", "/apis/apps/v1", "/apis/certificates.k8s.io/v1"] {
-        let discovery = succeed(&ready, request("admin", "GET", api, &Value::Null)).await;
-        let discovery: Value = serde_json::from_slice(&discovery).unwrap();
-        for listed in discovery["resources"].as_array().unwrap() {
+/// A method and a path for each verb of each subresource in discovery.
+async fn subresource_requests(ready: &Ready) -> Vec<(String, String)> {
+    let mut apis = vec!["/api/v1".to_owned()];
+    for group in document(ready, "/apis").await["groups"].as_array().unwrap() {
+        for version in group["versions"].as_array().unwrap() {
+            apis.push(format!("/apis/{}", version["groupVersion"].as_str().unwrap()));
+        }
+    }
+
+    let mut requests = Vec::new();
+    for api in apis {
+        for listed in document(ready, &api).await["resources"].as_array().unwrap() {
             let name = listed["name"].as_str().unwrap();
             let Some((resource, subresource)) = name.split_once('/') else { continue };
             let scope = if listed["namespaced"] == true { "/namespaces/default" } else { "" };
-            let path = format!("{api}{scope}/{resource}/absent/{subresource}");
             for verb in listed["verbs"].as_array().unwrap() {
                 let method = match verb.as_str().unwrap() {
                     "create" => "POST".to_owned(),
                     "update" => "PUT".to_owned(),
                     verb => verb.to_uppercase(),
                 };
-                let response = send(&ready, request("admin", &method, &path, &Value::Null)).await;
-                assert_ne!(response.status(), StatusCode::METHOD_NOT_ALLOWED, "{method} {path}");
-                checked += 1;
+                requests.push((method, format!("{api}{scope}/{resource}/absent/{subresource}")));
             }
         }
     }
+    requests
+}
 
-    assert!(checked > 50, "{checked}");
+#[tokio::test]
+async fn every_verb_of_every_built_in_subresource_has_a_route() {
+    for release in Release::all() {
+        let flags = format!(
+            "--emulated-version={release} --runtime-config=api/all=true --enable-rehearsal \
+             --feature-gates=AllAlpha=true,AllBeta=true"
+        );
+        let ready = start(&flags, Shutdown::default()).await;
+
+        let requests = subresource_requests(&ready).await;
+        assert!(requests.len() > 140, "{release}: {}", requests.len());
+        for (method, path) in requests {
+            let status =
+                send(&ready, request("admin", &method, &path, &Value::Null)).await.status();
+            assert_ne!(status, StatusCode::METHOD_NOT_ALLOWED, "{release}: {method} {path}");
+        }
+    }
 }

@@ -78,6 +78,43 @@ async fn missing_objects_are_restored_and_obsolete_ones_are_removed() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_autoupdate_annotation_of_a_default_object_is_restored() {
+    const AUTOUPDATE: &str = "apf.kubernetes.io/autoupdate-spec";
+    let server = PausedServer::start(&[]).await;
+
+    // The annotation and the precedence that the test writes, and the annotation after a minute.
+    // Without a valid annotation, a suggested object is updated only if its spec was never edited.
+    let rows = [
+        (FLOW_SCHEMAS, "probes", None, None, "true"),
+        (FLOW_SCHEMAS, "system-nodes", Some("maybe"), None, "true"),
+        (FLOW_SCHEMAS, "global-default", None, Some(9800), "false"),
+        (FLOW_SCHEMAS, "catch-all", Some("false"), None, "true"),
+        (LEVELS, "workload-low", None, None, "true"),
+        (LEVELS, "workload-high", Some("false"), None, "false"),
+        (LEVELS, "exempt", Some("false"), None, "true"),
+    ];
+    let mut specs = Vec::new();
+    for (collection, name, annotation, precedence, _) in rows {
+        let path = format!("{collection}/{name}");
+        let mut object = server.get(&path).await;
+        object["metadata"]["annotations"] = json!(annotation.map(|it| json!({ AUTOUPDATE: it })));
+        if let Some(precedence) = precedence {
+            object["spec"]["matchingPrecedence"] = json!(precedence);
+        }
+        let mut written = server.succeed("PUT", &path, &object).await;
+        assert_eq!(written["metadata"]["annotations"][AUTOUPDATE].as_str(), annotation, "{path}");
+        specs.push(written["spec"].take());
+    }
+
+    sleep_seconds(61).await;
+    for ((collection, name, .., later), spec) in rows.into_iter().zip(specs) {
+        let object = server.get(&format!("{collection}/{name}")).await;
+        assert_eq!(object["metadata"]["annotations"][AUTOUPDATE], later, "{name}");
+        assert_eq!(object["spec"], spec, "{name}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn quotas_are_recounted_and_old_faults_are_compacted() {
     let server = PausedServer::start(&["--controllers=resourcequota", "--enable-rehearsal"]).await;
 
