@@ -8,7 +8,7 @@ use registry::internal::in_context;
 use registry::internal::work::{self, CpuCost};
 use tokio::time::Instant;
 
-use super::commit;
+use super::{commit, pauses};
 use crate::serving::handlers::{self, changed_crd};
 use crate::serving::request::{AuthorizedRequest, ReplayableRequest};
 use crate::serving::response::{RequestFailure, failure_of};
@@ -125,14 +125,13 @@ async fn serve_resource(
     // A review, such as a TokenReview, is a POST that stores nothing.
     let is_write = !request.parts.method.is_safe() && !matches!(target, Target::Review(_));
     let pause = server.settings.write_response_pause;
+    pauses::sleep(pauses::before_handler(&request.info.verb, pause)).await;
+
     let context = request.record.audit.context();
     let response = in_context(context, pin!(router::call(server, request, target))).await;
 
-    // Many operators' tests assume that their informers see a write before the next request is
-    // served. That usually holds with the slower kube-apiserver, so `--write-response-pause` delays
-    // the response.
-    if is_write && !pause.is_zero() && failure_of(&response).is_none() {
-        tokio::time::sleep(pause).await;
+    if is_write && failure_of(&response).is_none() {
+        pauses::sleep(pause).await;
     }
     response
 }

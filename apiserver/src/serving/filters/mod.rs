@@ -11,6 +11,7 @@ mod deadline;
 mod dispatch;
 mod faults;
 mod impersonation;
+mod pauses;
 mod webhook_call;
 
 use std::convert::Infallible;

@@ -34,7 +34,7 @@ impl Persona {
         match (self, flag) {
             (Self::KubeApiserver, "storage-backend") => Some("memory"),
             (Self::KubeApiserver, "pod-deletion-pause") => Some("10ms"),
-            (Self::KubeApiserver, "write-response-pause") => Some("1ms"),
+            (Self::KubeApiserver, "write-response-pause") => Some("300us"),
             // kube-apiserver runs no controllers, so tests do the controllers' work themselves. A
             // list that only excludes a controller enables none.
             (Self::KubeApiserver, "controllers") => Some("-namespace-controller"),

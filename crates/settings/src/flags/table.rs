@@ -92,7 +92,8 @@ static FLAGS: &[Flag] = &[
         "write-response-pause",
         Kind::Duration,
         "0s",
-        "How long the response to a write waits, so that informers get its event first",
+        "How long the response to a write waits, so that informers get its event first. A get or \
+         list waits as long, up to 1ms",
     ),
     flag(
         STORAGE,
