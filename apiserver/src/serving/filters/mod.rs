@@ -339,6 +339,7 @@ fn metric_labels(request: &RequestWithDeadline, target: &Target) -> Arc<Endpoint
         content_type: header_text(&received.parts.headers, &CONTENT_TYPE),
         accept: &received.record.accept,
         watch: received.query.first("watch"),
+        known_paths: &super::router::LISTED_PATHS,
     };
     Arc::new(Endpoint::of(sent, received.query.all("dryRun"), target.route_kind()))
 }

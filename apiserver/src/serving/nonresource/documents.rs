@@ -15,6 +15,7 @@ use serde_json::{Value, json};
 use crate::serving::health::{HealthChecks, HealthEndpoint};
 use crate::serving::request::AuthorizedRequest;
 use crate::serving::response::{self, HandlerReply};
+use crate::serving::router::LISTED_PATHS;
 use codec::accept::Accepted;
 use codec::{MediaType, json};
 
@@ -107,25 +108,7 @@ pub(super) async fn aggregated(
 
 /// Builds the document served at `/`, which lists the available paths.
 pub(super) fn root(documents: &Documents, health: &HealthChecks) -> Value {
-    let mut paths: Vec<String> = [
-        "/.well-known/openid-configuration",
-        "/api",
-        "/apis",
-        "/apis/",
-        "/healthz",
-        "/livez",
-        "/metrics",
-        "/metrics/slis",
-        "/openapi/v2",
-        "/openapi/v3",
-        "/openapi/v3/",
-        "/openid/v1/jwks",
-        "/readyz",
-        "/version",
-    ]
-    .map(str::to_owned)
-    .into();
-
+    let mut paths: Vec<String> = LISTED_PATHS.iter().map(|&path| path.to_owned()).collect();
     paths.extend(documents.paths());
     for endpoint in [HealthEndpoint::Healthz, HealthEndpoint::Livez, HealthEndpoint::Readyz] {
         let checks = health.checks(endpoint);

@@ -38,6 +38,31 @@ const PROXIED_METHODS: MethodFilter = MethodFilter::GET
     .or(MethodFilter::PATCH)
     .or(MethodFilter::DELETE);
 
+/// The fixed paths that `/` lists. The request metrics use only these paths as labels, which bounds
+/// their cardinality.
+pub(super) static LISTED_PATHS: LazyLock<Vec<&str>> =
+    LazyLock::new(|| listed_routes().into_iter().map(|(path, _)| path).collect());
+
+/// The routes of the [`LISTED_PATHS`]. As in kube-apiserver, many of them accept any method.
+fn listed_routes() -> Vec<(&'static str, MethodRouter)> {
+    vec![
+        ("/version", get_only(nonresource::version)),
+        ("/api", get_only(nonresource::core_versions)),
+        ("/apis", any(nonresource::groups)),
+        ("/apis/", any(nonresource::groups)),
+        ("/openapi/v2", any(openapi::v2)),
+        ("/openapi/v3", any(openapi::v3_index)),
+        ("/openapi/v3/", any(openapi::v3)),
+        ("/openid/v1/jwks", get_only(nonresource::json_web_keys)),
+        ("/.well-known/openid-configuration", get_only(nonresource::openid_configuration)),
+        ("/healthz", any(nonresource::health)),
+        ("/livez", any(nonresource::health)),
+        ("/readyz", any(nonresource::health)),
+        ("/metrics", any(nonresource::server_metrics)),
+        ("/metrics/slis", any(nonresource::health_metrics)),
+    ]
+}
+
 /// The routes do not change with a CRD, because the catalog says which resources and subresources
 /// exist. Handlers never extract a `Path`: they get their names from the [`Target`] and the
 /// `RequestInfo`, and so act on what was authorized.
@@ -97,6 +122,9 @@ fn routes() -> Router {
             .route(&format!("{api}/namespaces/{{name}}/status"), part_of_object.clone())
             .route(&format!("{api}/namespaces/{{name}}/finalize"), part_of_object.clone());
     }
+    for (path, methods) in listed_routes() {
+        router = router.route(path, methods);
+    }
 
     router
         // Resources that are not stored.
@@ -106,32 +134,18 @@ fn routes() -> Router {
         .route("/apis/authentication.k8s.io/v1/{review}", review.clone())
         .route("/apis/authorization.k8s.io/v1/{review}", review.clone())
         .route("/apis/authorization.k8s.io/v1/namespaces/{namespace}/{review}", review)
-        // Discovery. As in kube-apiserver, many paths from here on accept any method.
+        // The index, and the paths below the listed ones.
         .route("/", any(nonresource::index))
         .route("/index.html", any(nonresource::index))
-        .route("/version", get_only(nonresource::version))
         .route("/version/{*rest}", any(nonresource::unknown_resource))
-        .route("/api", get_only(nonresource::core_versions))
         .route("/api/{version}", get_only(nonresource::group_version))
-        .route("/apis", any(nonresource::groups))
-        .route("/apis/", any(nonresource::groups))
         .route("/apis/{group}", any(nonresource::group))
         .route("/apis/{group}/{version}", get_only(nonresource::group_version))
-        .route("/openapi/v2", any(openapi::v2))
-        .route("/openapi/v3", any(openapi::v3_index))
-        .route("/openapi/v3/", any(openapi::v3))
         .route("/openapi/v3/{*key}", any(openapi::v3))
-        .route("/openid/v1/jwks", get_only(nonresource::json_web_keys))
-        .route("/.well-known/openid-configuration", get_only(nonresource::openid_configuration))
-        // Health, metrics and debugging.
-        .route("/healthz", any(nonresource::health))
         .route("/healthz/{*check}", any(nonresource::health))
-        .route("/livez", any(nonresource::health))
         .route("/livez/{*check}", any(nonresource::health))
-        .route("/readyz", any(nonresource::health))
         .route("/readyz/{*check}", any(nonresource::health))
-        .route("/metrics", any(nonresource::server_metrics))
-        .route("/metrics/slis", any(nonresource::health_metrics))
+        // Debugging.
         .route("/debug/api_priority_and_fairness/{*name}", any(nonresource::flow_control_dump))
         .fallback(nonresource::not_found)
         // This turns the handlers into services now, rather than for each request.

@@ -17,21 +17,6 @@ const APPLY: &str = "application/apply-patch+yaml";
 const BUILT_IN_MEDIA_TYPES: [&str; 3] =
     ["application/json", "application/yaml", "application/vnd.kubernetes.protobuf"];
 const CONNECT_SUBRESOURCES: [&str; 5] = ["attach", "exec", "log", "portforward", "proxy"];
-/// The paths that `Endpoint::subresource` may hold for a non-resource request. A fixed list bounds
-/// the cardinality.
-const KNOWN_NON_RESOURCE_PATHS: [&str; 11] = [
-    "/api",
-    "/apis",
-    "/healthz",
-    "/livez",
-    "/metrics",
-    "/openapi/v2",
-    "/openapi/v3",
-    "/openid/v1/jwks",
-    "/readyz",
-    "/version",
-    "/.well-known/openid-configuration",
-];
 
 /// The kind of route that a request took. It decides which parts of the path may become labels.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -59,6 +44,8 @@ pub(crate) struct LabelInputs<'a> {
     pub(crate) accept: &'a str,
     /// The first value of the parameter `watch`.
     pub(crate) watch: Option<&'a str>,
+    /// The non-resource paths that may become a label.
+    pub(crate) known_paths: &'a [&'a str],
 }
 
 /// Whether and how kube-apiserver counts a route's responses in its request metrics.
@@ -146,7 +133,7 @@ impl Endpoint {
             }
             RouteKind::UnknownSubresource => {}
             RouteKind::Other => {
-                let known = KNOWN_NON_RESOURCE_PATHS.iter().find(|known| info.path == **known);
+                let known = sent.known_paths.iter().find(|known| info.path == **known);
                 endpoint.subresource = known.map(|known| (*known).to_owned()).unwrap_or_default();
                 endpoint.counted = sent.classify_non_resource_path();
                 endpoint.records_response_size = true;
@@ -436,6 +423,7 @@ mod tests {
                 content_type: "",
                 accept,
                 watch: None,
+                known_paths: &[],
             };
             let endpoint = Endpoint::of(sent, std::iter::empty(), RouteKind::Other);
             assert_eq!(text(endpoint.route_labels()), "api GET", "{path}");

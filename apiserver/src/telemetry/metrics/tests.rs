@@ -47,6 +47,7 @@ pub(super) fn endpoint_of(method: &str, path: &str, query: &str) -> Endpoint {
         content_type: "",
         accept: "",
         watch: query.first("watch"),
+        known_paths: &["/openapi/v3", "/version"],
     };
     Endpoint::of(sent, query.all("dryRun"), target.route_kind())
 }
