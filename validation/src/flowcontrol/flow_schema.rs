@@ -7,11 +7,10 @@ use std::sync::LazyLock;
 
 use api::flowcontrol::bootstrap;
 use api::flowcontrol::v1::{FlowSchemaSpec, PolicyRulesWithSubjects};
-use serde::Deserialize as _;
 use serde_json::Value;
 
 use super::walk::{CrossFieldRules, StructRules};
-use super::{conditions, internal};
+use super::{conditions, fixed_spec, internal};
 use crate::field::{Error, ErrorList, PathRef};
 use crate::object_meta::{self, Metadata, NameRule};
 use crate::view::{get_field, int32, items, string};
@@ -40,7 +39,7 @@ pub(super) fn validate(metadata: &Metadata<'_>, object: &Value) -> ErrorList {
     }
     SPEC.validate(&mut errors, spec, &path);
     if let Some(fixed) = bootstrap::mandatory_flow_schema(name)
-        && !FlowSchemaSpec::deserialize(spec).is_ok_and(|spec| spec == *fixed)
+        && !fixed_spec::equals(spec, fixed)
     {
         errors.push(Error::invalid(
             &path,

@@ -2,6 +2,7 @@
 //! Upstream: `pkg/apis/flowcontrol/validation`.
 
 mod conditions;
+mod fixed_spec;
 mod flow_schema;
 mod internal;
 pub(crate) mod kind;

@@ -15,7 +15,7 @@ use serde::Deserialize as _;
 use serde_json::Value;
 
 use super::walk::{CrossFieldRules, StructRules};
-use super::{conditions, internal};
+use super::{conditions, fixed_spec, internal};
 use crate::field::{Error, ErrorList, PathRef, Shown};
 use crate::object_meta::{self, Metadata, NameRule};
 use crate::view::{get_field, int32, optional, string};
@@ -49,7 +49,7 @@ pub(super) fn validate(metadata: &Metadata<'_>, object: &Value) -> ErrorList {
             validate_exempt_name(&mut errors, &spec, metadata.name, &path);
             validate_spec_twins(&mut errors, &spec, &path);
             SPEC.validate(&mut errors, spec_json, &path);
-            validate_mandatory_level_spec(&mut errors, &spec, metadata.name, object, &path);
+            validate_mandatory_level_spec(&mut errors, spec_json, metadata.name, &path);
         }
         // The object was already decoded against its schema, so a failure here is a server bug.
         Err(error) => errors.push(Error::internal(&path, error.to_string())),
@@ -150,24 +150,23 @@ fn entropy_bits(queues: i32, hand_size: i32) -> i32 {
 
 fn validate_mandatory_level_spec(
     errors: &mut ErrorList,
-    spec: &PriorityLevelConfigurationSpec,
+    spec: &Value,
     name: &str,
-    object: &Value,
     path: &PathRef<'_>,
 ) {
     let Some(fixed) = bootstrap::mandatory_priority_level(name) else { return };
     let (same, detail) = if name == "exempt" {
-        let comparable =
-            PriorityLevelConfigurationSpec { exempt: fixed.exempt.clone(), ..spec.clone() };
+        let mut comparable = spec.as_object().cloned().unwrap_or_default();
+        comparable.insert("exempt".to_owned(), serde_json::json!(fixed.exempt));
         let detail = "spec of 'exempt' except the 'spec.exempt' field must equal the fixed value";
-        (comparable == *fixed, detail.to_owned())
+        (fixed_spec::equals(&comparable.into(), fixed), detail.to_owned())
     } else {
-        (spec == fixed, format!("spec of '{name}' must equal the fixed value"))
+        (fixed_spec::equals(spec, fixed), format!("spec of '{name}' must equal the fixed value"))
     };
     if !same {
         errors.push(Error::invalid(
             path,
-            internal::format_as_go_type::<PriorityLevelConfigurationSpec>(&object["spec"]),
+            internal::format_as_go_type::<PriorityLevelConfigurationSpec>(spec),
             detail,
         ));
     }
