@@ -116,10 +116,11 @@ pub(super) fn attach_tags(type_def: &mut TypeDef, release: Release) {
     }
 }
 
-/// Copies a type that is defined in Rust, and all types nested in it, with the validation tags of a
-/// release.
+/// Copies a type that is defined in Rust, and all types nested in it, with the fields and the
+/// validation tags of a release.
 pub(super) fn copy_with_tags(type_def: &TypeDef, release: Release) -> Arc<TypeDef> {
     let mut copy = type_def.clone();
+    copy.fields.retain(|field| release.has_field(&type_def.openapi_name, &field.name));
     attach_tags(&mut copy, release);
     for field in &mut copy.fields {
         let shape = match &mut field.shape {
