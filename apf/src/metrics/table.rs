@@ -309,3 +309,8 @@ pub const METRICS: &[Metric] = &[
         "Time requests took without webhooks and queues",
     ),
 ];
+
+/// The rows of [`METRICS`] that the recording of Kubernetes 1.37 lacks, because a later version or
+/// only this server has them.
+#[cfg(test)]
+pub(super) const UNRECORDED: &[&str] = &[];

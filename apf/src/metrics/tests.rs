@@ -25,7 +25,9 @@ fn floats(list: &Json) -> Vec<f64> {
 fn metric_definitions_match_kube_apiserver() {
     let recorded = load_test_vectors("metrics");
     let recorded_metrics = recorded["metrics"].as_array().unwrap();
-    assert_eq!(METRICS.len(), recorded_metrics.len());
+    let is_recorded = |name: &str| recorded_metrics.iter().any(|metric| metric["name"] == name);
+    let unrecorded = METRICS.iter().map(|metric| metric.name).filter(|name| !is_recorded(name));
+    assert_eq!(Vec::from_iter(unrecorded), table::UNRECORDED, "list these in `UNRECORDED`");
 
     for expected in recorded_metrics {
         let name = expected["name"].as_str().unwrap();

@@ -14,8 +14,8 @@ use crate::error::Error;
 use crate::server::{Backend, Launch};
 use crate::target::Target;
 
-/// The only metric that this server may have although kube-apiserver lacks it.
-const OWN_METRIC: &str = "apiserver_connection_thread_stalls_total";
+/// The metrics that this server may have although kube-apiserver lacks them.
+const OWN_METRICS: &[&str] = &["apiserver_connection_thread_stalls_total"];
 
 /// The flags of both servers.
 pub const FLAGS: [&str; 1] = ["--disable-admission-plugins=ServiceAccount"];
@@ -138,9 +138,8 @@ impl Observed {
             }
         }
 
-        for name in
-            found.keys().filter(|name| !expected.contains_key(*name) && **name != OWN_METRIC)
-        {
+        let is_own = |name: &str| OWN_METRICS.contains(&name);
+        for name in found.keys().filter(|name| !expected.contains_key(*name) && !is_own(name)) {
             result.differences.push(format!("{name} is not in kube-apiserver"));
         }
 
