@@ -4,13 +4,18 @@
 //! stores JSON and works from the type's table, and `#[k8s(added_fields = …)]` extends only that table.
 //! These tests add an invented field `weight` to a copy of `FlowSchemaSpec`.
 //!
-//! To add a field, put it into a private struct that derives `Schema`, with its protobuf number,
-//! default and validation tags, and name that struct in `added_fields`. Where the server needs the
-//! value, deserialize the second struct from the same JSON. The released struct ignores the field,
-//! so code that updates an object must edit its JSON instead of writing the struct back.
+//! `docs/development/where-to-add.md` has the steps. This copy is a program's own type, so its rule
+//! is a `k8s:` tag. The server's FlowSchema needs an `apf::` tag instead.
 //!
-//! The table is the same for every Kubernetes version. If older versions must lack the field,
-//! remove it for them where `crates/openapi/src/recorded/types.rs` calls `in_rust`.
+//! The released struct ignores the field, so:
+//!
+//! - Code that needs the value deserializes the second struct from the same JSON. Flow control
+//!   reads its objects in `crates/controllers/src/flow_control/configuration.rs`.
+//! - Code that updates an object must edit its JSON instead of writing the struct back.
+//! - `producer.rs` in that folder does not restore a suggested object if only this field was edited.
+//!
+//! If a feature gate must drop the field, implement `Strategy::drop_disabled` in
+//! `crates/registry/src/resources/flowcontrol.rs`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
