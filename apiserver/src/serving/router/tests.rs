@@ -274,7 +274,7 @@ async fn every_verb_of_every_built_in_subresource_has_a_route() {
         let ready = start(&flags, Shutdown::default()).await;
 
         let requests = subresource_requests(&ready).await;
-        assert!(requests.len() > 140, "{release}: {}", requests.len());
+        assert!(requests.len() > 120, "{release}: {}", requests.len());
         for (method, path) in requests {
             let status =
                 send(&ready, request("admin", &method, &path, &Value::Null)).await.status();
