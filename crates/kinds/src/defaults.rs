@@ -4,6 +4,7 @@
 //! struct, so decode the object again with its type table to restore the field order.
 
 use api::json::Fields;
+use api::time::Timestamp;
 use serde_json::Value;
 use validation::field::ErrorList;
 
@@ -54,6 +55,13 @@ impl BuiltInKind {
         if self.generation().is_some() {
             object.ensure("metadata").set("generation", 1);
         }
+    }
+
+    /// Sets the fields of an update that default to the current time. Call it before
+    /// [`Self::prepare_update`].
+    #[doc(hidden)]
+    pub fn stamp_update(&self, object: &mut Value, old: &Value, now: Timestamp) {
+        (self.row.stamp_update)(object, old, now, &self.features);
     }
 
     /// Prepares an update for validation: restores the old status unless the main resource writes

@@ -42,6 +42,9 @@ pub(crate) struct Kind {
     pub(crate) prepare_create: fn(&mut Value),
     /// Runs before an update is validated; the second argument is the old object.
     pub(crate) prepare_update: fn(&mut Value, &Value),
+    /// Sets the fields of an update that default to the current time. Takes the new and the old
+    /// object, and runs before `gated_prepare`.
+    pub(crate) stamp_update: fn(&mut Value, &Value, Timestamp, &Features),
     /// Builds the initial status. If this is set, a create or update of the main resource cannot
     /// set the status.
     pub(crate) no_status: Option<fn(&Value) -> Value>,
@@ -144,6 +147,7 @@ impl Kind {
             fill: |_| {},
             prepare_create: |_| {},
             prepare_update: |_, _| {},
+            stamp_update: |_, _, _, _| {},
             no_status: None,
             validate_create: |_, _| {},
             validate_update: None,
@@ -200,6 +204,7 @@ impl Kind {
         fill(fill: fn(&mut Value)) => fill = fill;
         on_create(prepare: fn(&mut Value)) => prepare_create = prepare;
         on_update(prepare: fn(&mut Value, &Value)) => prepare_update = prepare;
+        stamp_update(stamp: fn(&mut Value, &Value, Timestamp, &Features)) => stamp_update = stamp;
         status(none: fn(&Value) -> Value) => no_status = Some(none);
         status_gate(gate: Gate) => status_gate = Some(gate);
         rules(rules: fn(&mut Errors, &Value)) => validate_create = rules;

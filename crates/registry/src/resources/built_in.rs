@@ -170,6 +170,10 @@ impl Strategy for BuiltInStrategy {
         self.put_in_order(object);
     }
 
+    fn stamp_update(&self, object: &mut Value, old: &Value, now: api::time::Timestamp) {
+        self.rules.stamp_update(object, old, now);
+    }
+
     fn prepare_update(&self, object: &mut Value, old: &Value) {
         self.rules.prepare_update(object, old);
         self.put_in_order(object);

@@ -192,6 +192,10 @@ pub trait Strategy: Send + Sync {
     /// Sets the server-controlled fields of a new object.
     fn prepare_create(&self, _object: &mut Value) {}
 
+    /// Sets the fields of an updated object that default to the current time.
+    #[doc(hidden)]
+    fn stamp_update(&self, _object: &mut Value, _old: &Value, _now: api::time::Timestamp) {}
+
     /// Sets the server-controlled fields of an updated object.
     fn prepare_update(&self, _object: &mut Value, _old: &Value) {}
 

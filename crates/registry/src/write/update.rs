@@ -337,6 +337,7 @@ impl<'c> WriteContext<'c> {
     ) -> Result<(), Status> {
         let UpdateDraft { object, raw, changed_raw, .. } = draft;
         if self.subresource.is_none() {
+            self.resource.strategy.stamp_update(object, live, self.registry.clock.timestamp());
             self.resource.strategy.prepare_update(object, live);
         } else {
             self.resource.strategy.drop_disabled(object, live);

@@ -272,3 +272,36 @@ fn a_quantity_with_very_many_digits_keeps_them() {
     let (code, stored) = send(server.target(), "POST", NODES, &node);
     assert_eq!((code, &stored["status"]["capacity"]), (201, &capacity));
 }
+
+#[test]
+fn a_device_taint_gets_its_time_in_an_update() {
+    const GROUP: &str = "/apis/resource.k8s.io/v1";
+    const PAST: &str = "2020-01-01T00:00:00Z";
+    let server = start("1.37", &[]);
+    let target = server.target();
+    let is_recent = |taint: &Value| taint["timeAdded"].as_str().unwrap() > PAST;
+    let old = json!({"key": "a.io/old", "effect": "NoSchedule", "timeAdded": PAST});
+
+    let slice = named(&json!({
+        "driver": "a.io", "nodeName": "n", "pool": {"name": "p", "resourceSliceCount": 1},
+        "devices": [{"name": "d"}],
+    }));
+    write(target, "POST", &format!("{GROUP}/resourceslices"), &slice);
+    let taints = json!([old, {"key": "a.io/new", "effect": "NoExecute"}]);
+    let patch = json!({"spec": {"devices": [{"name": "d", "taints": taints}]}});
+    let (_, slice) = send(target, "PATCH", &format!("{GROUP}/resourceslices/a"), &patch);
+    let taints = &slice["spec"]["devices"][0]["taints"];
+    assert_eq!([&taints[0], &taints[1]].map(is_recent), [false, true]);
+
+    write(target, "POST", &format!("{GROUP}/devicetaintrules"), &named(&json!({"taint": old})));
+    for (change, is_renewed) in [
+        (json!({"value": "a"}), false),
+        (json!({"effect": "NoExecute"}), true),
+        (json!({"effect": "NoSchedule", "timeAdded": PAST}), false),
+        (json!({"timeAdded": null}), true),
+    ] {
+        let patch = json!({"spec": {"taint": change}});
+        let (_, rule) = send(target, "PATCH", &format!("{GROUP}/devicetaintrules/a"), &patch);
+        assert_eq!(is_recent(&rule["spec"]["taint"]), is_renewed, "{change}");
+    }
+}

@@ -1,6 +1,8 @@
 //! Defaults of API group `resource.k8s.io`.
 
 use api::json::Fields;
+use api::time::Timestamp;
+use features::Features;
 use serde_json::Value;
 
 pub(super) fn default_resource_claim(claim: &mut Value) {
@@ -12,6 +14,29 @@ pub(super) fn default_resource_claim(claim: &mut Value) {
 /// Defaults each taint's `timeAdded` to the creation time of its ResourceSlice or DeviceTaintRule.
 pub(super) fn stamp_taints(object: &mut Value) {
     let now = object.member("metadata").member("creationTimestamp").clone();
+    default_time_added(object, now);
+}
+
+/// Defaults each taint's `timeAdded` to the time of the update. Since Kubernetes 1.36, a new effect
+/// also renews the time of a DeviceTaintRule, unless the update changes that time itself.
+pub(super) fn stamp_updated_taints(
+    object: &mut Value,
+    old: &Value,
+    now: Timestamp,
+    features: &Features,
+) {
+    let before = old.member("spec").member("taint");
+    if let Some(taint) = object.pointer_mut("/spec/taint")
+        && features.release().includes("1.36")
+        && taint["effect"] != before["effect"]
+        && taint["timeAdded"] == before["timeAdded"]
+    {
+        taint.take_member("timeAdded");
+    }
+    default_time_added(object, now.to_string().into());
+}
+
+fn default_time_added(object: &mut Value, now: Value) {
     let Some(spec) = object.present_mut("spec") else { return };
     for taint in spec.items_mut("devices").flat_map(|device| device.items_mut("taints")) {
         taint.set_absent("timeAdded", now.clone());

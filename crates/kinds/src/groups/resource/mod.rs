@@ -47,6 +47,7 @@ pub(super) const KINDS: &[Kind] = &[
         .table(&table::DEVICE_TAINT_RULE)
         .rules(validation::validate_taint_rule)
         .on_create(defaults::stamp_taints)
+        .stamp_update(defaults::stamp_updated_taints)
         .generation(SPEC)
         .traits(Traits { allows_unconditional_update: false, ..Traits::PLAIN })
         .status_rules(conditions::validate_status),
@@ -56,6 +57,7 @@ pub(super) const KINDS: &[Kind] = &[
         .no_namespace_selector()
         .rules(slices::validate_slice)
         .on_create(defaults::stamp_taints)
+        .stamp_update(defaults::stamp_updated_taints)
         .update_rules(slices::validate_slice_update)
         .generation_counts_dropped()
         .generation(SPEC)
