@@ -224,6 +224,9 @@ fn bind_to(pass: &mut ReconcilePass<'_>, volume: &Object) {
             claim["spec"].set("volumeName", volume.name());
         });
     } else if is_bound(claim) {
+        let mut status = claim.status().clone();
+        status.set("accessModes", volume.spec()["accessModes"].clone());
+        pass.set_status(status);
         pass.warn_not_simulated_if(requested_storage(claim) > capacity(volume), "volume expansion");
         pass.warn_not_simulated_if(
             attributes_class(claim).is_some_and(|asked| attributes_class(volume) != Some(asked)),

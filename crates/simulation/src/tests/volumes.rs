@@ -196,3 +196,20 @@ fn a_local_path_volume_does_not_serve_a_claim_with_an_attributes_class() {
     assert_ne!(model.status(&id)["phase"], "Bound");
     assert_eq!((model.cluster.ids(Resource::Volume).len(), model.ready_pods()), (1, 0));
 }
+
+#[test]
+fn a_bound_claim_follows_the_access_modes_of_its_volume() {
+    let mut model = model_with_storage_class(0);
+    let id = model.add(Resource::Claim, "data", &claim("ReadWriteOnce"));
+    model.add_pod_using_claim("a", "node-0");
+    model.settle(&|_| ());
+    // A test expands a claim by writing its capacity.
+    model.edit(&id, |claim| claim["status"]["capacity"]["storage"] = "2Gi".into());
+
+    let modes = json!(["ReadWriteOnce", "ReadWriteMany"]);
+    let volume = model.cluster.ids(Resource::Volume).remove(0);
+    model.edit(&volume, |volume| volume["spec"]["accessModes"] = modes.clone());
+    model.settle(&|_| ());
+    assert_eq!(model.status(&id)["accessModes"], modes);
+    assert_eq!(model.status(&id)["capacity"]["storage"], "2Gi");
+}
