@@ -298,6 +298,18 @@ fn assert_simulation_goes_on(simulated: &Released) {
     for (path, released) in simulated.responses() {
         assert_eq!(get(&path)["metadata"]["uid"], released["metadata"]["uid"], "{path}");
     }
+
+    // A change of the spec makes the kubelet compare each image with the released status.
+    let pods = simulated.responses().into_iter();
+    for (path, released) in pods.filter(|(_, object)| object["status"]["phase"] == "Running") {
+        server.call_ok("PATCH", &path, json!({ "spec": { "activeDeadlineSeconds": 1 << 30 } }));
+        let pod = server.until(&path, |_, pod| pod["status"]["observedGeneration"] == 2);
+        for field in ["containerID", "restartCount", "state"] {
+            let [now, before] = [&pod, &released].map(|it| &it["status"]["containerStatuses"][0]);
+            assert_eq!(now[field], before[field], "{path}");
+        }
+    }
+
     for (resource, count) in [("replicasets", 1), ("controllerrevisions", 2)] {
         assert_eq!(get(&format!("{apps}/{resource}"))["items"].as_array().unwrap().len(), count);
     }

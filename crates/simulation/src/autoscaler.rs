@@ -15,6 +15,8 @@ use crate::{ReconcilePass, Verb, conditions, time};
 const REPEAT_SECONDS: i64 = 15;
 
 const ABLE: &str = "AbleToScale";
+const ACTIVE: &str = "ScalingActive";
+pub(crate) const OWN_CONDITIONS: [&str; 2] = [ABLE, ACTIVE];
 const REJECTED: &str = "FailedUpdateScale";
 const NO_RESOURCE_METRIC: &str = "FailedGetResourceMetric";
 
@@ -85,7 +87,7 @@ fn scale(pass: &mut ReconcilePass<'_>, target: &Object, status: &mut Value) -> V
     let able = "the HPA controller was able to get the target's current scale";
     vec![
         conditions::new(ABLE, true, "SucceededGetScale", able),
-        conditions::new("ScalingActive", false, reason, message),
+        conditions::new(ACTIVE, false, reason, message),
     ]
 }
 

@@ -23,7 +23,7 @@ use crate::references::References;
 use crate::rules::Rules;
 use crate::run::hash;
 use crate::verdicts::SchedulerCache;
-use crate::{Plan, address, autoscaler, volume};
+use crate::{Plan, address, allocatable, autoscaler, volume};
 
 /// A key for looking up objects in the cluster's index. Every `Arc<str>` field is a namespace.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -134,6 +134,9 @@ impl Cluster {
             new.arrival = known.map_or(self.versions, |old| old.arrival);
             if let Some(old) = known {
                 new.reuse_size_and_requests_of(old);
+                if id.resource == Resource::Node {
+                    new.outdated_allocatable = allocatable::find_outdated(old, new);
+                }
             }
         }
 

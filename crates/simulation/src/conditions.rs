@@ -26,7 +26,8 @@ pub(crate) fn new(kind: &str, holds: bool, reason: &str, message: &str) -> Value
     condition
 }
 
-/// Replaces or appends a condition. Its `lastTransitionTime` changes only with its status.
+/// Replaces or appends a condition. Its `lastTransitionTime` changes only with its status, and its
+/// `observedGeneration` only when the status is stamped.
 pub(crate) fn set(status: &mut Value, mut condition: Value, now: &Value) {
     let old = find(status, condition.text("type"));
     let since = if old.text("status") == condition.text("status") {
@@ -35,6 +36,9 @@ pub(crate) fn set(status: &mut Value, mut condition: Value, now: &Value) {
         now
     };
     condition.set("lastTransitionTime", since.clone());
+    if let Some(generation) = old.int("observedGeneration") {
+        condition.set("observedGeneration", generation);
+    }
     match status.items_mut("conditions").find(|old| old.text("type") == condition.text("type")) {
         Some(old) => *old = condition,
         None => status.push_item("conditions", condition),

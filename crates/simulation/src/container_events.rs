@@ -5,9 +5,10 @@ use std::sync::Arc;
 use api::json::Fields;
 use serde_json::Value;
 
+use crate::ReconcilePass;
 use crate::cluster::Index;
+use crate::container_stage::CRASHING;
 use crate::object::Resource;
-use crate::{ReconcilePass, failed_pull};
 
 /// If a pod's owner has more pods than this, the pod's containers get start and stop events only
 /// with `--simulate-pod-events`. Those events double the writes of a rollout. The pods of a
@@ -16,8 +17,8 @@ const PODS_MAX: usize = 100;
 /// Only this many containers of each type (init, regular, ephemeral) get events.
 const CONTAINERS_MAX: usize = 8;
 
-/// Adds the events for containers that start or stop with this status. Restarts get no event, since
-/// a crash loop has no end.
+/// Adds the events for containers that start or stop with this status. Only a restart for a new image
+/// gets events, since a crash loop has no end.
 pub(crate) fn add_for_status(pass: &mut ReconcilePass<'_>, status: &Value) {
     let pod = pass.object;
     let siblings = match pod.controller() {
@@ -28,14 +29,20 @@ pub(crate) fn add_for_status(pass: &mut ReconcilePass<'_>, status: &Value) {
         return;
     }
 
-    let has_run = |container: &Value| !container.is_null() && !failed_pull::is_waiting(container);
     for list in ["initContainerStatuses", "containerStatuses", "ephemeralContainerStatuses"] {
         for (index, new) in status.items(list).iter().enumerate().take(CONTAINERS_MAX) {
             let old = &pod.status()[list][index];
             let name = new.text("name");
+            let is_replaced =
+                new["image"] != old["image"] && new["containerID"] != old["containerID"];
+            if is_replaced && !pod.is_deleted && old["state"].has("running") {
+                let why = format!("Container {name} definition changed, will be restarted");
+                pass.event_on_success("Killing", why);
+            }
+
             if pod.is_deleted && old["state"].has("running") {
                 pass.event_once("Killing", format!("Stopping container {name}"));
-            } else if !pod.is_deleted && has_run(new) && !has_run(old) {
+            } else if !pod.is_deleted && has_run(new) && (is_replaced || !has_run(old)) {
                 let image = new.text("image");
                 let pulled = format!("Container image \"{image:.500}\" already present on machine");
                 pass.event_on_success("Pulled", pulled);
@@ -44,4 +51,9 @@ pub(crate) fn add_for_status(pass: &mut ReconcilePass<'_>, status: &Value) {
             }
         }
     }
+}
+
+fn has_run(container: &Value) -> bool {
+    let waiting = container["state"].get("waiting");
+    !container.is_null() && waiting.is_none_or(|waiting| waiting["reason"] == CRASHING)
 }

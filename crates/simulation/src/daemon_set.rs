@@ -102,7 +102,22 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
     }
 
     let available = count(&placed, |pod| pass.is_available(pod, set));
+    // A `NoSchedule` taint alone removes no pod, but a rollout removes the outdated ones.
+    let untolerated = by_node.iter().filter(|(name, residents)| {
+        let node = cluster.get(Resource::Node, "", name);
+        residents.second.is_none()
+            && !residents.oldest.has_ended
+            && node.is_some_and(|node| demands.allows_node(node, &["NoExecute"]))
+    });
+    let untolerated: Vec<_> = untolerated.map(|(_, residents)| residents.oldest).collect();
+    let mut leaving = untolerated.clone();
+    leaving.retain(|pod| pod.is_active() && !is_updated(pod));
+
     if surges {
+        let surplus = available + count(&leaving, |pod| pass.is_available(pod, set)) - desired;
+        for pod in next_to_replace(pass, leaving, surplus) {
+            pass.delete_pod(pod);
+        }
         for pod in next_to_replace(
             pass,
             outdated,
@@ -113,8 +128,10 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
             }
         }
     } else if rolls {
-        let spare =
-            rolling_update_limit(set, "maxUnavailable", desired).max(1) - (desired - available);
+        let unavailable =
+            desired - available + count(&untolerated, |pod| !pass.is_available(pod, set));
+        let spare = rolling_update_limit(set, "maxUnavailable", desired).max(1) - unavailable;
+        outdated.extend(leaving);
         for pod in next_to_replace(pass, outdated, spare) {
             pass.delete_pod(pod);
         }
@@ -125,7 +142,6 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
     });
 
     pass.set_status(json!({
-        "observedGeneration": set.generation(),
         "desiredNumberScheduled": desired,
         "currentNumberScheduled": placed.len(),
         "updatedNumberScheduled": count(placed.iter().copied(), is_updated),

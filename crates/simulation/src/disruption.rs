@@ -8,6 +8,7 @@ use serde_json::{Map, json};
 use crate::object::{Object, Resource, Round, count, resolve_int_or_percent};
 use crate::{Cluster, ReconcilePass, conditions, time};
 
+pub(crate) const ALLOWED: &str = "DisruptionAllowed";
 /// How long a pod in `status.disruptedPods` counts as unhealthy while it is not yet deleted. This
 /// can be short, because the eviction request itself deletes the pod.
 const EVICTION_SECONDS: i64 = 3;
@@ -53,7 +54,6 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
     let allowed = if expected > 0 { (healthy - desired).max(0) } else { 0 };
 
     let mut status = json!({
-        "observedGeneration": budget.generation(),
         "expectedPods": expected,
         "desiredHealthy": desired,
         "currentHealthy": healthy,
@@ -67,8 +67,7 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
         (_, 0) => "InsufficientPods",
         _ => "SufficientPods",
     };
-    let mut condition = conditions::new("DisruptionAllowed", allowed > 0, reason, "");
-    condition.set("observedGeneration", budget.generation());
+    let mut condition = conditions::new(ALLOWED, allowed > 0, reason, "");
     condition.set("message", "");
     conditions::set(&mut status, condition, &pass.timestamp());
 

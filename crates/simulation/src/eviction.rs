@@ -2,7 +2,6 @@
 //! `DisruptionTarget` condition.
 
 use api::json::Fields;
-use features::Gate;
 use serde_json::Value;
 
 use crate::object::{Object, Resource};
@@ -89,12 +88,8 @@ pub(crate) fn clear_stale_disruption_target(pass: &mut ReconcilePass<'_>) {
     }
 }
 
-fn status_with(pass: &ReconcilePass<'_>, mut condition: Value) -> Value {
-    let pod = pass.object;
-    if pass.cluster.features.on(Gate::PodObservedGenerationTracking) {
-        condition.set("observedGeneration", pod.generation());
-    }
-    let mut status = pod.status().clone();
+fn status_with(pass: &ReconcilePass<'_>, condition: Value) -> Value {
+    let mut status = pass.object.status().clone();
     conditions::set(&mut status, condition, &pass.timestamp());
     status
 }

@@ -22,13 +22,20 @@ pub(crate) fn error(image: &str) -> String {
     )
 }
 
-/// Whether the container with this status waits for its image.
-pub(crate) fn is_waiting(container: &Value) -> bool {
-    matches!(container["state"]["waiting"].text("reason"), FAILED | BACKING_OFF)
+/// Whether the simulation has made the container with this status wait for its image. Early
+/// versions of this server gave no cause in the message.
+pub(crate) fn is_simulated(container: &Value) -> bool {
+    let image = container.text("image");
+    let message = container["state"]["waiting"].text("message");
+    message.ends_with(&error(image)) || message == format!("Back-off pulling image {image:?}")
 }
 
-/// The state of a container whose image cannot be pulled, given its `old` status.
-pub(crate) fn state(image: &str, old: &Value) -> Value {
+/// The state of a container whose image cannot be pulled, given its `old` status. A `reason` other
+/// than the usual one is final.
+pub(crate) fn state(image: &str, reason: Option<&str>, old: &Value) -> Value {
+    if let Some(reason) = reason.filter(|reason| *reason != FAILED) {
+        return json!({ "waiting": { "reason": reason, "message": error(image) } });
+    }
     if old["image"] == image && old["state"]["waiting"]["reason"] == BACKING_OFF {
         return old["state"].clone();
     }
@@ -39,7 +46,7 @@ pub(crate) fn state(image: &str, old: &Value) -> Value {
 pub(crate) fn back_off(
     pass: &mut ReconcilePass<'_>,
     status: &mut Value,
-    outcome: Option<PodOutcome>,
+    outcome: Option<&PodOutcome>,
 ) {
     let stored = pass.object.status();
     for (_, list) in CONTAINER_LISTS {
@@ -68,11 +75,11 @@ fn has_simulated_pull_error(container: &Value) -> bool {
     waiting["reason"] == FAILED && waiting["message"] == error(container.text("image"))
 }
 
-fn is_back_off_due(pass: &mut ReconcilePass<'_>, outcome: Option<PodOutcome>) -> bool {
+fn is_back_off_due(pass: &mut ReconcilePass<'_>, outcome: Option<&PodOutcome>) -> bool {
     let duration = match outcome {
         // If `image-error` is set to last only briefly, leave half of that time for
         // `ImagePullBackOff`.
-        Some(PodOutcome { first: State::ImageError, then: Some((lasts, _)), .. }) => {
+        Some(PodOutcome { first: State::ImageError(_), then: Some((lasts, _)), .. }) => {
             ERR_IMAGE_PULL_DURATION.min(lasts / 2)
         }
         _ => ERR_IMAGE_PULL_DURATION,

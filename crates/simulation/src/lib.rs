@@ -8,6 +8,7 @@
 
 mod address;
 mod affected;
+mod allocatable;
 mod autoscaler;
 mod bounds;
 mod budget;
@@ -15,6 +16,9 @@ mod census;
 mod cluster;
 mod conditions;
 mod container_events;
+mod container_id;
+mod container_stage;
+mod container_status;
 mod content;
 mod credentials;
 mod cron_job;
@@ -29,6 +33,7 @@ mod event;
 mod eviction;
 mod expected;
 mod failed_pull;
+mod generation;
 mod glob;
 #[doc(hidden)]
 pub mod internal;
@@ -38,6 +43,7 @@ mod labels;
 mod local_path;
 mod members;
 mod mounts;
+mod new_image;
 mod node;
 mod node_features;
 mod object;
@@ -198,6 +204,7 @@ impl Controller {
         let mut pass = ReconcilePass {
             cluster,
             object,
+            program: self.program,
             now,
             failure,
             deadline,

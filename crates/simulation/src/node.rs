@@ -4,7 +4,9 @@ use api::json::Fields;
 use serde_json::{Value, json};
 
 use crate::object::{Object, Resource};
-use crate::{Cluster, Millis, ReconcilePass, Verb, address, conditions, eviction, kubelet, time};
+use crate::{
+    Cluster, Millis, ReconcilePass, Verb, address, allocatable, conditions, eviction, kubelet, time,
+};
 
 /// The maximum number of nodes that the server can create at startup.
 pub const NODES_MAX: u32 = 5000;
@@ -50,6 +52,7 @@ fn set_beta_labels(labels: &mut Value) {
 pub(crate) fn register(pass: &mut ReconcilePass<'_>) {
     let mut status = pass.object.status().clone();
     let Some(address) = address::assign(pass) else { return };
+    allocatable::remove_outdated(pass.object, &mut status);
     fill_missing_status(&mut status, pass.object.name(), &address, &pass.timestamp());
     pass.set_status(status);
 }

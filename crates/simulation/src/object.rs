@@ -128,6 +128,8 @@ pub(crate) struct Object {
     /// A sequence number from when the object was first seen. It orders objects with the same
     /// `creationTimestamp`.
     pub(crate) arrival: u64,
+    /// For a node, the extended resources whose `allocatable` has yet to follow their `capacity`.
+    pub(crate) outdated_allocatable: Box<[String]>,
     units: OnceLock<usize>,
     requests: OnceLock<Box<[(String, Quantity)]>>,
 }
@@ -155,6 +157,7 @@ impl Object {
             },
             indexed_label: 0,
             arrival: 0,
+            outdated_allocatable: Box::default(),
             units: OnceLock::new(),
             requests: OnceLock::new(),
             summary: ObjectSummary::of(id.resource, value),

@@ -3,12 +3,12 @@
 use api::json::Fields;
 use serde_json::{Value, json};
 
-use crate::bounds;
 use crate::budget::WriteBudget;
 use crate::cluster::{Cluster, Index};
 use crate::event::{Event, FAILED_SCHEDULING};
 use crate::object::{Object, Resource};
 use crate::time::{self, Millis};
+use crate::{Program, bounds, generation};
 
 /// Only this many writes of a plan get an event. Kubernetes drops events beyond a burst of this
 /// size.
@@ -117,6 +117,7 @@ impl Failure {
 pub(crate) struct ReconcilePass<'a> {
     pub(crate) cluster: &'a Cluster,
     pub(crate) object: &'a Object,
+    pub(crate) program: Program,
     pub(crate) now: Millis,
     pub(crate) failure: Option<&'a Failure>,
     /// The previous plan's deadline.
@@ -189,9 +190,10 @@ impl<'a> ReconcilePass<'a> {
         has_changed
     }
 
-    /// Plans a status update of the reconciled object if `status` differs. Returns whether it
-    /// differs.
-    pub(crate) fn set_status(&mut self, status: Value) -> bool {
+    /// Stamps `status` with the observed generation, and plans a status update of the reconciled
+    /// object if it differs. Returns whether it differs.
+    pub(crate) fn set_status(&mut self, mut status: Value) -> bool {
+        generation::stamp(self, &mut status);
         let has_changed = !is_same(&status, self.object.status());
         if has_changed {
             let fields = self.object.value().as_object().into_iter().flatten();

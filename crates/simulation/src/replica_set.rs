@@ -48,7 +48,6 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
             .all(|(key, value)| pod.labels().value_of(key) == value.as_str())
     });
     let mut status = json!({
-        "observedGeneration": set.generation(),
         "replicas": pods.len(),
         "fullyLabeledReplicas": labeled,
         "readyReplicas": count(&pods, |pod| pod.is_ready()),

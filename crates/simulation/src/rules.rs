@@ -63,6 +63,7 @@ pub struct Rules(Vec<Rule>);
 struct Rule {
     /// The outcome as text. Each `#` is replaced by the next number that the globs capture.
     outcome: String,
+    names_container: bool,
     selectors: Vec<LabelSelector>,
     globs: Vec<(GlobTarget, String)>,
 }
@@ -99,7 +100,10 @@ impl Rules {
         });
         let mut selecting =
             self.0.iter().filter(|rule| rule.selectors.iter().all(|it| it.matches(&labels)));
-        selecting.find_map(|rule| containers.iter().find_map(|texts| rule.outcome(pod, texts)))
+        selecting.find_map(|rule| {
+            let found = containers.iter().find_map(|texts| rule.outcome(pod, texts));
+            found.or_else(|| rule.outcome_by_init_container(pod))
+        })
     }
 }
 
@@ -108,9 +112,12 @@ impl FromStr for Rule {
 
     fn from_str(text: &str) -> Result<Self, StateError> {
         let (outcome, conditions) = text.split_once(" if ").unwrap_or((text, ""));
-        let words = outcome.split(' ').map(|word| if word == DEFAULT { "ready" } else { word });
-        Vec::from_iter(words).join(" ").replace('#', "1").parse::<PodOutcome>()?;
-        let mut rule = Self { outcome: outcome.to_owned(), ..Self::default() };
+        let example: PodOutcome = replace_default(outcome, "ready").replace('#', "1").parse()?;
+        let mut rule = Self {
+            outcome: outcome.to_owned(),
+            names_container: example.container.is_some(),
+            ..Self::default()
+        };
 
         // Split at `and` only if there is a glob condition (`~`). Otherwise the text is a single
         // label selector, in which `and` could be a label value.
@@ -140,7 +147,8 @@ impl FromStr for Rule {
 
 impl Rule {
     /// Returns this rule's outcome for a container with these `texts` (image and command line).
-    /// Returns `None` if a glob does not match, or captures a number that is out of range.
+    /// Returns `None` if a glob does not match or captures a number that is out of range, or if the
+    /// pod lacks the container that the outcome names.
     fn outcome(&self, pod: &Value, texts: &[String; 2]) -> Option<PodOutcome> {
         let mut outcome = self.outcome.clone();
         for (subject, glob) in &self.globs {
@@ -148,8 +156,31 @@ impl Rule {
                 outcome = outcome.replacen('#', number, 1);
             }
         }
-        outcome.replace(DEFAULT, default_state(pod)).parse().ok()
+        let outcome: PodOutcome = replace_default(&outcome, default_state(pod)).parse().ok()?;
+        outcome.fits(pod).then_some(outcome)
     }
+
+    /// The globs are matched against an init container only if the outcome names it.
+    fn outcome_by_init_container(&self, pod: &Value) -> Option<PodOutcome> {
+        if !self.names_container {
+            return None;
+        }
+        pod["spec"].items("initContainers").iter().take(CONTAINERS_MAX).find_map(|container| {
+            let outcome = self.outcome(pod, &image_and_command(container))?;
+            (outcome.container.as_deref() == Some(container.text("name"))).then_some(outcome)
+        })
+    }
+}
+
+/// Replaces the state `default`, but not a container or a reason of that name.
+fn replace_default(outcome: &str, state: &str) -> String {
+    let mut words: Vec<_> = outcome.split(' ').collect();
+    for index in 0..words.len() {
+        if words[index] == DEFAULT && (index == 0 || words[index - 1] == "then") {
+            words[index] = state;
+        }
+    }
+    words.join(" ")
 }
 
 pub(crate) fn default_outcome(pod: &Value) -> PodOutcome {
@@ -167,8 +198,8 @@ fn check_limit(count: usize, most: usize, what: &'static str) -> Result<(), Stat
 fn shell_rules() -> Vec<Rule> {
     let rule = |outcome: &str, glob| Rule {
         outcome: outcome.to_owned(),
-        selectors: Vec::new(),
         globs: vec![(GlobTarget::Command, glob)],
+        ..Rule::default()
     };
     let mut rules = Vec::from(FALSE.map(|glob| rule("exit 1", glob.to_owned())));
     for (outcome, globs) in SHELL_RULES {
@@ -201,8 +232,14 @@ mod tests {
     use super::*;
 
     fn outcome(rules: &str, command: &str) -> Result<Option<PodOutcome>, StateError> {
-        let containers = json!([{ "image": "proxy" }, { "image": "my/db:7", "args": [command] }]);
-        let pod = json!({ "metadata": { "labels": { "app": "db" } }, "spec": { "containers": containers } });
+        let spec = json!({
+            "initContainers": [{ "name": "init-1", "image": "setup:1" }],
+            "containers": [
+                { "name": "default", "image": "proxy" },
+                { "name": "db", "image": "my/db:7", "args": [command] },
+            ],
+        });
+        let pod = json!({ "metadata": { "labels": { "app": "db" } }, "spec": spec });
         Ok(rules.parse::<Rules>()?.outcome(&pod))
     }
 
@@ -211,12 +248,12 @@ mod tests {
         let long = format!("ready if image~{}", "*".repeat(257));
         for (rules, expected) in [
             ("exit 3 if app=web; unready if app in (db, cache); ready", Ok(Some(State::Unready))),
-            (" exit  255\tif app ;\r\n", Ok(Some(State::Exit(255)))),
+            (" exit  255\tif app ;\r\n", Ok(Some(State::Exit(255, None)))),
             ("ready if !app", Ok(None)),
             ("ready if app in ( and , db)", Ok(Some(State::Ready))),
-            ("exit # if image ~ */db:# and app=db and command~run", Ok(Some(State::Exit(7)))),
+            ("exit # if image ~ */db:# and app=db and command~run", Ok(Some(State::Exit(7, None)))),
             ("ready if image~proxy and command~run; ready if image~* and !app", Ok(None)),
-            ("default if image~proxy; unready", Ok(Some(State::Exit(0)))),
+            ("default if image~proxy; unready", Ok(Some(State::Exit(0, None)))),
             ("ready; exit 256", Err(StateError::ExitCode("256".to_owned()))),
             ("ready if", Err(StateError::Unknown("ready if".to_owned()))),
             ("ready for 5s", Err(StateError::Timed("5s".to_owned()))),
@@ -235,6 +272,34 @@ mod tests {
         }
 
         assert!(matches!(outcome("ready if a in b", ""), Err(StateError::Selector(_))));
+    }
+
+    #[test]
+    fn a_rule_that_names_a_container_matches_only_pods_that_have_it() {
+        for (rules, expected) in [
+            ("exit 1 in web; exit 137 as OOMKilled in db", "exit 137 as OOMKilled in db"),
+            ("unready in default for 1s then default", "unready for 1000ms then exit 0 in default"),
+            (
+                "ready for 1s then exit 1 in db stops in 2s",
+                "ready for 1000ms then exit 1 in db stops in 2000ms",
+            ),
+            ("image-error in init-# if image~setup:#", "image-error in init-1"),
+            ("image-error in init-1 if image~proxy", "image-error in init-1"),
+            ("exit 1 in db if image~setup:*; exit 2 if image~setup:*; ready", "ready"),
+        ] {
+            let found = outcome(rules, "run").unwrap().unwrap();
+            assert_eq!(found.to_string(), expected);
+            assert_eq!(expected.parse(), Ok(found));
+        }
+
+        for (rules, error) in [
+            ("ready as Fine", StateError::Reason("ready as Fine".to_owned())),
+            ("exit 1 as Out_Of", StateError::Reason("exit 1 as Out_Of".to_owned())),
+            ("exit 1 in db as Late", StateError::Container("db as Late".to_owned())),
+            ("ready in a for 1s then exit 1 in b", StateError::Container("a and b".to_owned())),
+        ] {
+            assert_eq!(outcome(rules, "run"), Err(error));
+        }
     }
 
     #[test]

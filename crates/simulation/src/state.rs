@@ -4,27 +4,37 @@
 use std::fmt;
 use std::str::FromStr;
 
+use api::json::Fields;
+use serde_json::Value;
+use validation::format::{Unit, dns_label};
+
 use crate::Millis;
 
 pub(crate) const ANNOTATION: &str = "simulation.apiserver.test/state";
 /// The annotation whose value is a pod's log.
 pub const LOG_ANNOTATION: &str = "simulation.apiserver.test/log";
 
-/// The simulated state of a pod's containers, which all behave alike.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+/// The reason of the Warning event about a state that cannot be simulated.
+pub(crate) const INVALID_STATE: &str = "InvalidSimulationState";
+const REASON_BYTES_MAX: usize = 64;
+
+/// The simulated state of a container. A failure may have a reason that replaces the usual one.
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum State {
     Ready,
     Unready,
-    ImageError,
-    Exit(u8),
+    ImageError(Option<String>),
+    Exit(u8, Option<String>),
 }
 
 /// A pod's simulated behaviour over time, parsed from
-/// `STATE [for DURATION then STATE] [stops in DURATION]`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+/// `STATE [for DURATION then STATE] [stops in DURATION]`. Either state may end in `in CONTAINER`.
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct PodOutcome {
     pub(crate) first: State,
     pub(crate) then: Option<(Millis, State)>,
+    /// The container that both states are for. `None` means all regular containers and sidecars.
+    pub(crate) container: Option<String>,
     /// How long running containers take to stop once their pod is deleted.
     pub(crate) stops_in: Millis,
 }
@@ -37,6 +47,14 @@ pub enum StateError {
     Unknown(String),
     #[error("the exit code \"{0:.100}\" is not a number from 0 to 255")]
     ExitCode(String),
+    #[error(
+        "\"{0:.100}\" is not like \"exit 137 as OOMKilled\" or \"image-error as InvalidImageName\""
+    )]
+    Reason(String),
+    #[error("\"in {0:.100}\" does not name one container")]
+    Container(String),
+    #[error("the pod has no container or init container named \"{0}\"")]
+    NoSuchContainer(String),
     #[error("the label selector is invalid: {0:.500}")]
     Selector(String),
     #[error("\"for {0:.100}\" is not like \"for 5s then ready\"")]
@@ -55,32 +73,54 @@ impl FromStr for State {
     type Err = StateError;
 
     fn from_str(text: &str) -> Result<Self, StateError> {
-        match text.split_whitespace().collect::<Vec<_>>()[..] {
+        let (state, reason) = split_clause(text, " as ");
+        let invalid_reason = || StateError::Reason(text.to_owned());
+        if !reason.is_none_or(is_reason) {
+            return Err(invalid_reason());
+        }
+
+        let reason = reason.map(str::to_owned);
+        match state.split_whitespace().collect::<Vec<_>>()[..] {
+            ["ready" | "unready"] if reason.is_some() => Err(invalid_reason()),
             ["ready"] => Ok(Self::Ready),
             ["unready"] => Ok(Self::Unready),
-            ["image-error"] => Ok(Self::ImageError),
-            ["exit", code] => {
-                code.parse().map(Self::Exit).map_err(|_| StateError::ExitCode(code.to_owned()))
-            }
+            ["image-error"] => Ok(Self::ImageError(reason)),
+            ["exit", code] => match code.parse() {
+                Ok(code) => Ok(Self::Exit(code, reason)),
+                Err(_) => Err(StateError::ExitCode(code.to_owned())),
+            },
             _ => Err(StateError::Unknown(text.trim().to_owned())),
         }
     }
 }
 
+/// Splits off the clause that begins with `keyword`, if there is one.
+fn split_clause<'a>(text: &'a str, keyword: &str) -> (&'a str, Option<&'a str>) {
+    text.split_once(keyword).map_or((text, None), |(rest, clause)| (rest, Some(clause)))
+}
+
+fn is_reason(text: &str) -> bool {
+    text.len() <= REASON_BYTES_MAX && text.bytes().all(|byte| byte.is_ascii_alphanumeric())
+}
+
 impl fmt::Display for State {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Ready => out.write_str("ready"),
-            Self::Unready => out.write_str("unready"),
-            Self::ImageError => out.write_str("image-error"),
-            Self::Exit(code) => write!(out, "exit {code}"),
+            Self::Ready => out.write_str("ready")?,
+            Self::Unready => out.write_str("unready")?,
+            Self::ImageError(_) => out.write_str("image-error")?,
+            Self::Exit(code, _) => write!(out, "exit {code}")?,
         }
+        if let Self::ImageError(Some(reason)) | Self::Exit(_, Some(reason)) = self {
+            write!(out, " as {reason}")?;
+        }
+        Ok(())
     }
 }
 
 impl From<State> for PodOutcome {
     fn from(first: State) -> Self {
-        Self { first, then: None, stops_in: 0 }
+        Self { first, then: None, container: None, stops_in: 0 }
     }
 }
 
@@ -91,13 +131,26 @@ impl FromStr for PodOutcome {
         let text = collapse_whitespace(text);
         let (text, stop) = text.split_once(" stops in ").unwrap_or((&text, "0s"));
         let stops_in = millis(stop).ok_or_else(|| StateError::Stop(stop.to_owned()))?;
-        let Some((first, rest)) = text.split_once(" for ") else {
-            return Ok(Self { first: text.parse()?, then: None, stops_in });
-        };
-        let invalid = || StateError::Timed(rest.to_owned());
-        let (duration, next) = rest.split_once(" then ").ok_or_else(invalid)?;
-        let lasts = millis(duration).ok_or_else(invalid)?;
-        Ok(Self { first: first.parse()?, then: Some((lasts, next.parse()?)), stops_in })
+
+        let (first, timed) = split_clause(text, " for ");
+        let (first, mut container) = split_clause(first, " in ");
+        let mut outcome = Self { stops_in, ..Self::from(first.parse::<State>()?) };
+        if let Some(timed) = timed {
+            let invalid = || StateError::Timed(timed.to_owned());
+            let (duration, next) = timed.split_once(" then ").ok_or_else(invalid)?;
+            let (next, named) = split_clause(next, " in ");
+            outcome.then = Some((millis(duration).ok_or_else(invalid)?, next.parse()?));
+            if let Some((one, other)) = container.zip(named).filter(|(one, other)| one != other) {
+                return Err(StateError::Container(format!("{one} and {other}")));
+            }
+            container = container.or(named);
+        }
+
+        if let Some(name) = container.filter(|name| !dns_label(name, Unit::Bytes).is_empty()) {
+            return Err(StateError::Container(name.to_owned()));
+        }
+        outcome.container = container.map(str::to_owned);
+        Ok(outcome)
     }
 }
 
@@ -106,25 +159,28 @@ fn millis(duration: &str) -> Option<Millis> {
     Some(nanos / 1_000_000)
 }
 
-impl PodOutcome {
-    /// Encodes the outcome as the suffix of a container ID. Rules are read only when a pod starts,
-    /// so the status must keep their result across a restart of the server.
-    pub(crate) fn container_id_suffix(self) -> String {
-        let Self { first, then, stops_in } = self;
-        let then = then.map(|(lasts, next)| format!(" for {lasts}ms then {next}"));
-        let stop = (stops_in > 0).then(|| format!(" stops in {stops_in}ms"));
-        match (first, String::from_iter(then.into_iter().chain(stop))) {
-            (_, times) if !times.is_empty() => format!("-state-{first}{times}").replace(' ', "_"),
-            (State::Exit(code), _) => format!("-exit-{code}"),
-            _ => String::new(),
+impl fmt::Display for PodOutcome {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(out, "{}", self.first)?;
+        if let Some((lasts, next)) = &self.then {
+            write!(out, " for {lasts}ms then {next}")?;
         }
+        if let Some(container) = &self.container {
+            write!(out, " in {container}")?;
+        }
+        if self.stops_in > 0 {
+            write!(out, " stops in {}ms", self.stops_in)?;
+        }
+        Ok(())
     }
+}
 
-    pub(crate) fn of_container_id(id: &str) -> Option<Self> {
-        match id.split_once("-state-") {
-            Some((_, timed)) => timed.replace('_', " ").parse().ok(),
-            None => Some(State::Exit(id.split_once("-exit-")?.1.parse().ok()?).into()),
-        }
+impl PodOutcome {
+    /// Whether the pod has the container that this outcome names, if it names one.
+    pub(crate) fn fits(&self, pod: &Value) -> bool {
+        let Some(name) = &self.container else { return true };
+        let lists = ["containers", "initContainers"].map(|list| pod["spec"].items(list));
+        lists.into_iter().flatten().any(|container| container.text("name") == name)
     }
 }
 

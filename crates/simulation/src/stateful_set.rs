@@ -308,11 +308,12 @@ impl StatefulSetPods<'_> {
         };
         let replicas = count(pods(), |_| true);
         let ready = count(pods(), |pod| pod.is_ready());
-        let is_rolled = self.uses_rolling_update()
+        // Before Kubernetes 1.37, an update with `OnDelete` never finishes.
+        let is_rolled = (self.uses_rolling_update()
+            || pass.cluster.features.release().includes("1.37"))
             && [replicas, ready, of(self.update)] == [self.set.replicas(); 3];
         let current = if is_rolled { self.update } else { self.current };
         json!({
-            "observedGeneration": self.set.generation(),
             "replicas": replicas,
             "readyReplicas": ready,
             "availableReplicas": count(pods(), |pod| pass.is_available(pod, self.set)),

@@ -123,7 +123,7 @@ pub(crate) struct PodSummary {
     pub(crate) awaits_resize: bool,
     /// The restarts of all its containers, including init containers.
     pub(crate) restarts: i64,
-    /// When the first container in `containerStatuses` ended.
+    /// When the last of its containers ended. Init containers count only if the pod has failed.
     pub(crate) finished: Option<Millis>,
 }
 
@@ -132,7 +132,6 @@ impl PodSummary {
         let spec = pod.member("spec");
         let status = pod.member("status");
         let containers = status.items("containerStatuses");
-        let first_state = containers.first().unwrap_or_default().member("state");
         let named_ports = ports(spec).filter(|port| port.has("name")).filter_map(|port| {
             let [name, protocol] = ["name", "protocol"].map(|field| port.text(field).into());
             Some(NamedPort { name, protocol, number: port.int("containerPort")? })
@@ -167,9 +166,16 @@ impl PodSummary {
                 .chain(status.items("initContainerStatuses"))
                 .map(|container| number(container, "restartCount"))
                 .sum(),
-            finished: time::parse(first_state.member("terminated").member("finishedAt")),
+            finished: last_container_end(status),
         }
     }
+}
+
+fn last_container_end(status: &Value) -> Option<Millis> {
+    let has_failed = status.text("phase") == "Failed";
+    let init = if has_failed { status.items("initContainerStatuses") } else { &[] };
+    let states = status.items("containerStatuses").iter().chain(init).map(|it| it.member("state"));
+    states.filter_map(|state| time::parse(state.member("terminated").member("finishedAt"))).max()
 }
 
 fn claims(pod: &Value) -> impl Iterator<Item = Box<str>> {

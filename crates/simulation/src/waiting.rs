@@ -15,7 +15,7 @@ use crate::event::FAILED_SCHEDULING;
 use crate::repulsion::AntiAffinityFilter;
 use crate::run::hash;
 use crate::verdicts::RequirementHashes;
-use crate::{Id, Millis, ReconcilePass, conditions, scheduler, time};
+use crate::{Id, Millis, ReconcilePass, conditions, generation, scheduler, time};
 
 /// kube-scheduler's shortest and longest back-off.
 const BACKOFF_MIN: Millis = 1000;
@@ -106,13 +106,13 @@ impl Round {
     }
 }
 
-/// Writes the pod's `Unschedulable` condition and event: at once the first time, and later only
+/// Writes the pod's `Unschedulable` condition and event: at once for a new spec, and later only
 /// after a back-off. `plan.deadline` carries the time of the last report to the next plan.
 pub(crate) fn report_unschedulable(pass: &mut ReconcilePass<'_>, message: String) {
     let pod = pass.object;
     let shown = conditions::find(pod.status(), "PodScheduled");
     pass.plan.deadline = pass.deadline;
-    if pod.pod.is_unschedulable {
+    if pod.pod.is_unschedulable && !generation::needs_stamp(pass, shown) {
         let since = time::parse(&shown["lastTransitionTime"]).unwrap_or(0);
         let due = pass.deadline.map(|last| last + backoff(pass.cluster, last - since));
         if shown.text("message") == message || due.is_some_and(|due| !pass.has_reached(due)) {

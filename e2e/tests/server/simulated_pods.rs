@@ -4,11 +4,14 @@ use std::io::{BufRead as _, BufReader};
 
 use e2e::case::Call;
 use e2e::http::Timeouts;
+use eventually::wait_for;
 use serde_json::{Value, json};
 use tungstenite::Message;
 use tungstenite::client::IntoClientRequest as _;
 
 use crate::support::{PODS, Requests as _, Running};
+
+const STATE: &str = "simulation.apiserver.test/state";
 
 fn start() -> Running {
     Running::with(&[
@@ -28,7 +31,7 @@ fn pod(name: &str, image: &str, annotations: &Value) -> Value {
 #[test]
 fn a_failed_pull_is_reported_before_its_back_off() {
     let server = start();
-    let state = json!({ "simulation.apiserver.test/state": "image-error" });
+    let state = json!({ STATE: "image-error" });
     let pods = [pod("by-rule", "app:typo", &json!({})), pod("by-annotation", "app", &state)];
     for created in pods.map(|pod| server.create(PODS, pod)) {
         let name = created["metadata"]["name"].as_str().unwrap();
@@ -76,5 +79,79 @@ fn a_log_is_followed_over_a_web_socket() {
         assert_eq!(socket.read().unwrap(), second);
         assert_eq!(server.delete(&path).0, 200);
         assert!(socket.read().unwrap().is_close());
+    }
+}
+
+#[test]
+fn the_rule_of_the_guide_triggers_a_pod_failure_policy_by_container_name() {
+    const JOBS: &str = "/apis/batch/v1/namespaces/default/jobs";
+    let guide = include_str!("../../../docs/guide/simulation.md");
+    let (_, example) = guide.split_once("`containerName: sidecar`").unwrap();
+    let rule = example.split('\'').nth(1).unwrap();
+    let server = start();
+    let annotations = json!({ "metadata": { "annotations": { STATE: rule } } });
+    server.call_ok("PATCH", "/api/v1/namespaces/default", annotations);
+
+    for (name, second, policy_for, reason) in [
+        ("named", "sidecar", "sidecar", "PodFailurePolicy"),
+        ("other-name", "sidecar", "main", "BackoffLimitExceeded"),
+        ("no-sidecar", "helper", "helper", "CompletionsReached"),
+    ] {
+        let codes = json!({ "containerName": policy_for, "operator": "In", "values": [137] });
+        let containers = ["main", second].map(|name| json!({ "name": name, "image": "app" }));
+        let spec = json!({
+            "backoffLimit": 1,
+            "podFailurePolicy": { "rules": [{ "action": "FailJob", "onExitCodes": codes }] },
+            "template": { "spec": { "restartPolicy": "Never", "containers": containers } },
+        });
+        server.create(JOBS, json!({ "metadata": { "name": name }, "spec": spec }));
+        let job = server
+            .until(&format!("{JOBS}/{name}"), |_, job| job["status"]["conditions"][1].is_object());
+        assert_eq!(job["status"]["conditions"][1]["reason"], reason, "{job}");
+    }
+}
+
+#[test]
+fn the_table_of_pods_shows_a_failed_init_container() {
+    let server = start();
+    for (name, state, policy, shown) in [
+        ("a", "exit 1 in init-db", "Never", "Init:Error"),
+        ("b", "exit 1 in init-db", "Always", "Init:CrashLoopBackOff"),
+        ("c", "image-error in init-db", "Always", "Init:ImagePullBackOff"),
+    ] {
+        let mut pod = pod(name, "app", &json!({ STATE: state }));
+        pod["spec"]["restartPolicy"] = policy.into();
+        pod["spec"]["initContainers"] = json!([{ "name": "init-db", "image": "setup" }]);
+        server.create(PODS, pod);
+
+        let table = Call::of("GET", format!("{PODS}/{name}"))
+            .with_header("Accept", "application/json;as=Table;v=v1;g=meta.k8s.io");
+        wait_for(shown).until(|| server.call(&table).1, |it| it["rows"][0]["cells"][2] == shown);
+        let (code, refusal) = server.get(&format!("{PODS}/{name}/log"));
+        assert_eq!(code, 400);
+        assert!(refusal["message"].as_str().unwrap().ends_with("start: PodInitializing"));
+    }
+}
+
+#[test]
+fn a_corrected_image_starts_and_a_new_one_restarts() {
+    let server = start();
+    let path = format!("{PODS}/a");
+    server.create(PODS, pod("a", "app:typo", &json!({})));
+    server.until(&path, |_, pod| pod["status"]["startTime"].is_string());
+    for (generation, image, restarts) in [(2, "app:1", 0), (3, "app:2", 1)] {
+        let containers = json!([{ "name": "main", "image": image }]);
+        server.call_ok("PATCH", &path, json!({ "spec": { "containers": containers } }));
+
+        let pod = server.until(&path, |_, pod| pod["status"]["observedGeneration"] == generation);
+        let container = &pod["status"]["containerStatuses"][0];
+        assert_eq!(
+            (&container["image"], &container["restartCount"]),
+            (&image.into(), &restarts.into())
+        );
+        for condition in pod["status"]["conditions"].as_array().unwrap() {
+            assert_eq!(condition["status"], "True", "{condition}");
+            assert_eq!(condition["observedGeneration"], generation, "{condition}");
+        }
     }
 }

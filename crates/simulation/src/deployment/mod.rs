@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use self::rollout::{ReplicaCounts, RolloutLimits};
 use crate::object::{Object, Resource, count, number};
 use crate::summary::LAST_APPLIED;
-use crate::{ReconcilePass, Verb};
+use crate::{ReconcilePass, Verb, generation};
 
 const HASH: &str = "pod-template-hash";
 const REVISION: &str = "deployment.kubernetes.io/revision";
@@ -82,7 +82,7 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
         }
     }
 
-    let status = status::of(pass, &sets, sizes.iter().map(|size| size.replicas).sum(), creates);
+    let mut status = status::of(pass, &sets, sizes.iter().map(|size| size.replicas).sum(), creates);
     if pass.plan.writes.is_empty()
         && !deployment.is_deleted
         && (is_paused || status::is_complete(deployment, &status))
@@ -96,6 +96,7 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
         // generation.
         let mut object = deployment.value().clone();
         object["metadata"].ensure("annotations").set(REVISION, revision);
+        generation::stamp(pass, &mut status);
         object.set("status", status);
         pass.write(Verb::UpdateStatus, Resource::Deployment, object);
     } else {

@@ -29,7 +29,6 @@ pub(super) fn of(
     let available = sum("availableReplicas");
 
     let mut status = json!({
-        "observedGeneration": deployment.generation(),
         "replicas": sum("replicas"),
         "updatedReplicas": sets.new.map_or(0, |new| number(new.status(), "replicas")),
         "readyReplicas": sum("readyReplicas"),

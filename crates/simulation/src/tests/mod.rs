@@ -10,6 +10,7 @@ mod hard_rules;
 mod job_failures;
 mod large;
 mod limits;
+mod named_containers;
 mod outages;
 mod references;
 mod resizes;

@@ -1,9 +1,10 @@
-//! A pod is resized only if its node has room.
+//! A pod is resized only if its node has room, and a node's room follows its capacity.
 
+use api::json::Fields;
 use serde_json::{Value, json};
 
 use super::ClusterModel;
-use crate::{Id, conditions, resize};
+use crate::{Id, Resource, conditions, resize};
 
 fn containers(cpu: &str) -> Value {
     json!([{ "name": "c", "resources": { "requests": { "cpu": cpu } } }])
@@ -44,4 +45,28 @@ fn a_pod_keeps_its_old_allocation_while_its_resize_is_pending() {
     assert_eq!(resize_to(&mut model, &first, "24"), json!(["Deferred", "12"]));
     assert_eq!(resize_to(&mut model, &second, "24"), json!(["Deferred", "12"]));
     assert_eq!(resize_to(&mut model, &second, "20"), json!([null, "20"]));
+}
+
+#[test]
+fn an_allocatable_extended_resource_follows_its_capacity_unless_it_was_written_by_hand() {
+    const GPU: &str = "example.com/gpu";
+    let mut model = ClusterModel::new(0);
+    let node = Resource::Node.id("", "node-0");
+    for (writes, expected) in [
+        (&[("capacity", Some("4"))][..], Some("4")),
+        (&[("capacity", Some("8"))], Some("8")),
+        (&[("capacity", Some("6")), ("capacity", Some("5"))], Some("5")),
+        (&[("capacity", None)], None),
+        (&[("capacity", Some("4")), ("allocatable", Some("1"))], Some("1")),
+        (&[("capacity", Some("8"))], Some("1")),
+    ] {
+        for (list, amount) in writes {
+            model.edit(&node, |node| match amount {
+                Some(amount) => node["status"][list].set(GPU, *amount),
+                None => drop(node["status"][list].take_member(GPU)),
+            });
+        }
+        model.settle(&|_| ());
+        assert_eq!(model.status(&node)["allocatable"][GPU].as_str(), expected, "{writes:?}");
+    }
 }

@@ -328,3 +328,43 @@ fn per_index_retry_counts_survive_pod_deletions_and_server_restarts() {
         assert_eq!(conditions::find(status, "Failed")["reason"], "FailedIndexes");
     }
 }
+
+#[test]
+fn a_rollout_removes_the_daemon_from_a_node_that_it_no_longer_tolerates() {
+    let surge = json!({ "rollingUpdate": { "maxSurge": 1, "maxUnavailable": 0 } });
+    for (strategy, left) in [(json!({}), 2), (surge, 2), (json!({ "type": "OnDelete" }), 4)] {
+        let mut model = ClusterModel::new(0);
+        let id = model.add_workload(Resource::DaemonSet, json!({ "updateStrategy": strategy }));
+        model.settle(&|_| ());
+        for node in ["node-0", "node-2"] {
+            let taints = json!([{ "key": "dedicated", "effect": "NoSchedule" }]);
+            model.edit(&Resource::Node.id("", node), |it| it["spec"]["taints"] = taints);
+        }
+        model.settle(&|_| ());
+        assert_eq!(model.ready_pods(), 4, "{strategy}");
+
+        model.set_image(&id, "1");
+        model.settle(&|model| assert!(model.ready_pods() >= 1));
+        assert_eq!(model.count_pods(|_| true), left, "{strategy}");
+        assert_eq!(number(model.status(&id), "numberMisscheduled"), left - 2, "{strategy}");
+    }
+}
+
+#[test]
+fn since_1_37_an_update_with_on_delete_finishes() {
+    for (release, finishes) in [(Release::all().next().unwrap(), false), (Release::LATEST, true)] {
+        let mut model = ClusterModel::new(0);
+        model.cluster.features = Features::of(release);
+        let spec = json!({ "replicas": 2, "updateStrategy": { "type": "OnDelete" } });
+        let id = model.add_workload(Resource::StatefulSet, spec);
+        model.settle(&|_| ());
+        model.set_image(&id, "1");
+        for (pod, is_finished) in [("a-0", false), ("a-1", finishes)] {
+            model.settle(&|_| ());
+            model.delete(&Resource::Pod.id("n", pod), true);
+            model.settle(&|_| ());
+            let status = model.status(&id);
+            assert_eq!(status["currentRevision"] == status["updateRevision"], is_finished);
+        }
+    }
+}

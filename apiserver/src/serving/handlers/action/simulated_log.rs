@@ -52,6 +52,9 @@ pub(super) fn of(call: &ResourceRequest, mut pod: Value) -> Result<Body, Status>
     } else if state["waiting"]["reason"] == "ImagePullBackOff" {
         let why = format!("{named} is waiting to start: trying and failing to pull image");
         return Err(Status::bad_request(why));
+    } else if state.has("waiting") && previous.is_null() {
+        let why = format!("{named} is waiting to start: {}", state["waiting"].text("reason"));
+        return Err(Status::bad_request(why));
     } else {
         state.get("running").or(state.get("terminated")).unwrap_or(previous)
     };
