@@ -16,6 +16,7 @@ mod references;
 mod resizes;
 mod restarts;
 mod scale;
+mod spec_changes;
 mod timed;
 mod volumes;
 mod waiting;
