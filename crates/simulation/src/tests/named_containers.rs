@@ -294,7 +294,7 @@ fn a_change_of_another_field_restarts_no_container() {
             status.set("image", "docker.io/library/app:1");
         },
         |status, _| {
-            *status = json!({ "name": "main", "image": "other", "containerID": "containerd://0" })
+            *status = json!({ "name": "main", "image": "other", "containerID": "containerd://0" });
         },
         |status, _| *status = json!({ "name": "main", "image": "other", "state": { "waiting": { "reason": "ErrImagePull" } } }),
     ];
@@ -306,7 +306,8 @@ fn a_change_of_another_field_restarts_no_container() {
         let before = model.status(&id)["containerStatuses"].clone();
         model.edit(&id, |pod| pod["spec"]["tolerations"] = json!([{ "operator": "Exists" }]));
         model.settle(&|_| ());
-        assert_eq!(model.status(&id)["observedGeneration"], 2);
+        let generation = model.cluster.object(&id).unwrap().generation();
+        assert_eq!(model.status(&id)["observedGeneration"], generation);
         assert_eq!(model.status(&id)["containerStatuses"], before);
     }
 }
