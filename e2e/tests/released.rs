@@ -36,7 +36,7 @@ struct Released {
     is_encrypted: bool,
 }
 
-const SIMULATED: [Released; 8] = [
+const SIMULATED: [Released; 9] = [
     Released::new("release-0.1.2/simulated", 367, 39),
     Released::new("release-0.1.3/simulated", 422, 42),
     Released::new("release-0.1.4/simulated", 420, 42),
@@ -45,8 +45,9 @@ const SIMULATED: [Released; 8] = [
     Released::new("release-0.1.7/simulated", 421, 42),
     Released::new("release-0.1.8/simulated", 424, 42),
     Released::new("release-0.1.9/simulated", 420, 42),
+    Released::new("release-0.1.10/simulated", 425, 42),
 ];
-const ON_SLED: [Released; 26] = [
+const ON_SLED: [Released; 29] = [
     Released::new("release-0.1.0", 267, 15),
     Released::new("release-0.1.1", 255, 17),
     Released::new("release-0.1.2", 254, 17),
@@ -65,6 +66,8 @@ const ON_SLED: [Released; 26] = [
     Released::new("release-0.1.8/encrypted", 256, 17).encrypted(),
     Released::new("release-0.1.9", 256, 17),
     Released::new("release-0.1.9/encrypted", 256, 17).encrypted(),
+    Released::new("release-0.1.10", 257, 17),
+    Released::new("release-0.1.10/encrypted", 257, 17).encrypted(),
     SIMULATED[0],
     SIMULATED[1],
     SIMULATED[2],
@@ -73,6 +76,7 @@ const ON_SLED: [Released; 26] = [
     SIMULATED[5],
     SIMULATED[6],
     SIMULATED[7],
+    SIMULATED[8],
 ];
 
 impl Released {
@@ -334,6 +338,7 @@ fn every_released_command_has_its_flags() {
         include_str!("../data/release-0.1.7/flags.txt"),
         include_str!("../data/release-0.1.8/flags.txt"),
         include_str!("../data/release-0.1.9/flags.txt"),
+        include_str!("../data/release-0.1.10/flags.txt"),
     ];
 
     let mut commands = BTreeMap::<&str, BTreeSet<&str>>::new();
@@ -365,7 +370,7 @@ mod etcd {
 
     use super::*;
 
-    const ON_ETCD: [Released; 17] = [
+    const ON_ETCD: [Released; 19] = [
         Released::new("release-0.1.1/etcd", 259, 17),
         Released::new("release-0.1.2/etcd", 260, 17),
         Released::new("release-0.1.2/etcd-encrypted", 260, 17).encrypted(),
@@ -381,17 +386,20 @@ mod etcd {
         Released::new("release-0.1.7/etcd-encrypted", 267, 17).encrypted(),
         Released::new("release-0.1.8/etcd", 266, 17),
         Released::new("release-0.1.8/etcd-encrypted", 266, 17).encrypted(),
-        // These two also have a compressed value.
+        // From here on, they also have a compressed value.
         Released::new("release-0.1.9/etcd", 272, 18),
         Released::new("release-0.1.9/etcd-encrypted", 270, 18).encrypted(),
+        Released::new("release-0.1.10/etcd", 272, 18),
+        Released::new("release-0.1.10/etcd-encrypted", 270, 18).encrypted(),
     ];
-    const IN_CLUSTER_MODE: [Released; 6] = [
+    const IN_CLUSTER_MODE: [Released; 7] = [
         Released::new("release-0.1.4/etcd-cluster", 270, 26),
         Released::new("release-0.1.5/etcd-cluster", 280, 26),
         Released::new("release-0.1.6/etcd-cluster", 278, 26),
         Released::new("release-0.1.7/etcd-cluster", 271, 26),
         Released::new("release-0.1.8/etcd-cluster", 279, 26),
         Released::new("release-0.1.9/etcd-cluster", 274, 26),
+        Released::new("release-0.1.10/etcd-cluster", 271, 26),
     ];
 
     /// Starts an etcd from the released snapshot. Returns the process and its client URL.
