@@ -12,12 +12,15 @@ use serde_json::Value;
 /// The field name that `descriptions.txt` uses for the description of the type itself.
 const OF_TYPE: &str = ".";
 
-/// The entries of `descriptions.txt`, by type and field name.
-static DESCRIPTIONS: LazyLock<BTreeMap<(&str, &str), &str>> = LazyLock::new(|| entries().collect());
+const TEXT: &str = include_str!("../../data/descriptions.txt");
 
-fn entries() -> impl Iterator<Item = ((&'static str, &'static str), &'static str)> {
-    include_str!("../../data/descriptions.txt").split("\n[").skip(1).flat_map(|section| {
-        let (types, lines) = section.split_once("]\n").unwrap_or_default();
+/// The entries of `descriptions.txt`, by type and field name.
+static DESCRIPTIONS: LazyLock<BTreeMap<(&str, &str), &str>> =
+    LazyLock::new(|| entries(TEXT).collect());
+
+fn entries(text: &str) -> impl Iterator<Item = ((&str, &str), &str)> {
+    text.split("\n[").skip(1).flat_map(|section| {
+        let (types, lines) = section.split_once(']').unwrap_or_default();
         let lines = lines.lines().filter(|line| !line.starts_with('#'));
         lines
             .filter_map(|line| line.split_once(' '))
@@ -254,7 +257,7 @@ mod tests {
 
     #[test]
     fn every_line_describes_a_recorded_field_once() {
-        assert_eq!(entries().count(), DESCRIPTIONS.len());
+        assert_eq!(entries(TEXT).count(), DESCRIPTIONS.len());
         let mut unknown = DESCRIPTIONS.clone();
         for type_def in types::of_any_release() {
             let name = short_name(&type_def.openapi_name);
@@ -263,6 +266,11 @@ mod tests {
             }
         }
         assert_eq!(Vec::from_iter(unknown.into_keys()), []);
+    }
+
+    #[test]
+    fn carriage_returns_change_no_description() {
+        assert!(entries(&TEXT.replace('\n', "\r\n")).eq(entries(TEXT)));
     }
 
     #[test]
