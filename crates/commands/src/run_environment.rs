@@ -2,8 +2,8 @@
 //! points a client at another cluster, or causes a shell or `make` to set such a variable. Requests
 //! to the server bypass any HTTP proxy.
 //!
-//! The pytest plugin does the same in `_environment.py` and `_proxies.py`. Its package has the
-//! data files that both implementations use.
+//! The pytest plugin does the same in `_environment.py` and `_proxies.py`. Its package has copies
+//! of the files in `data`, and a test keeps them equal.
 
 use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
@@ -14,11 +14,9 @@ use std::path::{Path, PathBuf};
 
 use system::shell;
 
-const CLUSTER_VARIABLES: &str =
-    include_str!("../../../packaging/python/pytest_apiserver/cluster_variables.txt");
-const START_UP_FILE: &str =
-    include_str!("../../../packaging/python/pytest_apiserver/keep_cluster.sh");
-const MAKEFILE: &str = include_str!("../../../packaging/python/pytest_apiserver/keep_cluster.mk");
+const CLUSTER_VARIABLES: &str = include_str!("../data/cluster_variables.txt");
+const START_UP_FILE: &str = include_str!("../data/keep_cluster.template");
+const MAKEFILE: &str = include_str!("../data/keep_cluster.mk");
 
 /// `BASH_ENV` and `ENV` name a shell's startup file, and `ZDOTDIR` the directory of zsh's.
 const START_UP_VARIABLES: [&str; 3] = ["BASH_ENV", "ENV", "ZDOTDIR"];
