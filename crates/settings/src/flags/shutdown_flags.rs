@@ -24,7 +24,8 @@ pub(super) static SHUTDOWN_FLAGS: &[Flag] = &[
         "shutdown-watch-termination-grace-period",
         Kind::Duration,
         "0s",
-        "The period over which watches are closed during shutdown; 0 closes all at once",
+        "The period over which watches are closed during shutdown, at least 200 in a second; \
+         0 closes all at once",
     ),
     flag(OUTPUT, "logging-format", Kind::Text, "text", "The log format: text or json"),
 ];
