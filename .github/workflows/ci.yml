@@ -49,6 +49,14 @@ jobs:
       - run: "cargo test --locked --workspace --test test_server --test released -- --include-ignored --skip etcd::"
       - run: "cargo test --locked --workspace --test server run::"
 
+  # The gate skips its check of the image here, for lack of root. This is the real build, from the published base images.
+  image:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v5
+      - run: packaging/image/try
+
   licenses:
     runs-on: ubuntu-24.04
     steps:
