@@ -1,3 +1,4 @@
+# CONTRIBUTING.md says how to publish. A run that is started by hand on a branch is a trial, and drafts nothing.
 name: Release
 
 on:
@@ -8,20 +9,37 @@ on:
 permissions:
   contents: read
 
+env:
+  GH_REPO: ${{ github.repository }}
+
 jobs:
-  build:
+  notes:
+    runs-on: ubuntu-24.04
+    steps:
+      - uses: actions/checkout@v5
+      - env:
+          TAG: ${{ github.ref_type == 'tag' && github.ref_name || '' }}
+        run: |
+          packaging/notes "$GITHUB_SERVER_URL/$GH_REPO/blob/$GITHUB_SHA" "$TAG" >notes.md
+          cat notes.md >>"$GITHUB_STEP_SUMMARY"
+      - uses: actions/upload-artifact@v7
+        with:
+          name: notes
+          path: notes.md
+
+  linux:
+    needs: notes
     strategy:
       fail-fast: false
       matrix:
-        runner: [ubuntu-24.04, ubuntu-24.04-arm, macos-26-intel, macos-26]
+        runner: [ubuntu-24.04, ubuntu-24.04-arm]
     runs-on: ${{ matrix.runner }}
-    # A binary needs the glibc that it was built with, so Linux builds use this image's 2.35.
-    container: ${{ startsWith(matrix.runner, 'ubuntu') && 'ubuntu:22.04' || '' }}
-    # On Linux there are two `dist` builds, and each ends on one core.
+    # A binary can need the glibc that it was built with, so this image is an old one.
+    container: ubuntu:22.04
+    # There are two `dist` builds, and each ends on one core.
     timeout-minutes: 240
     steps:
-      - if: runner.os == 'Linux'
-        env:
+      - env:
           DEBIAN_FRONTEND: noninteractive
         run: |
           apt-get update
@@ -33,29 +51,68 @@ jobs:
       - uses: actions/checkout@v5
       - run: rustup toolchain install 1.95 --profile minimal && rustup default 1.95
       - uses: azure/setup-kubectl@v5
-      - if: runner.os == 'Linux'
-        run: rustup target add "$(uname -m)-unknown-linux-musl"
+      - run: rustup target add "$(uname -m)-unknown-linux-musl"
       - run: packaging/build
-      - if: runner.os == 'Linux'
-        run: ls target/packages/*-musl.tar.gz
+      # The manual names both files.
+      - run: ls target/packages/*-musl.tar.gz target/packages/*-manylinux_2_34_*.whl
       - run: packaging/check
       - uses: actions/upload-artifact@v7
         with:
           name: ${{ matrix.runner }}
           path: target/packages/
 
+  macos:
+    needs: notes
+    strategy:
+      fail-fast: false
+      matrix:
+        runner: [macos-26-intel, macos-26]
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 240
+    steps:
+      - uses: actions/checkout@v5
+      - run: rustup toolchain install 1.95 --profile minimal && rustup default 1.95
+      - uses: azure/setup-kubectl@v5
+      - run: packaging/build
+      - run: packaging/check
+      - uses: actions/upload-artifact@v7
+        with:
+          name: ${{ matrix.runner }}
+          path: target/packages/
+
+  # It does not need macOS, so a job that fails there, or finds no runner, holds nothing up.
   draft:
     if: github.ref_type == 'tag'
-    needs: build
+    needs: linux
     runs-on: ubuntu-24.04
     permissions:
       contents: write
     steps:
       - uses: actions/download-artifact@v8
         with:
+          name: notes
+      - uses: actions/download-artifact@v8
+        with:
+          pattern: ubuntu-*
           path: packages
           merge-multiple: true
-      - run: gh release create "$GITHUB_REF_NAME" --draft --verify-tag packages/*
+      - run: gh release create "$GITHUB_REF_NAME" --draft --verify-tag --title "$GITHUB_REF_NAME" --notes-file notes.md packages/*
         env:
-          GH_REPO: ${{ github.repository }}
+          GH_TOKEN: ${{ github.token }}
+
+  add-macos:
+    if: ${{ !cancelled() && needs.draft.result == 'success' }}
+    needs: [draft, macos]
+    runs-on: ubuntu-24.04
+    permissions:
+      contents: write
+    steps:
+      - uses: actions/download-artifact@v8
+        with:
+          pattern: macos-*
+          path: packages
+          merge-multiple: true
+      - if: hashFiles('packages/*') != ''
+        run: gh release upload "$GITHUB_REF_NAME" --clobber packages/*
+        env:
           GH_TOKEN: ${{ github.token }}
