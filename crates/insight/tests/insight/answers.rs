@@ -1,5 +1,7 @@
 //! What a report tells a user in trouble, on made-up logs whose truth is known.
 
+use std::collections::BTreeSet;
+
 use fastrand::Rng;
 use insight::simulate::{Forecast, Simulation, Verdict};
 use insight::suggest::{Goal, Suggestion, suggest};
@@ -117,13 +119,39 @@ fn an_untrusted_report_has_the_logs_numbers_but_no_prediction_and_no_verdict() {
 }
 
 #[test]
+fn an_untrusted_report_says_whether_its_whole_range_is_on_one_side_of_the_log() {
+    let logged = count_429s(&slow_webhook(4));
+    let mut sides = BTreeSet::new();
+    for seats in [1, 2, 3, 5, 6, 24] {
+        let forecast = after_slow_webhook(seats);
+        let text = forecast.to_string();
+        let Some((_, said)) = answer(&text)[0].split_once("too wide for a prediction.") else {
+            continue;
+        };
+        let range = forecast.range.unwrap();
+        let expected = match (range.most < logged, range.least > logged) {
+            (true, _) => format!(" But all of it is below the {logged} in the log."),
+            (_, true) => format!(" But all of it is above the {logged} in the log."),
+            _ => String::new(),
+        };
+        assert_eq!(said, expected, "{seats} seats: {range:?}");
+        sides.insert(expected);
+    }
+    assert!(sides.iter().any(|it| it.contains("below")) && sides.len() > 1, "{sides:?}");
+}
+
+#[test]
 fn a_suggestion_begins_with_its_size_and_its_effect() {
     let suggestion = suggested(Goal::Jail, "hog", 3, &hog_and_victim());
     let text = suggestion.to_string();
     let title = format!("Limits hog to {} seat", suggestion.seats);
     let [size, effect, users] = answer(&text)[..] else { panic!("{text}") };
     assert!(size.starts_with(&title) && users.starts_with("Better off: victim."), "{text}");
-    assert_eq!(effect, "With the change, no request outside the jail gets a 429, instead of 10.");
+    assert_eq!(
+        effect,
+        "With the change, no request outside the jail gets a 429, \
+         instead of 10 in the simulation without it."
+    );
 }
 
 #[test]

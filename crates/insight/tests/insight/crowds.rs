@@ -36,6 +36,9 @@ fn a_suggested_jail_ends_the_others_429s_as_predicted() {
         }
         let ((_, before), (noisy, after)) = (rejections(&log), rejections(&jailed_log));
         println!("{suggestion}recorded: {noisy}; of others: {before} -> {after}\n");
+        let text = suggestion.to_string();
+        let row = text.lines().find(|line| line.starts_with(NOISY) && line.contains("->")).unwrap();
+        assert_eq!(row.split_whitespace().nth(2), Some("waits"), "{text}");
         let Forecast { report, range, .. } = suggestion.forecast.unwrap();
         let others = report.flows.iter().filter(|flow| flow.distinguisher != NOISY);
         let predicted: u64 = others.map(|flow| flow.new.unwrap().rejected).sum();

@@ -83,9 +83,9 @@ impl Forecast {
                 (whose, focus.base, focus.new, focus.range)
             }
         };
-        let before =
-            if base == new { "as before".to_owned() } else { format!("instead of {base}") };
-        format!("With the change, {}, {before}.", describe_rejections(&whose, new, range))
+        let outcome = describe_rejections(&whose, new, range);
+        let before = if base == new { "as".to_owned() } else { format!("instead of {base}") };
+        format!("With the change, {outcome}, {before} in the simulation without it.")
     }
 
     /// Says who gains and who loses. `None` if there is no new configuration.
@@ -114,9 +114,8 @@ impl Forecast {
 }
 
 fn label_of(change: &Change) -> &'static str {
-    let waits_longer = change.new.p99_wait_seconds > change.base.p99_wait_seconds;
     match change.verdict {
-        Verdict::Gains if change.is_in_jail && waits_longer => WAITS_IN_JAIL,
+        Verdict::Gains if change.waits_longer_in_jail() => WAITS_IN_JAIL,
         Verdict::Gains => BETTER,
         Verdict::Loses => WORSE,
         Verdict::Jailed => WORSE_IN_JAIL,

@@ -55,6 +55,11 @@ impl Change {
     pub(super) fn is_certain(&self) -> bool {
         !(self.is_in_jail && self.has_wide_range)
     }
+
+    /// A jail's queue turns 429s into waiting, which reports must not call a gain.
+    pub(super) fn waits_longer_in_jail(&self) -> bool {
+        self.is_in_jail && self.new.p99_wait_seconds > self.base.p99_wait_seconds
+    }
 }
 
 #[derive(Default)]

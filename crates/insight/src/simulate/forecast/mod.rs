@@ -18,7 +18,7 @@ use self::focus::Focus;
 use super::habits::{ClientAssumptions, WorkerPool};
 use super::plan::RoutingPlan;
 use super::slowdown::{ExecutionTotals, ServiceTimeEstimate, SlowdownModel};
-use super::summary::ComparedRuns;
+use super::summary::{ComparedRuns, logged_rejections};
 use super::tally::RunResults;
 use super::{Doubt, Error, Expectation, LogReplayer, Report, Simulation, Workload, caveats};
 use crate::top::{self, Top};
@@ -167,10 +167,15 @@ impl Forecast {
             let extremes = &alternatives[assumption_sets.len()..];
             let assumption_sets = [ClientAssumptions::default()].into_iter().chain(assumption_sets);
             let readings = Vec::from_iter(assumption_sets.zip(all_runs));
-            let Range { least, most } = Range::of(deciding, likely, &alternatives);
-            let cause = format!(
+            let range @ Range { least, most } = Range::of(deciding, likely, &alternatives);
+            let mut cause = format!(
                 "the range of 429s{whose}, from {least} to {most}, is too wide for a prediction."
             );
+            // Only the logged traffic can be compared with the log.
+            if new.is_some() && simulation.scales.is_empty() && !forecast.is_range_unfounded {
+                let logged = logged_rejections(trace);
+                cause.extend(range.compare_with_log(deciding.iter().map(|it| logged[*it]).sum()));
+            }
             let doubt =
                 disagreement::explain(cause, &replayer.habits, plan, deciding, &readings, extremes);
             forecast.report.distrust.push(doubt.to_string());
@@ -281,6 +286,15 @@ impl Range {
         let most = runs().map(|run| run.rejected_among(classes)).max().unwrap_or(0);
         let requests = runs().map(|run| run.requests_among(classes)).max().unwrap_or(0);
         Self { least: least - least.isqrt(), most: requests.min(most + most.isqrt()) }
+    }
+
+    /// A sentence to append if the whole range lies on one side of the logged number of 429s.
+    fn compare_with_log(self, logged: u64) -> Option<String> {
+        if (self.least..=self.most).contains(&logged) {
+            return None;
+        }
+        let side = if self.most < logged { "below" } else { "above" };
+        Some(format!(" But all of it is {side} the {logged} in the log."))
     }
 
     fn is_too_wide_to_trust(self) -> bool {

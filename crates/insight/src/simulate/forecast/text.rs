@@ -15,19 +15,18 @@ const CHANGES: usize = 8;
 /// How many slowdowns are described.
 const SLOWDOWNS: usize = 3;
 
-impl Verdict {
-    fn as_str(self) -> &'static str {
-        match self {
-            Self::Loses => "loses",
-            Self::Gains => "gains",
-            Self::Jailed => "jailed",
-        }
-    }
-}
-
 impl Change {
     pub(crate) const COLUMNS: [&str; 7] =
         ["USER", "FLOW", "", "requests", "simulated 429s", "range", "p99 wait"];
+
+    fn label(&self) -> &'static str {
+        match self.verdict {
+            Verdict::Loses => "loses",
+            Verdict::Gains if self.waits_longer_in_jail() => "waits",
+            Verdict::Gains => "gains",
+            Verdict::Jailed => "jailed",
+        }
+    }
 
     pub(crate) fn cells(&self) -> Vec<String> {
         let Self { base, new, .. } = self;
@@ -41,7 +40,7 @@ impl Change {
         }
 
         let (verdict, rejected) = match self.is_certain() {
-            true => (self.verdict.as_str(), new.rejected.to_string()),
+            true => (self.label(), new.rejected.to_string()),
             false => ("?", "?".to_owned()),
         };
         row![
