@@ -1,6 +1,6 @@
 //! Opens the store when the server runs under envtest. Test suites restart the API server and
 //! expect their objects to survive, so the store is kept in the data directory of the `etcd` stub.
-//! envtest removes that directory when the suite ends.
+//! envtest removes that directory when the suite ends, so the store is not synced.
 
 use std::path::PathBuf;
 

@@ -1,5 +1,7 @@
 //! The startup steps that detect an invalid flag, file or manifest. They write nothing, except that
 //! under envtest they may create the store in the etcd stub's directory.
+//!
+//! A new file that a start reads belongs in `ConfigFiles::read`, so that `kind-config` checks it too.
 
 use std::net::SocketAddr;
 use std::sync::Arc;

@@ -1,4 +1,7 @@
 //! The controllers' client: the regular write path, without HTTP.
+//!
+//! Controllers stop when the server begins to refuse requests, and the server waits for their tasks
+//! before it closes the store. So every new task must run in `Client::until_stopped`.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;

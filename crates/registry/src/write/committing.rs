@@ -1,4 +1,5 @@
-//! Marks the part of a write that should finish even if its request ends.
+//! Marks the part of a write that should finish even if its request ends. Take the guard
+//! around reservations, and around writes that belong together, as in an eviction.
 
 use std::ops::Deref;
 
