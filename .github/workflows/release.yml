@@ -54,7 +54,7 @@ jobs:
       - run: rustup target add "$(uname -m)-unknown-linux-musl"
       - run: packaging/build
       # The manual names both files.
-      - run: ls target/packages/*-musl.tar.gz target/packages/*-manylinux_2_34_*.whl
+      - run: ls target/packages/*-musl.tar.gz target/packages/*-manylinux_2_35_*.whl
       - run: packaging/check
       - uses: actions/upload-artifact@v7
         with:
