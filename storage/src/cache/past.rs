@@ -42,11 +42,13 @@ impl<D: Decoder> StoredList<'_, D> {
         may_select: OutlineFilter<'_, D::Object>,
     ) -> Result<(Vec<SharedEntry<D>>, Option<Key>), ReadError> {
         if let Some(versions) = &self.versions {
-            let mut rest = versions_from(versions, prefix, &from).iter();
-            let wanted = rest.by_ref().filter(|version| !version.is_left_out(may_select));
+            let ahead = versions_from(versions, prefix, &from);
+            let wanted = (0..ahead.len()).filter(|at| !ahead[*at].is_left_out(may_select));
             let wanted: Vec<_> = wanted.take(limit).collect();
-            let entries = self.cache.unpack_listed(wanted.into_iter());
-            return Ok((entries, rest.next().map(|next| next.key().clone())));
+            // A full page is continued even if all the objects after it are left out.
+            let next = wanted.last().and_then(|last| ahead.get(last + 1));
+            let entries = self.cache.unpack_listed(wanted.iter().map(|at| &ahead[*at]));
+            return Ok((entries, next.map(|next| next.key().clone())));
         }
 
         let page = Page { from: Some(from), limit: Some(limit + 1) };
