@@ -83,11 +83,17 @@ impl ActiveLevel {
             LevelKind::Exempt => false,
             LevelKind::Limited { response: LimitResponse::Reject, .. } => true,
             LevelKind::Limited { response: LimitResponse::Queue(_), .. } => {
-                let is_built_in =
-                    bootstrap::priority_levels().any(|level| level.name == self.identity.name);
-                !is_built_in || self.nominal_seats < FEW_SEATS
+                !self.is_built_in() || self.nominal_seats < FEW_SEATS
             }
         }
+    }
+
+    /// Whether Kubernetes ships this level. One whose spec was edited counts as the user's own.
+    fn is_built_in(&self) -> bool {
+        bootstrap::priority_levels().any(|level| {
+            level.name == self.identity.name
+                && LevelSpec::read(level.name, level.spec).is_ok_and(|spec| spec == self.spec)
+        })
     }
 }
 

@@ -57,6 +57,27 @@ fn request_classification_matches_upstream() {
     }
 }
 
+#[test]
+fn a_built_in_level_is_tight_once_its_spec_is_edited() {
+    let controller = controller_with_bootstrap_objects(Options::default());
+    let groups = ["system:authenticated".to_owned()];
+    let info = RequestInfo::read("GET", "/api/v1/nodes/a");
+    let digest = RequestDigest { user_name: "alice", groups: &groups, target: info.target() };
+
+    for (queue_length_limit, is_tight) in [(50, false), (10, true), (50, false)] {
+        let mut levels: Vec<_> = bootstrap::priority_levels().map(|level| level.build()).collect();
+        let edited = levels.iter_mut().find(|it| it.metadata.name == "global-default").unwrap();
+        let response = &mut edited.spec.limited.as_mut().unwrap().limit_response;
+        response.queuing.as_mut().unwrap().queue_length_limit = queue_length_limit;
+        let schemas = bootstrap::flow_schemas().map(|schema| Arc::new(schema.build())).collect();
+        let _updates = controller.digest(schemas, levels.into_iter().map(Arc::new).collect());
+
+        let classification = controller.classify(&digest).unwrap();
+        assert_eq!(classification.priority_level_name(), "global-default");
+        assert_eq!(classification.is_level_tight(), is_tight, "{queue_length_limit}");
+    }
+}
+
 /// Classifies a request, optionally with a cached classification.
 fn classify_with_cache(
     controller: &FlowController,
