@@ -176,12 +176,13 @@ pub(crate) fn advance<'a>(
         Some(name) => container.name() == name,
         None => container.role != ContainerRole::Init,
     };
-    // Timers and back-offs follow the named container, or else the first regular one.
-    let lead = containers.iter().find(|it| match outcome.container {
+    // Timers and back-offs follow the named container, or else the first regular one that has not
+    // ended: an ended one never backs off, so the others would restart without a pause.
+    let candidates = containers.iter().filter(|it| match outcome.container {
         Some(_) => is_steered(it),
         None => it.role == ContainerRole::Regular,
     });
-    let Some(lead) = lead else { return };
+    let Some(lead) = candidates.min_by_key(|it| it.final_exit().is_some()) else { return };
     let steering = Steering::new(pass, outcome, lead);
 
     let mut is_blocked = false;

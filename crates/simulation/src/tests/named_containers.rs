@@ -193,6 +193,18 @@ fn only_the_crashing_container_counts_restarts_and_is_named_in_the_conditions() 
 }
 
 #[test]
+fn a_crash_backs_off_although_the_first_container_has_completed() {
+    let (mut model, id) = start("unready in helper", "OnFailure");
+    model.steer(&id, "exit 1");
+    assert_eq!(
+        model.pod_summary(&id),
+        "Running: CrashLoopBackOff Completed Completed CrashLoopBackOff"
+    );
+    let restarts = model.restart_counts(&id);
+    assert!(matches!(restarts[..], [(1..20), 0, 0, (1..20)]), "{restarts:?}");
+}
+
+#[test]
 fn a_pod_that_is_deleted_during_its_init_fails() {
     let (mut model, id) = start("unready in init-db", "Always");
     model.edit(&id, |pod| pod["metadata"]["finalizers"] = json!(["example.com/keep"]));
