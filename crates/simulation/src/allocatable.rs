@@ -14,13 +14,12 @@ pub(crate) fn find_outdated(former: &Object, node: &Object) -> Box<[String]> {
     let before = former.status();
     let outdated = node.status().entries("allocatable").filter(|&(name, amount)| {
         let is_extended = name.contains('/') && !name.contains("kubernetes.io/");
-        let is_still_outdated = || {
-            before["allocatable"][name] == *amount
-                && former.outdated_allocatable.binary_search(name).is_ok()
-        };
+        let was_following = before["capacity"][name] == *amount
+            || former.outdated_allocatable.binary_search(name).is_ok();
         is_extended
+            && was_following
+            && before["allocatable"][name] == *amount
             && node.status()["capacity"][name] != *amount
-            && (before["capacity"][name] == *amount || is_still_outdated())
     });
 
     let mut names: Box<[_]> = outdated.map(|(name, _)| name.clone()).collect();

@@ -69,4 +69,12 @@ fn an_allocatable_extended_resource_follows_its_capacity_unless_it_was_written_b
         model.settle(&|_| ());
         assert_eq!(model.status(&node)["allocatable"][GPU].as_str(), expected, "{writes:?}");
     }
+
+    // One write sets both, and the amount happens to be the former capacity.
+    model.edit(&node, |node| {
+        node["status"]["capacity"].set(GPU, "16");
+        node["status"]["allocatable"].set(GPU, "8");
+    });
+    model.settle(&|_| ());
+    assert_eq!(model.status(&node)["allocatable"][GPU], "8");
 }
