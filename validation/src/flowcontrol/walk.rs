@@ -111,7 +111,9 @@ fn parse_tags(tags: &[Tag]) -> Vec<ApfTag> {
 
 #[cfg(test)]
 mod tests {
-    use api::flowcontrol::v1::{FlowSchemaSpec, PriorityLevelConfigurationSpec};
+    use api::flowcontrol::v1::{
+        FlowSchema, FlowSchemaSpec, PriorityLevelConfiguration, PriorityLevelConfigurationSpec,
+    };
     use serde_json::json;
 
     use super::super::{flow_schema, priority_level};
@@ -144,6 +146,42 @@ mod tests {
         assert_each_names_a_struct::<PriorityLevelConfigurationSpec>(
             priority_level::CROSS_FIELD_RULES,
             "priority_level.rs",
+        );
+    }
+
+    /// Collects the `apf:` tags in `shape` that [`StructRules`] does not run.
+    fn find_discarded(shape: &Shape, is_walked: bool, discarded: &mut Vec<String>) {
+        let type_def = match shape {
+            Shape::Struct(type_def) => type_def,
+            Shape::List(list) => return find_discarded(&list.item, is_walked, discarded),
+            Shape::Map(value) => return find_discarded(value, false, discarded),
+            _ => return,
+        };
+        let name = &type_def.name;
+        match parse_tags(&type_def.rules)[..] {
+            [] => {}
+            [ApfTag::Order(_)] if is_walked => {}
+            _ => discarded.push(name.clone()),
+        }
+        for field in &type_def.fields {
+            let is_run = |tag: &ApfTag| is_walked && !matches!(tag, ApfTag::Order(_));
+            if !parse_tags(&field.rules).iter().all(is_run) {
+                discarded.push(format!("{name}.{}", field.name));
+            }
+            find_discarded(&field.shape, is_walked || field.name == "spec", discarded);
+        }
+    }
+
+    #[test]
+    fn every_apf_tag_is_where_the_server_runs_it() {
+        let mut discarded = Vec::new();
+        find_discarded(&FlowSchema::shape(), false, &mut discarded);
+        find_discarded(&PriorityLevelConfiguration::shape(), false, &mut discarded);
+        assert!(
+            discarded.is_empty(),
+            "The server never runs an `apf::` tag of {discarded:?}. These tags work on the fields \
+             inside `spec`, but not inside a map, and a struct can have only one `apf::order`. A \
+             rule for the status belongs in validation/src/flowcontrol/conditions.rs."
         );
     }
 

@@ -1,7 +1,7 @@
-//! Tests that invalid tags are compile errors, and that each error points at its cause.
+//! Tests that a tag which cannot work is an error or a warning that points at its cause.
 
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 /// The errors of the derive on a file's struct, as rustc prints them.
 fn diagnostics(name: &str, source: &str) -> String {
@@ -34,6 +34,61 @@ fn wrong_tags_are_compile_errors() {
         let expected = fs::read_to_string(case.with_extension("stderr")).unwrap();
         assert_eq!(diagnostics(name, &fs::read_to_string(&case).unwrap()), expected);
     }
+}
+
+/// Collects the structs below `path` that have validation tags in their attributes.
+fn find_tagged_structs(path: &Path, found: &mut Vec<(PathBuf, String)>) {
+    if path.is_dir() && !path.ends_with("tests") {
+        for entry in fs::read_dir(path).unwrap() {
+            find_tagged_structs(&entry.unwrap().path(), found);
+        }
+    }
+    if path.extension().is_none_or(|extension| extension != "rs") {
+        return;
+    }
+    let source = fs::read_to_string(path).unwrap();
+    if !source.contains("#[k8s(") {
+        return;
+    }
+
+    let has_tags = |attribute: &syn::Attribute| {
+        let Ok(list) = attribute.meta.require_list() else { return false };
+        let mut words = list.tokens.clone().into_iter().map(|token| token.to_string());
+        list.path.is_ident("k8s") && words.any(|word| word == "validate" || word == "value_type")
+    };
+    for item in syn::parse_file(&source).unwrap().items {
+        if let syn::Item::Struct(item) = item
+            && item.fields.iter().flat_map(|field| &field.attrs).chain(&item.attrs).any(has_tags)
+        {
+            found.push((path.to_owned(), item.ident.to_string()));
+        }
+    }
+}
+
+#[test]
+fn only_the_types_that_the_server_validates_have_tags() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(3).unwrap();
+    let mut found = Vec::new();
+    for folder in ["crates", "apiserver/src"] {
+        find_tagged_structs(&root.join(folder), &mut found);
+    }
+    assert!(found.iter().any(|(_, name)| name == "ObjectMeta"));
+
+    // A Fault runs its attributes. A test of `openapi` compares the others with the recorded tags.
+    let validated = [
+        "api/src/flowcontrol/v1.rs",
+        "api/src/meta/list.rs",
+        "api/src/meta/mod.rs",
+        "api/src/meta/options.rs",
+        "rehearsal/src/fault.rs",
+        "rehearsal/src/names.rs",
+    ];
+    found.retain(|(path, _)| !validated.iter().any(|file| path.ends_with(file)));
+    assert!(
+        found.is_empty(),
+        "The server runs no validation tags on {found:?}. Check the value in the code that reads \
+         it. See docs/development/adding-a-validation-rule.md."
+    );
 }
 
 #[test]
