@@ -250,6 +250,38 @@ fn a_struct_that_serde_writes_in_its_own_way_is_compared_as_json() {
 }
 
 #[test]
+fn a_flattened_struct_that_cannot_be_told_from_its_parent_is_reported() {
+    types! {
+        struct Count { #[serde(serialize_with = "as_text")] n: i32 }
+        struct Middle { #[serde(flatten)] count: Count }
+        struct Plain { m: i32 }
+        struct T {
+            #[serde(flatten)] #[k8s(validate(optional, immutable))] middle: Option<Middle>,
+            #[serde(flatten)] #[k8s(validate(optional, immutable))] plain: Option<Plain>,
+        }
+    }
+    assert_eq!(unenforced::<T>(), ["T.middle immutable"]);
+}
+
+#[test]
+fn what_the_derive_notes_about_a_field_does_not_get_its_type_refused() {
+    types! {
+        #[allow(deprecated, reason = "the field is hidden on purpose")]
+        struct Copied {
+            #[serde(rename = "lendablePercent", serialize_with = "as_text")]
+            #[k8s(validate(apf::between(0, 100)))]
+            percent: i32,
+        }
+        struct Nullable {
+            #[k8s(nullable, value_type(maxLength = 1), validate(optional, modeDiscriminator))]
+            mode: Option<String>,
+        }
+    }
+    assert_eq!(unenforced::<Copied>(), ["Copied.lendablePercent apf:between"]);
+    assert_eq!(unenforced::<Nullable>(), ["Nullable.mode modeDiscriminator"]);
+}
+
+#[test]
 fn tags_that_the_table_has_no_place_for_are_reported() {
     types! {
         #[k8s(validate(immutable))]

@@ -144,7 +144,8 @@ impl<'a> ModelBuilder<'a> {
                     }
                     is_flattened = !self.is_former;
                 }
-                Note::Pointer => is_pointer = true,
+                // Up to 0.1.10, a nullable `Option` of a scalar was not a pointer.
+                Note::Pointer => is_pointer |= !self.is_former || field.name.is_empty(),
                 Note::Skipped(attribute) => hidden_by = Some(attribute),
                 Note::Converted(attribute) => {
                     self.layout.converted.insert(owner_id);
@@ -162,6 +163,9 @@ impl<'a> ModelBuilder<'a> {
         }
 
         let value_type = self.convert_field_type(field, is_flattened);
+        if is_flattened && self.layout.is_converted(&value_type) {
+            self.layout.converted.insert(owner_id);
+        }
         let value_type = match value_type {
             Type::List(_) | Type::Map(..) => value_type,
             _ if is_pointer => Type::Pointer(Box::new(value_type)),
@@ -282,11 +286,15 @@ fn has_field(shape: &Shape, wanted: &Field) -> bool {
     match shape {
         Shape::List(list) => has_field(&list.item, wanted),
         Shape::Struct(type_def) => type_def.fields.iter().any(|field| {
-            (field.name == wanted.name && field.rules == wanted.rules)
+            (field.name == wanted.name && written_tags(field).eq(written_tags(wanted)))
                 || has_field(&field.shape, wanted)
         }),
         _ => false,
     }
+}
+
+fn written_tags(field: &Field) -> impl Iterator<Item = &Tag> {
+    field.rules.iter().filter(|tag| Note::of(tag).is_none())
 }
 
 /// Shortens `io.k8s.api.flowcontrol.v1.FlowSchema` to `v1.FlowSchema`.

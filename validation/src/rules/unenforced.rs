@@ -261,7 +261,13 @@ fn check_target(plan: &ValidationPlan, rule: &Rule, target: Target<'_>) -> Resul
         return Err(reason.to_owned());
     }
 
+    let is_compared_with_parent = plan.layout.is_embedded(target.value_type)
+        && plan.layout.is_converted(plan.typed_values().dereferenced_type(target.value_type));
     let reason = match (rule, plan.model.kind(target.value_type)) {
+        (Rule::Immutable | Rule::Update(Constraint::NoModify), _) if is_compared_with_parent => {
+            "serde writes this flattened struct in its own way, so a change of its parent's other \
+             fields counts too; put the tag on its fields"
+        }
         (Rule::Required, Kind::Struct(_)) => "a struct is always set, unless it is in an `Option`",
         (Rule::Immutable, _) if target.reach.is_root => {
             "on the root type it rejects every update, as in Kubernetes; put it on the fields"
