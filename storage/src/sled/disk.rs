@@ -18,7 +18,7 @@ use super::rewrite::LogRewrite;
 use super::space::{self, DiskUsage};
 use super::tools::Contents;
 use super::workspace::Workspace;
-use crate::backend::Error;
+use crate::backend::{Error, Revision};
 use crate::engine::SpaceClass;
 
 /// The backoff after a failed rewrite.
@@ -86,12 +86,23 @@ impl DiskJournal {
     }
 
     /// Runs a write to the open log, provided that its file is the store's before and after.
-    fn write_log(&mut self, write: impl FnOnce(&mut SledLog) -> io::Result<()>) -> io::Result<()> {
+    pub(super) fn write_log(
+        &mut self,
+        write: impl FnOnce(&mut SledLog) -> io::Result<()>,
+    ) -> io::Result<()> {
         self.directory.check_log_is_own()?;
         let log = self.log.as_mut().ok_or_else(log_is_closed)?;
-        write(log)?;
+        write(log).inspect_err(|_| self.directory.forget_tip())?;
         self.directory.remember_log(log);
         self.directory.check_log_is_own()
+    }
+
+    /// Call this right after [`Self::write_log`], whose last check shows that the tip is still ours.
+    fn write_tip(&self, revision: Revision) -> io::Result<()> {
+        let tip = &self.log.as_ref().ok_or_else(log_is_closed)?.tip;
+        tip.write(revision).inspect_err(|_| self.directory.forget_tip())?;
+        self.directory.remember_tip(revision);
+        Ok(())
     }
 
     fn is_rewrite_due(&self, cause: MaintenanceCause) -> bool {
@@ -199,7 +210,10 @@ impl DiskJournal {
 
 impl Journal for DiskJournal {
     fn append(&mut self, records: &[LogRecord]) -> io::Result<()> {
-        if let Err(error) = self.write_log(|log| log.append(records)) {
+        let appended = self
+            .write_log(|log| log.append(records))
+            .and_then(|()| records.last().map_or(Ok(()), |last| self.write_tip(last.revision)));
+        if let Err(error) = appended {
             self.clear_rewrite();
             return Err(error);
         }

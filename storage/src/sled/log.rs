@@ -323,7 +323,7 @@ impl SledLog {
         self.file.sync_data().map_err(cannot("sync", &self.path))
     }
 
-    /// See [`super::journal::Journal::append`].
+    /// See [`super::journal::Journal::append`]. The caller must write the tip afterwards.
     pub(super) fn append(&mut self, records: &[LogRecord]) -> io::Result<()> {
         let chunks: Vec<_> = records.iter().flat_map(LogRecord::chunks).collect();
         // Avoid a sled batch where possible, because it costs a second write and a second wait for
@@ -341,10 +341,7 @@ impl SledLog {
             self.records.apply_batch(batch).map_err(cannot("write", &self.path))?;
         }
         self.sync()?;
-        if let Some(newest) = records.last() {
-            self.tip.write(newest.revision)?;
-            self.newest = Some(newest.clone());
-        }
+        self.newest = records.last().cloned().or(self.newest.take());
         self.record_bytes += bytes as u64;
         Ok(())
     }

@@ -15,6 +15,7 @@ use super::errors::cannot;
 use super::layout::LogRecord;
 use super::log::SledLog;
 use super::{scan, tip};
+use crate::backend::Revision;
 
 /// The end of a record is enough to recognize it, because it has the record's checksum.
 const RECORD_END_BYTES: usize = 32;
@@ -44,18 +45,43 @@ pub(super) struct WrittenFiles {
 type FileStamp = (u64, SystemTime);
 
 impl StoreDirectory {
-    /// Remembers the state of the store's files. Call this after each write to `log`.
+    /// Remembers the state of the log. Call this after opening `log`, and after each write to it.
+    ///
+    /// A busy store is nearly always in a write, so a copy usually arrives during one. A changed
+    /// tip or a shorter file is therefore left for the next check to judge.
     pub(super) fn remember_log(&self, log: &SledLog) {
         let mut own_log = self.own_log.lock();
-        if !matches!(*own_log, OwnLog::Lost) {
-            *own_log = OwnLog::Known(WrittenFiles {
-                log: Arc::clone(&log.file),
-                stamp: read_stamp(&log.file).ok(),
-                // If there are blob files, the record may be in one of them.
-                newest: if log.has_blobs() { None } else { log.newest.clone() },
-                tip: Arc::clone(&log.tip.file),
-                tip_content: read_tip(&log.tip.file).ok(),
-            });
+        let before = match &*own_log {
+            OwnLog::Lost => return,
+            OwnLog::Known(files) if Arc::ptr_eq(&files.tip, &log.tip.file) => Some(files),
+            OwnLog::Known(_) | OwnLog::Unknown => None,
+        };
+        let bytes_before = before.and_then(|files| files.stamp).map_or(0, |(bytes, _)| bytes);
+        let tip_content =
+            before.map_or_else(|| read_tip(&log.tip.file).ok(), |files| files.tip_content);
+        *own_log = OwnLog::Known(WrittenFiles {
+            log: Arc::clone(&log.file),
+            stamp: read_stamp(&log.file).ok().filter(|(bytes, _)| *bytes >= bytes_before),
+            // If there are blob files, the record may be in one of them.
+            newest: if log.has_blobs() { None } else { log.newest.clone() },
+            tip: Arc::clone(&log.tip.file),
+            tip_content,
+        });
+    }
+
+    pub(super) fn remember_tip(&self, revision: Revision) {
+        self.expect_tip(Some(tip::encode(revision)));
+    }
+
+    /// Call this after a failed write. The tip is never synced, so a failing disk may have left any
+    /// of its versions. Until the next write, the log alone identifies the store.
+    pub(super) fn forget_tip(&self) {
+        self.expect_tip(None);
+    }
+
+    fn expect_tip(&self, content: Option<[u8; tip::BYTES]>) {
+        if let OwnLog::Known(files) = &mut *self.own_log.lock() {
+            files.tip_content = content;
         }
     }
 

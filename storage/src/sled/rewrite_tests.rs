@@ -368,6 +368,46 @@ fn a_store_whose_files_were_only_touched_or_copied_takes_writes() {
 }
 
 #[test]
+fn a_copy_that_arrives_during_a_write_is_noticed() {
+    for script in ["cp backup/db store", "cp backup/tip store"] {
+        let folder = tempdir().unwrap();
+        let mut subject = TestStore::open(&folder.path().join("store"));
+        subject.write(0, Some(100));
+        run_script(folder.path(), "cp -R store backup");
+        subject.write(1, Some(100));
+
+        let written = subject.disk.write_log(|_| {
+            run_script(folder.path(), script);
+            Ok(())
+        });
+        let error = written.expect_err(script).to_string();
+        assert!(error.ends_with("store/db was deleted or replaced"), "{script}: {error}");
+    }
+}
+
+#[test]
+fn after_a_failed_write_an_older_tip_is_accepted_but_an_older_log_is_not() {
+    for (script, is_own) in
+        [("cp backup/tip store", true), ("cp backup/db backup/tip store", false)]
+    {
+        let folder = tempdir().unwrap();
+        let store = folder.path().join("store");
+        let mut subject = TestStore::open(&store);
+        subject.write(0, Some(100));
+        run_script(folder.path(), "cp -R store backup");
+        subject.write(1, Some(100));
+        subject.disk.write_log(|_| Err(std::io::Error::other("the disk failed"))).unwrap_err();
+        run_script(folder.path(), script);
+
+        assert_eq!(subject.disk.reopen().is_ok(), is_own, "{script}");
+        if is_own {
+            subject.write(2, Some(100));
+            subject.assert_stored_in(&store);
+        }
+    }
+}
+
+#[test]
 fn a_store_with_blob_files_is_rewritten_at_once() {
     let folder = tempdir().unwrap();
     drop(TestStore::open(folder.path()));

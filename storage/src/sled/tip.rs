@@ -47,11 +47,7 @@ impl TipFile {
 
     /// Records that a revision was reached.
     pub(super) fn write(&self, revision: Revision) -> io::Result<()> {
-        let mut bytes = [0; BYTES];
-        bytes[..8].copy_from_slice(&revision.0.to_be_bytes());
-        let checksum = crc32fast::hash(&bytes[..8]);
-        bytes[8..].copy_from_slice(&checksum.to_be_bytes());
-        self.file.write_all_at(&bytes, 0).map_err(cannot("write", &self.path))
+        self.file.write_all_at(&encode(revision), 0).map_err(cannot("write", &self.path))
     }
 
     /// The recorded revision; [`Revision::FIRST`] if the file is empty.
@@ -87,6 +83,15 @@ impl TipFile {
             self.path.display()
         )))
     }
+}
+
+/// The file's content for a revision.
+pub(super) fn encode(revision: Revision) -> [u8; BYTES] {
+    let mut bytes = [0; BYTES];
+    bytes[..8].copy_from_slice(&revision.0.to_be_bytes());
+    let checksum = crc32fast::hash(&bytes[..8]);
+    bytes[8..].copy_from_slice(&checksum.to_be_bytes());
+    bytes
 }
 
 #[cfg(test)]
