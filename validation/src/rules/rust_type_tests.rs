@@ -185,6 +185,36 @@ fn options_and_defaults_decide_what_is_set() {
     );
 }
 
+#[test]
+fn a_flattened_option_requires_neither_absent_fields_nor_defaults() {
+    types! {
+        struct Tuning { #[k8s(default = 5, validate(optional))] retries: i32 }
+        struct Middle { #[serde(flatten)] limit: Limit, #[serde(flatten)] tuning: Tuning }
+        struct T { #[serde(flatten)] middle: Option<Middle>, limit: String }
+    }
+    assert_eq!(errors(&T::default()), [""; 0]);
+    assert_eq!(error_messages(&validator::<T>(), &json!({"n": 1}), None), [""; 0]);
+}
+
+#[test]
+fn none_in_a_list_is_a_nil_pointer_and_not_a_zero() {
+    types! {
+        struct T {
+            #[k8s(validate(optional, eachVal = maximum = 5))] numbers: Vec<Option<i32>>,
+            #[k8s(validate(optional, listType = map, listMapKey = n))] limits: Vec<Option<Limit>>,
+        }
+    }
+    let limits = vec![Some(Limit { n: 1 }), None];
+    assert_eq!(
+        errors(&T { numbers: vec![None], limits }),
+        ["numbers[0]: Required value", "limits[1]: Required value"]
+    );
+    assert_eq!(
+        errors(&T { numbers: vec![Some(9)], limits: vec![Some(Limit { n: 9 })] }),
+        [format!("numbers[0]: {TOO_HIGH}"), format!("limits[0].n: {TOO_HIGH}")]
+    );
+}
+
 fn as_text<S: serde::Serializer>(value: &impl Serialize, to: S) -> Result<S::Ok, S::Error> {
     to.collect_str(&to_value(value).unwrap())
 }

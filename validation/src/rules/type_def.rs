@@ -131,6 +131,7 @@ impl<'a> ModelBuilder<'a> {
             Presence::Nullable => matches!(field.shape, Shape::Struct(_)),
             Presence::Always | Presence::OmitZero => false,
         };
+        let mut has_pointer_items = false;
         let mut is_flattened = false;
         let mut hidden_by = None;
         for note in field.rules.iter().filter_map(Note::of) {
@@ -146,6 +147,7 @@ impl<'a> ModelBuilder<'a> {
                 }
                 // Up to 0.1.10, a nullable `Option` of a scalar was not a pointer.
                 Note::Pointer => is_pointer |= !self.is_former || field.name.is_empty(),
+                Note::PointerItems => has_pointer_items = !self.is_former,
                 Note::Skipped(attribute) => hidden_by = Some(attribute),
                 Note::Converted(attribute) => {
                     self.layout.converted.insert(owner_id);
@@ -166,7 +168,11 @@ impl<'a> ModelBuilder<'a> {
         if is_flattened && self.layout.is_converted(&value_type) {
             self.layout.converted.insert(owner_id);
         }
+        if is_pointer {
+            self.remove_flattened_defaults(&value_type);
+        }
         let value_type = match value_type {
+            Type::List(item) if has_pointer_items => Type::List(Box::new(Type::Pointer(item))),
             Type::List(_) | Type::Map(..) => value_type,
             _ if is_pointer => Type::Pointer(Box::new(value_type)),
             _ => value_type,
@@ -188,6 +194,23 @@ impl<'a> ModelBuilder<'a> {
             omitted_when_unset: matches!(field.presence, Presence::Optional | Presence::OmitZero),
         };
         Some((converted, layout))
+    }
+
+    /// Decoding applies no default inside a flattened `Option`, so those fields can be unset.
+    fn remove_flattened_defaults(&mut self, field_type: &Type) {
+        if let Type::Named(id) = field_type
+            && self.layout.embedded.contains(id)
+            && let Definition::Struct(fields) = &mut self.types[id.0].definition
+        {
+            let mut field_types = Vec::new();
+            for field in fields {
+                field.default = None;
+                field_types.push(field.value_type.clone());
+            }
+            for field_type in &field_types {
+                self.remove_flattened_defaults(field_type);
+            }
+        }
     }
 
     fn convert_field_type(&mut self, field: &'a Field, is_flattened: bool) -> Type {

@@ -102,8 +102,10 @@ impl<'a> TypedValues<'a> {
     /// that object has none of its fields.
     fn embedded<'v>(self, field_type: &Type, parent: NonNil<'v>) -> MaybeNil<'v> {
         let fields = self.model.fields(field_type).unwrap_or_default();
+        // The Rust name of a struct that is flattened in turn is not a key of the object.
+        let mut named = fields.iter().filter(|field| !self.layout.is_embedded(&field.value_type));
         let is_present = !matches!(field_type, Type::Pointer(_))
-            || fields.iter().any(|field| parent.entry(&field.name).is_some());
+            || named.any(|field| parent.entry(&field.name).is_some());
         is_present.then_some(parent)
     }
 

@@ -209,6 +209,9 @@ impl FieldAttributes {
         if is_nullable && is_validated && validate::is_pointer(&self.field_type) {
             self.notes.push(Note::Pointer);
         }
+        if validate::is_list_of_pointers(&self.field_type) {
+            self.notes.push(Note::PointerItems);
+        }
         Ok(())
     }
 

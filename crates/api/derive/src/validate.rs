@@ -271,6 +271,11 @@ pub(crate) fn is_pointer(field_type: &Type) -> bool {
     matches!(model_type(field_type, &mut Vec::new()), model::Type::Pointer(_))
 }
 
+pub(crate) fn is_list_of_pointers(field_type: &Type) -> bool {
+    let model::Type::List(item) = model_type(field_type, &mut Vec::new()) else { return false };
+    matches!(*item, model::Type::Pointer(_))
+}
+
 /// Infers the model type from the Rust type's name. An unrecognised type becomes
 /// `Definition::Unknown`, and the validation engine checks its tags at run time.
 fn model_type(field_type: &Type, types: &mut Vec<NamedType<Tag>>) -> model::Type {

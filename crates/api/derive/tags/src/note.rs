@@ -20,6 +20,8 @@ pub enum Note {
     Converted(String),
     /// The field is an `Option`, although its presence does not say so.
     Pointer,
+    /// The items of the list are `Option`s.
+    PointerItems,
     /// Versions up to 0.1.10 gave the field this name, which is not serde's.
     FormerName(String),
     /// The Rust name of this union member suggests this discriminator value. Its JSON name does not.
@@ -40,6 +42,7 @@ impl Note {
             ("skipped", _) => Self::Skipped(text),
             ("converted", _) => Self::Converted(text),
             ("pointer", _) => Self::Pointer,
+            ("pointerItems", _) => Self::PointerItems,
             ("formerName", _) => Self::FormerName(text),
             ("suggestedMemberName", _) => Self::SuggestedMemberName(text),
             ("ignored", Payload::Tag(ignored)) => Self::Ignored(text, Tag::clone(ignored)),
@@ -56,6 +59,7 @@ impl Note {
             Self::Skipped(attribute) => ("skipped", attribute, Payload::None),
             Self::Converted(attribute) => ("converted", attribute, Payload::None),
             Self::Pointer => ("pointer", String::new(), Payload::None),
+            Self::PointerItems => ("pointerItems", String::new(), Payload::None),
             Self::FormerName(name) => ("formerName", name, Payload::None),
             Self::SuggestedMemberName(name) => ("suggestedMemberName", name, Payload::None),
             Self::Ignored(reason, tag) => ("ignored", reason, Payload::Tag(Box::new(tag))),
