@@ -15,7 +15,6 @@ use serde_json::{Value, json};
 use crate::serving::health::{HealthChecks, HealthEndpoint};
 use crate::serving::request::AuthorizedRequest;
 use crate::serving::response::{self, HandlerReply};
-use crate::serving::router::LISTED_PATHS;
 use codec::accept::Accepted;
 use codec::{MediaType, json};
 
@@ -107,8 +106,8 @@ pub(super) async fn aggregated(
 }
 
 /// Builds the document served at `/`, which lists the available paths.
-pub(super) fn root(documents: &Documents, health: &HealthChecks) -> Value {
-    let mut paths: Vec<String> = LISTED_PATHS.iter().map(|&path| path.to_owned()).collect();
+pub(super) fn root(fixed_paths: &[&str], documents: &Documents, health: &HealthChecks) -> Value {
+    let mut paths: Vec<String> = fixed_paths.iter().map(|&path| path.to_owned()).collect();
     paths.extend(documents.paths());
     for endpoint in [HealthEndpoint::Healthz, HealthEndpoint::Livez, HealthEndpoint::Readyz] {
         let checks = health.checks(endpoint);

@@ -39,11 +39,13 @@ const DOCUMENT_TYPES: [&str; 3] =
 pub(super) async fn index(
     Extension(server): Extension<Arc<Server>>,
     request: AuthorizedRequest,
+    fixed_paths: &'static [&'static str],
 ) -> Result<HandlerReply, RequestFailure> {
     request.record.audit.hide_response();
+    let root = documents::root(fixed_paths, &server.served().documents, &server.health);
     Ok(HandlerReply::Json {
         code: 200,
-        text: json::to_vec(&documents::root(&server.served().documents, &server.health)).into(),
+        text: json::to_vec(&root).into(),
         accepted: Accepted { pretty: true, ..Accepted::JSON },
     })
 }

@@ -7,10 +7,10 @@ mod tests;
 
 use std::sync::{Arc, LazyLock};
 
-use axum::Router;
 use axum::handler::Handler;
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::{MethodFilter, MethodRouter, any, get, on, post};
+use axum::{Extension, Router};
 use tower::ServiceExt as _;
 
 use self::routed_uri::routed_uri;
@@ -125,6 +125,9 @@ fn routes() -> Router {
     for (path, methods) in listed_routes() {
         router = router.route(path, methods);
     }
+    let index = any(|server: Extension<Arc<Server>>, request: AuthorizedRequest| {
+        nonresource::index(server, request, &LISTED_PATHS)
+    });
 
     router
         // Resources that are not stored.
@@ -135,8 +138,8 @@ fn routes() -> Router {
         .route("/apis/authorization.k8s.io/v1/{review}", review.clone())
         .route("/apis/authorization.k8s.io/v1/namespaces/{namespace}/{review}", review)
         // The index, and the paths below the listed ones.
-        .route("/", any(nonresource::index))
-        .route("/index.html", any(nonresource::index))
+        .route("/", index.clone())
+        .route("/index.html", index)
         .route("/version/{*rest}", any(nonresource::unknown_resource))
         .route("/api/{version}", get_only(nonresource::group_version))
         .route("/apis/{group}", any(nonresource::group))
