@@ -41,8 +41,12 @@ pub(super) const FORMATS: &[Format] = &[
     },
     Format {
         title: "the field set of a managedFields entry",
-        modules: &["crates/controllers/src/role_aggregation", "crates/registry/src/hooks/rbac"],
-        names: "f:annotations f:labels f:metadata f:rules f:subjects",
+        modules: &[
+            "crates/controllers/src/observed_lease",
+            "crates/controllers/src/role_aggregation",
+            "crates/registry/src/hooks/rbac",
+        ],
+        names: "f:annotations f:labels f:metadata f:rules f:spec f:subjects",
     },
     Format {
         title: "Table",
