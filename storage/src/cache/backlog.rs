@@ -7,7 +7,7 @@ use tasks::run_blocking;
 
 use super::fill::INLINE_DECODE_BYTES_MAX;
 use super::history::PastEvent;
-use super::versions::{ChangeSide, ObjectVersion, OutlineFilter};
+use super::versions::{ObjectVersion, OutlineFilter, VersionRole};
 use super::{Cache, Decoder, Event};
 use crate::backend::Revision;
 
@@ -33,9 +33,11 @@ impl<T> WatchBacklog<T> {
 
     /// Removes the next event. `cache` must be the cache that the backlog came from.
     pub fn take_next<D: Decoder<Object = T>>(&mut self, cache: &Cache<D>) -> Option<Arc<Event<T>>> {
-        let PastEvent { kind, current, previous } = self.events.pop_front()?;
-        let previous = previous.map(|previous| cache.unpack(&previous, ChangeSide::Before));
-        Some(Arc::new(Event { kind, current: cache.unpack(&current, ChangeSide::After), previous }))
+        let PastEvent { kind, current, previous, .. } = self.events.pop_front()?;
+        let previous =
+            previous.map(|previous| cache.unpack(&previous, VersionRole::PreviousObject));
+        let current = cache.unpack(&current, VersionRole::CurrentObject);
+        Some(Arc::new(Event { kind, current, previous }))
     }
 
     pub(super) fn take_all<D: Decoder<Object = T>>(

@@ -24,11 +24,13 @@ pub(super) struct PastEvent<T> {
     pub(super) kind: EventKind,
     pub(super) current: ObjectVersion<T>,
     pub(super) previous: Option<ObjectVersion<T>>,
+    /// That of `current`. With this copy, a search of the history follows no pointers.
+    revision: Revision,
 }
 
 impl<T> Clone for PastEvent<T> {
     fn clone(&self) -> Self {
-        Self { kind: self.kind, current: self.current.clone(), previous: self.previous.clone() }
+        Self { current: self.current.clone(), previous: self.previous.clone(), ..*self }
     }
 }
 
@@ -38,7 +40,7 @@ impl<T> PastEvent<T> {
     }
 
     pub(super) fn revision(&self) -> Revision {
-        self.current.modified()
+        self.revision
     }
 
     pub(super) fn versions(&self) -> impl Iterator<Item = &ObjectVersion<T>> {
@@ -83,6 +85,7 @@ impl<T> EventHistory<T> {
             kind: event.kind,
             current: ObjectVersion::Whole(Arc::clone(&event.current)),
             previous: event.previous.clone().map(ObjectVersion::Whole),
+            revision: event.current.modified,
         };
         self.bytes += event.bytes();
         self.newest_count += 1;

@@ -16,9 +16,9 @@ use super::{Cache, Decoder, Entry};
 use crate::backend::{Key, KeyValue, Revision};
 use crate::mvcc::shared_change::SharedVersion;
 
-/// An unpacked version is kept, so that many clients which resume at once share that work. A larger
-/// one is kept only from its second reader on. Otherwise a single watch from an old revision would
-/// bring a history of large objects back to its full size.
+/// An unpacked version is kept, so that later readers share that work. A larger one is kept only
+/// from its second watch on. Otherwise a single watch from an old revision would bring a history of
+/// large objects back to its full size. A list has only one version of each object.
 const KEPT_AT_FIRST_READ_BYTES_MAX: usize = 32 << 10;
 
 /// What selectors need of an object. It must be much smaller than the object.
@@ -53,18 +53,30 @@ pub(super) struct PackedVersion<T> {
 
 #[derive(Debug)]
 struct VersionReads<T> {
-    /// Whether the version was unpacked before, for each [`ChangeSide`].
-    was_read: [bool; 2],
+    was_previous_object: bool,
+    was_current_object: bool,
     /// The last result, which its reader may still hold.
     last: Weak<Entry<T>>,
 }
 
-/// Whether a version is read as the state before a change or after it. A single watch reads most
-/// versions in both ways.
+impl<T> VersionReads<T> {
+    /// Records a read, and returns whether a large version is now worth keeping.
+    fn record(&mut self, role: VersionRole) -> bool {
+        match role {
+            VersionRole::Listed => true,
+            VersionRole::PreviousObject => std::mem::replace(&mut self.was_previous_object, true),
+            VersionRole::CurrentObject => std::mem::replace(&mut self.was_current_object, true),
+        }
+    }
+}
+
+/// What a version is read as. A single watch reads most versions twice: as the current object of an
+/// event, and as the previous object of the key's next event.
 #[derive(Clone, Copy)]
-pub(super) enum ChangeSide {
-    Before,
-    After,
+pub(super) enum VersionRole {
+    Listed,
+    PreviousObject,
+    CurrentObject,
 }
 
 impl<T> Clone for ObjectVersion<T> {
@@ -83,7 +95,11 @@ impl<T> ObjectVersion<T> {
             stored,
             outline,
             kept: OnceLock::new(),
-            reads: Mutex::new(VersionReads { was_read: [false; 2], last: Weak::new() }),
+            reads: Mutex::new(VersionReads {
+                was_previous_object: false,
+                was_current_object: false,
+                last: Weak::new(),
+            }),
         }))
     }
 
@@ -147,7 +163,7 @@ impl<D: Decoder> Cache<D> {
     pub(super) fn unpack(
         &self,
         version: &ObjectVersion<D::Object>,
-        side: ChangeSide,
+        role: VersionRole,
     ) -> SharedEntry<D> {
         let packed = match version {
             ObjectVersion::Whole(entry) => return Arc::clone(entry),
@@ -169,8 +185,7 @@ impl<D: Decoder> Cache<D> {
         });
 
         let mut reads = packed.reads.lock();
-        let was_read = std::mem::replace(&mut reads.was_read[side as usize], true);
-        if was_read || packed.bytes <= KEPT_AT_FIRST_READ_BYTES_MAX {
+        if reads.record(role) || packed.bytes <= KEPT_AT_FIRST_READ_BYTES_MAX {
             return Arc::clone(packed.kept.get_or_init(|| entry));
         }
         reads.last = Arc::downgrade(&entry);
@@ -184,7 +199,7 @@ impl<D: Decoder> Cache<D> {
     ) -> Vec<SharedEntry<D>> {
         let bytes: usize = versions.clone().map(ObjectVersion::bytes_to_unpack).sum();
         run_blocking(bytes > INLINE_DECODE_BYTES_MAX.get(), || {
-            versions.map(|version| self.unpack(version, ChangeSide::Before)).collect()
+            versions.map(|version| self.unpack(version, VersionRole::Listed)).collect()
         })
     }
 }

@@ -221,6 +221,20 @@ async fn readers_share_what_is_unpacked_but_one_watch_does_not_bring_back_large_
 }
 
 #[tokio::test]
+async fn a_repeated_list_of_large_old_versions_unpacks_nothing() {
+    let mut cached = CachedStore::new().await;
+    let listed = cached.put("/a", "old", 40_000).await;
+    cached.put("/a", "new", 40_000).await;
+    cached.pack_all().await;
+    cached.take_decodes();
+
+    for expected in [1, 0] {
+        cached.cache.list_exact(listed).await.unwrap();
+        assert_eq!(cached.take_decodes(), expected);
+    }
+}
+
+#[tokio::test]
 async fn a_new_index_catches_up_with_packed_events() {
     let mut cached = CachedStore::new().await;
     cached.put("/a", "old", 2_000).await;

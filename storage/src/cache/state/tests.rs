@@ -24,7 +24,7 @@ impl<T> CacheState<T> {
     ) -> Result<Subscription<T>, ReadError> {
         let (subscription, backlog) = self.resume(wanted, after, progress)?;
         let whole = |version: &ObjectVersion<T>| Arc::clone(version.whole().unwrap());
-        let backlog = backlog.events.iter().map(|PastEvent { kind, current, previous }| {
+        let backlog = backlog.events.iter().map(|PastEvent { kind, current, previous, .. }| {
             let previous = previous.as_ref().map(whole);
             Arc::new(Event { kind: *kind, current: whole(current), previous })
         });
