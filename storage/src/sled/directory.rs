@@ -188,8 +188,13 @@ impl StoreDirectory {
     /// Removes the snapshots that `prepare_opening` renamed, once the store is open. Then syncs the
     /// directory, to persist sled's new files and any last change of a process that was killed.
     pub(super) fn finish_opening(&self) -> io::Result<()> {
-        for snapshot in self.snapshots()?.iter().filter(|snapshot| is_hidden(snapshot)) {
-            remove(snapshot)?;
+        for snapshot in self.snapshots()? {
+            if is_hidden(&snapshot) {
+                remove(&snapshot)?;
+            } else {
+                // The store's owner must be able to read it after a run under `sudo`.
+                drop(self.chown_to_log_owner(&snapshot));
+            }
         }
         if let Some(file) = self.legacy_rewritten_log() {
             tracing::warn!(file = %file.display(), "the store does not need this file; remove it unless it is your own");

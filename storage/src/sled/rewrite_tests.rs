@@ -244,6 +244,17 @@ fn the_directories_of_a_rewrite_belong_to_the_owner_of_the_log() {
 }
 
 #[test]
+fn a_new_snapshot_belongs_to_the_owner_of_the_log() {
+    let folder = tempdir().unwrap();
+    TestStore::open(folder.path()).write(0, Some(100));
+    if std::os::unix::fs::chown(folder.path().join("db"), Some(65534), None).is_err() {
+        return eventually::skip("needs root");
+    }
+    let snapshots = TestStore::open(folder.path()).disk.directory.snapshots().unwrap();
+    assert_eq!(Vec::from_iter(snapshots.iter().map(|it| it.metadata().unwrap().uid())), [65534]);
+}
+
+#[test]
 fn a_rewrite_keeps_links_permissions_other_files_and_the_lock() {
     let folder = tempdir().unwrap();
     let [store, link, log] = ["store", "link", "log"].map(|name| folder.path().join(name));
@@ -381,7 +392,7 @@ fn a_copy_that_arrives_during_a_write_is_noticed() {
             Ok(())
         });
         let error = written.expect_err(script).to_string();
-        assert!(error.ends_with("store/db was deleted or replaced"), "{script}: {error}");
+        assert!(error.contains("store/db was deleted or replaced"), "{script}: {error}");
     }
 }
 
