@@ -219,6 +219,8 @@ impl SledLog {
     /// Every record, oldest first.
     pub(super) fn records(&self) -> impl Iterator<Item = Result<LogRecord, Error>> {
         let mut chunks = self.chunks().peekable();
+        // Above the floor, revisions are consecutive.
+        let mut previous = self.floor;
         std::iter::from_fn(move || {
             let (revision, first) = match chunks.next()? {
                 Ok(chunk) => chunk,
@@ -234,7 +236,9 @@ impl SledLog {
                 [whole] => whole.clone(),
                 parts => parts.concat().into(),
             };
-            Some(LogRecord::decode(revision, bytes))
+            let in_sequence = self.tip.check_next(previous, revision);
+            previous = previous.max(revision);
+            Some(in_sequence.and_then(|()| LogRecord::decode(revision, bytes)))
         })
     }
 

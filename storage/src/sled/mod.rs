@@ -265,6 +265,8 @@ mod grouping_tests;
 #[cfg(test)]
 mod healing_tests;
 #[cfg(test)]
+mod late_write_tests;
+#[cfg(test)]
 mod rewrite_tests;
 #[cfg(test)]
 mod tests;

@@ -2,7 +2,8 @@
 //! directory is left alone, because a backup may be on its way back into it.
 //!
 //! `cp` onto an existing file keeps its inode. So the contents are checked too: the tip, and, if
-//! the log was modified since our last write, whether it still has the newest record.
+//! the log was modified since our last write, whether it still has the newest record. No check can
+//! stop a write that is already under way, so `TipFile::check_next` looks for one at the next start.
 
 use std::fs::File;
 use std::io;
@@ -101,7 +102,11 @@ impl StoreDirectory {
             return Ok(());
         }
         *own_log = OwnLog::Lost;
-        Err(io::Error::other(format!("{} was deleted or replaced", self.name.join(LOG).display())))
+        Err(io::Error::other(format!(
+            "{} was deleted or replaced; stop the server and then restore a backup, even if you \
+             have already copied one there",
+            self.name.join(LOG).display()
+        )))
     }
 }
 

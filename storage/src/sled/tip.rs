@@ -83,6 +83,24 @@ impl TipFile {
             self.path.display()
         )))
     }
+
+    /// Fails if the log skips from the revision `previous` to one that was never acknowledged. The
+    /// record is then from another log: a backup was copied over the file while a server wrote it.
+    pub(super) fn check_next(&self, previous: Revision, next: Revision) -> Result<(), Error> {
+        if next <= previous.next() {
+            return Ok(());
+        }
+        let reached = self.read()?;
+        if reached == Revision::FIRST || next <= reached {
+            return Ok(());
+        }
+        Err(Error::Corrupt(format!(
+            "the log skips from revision {previous} to {next}, which this store never reached; \
+             copy its files back from a backup while no server runs, or remove {} to go on with \
+             them as they are",
+            self.path.display()
+        )))
+    }
 }
 
 /// The file's content for a revision.
