@@ -302,13 +302,23 @@ fn what_the_derive_notes_about_a_field_does_not_get_its_type_refused() {
             #[k8s(validate(apf::between(0, 100)))]
             percent: i32,
         }
-        struct Nullable {
-            #[k8s(nullable, value_type(maxLength = 1), validate(optional, modeDiscriminator))]
-            mode: Option<String>,
-        }
     }
     assert_eq!(unenforced::<Copied>(), ["Copied.lendablePercent apf:between"]);
-    assert_eq!(unenforced::<Nullable>(), ["Nullable.mode modeDiscriminator"]);
+}
+
+#[test]
+fn a_nullable_option_can_be_a_mode_discriminator() {
+    types! {
+        struct T {
+            #[k8s(nullable, value_type(maxLength = 1), validate(optional, modeDiscriminator))]
+            mode: Option<String>,
+            #[k8s(validate(optional, ifMode("A") = required))]
+            n: Option<i32>,
+        }
+    }
+    assert_eq!(errors(&T { mode: None, n: None }), [""; 0]);
+    assert_eq!(errors(&T { mode: Some("A".to_owned()), n: Some(1) }), [""; 0]);
+    assert_eq!(errors(&T { mode: Some("A".to_owned()), n: None }), ["n: Required value"]);
 }
 
 #[test]

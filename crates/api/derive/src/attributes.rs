@@ -206,7 +206,10 @@ impl FieldAttributes {
 
         let is_nullable = self.presence.as_ref().is_some_and(|it| it.to_string() == "Nullable");
         let is_validated = self.tags.iter().any(|spanned| !spanned.tag.is_apf());
-        if is_nullable && is_validated && validate::is_pointer(&self.field_type) {
+        // A mode discriminator cannot be a pointer, so its null counts as the empty string.
+        let mut tags = self.tags.iter().flat_map(|spanned| spanned.tag.chain());
+        let is_mode = tags.any(|tag| tag.name == "modeDiscriminator");
+        if is_nullable && is_validated && !is_mode && validate::is_pointer(&self.field_type) {
             self.notes.push(Note::Pointer);
         }
         if validate::is_list_of_pointers(&self.field_type) {
