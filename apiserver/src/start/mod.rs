@@ -20,6 +20,7 @@ mod started;
 pub(crate) mod test_server;
 mod trial;
 
+use std::os::unix::fs::{MetadataExt as _, lchown};
 use std::sync::Arc;
 
 use api::time::{Clock, SystemClock};
@@ -152,6 +153,9 @@ async fn prepare_and_build(
     let kubeconfig = make_kubeconfig(&server, &pki, url(address))?;
     if config.writes_kubeconfig {
         write_kubeconfig(&kubeconfig, &config.kubeconfig_out, &shutdown).await?;
+        if !settings.names_kubeconfig {
+            give_kubeconfig_to_owner_of_data(config);
+        }
     }
     let lacks_manifests = reloader.has_manifests();
     server.health.set_lacks_manifests(lacks_manifests);
@@ -241,6 +245,18 @@ fn make_kubeconfig(server: &Server, pki: &Pki, url: String) -> Result<Kubeconfig
         }
     }
     Ok(pki.kubeconfig(url, tokens))
+}
+
+/// Gives the kubeconfig to the user who owns the data directory and the keys, so that one run under
+/// `sudo` does not lock that user out.
+fn give_kubeconfig_to_owner_of_data(config: &Config) {
+    if let (Ok(data), Ok(keys)) = (config.data_dir.metadata(), config.cert_dir.metadata())
+        && data.uid() == keys.uid()
+        && data.uid() != 0
+    {
+        // Ignore a failure: only root can give a file away.
+        drop(lchown(&config.kubeconfig_out, Some(data.uid()), None));
+    }
 }
 
 /// Writes the kubeconfig. Writing to a pipe blocks until it is read, so the write runs on another

@@ -3,6 +3,7 @@
 //! A first command generates the files. Each row then overwrites one of them and runs a command.
 
 use std::fs;
+use std::os::unix::fs::{MetadataExt as _, chown};
 use std::path::Path;
 use std::process::{Command, Output};
 
@@ -82,6 +83,7 @@ fn a_kubeconfig_is_replaced_only_if_it_was_generated_or_is_named() {
         |name, content: MakeContent| (name, START, KUBECONFIG, content, FileOutcome::Refused);
     let replaced =
         |name, content: MakeContent| (name, START, KUBECONFIG, content, FileOutcome::Replaced);
+    let named = |name, content: MakeContent, outcome| (name, NAMED, KUBECONFIG, content, outcome);
 
     let rows: &[FileRow] = &[
         refused("encrypted", ENCRYPTED),
@@ -116,8 +118,22 @@ fn a_kubeconfig_is_replaced_only_if_it_was_generated_or_is_named() {
             lines.collect::<Vec<_>>().join("\n").into()
         }),
         ("named by the flag", NAMED, KUBECONFIG, ENCRYPTED, FileOutcome::Replaced),
+        named("twice", |_, ours| ours.repeat(2).into(), FileOutcome::Replaced),
+        named(
+            "ours, broken",
+            |_, ours| {
+                (ours.replace("cluster: apiserver", "cluster: apiserver # mine") + "\t[").into()
+            },
+            FileOutcome::Replaced,
+        ),
+        named("after the user's", |_, ours| (foreign(ours) + ours).into(), FileOutcome::Refused),
+        named("broken", |_, ours| (foreign(ours) + "\t[").into(), FileOutcome::Refused),
     ];
     check(START, rows);
+}
+
+fn foreign(kubeconfig: &str) -> String {
+    kubeconfig.replace(": apiserver", ": production")
 }
 
 #[test]
@@ -197,4 +213,27 @@ fn the_version_file_of_an_assets_directory_is_replaced_only_if_it_holds_a_versio
         ("from a later release", with, file, |_, _| b"1.99\n".to_vec(), FileOutcome::Replaced),
     ];
     check(with, rows);
+}
+
+#[test]
+fn a_kubeconfig_that_root_creates_goes_only_to_a_user_who_owns_the_keys_too() {
+    const USER: u32 = 54_321;
+    let folder = tempfile::tempdir().unwrap();
+    let kubeconfig = folder.path().join(KUBECONFIG);
+    assert!(run(folder.path(), START).status.success());
+
+    // A file with a second name is written in place, as a mounted one is.
+    fs::hard_link(&kubeconfig, folder.path().join("link")).unwrap();
+    if chown(&kubeconfig, Some(USER), None).is_err() {
+        return eventually::skip("needs root");
+    }
+    assert!(run(folder.path(), START).status.success());
+    assert_eq!(kubeconfig.metadata().unwrap().uid(), USER);
+
+    for (directory, expected) in [("data", 0), ("data/pki", USER)] {
+        chown(folder.path().join(directory), Some(USER), None).unwrap();
+        fs::remove_file(&kubeconfig).unwrap();
+        assert!(run(folder.path(), START).status.success());
+        assert_eq!(kubeconfig.metadata().unwrap().uid(), expected, "{directory}");
+    }
 }

@@ -190,12 +190,28 @@ fn other_cluster(path: &Path) -> Option<String> {
     // The lenient parser also reads a first document that is followed by other text.
     let first = codec::yaml::parse(text.as_bytes()).ok();
     let mut configs = first.into_iter().chain(whole.documents().filter_map(|it| it.content.ok()));
-    configs.find_map(|config| {
+    let listed = configs.find_map(|config| {
         let config = config.into_value();
         let mut names =
             config["clusters"].as_array()?.iter().filter_map(|cluster| cluster["name"].as_str());
         names.find(|name| *name != CLUSTER).map(str::to_owned)
+    });
+
+    // A syntax error hides all clusters from the parser, and a repeated key hides the earlier ones.
+    listed.or_else(|| {
+        let faulty =
+            whole.documents().filter(|it| it.content.is_err() || !it.repeated_keys.is_empty());
+        let mut names = faulty.flat_map(|it| it.source.lines()).filter_map(cluster_of_context);
+        names.find(|name| *name != CLUSTER).map(str::to_owned)
     })
+}
+
+/// Reads the line that names the cluster of a context, as kubectl writes it.
+fn cluster_of_context(line: &str) -> Option<&str> {
+    let without_comment = line.split(" #").next()?;
+    let name = without_comment.trim().strip_prefix("cluster: ")?.trim_matches([' ', '"', '\'']);
+    // An entry of `clusters` has the same key, but its value is a map.
+    (!name.starts_with('{')).then_some(name)
 }
 
 #[cfg(test)]
