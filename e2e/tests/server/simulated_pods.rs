@@ -3,13 +3,14 @@
 use std::io::{BufRead as _, BufReader};
 
 use e2e::case::Call;
+use e2e::client::Client;
 use e2e::http::Timeouts;
 use eventually::wait_for;
 use serde_json::{Value, json};
 use tungstenite::Message;
 use tungstenite::client::IntoClientRequest as _;
 
-use crate::support::{PODS, Requests as _, Running};
+use crate::support::{PODS, Requests as _, Running, usual_call};
 
 const STATE: &str = "simulation.apiserver.test/state";
 
@@ -153,5 +154,28 @@ fn a_corrected_image_starts_and_a_new_one_restarts() {
             assert_eq!(condition["status"], "True", "{condition}");
             assert_eq!(condition["observedGeneration"], generation, "{condition}");
         }
+    }
+}
+
+#[test]
+fn allocatable_follows_capacities_that_change_in_quick_succession() {
+    let server = Running::with(&["--simulate-nodes=8"]);
+    for node in 0..8 {
+        let path = format!("/api/v1/nodes/node-{node}/status");
+        server.wait_for_status(&path, 200);
+        let change_capacities = |client: u8| {
+            let mut connection = Client::connect(server.target()).unwrap();
+            for (resource, amount) in (0..50).flat_map(|it| [(it, "1"), (it, "2"), (it, "3")]) {
+                let name = format!("example.com/r{client}-{resource}");
+                let patch = json!({ "status": { "capacity": { name: amount } } });
+                let response = connection.call(&usual_call("PATCH", &path, patch)).unwrap();
+                assert_eq!(response.head.status, 200);
+            }
+        };
+        std::thread::scope(|scope| {
+            scope.spawn(|| change_capacities(0));
+            change_capacities(1);
+        });
+        server.until(&path, |_, node| node["status"]["allocatable"] == node["status"]["capacity"]);
     }
 }

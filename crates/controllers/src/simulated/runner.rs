@@ -487,13 +487,16 @@ fn source_of(store: &ObjectStore, entry: &ObjectEntry) -> Option<Source> {
 }
 
 /// Drops each create or update that is followed by a later event for the same object. No plan would
-/// have read that state.
+/// have read that state. Nodes are exempt, because `allocatable` follows `capacity` by comparing
+/// consecutive versions.
 fn without_superseded(mut events: Vec<InformerEvent>) -> impl Iterator<Item = InformerEvent> {
     let mut changed = BTreeSet::new();
     events.reverse();
     events.retain(|event| match event {
-        InformerEvent::Changed(_, event) => {
-            changed.insert(event.current.key.clone()) || event.kind != EventKind::Put
+        InformerEvent::Changed(store, event) => {
+            changed.insert(event.current.key.clone())
+                || event.kind != EventKind::Put
+                || resource_of(store) == Some(Resource::Node)
         }
         _ => true,
     });
