@@ -112,8 +112,7 @@ pub fn locate<'a>(served: &'a Served, api_version: &str, kind: &str) -> KindLoca
     found.map_or(KindLocation::Unserved, |(resource, store)| KindLocation::Local(resource, store))
 }
 
-/// Like [`locate`], but also accepts a local kind in lower case. It does not accept `/v1`, because
-/// Kubernetes' collector keeps a dependent that spells the version of a missing owner so.
+/// Like [`locate`], but also accepts a local kind in lower case.
 #[must_use]
 pub fn locate_owner<'a>(served: &'a Served, api_version: &str, kind: &str) -> KindLocation<'a> {
     let location = locate(served, api_version, kind);

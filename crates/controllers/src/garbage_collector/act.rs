@@ -206,7 +206,11 @@ impl Actor {
         namespace: &str,
     ) -> Result<OwnerState, Status> {
         let served = self.client.served();
-        let locate = || serving::locate_owner(&served, &owner.api_version, &owner.kind);
+        // Kubernetes finds an owner whose version is spelled `/v1`, but never concludes from a
+        // lookup that it is missing.
+        let has_empty_group = owner.api_version == "/v1";
+        let api_version = if has_empty_group { "v1" } else { &owner.api_version };
+        let locate = || serving::locate_owner(&served, api_version, &owner.kind);
         let (resource, store) = match locate() {
             KindLocation::Local(resource, store) => (resource, store),
             KindLocation::Aggregated(name) => {
@@ -226,6 +230,7 @@ impl Actor {
 
         let owner_metadata = found.as_ref().map(|entry| &entry.object.metadata);
         let state = match owner_metadata.filter(|found| found.uid == owner.uid) {
+            None if has_empty_group => OwnerState::Unknown,
             None => OwnerState::Absent,
             Some(found) => {
                 let waits = found.finalizers.iter().any(|finalizer| finalizer == FOREGROUND);

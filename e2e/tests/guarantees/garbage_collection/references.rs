@@ -107,3 +107,20 @@ fn an_owner_that_never_existed_is_missed_in_lower_case_but_not_with_an_empty_gro
     wait_for_collector(&server);
     assert_eq!(server.get(&format!("{CONFIG_MAPS}/kept")).0, 200);
 }
+
+/// The result is that of kube-controller-manager 1.34.3.
+#[test]
+fn a_foreground_deletion_takes_a_dependent_that_names_its_owner_with_an_empty_group() {
+    let server = Running::with(&["--controllers=*"]);
+    let owner = server.create(CONFIG_MAPS, json!({"metadata": {"name": "owner"}}));
+    let owner = json!({
+        "apiVersion": "/v1", "kind": "ConfigMap", "name": "owner", "uid": owner["metadata"]["uid"],
+        "blockOwnerDeletion": true,
+    });
+    let dependent = json!({"metadata": {"name": "dependent", "ownerReferences": [owner]}});
+    server.create(CONFIG_MAPS, dependent);
+    server.delete(&format!("{CONFIG_MAPS}/owner?propagationPolicy=Foreground"));
+    for name in ["dependent", "owner"] {
+        server.wait_for_status(&format!("{CONFIG_MAPS}/{name}"), 404);
+    }
+}
