@@ -36,6 +36,7 @@ pub use cached_metadata::CachedMetadata;
 pub(crate) use shapes::{FieldsText, ManagedFieldsCache};
 pub(crate) use store::CommitConditions;
 pub use store::{ObjectEntry, ObjectStore, StoreOpener, Stores};
+pub(crate) use stored::ManagedFieldsText;
 pub use stored::ObjectDecoder;
 
 /// The prefix of a resourceVersion that is spliced into stored JSON.

@@ -221,19 +221,30 @@ pub fn is_in_grace_period(object: &Object) -> bool {
 /// Like [`Object::value`], but omits managedFields. Skipping them halves the time to parse a pod.
 #[must_use]
 pub fn without_managed_fields(object: &Object, resource: &Resource) -> Value {
-    let mut text = object.json_with_prefix(object.json_prefix(resource));
-    let members = str::from_utf8(&object.metadata.json).ok().and_then(Members::parse);
-    if let Some(resource_version_offset) = object.resource_version_offset
-        && let Some(fields) = members.and_then(|members| members.get("managedFields"))
-        && let offset = fields.as_ptr().addr() - object.json.as_ptr().addr()
-        && offset > resource_version_offset
-    {
-        // Compute the position from the end. `text` has the resourceVersion inserted, so only the
-        // part after it lines up with the stored JSON.
-        let start = text.len() - (object.json.len() - offset);
-        text.splice(start..start + fields.len(), *b"null");
-    }
-    let mut value = resource.to_served(super::parse(&text).unwrap_or_default());
+    let mut value = match split_off_managed_fields(object, resource) {
+        Some((value, _)) => value,
+        None => object.value(resource),
+    };
     super::metadata::set(&mut value, "managedFields", Value::Null);
     value
+}
+
+/// Returns [`Object::value`] with an empty list as its managedFields, and their stored text.
+pub(crate) fn split_off_managed_fields<'o>(
+    object: &'o Object,
+    resource: &Resource,
+) -> Option<(Value, &'o [u8])> {
+    let members = Members::parse(str::from_utf8(&object.metadata.json).ok()?)?;
+    let fields = members.get("managedFields")?.as_bytes();
+    let offset = fields.as_ptr().addr() - object.json.as_ptr().addr();
+    if offset <= object.resource_version_offset? {
+        return None;
+    }
+
+    // Compute the position from the end. `text` has the resourceVersion inserted, so only the part
+    // after it lines up with the stored JSON.
+    let mut text = object.json_with_prefix(object.json_prefix(resource));
+    let start = text.len() - (object.json.len() - offset);
+    text.splice(start..start + fields.len(), *b"[]");
+    Some((resource.to_served(super::parse(&text)?), fields))
 }

@@ -12,7 +12,7 @@ use storage::{Backend, Change, Error, Fence, Guard, Key, KeyValue, Revision};
 use tokio::sync::mpsc;
 
 use super::in_flight::{PreparedCacheEntry, UncachedWriteGuard, UncachedWrites};
-use super::{ManagedFieldsCache, Object, ObjectDecoder, stored, undo};
+use super::{ManagedFieldsCache, ManagedFieldsText, Object, ObjectDecoder, stored, undo};
 use crate::context::{DependencyWait, WriteDependency};
 use crate::resources::{Resource, Resources, key_prefix};
 use crate::work::CpuCost;
@@ -77,13 +77,20 @@ impl ObjectStore {
         raw: RawTexts,
         expected: Revision,
     ) -> Result<ObjectEntry, Error> {
-        self.put(
-            key,
-            stored::encode(object, self.resource.layout, &raw),
-            Some(expected),
-            (None, None),
-        )
-        .await
+        self.update_with_text(key, object, (&raw, None), expected).await
+    }
+
+    /// Like [`Self::update`], for an object whose managedFields may be given as text.
+    pub(crate) async fn update_with_text(
+        &self,
+        key: &str,
+        object: &Value,
+        (raw, fields): (&RawTexts, Option<ManagedFieldsText<'_>>),
+        expected: Revision,
+    ) -> Result<ObjectEntry, Error> {
+        let encoded = stored::encode(object, self.resource.layout, raw);
+        let encoded = stored::insert_managed_fields(encoded, fields);
+        self.put(key, encoded, Some(expected), (None, None)).await
     }
 
     /// Creates an object, or replaces the one at revision `expected`.
@@ -91,7 +98,7 @@ impl ObjectStore {
         &self,
         key: &str,
         object: Value,
-        (raw, fields): (&RawTexts, Option<&[u8]>),
+        (raw, fields): (&RawTexts, Option<ManagedFieldsText<'_>>),
         expected: Option<Revision>,
         conditions: CommitConditions,
     ) -> Result<ObjectEntry, Error> {
@@ -107,7 +114,7 @@ impl ObjectStore {
         key: &'a str,
         object: Value,
         raw: &RawTexts,
-        fields: Option<&[u8]>,
+        fields: Option<ManagedFieldsText<'_>>,
     ) -> EncodedObject<'a> {
         let (value, summary) = stored::encode_and_summarize(object, &self.resource, raw, fields);
         let prepared = match summary {

@@ -64,20 +64,19 @@ fn encode_with_offsets(object: &Value, layout: Layout) -> (Bytes, Option<Metadat
     (Bytes::copy_from_slice(json.as_bytes()), offsets)
 }
 
-/// Encodes an object for storage. If `fields` is given, it is inserted in place of the empty
-/// `fieldsV1` in managedFields. Also returns an `ObjectSummary` if the object can be served
+/// Encodes an object for storage. Also returns an `ObjectSummary` if the object can be served
 /// directly from the stored bytes, and its kind has no `RawExtension` fields.
 pub(super) fn encode_and_summarize(
     object: Value,
     resource: &Resource,
     raw: &RawTexts,
-    fields: Option<&[u8]>,
+    fields: Option<ManagedFieldsText<'_>>,
 ) -> (Bytes, Option<Box<ObjectSummary>>) {
     if !raw.is_empty() || !resource.raw.is_empty() {
-        return (insert_fields_v1(encode(&object, resource.layout, raw), fields), None);
+        return (insert_managed_fields(encode(&object, resource.layout, raw), fields), None);
     }
     let (encoded, offsets) = encode_with_offsets(&object, resource.layout);
-    let stored = insert_fields_v1(encoded.clone(), fields);
+    let stored = insert_managed_fields(encoded.clone(), fields);
     let summary = offsets.and_then(|mut offsets| {
         offsets.metadata.end += stored.len() - encoded.len();
         ObjectSummary::of(&object, &stored, offsets, resource)
@@ -204,15 +203,32 @@ fn fields_of_former_version(stored: &Value, resource: &Resource) -> Option<Field
     FieldValues::of(names, resource.layout, &decoded)
 }
 
-/// Replaces the empty `fieldsV1` in a built-in object's JSON with `fields`. The first text match is
-/// the right one: the metadata comes first, and no label or annotation has an object as its value.
-fn insert_fields_v1(encoded: Bytes, fields: Option<&[u8]>) -> Bytes {
-    const EMPTY: &[u8] = br#""fieldsV1":{}"#;
-    let filled = fields.and_then(|fields| {
-        let end = encoded.windows(EMPTY.len()).position(|window| window == EMPTY)? + EMPTY.len();
-        Some([&encoded[..end - 2], fields, &encoded[end..]].concat())
-    });
-    filled.map_or(encoded, Bytes::from)
+/// A part of a built-in object's managedFields that is at hand as JSON text. The object's value has
+/// an empty placeholder for it.
+#[derive(Clone, Copy)]
+pub(crate) enum ManagedFieldsText<'a> {
+    /// Replaces the `{}` in `fieldsV1` of the only entry.
+    FieldsV1(&'a [u8]),
+    /// Replaces the `[]` in `managedFields`.
+    Entries(&'a [u8]),
+}
+
+/// Fills the placeholder in an object's JSON. The first text match is the right one: the metadata
+/// comes first, and the values of labels and annotations are strings.
+pub(super) fn insert_managed_fields(
+    encoded: Bytes,
+    fields: Option<ManagedFieldsText<'_>>,
+) -> Bytes {
+    let (empty, text) = match fields {
+        None => return encoded,
+        Some(ManagedFieldsText::FieldsV1(text)) => (r#""fieldsV1":{}"#.as_bytes(), text),
+        Some(ManagedFieldsText::Entries(text)) => (r#""managedFields":[]"#.as_bytes(), text),
+    };
+    let Some(start) = encoded.windows(empty.len()).position(|window| window == empty) else {
+        return encoded;
+    };
+    let end = start + empty.len();
+    [&encoded[..end - 2], text, &encoded[end..]].concat().into()
 }
 
 #[cfg(test)]

@@ -12,7 +12,7 @@ use storage::internal::ETCD_REQUEST_BYTES_MAX;
 use storage::{Error, Revision};
 
 use super::{RawJson, StoreError, WriteContext, upstream_size};
-use crate::objects::{CommitConditions, ObjectEntry, metadata};
+use crate::objects::{CommitConditions, ManagedFieldsText, ObjectEntry, metadata};
 use crate::work;
 
 /// The maximum request size of kube-apiserver's etcd client. It applies even if etcd's own limit is
@@ -80,7 +80,8 @@ impl WriteContext<'_> {
         fields: Option<&[u8]>,
         put: PutRequest<'_>,
     ) -> Result<ObjectEntry, PutError> {
-        let encoded = self.store.encode(put.key, object, put.raw, fields);
+        let encoded =
+            self.store.encode(put.key, object, put.raw, fields.map(ManagedFieldsText::FieldsV1));
         let json = &encoded.value;
         // Skip the exact size calculation if the JSON is well below the limit, because protobuf is
         // almost never larger than JSON.

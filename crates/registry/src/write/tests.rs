@@ -382,3 +382,33 @@ async fn an_apply_fails_if_the_object_does_not_fit_the_version_of_another_manage
     let refusal = write.applied(Some(&live), &applied, false).err().unwrap();
     assert!(refusal.message.contains(".spec.color"), "{refusal:?}");
 }
+
+fn managed_fields_of(deleted: &Deleted) -> Value {
+    let (Deleted::Gone(object) | Deleted::Waiting(object)) = deleted;
+    object.parse::<Value>().unwrap()["metadata"]["managedFields"].take()
+}
+
+#[tokio::test]
+async fn each_step_of_a_deletion_keeps_the_managed_fields() {
+    let cluster = TestCluster::start().await;
+    for finalizers in [json!([]), json!(["a.io/a"])] {
+        let annotations = json!({"managedFields": "[]", "text": r#""managedFields":[]"#});
+        let name = format!("with-{}", finalizers.as_array().unwrap().len());
+        let pod = json!({"apiVersion": "v1", "kind": "Pod",
+            "metadata": {"name": name, "namespace": "ns", "annotations": annotations, "finalizers": finalizers},
+            "spec": {"nodeName": "n", "containers": [{"name": "a", "image": "a"}]}});
+        let created = cluster.create(&pod).await.unwrap();
+        let expected = &created["metadata"]["managedFields"];
+        assert!(expected[0]["fieldsV1"]["f:spec"].is_object());
+
+        // A repeated grace period changes nothing, and 0 removes a pod without finalizers.
+        for grace_period_seconds in [30, 30, 10, 0, 0].map(Some) {
+            let Some(stored) = cluster.get(&pod).await else { break };
+            assert_eq!(stored["metadata"]["managedFields"], *expected);
+            assert_eq!(stored["metadata"]["annotations"], annotations);
+            let options = DeleteOptions { grace_period_seconds, ..DeleteOptions::default() };
+            let deleted = cluster.delete(&pod, &options).await.unwrap();
+            assert_eq!(managed_fields_of(&deleted), *expected, "{name}, {grace_period_seconds:?}");
+        }
+    }
+}

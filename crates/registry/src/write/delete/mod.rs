@@ -22,7 +22,7 @@ use super::preconditions::{precondition_failed_error, precondition_failure};
 use super::{StoreError, lossy};
 use crate::admission::{Attributes, Operation, Recorder, unstored};
 use crate::internal::CONFLICT_TRIES;
-use crate::objects::{Object, ObjectEntry, ObjectStore, metadata};
+use crate::objects::{ManagedFieldsText, Object, ObjectEntry, ObjectStore, metadata, parts};
 use crate::options::DeleteOptions;
 use crate::resources::Resource;
 use crate::{Registry, conversion, errors};
@@ -75,6 +75,14 @@ fn is_single_delete(deleter: Option<Deleter<'_>>) -> bool {
 
 fn is_collection_delete(deleter: Option<Deleter<'_>>) -> bool {
     deleter.is_some_and(|deleter| deleter.of_collection)
+}
+
+/// Puts back the managedFields that [`Deletion::parse_for_delete`] has left as text.
+fn with_managed_fields(mut object: Value, text: Option<&[u8]>) -> Value {
+    if let Some(fields) = text.and_then(api::json::parse) {
+        metadata::set(&mut object, "managedFields", fields);
+    }
+    object
 }
 
 impl Deletion<'_> {
@@ -257,10 +265,10 @@ impl Deletion<'_> {
     async fn try_delete(&self, attempt: DeleteAttempt<'_>) -> Result<Deleted, StoreError> {
         let DeleteAttempt { key, entry, options, deleter, .. } = attempt;
         let stored = &entry.object;
-        let mut object =
-            stored.undecorated(self.resource).unwrap_or_else(|| stored.value(self.resource));
         let raw = stored.raw();
+        let (mut object, managed_fields) = self.parse_for_delete(stored, &raw, options);
         if self.is_redundant_delete(&object, options) {
+            let object = with_managed_fields(object, managed_fields);
             return Ok(Deleted::Waiting(self.response_object(object, raw)));
         }
         let marks_first = self.needs_cleanup_before_removal(deleter);
@@ -275,11 +283,12 @@ impl Deletion<'_> {
             || only_marks
             || self.resource.strategy.holds(&object);
         if !must_wait {
-            return self.remove(attempt, object, raw, grace.is_some()).await;
+            return self.remove(attempt, object, (raw, managed_fields), grace.is_some()).await;
         }
         let is_marked = !object["metadata"]["deletionGracePeriodSeconds"].is_null();
         let changes_nothing = is_marked && finalizers == finalizers_before && grace.is_none();
         if changes_nothing {
+            let object = with_managed_fields(object, managed_fields);
             return Ok(Deleted::Waiting(self.response_object(object, raw)));
         }
 
@@ -294,8 +303,8 @@ impl Deletion<'_> {
         metadata::set(&mut object, "finalizers", finalizers);
         self.mark_deleted(&mut object, grace.unwrap_or(0), marks_first);
         if !options.dry_run && self.can_respond_with_cached_object(&raw) {
-            let written =
-                self.store.write(key, object, (&raw, None), Some(entry.modified), (None, None));
+            let texts = (&raw, managed_fields.map(ManagedFieldsText::Entries));
+            let written = self.store.write(key, object, texts, Some(entry.modified), (None, None));
             return Ok(Deleted::Waiting(Box::new(written.await?.object.clone())));
         }
         if !options.dry_run {
@@ -310,6 +319,23 @@ impl Deletion<'_> {
             metadata::set_resource_version(&mut object, updated.modified.0);
         }
         Ok(Deleted::Waiting(self.response_object(object, raw)))
+    }
+
+    /// Parses the stored object. A delete does not change managedFields, which are half of a pod.
+    /// So they stay text, and are returned separately, if the response will come from the cache.
+    fn parse_for_delete<'o>(
+        &self,
+        stored: &'o Object,
+        raw: &RawTexts,
+        options: &DeleteOptions,
+    ) -> (Value, Option<&'o [u8]>) {
+        if !options.dry_run
+            && self.can_respond_with_cached_object(raw)
+            && let Some((object, text)) = parts::split_off_managed_fields(stored, self.resource)
+        {
+            return (object, Some(text));
+        }
+        (stored.undecorated(self.resource).unwrap_or_else(|| stored.value(self.resource)), None)
     }
 
     /// Converts an object from an earlier storage version to the current one. Like an update, it
@@ -327,7 +353,7 @@ impl Deletion<'_> {
         &self,
         DeleteAttempt { key, entry, options, deleter, admitted }: DeleteAttempt<'_>,
         mut object: Value,
-        raw: RawTexts,
+        (raw, managed_fields): (RawTexts, Option<&[u8]>),
         has_grace_period: bool,
     ) -> Result<Deleted, StoreError> {
         let was_in_grace_period = current_grace_period(&object).is_some();
@@ -345,7 +371,8 @@ impl Deletion<'_> {
                 } else {
                     Cow::Owned(self.resource.to_stored(object.clone()))
                 };
-                match self.store.update(key, &marked, raw.clone(), revision).await {
+                let texts = (&raw, managed_fields.map(ManagedFieldsText::Entries));
+                match self.store.update_with_text(key, &marked, texts, revision).await {
                     // Skip the update if the store is full or the object is too large. The deletion
                     // below still works.
                     Err(Error::NoSpace | Error::TooLarge { .. }) => last = None,
@@ -387,7 +414,7 @@ impl Deletion<'_> {
         if self.resource.is_typed() {
             object = self.resource.strategy.read_stored(object);
         }
-        Ok(Deleted::Gone(self.response_object(object, raw)))
+        Ok(Deleted::Gone(self.response_object(with_managed_fields(object, managed_fields), raw)))
     }
 
     /// Whether the cached object can be the response, which saves encoding it again.

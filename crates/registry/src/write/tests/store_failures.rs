@@ -15,7 +15,7 @@ use storage::{
     Status, Watch,
 };
 
-use super::config_map;
+use super::{config_map, managed_fields_of};
 use crate::Subresource;
 use crate::hooks::Hooks;
 use crate::hooks::services::ServiceNetwork;
@@ -300,11 +300,12 @@ async fn a_pod_is_deleted_even_if_its_deletion_timestamp_cannot_be_stored() {
         "metadata": { "name": "a", "namespace": "ns" },
         "spec": { "containers": [{ "name": "c", "image": "i" }] } });
     for error in [Error::NoSpace, Error::TooLarge { limit_bytes: 1 }] {
-        cluster.create(&pod).await.unwrap();
+        let created = cluster.create(&pod).await.unwrap();
         etcd.intercept(move |_, change| {
             matches!(change, Change::Update { .. }).then(|| error.clone())
         });
-        cluster.delete(&pod, &DeleteOptions::default()).await.unwrap();
+        let deleted = cluster.delete(&pod, &DeleteOptions::default()).await.unwrap();
+        assert_eq!(managed_fields_of(&deleted), created["metadata"]["managedFields"]);
         assert_eq!(cluster.get(&pod).await, None);
     }
 }
