@@ -9,6 +9,8 @@ use super::ownership::ownership_hint;
 use crate::backend::Error;
 use crate::os::is_unsupported;
 
+const RESTORE_HINT: &str = "; restore the store from a backup while no server runs";
+
 thread_local! {
     static IS_CATCHING_DAMAGE: Cell<bool> = const { Cell::new(false) };
 }
@@ -43,7 +45,10 @@ pub(super) fn unusable_store_error(directory: &Path, error: &io::Error) -> Error
              try again"
         ));
     }
-    let hint = ownership_hint(directory, error);
+    let hint = match error.kind() {
+        io::ErrorKind::InvalidData => RESTORE_HINT.to_owned(),
+        _ => ownership_hint(directory, error),
+    };
     Error::Corrupt(format!("the store in {name} cannot be used: {error}{hint}"))
 }
 
@@ -56,7 +61,10 @@ pub(super) fn catch_panic_as_corruption<T>(
     let caught = catch_unwind(AssertUnwindSafe(work));
     IS_CATCHING_DAMAGE.set(was_catching);
     caught.unwrap_or_else(|_| {
-        Err(Error::Corrupt(format!("the files in {} are damaged", directory.display())))
+        Err(Error::Corrupt(format!(
+            "the files in {} are damaged{RESTORE_HINT}",
+            directory.display()
+        )))
     })
 }
 

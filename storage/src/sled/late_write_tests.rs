@@ -77,7 +77,11 @@ fn a_backup_that_a_late_write_has_reached_opens_whole_or_is_refused() {
                 let restored = restore_with(backup, writes);
                 match DiskJournal::open(restored.path()) {
                     Ok((_, contents)) => assert!(contents == expected, "at key {key}"),
-                    Err(_) => refused += 1,
+                    Err(error) => {
+                        let error = error.to_string();
+                        assert!(error.contains("a backup") || error.contains("a copy"), "{error}");
+                        refused += 1;
+                    }
                 }
             }
         }

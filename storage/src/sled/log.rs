@@ -125,8 +125,9 @@ impl SledLog {
         let mut record_bytes = 0;
         let mut newest = None;
         for record in log.records() {
-            let record =
-                record.map_err(|error| unusable_store_error(name, &io::Error::other(error)))?;
+            let record = record.map_err(|error| {
+                unusable_store_error(name, &io::Error::new(io::ErrorKind::InvalidData, error))
+            })?;
             record_bytes += record.bytes();
             newest = Some(record.clone());
             live.apply(record);

@@ -36,7 +36,9 @@ pub(super) enum OwnLog {
 /// new file can get their inodes.
 pub(super) struct WrittenFiles {
     log: Arc<File>,
+    /// `None` if the next check must look for `newest`.
     stamp: Option<FileStamp>,
+    ending: Option<LogEnding>,
     newest: Option<LogRecord>,
     tip: Arc<File>,
     tip_content: Option<[u8; tip::BYTES]>,
@@ -45,11 +47,33 @@ pub(super) struct WrittenFiles {
 /// A file's size and modification time.
 type FileStamp = (u64, SystemTime);
 
+/// The bytes that were once the last of the log. Our own writes seldom change them, but `cp` does,
+/// because it begins by emptying the file.
+#[derive(Clone, Copy)]
+struct LogEnding {
+    offset: u64,
+    bytes: [u8; RECORD_END_BYTES],
+}
+
+impl LogEnding {
+    fn read(log: &File, log_bytes: u64) -> Option<Self> {
+        let offset = log_bytes.checked_sub(RECORD_END_BYTES as u64)?;
+        let mut bytes = [0; RECORD_END_BYTES];
+        log.read_exact_at(&mut bytes, offset).ok()?;
+        Some(Self { offset, bytes })
+    }
+
+    fn is_still_in(&self, log: &File) -> bool {
+        let mut bytes = [0; RECORD_END_BYTES];
+        log.read_exact_at(&mut bytes, self.offset).is_ok() && bytes == self.bytes
+    }
+}
+
 impl StoreDirectory {
     /// Remembers the state of the log. Call this after opening `log`, and after each write to it.
     ///
     /// A busy store is nearly always in a write, so a copy usually arrives during one. A changed
-    /// tip or a shorter file is therefore left for the next check to judge.
+    /// tip or ending is therefore left for the next check to judge.
     pub(super) fn remember_log(&self, log: &SledLog) {
         let mut own_log = self.own_log.lock();
         let before = match &*own_log {
@@ -57,12 +81,17 @@ impl StoreDirectory {
             OwnLog::Known(files) if Arc::ptr_eq(&files.tip, &log.tip.file) => Some(files),
             OwnLog::Known(_) | OwnLog::Unknown => None,
         };
-        let bytes_before = before.and_then(|files| files.stamp).map_or(0, |(bytes, _)| bytes);
+        // Read the new ending first, so that a copy in between changes the former one too.
+        let stamp = read_stamp(&log.file).ok();
+        let ending = stamp.and_then(|(bytes, _)| LogEnding::read(&log.file, bytes));
+        let former_ending = before.and_then(|files| files.ending);
+        let has_only_grown = former_ending.is_none_or(|ending| ending.is_still_in(&log.file));
         let tip_content =
             before.map_or_else(|| read_tip(&log.tip.file).ok(), |files| files.tip_content);
         *own_log = OwnLog::Known(WrittenFiles {
             log: Arc::clone(&log.file),
-            stamp: read_stamp(&log.file).ok().filter(|(bytes, _)| *bytes >= bytes_before),
+            stamp: stamp.filter(|_| has_only_grown),
+            ending,
             // If there are blob files, the record may be in one of them.
             newest: if log.has_blobs() { None } else { log.newest.clone() },
             tip: Arc::clone(&log.tip.file),
@@ -112,12 +141,6 @@ impl StoreDirectory {
 
 impl WrittenFiles {
     fn have_our_content(&mut self) -> io::Result<bool> {
-        if let Some(written) = self.tip_content
-            && read_tip(&self.tip)? != written
-        {
-            return Ok(false);
-        }
-
         // A new stamp alone proves nothing: `touch` changes it, and so does sled when it shortens
         // the file in the background.
         let stamp = Some(read_stamp(&self.log)?);
@@ -128,7 +151,12 @@ impl WrittenFiles {
             return Ok(false);
         }
         self.stamp = stamp;
-        Ok(true)
+
+        // Check the tip last, because the caller may be about to overwrite it.
+        match self.tip_content {
+            Some(written) => Ok(read_tip(&self.tip)? == written),
+            None => Ok(true),
+        }
     }
 }
 

@@ -397,6 +397,23 @@ fn a_copy_that_arrives_during_a_write_is_noticed() {
 }
 
 #[test]
+fn a_copy_is_noticed_although_the_write_lands_in_it() {
+    let folder = tempdir().unwrap();
+    let mut subject = TestStore::open(&folder.path().join("store"));
+    subject.write(0, Some(100));
+    run_script(folder.path(), "cp -R store backup");
+    subject.write(1, Some(100));
+
+    let revision = subject.revision.next();
+    let written = subject.disk.write_log(|log| {
+        run_script(folder.path(), "cp backup/db store");
+        log.append(&[LogRecord::new(revision, revision, Key::new("/a"), Some(b"a"))])
+    });
+    let error = written.unwrap_err().to_string();
+    assert!(error.contains("store/db was deleted or replaced"), "{error}");
+}
+
+#[test]
 fn after_a_failed_write_an_older_tip_is_accepted_but_an_older_log_is_not() {
     for (script, is_own) in
         [("cp backup/tip store", true), ("cp backup/db backup/tip store", false)]

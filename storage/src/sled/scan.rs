@@ -171,7 +171,8 @@ fn segment_start(position: u64) -> u64 {
     position - position % SEGMENT
 }
 
-/// Whether `bytes` occur in a segment of the log. The newest segments are searched first.
+/// Whether `bytes` occur in a message of the log that follows the start of its segment without a
+/// gap. The newest segments are searched first.
 pub(super) fn contains(log: &File, bytes: &[u8]) -> io::Result<bool> {
     let mut buffer = vec![0; SEGMENT_BYTES];
     let mut segments = BTreeMap::new();
@@ -179,10 +180,14 @@ pub(super) fn contains(log: &File, bytes: &[u8]) -> io::Result<bool> {
         let header = read_up_to_end(log, offset, &mut buffer[..SEGMENT_HEADER_BYTES])?;
         segments.extend(SegmentHeader::parse(header).map(|header| (header.position, offset)));
     }
-    for offset in segments.into_values().rev() {
-        let segment = read_up_to_end(log, offset, &mut buffer)?;
-        if segment.windows(bytes.len()).any(|window| window == bytes) {
-            return Ok(true);
+    for (position, offset) in segments.into_iter().rev() {
+        let mut rest = read_up_to_end(log, offset, &mut buffer)?;
+        rest = rest.get(SEGMENT_HEADER_BYTES..).unwrap_or_default();
+        while let Some(message) = LogMessage::parse(rest, position) {
+            if message.body.windows(bytes.len()).any(|window| window == bytes) {
+                return Ok(true);
+            }
+            rest = &rest[message.bytes..];
         }
     }
     Ok(false)

@@ -95,9 +95,8 @@ impl TipFile {
             return Ok(());
         }
         Err(Error::Corrupt(format!(
-            "the log skips from revision {previous} to {next}, which this store never reached; \
-             copy its files back from a backup while no server runs, or remove {} to go on with \
-             them as they are",
+            "the log skips from revision {previous} to {next}, which this store never reached \
+             (remove {} to accept that)",
             self.path.display()
         )))
     }
