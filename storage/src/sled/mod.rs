@@ -25,6 +25,7 @@ mod journal;
 mod layout;
 mod live;
 mod log;
+mod log_end;
 mod opening;
 mod own_log;
 pub(crate) mod ownership;

@@ -15,6 +15,7 @@ use super::directory::{LOG, StoreDirectory};
 use super::errors::cannot;
 use super::layout::LogRecord;
 use super::log::SledLog;
+use super::log_end::{LogEnd, MessageState};
 use super::{scan, tip};
 use crate::backend::Revision;
 
@@ -27,7 +28,7 @@ pub(super) enum OwnLog {
     /// No log has been opened yet.
     #[default]
     Unknown,
-    Known(WrittenFiles),
+    Known(Box<WrittenFiles>),
     /// This state is final.
     Lost,
 }
@@ -38,7 +39,7 @@ pub(super) struct WrittenFiles {
     log: Arc<File>,
     /// `None` if the next check must look for `newest`.
     stamp: Option<FileStamp>,
-    ending: Option<LogEnding>,
+    end: Option<LogEnd>,
     newest: Option<LogRecord>,
     tip: Arc<File>,
     tip_content: Option<[u8; tip::BYTES]>,
@@ -47,33 +48,11 @@ pub(super) struct WrittenFiles {
 /// A file's size and modification time.
 type FileStamp = (u64, SystemTime);
 
-/// The bytes that were once the last of the log. Our own writes seldom change them, but `cp` does,
-/// because it begins by emptying the file.
-#[derive(Clone, Copy)]
-struct LogEnding {
-    offset: u64,
-    bytes: [u8; RECORD_END_BYTES],
-}
-
-impl LogEnding {
-    fn read(log: &File, log_bytes: u64) -> Option<Self> {
-        let offset = log_bytes.checked_sub(RECORD_END_BYTES as u64)?;
-        let mut bytes = [0; RECORD_END_BYTES];
-        log.read_exact_at(&mut bytes, offset).ok()?;
-        Some(Self { offset, bytes })
-    }
-
-    fn is_still_in(&self, log: &File) -> bool {
-        let mut bytes = [0; RECORD_END_BYTES];
-        log.read_exact_at(&mut bytes, self.offset).is_ok() && bytes == self.bytes
-    }
-}
-
 impl StoreDirectory {
     /// Remembers the state of the log. Call this after opening `log`, and after each write to it.
     ///
-    /// A busy store is nearly always in a write, so a copy usually arrives during one. A changed
-    /// tip or ending is therefore left for the next check to judge.
+    /// A busy store is nearly always in a write, so a copy usually arrives during one. That write
+    /// can land in the copy, so only the write before it shows whose file this is.
     pub(super) fn remember_log(&self, log: &SledLog) {
         let mut own_log = self.own_log.lock();
         let before = match &*own_log {
@@ -81,22 +60,28 @@ impl StoreDirectory {
             OwnLog::Known(files) if Arc::ptr_eq(&files.tip, &log.tip.file) => Some(files),
             OwnLog::Known(_) | OwnLog::Unknown => None,
         };
-        // Read the new ending first, so that a copy in between changes the former one too.
         let stamp = read_stamp(&log.file).ok();
-        let ending = stamp.and_then(|(bytes, _)| LogEnding::read(&log.file, bytes));
-        let former_ending = before.and_then(|files| files.ending);
-        let has_only_grown = former_ending.is_none_or(|ending| ending.is_still_in(&log.file));
+        let same_log = before.filter(|files| Arc::ptr_eq(&files.log, &log.file));
+        let former_end = same_log.and_then(|files| files.end);
+        let end = former_end.map_or_else(|| LogEnd::find(&log.file), |end| end.advance(&log.file));
+        let end = end.ok().flatten();
+        // Check this last, so that it also covers a copy that arrives while the end is read.
+        if same_log.is_some_and(|files| files.has_lost_last_write().unwrap_or(false)) {
+            *own_log = OwnLog::Lost;
+            return;
+        }
+
         let tip_content =
             before.map_or_else(|| read_tip(&log.tip.file).ok(), |files| files.tip_content);
-        *own_log = OwnLog::Known(WrittenFiles {
+        *own_log = OwnLog::Known(Box::new(WrittenFiles {
             log: Arc::clone(&log.file),
-            stamp: stamp.filter(|_| has_only_grown),
-            ending,
+            stamp: stamp.filter(|_| end.is_some() && end != former_end),
+            end,
             // If there are blob files, the record may be in one of them.
             newest: if log.has_blobs() { None } else { log.newest.clone() },
             tip: Arc::clone(&log.tip.file),
             tip_content,
-        });
+        }));
     }
 
     pub(super) fn remember_tip(&self, revision: Revision) {
@@ -144,10 +129,7 @@ impl WrittenFiles {
         // A new stamp alone proves nothing: `touch` changes it, and so does sled when it shortens
         // the file in the background.
         let stamp = Some(read_stamp(&self.log)?);
-        if stamp != self.stamp
-            && let Some((_, chunk)) = self.newest.iter().flat_map(LogRecord::chunks).last()
-            && !scan::contains(&self.log, &chunk[chunk.len().saturating_sub(RECORD_END_BYTES)..])?
-        {
+        if stamp != self.stamp && self.lacks_newest_record()? {
             return Ok(false);
         }
         self.stamp = stamp;
@@ -157,6 +139,23 @@ impl WrittenFiles {
             Some(written) => Ok(read_tip(&self.tip)? == written),
             None => Ok(true),
         }
+    }
+
+    fn has_lost_last_write(&self) -> io::Result<bool> {
+        let Some(end) = self.end else { return Ok(false) };
+        match end.state_in(&self.log)? {
+            MessageState::Unchanged => Ok(false),
+            MessageState::SegmentGone => self.lacks_newest_record(),
+            MessageState::Overwritten => Ok(true),
+        }
+    }
+
+    fn lacks_newest_record(&self) -> io::Result<bool> {
+        let Some((_, chunk)) = self.newest.iter().flat_map(LogRecord::chunks).last() else {
+            return Ok(false);
+        };
+        let record_end = &chunk[chunk.len().saturating_sub(RECORD_END_BYTES)..];
+        Ok(!scan::contains(&self.log, record_end)?)
     }
 }
 

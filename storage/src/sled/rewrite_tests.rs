@@ -398,19 +398,28 @@ fn a_copy_that_arrives_during_a_write_is_noticed() {
 
 #[test]
 fn a_copy_is_noticed_although_the_write_lands_in_it() {
-    let folder = tempdir().unwrap();
-    let mut subject = TestStore::open(&folder.path().join("store"));
-    subject.write(0, Some(100));
-    run_script(folder.path(), "cp -R store backup");
-    subject.write(1, Some(100));
+    // The large write reaches a new segment. A restart fills the open segment with zeros.
+    for (bytes, restarts) in [(100, false), (100, true), (900_000, false), (900_000, true)] {
+        let folder = tempdir().unwrap();
+        let store = folder.path().join("store");
+        let mut subject = TestStore::open(&store);
+        subject.write(0, Some(100));
+        if restarts {
+            drop(subject);
+            subject = TestStore::open(&store);
+        }
+        run_script(folder.path(), "cp -R store backup");
+        subject.write(1, Some(100));
 
-    let revision = subject.revision.next();
-    let written = subject.disk.write_log(|log| {
-        run_script(folder.path(), "cp backup/db store");
-        log.append(&[LogRecord::new(revision, revision, Key::new("/a"), Some(b"a"))])
-    });
-    let error = written.unwrap_err().to_string();
-    assert!(error.contains("store/db was deleted or replaced"), "{error}");
+        let revision = subject.revision.next();
+        let record = LogRecord::new(revision, revision, Key::new("/a"), Some(&vec![1; bytes]));
+        let written = subject.disk.write_log(|log| {
+            run_script(folder.path(), "cp backup/db store");
+            log.append(&[record])
+        });
+        let error = written.expect_err(&format!("{bytes} bytes, restarts: {restarts}")).to_string();
+        assert!(error.contains("store/db was deleted or replaced"), "{error}");
+    }
 }
 
 #[test]

@@ -21,7 +21,7 @@ const SEGMENT: u64 = SEGMENT_BYTES as u64;
 pub(super) const SEGMENT_HEADER_BYTES: usize = 20;
 /// The maximum number of unused bytes at the end of a completed segment. sled fills larger gaps
 /// with padding.
-const UNUSED_BYTES_MAX: u64 = 32;
+pub(super) const UNUSED_BYTES_MAX: u64 = 32;
 /// sled's type tags for log messages whose body is in a blob file.
 pub(super) const BLOB_KINDS: [u8; 3] = [7, 9, 11];
 
@@ -175,12 +175,7 @@ fn segment_start(position: u64) -> u64 {
 /// gap. The newest segments are searched first.
 pub(super) fn contains(log: &File, bytes: &[u8]) -> io::Result<bool> {
     let mut buffer = vec![0; SEGMENT_BYTES];
-    let mut segments = BTreeMap::new();
-    for offset in (0..log.metadata()?.len()).step_by(SEGMENT_BYTES) {
-        let header = read_up_to_end(log, offset, &mut buffer[..SEGMENT_HEADER_BYTES])?;
-        segments.extend(SegmentHeader::parse(header).map(|header| (header.position, offset)));
-    }
-    for (position, offset) in segments.into_iter().rev() {
+    for (position, offset) in find_segments(log)?.into_iter().rev() {
         let mut rest = read_up_to_end(log, offset, &mut buffer)?;
         rest = rest.get(SEGMENT_HEADER_BYTES..).unwrap_or_default();
         while let Some(message) = LogMessage::parse(rest, position) {
@@ -193,24 +188,41 @@ pub(super) fn contains(log: &File, bytes: &[u8]) -> io::Result<bool> {
     Ok(false)
 }
 
+/// The file offset of each segment, by its position in the log.
+pub(super) fn find_segments(log: &File) -> io::Result<BTreeMap<u64, u64>> {
+    let mut segments = BTreeMap::new();
+    let mut header = [0; SEGMENT_HEADER_BYTES];
+    for offset in (0..log.metadata()?.len()).step_by(SEGMENT_BYTES) {
+        let header = read_up_to_end(log, offset, &mut header)?;
+        segments.extend(SegmentHeader::parse(header).map(|header| (header.position, offset)));
+    }
+    Ok(segments)
+}
+
 /// Fills `buffer` as far as the file reaches, and returns the filled part.
-fn read_up_to_end<'a>(file: &File, offset: u64, buffer: &'a mut [u8]) -> io::Result<&'a [u8]> {
+pub(super) fn read_up_to_end<'a>(
+    file: &File,
+    offset: u64,
+    buffer: &'a mut [u8],
+) -> io::Result<&'a [u8]> {
     let mut filled = 0;
-    while let read @ 1.. = file.read_at(&mut buffer[filled..], offset + filled as u64)? {
+    while filled < buffer.len()
+        && let read @ 1.. = file.read_at(&mut buffer[filled..], offset + filled as u64)?
+    {
         filled += read;
     }
     Ok(&buffer[..filled])
 }
 
-struct SegmentHeader {
-    position: u64,
+pub(super) struct SegmentHeader {
+    pub(super) position: u64,
     /// The log position up to which data was durable when sled started this segment.
     durable: u64,
 }
 
 impl SegmentHeader {
     /// `None` for an erased or damaged header.
-    fn parse(segment: &[u8]) -> Option<Self> {
+    pub(super) fn parse(segment: &[u8]) -> Option<Self> {
         let (checksum, numbers) = segment.get(..SEGMENT_HEADER_BYTES)?.split_first_chunk()?;
         if crc32fast::hash(numbers) != !u32::from_le_bytes(*checksum) {
             return None;
