@@ -128,6 +128,16 @@ fn a_kubeconfig_is_replaced_only_if_it_was_generated_or_is_named() {
         ),
         named("after the user's", |_, ours| (foreign(ours) + ours).into(), FileOutcome::Refused),
         named("broken", |_, ours| (foreign(ours) + "\t[").into(), FileOutcome::Refused),
+        named(
+            "broken JSON without a context",
+            |_, _| br#"{"clusters": [{"name": "a", "cluster": {"server": "https://a"}},]"#.to_vec(),
+            FileOutcome::Refused,
+        ),
+        named(
+            "in Latin-1",
+            |_, ours| [b"# \xe9\n", foreign(ours).as_bytes()].concat(),
+            FileOutcome::Refused,
+        ),
     ];
     check(START, rows);
 }

@@ -9,9 +9,9 @@ use aws_lc_rs::signature::{ECDSA_P256_SHA256_ASN1_SIGNING, EcdsaKeyPair};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
-use system::manifests::documents::{Document, Text};
 
-use super::{Error, Pair, inspect, store};
+use super::existing_kubeconfig::{check_is_generated, find_other_cluster};
+use super::{Error, Pair, store};
 
 /// A user's credential.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -34,7 +34,7 @@ pub struct Kubeconfig {
 }
 
 /// The cluster's name.
-const CLUSTER: &str = "apiserver";
+pub(super) const CLUSTER: &str = "apiserver";
 
 impl Kubeconfig {
     /// Writes the file, readable by its owner only.
@@ -62,12 +62,9 @@ impl Kubeconfig {
     }
 
     fn check_has_no_other_cluster(path: &Path) -> Result<(), Error> {
-        if let Some(cluster) = other_cluster(path) {
-            let why = format!(
-                "is a kubeconfig with the cluster {} and is not overwritten: name another file \
-                 with --kubeconfig-out",
-                api::quote::go_quote(&cluster)
-            );
+        if let Some(reason) = find_other_cluster(path) {
+            let why =
+                format!("{reason} and is not overwritten: name another file with --kubeconfig-out");
             return Err(Error::Content { path: path.to_owned(), why });
         }
         Ok(())
@@ -120,104 +117,9 @@ fn pkcs8_to_sec1(pkcs8: &str) -> Option<String> {
     Some(auth::pem::encode("EC PRIVATE KEY", der.as_ref()))
 }
 
-/// Why an existing file may be the user's.
-#[derive(Debug, thiserror::Error)]
-enum NotGenerated {
-    #[error("cannot be read ({0})")]
-    Unreadable(#[from] std::io::Error),
-    #[error("is not a kubeconfig that this server generated")]
-    Content,
-}
-
-/// Fails if a file at `path` may be the user's own. A generated kubeconfig is recognised by its CA
-/// or a client certificate, because an edit with kubectl seldom removes them all. The names of its
-/// cluster and users are no proof: they can be changed, and another file can use the same ones.
-fn check_is_generated(path: &Path) -> Result<(), NotGenerated> {
-    if !path.is_file() {
-        return Ok(());
-    }
-    let text = api::text::read(path)?;
-    // A power failure can leave the file empty or full of zeros.
-    if text.trim_matches('\0').trim().is_empty() {
-        return Ok(());
-    }
-
-    // A second document or repeated keys mean that another file was appended.
-    let text = Text::new(text.as_bytes());
-    let mut documents = text.documents();
-    let config = match (documents.next(), documents.next()) {
-        (Some(Document { content: Ok(tree), repeated_keys, .. }), None)
-            if repeated_keys.is_empty() =>
-        {
-            tree.into_value()
-        }
-        _ => return Err(NotGenerated::Content),
-    };
-    if has_nothing_to_connect_with(&config) {
-        return Ok(());
-    }
-
-    let entries = |list: &str| config[list].as_array().into_iter().flatten();
-    let authorities = entries("clusters").map(|it| &it["cluster"]["certificate-authority-data"]);
-    let clients = entries("users").map(|it| &it["user"]["client-certificate-data"]);
-    let decode = |data: &Value| String::from_utf8(STANDARD.decode(data.as_str()?).ok()?).ok();
-    let mut certificates = authorities.chain(clients).filter_map(decode);
-    match certificates.any(|it| inspect::is_generated(&it) || inspect::is_for_developer(&it)) {
-        true => Ok(()),
-        false => Err(NotGenerated::Content),
-    }
-}
-
-/// Whether this is a kubeconfig without clusters and users. `kubectl config set-context` writes one
-/// if its file is missing.
-fn has_nothing_to_connect_with(config: &Value) -> bool {
-    let is_empty = |list: &Value| list.is_null() || list.as_array().is_some_and(Vec::is_empty);
-    config["kind"] == "Config"
-        && config.as_object().into_iter().flatten().all(|(name, value)| match name.as_str() {
-            "apiVersion" | "kind" | "contexts" | "current-context" | "preferences" => true,
-            _ => is_empty(value),
-        })
-}
-
-/// Returns the name of an unrelated cluster in the kubeconfig at `path`. Overwriting the file would
-/// lose that cluster's credentials.
-fn other_cluster(path: &Path) -> Option<String> {
-    if !path.is_file() {
-        return None;
-    }
-    let text = api::text::read(path).ok()?;
-    let whole = Text::new(text.as_bytes());
-    // The lenient parser also reads a first document that is followed by other text.
-    let first = codec::yaml::parse(text.as_bytes()).ok();
-    let mut configs = first.into_iter().chain(whole.documents().filter_map(|it| it.content.ok()));
-    let listed = configs.find_map(|config| {
-        let config = config.into_value();
-        let mut names =
-            config["clusters"].as_array()?.iter().filter_map(|cluster| cluster["name"].as_str());
-        names.find(|name| *name != CLUSTER).map(str::to_owned)
-    });
-
-    // A syntax error hides all clusters from the parser, and a repeated key hides the earlier ones.
-    listed.or_else(|| {
-        let faulty =
-            whole.documents().filter(|it| it.content.is_err() || !it.repeated_keys.is_empty());
-        let mut names = faulty.flat_map(|it| it.source.lines()).filter_map(cluster_of_context);
-        names.find(|name| *name != CLUSTER).map(str::to_owned)
-    })
-}
-
-/// Reads the line that names the cluster of a context, as kubectl writes it.
-fn cluster_of_context(line: &str) -> Option<&str> {
-    let without_comment = line.split(" #").next()?;
-    let name = without_comment.trim().strip_prefix("cluster: ")?.trim_matches([' ', '"', '\'']);
-    // An entry of `clusters` has the same key, but its value is a map.
-    (!name.starts_with('{')).then_some(name)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::identity::pki::ADMINISTRATORS;
 
     #[test]
     fn a_generated_key_is_written_as_sec1_with_its_curve() {
@@ -268,20 +170,5 @@ mod tests {
             "{error}"
         );
         assert_eq!(std::fs::read_to_string(&path).unwrap(), users_own);
-    }
-
-    #[test]
-    fn a_client_certificate_from_another_ca_marks_a_file_as_generated_only_for_the_developer() {
-        let file = tempfile::NamedTempFile::new().unwrap();
-        let key = rcgen::KeyPair::generate().unwrap();
-
-        for (group, is_generated) in [(ADMINISTRATORS, true), ("system:masters", false)] {
-            let mut params = rcgen::CertificateParams::default();
-            params.distinguished_name.push(rcgen::DnType::OrganizationName, group);
-            let certificate = STANDARD.encode(params.self_signed(&key).unwrap().pem());
-            let config = json!({"users": [{"user": {"client-certificate-data": certificate}}]});
-            std::fs::write(&file, config.to_string()).unwrap();
-            assert_eq!(check_is_generated(file.path()).is_ok(), is_generated, "{group}");
-        }
     }
 }

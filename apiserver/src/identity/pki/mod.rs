@@ -7,6 +7,7 @@
 mod authority;
 mod cluster_keys;
 mod contents;
+mod existing_kubeconfig;
 mod expiry;
 mod home;
 mod identities;
