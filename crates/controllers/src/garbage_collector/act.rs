@@ -60,6 +60,8 @@ pub(super) enum Outcome {
     Undecided {
         /// The owners whose kind is served by an aggregated API server.
         aggregated: Vec<Uid>,
+        /// The first owner that cannot be looked up.
+        unknown: Option<Box<OwnerReference>>,
     },
     /// Some owners were not found in the object's namespace.
     OwnersMissing(Box<MissingOwners>),
@@ -102,7 +104,7 @@ impl Actor {
     ) -> Outcome {
         let uid = task.uid();
         let Some(resource_client) = PreferredClient::of(&self.client, &store) else {
-            return Outcome::Undecided { aggregated: Vec::new() };
+            return Outcome::Undecided { aggregated: Vec::new(), unknown: None };
         };
 
         let done = match job {
@@ -174,9 +176,11 @@ impl Actor {
             CollectionDecision::Keep => {}
             CollectionDecision::Survey => return Ok(Outcome::NeedsSurvey),
             CollectionDecision::Recheck => {
+                let unknown = owners.iter().position(|(_, state)| *state == OwnerState::Unknown);
                 let aggregated = owners.into_iter().filter(|(_, it)| *it == OwnerState::Aggregated);
                 return Ok(Outcome::Undecided {
                     aggregated: aggregated.map(|(uid, _)| uid).collect(),
+                    unknown: unknown.map(|at| Box::new(found.owner_references[at].clone())),
                 });
             }
             CollectionDecision::Release(owners) => {
@@ -206,8 +210,8 @@ impl Actor {
         namespace: &str,
     ) -> Result<OwnerState, Status> {
         let served = self.client.served();
-        // Kubernetes finds an owner whose version is spelled `/v1`, but never concludes from a
-        // lookup that it is missing.
+        // Kubernetes finds an owner whose version is spelled `/v1`, but keeps a dependent whose only
+        // owner is spelled so and never existed. To be safe, such an owner never counts as missing.
         let has_empty_group = owner.api_version == "/v1";
         let api_version = if has_empty_group { "v1" } else { &owner.api_version };
         let locate = || serving::locate_owner(&served, api_version, &owner.kind);

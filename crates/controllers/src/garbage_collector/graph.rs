@@ -2,6 +2,7 @@
 //! has at most one task of each type, which bounds the queue.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 use std::sync::Arc;
 
 use super::deleted_owner::DeletedOwner;
@@ -21,6 +22,15 @@ pub(super) struct ObjectRef {
     /// Empty for cluster-scoped objects.
     pub(super) namespace: String,
     pub(super) name: String,
+}
+
+impl fmt::Display for ObjectRef {
+    /// Writes the object's key in the store.
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { prefix, namespace, name } = self;
+        let separator = if namespace.is_empty() { "" } else { "/" };
+        write!(formatter, "{prefix}{namespace}{separator}{name}")
+    }
 }
 
 /// An owner reference.
@@ -218,6 +228,17 @@ impl Graph {
     pub(super) fn has_waiting_owner(&self, uid: &Uid) -> bool {
         let owners = self.nodes.get(uid).map(|node| node.owners.as_slice()).unwrap_or_default();
         owners.iter().any(|owner| self.phase_of(&owner.uid) == Some(DeletionPhase::Foreground))
+    }
+
+    pub(super) fn object_ref(&self, uid: &Uid) -> Option<&ObjectRef> {
+        self.nodes.get(uid).map(|node| &node.object_ref)
+    }
+
+    /// The owners whose foreground deletion waits for an object.
+    pub(super) fn blocked_owners_of(&self, uid: &Uid) -> impl Iterator<Item = &Uid> {
+        let owners = self.nodes.get(uid).map(|node| node.owners.as_slice()).unwrap_or_default();
+        let blocked = owners.iter().filter(|owner| owner.blocks).map(|owner| &owner.uid);
+        blocked.filter(|owner| self.phase_of(owner) == Some(DeletionPhase::Foreground))
     }
 
     /// The owners of an object that are in the graph.

@@ -25,6 +25,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use api::meta::OwnerReference;
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use tokio::time::{Instant, MissedTickBehavior};
@@ -78,6 +79,8 @@ struct Collector {
     by_remote_owner: BTreeMap<graph::Uid, BTreeSet<Task>>,
     /// When the undecided tasks are next due.
     recheck_at: Instant,
+    /// The owners for which the log says why their foreground deletion waits.
+    explained_waits: BTreeSet<graph::Uid>,
 }
 
 impl Collector {
@@ -96,6 +99,7 @@ impl Collector {
             undecided: BTreeSet::new(),
             by_remote_owner: BTreeMap::new(),
             recheck_at: Instant::now() + RECHECK,
+            explained_waits: BTreeSet::new(),
         }
     }
 
@@ -152,6 +156,26 @@ impl Collector {
         let exists = |task: &Task| self.graph.namespace_of(task.uid()).is_some();
         self.failed.retain(exists);
         self.passes.retain(|task, _| exists(task));
+        self.explained_waits.retain(|owner| self.graph.object_ref(owner).is_some());
+    }
+
+    /// Logs, once for each owner, that its foreground deletion waits for an undecided dependent.
+    fn explain_waits_for(&mut self, uid: &graph::Uid, unknown: &OwnerReference) {
+        let Some(dependent) = self.graph.object_ref(uid) else { return };
+        for owner_uid in self.graph.blocked_owners_of(uid) {
+            if let Some(owner) = self.graph.object_ref(owner_uid)
+                && self.explained_waits.insert(Arc::clone(owner_uid))
+            {
+                let OwnerReference { api_version, kind, name, .. } = unknown;
+                tracing::warn!(
+                    owner = owner.to_string(),
+                    dependent = dependent.to_string(),
+                    reference = format!("{api_version} {kind} {name}"),
+                    "a foreground deletion waits for a dependent with an owner reference that \
+                     cannot be looked up; remove that reference or the dependent (there may be more)"
+                );
+            }
+        }
     }
 
     /// Requeues the undecided tasks of these aggregated owners. Other undecided tasks keep waiting,
@@ -297,7 +321,10 @@ impl Collector {
                     tracing::warn!(?task, error, "the garbage collector tries again");
                 }
             }
-            Outcome::Undecided { aggregated } => {
+            Outcome::Undecided { aggregated, unknown } => {
+                if let Some(unknown) = unknown {
+                    self.explain_waits_for(task.uid(), &unknown);
+                }
                 for owner in aggregated {
                     self.graph.doubt_deletion(&owner);
                     self.by_remote_owner.entry(owner).or_default().insert(task.clone());

@@ -1,12 +1,14 @@
 //! Which owner references make their dependent garbage once the owner is deleted.
 
 use e2e::server::Server;
+use eventually::wait_for;
 use serde_json::{Value, json};
 
 use super::model::Kind;
 use super::wait_for_collector;
 use crate::support::{
-    CONFIG_MAPS, CRDS, NAMESPACES, ROLES, Requests as _, Running, crd_in, crd_version, reference,
+    CONFIG_MAPS, CRDS, NAMESPACES, ROLES, Requests as _, Running, crd_in, crd_version, named,
+    reference,
 };
 
 pub(super) const UNSERVED_VERSION: &str = "v1alpha1";
@@ -121,6 +123,34 @@ fn a_foreground_deletion_takes_a_dependent_that_names_its_owner_with_an_empty_gr
     server.create(CONFIG_MAPS, dependent);
     server.delete(&format!("{CONFIG_MAPS}/owner?propagationPolicy=Foreground"));
     for name in ["dependent", "owner"] {
+        server.wait_for_status(&format!("{CONFIG_MAPS}/{name}"), 404);
+    }
+}
+
+#[test]
+fn the_log_says_once_why_a_foreground_deletion_waits_for_an_owner_that_cannot_be_looked_up() {
+    const WARNING: &str = "a foreground deletion waits for a dependent";
+    let server = Running::with(&["--controllers=*"]);
+    for (name, api_version) in [("a", "example.com/v1"), ("b", "/v1")] {
+        let owner = reference(&server.create(CONFIG_MAPS, named(name)));
+        let other = json!({"apiVersion": api_version, "kind": "Secret", "name": "x", "uid": "x"});
+        let dependents = [format!("{name}-1"), format!("{name}-2")];
+        for dependent in &dependents {
+            let metadata = json!({"name": dependent, "ownerReferences": [owner, other]});
+            server.create(CONFIG_MAPS, json!({"metadata": metadata}));
+        }
+
+        server.delete(&format!("{CONFIG_MAPS}/{name}?propagationPolicy=Foreground"));
+        let facts = [WARNING, &format!("configmaps/default/{name}-"), api_version];
+        let is_warning = |line: &&str| facts.iter().all(|fact| line.contains(fact));
+        let warnings = || server.log_tail().lines().filter(is_warning).count();
+        wait_for("the warning").until(warnings, |count| *count > 0);
+        wait_for_collector(&server);
+        assert_eq!(warnings(), 1);
+
+        for dependent in &dependents {
+            server.delete(&format!("{CONFIG_MAPS}/{dependent}"));
+        }
         server.wait_for_status(&format!("{CONFIG_MAPS}/{name}"), 404);
     }
 }
