@@ -10,6 +10,7 @@ use tokio::time::Instant;
 use super::directory::StoreDirectory;
 use super::errors::{cannot, catch_panic, catch_panic_as_corruption, unusable_store_error};
 use super::journal::{Durability, Journal, MaintenanceCause};
+use super::late_write::LateWrite;
 use super::layout::LogRecord;
 use super::live::LiveRecords;
 use super::log::SledLog;
@@ -92,9 +93,22 @@ impl DiskJournal {
     ) -> io::Result<()> {
         self.directory.check_log_is_own()?;
         let log = self.log.as_mut().ok_or_else(log_is_closed)?;
-        write(log).inspect_err(|_| self.directory.forget_tip())?;
-        self.directory.remember_log(log);
-        self.directory.check_log_is_own()
+        let start = log.end_position();
+        let tip = self.directory.remembered_tip();
+
+        let written = catch_panic(|| write(log));
+        match written {
+            Ok(()) => self.directory.remember_log(log),
+            Err(_) => self.directory.forget_tip(),
+        }
+
+        let checked = self.directory.check_log_is_own();
+        if self.directory.is_lost() && self.directory.is_log(&log.file) {
+            // sled may still flush the rest of a failed write when it is closed.
+            let end = if written.is_ok() { log.end_position() } else { u64::MAX };
+            LateWrite { positions: start..end, tip }.save(&self.directory);
+        }
+        written.and(checked)
     }
 
     /// Call this right after [`Self::write_log`], whose last check shows that the tip is still ours.

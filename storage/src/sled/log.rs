@@ -279,6 +279,11 @@ impl SledLog {
         self.file.metadata().map_or(0, |file| file.len())
     }
 
+    /// The position after the last message that sled has written.
+    pub(super) fn end_position(&self) -> u64 {
+        u64::try_from(self.db.context.pagecache.log.stable_offset() + 1).unwrap_or(0)
+    }
+
     pub(super) fn has_blobs(&self) -> bool {
         self.blobs.as_ref().is_some_and(|blobs| !blobs.synced.is_empty())
     }

@@ -22,6 +22,7 @@ mod grouping;
 mod healing;
 mod inspection;
 mod journal;
+mod late_write;
 mod layout;
 mod live;
 mod log;

@@ -12,6 +12,7 @@ use self::temp_copy::{CopyFolder, TempStoreCopy};
 use super::directory::{StoreDirectory, blob_files};
 use super::errors::{catch_panic_as_corruption, unusable_store_error};
 use super::foreign;
+use super::late_write;
 use super::live::LiveRecords;
 use super::log::SledLog;
 use super::source::{RecoverySource, RecoverySources};
@@ -26,6 +27,7 @@ pub(super) fn open(directory: &StoreDirectory) -> Result<(SledLog, LiveRecords),
     let read = |path: &Path| SledLog::open_with(path, &directory.name, directory.durability);
     directory.check_is_in_place().map_err(failed)?;
     foreign::check_directory(directory).map_err(failed)?;
+    late_write::check(directory).map_err(failed)?;
     let source = if directory.files().map_err(failed)?.is_empty() {
         RecoverySource::LogAlone
     } else {
@@ -47,6 +49,7 @@ pub(super) fn with_copy<T>(
     let failed = |error| unusable_store_error(path, &error);
     require_store(path)?;
     let directory = StoreDirectory::lock(path).map_err(failed)?;
+    late_write::check(&directory).map_err(failed)?;
     let source = match try_sources(&directory, CopyFolder::Anywhere, &read, is_valid)? {
         (_, Some(result)) => return Ok(result),
         (source, None) => source,

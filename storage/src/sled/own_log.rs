@@ -1,13 +1,16 @@
 //! Detects that the user has deleted or replaced the files of an open store. From then on the
 //! directory is left alone, because a backup may be on its way back into it.
 //!
-//! `cp` onto an existing file keeps its inode. So the contents are checked too: the tip, and, if
-//! the log was modified since our last write, whether it still has the newest record. No check can
-//! stop a write that is already under way, so `TipFile::check_next` looks for one at the next start.
+//! `cp` onto an existing file keeps its inode. So the contents are checked too:
+//!
+//! - the tip;
+//! - before a write, whether a log that was modified meanwhile still has the newest record;
+//! - after a write, whether the message before it is still there (`LogEnd`).
+//!
+//! No check can stop a write that is already under way. `late_write` deals with that.
 
 use std::fs::File;
 use std::io;
-use std::os::unix::fs::FileExt as _;
 use std::sync::Arc;
 use std::time::SystemTime;
 
@@ -15,7 +18,7 @@ use super::directory::{LOG, StoreDirectory};
 use super::errors::cannot;
 use super::layout::LogRecord;
 use super::log::SledLog;
-use super::log_end::{LogEnd, MessageState};
+use super::log_end::LogEnd;
 use super::{scan, tip};
 use crate::backend::Revision;
 
@@ -66,7 +69,7 @@ impl StoreDirectory {
         let end = former_end.map_or_else(|| LogEnd::find(&log.file), |end| end.advance(&log.file));
         let end = end.ok().flatten();
         // Check this last, so that it also covers a copy that arrives while the end is read.
-        if same_log.is_some_and(|files| files.has_lost_last_write().unwrap_or(false)) {
+        if former_end.is_some_and(|end| matches!(end.is_in(&log.file), Ok(false))) {
             *own_log = OwnLog::Lost;
             return;
         }
@@ -88,6 +91,12 @@ impl StoreDirectory {
         self.expect_tip(Some(tip::encode(revision)));
     }
 
+    /// [`Revision::FIRST`] if the tip is empty or unknown.
+    pub(super) fn remembered_tip(&self) -> Revision {
+        let OwnLog::Known(files) = &*self.own_log.lock() else { return Revision::FIRST };
+        files.tip_content.and_then(tip::decode).unwrap_or(Revision::FIRST)
+    }
+
     /// Call this after a failed write. The tip is never synced, so a failing disk may have left any
     /// of its versions. Until the next write, the log alone identifies the store.
     pub(super) fn forget_tip(&self) {
@@ -98,6 +107,10 @@ impl StoreDirectory {
         if let OwnLog::Known(files) = &mut *self.own_log.lock() {
             files.tip_content = content;
         }
+    }
+
+    pub(super) fn is_lost(&self) -> bool {
+        matches!(*self.own_log.lock(), OwnLog::Lost)
     }
 
     /// Fails for good once the files were deleted or replaced. Writes to them would still succeed,
@@ -141,15 +154,6 @@ impl WrittenFiles {
         }
     }
 
-    fn has_lost_last_write(&self) -> io::Result<bool> {
-        let Some(end) = self.end else { return Ok(false) };
-        match end.state_in(&self.log)? {
-            MessageState::Unchanged => Ok(false),
-            MessageState::SegmentGone => self.lacks_newest_record(),
-            MessageState::Overwritten => Ok(true),
-        }
-    }
-
     fn lacks_newest_record(&self) -> io::Result<bool> {
         let Some((_, chunk)) = self.newest.iter().flat_map(LogRecord::chunks).last() else {
             return Ok(false);
@@ -167,5 +171,6 @@ fn read_stamp(file: &File) -> io::Result<FileStamp> {
 /// The bytes that a short file lacks are zero.
 fn read_tip(file: &File) -> io::Result<[u8; tip::BYTES]> {
     let mut content = [0; tip::BYTES];
-    file.read_at(&mut content, 0).map(|_| content)
+    scan::read_up_to_end(file, 0, &mut content)?;
+    Ok(content)
 }

@@ -18,8 +18,8 @@ const LARGE_BYTES: usize = 270_000;
 
 /// A store on disk, together with the revision and entries that the test expects in it.
 pub(super) struct TestStore {
-    disk: DiskJournal,
-    revision: Revision,
+    pub(super) disk: DiskJournal,
+    pub(super) revision: Revision,
     entries: BTreeMap<Key, KeyValue>,
 }
 
@@ -290,7 +290,7 @@ fn a_log_rewrite_does_not_modify_a_store_that_replaced_its_directory() {
 }
 
 /// Runs a shell script in `folder`, and returns what it prints.
-fn run_script(folder: &Path, script: &str) -> String {
+pub(super) fn run_script(folder: &Path, script: &str) -> String {
     let mut shell = std::process::Command::new("sh");
     let output = shell.args(["-ec", script]).current_dir(folder).output().unwrap();
     assert!(output.status.success(), "{script}: {output:?}");

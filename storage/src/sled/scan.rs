@@ -11,6 +11,7 @@
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io;
+use std::ops::Range;
 use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 
@@ -188,6 +189,31 @@ pub(super) fn contains(log: &File, bytes: &[u8]) -> io::Result<bool> {
     Ok(false)
 }
 
+/// Whether sled would accept a part of a write to these `positions` of another log, if that write
+/// had landed in this file. Such a part begins a segment, or shares its start or its end with the
+/// write. The log's own messages can do that too.
+pub(super) fn may_have_write(log: &File, positions: &Range<u64>) -> io::Result<bool> {
+    let segments = find_segments(log)?;
+    if segments.keys().any(|position| positions.contains(position)) {
+        return Ok(true);
+    }
+
+    let segment = segment_start(positions.start);
+    let Some(offset) = segments.get(&segment) else { return Ok(false) };
+    let mut buffer = vec![0; SEGMENT_BYTES - SEGMENT_HEADER_BYTES];
+    let mut rest = read_up_to_end(log, offset + SEGMENT_HEADER_BYTES as u64, &mut buffer)?;
+    let mut start = segment + SEGMENT_HEADER_BYTES as u64;
+    while let Some(message) = LogMessage::parse(rest, segment) {
+        let end = start + message.bytes as u64;
+        if start == positions.start || end == positions.end {
+            return Ok(true);
+        }
+        rest = &rest[message.bytes..];
+        start = end;
+    }
+    Ok(false)
+}
+
 /// The file offset of each segment, by its position in the log.
 pub(super) fn find_segments(log: &File) -> io::Result<BTreeMap<u64, u64>> {
     let mut segments = BTreeMap::new();
@@ -214,15 +240,15 @@ pub(super) fn read_up_to_end<'a>(
     Ok(&buffer[..filled])
 }
 
-pub(super) struct SegmentHeader {
-    pub(super) position: u64,
+struct SegmentHeader {
+    position: u64,
     /// The log position up to which data was durable when sled started this segment.
     durable: u64,
 }
 
 impl SegmentHeader {
     /// `None` for an erased or damaged header.
-    pub(super) fn parse(segment: &[u8]) -> Option<Self> {
+    fn parse(segment: &[u8]) -> Option<Self> {
         let (checksum, numbers) = segment.get(..SEGMENT_HEADER_BYTES)?.split_first_chunk()?;
         if crc32fast::hash(numbers) != !u32::from_le_bytes(*checksum) {
             return None;
@@ -231,6 +257,25 @@ impl SegmentHeader {
         let position = number(*numbers.first_chunk()?);
         let durable = number(*numbers.last_chunk()?);
         Some(Self { position, durable })
+    }
+}
+
+/// The first fields of a message, which tell how much more must be read.
+pub(super) struct MessageStart {
+    pub(super) checksum: [u8; Self::CHECKSUM_BYTES],
+    kind: u8,
+    pub(super) body_bytes: u64,
+}
+
+impl MessageStart {
+    pub(super) const CHECKSUM_BYTES: usize = 4;
+    pub(super) const BYTES_MAX: usize = 14;
+
+    /// Consumes these fields.
+    pub(super) fn take(bytes: &mut &[u8]) -> Option<Self> {
+        let checksum = bytes.split_off(..Self::CHECKSUM_BYTES)?.try_into().ok()?;
+        let kind = *bytes.split_off_first()?;
+        Some(Self { checksum, kind, body_bytes: take_varint(bytes)? })
     }
 }
 
@@ -246,22 +291,22 @@ pub(super) struct LogMessage<'a> {
 impl<'a> LogMessage<'a> {
     /// `None` if the message is damaged, or is left from an earlier use of its segment.
     pub(super) fn parse(bytes: &'a [u8], segment_position: u64) -> Option<Self> {
-        let (checksum, checked) = bytes.split_first_chunk()?;
-        let (kind, mut rest) = checked.split_first()?;
-        let length = usize::try_from(take_varint(&mut rest)?).ok()?;
+        let mut rest = bytes;
+        let MessageStart { checksum, kind, body_bytes } = MessageStart::take(&mut rest)?;
+        let length = usize::try_from(body_bytes).ok()?;
         let segment_number = take_varint(&mut rest)?;
         let page = take_varint(&mut rest)?;
-        let header = &checked[..checked.len() - rest.len()];
+        let header = &bytes[checksum.len()..bytes.len() - rest.len()];
         let body = rest.get(..length)?;
         let mut hasher = crc32fast::Hasher::new();
         hasher.update(body);
         hasher.update(header);
-        if hasher.finalize() != !u32::from_le_bytes(*checksum)
+        if hasher.finalize() != !u32::from_le_bytes(checksum)
             || segment_number != segment_position / SEGMENT
         {
             return None;
         }
-        Some(Self { kind: *kind, page, body, bytes: checksum.len() + header.len() + length })
+        Some(Self { kind, page, body, bytes: checksum.len() + header.len() + length })
     }
 
     pub(super) fn blob_name(&self) -> Option<String> {

@@ -63,11 +63,7 @@ impl TipFile {
         }
         let mut bytes = [0; BYTES];
         self.file.read_exact_at(&mut bytes, 0).map_err(|error| damaged(&error))?;
-        let [revision @ .., _, _, _, _] = bytes;
-        if bytes[8..] != crc32fast::hash(&revision).to_be_bytes() {
-            return Err(damaged(&"its checksum is wrong"));
-        }
-        Ok(Revision(u64::from_be_bytes(revision)))
+        decode(bytes).ok_or_else(|| damaged(&"its checksum is wrong"))
     }
 
     /// Fails if the log was recovered to an older revision than this file records, which means that
@@ -86,6 +82,7 @@ impl TipFile {
 
     /// Fails if the log skips from the revision `previous` to one that was never acknowledged. The
     /// record is then from another log: a backup was copied over the file while a server wrote it.
+    /// This needs no marker from `late_write`, so it also holds if that server was killed.
     pub(super) fn check_next(&self, previous: Revision, next: Revision) -> Result<(), Error> {
         if next <= previous.next() {
             return Ok(());
@@ -109,6 +106,13 @@ pub(super) fn encode(revision: Revision) -> [u8; BYTES] {
     let checksum = crc32fast::hash(&bytes[..8]);
     bytes[8..].copy_from_slice(&checksum.to_be_bytes());
     bytes
+}
+
+/// `None` if the checksum is wrong.
+pub(super) fn decode(bytes: [u8; BYTES]) -> Option<Revision> {
+    let [revision @ .., _, _, _, _] = bytes;
+    let revision = Revision(u64::from_be_bytes(revision));
+    (encode(revision) == bytes).then_some(revision)
 }
 
 #[cfg(test)]

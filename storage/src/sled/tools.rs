@@ -10,6 +10,7 @@ use super::directory::{LOG, StoreDirectory};
 use super::disk::DiskJournal;
 use super::errors::{catch_panic, unusable_store_error};
 use super::journal::Durability;
+use super::late_write;
 use super::layout::LogRecord;
 use super::log::SledLog;
 use super::opening::with_copy;
@@ -78,6 +79,8 @@ pub fn import(directory: &Path, contents: &Contents) -> Result<(), Error> {
     }
 
     let built = catch_panic(|| {
+        // The directory has no log, so this only removes the marker of a former store.
+        late_write::check(&locked)?;
         let workspace = Workspace::Rewrite.create(&locked)?;
         let mut log = SledLog::create(&workspace, Durability::Synced)?;
         records.chunks(BATCH_RECORDS.get()).try_for_each(|batch| log.bulk_load(batch))?;
