@@ -107,7 +107,11 @@ fn cluster_names(document: Document<'_>) -> Option<Vec<String>> {
     let tree = document.content.ok().filter(|_| document.repeated_keys.is_empty())?;
     let config = tree.into_value();
     let clusters = config["clusters"].as_array().map(Vec::as_slice).unwrap_or_default();
-    if clusters.len() < word_pairs(document.source).filter(|pair| is_address(*pair)).count() {
+    // The arguments of a credential plugin can have addresses too.
+    let count_addresses = |text: &str| word_pairs(text).filter(|pair| is_address(*pair)).count();
+    let users = config["users"].as_array().into_iter().flatten();
+    let in_users: usize = users.map(|user| count_addresses(&user["user"].to_string())).sum();
+    if count_addresses(document.source) > clusters.len() + in_users {
         return None;
     }
     clusters.iter().map(|cluster| cluster["name"].as_str().map(str::to_owned)).collect()
@@ -230,7 +234,9 @@ mod tests {
             &format!("WARN cannot reach the server: refused\n{OURS}Ready at https://a. Next: b\n"),
             &format!("{OURS}# - cluster: {{server: https://b}}\n\t["),
             "clusters: null\ncontexts: [{context: {cluster: production}}]",
-            &format!("{OURS}users: [{{name: a, user: {{exec: {{args: ['server:443']}}}}}}]"),
+            &format!(
+                "{OURS}users: [{{name: a, user: {{exec: {{args: ['--server=https://b']}}}}}}]"
+            ),
             "server: https://a\n\t[",
         ] {
             assert!(!has_other_cluster(text), "{text}");
