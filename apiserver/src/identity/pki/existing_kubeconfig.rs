@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use api::decode::Tree;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::Value;
@@ -47,9 +48,9 @@ pub(super) fn check_is_generated(path: &Path) -> Result<(), NotGenerated> {
         return Ok(());
     }
 
-    let entries = |list: &str| config[list].as_array().into_iter().flatten();
-    let authorities = entries("clusters").map(|it| &it["cluster"]["certificate-authority-data"]);
-    let clients = entries("users").map(|it| &it["user"]["client-certificate-data"]);
+    let clusters = entries(&config, "clusters").iter();
+    let authorities = clusters.map(|it| &it["cluster"]["certificate-authority-data"]);
+    let clients = entries(&config, "users").iter().map(|it| &it["user"]["client-certificate-data"]);
     let decode = |data: &Value| String::from_utf8(STANDARD.decode(data.as_str()?).ok()?).ok();
     let mut certificates = authorities.chain(clients).filter_map(decode);
     match certificates.any(|it| inspect::is_generated(&it) || inspect::is_for_developer(&it)) {
@@ -84,37 +85,50 @@ pub(super) fn find_other_cluster(path: &Path) -> Option<OtherCluster> {
     }
     let bytes = api::text::read_bytes(path).ok()?;
 
+    // Without its zero bytes, UTF-16 reads as ASCII, also where it was appended to UTF-8.
+    let text = String::from_utf8_lossy(&bytes).replace('\0', "");
+
     let mut is_malformed = false;
-    for document in Text::new(&bytes).documents() {
-        let Some(names) = cluster_names(document) else {
+    for Document { content, repeated_keys, source, .. } in Text::new(&bytes).documents() {
+        let Ok(config) = content.map(Tree::into_value) else {
             is_malformed = true;
             continue;
         };
-        if let Some(name) = names.into_iter().find(|name| name != CLUSTER) {
-            return Some(OtherCluster::Named(name));
+        if let Some(other) = find_listed_cluster(&config) {
+            return Some(other);
         }
+        is_malformed |= !repeated_keys.is_empty()
+            || config["clusters"].is_object()
+            || has_unlisted_address(&config, source);
     }
     if !is_malformed {
         return None;
     }
-    // Without its zero bytes, UTF-16 reads as ASCII, also where it was appended to UTF-8.
-    search_malformed_text(&String::from_utf8_lossy(&bytes).replace('\0', ""))
+
+    // The lenient parser also reads a first document that is followed by other text.
+    let first = codec::yaml::parse(text.as_bytes()).ok();
+    first
+        .and_then(|tree| find_listed_cluster(&tree.into_value()))
+        .or_else(|| search_malformed_text(&text))
 }
 
-/// `None` if the parser may have missed a cluster. A syntax error hides them all, a repeated key
-/// hides the earlier ones, and wrong indentation moves them elsewhere.
-fn cluster_names(document: Document<'_>) -> Option<Vec<String>> {
-    let tree = document.content.ok().filter(|_| document.repeated_keys.is_empty())?;
-    let config = tree.into_value();
-    let clusters = config["clusters"].as_array().map(Vec::as_slice).unwrap_or_default();
-    // The arguments of a credential plugin can have addresses too.
+fn entries<'a>(config: &'a Value, list: &str) -> &'a [Value] {
+    config[list].as_array().map(Vec::as_slice).unwrap_or_default()
+}
+
+fn find_listed_cluster(config: &Value) -> Option<OtherCluster> {
+    let mut names = entries(config, "clusters").iter().filter_map(|it| it["name"].as_str());
+    names.find(|name| *name != CLUSTER).map(|name| OtherCluster::Named(name.to_owned()))
+}
+
+/// Whether wrong indentation or a key that is repeated in JSON hides a cluster from the parser.
+fn has_unlisted_address(config: &Value, source: &str) -> bool {
     let count_addresses = |text: &str| word_pairs(text).filter(|pair| is_address(*pair)).count();
-    let users = config["users"].as_array().into_iter().flatten();
+    let listed = entries(config, "clusters").iter().filter(|it| it["name"].is_string()).count();
+    // The arguments of a credential plugin can have addresses too.
+    let users = entries(config, "users").iter();
     let in_users: usize = users.map(|user| count_addresses(&user["user"].to_string())).sum();
-    if count_addresses(document.source) > clusters.len() + in_users {
-        return None;
-    }
-    clusters.iter().map(|cluster| cluster["name"].as_str().map(str::to_owned)).collect()
+    count_addresses(source) > listed + in_users
 }
 
 fn search_malformed_text(text: &str) -> Option<OtherCluster> {
@@ -158,7 +172,8 @@ fn word_pairs(text: &str) -> impl Iterator<Item = (&str, &str)> {
 }
 
 fn words(text: &str) -> impl Iterator<Item = &str> {
-    let is_separator = |it: char| !it.is_alphanumeric() && !matches!(it, '-' | '_' | '.');
+    let is_separator =
+        |it: char| !it.is_alphanumeric() && !matches!(it, '-' | '_' | '.' | '/' | '@');
     let words = lines_without_comments(text).flat_map(move |line| line.split(is_separator));
     words.map(|word| word.trim_matches(['-', '.'])).filter(|word| !word.is_empty())
 }
@@ -208,7 +223,7 @@ mod tests {
     }
 
     #[test]
-    fn another_cluster_is_found_after_pasting_has_damaged_the_file() {
+    fn another_cluster_is_found_after_editing_has_damaged_the_file() {
         let foreign = OURS.replace("apiserver", "apiserver-2");
         let in_utf_16 = foreign.encode_utf16().flat_map(u16::to_le_bytes);
         assert!(has_other_cluster(OURS.bytes().chain(in_utf_16).collect::<Vec<_>>()));
@@ -216,6 +231,9 @@ mod tests {
         for text in [
             foreign.replace(' ', "\u{a0}"),
             foreign.replace('\n', " "),
+            "clusters:\n  name: b\ncontexts: [{context: {cluster: b}}]".into(),
+            foreign.replace("https://a", "${SERVER}") + "kind: Config\nkind: Config\n",
+            OURS.replace("apiserver", "apiserver@production") + "\t[",
             foreign.replace('\n', "\n> "),
             foreign.replace("server: ", "server "),
             "{“clusters”: [{“cluster”: {“server”: “https://b”}, “name”: “b”}]}".into(),
@@ -231,6 +249,7 @@ mod tests {
         for text in [
             json,
             &OURS.repeat(2),
+            &OURS.replace("    server", "    certificate-authority: server/ca.crt\n    server"),
             &format!("WARN cannot reach the server: refused\n{OURS}Ready at https://a. Next: b\n"),
             &format!("{OURS}# - cluster: {{server: https://b}}\n\t["),
             "clusters: null\ncontexts: [{context: {cluster: production}}]",
