@@ -79,7 +79,7 @@ pub fn import(directory: &Path, contents: &Contents) -> Result<(), Error> {
     }
 
     let built = catch_panic(|| {
-        // The directory has no log, so this only removes the marker of a former store.
+        // Remove the marker of a former store, or it could keep the new one from opening.
         late_write::check(&locked)?;
         let workspace = Workspace::Rewrite.create(&locked)?;
         let mut log = SledLog::create(&workspace, Durability::Synced)?;
