@@ -181,6 +181,7 @@ pub(super) const FORMATS: &[Format] = &[
     Format {
         title: "kubeconfig",
         modules: &[
+            "apiserver/src/identity/pki/existing_kubeconfig",
             "apiserver/src/identity/pki/kubeconfig",
             "crates/clusters/src/kind/config/real/local_files",
             "crates/clusters/src/kubeconfig",
