@@ -245,10 +245,8 @@ fn a_file_that_is_no_complete_marker_stays_and_stops_the_start() {
 
 #[test]
 fn a_write_is_suspected_if_it_shares_a_boundary_with_a_message_or_covers_a_segment_header() {
-    let (store, folder) = store_and_backup((3, 100), (0, 0));
-    drop(store);
-    let path = folder.path().join("store");
-    let (mut log, _) = SledLog::open(&path, &path).unwrap();
+    let folder = tempdir().unwrap();
+    let (mut log, _) = SledLog::open(folder.path(), folder.path()).unwrap();
     let start = log.end_position();
     log.store_revision_and_sync(Revision(9)).unwrap();
     let end = log.end_position();
@@ -268,7 +266,7 @@ fn a_write_is_suspected_if_it_shares_a_boundary_with_a_message_or_covers_a_segme
 fn a_backup_with_a_later_segment_in_the_place_of_ours_is_noticed() {
     // After some of these counts, the late write moves the previous record into a new segment.
     for count in 7..16 {
-        let (mut store, folder) = store_and_backup((1, 700_000), (3, 900_000));
+        let (mut store, folder) = store_and_backup((1, 700_000), (7, 900_000));
         let folder = folder.path();
         (0..count).for_each(|key| store.write(key, Some(3_000)));
         // Reorder the segments, as sled does by reusing them.
