@@ -69,13 +69,11 @@ impl Replay {
         let mut replay = Self::default();
         for (position, segment) in scan.segments.range(..end) {
             let bytes = segment.read_messages(log)?;
-            let mut rest = bytes.as_slice();
-            while let Some(message) = LogMessage::parse(rest, *position) {
+            for message in LogMessage::parse_all(&bytes, *position) {
                 // sled truncates the log before a batch that is not complete.
                 if last_position_of_batch(&message).is_some_and(|last| last >= end) {
                     return Ok(replay);
                 }
-                rest = &rest[message.bytes..];
                 match message.blob_name() {
                     None => replay.apply(message.page, message.kind, message.body),
                     // A missing blob file is harmless if a later message replaces the page, because

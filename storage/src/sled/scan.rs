@@ -64,7 +64,7 @@ impl LogScan {
 
     fn add_segment(&mut self, header: &SegmentHeader, offset: u64, bytes: &[u8], blobs: &Path) {
         let mut valid_bytes = SEGMENT_HEADER_BYTES;
-        while let Some(message) = LogMessage::parse(&bytes[valid_bytes..], header.position) {
+        for message in LogMessage::parse_all(&bytes[SEGMENT_HEADER_BYTES..], header.position) {
             // Stop at a corrupt blob file, because sled truncates the log there, as it does at a
             // corrupt message.
             if let Some(name) = message.blob_name()
@@ -124,12 +124,11 @@ impl LogScan {
         }
         let Some(segment) = self.segments.get(&start) else { return Ok(false) };
         let bytes = segment.read_messages(log)?;
-        let mut rest = bytes.as_slice();
+        let mut messages = LogMessage::parse_all(&bytes, start);
         let mut boundary = start + SEGMENT_HEADER_BYTES as u64;
         while boundary < position
-            && let Some(message) = LogMessage::parse(rest, start)
+            && let Some(message) = messages.next()
         {
-            rest = &rest[message.bytes..];
             boundary += message.bytes as u64;
         }
         Ok(boundary == position)
@@ -177,13 +176,12 @@ fn segment_start(position: u64) -> u64 {
 pub(super) fn contains(log: &File, bytes: &[u8]) -> io::Result<bool> {
     let mut buffer = vec![0; SEGMENT_BYTES];
     for (position, offset) in find_segments(log)?.into_iter().rev() {
-        let mut rest = read_up_to_end(log, offset, &mut buffer)?;
-        rest = rest.get(SEGMENT_HEADER_BYTES..).unwrap_or_default();
-        while let Some(message) = LogMessage::parse(rest, position) {
+        let segment = read_up_to_end(log, offset, &mut buffer)?;
+        let messages = segment.get(SEGMENT_HEADER_BYTES..).unwrap_or_default();
+        for message in LogMessage::parse_all(messages, position) {
             if message.body.windows(bytes.len()).any(|window| window == bytes) {
                 return Ok(true);
             }
-            rest = &rest[message.bytes..];
         }
     }
     Ok(false)
@@ -201,14 +199,13 @@ pub(super) fn may_have_write(log: &File, positions: &Range<u64>) -> io::Result<b
     let segment = segment_start(positions.start);
     let Some(offset) = segments.get(&segment) else { return Ok(false) };
     let mut buffer = vec![0; SEGMENT_BYTES - SEGMENT_HEADER_BYTES];
-    let mut rest = read_up_to_end(log, offset + SEGMENT_HEADER_BYTES as u64, &mut buffer)?;
+    let messages = read_up_to_end(log, offset + SEGMENT_HEADER_BYTES as u64, &mut buffer)?;
     let mut start = segment + SEGMENT_HEADER_BYTES as u64;
-    while let Some(message) = LogMessage::parse(rest, segment) {
+    for message in LogMessage::parse_all(messages, segment) {
         let end = start + message.bytes as u64;
         if start == positions.start || end == positions.end {
             return Ok(true);
         }
-        rest = &rest[message.bytes..];
         start = end;
     }
     Ok(false)
@@ -307,6 +304,18 @@ impl<'a> LogMessage<'a> {
             return None;
         }
         Some(Self { kind, page, body, bytes: checksum.len() + header.len() + length })
+    }
+
+    /// The consecutive messages at the start of `bytes`, up to the first that does not parse.
+    pub(super) fn parse_all(
+        mut bytes: &'a [u8],
+        segment_position: u64,
+    ) -> impl Iterator<Item = Self> {
+        std::iter::from_fn(move || {
+            let message = Self::parse(bytes, segment_position)?;
+            bytes = &bytes[message.bytes..];
+            Some(message)
+        })
     }
 
     pub(super) fn blob_name(&self) -> Option<String> {
