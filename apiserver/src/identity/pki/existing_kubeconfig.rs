@@ -85,9 +85,6 @@ pub(super) fn find_other_cluster(path: &Path) -> Option<OtherCluster> {
     }
     let bytes = api::text::read_bytes(path).ok()?;
 
-    // Without its zero bytes, UTF-16 reads as ASCII, also where it was appended to UTF-8.
-    let text = String::from_utf8_lossy(&bytes).replace('\0', "");
-
     let mut is_malformed = false;
     for Document { content, repeated_keys, source, .. } in Text::new(&bytes).documents() {
         let Ok(config) = content.map(Tree::into_value) else {
@@ -104,6 +101,9 @@ pub(super) fn find_other_cluster(path: &Path) -> Option<OtherCluster> {
     if !is_malformed {
         return None;
     }
+
+    // Without its zero bytes, UTF-16 reads as ASCII, also where it was appended to UTF-8.
+    let text = String::from_utf8_lossy(&bytes).replace('\0', "");
 
     // The lenient parser also reads a first document that is followed by other text.
     let first = codec::yaml::parse(text.as_bytes()).ok();
