@@ -224,9 +224,13 @@ impl Graph {
         self.nodes.get(uid).map(|node| node.phase)
     }
 
+    fn owner_references(&self, uid: &Uid) -> &[Owner] {
+        self.nodes.get(uid).map(|node| node.owners.as_slice()).unwrap_or_default()
+    }
+
     /// Whether an object has an owner in foreground deletion.
     pub(super) fn has_waiting_owner(&self, uid: &Uid) -> bool {
-        let owners = self.nodes.get(uid).map(|node| node.owners.as_slice()).unwrap_or_default();
+        let owners = self.owner_references(uid);
         owners.iter().any(|owner| self.phase_of(&owner.uid) == Some(DeletionPhase::Foreground))
     }
 
@@ -236,20 +240,20 @@ impl Graph {
 
     /// The owners whose foreground deletion waits for an object.
     pub(super) fn blocked_owners_of(&self, uid: &Uid) -> impl Iterator<Item = &Uid> {
-        let owners = self.nodes.get(uid).map(|node| node.owners.as_slice()).unwrap_or_default();
+        let owners = self.owner_references(uid);
         let blocked = owners.iter().filter(|owner| owner.blocks).map(|owner| &owner.uid);
         blocked.filter(|owner| self.phase_of(owner) == Some(DeletionPhase::Foreground))
     }
 
     /// The owners of an object that are in the graph.
     pub(super) fn owners_of(&self, uid: &Uid) -> impl Iterator<Item = &ObjectRef> {
-        let owners = self.nodes.get(uid).map(|node| node.owners.as_slice()).unwrap_or_default();
+        let owners = self.owner_references(uid);
         owners.iter().filter_map(|owner| self.nodes.get(&owner.uid)).map(|node| &node.object_ref)
     }
 
     /// Whether an object has an owner outside the graph, whose deletion would cause no event.
     pub(super) fn has_unseen_owner(&self, uid: &Uid) -> bool {
-        let owners = self.nodes.get(uid).map(|node| node.owners.as_slice()).unwrap_or_default();
+        let owners = self.owner_references(uid);
         owners.iter().any(|owner| !self.nodes.contains_key(&owner.uid))
     }
 
