@@ -11,7 +11,7 @@ use super::directory::{StoreDirectory, snapshot_position};
 use super::disk::DiskJournal;
 use super::layout::CHUNK_BYTES_MAX;
 use super::log::SEGMENT_BYTES;
-use super::rewrite_tests::{TestStore, copy_of, copy_over, needs_no_trial};
+use super::rewrite_tests::{TestStore, copy_of, copy_over, needs_no_trial, run_script};
 use super::source::{RecoverySource, RecoverySources};
 use super::workspace::MARKER;
 use super::{opening, tools};
@@ -90,9 +90,9 @@ fn a_log_whose_tail_has_an_erased_segment_keeps_its_snapshot() {
     fs::rename(snapshot, mixed.path().join(other)).unwrap();
     assert!(!needs_no_trial(mixed.path()));
 
-    // Empty the file `tip`, which records the last acknowledged revision. After a power failure it
+    // Remove the file `tip`, which records the last acknowledged revision. After a power failure it
     // can be stale, so recovery must choose the snapshot without its help.
-    fs::write(copy.path().join("tip"), "").unwrap();
+    fs::remove_file(copy.path().join("tip")).unwrap();
     subject.assert_opens_in(copy.path());
 }
 
@@ -251,8 +251,11 @@ fn a_tip_file_older_than_a_rewrite_is_not_reported_as_damage() {
     let earlier_tip = fs::read(&tip).unwrap();
     subject.write(0, None);
     subject.rewrite();
-    fs::write(&tip, earlier_tip).unwrap();
-    subject.assert_stored_in(folder.path());
+    // Versions up to 0.1.10 did not sync the tip before a rewrite, and left no marker.
+    let copy = copy_of(folder.path());
+    run_script(copy.path(), "rm in-use.*");
+    fs::write(copy.path().join("tip"), earlier_tip).unwrap();
+    subject.assert_stored_in(copy.path());
 }
 
 fn files(directory: &Path) -> BTreeMap<PathBuf, Option<Vec<u8>>> {

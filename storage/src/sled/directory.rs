@@ -16,6 +16,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use rustix::fs::{AtFlags, fstat, statat};
 use rustix::io::Errno;
+use uuid::Uuid;
 
 use super::errors::cannot;
 use super::foreign;
@@ -37,12 +38,17 @@ const HIDDEN: &str = "in___motion";
 const LOCK_TRIES: u32 = 20;
 const LOCK_PAUSE: Duration = Duration::from_millis(50);
 
+/// A random number for one opening of a store.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) struct Session(pub(super) u64);
+
 /// A store's directory, which no other process can use while this exists.
 pub(super) struct StoreDirectory {
     /// The directory's path as the user wrote it, for error messages.
     pub(super) name: PathBuf,
     pub(super) path: PathBuf,
     pub(super) durability: Durability,
+    pub(super) session: Session,
     /// The real path of the log. It can be outside the directory if `db` is a symbolic link.
     pub(super) log: PathBuf,
     /// The open directory, which holds the lock. sled's own lock is not enough, because it is on
@@ -81,6 +87,7 @@ impl StoreDirectory {
             name: name.to_owned(),
             path,
             durability,
+            session: Session(Uuid::new_v4().as_u64_pair().1),
             log,
             handle,
             log_parent,
@@ -341,7 +348,7 @@ impl StoreDirectory {
         Ok(())
     }
 
-    fn sync(&self) -> io::Result<()> {
+    pub(super) fn sync(&self) -> io::Result<()> {
         if self.durability == Durability::Unsynced {
             return Ok(());
         }
@@ -456,7 +463,7 @@ pub(super) fn sync_directory(handle: &File, path: &Path) -> io::Result<()> {
     }
 }
 
-fn remove(file: &Path) -> io::Result<()> {
+pub(super) fn remove(file: &Path) -> io::Result<()> {
     ignore_not_found(fs::remove_file(file)).map(drop).map_err(cannot("remove", file))
 }
 

@@ -9,17 +9,18 @@ use tokio::time::Instant;
 
 use super::directory::StoreDirectory;
 use super::errors::{cannot, catch_panic, catch_panic_as_corruption, unusable_store_error};
+use super::in_use;
 use super::journal::{Durability, Journal, MaintenanceCause};
-use super::late_write::LateWrite;
 use super::layout::LogRecord;
 use super::live::LiveRecords;
 use super::log::SledLog;
 use super::opening;
 use super::rewrite::LogRewrite;
 use super::space::{self, DiskUsage};
+use super::tip;
 use super::tools::Contents;
 use super::workspace::Workspace;
-use crate::backend::{Error, Revision};
+use crate::backend::Error;
 use crate::engine::SpaceClass;
 
 /// The backoff after a failed rewrite.
@@ -66,24 +67,26 @@ impl DiskJournal {
     }
 
     fn open_with(path: &Path, durability: Durability) -> Result<(Self, Contents), Error> {
-        let directory = StoreDirectory::lock_with(path, durability)
-            .map_err(|error| unusable_store_error(path, &error))?;
-        let (log, live) = opening::open(&directory)?;
+        let failed = |error| unusable_store_error(path, &error);
+        let directory = StoreDirectory::lock_with(path, durability).map_err(failed)?;
+        let (mut log, live) = opening::open(&directory)?;
+        // No marker may exist while the log and its tip have different sessions.
+        in_use::remove_former_markers(&directory).map_err(failed)?;
+        catch_panic(|| log.sign(directory.session).and_then(|()| log.sync())).map_err(failed)?;
         directory.remember_log(&log);
-        let log = Some(log);
+
         let contents = live.contents();
-        Ok((
-            Self {
-                log,
-                live,
-                rewrite: None,
-                failed: None,
-                insufficient_bytes: 0,
-                closing: None,
-                directory,
-            },
-            contents,
-        ))
+        let disk = Self {
+            log: Some(log),
+            live,
+            rewrite: None,
+            failed: None,
+            insufficient_bytes: 0,
+            closing: None,
+            directory,
+        };
+        disk.write_and_sync_tip().and_then(|()| in_use::mark(&disk.directory)).map_err(failed)?;
+        Ok((disk, contents))
     }
 
     /// Runs a write to the open log, provided that its file is the store's before and after.
@@ -93,30 +96,40 @@ impl DiskJournal {
     ) -> io::Result<()> {
         self.directory.check_log_is_own()?;
         let log = self.log.as_mut().ok_or_else(log_is_closed)?;
-        let start = log.end_position();
-        let tip = self.directory.remembered_tip();
-
         let written = catch_panic(|| write(log));
         match written {
             Ok(()) => self.directory.remember_log(log),
             Err(_) => self.directory.forget_tip(),
         }
-
-        let checked = self.directory.check_log_is_own();
-        if self.directory.is_lost() && self.directory.is_log(&log.file) {
-            // sled may still flush the rest of a failed write when it is closed.
-            let end = if written.is_ok() { log.end_position() } else { u64::MAX };
-            LateWrite { positions: start..end, tip }.save(&self.directory);
-        }
-        written.and(checked)
+        written.and(self.directory.check_log_is_own())
     }
 
-    /// Call this right after [`Self::write_log`], whose last check shows that the tip is still ours.
-    fn write_tip(&self, revision: Revision) -> io::Result<()> {
-        let tip = &self.log.as_ref().ok_or_else(log_is_closed)?.tip;
-        tip.write(revision).inspect_err(|_| self.directory.forget_tip())?;
-        self.directory.remember_tip(revision);
+    /// Call this right after a check which shows that the tip is still ours, as that at the end of
+    /// [`Self::write_log`].
+    fn write_tip(&self) -> io::Result<()> {
+        let file = &self.log.as_ref().ok_or_else(log_is_closed)?.tip;
+        let content = tip::encode(self.live.revision, self.live.digest, self.directory.session);
+        file.write(&content).inspect_err(|_| self.directory.forget_tip())?;
+        self.directory.remember_tip(content);
         Ok(())
+    }
+
+    /// Makes sure that a power failure cannot bring back an earlier tip.
+    fn write_and_sync_tip(&self) -> io::Result<()> {
+        self.directory.check_log_is_own()?;
+        self.write_tip()?;
+        if self.directory.durability == Durability::Unsynced {
+            return Ok(());
+        }
+        let file = &self.log.as_ref().ok_or_else(log_is_closed)?.tip;
+        file.sync().inspect_err(|_| self.directory.forget_tip())
+    }
+
+    fn track_appended_record(&mut self, record: &LogRecord) {
+        if let Some(rewrite) = &mut self.rewrite {
+            rewrite.track_appended_record(record);
+        }
+        self.live.apply(record.clone());
     }
 
     fn is_rewrite_due(&self, cause: MaintenanceCause) -> bool {
@@ -168,6 +181,8 @@ impl DiskJournal {
     }
 
     fn swap(&mut self, mut new: SledLog, workspace: &Path) -> io::Result<()> {
+        // The new log lacks the records that an earlier tip describes.
+        self.write_and_sync_tip()?;
         let old = self.log.as_mut().ok_or_else(log_is_closed)?;
         self.directory.swap(workspace)?;
         std::mem::swap(&mut new.tip, &mut old.tip);
@@ -224,20 +239,14 @@ impl DiskJournal {
 
 impl Journal for DiskJournal {
     fn append(&mut self, records: &[LogRecord]) -> io::Result<()> {
-        let appended = self
-            .write_log(|log| log.append(records))
-            .and_then(|()| records.last().map_or(Ok(()), |last| self.write_tip(last.revision)));
-        if let Err(error) = appended {
+        let appended = self.write_log(|log| log.append(records)).and_then(|()| {
+            records.iter().for_each(|record| self.track_appended_record(record));
+            self.write_tip()
+        });
+        if appended.is_err() {
             self.clear_rewrite();
-            return Err(error);
         }
-        for record in records {
-            if let Some(rewrite) = &mut self.rewrite {
-                rewrite.track_appended_record(record);
-            }
-            self.live.apply(record.clone());
-        }
-        Ok(())
+        appended
     }
 
     fn durability(&self) -> Durability {
@@ -279,7 +288,8 @@ impl Journal for DiskJournal {
             // After a failure sled accepts no writes, and holds its lock until it is dropped.
             drop(old);
             let (mut log, live) = opening::open(&self.directory)?;
-            log.check_writable()
+            log.sign(self.directory.session)
+                .and_then(|()| log.check_writable())
                 .map_err(|error| unusable_store_error(&self.directory.name, &error))?;
             Ok((log, live))
         })?;
@@ -298,5 +308,10 @@ impl Drop for DiskJournal {
     fn drop(&mut self) {
         self.clear_rewrite();
         self.wait_for_old_log_to_close();
+        // Close the log first, because sled may write to it until then.
+        if let Some(log) = self.log.take() {
+            drop(log);
+            in_use::unmark(&self.directory);
+        }
     }
 }

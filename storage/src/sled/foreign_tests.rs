@@ -133,11 +133,10 @@ fn a_rewrite_spares_files_that_were_added_after_the_start() {
 fn a_copy_of_a_store_is_kept_under_any_name() {
     let [fresh, restarted, compacted] = [(); 3].map(|()| small_store());
     drop(TestStore::open(restarted.path()));
-    fs::remove_file(compacted.path().join("tip")).unwrap();
     tools::compact(compacted.path()).unwrap();
-    // The compacted store has no snapshot and an empty tip, so it has the same files as an
-    // unfinished rewrite, except for the marker.
-    assert_eq!(fs::read(compacted.path().join("tip")).unwrap(), b"");
+    // With no snapshot and an empty tip, as older versions could leave it, the compacted store has
+    // the same files as an unfinished rewrite, except for the marker.
+    fs::write(compacted.path().join("tip"), "").unwrap();
     for original in [&fresh, &restarted, &compacted] {
         let folder = copy_of(original.path());
         let log = fs::read(original.path().join("db")).unwrap();

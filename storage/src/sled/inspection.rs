@@ -5,8 +5,10 @@ use std::path::Path;
 
 use super::directory::blob_files;
 use super::errors::unusable_store_error;
+use super::in_use::ExpectedLog;
 use super::journal::Durability;
 use super::layout::LogRecord;
+use super::live::Digest;
 use super::log::{FORMAT_KEY, META_TREE, PROBE_TREE, RECORDS_TREE, REVISION_KEY, SledLog};
 use super::opening::with_copy;
 use crate::backend::{Error, Key, KeyValue, Revision};
@@ -33,6 +35,7 @@ pub struct Checked {
 /// - each record is complete and matches its checksum;
 /// - a key keeps its creation revision until it is deleted, and is not modified before it;
 /// - the log does not end before a revision that was acknowledged;
+/// - if its server did not close the store, the log has the records that the tip describes;
 /// - no value is in a blob file, which versions up to 0.1.6 did not sync.
 ///
 /// # Errors
@@ -41,13 +44,17 @@ pub struct Checked {
 pub fn check(directory: &Path) -> Result<Checked, Error> {
     let inspection = with_copy(
         directory,
-        |copy| inspect(copy, directory),
+        |copy, expected| inspect(copy, directory, expected),
         |inspection| inspection.broken.is_empty(),
     )?;
     Ok(inspection.into_report())
 }
 
-fn inspect(directory: &Path, name: &Path) -> Result<StoreInspection, Error> {
+fn inspect(
+    directory: &Path,
+    name: &Path,
+    expected: &ExpectedLog,
+) -> Result<StoreInspection, Error> {
     let mut log = SledLog::open_without_reading_records(directory, name, Durability::Synced)?;
     let mut inspection = StoreInspection::default();
     inspection.check_tree_and_metadata_names(&log);
@@ -62,7 +69,9 @@ fn inspect(directory: &Path, name: &Path) -> Result<StoreInspection, Error> {
         inspection.broken.push(unusable_store_error(name, &error).to_string());
     }
     inspection.revision = inspection.revision.max(log.floor);
-    if let Err(error) = log.tip.check(inspection.revision) {
+    let live = inspection.newest.values().filter(|record| record.value.is_some());
+    let checked = log.tip.check(inspection.revision);
+    if let Err(error) = checked.and_then(|()| expected.check(&log, Digest::of(live))) {
         inspection.broken.push(error.to_string());
     }
     inspection.blobs = blob_files(directory).map_or(0, |files| files.len());

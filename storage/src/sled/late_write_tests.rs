@@ -3,17 +3,19 @@
 //! at all.
 
 use std::fs::{self, File};
-use std::io;
 use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 
 use tempfile::{TempDir, tempdir};
 
+use super::directory::Session;
 use super::disk::DiskJournal;
+use super::journal::Journal as _;
 use super::layout::LogRecord;
-use super::log::{SEGMENT_BYTES, SledLog};
-use super::rewrite_tests::{TestStore, copy_of, run_script};
-use super::scan::may_have_write;
+use super::live::Digest;
+use super::log::SEGMENT_BYTES;
+use super::rewrite_tests::{TestStore, copy_of, copy_over, run_script};
+use super::tip;
 use super::tools::{self, Contents};
 use crate::backend::{Key, Revision};
 
@@ -43,8 +45,9 @@ fn record_commit(store: &mut TestStore, path: &Path, key: u32, bytes: usize) -> 
         .collect()
 }
 
-fn restore_with(backup: &Path, writes: &[SegmentWrite]) -> TempDir {
-    let restored = copy_of(backup);
+fn restore_with(running: &Path, backup: &Path, writes: &[SegmentWrite]) -> TempDir {
+    let restored = copy_of(running);
+    copy_over(backup, restored.path());
     let log = File::options().write(true).open(restored.path().join("db")).unwrap();
     for write in writes {
         log.write_all_at(&write.bytes, write.offset as u64).unwrap();
@@ -77,7 +80,7 @@ fn a_backup_that_a_late_write_has_reached_opens_whole_or_is_refused() {
             let expected = tools::read(copy_of(backup).path()).unwrap();
             // The write lands on the backup's last record, after it, or only in a new segment.
             for writes in [&former_commit[..], &commit[..], &commit[commit.len() - 1..]] {
-                let restored = restore_with(backup, writes);
+                let restored = restore_with(running_folder.path(), backup, writes);
                 match DiskJournal::open(restored.path()) {
                     Ok((_, contents)) => assert!(contents == expected, "at key {key}"),
                     Err(error) => {
@@ -94,29 +97,9 @@ fn a_backup_that_a_late_write_has_reached_opens_whole_or_is_refused() {
     assert!(refused > 0, "no write has damaged a backup");
 }
 
-#[test]
-fn a_store_with_a_late_write_can_be_used_again_without_its_tip() {
-    let (mut earlier, backup) = empty_store_at(1_000);
-    let (mut running, running_folder) = empty_store_at(2_000);
-    earlier.write(0, Some(100));
-    running.write(0, Some(100));
-    let late = record_commit(&mut running, running_folder.path(), 1, 100);
-    let restored = restore_with(backup.path(), &late);
-    let path = restored.path();
-
-    let error = DiskJournal::open(path).err().unwrap().to_string();
-    assert!(error.contains("the log skips from revision 1001 to 2002"), "{error}");
-    assert_eq!(tools::check(path).unwrap().broken.len(), 1);
-
-    fs::remove_file(path.join("tip")).unwrap();
-    let mut store = TestStore::open(path);
-    store.write(2, Some(100));
-    store.assert_stored_in(path);
-}
-
 const ALL: &str = "cp -R backup/* store";
-const MARKER: &str = "store.late-write";
-const REFUSAL: &str = "store/db was overwritten while a server was writing to it";
+const MISMATCH: &str = "the log is not the one that its tip describes";
+const UNVERIFIED: &str = "its tip is empty or from version 0.1.10 or earlier";
 
 /// A running `store` and an unrelated `backup`, each with this many values of this size.
 fn store_and_backup(store: (u32, usize), backup: (u32, usize)) -> (TestStore, TempDir) {
@@ -130,153 +113,255 @@ fn store_and_backup(store: (u32, usize), backup: (u32, usize)) -> (TestStore, Te
     (fill("store", 2_000, store), folder)
 }
 
-/// Writes a value between two scripts, and stops the store.
-fn write_between(mut store: TestStore, folder: &Path, bytes: usize, scripts: [&str; 2]) {
+#[derive(Debug, Clone, Copy)]
+enum End {
+    Stopped,
+    /// The server is killed before it can check the log again.
+    Killed,
+}
+
+/// Writes a value between two scripts. Returns the folder as it is after the end of the server.
+fn write_between(
+    (mut store, folder): (TestStore, TempDir),
+    bytes: usize,
+    scripts: [&str; 2],
+    end: End,
+) -> TempDir {
     let revision = store.revision.next();
     let record = LogRecord::new(revision, revision, Key::new("/late"), Some(&vec![0; bytes]));
-    let written = store.disk.write_log(|log| {
-        run_script(folder, scripts[0]);
+    let mut at_kill = None;
+    drop(store.disk.write_log(|log| {
+        run_script(folder.path(), scripts[0]);
         let appended = log.append(&[record]);
-        run_script(folder, scripts[1]);
+        run_script(folder.path(), scripts[1]);
+        at_kill = Some(copy_of(folder.path()));
         appended
-    });
-    written.unwrap_err();
+    }));
+    match end {
+        End::Stopped => folder,
+        End::Killed => at_kill.unwrap(),
+    }
+}
+
+/// The error of a start. Asserts that the offline commands agree, and that no file changes.
+#[track_caller]
+fn refusal(folder: &Path) -> String {
+    let path = folder.join("store");
+    let checksums = || run_script(folder, "find . -type f -exec cksum {} + | sort");
+    let before = checksums();
+    let error = DiskJournal::open(&path).err().expect("the store opens").to_string();
+    assert_eq!(tools::read(&path).unwrap_err().to_string(), error);
+    assert!(!tools::check(&path).is_ok_and(|checked| checked.broken.is_empty()), "{error}");
+    assert_eq!(checksums(), before);
+    error
 }
 
 #[track_caller]
 fn assert_backup_opens(folder: &Path) {
     let (_, contents) = DiskJournal::open(&folder.join("store")).unwrap();
     assert!(contents == tools::read(&folder.join("backup")).unwrap());
-    assert!(!folder.join(MARKER).exists());
+    assert_eq!(run_script(folder, "find store -name 'in-use.*'"), "");
+}
+
+/// Removes the seal, which versions up to 0.1.10 did not write.
+fn make_backup_old(folder: &Path) {
+    File::options().write(true).open(folder.join("backup/tip")).unwrap().set_len(12).unwrap();
 }
 
 #[test]
-fn a_backup_of_another_store_is_refused_if_a_late_write_may_be_in_it() {
-    for (name, store, backup, bytes, script) in [
-        ("it cuts a log without its tip", (3, 100), (200, 77), 100, "cp backup/db store"),
-        ("it replaces a record", (3, 100), (9, 100), 100, ALL),
-        ("it follows the last record", (3, 100), (3, 100), 100, "cp backup/db store; rm store/tip"),
-        ("it begins a segment", (1, 900_000), (4, 900_000), 900_000, ALL),
+fn a_backup_of_another_store_is_refused_if_a_late_write_is_in_it() {
+    for (store, backup, bytes, script) in [
+        // It cuts a log that has come without its tip.
+        ((3, 100), (200, 77), 100, "cp backup/db store"),
+        // It replaces a record.
+        ((3, 100), (9, 100), 100, ALL),
+        // It follows the last record.
+        ((3, 100), (3, 100), 100, ALL),
+        // It begins a segment.
+        ((1, 900_000), (4, 900_000), 900_000, ALL),
     ] {
-        let (store, folder) = store_and_backup(store, backup);
-        let folder = folder.path();
-        write_between(store, folder, bytes, [script, ""]);
+        for end in [End::Stopped, End::Killed] {
+            println!("{store:?} {backup:?} {end:?}");
+            let folder = write_between(store_and_backup(store, backup), bytes, [script, ""], end);
+            let error = refusal(folder.path());
+            assert!(error.contains("from a copy") || error.contains("from a backup"), "{error}");
 
-        let path = folder.join("store");
-        let files = run_script(folder, "find . -type f -exec cksum {} + | sort");
-        let errors = [DiskJournal::open(&path).err(), tools::read(&path).err()];
-        for error in errors.map(|error| error.map_or("opened".into(), |it| it.to_string())) {
-            assert!(error.contains(REFUSAL) && error.ends_with(MARKER), "{name}: {error}");
+            run_script(folder.path(), ALL);
+            assert_backup_opens(folder.path());
         }
-        assert_eq!(run_script(folder, "find . -type f -exec cksum {} + | sort"), files, "{name}");
-
-        run_script(folder, &format!("{ALL}; rm {MARKER}"));
-        assert_backup_opens(folder);
     }
 }
 
 #[test]
 fn a_backup_that_has_no_part_of_the_late_write_opens() {
-    for (bytes, scripts, after_stop) in [
+    for (bytes, scripts) in [
         // The copy has overwritten the write.
-        (100, ["", ALL], ""),
-        (900_000, ["", ALL], ""),
-        // The user has copied again.
-        (100, [ALL, ""], ALL),
-        (900_000, [ALL, ""], ALL),
+        (100, ["", ALL]),
+        (900_000, ["", ALL]),
         // The write has landed beyond the end of the backup, where sled does not read.
-        (100, [ALL, ""], ""),
+        (100, [ALL, ""]),
     ] {
-        let (store, folder) = store_and_backup((1, 900_000), (3, 100));
-        let folder = folder.path();
-        write_between(store, folder, bytes, scripts);
-        assert!(folder.join(MARKER).exists());
-        run_script(folder, after_stop);
-        assert_backup_opens(folder);
+        for end in [End::Stopped, End::Killed] {
+            let stores = store_and_backup((1, 900_000), (3, 100));
+            assert_backup_opens(write_between(stores, bytes, scripts, end).path());
+        }
     }
 }
 
 #[test]
-fn a_failed_write_leaves_a_marker_only_if_the_log_was_overwritten() {
-    for (script, has_marker) in [("", false), ("rm store/db", false), ("cp backup/db store", true)]
-    {
-        let (mut store, folder) = store_and_backup((3, 100), (9, 77));
-        let written = store.disk.write_log(|_| {
-            run_script(folder.path(), script);
-            Err(io::Error::other("a page cannot be read"))
-        });
-        written.unwrap_err();
-        assert_eq!(folder.path().join(MARKER).exists(), has_marker, "{script}");
-    }
-}
-
-#[test]
-fn a_new_store_removes_the_marker_of_the_former_one() {
-    let create: [fn(&Path); 2] = [
-        |path| drop(TestStore::open(path)),
-        |path| {
-            let contents = Contents { revision: Revision(4), entries: Vec::new() };
-            tools::import(path, &contents).unwrap();
-        },
-    ];
-    for create in create {
-        let (store, folder) = store_and_backup((3, 100), (9, 77));
-        let folder = folder.path();
-        write_between(store, folder, 100, ["cp backup/db store", ""]);
-        run_script(folder, &format!("rm -r store; test -f {MARKER}"));
-        create(&folder.join("store"));
-        assert!(!folder.join(MARKER).exists());
-    }
-}
-
-#[test]
-fn a_file_that_is_no_complete_marker_stays_and_stops_the_start() {
-    let folder = tempdir().unwrap();
-    let folder = folder.path();
-    let path = folder.join("store");
-    drop(TestStore::open(&path));
-    for content in ["", "late write: 1", "my notes"] {
-        fs::write(folder.join(MARKER), content).unwrap();
-        let error = DiskJournal::open(&path).err().unwrap().to_string();
-        assert!(error.contains(REFUSAL), "{error}");
-        assert_eq!(fs::read_to_string(folder.join(MARKER)).unwrap(), content);
-    }
-}
-
-#[test]
-fn a_write_is_suspected_if_it_shares_a_boundary_with_a_message_or_covers_a_segment_header() {
-    let folder = tempdir().unwrap();
-    let (mut log, _) = SledLog::open(folder.path(), folder.path()).unwrap();
-    let start = log.end_position();
-    log.store_revision_and_sync(Revision(9)).unwrap();
-    let end = log.end_position();
-
-    for (positions, expected) in [
-        (start..end + 1, true),
-        (start + 1..end, true),
-        (0..1, true),
-        (start + 1..end + 1, false),
-        (end..u64::MAX, false),
-    ] {
-        assert_eq!(may_have_write(&log.file, &positions).unwrap(), expected, "{positions:?}");
-    }
-}
-
-#[test]
-fn a_backup_with_a_later_segment_in_the_place_of_ours_is_noticed() {
+fn a_backup_with_a_later_segment_in_the_place_of_ours_is_refused() {
     // After some of these counts, the late write moves the previous record into a new segment.
     for count in 7..16 {
         let (mut store, folder) = store_and_backup((1, 700_000), (7, 900_000));
-        let folder = folder.path();
         (0..count).for_each(|key| store.write(key, Some(3_000)));
         // Reorder the segments, as sled does by reusing them.
-        let path = folder.join("backup/db");
+        let path = folder.path().join("backup/db");
         let mut log = fs::read(&path).unwrap();
         let (first, later) = log.split_at_mut(2 * SEGMENT_BYTES);
         first[..SEGMENT_BYTES].swap_with_slice(&mut later[..SEGMENT_BYTES]);
         fs::write(path, log).unwrap();
 
-        write_between(store, folder, 900_000, ["cp backup/db store", ""]);
-        assert!(folder.join(MARKER).exists(), "after {count} values");
+        let scripts = ["cp backup/db store", ""];
+        let folder = write_between((store, folder), 900_000, scripts, End::Stopped);
+        run_script(folder.path(), "test -f store/in-use.*");
+        refusal(folder.path());
     }
+}
+
+/// A running `store` that has written nothing yet, and a `backup` that has gone on from it.
+fn store_and_its_continuation(openings: usize) -> (TestStore, TempDir) {
+    let folder = tempdir().unwrap();
+    let [path, backup] = ["store", "backup"].map(|name| folder.path().join(name));
+    drop(TestStore::filled(&path));
+    (0..openings).for_each(|_| drop(TestStore::open(&path)));
+    copy_over(&path, &backup);
+    let mut continued = TestStore::open(&backup);
+    (10..20).for_each(|key| continued.write(key, Some(77)));
+    (TestStore::open(&path), folder)
+}
+
+#[test]
+fn a_later_copy_of_the_same_store_is_noticed_before_the_first_write() {
+    for is_rewritten in [false, true] {
+        let (mut store, folder) = store_and_its_continuation(0);
+        if is_rewritten {
+            store.rewrite();
+        }
+        run_script(folder.path(), "cp backup/db store");
+        store.disk.write_log(|_| panic!("the write has begun")).unwrap_err();
+        let error = store.disk.directory.check_log_is_own().unwrap_err().to_string();
+        assert!(error.contains("was deleted or replaced"), "{error}");
+    }
+}
+
+#[test]
+fn a_later_copy_of_the_same_store_is_refused_if_the_first_write_has_cut_it() {
+    // With every tenth signature, sled writes the whole page, and may then move another one.
+    for openings in 0..12 {
+        for end in [End::Stopped, End::Killed] {
+            let stores = store_and_its_continuation(openings);
+            let folder = write_between(stores, 100, ["cp backup/db store", ""], end);
+            let error = DiskJournal::open(&folder.path().join("store")).err();
+            assert!(error.is_some(), "{openings} openings, {end:?}");
+        }
+    }
+}
+
+#[test]
+fn a_refused_store_opens_once_the_named_file_is_removed() {
+    for (is_old, script, expected) in
+        [(false, "cp backup/db store", MISMATCH), (true, ALL, UNVERIFIED)]
+    {
+        let stores = store_and_backup((3, 100), (9, 77));
+        if is_old {
+            make_backup_old(stores.1.path());
+        }
+        let folder = write_between(stores, 100, ["", script], End::Killed);
+        let error = refusal(folder.path());
+        assert!(error.contains(expected), "{error}");
+
+        let (_, rest) = error.rsplit_once("remove ").unwrap();
+        fs::remove_file(rest.split(' ').next().unwrap()).unwrap();
+        assert_backup_opens(folder.path());
+    }
+}
+
+#[test]
+fn a_backup_is_not_verified_if_no_server_can_have_written_into_it() {
+    for (end, script) in [
+        (End::Stopped, ALL),
+        (End::Stopped, "cp backup/db store"),
+        (End::Killed, "rm -r store/*; cp -R backup/* store"),
+    ] {
+        let stores = store_and_backup((3, 100), (9, 77));
+        make_backup_old(stores.1.path());
+        let folder = write_between(stores, 100, ["", ""], end);
+        run_script(folder.path(), script);
+        assert_backup_opens(folder.path());
+    }
+}
+
+#[test]
+fn a_store_opens_after_a_kill_between_a_write_and_its_tip() {
+    for is_rewritten in [false, true] {
+        let (mut store, folder) = store_and_backup((3, 100), (0, 0));
+        store.write(2_000, None);
+        if is_rewritten {
+            store.rewrite();
+        }
+        let folder = write_between((store, folder), 100, ["", ""], End::Killed);
+        let path = folder.path().join("store");
+        assert_eq!(tools::check(&path).unwrap().broken, Vec::<String>::new());
+        assert_eq!(DiskJournal::open(&path).unwrap().1.entries.len(), 3);
+    }
+}
+
+#[test]
+fn a_store_opens_after_a_kill_that_follows_a_failed_write_and_a_rewrite() {
+    let folder = tempdir().unwrap();
+    let mut store = TestStore::open(folder.path());
+    store.write(0, Some(100));
+    // This record overwrites the key, but the tip does not learn of it.
+    let record = LogRecord::new(Revision(3), Revision(2), Key::new("/0"), Some(b"new"));
+    store.disk.write_log(|log| log.append(&[record])).unwrap();
+    let expected = store.disk.reopen().unwrap();
+    store.rewrite();
+    assert!(DiskJournal::open(copy_of(folder.path()).path()).unwrap().1 == expected);
+}
+
+#[test]
+fn a_killed_store_opens_after_an_older_version_has_written_to_it() {
+    let folder = write_between(store_and_backup((3, 100), (0, 0)), 100, ["", ""], End::Killed);
+    let path = folder.path().join("store");
+    let newer = tip::encode(Revision(5), Digest(0), Session(0));
+    let tip = File::options().write(true).open(path.join("tip")).unwrap();
+    tip.write_all_at(&newer[..12], 0).unwrap();
+    assert_eq!(DiskJournal::open(&path).unwrap().1.entries.len(), 4);
+}
+
+#[test]
+fn a_new_store_opens_beside_the_marker_of_the_former_one() {
+    let create: [fn(&Path); 2] = [
+        |_| {},
+        |path| {
+            let contents = tools::read(&path.with_file_name("backup")).unwrap();
+            tools::import(path, &contents).unwrap();
+        },
+    ];
+    for (create, backup_values) in create.into_iter().zip([0, 9]) {
+        let stores = store_and_backup((3, 100), (backup_values, 77));
+        let folder = write_between(stores, 100, ["", ""], End::Killed);
+        run_script(folder.path(), "cd store; rm -r db conf tip blobs; test -f in-use.*");
+        create(&folder.path().join("store"));
+        assert_backup_opens(folder.path());
+    }
+}
+
+#[test]
+fn files_of_the_user_with_a_name_like_a_marker_stay() {
+    let folder = tempdir().unwrap();
+    let script = "touch in-use.1 in-use.old.0123456789abcdef; echo notes >in-use.0123456789abcdef";
+    run_script(folder.path(), script);
+    drop(TestStore::open(folder.path()));
+    assert_eq!(run_script(folder.path(), "ls in-use.*").lines().count(), 3);
 }

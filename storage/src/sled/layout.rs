@@ -55,6 +55,11 @@ impl LogRecord {
         self.encoded.len() as u64
     }
 
+    /// The checksum of everything in the record but its revision.
+    pub(super) fn checksum(&self) -> u32 {
+        self.encoded.last_chunk().copied().map_or(0, u32::from_be_bytes)
+    }
+
     /// The chunks, each with its key.
     pub(super) fn chunks(&self) -> impl Iterator<Item = ([u8; 12], IVec)> {
         (0..self.encoded.len()).step_by(CHUNK_BYTES_MAX).zip(0u32..).map(|(start, number)| {

@@ -7,6 +7,30 @@ use super::layout::LogRecord;
 use super::tools::Contents;
 use crate::backend::{Key, KeyValue, Revision};
 
+/// A checksum of a set of records. It is a sum, so that a change updates it in constant time.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(super) struct Digest(pub(super) u64);
+
+impl Digest {
+    pub(super) fn of<'a>(records: impl IntoIterator<Item = &'a LogRecord>) -> Self {
+        let mut digest = Self::default();
+        records.into_iter().for_each(|record| digest.add(record));
+        digest
+    }
+
+    fn add(&mut self, record: &LogRecord) {
+        self.0 = self.0.wrapping_add(Self::term(record));
+    }
+
+    fn remove(&mut self, record: &LogRecord) {
+        self.0 = self.0.wrapping_sub(Self::term(record));
+    }
+
+    fn term(record: &LogRecord) -> u64 {
+        record.revision.0 << 32 | u64::from(record.checksum())
+    }
+}
+
 /// The newest record of each existing key. The records share their bytes with the index.
 #[derive(Debug, Default)]
 pub(super) struct LiveRecords {
@@ -16,6 +40,7 @@ pub(super) struct LiveRecords {
     pub(super) revision: Revision,
     /// The size of the records.
     pub(super) bytes: u64,
+    pub(super) digest: Digest,
 }
 
 impl LiveRecords {
@@ -28,6 +53,7 @@ impl LiveRecords {
         self.revision = self.revision.max(record.revision);
         let replaced = if record.value.is_some() {
             self.bytes += record.bytes();
+            self.digest.add(&record);
             let replaced = self.revisions.insert(record.key.clone(), record.revision);
             self.records.insert(record.revision, record);
             replaced
@@ -36,6 +62,7 @@ impl LiveRecords {
         };
         if let Some(replaced) = replaced.and_then(|revision| self.records.remove(&revision)) {
             self.bytes -= replaced.bytes();
+            self.digest.remove(&replaced);
         }
     }
 

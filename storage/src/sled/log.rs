@@ -9,8 +9,9 @@ use std::sync::Arc;
 
 use rustix::fs::{Dir, Mode, OFlags, openat};
 use tuning::Tunable;
+use uuid::Uuid;
 
-use super::directory::{BLOBS, LOG, ignore_not_found, is_blob_name, sync_directory};
+use super::directory::{BLOBS, LOG, Session, ignore_not_found, is_blob_name, sync_directory};
 use super::errors::{cannot, unusable_store_error};
 use super::journal::Durability;
 use super::layout::{CHUNK_BYTES_MAX, LogRecord, chunk_revision};
@@ -27,6 +28,8 @@ pub(super) const META_TREE: &str = "meta";
 pub(super) const PROBE_TREE: &str = "probe";
 pub(super) const FORMAT_KEY: &str = "format";
 pub(super) const REVISION_KEY: &str = "revision";
+/// This key is in the default tree, which the `storage check` of older versions ignores.
+const SIGNATURE_KEY: &str = "signature";
 
 pub(super) const SEGMENT_BYTES: usize = 2 << 20;
 /// The size of sled's page cache. It is small, because records are read only when the log is
@@ -59,8 +62,8 @@ pub(super) struct SledLog {
     pub(super) floor: Revision,
     /// The size of all records, including superseded records and deletions.
     pub(super) record_bytes: u64,
-    /// The record that was written last.
-    pub(super) newest: Option<LogRecord>,
+    /// The value that was written last since the log was opened: a signature, or a record's chunk.
+    pub(super) newest: Option<sled::IVec>,
     /// Tracks the blob files that need syncing. It is `None` if the log was new when it was opened,
     /// because such a log never gets any.
     blobs: Option<BlobFiles>,
@@ -111,11 +114,7 @@ impl BlobFiles {
 impl SledLog {
     /// Opens the log in `directory` and reads its records. `name` is the path to show in error
     /// messages.
-    pub(super) fn open(directory: &Path, name: &Path) -> Result<(Self, LiveRecords), Error> {
-        Self::open_with(directory, name, Durability::Synced)
-    }
-
-    pub(super) fn open_with(
+    pub(super) fn open(
         directory: &Path,
         name: &Path,
         durability: Durability,
@@ -123,17 +122,14 @@ impl SledLog {
         let mut log = Self::open_without_reading_records(directory, name, durability)?;
         let mut live = LiveRecords::empty_at(log.floor);
         let mut record_bytes = 0;
-        let mut newest = None;
         for record in log.records() {
             let record = record.map_err(|error| {
                 unusable_store_error(name, &io::Error::new(io::ErrorKind::InvalidData, error))
             })?;
             record_bytes += record.bytes();
-            newest = Some(record.clone());
             live.apply(record);
         }
         log.record_bytes = record_bytes;
-        log.newest = newest;
         log.tip.check(live.revision)?;
         log.sync().map_err(|error| unusable_store_error(name, &error))?;
         Ok((log, live))
@@ -220,8 +216,6 @@ impl SledLog {
     /// Every record, oldest first.
     pub(super) fn records(&self) -> impl Iterator<Item = Result<LogRecord, Error>> {
         let mut chunks = self.chunks().peekable();
-        // Above the floor, revisions are consecutive.
-        let mut previous = self.floor;
         std::iter::from_fn(move || {
             let (revision, first) = match chunks.next()? {
                 Ok(chunk) => chunk,
@@ -237,9 +231,7 @@ impl SledLog {
                 [whole] => whole.clone(),
                 parts => parts.concat().into(),
             };
-            let in_sequence = self.tip.check_next(previous, revision);
-            previous = previous.max(revision);
-            Some(in_sequence.and_then(|()| LogRecord::decode(revision, bytes)))
+            Some(LogRecord::decode(revision, bytes))
         })
     }
 
@@ -279,11 +271,6 @@ impl SledLog {
         self.file.metadata().map_or(0, |file| file.len())
     }
 
-    /// The position after the last message that sled has written.
-    pub(super) fn end_position(&self) -> u64 {
-        u64::try_from(self.db.context.pagecache.log.stable_offset() + 1).unwrap_or(0)
-    }
-
     pub(super) fn has_blobs(&self) -> bool {
         self.blobs.as_ref().is_some_and(|blobs| !blobs.synced.is_empty())
     }
@@ -295,7 +282,6 @@ impl SledLog {
             self.record_bytes += chunk.len() as u64;
             self.records.insert(key, chunk).map_err(cannot("write", &self.path))?;
         }
-        self.newest = records.last().cloned().or(self.newest.take());
         // Flush now, or sled's buffers would pile up in memory.
         self.db.flush().map(drop).map_err(cannot("write", &self.path))
     }
@@ -307,6 +293,20 @@ impl SledLog {
         stored.map_err(cannot("write", &self.path))?;
         self.floor = revision;
         self.sync()
+    }
+
+    /// Writes the session and a random number, without syncing. That tells this log from a backup
+    /// that has all of its records.
+    pub(super) fn sign(&mut self, session: Session) -> io::Result<()> {
+        let signature = [&session.0.to_be_bytes()[..], Uuid::new_v4().as_bytes()].concat();
+        self.db.insert(SIGNATURE_KEY, &*signature).map_err(cannot("write", &self.path))?;
+        self.newest = Some(signature.into());
+        Ok(())
+    }
+
+    pub(super) fn is_signed_by(&self, session: Session) -> bool {
+        let signature = self.db.get(SIGNATURE_KEY).ok().flatten();
+        signature.is_some_and(|signature| signature.starts_with(&session.0.to_be_bytes()))
     }
 
     /// Verifies that the log is writable, by writing more than a segment and removing it again.
@@ -336,6 +336,7 @@ impl SledLog {
     /// See [`super::journal::Journal::append`]. The caller must write the tip afterwards.
     pub(super) fn append(&mut self, records: &[LogRecord]) -> io::Result<()> {
         let chunks: Vec<_> = records.iter().flat_map(LogRecord::chunks).collect();
+        let newest = chunks.last().map(|(_, chunk)| chunk.clone());
         // Avoid a sled batch where possible, because it costs a second write and a second wait for
         // the disk. A few single-chunk records are safe without it: after a crash, single inserts
         // are complete and in order.
@@ -351,7 +352,7 @@ impl SledLog {
             self.records.apply_batch(batch).map_err(cannot("write", &self.path))?;
         }
         self.sync()?;
-        self.newest = records.last().cloned().or(self.newest.take());
+        self.newest = newest.or(self.newest.take());
         self.record_bytes += bytes as u64;
         Ok(())
     }

@@ -12,7 +12,8 @@ use self::temp_copy::{CopyFolder, TempStoreCopy};
 use super::directory::{StoreDirectory, blob_files};
 use super::errors::{catch_panic_as_corruption, unusable_store_error};
 use super::foreign;
-use super::late_write;
+use super::in_use::ExpectedLog;
+use super::journal::Durability;
 use super::live::LiveRecords;
 use super::log::SledLog;
 use super::source::{RecoverySource, RecoverySources};
@@ -24,10 +25,10 @@ use crate::backend::Error;
 /// Opens a store for writing, after checking that it can be read.
 pub(super) fn open(directory: &StoreDirectory) -> Result<(SledLog, LiveRecords), Error> {
     let failed = |error| unusable_store_error(&directory.name, &error);
-    let read = |path: &Path| SledLog::open_with(path, &directory.name, directory.durability);
     directory.check_is_in_place().map_err(failed)?;
     foreign::check_directory(directory).map_err(failed)?;
-    late_write::check(directory).map_err(failed)?;
+    let expected = ExpectedLog::find(directory).map_err(failed)?;
+    let read = |path: &Path| read_log(path, &directory.name, directory.durability, &expected);
     let source = if directory.files().map_err(failed)?.is_empty() {
         RecoverySource::LogAlone
     } else {
@@ -38,19 +39,32 @@ pub(super) fn open(directory: &StoreDirectory) -> Result<(SledLog, LiveRecords),
     read_in_place(directory, &source, read)
 }
 
+/// Opens the log in `path` and reads its records. `name` is the path to show in error messages.
+pub(super) fn read_log(
+    path: &Path,
+    name: &Path,
+    durability: Durability,
+    expected: &ExpectedLog,
+) -> Result<(SledLog, LiveRecords), Error> {
+    let (log, live) = SledLog::open(path, name, durability)?;
+    expected.check(&log, live.digest)?;
+    Ok((log, live))
+}
+
 /// Calls `read` on a temporary copy of the store, or on an intact store itself if there is no room
 /// for a copy. If `read` fails or `is_valid` rejects its result, the other recovery sources are
 /// tried. The store stays locked meanwhile.
 pub(super) fn with_copy<T>(
     path: &Path,
-    read: impl Fn(&Path) -> Result<T, Error>,
+    read: impl Fn(&Path, &ExpectedLog) -> Result<T, Error>,
     is_valid: fn(&T) -> bool,
 ) -> Result<T, Error> {
     let failed = |error| unusable_store_error(path, &error);
     require_store(path)?;
     let directory = StoreDirectory::lock(path).map_err(failed)?;
-    late_write::check(&directory).map_err(failed)?;
-    let source = match try_sources(&directory, CopyFolder::Anywhere, &read, is_valid)? {
+    let expected = ExpectedLog::find(&directory).map_err(failed)?;
+    let read = |path: &Path| read(path, &expected);
+    let source = match try_sources(&directory, CopyFolder::Anywhere, read, is_valid)? {
         (_, Some(result)) => return Ok(result),
         (source, None) => source,
     };

@@ -4,10 +4,10 @@
 //! `cp` onto an existing file keeps its inode. So the contents are checked too:
 //!
 //! - the tip;
-//! - before a write, whether a log that was modified meanwhile still has the newest record;
-//! - after a write, whether the message before it is still there (`LogEnd`).
+//! - before a write, whether a log that was modified meanwhile still has the newest value;
+//! - after a write, whether the message before it (`LogEnd`), or else that value, is still there.
 //!
-//! No check can stop a write that is already under way. `late_write` deals with that.
+//! No check can stop a write that is already under way. `in_use` deals with that.
 
 use std::fs::File;
 use std::io;
@@ -16,14 +16,12 @@ use std::time::SystemTime;
 
 use super::directory::{LOG, StoreDirectory};
 use super::errors::cannot;
-use super::layout::LogRecord;
 use super::log::SledLog;
 use super::log_end::LogEnd;
 use super::{scan, tip};
-use crate::backend::Revision;
 
-/// The end of a record is enough to recognize it, because it has the record's checksum.
-const RECORD_END_BYTES: usize = 32;
+/// The end of a value is enough to recognize it, because it has a checksum or a random number.
+const VALUE_END_BYTES: usize = 32;
 
 /// Which files a [`StoreDirectory`] must hold for the server to change it.
 #[derive(Default)]
@@ -43,9 +41,9 @@ pub(super) struct WrittenFiles {
     /// `None` if the next check must look for `newest`.
     stamp: Option<FileStamp>,
     end: Option<LogEnd>,
-    newest: Option<LogRecord>,
+    newest: Option<sled::IVec>,
     tip: Arc<File>,
-    tip_content: Option<[u8; tip::BYTES]>,
+    tip_content: Option<Vec<u8>>,
 }
 
 /// A file's size and modification time.
@@ -66,35 +64,35 @@ impl StoreDirectory {
         let stamp = read_stamp(&log.file).ok();
         let same_log = before.filter(|files| Arc::ptr_eq(&files.log, &log.file));
         let former_end = same_log.and_then(|files| files.end);
-        let end = former_end.map_or_else(|| LogEnd::find(&log.file), |end| end.advance(&log.file));
-        let end = end.ok().flatten();
+        let end = match (same_log, former_end) {
+            (_, Some(end)) => end.advance(&log.file).ok().flatten(),
+            (Some(_), None) => LogEnd::find(&log.file).ok().flatten(),
+            // sled may have moved an old page after the signature, as it has in a backup.
+            (None, None) => None,
+        };
         // Check this last, so that it also covers a copy that arrives while the end is read.
-        if former_end.is_some_and(|end| matches!(end.is_in(&log.file), Ok(false))) {
+        if same_log.is_some_and(|files| matches!(files.have_former_write(), Ok(false))) {
             *own_log = OwnLog::Lost;
             return;
         }
 
-        let tip_content =
-            before.map_or_else(|| read_tip(&log.tip.file).ok(), |files| files.tip_content);
+        let tip_content = match before {
+            Some(files) => files.tip_content.clone(),
+            None => tip::read_content(&log.tip.file).ok(),
+        };
         *own_log = OwnLog::Known(Box::new(WrittenFiles {
             log: Arc::clone(&log.file),
             stamp: stamp.filter(|_| end.is_some() && end != former_end),
             end,
-            // If there are blob files, the record may be in one of them.
+            // If there are blob files, the value may be in one of them.
             newest: if log.has_blobs() { None } else { log.newest.clone() },
             tip: Arc::clone(&log.tip.file),
             tip_content,
         }));
     }
 
-    pub(super) fn remember_tip(&self, revision: Revision) {
-        self.expect_tip(Some(tip::encode(revision)));
-    }
-
-    /// [`Revision::FIRST`] if the tip is empty or unknown.
-    pub(super) fn remembered_tip(&self) -> Revision {
-        let OwnLog::Known(files) = &*self.own_log.lock() else { return Revision::FIRST };
-        files.tip_content.and_then(tip::decode).unwrap_or(Revision::FIRST)
+    pub(super) fn remember_tip(&self, content: Vec<u8>) {
+        self.expect_tip(Some(content));
     }
 
     /// Call this after a failed write. The tip is never synced, so a failing disk may have left any
@@ -103,14 +101,10 @@ impl StoreDirectory {
         self.expect_tip(None);
     }
 
-    fn expect_tip(&self, content: Option<[u8; tip::BYTES]>) {
+    fn expect_tip(&self, content: Option<Vec<u8>>) {
         if let OwnLog::Known(files) = &mut *self.own_log.lock() {
             files.tip_content = content;
         }
-    }
-
-    pub(super) fn is_lost(&self) -> bool {
-        matches!(*self.own_log.lock(), OwnLog::Lost)
     }
 
     /// Fails for good once the files were deleted or replaced. Writes to them would still succeed,
@@ -142,35 +136,29 @@ impl WrittenFiles {
         // A new stamp alone proves nothing: `touch` changes it, and so does sled when it shortens
         // the file in the background.
         let stamp = Some(read_stamp(&self.log)?);
-        if stamp != self.stamp && self.lacks_newest_record()? {
+        if stamp != self.stamp && !self.have_newest_value()? {
             return Ok(false);
         }
         self.stamp = stamp;
 
         // Check the tip last, because the caller may be about to overwrite it.
-        match self.tip_content {
-            Some(written) => Ok(read_tip(&self.tip)? == written),
+        match &self.tip_content {
+            Some(written) => Ok(tip::read_content(&self.tip)? == *written),
             None => Ok(true),
         }
     }
 
-    fn lacks_newest_record(&self) -> io::Result<bool> {
-        let Some((_, chunk)) = self.newest.iter().flat_map(LogRecord::chunks).last() else {
-            return Ok(false);
-        };
-        let record_end = &chunk[chunk.len().saturating_sub(RECORD_END_BYTES)..];
-        Ok(!scan::contains(&self.log, record_end)?)
+    fn have_former_write(&self) -> io::Result<bool> {
+        self.end.map_or_else(|| self.have_newest_value(), |end| end.is_in(&self.log))
+    }
+
+    fn have_newest_value(&self) -> io::Result<bool> {
+        let Some(value) = &self.newest else { return Ok(true) };
+        scan::contains(&self.log, &value[value.len().saturating_sub(VALUE_END_BYTES)..])
     }
 }
 
 fn read_stamp(file: &File) -> io::Result<FileStamp> {
     let metadata = file.metadata()?;
     Ok((metadata.len(), metadata.modified()?))
-}
-
-/// The bytes that a short file lacks are zero.
-fn read_tip(file: &File) -> io::Result<[u8; tip::BYTES]> {
-    let mut content = [0; tip::BYTES];
-    scan::read_up_to_end(file, 0, &mut content)?;
-    Ok(content)
 }

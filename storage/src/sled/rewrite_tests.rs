@@ -454,7 +454,8 @@ fn a_store_with_blob_files_is_rewritten_at_once() {
     log.db.open_tree(log::RECORDS_TREE).unwrap().insert(chunk_key(Revision(2), 0), whole).unwrap();
     drop(log);
     assert_eq!(blob_files(folder.path()).unwrap().len(), 1);
-    tip::TipFile::open(folder.path(), folder.path()).unwrap().write(Revision(2)).unwrap();
+    let tip = tip::encode(Revision(2), live::Digest::of([&record]), directory::Session(0));
+    fs::write(folder.path().join("tip"), tip).unwrap();
     assert!(needs_no_trial(folder.path()), "the tip's record is in the blob file");
     let without_blob = copy_of(folder.path());
     fs::remove_file(&blob_files(without_blob.path()).unwrap()[0]).unwrap();

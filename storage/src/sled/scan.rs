@@ -11,7 +11,6 @@
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io;
-use std::ops::Range;
 use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 
@@ -183,30 +182,6 @@ pub(super) fn contains(log: &File, bytes: &[u8]) -> io::Result<bool> {
                 return Ok(true);
             }
         }
-    }
-    Ok(false)
-}
-
-/// Whether sled would accept a part of a write to these `positions` of another log, if that write
-/// had landed in this file. Such a part begins a segment, or shares its start or its end with the
-/// write. The log's own messages can do that too.
-pub(super) fn may_have_write(log: &File, positions: &Range<u64>) -> io::Result<bool> {
-    let segments = find_segments(log)?;
-    if segments.keys().any(|position| positions.contains(position)) {
-        return Ok(true);
-    }
-
-    let segment = segment_start(positions.start);
-    let Some(offset) = segments.get(&segment) else { return Ok(false) };
-    let mut buffer = vec![0; SEGMENT_BYTES - SEGMENT_HEADER_BYTES];
-    let messages = read_up_to_end(log, offset + SEGMENT_HEADER_BYTES as u64, &mut buffer)?;
-    let mut start = segment + SEGMENT_HEADER_BYTES as u64;
-    for message in LogMessage::parse_all(messages, segment) {
-        let end = start + message.bytes as u64;
-        if start == positions.start || end == positions.end {
-            return Ok(true);
-        }
-        start = end;
     }
     Ok(false)
 }

@@ -10,10 +10,11 @@ use super::directory::{LOG, StoreDirectory};
 use super::disk::DiskJournal;
 use super::errors::{catch_panic, unusable_store_error};
 use super::journal::Durability;
-use super::late_write;
 use super::layout::LogRecord;
+use super::live::Digest;
 use super::log::SledLog;
-use super::opening::with_copy;
+use super::opening::{read_log, with_copy};
+use super::tip;
 use super::workspace::Workspace;
 use crate::backend::{Error, KeyValue, Revision};
 
@@ -47,7 +48,11 @@ pub struct Compacted {
 ///
 /// [`Error::Corrupt`] if the store is missing, in use or damaged.
 pub fn read(directory: &Path) -> Result<Contents, Error> {
-    with_copy(directory, |copy| Ok(SledLog::open(copy, directory)?.1.contents()), |_| true)
+    with_copy(
+        directory,
+        |copy, expected| Ok(read_log(copy, directory, Durability::Synced, expected)?.1.contents()),
+        |_| true,
+    )
 }
 
 /// Atomically creates a store with these contents. The directory is created if needed, and must not
@@ -79,13 +84,12 @@ pub fn import(directory: &Path, contents: &Contents) -> Result<(), Error> {
     }
 
     let built = catch_panic(|| {
-        // Remove the marker of a former store, or it could keep the new one from opening.
-        late_write::check(&locked)?;
         let workspace = Workspace::Rewrite.create(&locked)?;
         let mut log = SledLog::create(&workspace, Durability::Synced)?;
         records.chunks(BATCH_RECORDS.get()).try_for_each(|batch| log.bulk_load(batch))?;
+        log.sign(locked.session)?;
         log.store_revision_and_sync(contents.revision)?;
-        log.tip.write(contents.revision)?;
+        log.tip.write(&tip::encode(contents.revision, Digest::of(&records), locked.session))?;
         locked.install_first_log(&workspace)
     });
     Workspace::Rewrite.remove(&locked);

@@ -120,7 +120,7 @@ async fn check_reports_every_inconsistency() {
         // Add two invalid records: the first changes the key's creation revision, and the second is
         // modified before it is created.
         log.append(&[record(20, 20), record(21, 22)]).unwrap();
-        log.tip.write(Revision(30)).unwrap();
+        log.tip.write(&tip::encode(Revision(30), live::Digest(0), directory::Session(0))).unwrap();
         log.meta.insert("strange", "1").unwrap();
         log.db.open_tree("strangers").unwrap();
         let records = log.db.open_tree("log").unwrap();
