@@ -251,7 +251,7 @@ fn a_tip_file_older_than_a_rewrite_is_not_reported_as_damage() {
     let earlier_tip = fs::read(&tip).unwrap();
     subject.write(0, None);
     subject.rewrite();
-    // Versions up to 0.1.10 did not sync the tip before a rewrite, and left no marker.
+    // With a marker, that tip would have to be another log's, because a rewrite syncs the tip.
     let copy = copy_of(folder.path());
     run_script(copy.path(), "rm in-use.*");
     fs::write(copy.path().join("tip"), earlier_tip).unwrap();

@@ -101,7 +101,13 @@ impl DiskJournal {
             Ok(()) => self.directory.remember_log(log),
             Err(_) => self.directory.forget_tip(),
         }
-        written.and(self.directory.check_log_is_own())
+
+        let checked = self.directory.check_log_is_own();
+        if self.directory.is_lost() && self.directory.is_log(&log.file) {
+            // The write may be in the copy, and `rsync --inplace --delete` removes the marker.
+            drop(in_use::mark(&self.directory));
+        }
+        written.and(checked)
     }
 
     /// Call this right after a check which shows that the tip is still ours, as that at the end of

@@ -2,8 +2,8 @@
 //!
 //! `cp` onto the open log keeps its inode, so a write that is under way can land in the copy. The
 //! server may be killed before it notices. So an open store always has an empty marker file, which
-//! `cp` leaves in place, and which only a server that still owns the log removes. While there is a
-//! marker, the log must have exactly the records and the session that the tip describes.
+//! `cp` leaves in place, and which only a server that still owns the log removes. A log must have the
+//! records that its tip describes. While there is a marker, no other log is accepted.
 
 use std::fs::File;
 use std::io;
@@ -43,56 +43,57 @@ pub(super) fn unmark(directory: &StoreDirectory) {
     }
 }
 
-/// What the log must contain, if its last server did not close it.
+/// What the tip and the markers say that the log must contain.
 #[derive(Default)]
 pub(super) struct ExpectedLog {
-    /// `None` if there is nothing to verify.
+    /// `None` if the tip is missing, which is how a user accepts a loss, or if it is damaged, which
+    /// has an error of its own.
     seal: Option<Seal>,
-    /// A server that is killed can leave records after its tip. But if the tip is a backup's, such
-    /// a record may be the late write.
-    may_pass_tip: bool,
-    /// The paths of the markers, for error messages.
-    markers: String,
+    has_marker: bool,
+    /// Whether there is a marker of another session than the tip's.
+    is_tip_replaced: bool,
 }
 
 impl ExpectedLog {
-    /// Fails for a backup that cannot be verified.
+    /// Fails for a backup that may be damaged, and cannot be verified.
     pub(super) fn find(directory: &StoreDirectory) -> io::Result<Self> {
+        let seal = tip::read_seal_in(&directory.path).filter(|_| !directory.is_log_empty());
+        let Some(seal) = seal else { return Ok(Self::default()) };
         let sessions = find_markers(directory)?;
-        if sessions.is_empty() || directory.is_log_empty() {
-            return Ok(Self::default());
-        }
-        // Removing the tip is how a user accepts a loss. A damaged tip has an error of its own.
-        let Some(seal) = tip::read_seal_in(&directory.path) else { return Ok(Self::default()) };
-
-        let paths = sessions.iter().map(|session| marker_path(&directory.name, *session));
-        let markers: Vec<_> = paths.map(|path| path.display().to_string()).collect();
-        let markers = markers.join(" and ");
-        let is_own_tip = sessions == [seal.session];
-        // A tip of the marker's own session lacks a digest if an older version has gone on with it.
-        if seal.digest.is_none() && !is_own_tip {
+        let is_tip_replaced = sessions.iter().any(|session| *session != seal.session);
+        if is_tip_replaced && seal.digest.is_none() {
+            let paths = sessions.iter().map(|session| marker_path(&directory.name, *session));
+            let markers: Vec<_> = paths.map(|path| path.display().to_string()).collect();
             return Err(io::Error::other(format!(
                 "its last server did not close it, and it cannot be verified, because its tip is \
                  empty or from version 0.1.10 or earlier; if you copied a backup there while a \
-                 server was running, copy all its files again; to go on, remove {markers}"
+                 server was running, copy all its files again; to go on, remove {}",
+                markers.join(" and ")
             )));
         }
-        Ok(Self { seal: Some(seal), may_pass_tip: is_own_tip, markers })
+        Ok(Self { seal: Some(seal), has_marker: !sessions.is_empty(), is_tip_replaced })
     }
 
     /// `found` is the digest of the live records at the end of `log`.
     pub(super) fn check(&self, log: &SledLog, found: Digest) -> Result<(), Error> {
         let Some(Seal { digest: Some(expected), session }) = self.seal else { return Ok(()) };
+        let is_signed = log.is_signed_by(session);
+        // Without a marker, the user may have put another log here, or a later one.
+        if !self.has_marker && (!is_signed || log.floor > log.tip.read()?) {
+            return Ok(());
+        }
+        // A killed server can leave records after its tip. After a backup's tip, such a record may
+        // be the late write.
         let has_records =
-            found == expected || (self.may_pass_tip && digest_at_tip(log)? == expected);
-        if has_records && log.is_signed_by(session) {
+            found == expected || (!self.is_tip_replaced && digest_at_tip(log)? == expected);
+        if is_signed && has_records {
             return Ok(());
         }
         Err(Error::Corrupt(format!(
-            "the log is not the one that its tip describes: it is damaged, or was \
-             overwritten while a server was running; bring back all files from a copy, or remove \
-             {} to go on without what is lost",
-            self.markers
+            "the log is not the one that its tip describes: it is damaged, or was overwritten \
+             while a server was running; bring back all files from a copy, or remove {} to go on \
+             without what is lost",
+            log.tip.path.display()
         )))
     }
 }

@@ -175,6 +175,7 @@ fn a_backup_of_another_store_is_refused_if_a_late_write_is_in_it() {
         ((3, 100), (200, 77), 100, "cp backup/db store"),
         // It replaces a record.
         ((3, 100), (9, 100), 100, ALL),
+        ((3, 100), (9, 100), 100, "rm store/in-use.*; cp -R backup/* store"),
         // It follows the last record.
         ((3, 100), (3, 100), 100, ALL),
         // It begins a segment.
@@ -265,6 +266,15 @@ fn a_later_copy_of_the_same_store_is_refused_if_the_first_write_has_cut_it() {
             assert!(error.is_some(), "{openings} openings, {end:?}");
         }
     }
+}
+
+#[test]
+fn a_marker_that_the_copy_has_removed_is_made_again_after_a_late_write() {
+    let stores = store_and_backup((3, 100), (9, 100));
+    make_backup_old(stores.1.path());
+    let script = "rm store/in-use.*; cp -R backup/* store";
+    let error = refusal(write_between(stores, 100, [script, ""], End::Stopped).path());
+    assert!(error.contains(UNVERIFIED), "{error}");
 }
 
 #[test]

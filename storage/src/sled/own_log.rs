@@ -95,8 +95,8 @@ impl StoreDirectory {
         self.expect_tip(Some(content));
     }
 
-    /// Call this after a failed write. The tip is never synced, so a failing disk may have left any
-    /// of its versions. Until the next write, the log alone identifies the store.
+    /// Call this after a failed write. A commit does not sync the tip, so a failing disk may have
+    /// left an earlier one. Until the next write, the log alone identifies the store.
     pub(super) fn forget_tip(&self) {
         self.expect_tip(None);
     }
@@ -105,6 +105,10 @@ impl StoreDirectory {
         if let OwnLog::Known(files) = &mut *self.own_log.lock() {
             files.tip_content = content;
         }
+    }
+
+    pub(super) fn is_lost(&self) -> bool {
+        matches!(*self.own_log.lock(), OwnLog::Lost)
     }
 
     /// Fails for good once the files were deleted or replaced. Writes to them would still succeed,

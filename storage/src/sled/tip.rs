@@ -40,7 +40,7 @@ pub(super) struct Seal {
 pub(super) struct TipFile {
     pub(super) file: Arc<File>,
     /// The file's path as shown in error messages.
-    path: PathBuf,
+    pub(super) path: PathBuf,
 }
 
 impl TipFile {
