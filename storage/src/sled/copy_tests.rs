@@ -70,7 +70,7 @@ fn stale_files_from_an_overwritten_store_do_not_replace_the_log() {
 fn a_log_whose_tail_has_an_erased_segment_keeps_its_snapshot() {
     let folder = tempdir().unwrap();
     let path = folder.path();
-    let (log, _) = opening::open(&StoreDirectory::lock(path).unwrap()).unwrap();
+    let (log, _) = opening::open(&StoreDirectory::lock(path).unwrap(), |_| Ok(())).unwrap();
     // Write a batch that spans several segments at the log's tail, then drop its tree. The segments
     // become unused, so sled erases them when it next opens the log.
     let mut batch = sled::Batch::default();

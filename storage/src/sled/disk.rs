@@ -9,13 +9,13 @@ use tokio::time::Instant;
 
 use super::directory::StoreDirectory;
 use super::errors::{cannot, catch_panic, catch_panic_as_corruption, unusable_store_error};
-use super::in_use;
 use super::journal::{Durability, Journal, MaintenanceCause};
 use super::layout::LogRecord;
 use super::live::LiveRecords;
 use super::log::SledLog;
-use super::opening;
+use super::marker::Marker;
 use super::rewrite::LogRewrite;
+use super::signing::open_and_sign;
 use super::space::{self, DiskUsage};
 use super::tip;
 use super::tools::Contents;
@@ -69,11 +69,8 @@ impl DiskJournal {
     fn open_with(path: &Path, durability: Durability) -> Result<(Self, Contents), Error> {
         let failed = |error| unusable_store_error(path, &error);
         let directory = StoreDirectory::lock_with(path, durability).map_err(failed)?;
-        let (mut log, live) = opening::open(&directory)?;
-        // No marker may exist while the log and its tip have different sessions.
-        in_use::remove_former_markers(&directory).map_err(failed)?;
-        catch_panic(|| log.sign(directory.session).and_then(|()| log.sync())).map_err(failed)?;
-        directory.remember_log(&log);
+        let mark = |digest| Marker::Opening(digest).create(&directory);
+        let (log, live) = open_and_sign(&directory, mark, SledLog::sync)?;
 
         let contents = live.contents();
         let disk = Self {
@@ -85,7 +82,8 @@ impl DiskJournal {
             closing: None,
             directory,
         };
-        disk.write_and_sync_tip().and_then(|()| in_use::mark(&disk.directory)).map_err(failed)?;
+        disk.write_and_sync_tip().map_err(failed)?;
+        Marker::Opening(disk.live.digest).finish_opening(&disk.directory).map_err(failed)?;
         Ok((disk, contents))
     }
 
@@ -105,7 +103,7 @@ impl DiskJournal {
         let checked = self.directory.check_log_is_own();
         if self.directory.is_lost() && self.directory.is_log(&log.file) {
             // The write may be in the copy, and `rsync --inplace --delete` removes the marker.
-            drop(in_use::mark(&self.directory));
+            drop(Marker::Open(self.directory.session).create(&self.directory));
         }
         written.and(checked)
     }
@@ -293,13 +291,8 @@ impl Journal for DiskJournal {
         let (log, live) = catch_panic_as_corruption(&self.directory.name, || {
             // After a failure sled accepts no writes, and holds its lock until it is dropped.
             drop(old);
-            let (mut log, live) = opening::open(&self.directory)?;
-            log.sign(self.directory.session)
-                .and_then(|()| log.check_writable())
-                .map_err(|error| unusable_store_error(&self.directory.name, &error))?;
-            Ok((log, live))
+            open_and_sign(&self.directory, |_| Ok(()), SledLog::check_writable)
         })?;
-        self.directory.remember_log(&log);
         self.log = Some(log);
         self.live.replace(live);
         Ok(self.live.contents())
@@ -317,7 +310,7 @@ impl Drop for DiskJournal {
         // Close the log first, because sled may write to it until then.
         if let Some(log) = self.log.take() {
             drop(log);
-            in_use::unmark(&self.directory);
+            Marker::Open(self.directory.session).remove(&self.directory);
         }
     }
 }

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use super::directory::blob_files;
 use super::errors::unusable_store_error;
-use super::in_use::ExpectedLog;
+use super::expected_log::ExpectedLog;
 use super::journal::Durability;
 use super::layout::LogRecord;
 use super::live::Digest;
@@ -35,7 +35,7 @@ pub struct Checked {
 /// - each record is complete and matches its checksum;
 /// - a key keeps its creation revision until it is deleted, and is not modified before it;
 /// - the log does not end before a revision that was acknowledged;
-/// - if its server did not close the store, the log has the records that the tip describes;
+/// - the log has the records that the tip describes;
 /// - no value is in a blob file, which versions up to 0.1.6 did not sync.
 ///
 /// # Errors
@@ -58,9 +58,16 @@ fn inspect(
     let mut log = SledLog::open_without_reading_records(directory, name, Durability::Synced)?;
     let mut inspection = StoreInspection::default();
     inspection.check_tree_and_metadata_names(&log);
+    let tip = log.tip.read().unwrap_or(Revision::FIRST);
+    let mut digest_at_tip = None;
     for read in log.records() {
         match read {
-            Ok(record) => inspection.check_record(record),
+            Ok(record) => {
+                if record.revision > tip {
+                    digest_at_tip.get_or_insert_with(|| inspection.digest());
+                }
+                inspection.check_record(record);
+            }
             Err(error) => inspection.broken.push(error.to_string()),
         }
     }
@@ -69,9 +76,11 @@ fn inspect(
         inspection.broken.push(unusable_store_error(name, &error).to_string());
     }
     inspection.revision = inspection.revision.max(log.floor);
-    let live = inspection.newest.values().filter(|record| record.value.is_some());
+    let digest = inspection.digest();
     let checked = log.tip.check(inspection.revision);
-    if let Err(error) = checked.and_then(|()| expected.check(&log, Digest::of(live))) {
+    let checked =
+        checked.and_then(|()| expected.check(&log, digest_at_tip.unwrap_or(digest), digest));
+    if let Err(error) = checked {
         inspection.broken.push(error.to_string());
     }
     inspection.blobs = blob_files(directory).map_or(0, |files| files.len());
@@ -119,6 +128,10 @@ impl StoreInspection {
             self.broken.push(format!("the record of revision {revision}, {key}: {why}"));
         }
         self.newest.insert(record.key.clone(), record);
+    }
+
+    fn digest(&self) -> Digest {
+        Digest::of(self.newest.values().filter(|record| record.value.is_some()))
     }
 
     fn find_inconsistency(&self, record: &LogRecord) -> Option<&'static str> {

@@ -8,13 +8,15 @@ use std::path::Path;
 
 use tempfile::{TempDir, tempdir};
 
-use super::directory::Session;
+use super::directory::{Session, StoreDirectory};
 use super::disk::DiskJournal;
 use super::journal::Journal as _;
 use super::layout::LogRecord;
 use super::live::Digest;
 use super::log::SEGMENT_BYTES;
+use super::marker::Marker;
 use super::rewrite_tests::{TestStore, copy_of, copy_over, run_script};
+use super::signing::open_and_sign;
 use super::tip;
 use super::tools::{self, Contents};
 use crate::backend::{Key, Revision};
@@ -98,7 +100,7 @@ fn a_backup_that_a_late_write_has_reached_opens_whole_or_is_refused() {
 }
 
 const ALL: &str = "cp -R backup/* store";
-const MISMATCH: &str = "the log is not the one that its tip describes";
+const MISMATCH: &str = "is not the one that its tip describes";
 const UNVERIFIED: &str = "its tip is empty or from version 0.1.10 or earlier";
 
 /// A running `store` and an unrelated `backup`, each with this many values of this size.
@@ -275,6 +277,85 @@ fn a_marker_that_the_copy_has_removed_is_made_again_after_a_late_write() {
     let script = "rm store/in-use.*; cp -R backup/* store";
     let error = refusal(write_between(stores, 100, [script, ""], End::Stopped).path());
     assert!(error.contains(UNVERIFIED), "{error}");
+}
+
+/// Takes the steps of a start up to the tip. The scripts run before sled opens the log, and before
+/// the signature is written.
+fn start_with(folder: &Path, scripts: [&str; 2]) -> Result<(), String> {
+    let directory = StoreDirectory::lock(&folder.join("store")).unwrap();
+    let opened = open_and_sign(
+        &directory,
+        |digest| {
+            Marker::Opening(digest).create(&directory)?;
+            run_script(folder, scripts[0]);
+            Ok(())
+        },
+        |log| {
+            run_script(folder, scripts[1]);
+            log.sync()
+        },
+    );
+    opened.map(drop).map_err(|error| error.to_string())
+}
+
+#[test]
+fn a_backup_that_arrives_during_a_start_ends_it_and_later_opens_whole_or_is_refused() {
+    const LOG: &str = "cp backup/db store";
+    let stores: [fn() -> (TestStore, TempDir); 3] = [
+        || store_and_backup((3, 100), (200, 77)),
+        || store_and_backup((3, 100), (9, 100)),
+        || store_and_backup((1, 900_000), (4, 900_000)),
+    ];
+    for (number, stores) in stores.into_iter().enumerate() {
+        for scripts in [[ALL, ""], ["", ALL], [LOG, ""], ["", LOG]] {
+            let (store, folder) = stores();
+            let folder = folder.path();
+            drop(store);
+            assert!(start_with(folder, scripts).is_err(), "{number} {scripts:?}");
+
+            if let Ok((_, contents)) = DiskJournal::open(&folder.join("store")) {
+                let expected = tools::read(&folder.join("backup")).unwrap();
+                assert!(contents == expected, "{number} {scripts:?}");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_copy_of_the_same_store_that_arrives_before_the_signature_ends_the_start() {
+    for script in [ALL, "cp backup/db store"] {
+        for reopened in ["store", "backup"] {
+            let (store, folder) = store_and_backup((3, 100), (0, 0));
+            let folder = folder.path();
+            drop(store);
+            run_script(folder, "cp -R store/* backup");
+            (0..2).for_each(|_| drop(TestStore::open(&folder.join(reopened))));
+            let error = start_with(folder, ["", script]).unwrap_err();
+            assert!(error.contains("was deleted or replaced"), "{error}");
+        }
+    }
+}
+
+#[test]
+fn a_store_opens_after_a_start_that_was_killed_before_it_wrote_the_tip() {
+    for tip_bytes in [32, 12] {
+        let (store, folder) = store_and_backup((0, 0), (9, 77));
+        let folder = folder.path();
+        drop(store);
+        run_script(folder, &format!("{ALL}; head -c {tip_bytes} backup/tip >store/tip"));
+        start_with(folder, ["", ""]).unwrap();
+        assert_backup_opens(folder);
+    }
+}
+
+#[test]
+fn a_snapshot_of_the_same_session_is_refused_if_a_late_write_skips_revisions() {
+    let (mut store, folder) = store_and_backup((3, 100), (0, 0));
+    let revision = store.revision.next().next();
+    let record = LogRecord::new(revision, revision, Key::new("/late"), Some(b""));
+    store.disk.write_log(|log| log.append(&[record])).unwrap();
+    let error = refusal(copy_of(folder.path()).path());
+    assert!(error.contains("the log skips from revision 4 to 6"), "{error}");
 }
 
 #[test]

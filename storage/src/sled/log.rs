@@ -13,6 +13,7 @@ use uuid::Uuid;
 
 use super::directory::{BLOBS, LOG, Session, ignore_not_found, is_blob_name, sync_directory};
 use super::errors::{cannot, unusable_store_error};
+use super::expected_log::ExpectedLog;
 use super::journal::Durability;
 use super::layout::{CHUNK_BYTES_MAX, LogRecord, chunk_revision};
 use super::live::LiveRecords;
@@ -46,6 +47,9 @@ const CACHE_BYTES: u64 = 1 << 20;
 const UNBATCHED_RECORDS_MAX: Tunable = Tunable::new(16);
 const UNBATCHED_BYTES_MAX: usize = SEGMENT_BYTES / 8;
 
+/// The end of a value is enough to recognize it, because it has a checksum or a random number.
+const FINGERPRINT_BYTES: usize = 32;
+
 /// The log on disk.
 pub(super) struct SledLog {
     pub(super) db: sled::Db,
@@ -62,8 +66,8 @@ pub(super) struct SledLog {
     pub(super) floor: Revision,
     /// The size of all records, including superseded records and deletions.
     pub(super) record_bytes: u64,
-    /// The value that was written last since the log was opened: a signature, or a record's chunk.
-    pub(super) newest: Option<sled::IVec>,
+    /// The value that was read or written last: a signature, or a record's chunk.
+    newest: Option<sled::IVec>,
     /// Tracks the blob files that need syncing. It is `None` if the log was new when it was opened,
     /// because such a log never gets any.
     blobs: Option<BlobFiles>,
@@ -118,19 +122,30 @@ impl SledLog {
         directory: &Path,
         name: &Path,
         durability: Durability,
+        expected: &ExpectedLog,
     ) -> Result<(Self, LiveRecords), Error> {
         let mut log = Self::open_without_reading_records(directory, name, durability)?;
         let mut live = LiveRecords::empty_at(log.floor);
         let mut record_bytes = 0;
+        let mut newest = None;
+        let tip = log.tip.read()?;
+        let mut digest_at_tip = live.digest;
         for record in log.records() {
             let record = record.map_err(|error| {
                 unusable_store_error(name, &io::Error::new(io::ErrorKind::InvalidData, error))
             })?;
             record_bytes += record.bytes();
+            newest = record.chunks().last();
+            let is_acknowledged = record.revision <= tip;
             live.apply(record);
+            if is_acknowledged {
+                digest_at_tip = live.digest;
+            }
         }
         log.record_bytes = record_bytes;
+        log.newest = newest.map(|(_, chunk)| chunk);
         log.tip.check(live.revision)?;
+        expected.check(&log, digest_at_tip, live.digest)?;
         log.sync().map_err(|error| unusable_store_error(name, &error))?;
         Ok((log, live))
     }
@@ -216,6 +231,8 @@ impl SledLog {
     /// Every record, oldest first.
     pub(super) fn records(&self) -> impl Iterator<Item = Result<LogRecord, Error>> {
         let mut chunks = self.chunks().peekable();
+        // Above the floor, revisions are consecutive.
+        let mut previous = self.floor;
         std::iter::from_fn(move || {
             let (revision, first) = match chunks.next()? {
                 Ok(chunk) => chunk,
@@ -231,7 +248,9 @@ impl SledLog {
                 [whole] => whole.clone(),
                 parts => parts.concat().into(),
             };
-            Some(LogRecord::decode(revision, bytes))
+            let in_sequence = self.tip.check_next(previous, revision);
+            previous = previous.max(revision);
+            Some(in_sequence.and_then(|()| LogRecord::decode(revision, bytes)))
         })
     }
 
@@ -269,6 +288,18 @@ impl SledLog {
 
     pub(super) fn file_bytes(&self) -> u64 {
         self.file.metadata().map_or(0, |file| file.len())
+    }
+
+    /// The position after the last message that sled has written.
+    pub(super) fn end_position(&self) -> u64 {
+        u64::try_from(self.db.context.pagecache.log.stable_offset() + 1).unwrap_or(0)
+    }
+
+    /// Bytes that are in the file, and in no earlier version of it. `None` if there are blob files,
+    /// because the newest value may be in one of them.
+    pub(super) fn fingerprint(&self) -> Option<Vec<u8>> {
+        let value = self.newest.as_ref().filter(|_| !self.has_blobs())?;
+        Some(value[value.len().saturating_sub(FINGERPRINT_BYTES)..].to_vec())
     }
 
     pub(super) fn has_blobs(&self) -> bool {

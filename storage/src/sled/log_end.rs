@@ -79,3 +79,11 @@ impl LogEnd {
         (self.segment_offset + SEGMENT_BYTES as u64).saturating_sub(self.next_offset)
     }
 }
+
+/// The position after the last message that follows the start of the newest segment without a gap.
+pub(super) fn find_position(log: &File) -> io::Result<u64> {
+    Ok(match LogEnd::find(log)? {
+        Some(end) => end.segment_position + end.next_offset - end.segment_offset,
+        None => find_segments(log)?.into_keys().last().unwrap_or(0),
+    })
+}

@@ -6,15 +6,15 @@
 mod memory_copy;
 mod temp_copy;
 
+use std::io;
 use std::path::Path;
 
 use self::temp_copy::{CopyFolder, TempStoreCopy};
 use super::directory::{StoreDirectory, blob_files};
 use super::errors::{catch_panic_as_corruption, unusable_store_error};
+use super::expected_log::ExpectedLog;
 use super::foreign;
-use super::in_use::ExpectedLog;
-use super::journal::Durability;
-use super::live::LiveRecords;
+use super::live::{Digest, LiveRecords};
 use super::log::SledLog;
 use super::source::{RecoverySource, RecoverySources};
 use super::space::OPENING_BYTES;
@@ -22,33 +22,36 @@ use super::tools::require_store;
 use super::workspace::Workspace;
 use crate::backend::Error;
 
-/// Opens a store for writing, after checking that it can be read.
-pub(super) fn open(directory: &StoreDirectory) -> Result<(SledLog, LiveRecords), Error> {
+/// Opens a store for writing, after checking that it can be read. `before_writing` gets the digest
+/// of its records before sled changes the log, or just after that if there was no trial.
+pub(super) fn open(
+    directory: &StoreDirectory,
+    before_writing: impl Fn(Digest) -> io::Result<()>,
+) -> Result<(SledLog, LiveRecords), Error> {
     let failed = |error| unusable_store_error(&directory.name, &error);
     directory.check_is_in_place().map_err(failed)?;
     foreign::check_directory(directory).map_err(failed)?;
-    let expected = ExpectedLog::find(directory).map_err(failed)?;
-    let read = |path: &Path| read_log(path, &directory.name, directory.durability, &expected);
-    let source = if directory.files().map_err(failed)?.is_empty() {
-        RecoverySource::LogAlone
+    let expected = ExpectedLog::read(directory).map_err(failed)?;
+    let read = |path: &Path| SledLog::open(path, &directory.name, directory.durability, &expected);
+
+    let (source, tried) = if directory.files().map_err(failed)?.is_empty() {
+        (RecoverySource::LogAlone, None)
     } else {
         let has_blobs = !blob_files(&directory.path).map_err(failed)?.is_empty();
         let folder = if has_blobs { CopyFolder::BesideLog } else { CopyFolder::Anywhere };
-        try_sources(directory, folder, |copy| read(copy).map(drop), |()| true)?.0
+        try_sources(directory, folder, |copy| Ok(read(copy)?.1.digest), |_| true)?
     };
-    read_in_place(directory, &source, read)
-}
 
-/// Opens the log in `path` and reads its records. `name` is the path to show in error messages.
-pub(super) fn read_log(
-    path: &Path,
-    name: &Path,
-    durability: Durability,
-    expected: &ExpectedLog,
-) -> Result<(SledLog, LiveRecords), Error> {
-    let (log, live) = SledLog::open(path, name, durability)?;
-    expected.check(&log, live.digest)?;
-    Ok((log, live))
+    read_in_place(directory, &source, |path| {
+        tried.map_or(Ok(()), &before_writing).map_err(failed)?;
+        let (log, live) = read(path)?;
+        match tried {
+            None => before_writing(live.digest).map_err(failed)?,
+            Some(digest) if digest == live.digest => {}
+            Some(_) => return Err(failed(directory.lose_log())),
+        }
+        Ok((log, live))
+    })
 }
 
 /// Calls `read` on a temporary copy of the store, or on an intact store itself if there is no room
@@ -62,7 +65,7 @@ pub(super) fn with_copy<T>(
     let failed = |error| unusable_store_error(path, &error);
     require_store(path)?;
     let directory = StoreDirectory::lock(path).map_err(failed)?;
-    let expected = ExpectedLog::find(&directory).map_err(failed)?;
+    let expected = ExpectedLog::read(&directory).map_err(failed)?;
     let read = |path: &Path| read(path, &expected);
     let source = match try_sources(&directory, CopyFolder::Anywhere, read, is_valid)? {
         (_, Some(result)) => return Ok(result),

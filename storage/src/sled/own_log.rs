@@ -7,7 +7,7 @@
 //! - before a write, whether a log that was modified meanwhile still has the newest value;
 //! - after a write, whether the message before it (`LogEnd`), or else that value, is still there.
 //!
-//! No check can stop a write that is already under way. `in_use` deals with that.
+//! No check can stop a write that is already under way. `marker` deals with that.
 
 use std::fs::File;
 use std::io;
@@ -19,9 +19,6 @@ use super::errors::cannot;
 use super::log::SledLog;
 use super::log_end::LogEnd;
 use super::{scan, tip};
-
-/// The end of a value is enough to recognize it, because it has a checksum or a random number.
-const VALUE_END_BYTES: usize = 32;
 
 /// Which files a [`StoreDirectory`] must hold for the server to change it.
 #[derive(Default)]
@@ -38,10 +35,10 @@ pub(super) enum OwnLog {
 /// new file can get their inodes.
 pub(super) struct WrittenFiles {
     log: Arc<File>,
-    /// `None` if the next check must look for `newest`.
+    /// `None` if the next check must look for `fingerprint`.
     stamp: Option<FileStamp>,
     end: Option<LogEnd>,
-    newest: Option<sled::IVec>,
+    fingerprint: Option<Vec<u8>>,
     tip: Arc<File>,
     tip_content: Option<Vec<u8>>,
 }
@@ -84,8 +81,7 @@ impl StoreDirectory {
             log: Arc::clone(&log.file),
             stamp: stamp.filter(|_| end.is_some() && end != former_end),
             end,
-            // If there are blob files, the value may be in one of them.
-            newest: if log.has_blobs() { None } else { log.newest.clone() },
+            fingerprint: log.fingerprint(),
             tip: Arc::clone(&log.tip.file),
             tip_content,
         }));
@@ -126,12 +122,18 @@ impl StoreDirectory {
         if is_own {
             return Ok(());
         }
-        *own_log = OwnLog::Lost;
-        Err(io::Error::other(format!(
+        drop(own_log);
+        Err(self.lose_log())
+    }
+
+    /// Gives up the files for good, and returns the error that says so.
+    pub(super) fn lose_log(&self) -> io::Error {
+        *self.own_log.lock() = OwnLog::Lost;
+        io::Error::other(format!(
             "{} was deleted or replaced; stop the server and then restore a backup, even if you \
              have already copied one there",
             self.name.join(LOG).display()
-        )))
+        ))
     }
 }
 
@@ -157,8 +159,7 @@ impl WrittenFiles {
     }
 
     fn have_newest_value(&self) -> io::Result<bool> {
-        let Some(value) = &self.newest else { return Ok(true) };
-        scan::contains(&self.log, &value[value.len().saturating_sub(VALUE_END_BYTES)..])
+        self.fingerprint.as_ref().map_or(Ok(true), |bytes| scan::contains(&self.log, bytes))
     }
 }
 

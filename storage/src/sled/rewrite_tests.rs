@@ -450,7 +450,9 @@ fn a_store_with_blob_files_is_rewritten_at_once() {
     drop(TestStore::open(folder.path()));
     let record = LogRecord::new(Revision(2), Revision(2), Key::new("/a"), Some(&vec![1; 600_000]));
     let whole: Vec<u8> = record.chunks().flat_map(|(_, chunk)| chunk.to_vec()).collect();
-    let (log, _) = opening::open(&directory::StoreDirectory::lock(folder.path()).unwrap()).unwrap();
+    let (log, _) =
+        opening::open(&directory::StoreDirectory::lock(folder.path()).unwrap(), |_| Ok(()))
+            .unwrap();
     log.db.open_tree(log::RECORDS_TREE).unwrap().insert(chunk_key(Revision(2), 0), whole).unwrap();
     drop(log);
     assert_eq!(blob_files(folder.path()).unwrap().len(), 1);

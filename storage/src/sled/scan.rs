@@ -170,17 +170,14 @@ fn segment_start(position: u64) -> u64 {
     position - position % SEGMENT
 }
 
-/// Whether `bytes` occur in a message of the log that follows the start of its segment without a
-/// gap. The newest segments are searched first.
+/// Whether `bytes` occur in a segment of the log. The newest segments are searched first. Messages
+/// are not parsed, because an intact store can have a damaged one that is obsolete.
 pub(super) fn contains(log: &File, bytes: &[u8]) -> io::Result<bool> {
     let mut buffer = vec![0; SEGMENT_BYTES];
-    for (position, offset) in find_segments(log)?.into_iter().rev() {
+    for offset in find_segments(log)?.into_values().rev() {
         let segment = read_up_to_end(log, offset, &mut buffer)?;
-        let messages = segment.get(SEGMENT_HEADER_BYTES..).unwrap_or_default();
-        for message in LogMessage::parse_all(messages, position) {
-            if message.body.windows(bytes.len()).any(|window| window == bytes) {
-                return Ok(true);
-            }
+        if segment.windows(bytes.len()).any(|window| window == bytes) {
+            return Ok(true);
         }
     }
     Ok(false)

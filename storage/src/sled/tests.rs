@@ -211,9 +211,8 @@ async fn an_unknown_format_is_rejected() {
 fn records_without_a_format_are_not_taken_for_a_new_store() {
     let directory = tempfile::tempdir().unwrap();
     {
-        let (mut log, _) =
-            log::SledLog::open(directory.path(), directory.path(), journal::Durability::Synced)
-                .unwrap();
+        let locked = directory::StoreDirectory::lock(directory.path()).unwrap();
+        let (mut log, _) = opening::open(&locked, |_| Ok(())).unwrap();
         let record = layout::LogRecord::new(Revision(2), Revision(2), Key::new("/a"), Some(b"1"));
         log.append(&[record]).unwrap();
         log.meta.remove(log::FORMAT_KEY).unwrap();

@@ -5,8 +5,8 @@
 //! failure it may be behind, which is harmless.
 //!
 //! The file is `revision checksum digest session checksum`, with numbers big-endian. Each checksum
-//! is a CRC-32 of all numbers before it. The last three fields are the "seal", which `in_use`
-//! needs. Versions up to 0.1.10 read and write only the first two.
+//! is a CRC-32 of all numbers before it. The last three fields are the "seal", which
+//! `expected_log` needs. Versions up to 0.1.10 read and write only the first two.
 
 use std::fs::{File, OpenOptions};
 use std::io;
@@ -40,7 +40,7 @@ pub(super) struct Seal {
 pub(super) struct TipFile {
     pub(super) file: Arc<File>,
     /// The file's path as shown in error messages.
-    pub(super) path: PathBuf,
+    path: PathBuf,
 }
 
 impl TipFile {
@@ -100,6 +100,24 @@ impl TipFile {
             self.path.display()
         )))
     }
+
+    /// Fails if the log skips from the revision `previous` to one that was never acknowledged. The
+    /// record is then from another log: a backup was copied over the file while a server wrote it.
+    /// The seal misses that if the backup is a snapshot of the same session.
+    pub(super) fn check_next(&self, previous: Revision, next: Revision) -> Result<(), Error> {
+        if next <= previous.next() {
+            return Ok(());
+        }
+        let reached = self.read()?;
+        if reached == Revision::FIRST || next <= reached {
+            return Ok(());
+        }
+        Err(Error::Corrupt(format!(
+            "the log skips from revision {previous} to {next}, which this store never reached \
+             (remove {} to accept that)",
+            self.path.display()
+        )))
+    }
 }
 
 /// The file's content for a store at this revision.
@@ -127,6 +145,12 @@ pub(super) fn read_seal_in(directory: &Path) -> Option<Seal> {
     let session = Session(numbers.next().unwrap_or(0));
     let is_valid = bytes == encode(revision, digest, session);
     Some(Seal { digest: is_valid.then_some(digest), session })
+}
+
+/// A missing tip file counts as empty.
+pub(super) fn read_content_in(directory: &Path) -> io::Result<Vec<u8>> {
+    let file = ignore_not_found(File::open(directory.join(NAME)))?;
+    file.map_or(Ok(Vec::new()), |file| read_content(&file))
 }
 
 pub(super) fn read_content(file: &File) -> io::Result<Vec<u8>> {

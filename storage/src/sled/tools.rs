@@ -13,7 +13,7 @@ use super::journal::Durability;
 use super::layout::LogRecord;
 use super::live::Digest;
 use super::log::SledLog;
-use super::opening::{read_log, with_copy};
+use super::opening::with_copy;
 use super::tip;
 use super::workspace::Workspace;
 use crate::backend::{Error, KeyValue, Revision};
@@ -50,7 +50,9 @@ pub struct Compacted {
 pub fn read(directory: &Path) -> Result<Contents, Error> {
     with_copy(
         directory,
-        |copy, expected| Ok(read_log(copy, directory, Durability::Synced, expected)?.1.contents()),
+        |copy, expected| {
+            Ok(SledLog::open(copy, directory, Durability::Synced, expected)?.1.contents())
+        },
         |_| true,
     )
 }

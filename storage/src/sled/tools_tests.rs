@@ -113,7 +113,8 @@ async fn check_reports_every_inconsistency() {
     assert_eq!(check(&directory).unwrap().broken, Vec::<String>::new());
 
     {
-        let (mut log, _) = opening::open(&StoreDirectory::lock(&directory).unwrap()).unwrap();
+        let (mut log, _) =
+            opening::open(&StoreDirectory::lock(&directory).unwrap(), |_| Ok(())).unwrap();
         let record = |revision, created| {
             LogRecord::new(Revision(revision), Revision(created), Key::new("/a"), Some(b""))
         };
