@@ -323,7 +323,7 @@ fn a_backup_that_arrives_during_a_start_ends_it_and_later_opens_whole_or_is_refu
 
 #[test]
 fn a_copy_of_the_same_store_that_arrives_before_the_signature_ends_the_start() {
-    for script in [ALL, "cp backup/db store"] {
+    for script in [ALL, "cp backup/db store", "cp backup/tip store"] {
         for reopened in ["store", "backup"] {
             let (store, folder) = store_and_backup((3, 100), (0, 0));
             let folder = folder.path();
