@@ -17,8 +17,8 @@ use super::log::SEGMENT_BYTES;
 use super::marker::Marker;
 use super::rewrite_tests::{TestStore, copy_of, copy_over, run_script};
 use super::signing::open_and_sign;
-use super::tip;
 use super::tools::{self, Contents};
+use super::{scan, tip};
 use crate::backend::{Key, Revision};
 
 /// The bytes that a commit has written into one segment of the log.
@@ -334,6 +334,17 @@ fn a_copy_of_the_same_store_that_arrives_before_the_signature_ends_the_start() {
             assert!(error.contains("was deleted or replaced"), "{error}");
         }
     }
+}
+
+#[test]
+fn a_record_is_found_in_a_segment_whose_header_is_damaged() {
+    let (store, folder) = store_and_backup((1, 100), (0, 0));
+    drop(store);
+    let path = folder.path().join("store/db");
+    let log = File::options().read(true).write(true).open(path).unwrap();
+    log.write_all_at(b"damage", 0).unwrap();
+    assert!(scan::contains(&log, b"/2000").unwrap());
+    assert!(!scan::contains(&log, b"/2001").unwrap());
 }
 
 #[test]

@@ -48,7 +48,11 @@ pub(super) fn open(
         match tried {
             None => before_writing(live.digest).map_err(failed)?,
             Some(digest) if digest == live.digest => {}
-            Some(_) => return Err(failed(directory.lose_log())),
+            Some(_) => {
+                let cause =
+                    "its log has changed meanwhile; if you copied a backup there, copy it again";
+                return Err(failed(io::Error::other(cause)));
+            }
         }
         Ok((log, live))
     })

@@ -170,11 +170,15 @@ fn segment_start(position: u64) -> u64 {
     position - position % SEGMENT
 }
 
-/// Whether `bytes` occur in a segment of the log. The newest segments are searched first. Messages
-/// are not parsed, because an intact store can have a damaged one that is obsolete.
+/// Whether `bytes` occur in the log. The newest segments are searched first. Messages are not
+/// parsed, because sled can recover past a damaged one, and past a damaged header.
 pub(super) fn contains(log: &File, bytes: &[u8]) -> io::Result<bool> {
+    let newest_first: Vec<u64> = find_segments(log)?.into_values().rev().collect();
+    let offsets = (0..log.metadata()?.len()).step_by(SEGMENT_BYTES);
+    let without_header = offsets.filter(|offset| !newest_first.contains(offset));
+
     let mut buffer = vec![0; SEGMENT_BYTES];
-    for offset in find_segments(log)?.into_values().rev() {
+    for offset in newest_first.iter().copied().chain(without_header) {
         let segment = read_up_to_end(log, offset, &mut buffer)?;
         if segment.windows(bytes.len()).any(|window| window == bytes) {
             return Ok(true);

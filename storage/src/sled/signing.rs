@@ -17,9 +17,12 @@ pub(super) fn open_and_sign(
     before_writing: impl Fn(Digest) -> io::Result<()>,
     sync: impl FnOnce(&mut SledLog) -> io::Result<()>,
 ) -> Result<(SledLog, LiveRecords), Error> {
-    // If the tip cannot be read, opening fails with a better error.
-    let former_tip = tip::read_content_in(&directory.path).unwrap_or_default();
+    let failed = |error| unusable_store_error(&directory.name, &error);
+    let former_tip = tip::read_content_in(&directory.path);
     let (mut log, live) = opening::open(directory, before_writing)?;
+    // This comes second, because opening has better errors for a tip that cannot be read.
+    let former_tip =
+        former_tip.map_err(cannot("read", &directory.name.join(tip::NAME))).map_err(failed)?;
 
     let former_end = log.end_position();
     let last_record = log.fingerprint();
@@ -33,7 +36,7 @@ pub(super) fn open_and_sign(
         }
         directory.check_log_is_own()
     });
-    signed.map_err(|error| unusable_store_error(&directory.name, &error))?;
+    signed.map_err(failed)?;
     Ok((log, live))
 }
 
