@@ -177,6 +177,7 @@ pub(super) const FORMATS: &[Format] = &[
             x-forwarded-uri x-remote-uid x-remote-user",
     },
     Format { title: "etcd's gRPC metadata", modules: &["storage/src/etcd"], names: "hasleader" },
+    Format { title: "the sled store", modules: &["storage/src/sled"], names: "signature" },
     // Configuration files.
     Format {
         title: "kubeconfig",
