@@ -90,9 +90,9 @@ fn a_log_whose_tail_has_an_erased_segment_keeps_its_snapshot() {
     fs::rename(snapshot, mixed.path().join(other)).unwrap();
     assert!(!needs_no_trial(mixed.path()));
 
-    // Remove the file `tip`, which records the last acknowledged revision. After a power failure it
+    // Empty the file `tip`, which records the last acknowledged revision. After a power failure it
     // can be stale, so recovery must choose the snapshot without its help.
-    fs::remove_file(copy.path().join("tip")).unwrap();
+    fs::write(copy.path().join("tip"), "").unwrap();
     subject.assert_opens_in(copy.path());
 }
 

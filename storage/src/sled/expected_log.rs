@@ -9,7 +9,7 @@ use super::live::Digest;
 use super::log::SledLog;
 use super::marker::Marker;
 use super::tip::{self, Seal};
-use crate::backend::Error;
+use crate::backend::{Error, Revision};
 
 /// What the files beside a log say about it. Read them before sled creates an empty tip.
 pub(super) struct ExpectedLog {
@@ -39,7 +39,8 @@ impl ExpectedLog {
         }
         let may_be_overwritten = self.markers.iter().any(|it| *it != Marker::Open(seal.session));
         let Some(expected) = seal.digest else {
-            return if may_be_overwritten { Err(self.unverifiable()) } else { Ok(()) };
+            let is_safe = !may_be_overwritten || self.is_own_log_with_empty_tip(log)?;
+            return if is_safe { Ok(()) } else { Err(self.unverifiable()) };
         };
 
         let is_signed = log.is_signed_by(seal.session);
@@ -51,6 +52,12 @@ impl ExpectedLog {
         // be the late write.
         let found = if may_be_overwritten { at_end } else { at_tip };
         if is_signed && found == expected { Ok(()) } else { Err(self.mismatch()) }
+    }
+
+    /// A power failure can empty the tip of a store that is not synced.
+    fn is_own_log_with_empty_tip(&self, log: &SledLog) -> Result<bool, Error> {
+        let [Marker::Open(session)] = self.markers[..] else { return Ok(false) };
+        Ok(log.is_signed_by(session) && log.tip.read()? == Revision::FIRST)
     }
 
     fn unverifiable(&self) -> Error {

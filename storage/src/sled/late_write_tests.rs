@@ -371,9 +371,11 @@ fn a_snapshot_of_the_same_session_is_refused_if_a_late_write_skips_revisions() {
 
 #[test]
 fn a_refused_store_opens_once_the_named_file_is_removed() {
-    for (is_old, script, expected) in
-        [(false, "cp backup/db store", MISMATCH), (true, ALL, UNVERIFIED)]
-    {
+    for (is_old, script, expected) in [
+        (false, "cp backup/db store", MISMATCH),
+        (true, ALL, UNVERIFIED),
+        (false, "cp backup/db store; : >store/tip", UNVERIFIED),
+    ] {
         let stores = store_and_backup((3, 100), (9, 77));
         if is_old {
             make_backup_old(stores.1.path());
