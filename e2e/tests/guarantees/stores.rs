@@ -76,13 +76,17 @@ fn no_command_makes_a_store_worse() {
         log[offset] ^= 1;
     });
     let zeroed = healthy.with("a zeroed segment", Broken, "db", |log| log[..SEGMENT_BYTES].fill(0));
+    let cut_short =
+        healthy.with("a log that is cut short", Broken, "db", |log| log.truncate(1 << 20));
+    let without_tip = healthy.without("a removed tip", Intact, "tip");
 
     let marker = "db.rewrite/THE-SERVER-DELETES-THIS-DIRECTORY";
     let dead_rewrite = unused_bit
         .with("", Intact, "db.rewrite/db", |log| log.resize(12 << 20, 1))
         .with("damage and a dead rewrite", Intact, marker, Vec::clear);
     let variants = [
-        unused_bit.with("a flipped unused bit and an empty tip", Intact, "tip", Vec::clear),
+        unused_bit.without("a flipped unused bit and no tip", Intact, "tip"),
+        released.with("a release's log and an empty tip", Intact, "tip", Vec::clear),
         healthy.with("a damaged segment header", Intact, "db", |log| log[5] ^= 1),
         healthy.with("a damaged snapshot", Intact, "snap.", |snapshot| snapshot[9] ^= 1),
         healthy.with(
@@ -99,7 +103,8 @@ fn no_command_makes_a_store_worse() {
         }),
         healthy.with("an unfinished blob", Intact, "blobs/99999999", |blob| blob.push(1)),
         healthy.with("a file of the user", Intact, "notes", |notes| notes.push(b'a')),
-        healthy.with("a log that is cut short", Broken, "db", |log| log.truncate(1 << 20)),
+        cut_short.with("a copy that ran out of space", Broken, "tip", Vec::clear),
+        cut_short,
         healthy.with("an empty log", Broken, "db", Vec::clear),
         healthy.with("a damaged tip", Broken, "tip", |tip| tip[7] ^= 1),
         healthy.with("damaged settings", Broken, "conf", |settings| settings[14] ^= 1),
@@ -141,7 +146,7 @@ fn no_command_makes_a_store_worse() {
     add(&with_blobs, &[ForOneCopy], &[Compact], false);
     add(&with_blobs, &[ForNoCopy], &[Start, Export], false);
     add(&zeroed, &[ForNoCopy], &[Start, Export, Check, Compact], false);
-    for sample in [&healthy, &copied_over, &with_blobs, &zeroed, &used_bit] {
+    for sample in [&healthy, &without_tip, &copied_over, &with_blobs, &zeroed, &used_bit] {
         add(sample, &[ForNoCopyInMemory], &[Start, Export], false);
     }
     add(&dead_rewrite, &[ForNoCopyWithoutProc], &[Compact], false);

@@ -90,9 +90,9 @@ fn a_log_whose_tail_has_an_erased_segment_keeps_its_snapshot() {
     fs::rename(snapshot, mixed.path().join(other)).unwrap();
     assert!(!needs_no_trial(mixed.path()));
 
-    // Empty the file `tip`, which records the last acknowledged revision. After a power failure it
+    // Remove the file `tip`, which records the last acknowledged revision. After a power failure it
     // can be stale, so recovery must choose the snapshot without its help.
-    fs::write(copy.path().join("tip"), "").unwrap();
+    fs::remove_file(copy.path().join("tip")).unwrap();
     subject.assert_opens_in(copy.path());
 }
 

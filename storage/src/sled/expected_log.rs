@@ -5,6 +5,7 @@ use std::io;
 use std::path::PathBuf;
 
 use super::directory::StoreDirectory;
+use super::errors::cannot;
 use super::live::Digest;
 use super::log::SledLog;
 use super::marker::Marker;
@@ -23,8 +24,10 @@ pub(super) struct ExpectedLog {
 
 impl ExpectedLog {
     pub(super) fn read(directory: &StoreDirectory) -> io::Result<Self> {
+        let tip_path = directory.name.join(tip::NAME);
+        let seal = tip::read_seal_in(&directory.path).map_err(cannot("read", &tip_path))?;
         Ok(Self {
-            seal: tip::read_seal_in(&directory.path).filter(|_| !directory.is_log_empty()),
+            seal: seal.filter(|_| !directory.is_log_empty()),
             markers: Marker::find_all(directory)?,
             name: directory.name.clone(),
         })
@@ -37,10 +40,15 @@ impl ExpectedLog {
         if self.markers.contains(&Marker::Opening(at_end)) {
             return Ok(());
         }
+        // A copy onto a full disk leaves a part of the log and an empty tip. Only older versions,
+        // which do not sign their logs, have left an empty tip beside a complete log.
+        if log.is_signed() && log.tip.read()? == Revision::FIRST && seal.digest.is_none() {
+            return Err(self.empty_tip());
+        }
+
         let may_be_overwritten = self.markers.iter().any(|it| *it != Marker::Open(seal.session));
         let Some(expected) = seal.digest else {
-            let is_safe = !may_be_overwritten || self.is_own_log_with_empty_tip(log)?;
-            return if is_safe { Ok(()) } else { Err(self.unverifiable()) };
+            return if may_be_overwritten { Err(self.unverifiable()) } else { Ok(()) };
         };
 
         let is_signed = log.is_signed_by(seal.session);
@@ -54,10 +62,13 @@ impl ExpectedLog {
         if is_signed && found == expected { Ok(()) } else { Err(self.mismatch()) }
     }
 
-    /// A power failure can empty the tip of a store that is not synced.
-    fn is_own_log_with_empty_tip(&self, log: &SledLog) -> Result<bool, Error> {
-        let [Marker::Open(session)] = self.markers[..] else { return Ok(false) };
-        Ok(log.is_signed_by(session) && log.tip.read()? == Revision::FIRST)
+    fn empty_tip(&self) -> Error {
+        Error::Corrupt(format!(
+            "the store in {} may be an incomplete copy, because its tip is empty; copy all its \
+             files again, or remove {} to accept the log as it is",
+            self.name.display(),
+            self.name.join(tip::NAME).display()
+        ))
     }
 
     fn unverifiable(&self) -> Error {

@@ -136,9 +136,9 @@ fn a_copy_of_a_store_is_kept_under_any_name() {
     tools::compact(compacted.path()).unwrap();
     // With no snapshot and an empty tip, as older versions could leave it, the compacted store has
     // the same files as an unfinished rewrite, except for the marker.
+    let folders = [&fresh, &restarted, &compacted].map(|it| (it, copy_of(it.path())));
     fs::write(compacted.path().join("tip"), "").unwrap();
-    for original in [&fresh, &restarted, &compacted] {
-        let folder = copy_of(original.path());
+    for (original, folder) in folders {
         let log = fs::read(original.path().join("db")).unwrap();
         for name in ["db.trial", "db.trial-3", "db.rewrite"] {
             copy_over(original.path(), &folder.path().join(name));

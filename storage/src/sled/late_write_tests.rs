@@ -10,6 +10,7 @@ use tempfile::{TempDir, tempdir};
 
 use super::directory::{Session, StoreDirectory};
 use super::disk::DiskJournal;
+use super::expected_log::ExpectedLog;
 use super::journal::Journal as _;
 use super::layout::LogRecord;
 use super::live::Digest;
@@ -101,6 +102,7 @@ fn a_backup_that_a_late_write_has_reached_opens_whole_or_is_refused() {
 
 const ALL: &str = "cp -R backup/* store";
 const MISMATCH: &str = "is not the one that its tip describes";
+const INCOMPLETE: &str = "may be an incomplete copy";
 const UNVERIFIED: &str = "its tip is empty or from version 0.1.10 or earlier";
 
 /// A running `store` and an unrelated `backup`, each with this many values of this size.
@@ -374,7 +376,7 @@ fn a_refused_store_opens_once_the_named_file_is_removed() {
     for (is_old, script, expected) in [
         (false, "cp backup/db store", MISMATCH),
         (true, ALL, UNVERIFIED),
-        (false, "cp backup/db store; : >store/tip", UNVERIFIED),
+        (false, "cp backup/db store; : >store/tip", INCOMPLETE),
     ] {
         let stores = store_and_backup((3, 100), (9, 77));
         if is_old {
@@ -388,6 +390,34 @@ fn a_refused_store_opens_once_the_named_file_is_removed() {
         fs::remove_file(rest.split(' ').next().unwrap()).unwrap();
         assert_backup_opens(folder.path());
     }
+}
+
+/// `cp` onto a full disk writes a part of the log, and leaves the tip empty.
+#[test]
+fn a_copy_that_ran_out_of_space_is_refused() {
+    for (is_rewritten, is_killed) in [(false, false), (false, true), (true, false), (true, true)] {
+        let (mut store, folder) = store_and_backup((60, 50_000), (0, 0));
+        if is_rewritten {
+            store.rewrite();
+        }
+        let killed = copy_of(folder.path());
+        drop(store);
+        let folder = if is_killed { killed } else { folder };
+        run_script(folder.path(), "head -c 500000 store/db >cut; mv cut store/db; : >store/tip");
+        let error = refusal(folder.path());
+        assert!(error.contains(INCOMPLETE), "{error}");
+    }
+}
+
+#[test]
+fn a_tip_that_cannot_be_read_is_not_taken_for_a_removed_one() {
+    let (store, folder) = store_and_backup((3, 100), (0, 0));
+    drop(store);
+    // Reading a directory fails, also for root.
+    run_script(folder.path(), "rm store/tip; mkdir store/tip");
+    let directory = StoreDirectory::lock(&folder.path().join("store")).unwrap();
+    let error = ExpectedLog::read(&directory).err().expect("the tip is ignored").to_string();
+    assert!(error.contains("cannot read") && error.contains("store/tip"), "{error}");
 }
 
 #[test]

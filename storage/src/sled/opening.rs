@@ -10,16 +10,16 @@ use std::io;
 use std::path::Path;
 
 use self::temp_copy::{CopyFolder, TempStoreCopy};
-use super::directory::{StoreDirectory, blob_files};
+use super::directory::{StoreDirectory, blob_files, ignore_not_found, remove};
 use super::errors::{catch_panic_as_corruption, unusable_store_error};
 use super::expected_log::ExpectedLog;
-use super::foreign;
 use super::live::{Digest, LiveRecords};
 use super::log::SledLog;
 use super::source::{RecoverySource, RecoverySources};
 use super::space::OPENING_BYTES;
 use super::tools::require_store;
 use super::workspace::Workspace;
+use super::{foreign, tip};
 use crate::backend::Error;
 
 /// Opens a store for writing, after checking that it can be read. `before_writing` gets the digest
@@ -75,8 +75,16 @@ pub(super) fn with_copy<T>(
         (_, Some(result)) => return Ok(result),
         (source, None) => source,
     };
+
+    let tip = directory.path.join(tip::NAME);
+    let had_tip = !matches!(ignore_not_found(tip.symlink_metadata()), Ok(None));
     let checked = foreign::check_directory(&directory).map_err(failed);
-    checked.and_then(|()| read_in_place(&directory, &source, read)).map_err(|error| {
+    let result = checked.and_then(|()| read_in_place(&directory, &source, read));
+    // Opening has created an empty tip, which a start would take for that of an incomplete copy.
+    if !had_tip && tip.metadata().is_ok_and(|tip| tip.len() == 0) {
+        drop(remove(&tip));
+    }
+    result.map_err(|error| {
         Error::Corrupt(format!("{error}; to read a copy instead, {}", advice(&directory)))
     })
 }

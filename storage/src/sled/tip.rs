@@ -53,11 +53,11 @@ impl TipFile {
         Ok(Self { file: Arc::new(file), path })
     }
 
-    /// Reads the tip file in `directory` without creating it. Returns `None` if it cannot be used.
+    /// Reads the tip file in `directory` without creating it. Returns `None` if it cannot be used,
+    /// or is empty, as in an incomplete copy.
     pub(super) fn read_revision_in(directory: &Path) -> Option<Revision> {
-        let path = directory.join(NAME);
-        match ignore_not_found(File::open(&path)).ok()? {
-            Some(file) => Self { file: Arc::new(file), path }.read().ok(),
+        match ignore_not_found(File::open(directory.join(NAME))).ok()? {
+            Some(file) => decode_revision(&read_content(&file).ok()?),
             None => Some(Revision::FIRST),
         }
     }
@@ -135,10 +135,14 @@ fn decode_revision(bytes: &[u8]) -> Option<Revision> {
     is_valid.then(|| Revision(u64::from_be_bytes(*revision)))
 }
 
-/// `None` if the tip file in `directory` is missing or cannot be used.
-pub(super) fn read_seal_in(directory: &Path) -> Option<Seal> {
-    let bytes = read_content(&File::open(directory.join(NAME)).ok()?).ok()?;
-    let revision = if bytes.is_empty() { Revision::FIRST } else { decode_revision(&bytes)? };
+/// `None` if the tip file in `directory` is missing, or the checksum of its revision is wrong.
+pub(super) fn read_seal_in(directory: &Path) -> io::Result<Option<Seal>> {
+    let Some(file) = ignore_not_found(File::open(directory.join(NAME)))? else { return Ok(None) };
+    Ok(decode_seal(&read_content(&file)?))
+}
+
+fn decode_seal(bytes: &[u8]) -> Option<Seal> {
+    let revision = if bytes.is_empty() { Revision::FIRST } else { decode_revision(bytes)? };
     let seal = bytes.get(REVISION_BYTES..).unwrap_or_default();
     let mut numbers = seal.as_chunks().0.iter().copied().map(u64::from_be_bytes);
     let digest = Digest(numbers.next().unwrap_or(0));

@@ -92,6 +92,7 @@ pub fn import(directory: &Path, contents: &Contents) -> Result<(), Error> {
         log.sign(locked.session)?;
         log.store_revision_and_sync(contents.revision)?;
         log.tip.write(&tip::encode(contents.revision, Digest::of(&records), locked.session))?;
+        log.tip.sync()?;
         locked.install_first_log(&workspace)
     });
     Workspace::Rewrite.remove(&locked);
