@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use clusters::kind::real::CheckFiles;
 use commands::{Parent, ServerError, TemporaryServer};
-use settings::config::{Config, Settings};
+use settings::config::{Config, LoggingFormat, Settings};
 
 use crate::start::test_server::TestServer;
 use crate::start::{Ready, offline};
@@ -62,6 +62,10 @@ impl commands::Server for Program {
 
     fn start_logging(&self, config: &Config) {
         crate::telemetry::logging::start(config.verbosity, config.logging_format);
+    }
+
+    fn start_logging_warnings(&self) {
+        crate::telemetry::logging::start(0, LoggingFormat::Text);
     }
 
     fn file_check(&self) -> CheckFiles {

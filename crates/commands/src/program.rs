@@ -18,7 +18,7 @@ use crate::envtest::console::Console;
 use crate::envtest::{Etcd, Parent, Persona};
 use crate::server::Server;
 use crate::subcommands::apf::{self, Apf};
-use crate::subcommands::{Findings, kind_assets, setup_envtest};
+use crate::subcommands::{Findings, Subcommand, kind_assets, setup_envtest};
 use crate::{expected_panics, launcher, run, stale_check, view};
 
 /// Runs the program with the process's arguments.
@@ -76,6 +76,10 @@ pub fn main(server: &dyn Server) -> ExitCode {
         Ok(Invocation::Serve(settings)) => serve(&settings),
         Ok(Invocation::Command(Command::Serve(config))) => serve(&(*config).into()),
         Ok(Invocation::Command(Command::Run(subcommand))) => {
+            if matches!(subcommand, Subcommand::Storage(_)) {
+                // The store reports its warnings through the log.
+                server.start_logging_warnings();
+            }
             print_findings(subcommand.run(&mut stdin().lock()), failure)
         }
         Ok(Invocation::Apf(Apf::Report(report))) => {

@@ -32,6 +32,10 @@ pub trait Server {
     /// Sends the log of temporary servers to standard error.
     fn start_logging(&self, config: &Config);
 
+    /// Sends warnings to standard error, for a command that has no logging flags.
+    #[doc(hidden)]
+    fn start_logging_warnings(&self) {}
+
     /// The function with which `kind-config` checks the files that the server reads at startup.
     fn file_check(&self) -> CheckFiles;
 

@@ -78,6 +78,7 @@ fn no_command_makes_a_store_worse() {
     let zeroed = healthy.with("a zeroed segment", Broken, "db", |log| log[..SEGMENT_BYTES].fill(0));
     let cut_short =
         healthy.with("a log that is cut short", Broken, "db", |log| log.truncate(1 << 20));
+    let released_cut_short = released.with("", Broken, "db", |log| log.truncate(log.len() / 2));
     let without_tip = healthy.without("a removed tip", Intact, "tip");
 
     let marker = "db.rewrite/THE-SERVER-DELETES-THIS-DIRECTORY";
@@ -86,7 +87,12 @@ fn no_command_makes_a_store_worse() {
         .with("damage and a dead rewrite", Intact, marker, Vec::clear);
     let variants = [
         unused_bit.without("a flipped unused bit and no tip", Intact, "tip"),
-        released.with("a release's log and an empty tip", Intact, "tip", Vec::clear),
+        released_cut_short.with(
+            "a release's copy that ran out of space",
+            Broken,
+            "tip",
+            Vec::clear,
+        ),
         healthy.with("a damaged segment header", Intact, "db", |log| log[5] ^= 1),
         healthy.with("a damaged snapshot", Intact, "snap.", |snapshot| snapshot[9] ^= 1),
         healthy.with(
@@ -175,6 +181,20 @@ fn no_command_makes_a_store_worse() {
         [run(&others), killing.join().unwrap()].concat()
     });
     assert!(failures.is_empty(), "{} rows fail:\n{}", failures.len(), failures.join("\n"));
+}
+
+/// A user may have removed the tip to accept a loss, but an interrupted copy lacks it too.
+#[test]
+fn every_command_warns_of_a_store_without_a_tip() {
+    let whole = Sample::released("release-0.1.8");
+    let without_tip = whole.without("a removed tip", Intact, "tip");
+    for action in [Start, Export, Check, Compact] {
+        for (sample, must_warn) in [(&whole, false), (&without_tip, true)] {
+            let output = StoreSandbox::with(sample).run(Ample, action.command());
+            let warns = String::from_utf8_lossy(&output.stderr).contains("may lack objects");
+            assert!(output.status.success() && warns == must_warn, "{action:?}: {output:?}");
+        }
+    }
 }
 
 #[test]

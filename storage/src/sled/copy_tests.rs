@@ -78,6 +78,8 @@ fn a_log_whose_tail_has_an_erased_segment_keeps_its_snapshot() {
     log.db.open_tree("unused").unwrap().apply_batch(batch).unwrap();
     log.db.drop_tree("unused").unwrap();
     drop(log);
+    // This log was written without its tip, which is therefore empty.
+    fs::remove_file(path.join("tip")).unwrap();
     let mut subject = TestStore::open(path);
     subject.write(0, Some(100));
     let copy = copy_of(path);

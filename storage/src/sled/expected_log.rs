@@ -4,19 +4,27 @@
 use std::io;
 use std::path::PathBuf;
 
-use super::directory::StoreDirectory;
+use super::directory::{LOG, StoreDirectory, ignore_not_found};
 use super::errors::cannot;
 use super::live::Digest;
-use super::log::SledLog;
+use super::log::{SEGMENT_BYTES, SledLog};
 use super::marker::Marker;
 use super::tip::{self, Seal};
-use crate::backend::{Error, Revision};
+use crate::backend::Error;
+
+/// One disk block. A first start that ends before it has written the tip leaves a smaller log.
+const USED_LOG_BYTES_MIN: u64 = 4096;
+/// sled pads a small log to this size when it opens it again. No full disk cuts a file there.
+const PADDED_LOG_BYTES: u64 = SEGMENT_BYTES as u64 - 1;
 
 /// What the files beside a log say about it. Read them before sled creates an empty tip.
 pub(super) struct ExpectedLog {
     /// `None` for a new store, and if the tip is missing, which is how a user accepts a loss. A
     /// damaged tip has an error of its own.
     seal: Option<Seal>,
+    /// A copy onto a full disk leaves a part of the log, and an empty tip. Such a part can look
+    /// like a complete log, even like a new one.
+    may_be_incomplete: bool,
     markers: Vec<Marker>,
     /// The store's path as shown in error messages.
     name: PathBuf,
@@ -26,8 +34,17 @@ impl ExpectedLog {
     pub(super) fn read(directory: &StoreDirectory) -> io::Result<Self> {
         let tip_path = directory.name.join(tip::NAME);
         let seal = tip::read_seal_in(&directory.path).map_err(cannot("read", &tip_path))?;
+
+        let log_bytes = size_of_file(directory, LOG)?.unwrap_or(0);
+        let tip_bytes = size_of_file(directory, tip::NAME)?;
+        let is_used = log_bytes >= USED_LOG_BYTES_MIN;
+        if is_used && tip_bytes.is_none() {
+            tracing::warn!(file = %tip_path.display(), "this file is missing, so the store may lack objects");
+        }
+
         Ok(Self {
-            seal: seal.filter(|_| !directory.is_log_empty()),
+            seal: seal.filter(|_| log_bytes > 0),
+            may_be_incomplete: is_used && tip_bytes == Some(0) && log_bytes != PADDED_LOG_BYTES,
             markers: Marker::find_all(directory)?,
             name: directory.name.clone(),
         })
@@ -40,9 +57,7 @@ impl ExpectedLog {
         if self.markers.contains(&Marker::Opening(at_end)) {
             return Ok(());
         }
-        // A copy onto a full disk leaves a part of the log and an empty tip. Only older versions,
-        // which do not sign their logs, have left an empty tip beside a complete log.
-        if log.is_signed() && log.tip.read()? == Revision::FIRST && seal.digest.is_none() {
+        if self.may_be_incomplete {
             return Err(self.empty_tip());
         }
 
@@ -92,4 +107,10 @@ impl ExpectedLog {
             self.name.join(tip::NAME).display()
         ))
     }
+}
+
+/// `None` if the file is missing.
+fn size_of_file(directory: &StoreDirectory, name: &str) -> io::Result<Option<u64>> {
+    let found = ignore_not_found(directory.path.join(name).metadata());
+    Ok(found.map_err(cannot("find", &directory.name.join(name)))?.map(|file| file.len()))
 }

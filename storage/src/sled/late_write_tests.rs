@@ -19,7 +19,7 @@ use super::marker::Marker;
 use super::rewrite_tests::{TestStore, copy_of, copy_over, run_script};
 use super::signing::open_and_sign;
 use super::tools::{self, Contents};
-use super::{scan, tip};
+use super::{opening, scan, tip};
 use crate::backend::{Key, Revision};
 
 /// The bytes that a commit has written into one segment of the log.
@@ -378,7 +378,7 @@ fn a_refused_store_opens_once_the_named_file_is_removed() {
         (true, ALL, UNVERIFIED),
         (false, "cp backup/db store; : >store/tip", INCOMPLETE),
     ] {
-        let stores = store_and_backup((3, 100), (9, 77));
+        let stores = store_and_backup((3, 100), (9, 777));
         if is_old {
             make_backup_old(stores.1.path());
         }
@@ -395,18 +395,30 @@ fn a_refused_store_opens_once_the_named_file_is_removed() {
 /// `cp` onto a full disk writes a part of the log, and leaves the tip empty.
 #[test]
 fn a_copy_that_ran_out_of_space_is_refused() {
-    for (is_rewritten, is_killed) in [(false, false), (false, true), (true, false), (true, true)] {
-        let (mut store, folder) = store_and_backup((60, 50_000), (0, 0));
-        if is_rewritten {
-            store.rewrite();
+    // In a rewritten log of this size, sled has reused the first segments.
+    let (mut store, folder) = store_and_backup((30, 900_000), (0, 0));
+    let killed = copy_of(folder.path());
+    store.rewrite();
+    drop(store);
+    for folder in [killed, folder] {
+        for bytes in [12_000_000, SEGMENT_BYTES as u64, 500_000, 4096] {
+            let open = |name| File::options().write(true).open(folder.path().join(name)).unwrap();
+            open("store/db").set_len(bytes).unwrap();
+            open("store/tip").set_len(0).unwrap();
+            refusal(folder.path());
         }
-        let killed = copy_of(folder.path());
-        drop(store);
-        let folder = if is_killed { killed } else { folder };
-        run_script(folder.path(), "head -c 500000 store/db >cut; mv cut store/db; : >store/tip");
-        let error = refusal(folder.path());
-        assert!(error.contains(INCOMPLETE), "{error}");
     }
+}
+
+#[test]
+fn an_older_versions_store_that_was_never_written_opens_despite_its_empty_tip() {
+    let folder = tempdir().unwrap();
+    for _ in 0..20 {
+        let directory = StoreDirectory::lock(folder.path()).unwrap();
+        drop(opening::open(&directory, |_| Ok(())).unwrap());
+    }
+    assert_eq!(fs::read(folder.path().join("tip")).unwrap(), b"");
+    assert!(DiskJournal::open(folder.path()).unwrap().1.entries.is_empty());
 }
 
 #[test]

@@ -168,8 +168,6 @@ impl SledLog {
     pub(super) fn create(directory: &Path, durability: Durability) -> io::Result<Self> {
         let log = Self::open_files(directory, directory, durability)?;
         log.meta.insert(FORMAT_KEY, FORMAT).map_err(cannot("write", &log.path))?;
-        // The real signature comes last. A copy that is cut off before it must not look unsigned.
-        log.db.insert(SIGNATURE_KEY, b"").map_err(cannot("write", &log.path))?;
         Ok(log)
     }
 
@@ -335,10 +333,6 @@ impl SledLog {
         self.db.insert(SIGNATURE_KEY, &*signature).map_err(cannot("write", &self.path))?;
         self.newest = Some(signature.into());
         Ok(())
-    }
-
-    pub(super) fn is_signed(&self) -> bool {
-        self.db.contains_key(SIGNATURE_KEY).unwrap_or(false)
     }
 
     pub(super) fn is_signed_by(&self, session: Session) -> bool {

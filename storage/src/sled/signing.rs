@@ -8,7 +8,7 @@ use super::errors::{cannot, catch_panic, unusable_store_error};
 use super::live::{Digest, LiveRecords};
 use super::log::SledLog;
 use super::{log_end, opening, scan, tip};
-use crate::backend::{Error, Revision};
+use crate::backend::Error;
 
 /// Opens the log as [`opening::open`] does, and signs it. `sync` is the last write. Fails if a
 /// backup was copied over the files meanwhile.
@@ -21,11 +21,8 @@ pub(super) fn open_and_sign(
     let former_tip = tip::read_content_in(&directory.path);
     let (mut log, live) = opening::open(directory, before_writing)?;
     // This comes second, because opening has better errors for a tip that cannot be read.
-    let tip_path = directory.name.join(tip::NAME);
-    let former_tip = former_tip.map_err(cannot("read", &tip_path)).map_err(failed)?;
-    if former_tip.is_empty() && live.revision > Revision::FIRST {
-        tracing::warn!(file = %tip_path.display(), "this file is missing or empty, so the store cannot be checked for lost objects");
-    }
+    let former_tip =
+        former_tip.map_err(cannot("read", &directory.name.join(tip::NAME))).map_err(failed)?;
 
     let former_end = log.end_position();
     let last_record = log.fingerprint();
