@@ -10,11 +10,11 @@ use super::live::Digest;
 use super::log::{SEGMENT_BYTES, SledLog};
 use super::marker::Marker;
 use super::tip::{self, Seal};
-use crate::backend::Error;
+use crate::backend::{Error, Revision};
 
 /// One disk block. A first start that ends before it has written the tip leaves a smaller log.
 const USED_LOG_BYTES_MIN: u64 = 4096;
-/// sled pads a small log to this size when it opens it again. No full disk cuts a file there.
+/// sled pads a small log to this size when it opens it again.
 const PADDED_LOG_BYTES: u64 = SEGMENT_BYTES as u64 - 1;
 
 /// What the files beside a log say about it. Read them before sled creates an empty tip.
@@ -25,6 +25,7 @@ pub(super) struct ExpectedLog {
     /// A copy onto a full disk leaves a part of the log, and an empty tip. Such a part can look
     /// like a complete log, even like a new one.
     may_be_incomplete: bool,
+    log_bytes: u64,
     markers: Vec<Marker>,
     /// The store's path as shown in error messages.
     name: PathBuf,
@@ -38,13 +39,14 @@ impl ExpectedLog {
         let log_bytes = size_of_file(directory, LOG)?.unwrap_or(0);
         let tip_bytes = size_of_file(directory, tip::NAME)?;
         let is_used = log_bytes >= USED_LOG_BYTES_MIN;
-        if is_used && tip_bytes.is_none() {
-            tracing::warn!(file = %tip_path.display(), "this file is missing, so the store may lack objects");
+        if is_used && matches!(tip_bytes, None | Some(0)) {
+            tracing::warn!(file = %tip_path.display(), "this file is missing or empty, so the store may lack objects");
         }
 
         Ok(Self {
             seal: seal.filter(|_| log_bytes > 0),
-            may_be_incomplete: is_used && tip_bytes == Some(0) && log_bytes != PADDED_LOG_BYTES,
+            may_be_incomplete: is_used && tip_bytes == Some(0),
+            log_bytes,
             markers: Marker::find_all(directory)?,
             name: directory.name.clone(),
         })
@@ -57,7 +59,11 @@ impl ExpectedLog {
         if self.markers.contains(&Marker::Opening(at_end)) {
             return Ok(());
         }
-        if self.may_be_incomplete {
+        // Older versions write no tip before the first commit, however often they open the log.
+        let was_never_written = self.log_bytes == PADDED_LOG_BYTES
+            && log.records().next().is_none()
+            && log.floor == Revision::FIRST;
+        if self.may_be_incomplete && !was_never_written {
             return Err(self.empty_tip());
         }
 

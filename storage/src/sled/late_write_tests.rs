@@ -410,6 +410,18 @@ fn a_copy_that_ran_out_of_space_is_refused() {
     }
 }
 
+/// A program that sets a file's size before it copies leaves zeros in place of the rest.
+#[test]
+fn an_incomplete_copy_with_the_size_of_a_padded_log_is_refused() {
+    let (store, folder) = store_and_backup((60, 10_000), (0, 0));
+    drop(store);
+    let open = |name| File::options().write(true).open(folder.path().join(name)).unwrap();
+    open("store/db").set_len(65_536).unwrap();
+    open("store/db").set_len(SEGMENT_BYTES as u64 - 1).unwrap();
+    open("store/tip").set_len(0).unwrap();
+    refusal(folder.path());
+}
+
 #[test]
 fn an_older_versions_store_that_was_never_written_opens_despite_its_empty_tip() {
     let folder = tempdir().unwrap();
