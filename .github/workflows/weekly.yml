@@ -18,9 +18,6 @@ jobs:
       # The builds for several profiles and targets need more room than the runner has free.
       - run: sudo rm -rf /usr/local/lib/android /usr/share/dotnet /usr/local/.ghcup
       - uses: actions/checkout@v5
-        with:
-          # cargo-semver-checks compares with the commit of the last release.
-          fetch-depth: 0
       - run: |
           rustup toolchain install 1.95 --profile minimal && rustup default 1.95
           rustup target add x86_64-unknown-linux-musl aarch64-unknown-linux-gnu

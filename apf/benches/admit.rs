@@ -2,7 +2,6 @@
 //!
 //! Targets: below 1 µs with the default FlowSchemas, below 3 µs with 100.
 
-#![expect(deprecated, reason = "benchmarks may assume the default Kubernetes version")]
 #![expect(clippy::expect_used, clippy::panic, reason = "a benchmark that cannot run should say so")]
 
 use std::future::Future;
@@ -25,6 +24,7 @@ use apf::shuffle_shard::{Dealer, flow_hash};
 use api::flowcontrol::v1::{FlowSchema, PriorityLevelConfiguration};
 use api::time::SystemClock;
 use criterion::{Criterion, criterion_group, criterion_main};
+use features::Release;
 
 const LEVEL: &str = "workload-low";
 
@@ -68,7 +68,7 @@ fn default_levels() -> Vec<Arc<PriorityLevelConfiguration>> {
 /// The default FlowSchemas, padded to `count` with copies of a service account FlowSchema.
 fn flow_schemas(count: usize) -> Vec<Arc<FlowSchema>> {
     let defaults: Vec<FlowSchema> =
-        bootstrap::flow_schemas().map(|object| object.build()).collect();
+        bootstrap::flow_schemas(Release::default()).map(|object| object.build()).collect();
     let pattern = defaults
         .iter()
         .find(|schema| schema.metadata.name == "kube-system-service-accounts")

@@ -15,8 +15,6 @@ use api::flowcontrol::v1::{
 use api::meta::ObjectMeta;
 use features::{Change, Release};
 
-#[expect(deprecated, reason = "released paths")]
-pub use crate::compat::{flow_schemas, is_obsolete_flow_schema};
 use crate::config::EXEMPT;
 
 /// The annotation that controls whether the server may reset a spec to its bootstrap value.
@@ -79,7 +77,7 @@ impl BootstrapSpec for PriorityLevelConfigurationSpec {
 }
 
 /// The bootstrap FlowSchemas in creation order: suggested, then mandatory.
-pub fn flow_schemas_in(release: Release) -> impl Iterator<Item = BootstrapObject<FlowSchemaSpec>> {
+pub fn flow_schemas(release: Release) -> impl Iterator<Item = BootstrapObject<FlowSchemaSpec>> {
     static REMOVED: LazyLock<Vec<Bootstrap<FlowSchemaSpec>>> = LazyLock::new(|| {
         #[expect(clippy::expect_used, reason = "a test compares the file with a recording")]
         serde_json::from_str(include_str!("removed_flow_schemas.json")).expect("FlowSchemas")
@@ -158,9 +156,9 @@ impl<Spec: BootstrapSpec> BootstrapObject<Spec> {
 /// Whether a stored FlowSchema must be deleted: it is annotated for automatic updates, but is not a
 /// bootstrap object of the emulated Kubernetes version.
 #[must_use]
-pub fn is_obsolete_flow_schema_in(release: Release, metadata: &ObjectMeta) -> bool {
+pub fn is_obsolete_flow_schema(release: Release, metadata: &ObjectMeta) -> bool {
     autoupdate_annotation(metadata) == Some(true)
-        && flow_schemas_in(release).all(|object| object.name != metadata.name)
+        && flow_schemas(release).all(|object| object.name != metadata.name)
 }
 
 /// Whether a stored priority level must be deleted: it is annotated for automatic updates, but is
@@ -181,7 +179,6 @@ pub(crate) fn autoupdate_annotation(metadata: &ObjectMeta) -> Option<bool> {
 }
 
 #[cfg(test)]
-#[expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 mod tests {
     use super::*;
     use crate::test_support::{Json, load_test_vectors};
@@ -223,7 +220,7 @@ mod tests {
     #[test]
     fn bootstrap_objects_match_upstream() {
         let recorded = load_test_vectors("bootstrap-objects");
-        let schemas = flow_schemas().map(|object| {
+        let schemas = flow_schemas(Release::default()).map(|object| {
             let mut json = without_status(object.build());
             drop_unset_namespaces(&mut json);
             (object.mandatory, json)
@@ -251,7 +248,8 @@ mod tests {
 
     #[test]
     fn suggested_objects_are_created_first() {
-        let classes: Vec<bool> = flow_schemas().map(|object| object.mandatory).collect();
+        let classes: Vec<bool> =
+            flow_schemas(Release::default()).map(|object| object.mandatory).collect();
         assert!(classes.is_sorted());
         let names: Vec<&str> = priority_levels().map(|object| object.name).collect();
         assert_eq!(names[0], "system");
@@ -312,7 +310,7 @@ mod tests {
     fn an_autoupdated_flow_schema_is_obsolete_if_the_kubernetes_version_lacks_it() {
         let is_obsolete = |release, name, annotation: Option<&str>| {
             let metadata = stored_metadata(name, &serde_json::json!({ "annotation": annotation }));
-            is_obsolete_flow_schema_in(release, &metadata)
+            is_obsolete_flow_schema(release, &metadata)
         };
         let oldest = Release::all().next().unwrap();
         let latest = Release::LATEST;

@@ -67,7 +67,6 @@ impl Borrower {
 
 /// Computes new concurrency limits. `nominal_sum` is the sum of all levels' nominal limits.
 #[must_use]
-#[doc(hidden)]
 pub fn adjust(nominal_sum: u64, levels: &[Borrower]) -> Adjustment {
     let limited = || levels.iter().filter(|level| !level.exempt);
     let exempt_sum: u64 =

@@ -94,7 +94,7 @@ impl<T> Level<T> {
     }
 
     /// Records a 429 response and returns its `Retry-After` in seconds.
-    pub fn note_rejection(&mut self, now: Moment) -> u64 {
+    pub(crate) fn note_rejection(&mut self, now: Moment) -> u64 {
         let second = now.since(self.started).as_secs();
         self.retry_after.record_drop(second.cast_signed());
         self.retry_after.seconds().unsigned_abs()

@@ -2,13 +2,11 @@
 //! which are rejected. `docs/apf/primer.md` introduces seats, flows and queues.
 //! Upstream: `k8s.io/apiserver/pkg/util/flowcontrol`.
 //!
-//! [`classify`] matches a request to a FlowSchema, which gives its priority level and flow.
-//! [`estimate`] computes the seats it needs, and the level's [`queueset`] dispatches, queues or
-//! rejects it. A level's seats come from its configuration ([`config`]) and from [`borrowing`].
-//!
-//! All of these modules, as well as [`level`] and [`seating`], are pure and read no clock, so a
-//! simulator can drive them. A [`gate`] adds locking and waiting to each level. Servers use the
-//! [`controller`]:
+//! A server asks a [`controller::FlowController`] to admit each request, as
+//! `examples/axum_service.rs` does in a middleware. Give it your priority levels and FlowSchemas
+//! with [`digest`](controller::FlowController::digest), and call
+//! [`adjust`](controller::FlowController::adjust) every `ADJUSTMENT_PERIOD`, so that the levels
+//! lend each other seats.
 //!
 //! ```
 //! # use std::sync::Arc;
@@ -37,6 +35,15 @@
 //! # });
 //! ```
 //!
+//! # The parts
+//!
+//! [`classify`] matches a request to a FlowSchema, which gives its priority level and flow.
+//! [`estimate`] computes the seats it needs, and the level's [`queueset`] dispatches, queues or
+//! rejects it. A level's seats come from its configuration ([`config`]) and from [`borrowing`].
+//!
+//! All of these modules, as well as [`level`] and [`seating`], are pure and read no clock, so a
+//! simulator can drive them. A [`gate`] adds locking and waiting to each level.
+//!
 //! # Quirks of kube-apiserver
 //!
 //! | undocumented behaviour | here | see |
@@ -53,12 +60,10 @@
 //! | a queue timeout is labelled `execute="true"` | same | [`observe::FlowObserver::waited`] |
 //! | peak request counts reset to zero, not to the current count | same | [`ratios::InFlight`] |
 
-#[doc(hidden)]
 pub mod allocation;
 pub mod bootstrap;
 pub mod borrowing;
 pub mod classify;
-mod compat;
 pub mod config;
 pub mod controller;
 pub mod digest;
@@ -67,8 +72,6 @@ mod durations;
 pub mod estimate;
 pub mod gate;
 pub mod integrator;
-#[doc(hidden)]
-pub mod internal;
 pub mod level;
 pub mod max_in_flight;
 pub mod metrics;
@@ -77,7 +80,6 @@ pub mod observe;
 pub mod queue_wait_limit;
 pub mod queueset;
 pub mod ratios;
-#[doc(hidden)]
 pub mod retry_after;
 pub mod seat_seconds;
 pub mod seating;

@@ -11,18 +11,16 @@ use crate::queueset::Totals;
 use crate::timing_histogram::{HistogramSnapshot, TimingHistogram};
 
 /// The bucket bounds of the metric `demand_seats`.
-#[doc(hidden)]
-pub const DEMAND_BOUNDS: &[f64] = &[0.2, 0.4, 0.6, 0.8, 1.0, 1.2, 1.4, 1.7, 2.0, 2.8, 4.0, 6.0];
+pub(crate) const DEMAND_BOUNDS: &[f64] =
+    &[0.2, 0.4, 0.6, 0.8, 1.0, 1.2, 1.4, 1.7, 2.0, 2.8, 4.0, 6.0];
 /// The bucket bounds of the metric `priority_level_request_utilization`.
-#[doc(hidden)]
-pub const REQUEST_BOUNDS: &[f64] = &[0.0, 0.001, 0.003, 0.01, 0.03, 0.1, 0.25, 0.5, 0.75, 1.0];
+pub(crate) const REQUEST_BOUNDS: &[f64] =
+    &[0.0, 0.001, 0.003, 0.01, 0.03, 0.1, 0.25, 0.5, 0.75, 1.0];
 /// The bucket bounds of the metric `priority_level_seat_utilization`.
-#[doc(hidden)]
-pub const SEAT_BOUNDS: &[f64] =
+pub(crate) const SEAT_BOUNDS: &[f64] =
     &[0.0, 0.1, 0.2, 0.3, 0.4, 0.5, 0.6, 0.7, 0.8, 0.9, 0.95, 0.99, 1.0];
 /// The bucket bounds of the metric `read_vs_write_current_requests`.
-#[doc(hidden)]
-pub const KIND_BOUNDS: &[f64] =
+pub(crate) const KIND_BOUNDS: &[f64] =
     &[0.0, 0.001, 0.01, 0.1, 0.2, 0.3, 0.4, 0.5, 0.6, 0.7, 0.8, 0.9, 0.95, 0.99, 1.0];
 
 /// The utilization histograms and seat demand of a priority level.

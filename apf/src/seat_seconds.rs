@@ -27,8 +27,8 @@ impl SeatSeconds {
     pub(crate) const EPOCH_STEP: Self = Self(9_223_372_036_854_775_807);
 
     /// Wraps a raw fixed-point value.
-    #[must_use]
-    pub const fn from_units(units: u64) -> Self {
+    #[cfg(test)]
+    pub(crate) const fn from_units(units: u64) -> Self {
         Self(units)
     }
 
@@ -66,7 +66,7 @@ impl SeatSeconds {
 
     /// How long this work takes when it is spread over `seats` seats.
     #[must_use]
-    pub fn duration_per_seat(self, seats: f64) -> Duration {
+    pub(crate) fn duration_per_seat(self, seats: f64) -> Duration {
         Duration::from_nanos((self.0 as f64 / seats * NANOS_PER_UNIT) as u64)
     }
 

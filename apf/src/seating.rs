@@ -54,7 +54,7 @@ impl Seating {
     /// Returns the sum of all levels' nominal limits. Each limit is rounded up, so the sum can
     /// slightly exceed the server's limit.
     #[must_use]
-    pub fn nominal_sum(&self) -> u64 {
+    pub(crate) fn nominal_sum(&self) -> u64 {
         self.levels.values().map(|level| level.limits.nominal).sum()
     }
 

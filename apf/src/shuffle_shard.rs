@@ -65,8 +65,7 @@ pub struct Hand {
 /// The number of hash bits needed to select `hand_size` out of `deck_size` queues (Kubernetes'
 /// `RequiredEntropyBits`).
 #[must_use]
-#[doc(hidden)]
-pub fn required_entropy_bits(deck_size: i32, hand_size: i32) -> u32 {
+pub(crate) fn required_entropy_bits(deck_size: i32, hand_size: i32) -> u32 {
     (f64::from(deck_size).log2() * f64::from(hand_size)).ceil() as u32
 }
 

@@ -27,10 +27,8 @@
 #![doc = include_str!("start/test_server/example.rs")]
 //! ```
 //!
-//! The inner modules that earlier releases made public keep working, and are hidden here. To run
-//! the whole program from your own `main`, call `apiserver::cli::main()`.
+//! To run the whole program from your own `main`, call [`cli::main`].
 
-mod compat;
 mod connections;
 mod data;
 mod identity;
@@ -39,15 +37,20 @@ mod serving;
 mod start;
 mod telemetry;
 
-#[doc(hidden)]
-pub use compat::*;
 pub use settings::config::ManifestSource;
 pub use start::error::StartError;
 pub use start::load::{Location, ManifestError, ManifestFault};
 pub use start::test_server::{Error, TestServer, TestServerBuilder};
 
-/// Used by the tests of other workspace crates. Not part of the stable API.
-#[doc(hidden)]
-pub mod internal {
+/// The `apiserver` program.
+pub mod cli {
+    pub use crate::program::main;
+}
+
+/// Checks a server's configuration files without starting it, as the fuzz targets and the tests of
+/// `kind-config` do. These names may change in any version.
+pub mod offline {
+    pub use crate::identity::jwt::{AuthenticationConfig, ConfigLoadReason};
     pub use crate::program::check_files;
+    pub use crate::telemetry::audit::policy_from_text;
 }

@@ -20,13 +20,13 @@ const CRATES: &[&str] = &[
     "features",
     "apf openapi validation",
     "expressions patch",
-    "auth custom",
+    "auth crds",
     "audit kinds",
     "codec insight simulation",
     "https system",
     "relay",
     "delegation registry",
-    "admission records rehearsal",
+    "admission rehearsal",
     "controllers",
     "settings",
     "clusters",
@@ -34,7 +34,7 @@ const CRATES: &[&str] = &[
     "apiserver",
     "e2e",
     // Only tests may use `eventually`, so no crate is above it.
-    "eventually released",
+    "eventually",
 ];
 
 /// Crates that must work without an HTTP server, and what they may therefore not depend on.
@@ -266,7 +266,7 @@ fn home() -> PathBuf {
 fn folders_use_only_lower_ones() {
     let (names, arrows) = children(".", "crate");
     assert!(arrows.contains(&("serving".to_owned(), "identity".to_owned())), "{arrows:?}");
-    let layers: Vec<_> = FOLDERS.split(' ').chain(["compat"]).collect();
+    let layers: Vec<_> = FOLDERS.split(' ').collect();
     assert_eq!(violations(&layers, &names, &arrows), [""; 0]);
 }
 
@@ -330,9 +330,9 @@ fn upward_sideways_and_unlisted_modules_are_reported() {
 fn forbidden_dependencies_of_crates_are_reported() {
     let manifest = |name: &str, rest: &str| format!("[package]\nname = \"{name}\"\n{rest}");
     let manifests = [
-        manifest("auth", "[dependencies]\ncustom.workspace = true\nhttp = \"1\"\n"),
-        manifest("custom", "[dev-dependencies]\nregistry.workspace = true\n"),
+        manifest("auth", "[dependencies]\ncrds.workspace = true\nhttp = \"1\"\n"),
+        manifest("crds", "[dev-dependencies]\nregistry.workspace = true\n"),
         manifest("registry", "[dependencies]\nauth.workspace = true\n[dependencies.hyper]\n"),
     ];
-    assert_eq!(crate_violations(&manifests), ["auth -> custom", "registry -> hyper"]);
+    assert_eq!(crate_violations(&manifests), ["auth -> crds", "registry -> hyper"]);
 }

@@ -41,16 +41,6 @@ impl Client {
         read_response(&mut self.connection, &call.method)
     }
 
-    /// Sends three quarters of a request, then closes the connection.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Io`] or [`Error::Token`]
-    pub fn vanish(mut self, call: &Call) -> Result<(), Error> {
-        let bytes = self.bytes(call)?;
-        send(self.connection.get_mut(), &bytes[..bytes.len() - bytes.len() / 4])
-    }
-
     fn bytes(&self, call: &Call) -> Result<Vec<u8>, Error> {
         Ok(self.target.message(call)?.to_bytes(&self.target.address))
     }

@@ -12,7 +12,6 @@ use std::fmt;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use self::rewrites::RewriteKills;
 use crate::clock::{now, poll};
 use crate::error::Error;
 use crate::harness::Folder;
@@ -24,6 +23,8 @@ use crate::robustness::servers::{Servers, Setup};
 use crate::robustness::stage::{Scenario, Stage};
 use crate::robustness::tally::Count;
 use crate::usage;
+
+pub use self::rewrites::RewriteKills;
 
 /// The size of the objects in each collection, from a few bytes to many chunks of the store.
 const OBJECT_BYTES: [usize; 4] = [300, 3_000, 30_000, 200_000];

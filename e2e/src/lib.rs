@@ -7,15 +7,13 @@ pub mod binary;
 pub mod case;
 pub mod client;
 pub mod clock;
-mod conformance;
+pub mod conformance;
 pub mod crash;
 pub mod diff;
 mod error;
 pub mod fresh;
-mod harness;
+pub mod harness;
 pub mod http;
-#[doc(hidden)]
-pub mod internal;
 pub mod json;
 pub mod normalise;
 pub mod os;
@@ -23,7 +21,7 @@ pub mod project;
 pub mod ratchet;
 pub mod replay;
 pub mod rng;
-mod robustness;
+pub mod robustness;
 pub mod server;
 pub mod soak;
 pub mod suite;
@@ -33,8 +31,3 @@ pub mod upstream;
 pub mod usage;
 
 pub use error::Error;
-
-#[doc(hidden)]
-pub mod dice {
-    pub use crate::rng::SeededRng as Dice;
-}

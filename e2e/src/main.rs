@@ -51,7 +51,7 @@ enum Command {
 
 fn main() -> ExitCode {
     let done = run(Cli::parse().command);
-    e2e::internal::halt_if_interrupted();
+    e2e::harness::halt_if_interrupted();
     done.unwrap_or_else(|why| {
         commands::print_error(&format!("Error: {why}"));
         ExitCode::from(2)
@@ -59,13 +59,13 @@ fn main() -> ExitCode {
 }
 
 fn run(command: Command) -> Result<ExitCode, e2e::Error> {
-    e2e::internal::handle_interrupts()?;
+    e2e::harness::handle_interrupts()?;
     match command {
         Command::Conformance(conformance) => conformance.run(),
         Command::Replay(replay) => replay.run(),
         Command::Ratchet(ratchet) => ratchet.run(),
         Command::Bench(bench) => bench.run(),
-        Command::BenchFloor => e2e::internal::serve_floor().map(|()| ExitCode::SUCCESS),
+        Command::BenchFloor => e2e::bench::cluster::serve_floor().map(|()| ExitCode::SUCCESS),
         Command::BenchKubeadm(inside) => inside.run(),
         Command::Diff(diff) => diff.run(),
         Command::Suite(suite) => suite.run(),

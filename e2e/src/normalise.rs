@@ -33,13 +33,13 @@ const LONG_DESCRIPTION: usize = 40;
 
 /// Whether a string is an age as Tables print it: `5m`, `3d4h`.
 #[must_use]
-pub fn is_age(text: &str) -> bool {
+pub(crate) fn is_age(text: &str) -> bool {
     AGE.is_match(text)
 }
 
 /// The placeholders assigned so far in one case.
 #[derive(Debug, Default)]
-pub struct Symbols {
+pub(crate) struct Symbols {
     uids: BTreeMap<String, usize>,
     versions: BTreeMap<String, usize>,
     follow_versions: bool,
@@ -55,12 +55,12 @@ impl Symbols {
     /// An empty table. With `follow_versions`, each distinct resourceVersion gets its own
     /// placeholder; otherwise all get the same one.
     #[must_use]
-    pub fn new(follow_versions: bool) -> Self {
+    pub(crate) fn new(follow_versions: bool) -> Self {
         Self { follow_versions, ..Self::default() }
     }
 
     /// Normalises a string.
-    pub fn text(&mut self, text: &str) -> String {
+    pub(crate) fn text(&mut self, text: &str) -> String {
         let uids = &mut self.uids;
         let text = SOME_UUID.replace_all(text, |uid: &Captures<'_>| symbol(uids, "uid", &uid[0]));
         let text = QUOTED_VERSION.replace_all(&text, "${1}<rv>");
@@ -71,7 +71,7 @@ impl Symbols {
     }
 
     /// Normalises a JSON value. Placeholders are numbered in order of first occurrence.
-    pub fn value(&mut self, value: Value) -> Value {
+    pub(crate) fn value(&mut self, value: Value) -> Value {
         self.walk(value, None)
     }
 

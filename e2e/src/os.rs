@@ -55,7 +55,6 @@ pub(crate) fn ignores_hangup() -> Option<bool> {
 }
 
 /// Raises this process's soft limit on open files to its hard limit.
-#[doc(hidden)]
 pub fn raise_open_files_limit() -> io::Result<()> {
     /// macOS reports no hard limit, but can refuse a soft limit above this.
     const MACOS_OPEN_MAX: u64 = 10_240;

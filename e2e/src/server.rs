@@ -73,7 +73,9 @@ impl Launch {
         self
     }
 
-    pub(crate) fn without_flag(mut self, flag: &str) -> Self {
+    /// Removes a default flag, for a test whose own flags conflict with it.
+    #[must_use]
+    pub fn without_flag(mut self, flag: &str) -> Self {
         self.flags.retain(|given| given != flag);
         self
     }
@@ -130,7 +132,7 @@ impl Launch {
     /// # Errors
     ///
     /// [`Error::File`] if it cannot be started.
-    pub fn start_and_kill(&self, after: Duration) -> Result<(), Error> {
+    pub(crate) fn start_and_kill(&self, after: Duration) -> Result<(), Error> {
         let _process = self.spawn(Stdio::null())?;
         std::thread::sleep(after);
         Ok(())
@@ -233,12 +235,5 @@ impl Server {
     #[must_use]
     pub fn log_tail(&self) -> String {
         self.process.log_tail()
-    }
-}
-
-// `Process` kills itself on drop too, but this impl is part of the released API.
-impl Drop for Server {
-    fn drop(&mut self) {
-        self.process.kill();
     }
 }

@@ -27,7 +27,7 @@ fn number(status: &str, line: &str, unit: &str) -> Option<u64> {
 /// # Errors
 ///
 /// If the folder does not exist or cannot be read.
-pub fn folder_bytes(folder: &Path) -> io::Result<u64> {
+pub(crate) fn folder_bytes(folder: &Path) -> io::Result<u64> {
     let mut bytes = 0;
     for entry in std::fs::read_dir(folder)? {
         let entry = entry?;

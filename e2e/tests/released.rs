@@ -36,7 +36,7 @@ struct Released {
     is_encrypted: bool,
 }
 
-const SIMULATED: [Released; 9] = [
+const SIMULATED: [Released; 10] = [
     Released::new("release-0.1.2/simulated", 367, 39),
     Released::new("release-0.1.3/simulated", 422, 42),
     Released::new("release-0.1.4/simulated", 420, 42),
@@ -46,8 +46,9 @@ const SIMULATED: [Released; 9] = [
     Released::new("release-0.1.8/simulated", 424, 42),
     Released::new("release-0.1.9/simulated", 420, 42),
     Released::new("release-0.1.10/simulated", 425, 42),
+    Released::new("release-0.1.11/simulated", 419, 42),
 ];
-const ON_SLED: [Released; 29] = [
+const ON_SLED: [Released; 32] = [
     Released::new("release-0.1.0", 267, 15),
     Released::new("release-0.1.1", 255, 17),
     Released::new("release-0.1.2", 254, 17),
@@ -68,6 +69,8 @@ const ON_SLED: [Released; 29] = [
     Released::new("release-0.1.9/encrypted", 256, 17).encrypted(),
     Released::new("release-0.1.10", 257, 17),
     Released::new("release-0.1.10/encrypted", 257, 17).encrypted(),
+    Released::new("release-0.1.11", 256, 17),
+    Released::new("release-0.1.11/encrypted", 256, 17).encrypted(),
     SIMULATED[0],
     SIMULATED[1],
     SIMULATED[2],
@@ -77,6 +80,7 @@ const ON_SLED: [Released; 29] = [
     SIMULATED[6],
     SIMULATED[7],
     SIMULATED[8],
+    SIMULATED[9],
 ];
 
 impl Released {
@@ -234,6 +238,21 @@ fn a_released_store_that_was_copied_over_an_older_copy_opens_whole() {
     released.assert_served(&launch.start().unwrap());
 }
 
+#[test]
+fn the_released_store_of_a_killed_server_opens_whole_beside_its_marker() {
+    let released = Released::new("release-0.1.11/killed", 256, 17);
+    let files = [&STORE[..], &PKI, &["data/objects/in-use.b2d07cdbc21f6760"]].concat();
+    let directory = tempfile::tempdir().unwrap();
+    let launch = released.launch(directory.path(), &files);
+    released.assert_stored(&launch);
+
+    let server = launch.start().unwrap();
+    released.assert_served(&server);
+    released.assert_token_is_valid(&server);
+    drop(server);
+    released.assert_same_responses(&launch.start().unwrap());
+}
+
 fn exported_keys(export: &str) -> BTreeSet<String> {
     let records = export.lines().skip(1).map(|line| serde_json::from_str::<Value>(line).unwrap());
     records.map(|record| record["key"].as_str().unwrap().to_owned()).collect()
@@ -258,8 +277,22 @@ fn assert_export_imports_whole(released: &Released) {
     let directory = tempfile::tempdir().unwrap();
     let launch = released.launch(directory.path(), &["export.jsonl"]);
     storage(&launch, &["import", "-f", "export.jsonl"]);
-    released.assert_stored(&launch);
+    assert!(storage(&launch, &["check"]).ends_with("nothing is broken\n"));
+    // The header differs, because an import raises the store's revision.
+    let export = String::from_utf8(released.file("export.jsonl")).unwrap();
+    assert!(storage(&launch, &["export"]).lines().skip(1).eq(export.lines().skip(1)));
     released.assert_served(&launch.start().unwrap());
+}
+
+/// Up to version 0.1.10 the tip was never synced, so a power failure can leave it empty.
+#[test]
+fn a_released_store_opens_whole_with_an_empty_tip() {
+    for released in ON_SLED.iter().filter(|released| !released.directory.contains('/')) {
+        let directory = tempfile::tempdir().unwrap();
+        let launch = released.launch(directory.path(), &STORE);
+        fs::write(directory.path().join("data/objects/tip"), "").unwrap();
+        released.assert_stored(&launch);
+    }
 }
 
 #[test]
@@ -339,6 +372,7 @@ fn every_released_command_has_its_flags() {
         include_str!("../data/release-0.1.8/flags.txt"),
         include_str!("../data/release-0.1.9/flags.txt"),
         include_str!("../data/release-0.1.10/flags.txt"),
+        include_str!("../data/release-0.1.11/flags.txt"),
     ];
 
     let mut commands = BTreeMap::<&str, BTreeSet<&str>>::new();
@@ -370,7 +404,7 @@ mod etcd {
 
     use super::*;
 
-    const ON_ETCD: [Released; 19] = [
+    const ON_ETCD: [Released; 21] = [
         Released::new("release-0.1.1/etcd", 259, 17),
         Released::new("release-0.1.2/etcd", 260, 17),
         Released::new("release-0.1.2/etcd-encrypted", 260, 17).encrypted(),
@@ -391,8 +425,10 @@ mod etcd {
         Released::new("release-0.1.9/etcd-encrypted", 270, 18).encrypted(),
         Released::new("release-0.1.10/etcd", 272, 18),
         Released::new("release-0.1.10/etcd-encrypted", 270, 18).encrypted(),
+        Released::new("release-0.1.11/etcd", 267, 18),
+        Released::new("release-0.1.11/etcd-encrypted", 267, 18).encrypted(),
     ];
-    const IN_CLUSTER_MODE: [Released; 7] = [
+    const IN_CLUSTER_MODE: [Released; 8] = [
         Released::new("release-0.1.4/etcd-cluster", 270, 26),
         Released::new("release-0.1.5/etcd-cluster", 280, 26),
         Released::new("release-0.1.6/etcd-cluster", 278, 26),
@@ -400,6 +436,7 @@ mod etcd {
         Released::new("release-0.1.8/etcd-cluster", 279, 26),
         Released::new("release-0.1.9/etcd-cluster", 274, 26),
         Released::new("release-0.1.10/etcd-cluster", 271, 26),
+        Released::new("release-0.1.11/etcd-cluster", 267, 26),
     ];
 
     /// Starts an etcd from the released snapshot. Returns the process and its client URL.

@@ -5,6 +5,7 @@ use std::sync::{Arc, LazyLock};
 use api::decode::{decode_value, parse_json};
 use api::schema::TypeDef;
 use api::time::Timestamp;
+use features::Release;
 use openapi::recorded;
 use serde_json::Value;
 
@@ -26,7 +27,8 @@ pub struct Kind {
 static KINDS: LazyLock<Vec<Kind>> = LazyLock::new(|| {
     let versions = recorded::group_versions().iter();
     let kinds = versions.flat_map(|version| {
-        let stored = version.resources().into_iter().filter(|kind| kind.storage.is_some());
+        let stored =
+            version.resources(Release::default()).into_iter().filter(|kind| kind.storage.is_some());
         stored.map(move |kind| (version.group_version(), kind))
     });
     kinds

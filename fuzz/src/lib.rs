@@ -2,8 +2,6 @@
 //!
 //! A target is a file in `targets`; `fuzz/run` builds and runs them.
 
-#![allow(deprecated, reason = "tests may assume the default Kubernetes version")]
-
 pub mod kinds;
 pub mod seeds;
 pub mod targets;

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use tokio::sync::mpsc;
 
-use crate::internal::SharedChange;
+use crate::mvcc::SharedChange;
 
 /// A boxed future, so that [`Backend`] can be a trait object.
 pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
@@ -161,7 +161,6 @@ pub struct Fence {
 /// it. The commit only checks that key, whereas a commit with a [`Fence`] also writes the fence's
 /// key.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Guard {
     /// The key, which need not exist.
     pub key: Key,
@@ -175,6 +174,38 @@ impl Guard {
     pub fn new(key: Key, seen: Revision) -> Self {
         Self { key, seen }
     }
+}
+
+/// A change with the options of its commit. `change.into()` has none.
+///
+/// Only a store that replicas share checks the fence and the guard. To exclude writers in the same
+/// process, the caller must hold a lock.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Commit {
+    /// The change.
+    pub change: Change,
+    /// Fails with [`Error::Conflict`] if another replica has committed with this fence after
+    /// [`Fence::seen`].
+    pub fence: Option<Fence>,
+    /// Fails with [`Error::Conflict`] if the guard's key was written after [`Guard::seen`].
+    pub guard: Option<Guard>,
+    /// The space that the change may use. etcd reserves none.
+    pub space: SpaceClass,
+}
+
+impl From<Change> for Commit {
+    fn from(change: Change) -> Self {
+        Self { change, fence: None, guard: None, space: SpaceClass::Usual }
+    }
+}
+
+/// Whether a write may use the space that the store reserves for deleting objects when it is full.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum SpaceClass {
+    /// The write fails with [`Error::NoSpace`] if the store is full.
+    Usual,
+    /// The write may use the reserved space too, for example to remove a finalizer.
+    Reserve,
 }
 
 /// The result of a successful change.
@@ -258,12 +289,31 @@ pub enum Error {
     /// reloading. A change that was in flight may or may not be stored.
     #[error("the store is read-only: {0}")]
     ReadOnly(String),
+    /// etcd is unavailable, and has certainly not made the change, so it is safe to send again.
+    #[error("the store is read-only: {0}; the change was not made")]
+    NotMade(String),
+    /// The store cannot be opened, because etcd cannot be reached now. Another attempt may succeed.
+    #[error("{0}")]
+    Unreachable(String),
+    /// The store cannot be opened, because another program uses its etcd prefix.
+    #[error("{0}: choose another with --etcd-prefix")]
+    Foreign(ForeignData),
     /// The store's files or contents are not usable, such as a value that cannot be decrypted.
     #[error("{0}")]
     Corrupt(String),
     /// The store was closed.
     #[error("the store is closed")]
     Closed,
+}
+
+/// An etcd prefix that contains keys written by another program.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error(
+    "the etcd prefix {prefix} holds data that this server did not write, such as kube-apiserver's, \
+     and is left untouched"
+)]
+pub struct ForeignData {
+    pub(crate) prefix: String,
 }
 
 /// The size and health of a store.
@@ -298,8 +348,7 @@ pub enum WatchEnd {
 }
 
 /// The size of a watch's event buffer.
-#[doc(hidden)]
-pub const WATCH_EVENTS_MAX: usize = 8192;
+pub(crate) const WATCH_EVENTS_MAX: usize = 8192;
 
 /// A stream of all events under one prefix, in order.
 #[derive(Debug)]
@@ -365,7 +414,6 @@ pub trait Backend: Send + Sync + fmt::Debug + 'static {
     ) -> BoxFuture<'a, Result<Snapshot<Vec<KeyValue>>, Error>>;
 
     /// Counts the keys under `prefix` at `revision`, starting at the key `from` (inclusive).
-    #[doc(hidden)]
     fn count_keys<'a>(
         &'a self,
         prefix: &'a str,
@@ -380,20 +428,18 @@ pub trait Backend: Send + Sync + fmt::Debug + 'static {
 
     /// Returns the change made to a key at a revision, without copying its values out of the store.
     /// Returns `None` if the change is compacted, or if the store cannot share its values.
-    #[doc(hidden)]
     fn shared_change(&self, _key: &Key, _revision: Revision) -> Option<SharedChange> {
         None
     }
 
     /// Checks whether etcd would accept a request of this many bytes (see its
     /// `--max-request-bytes`). The check does not modify any data.
-    #[doc(hidden)]
     fn takes_request_of(&self, _bytes: usize) -> BoxFuture<'_, Result<bool, Error>> {
         Box::pin(std::future::ready(Ok(true)))
     }
 
-    /// Applies a change if its precondition holds.
-    fn commit(&self, change: Change) -> BoxFuture<'_, Result<Committed, Error>>;
+    /// Applies a change if its preconditions hold.
+    fn commit(&self, commit: Commit) -> BoxFuture<'_, Result<Committed, Error>>;
 
     /// Watches the keys that start with `prefix` for changes after a revision, which may be in the
     /// future.
@@ -433,31 +479,5 @@ pub trait Backend: Send + Sync + fmt::Debug + 'static {
     /// acknowledged, and every queued change whose caller has stopped waiting.
     fn catch_up(&self) -> BoxFuture<'_, Result<(), Error>> {
         Box::pin(std::future::ready(Ok(())))
-    }
-
-    /// Like [`Self::commit`], but fails with [`Error::Conflict`] if another replica has committed
-    /// with this fence after [`Fence::seen`]. Within one process the caller must hold a lock
-    /// instead.
-    fn commit_fenced(
-        &self,
-        change: Change,
-        _fence: Fence,
-    ) -> BoxFuture<'_, Result<Committed, Error>> {
-        self.commit(change)
-    }
-
-    /// Like [`Self::commit_fenced`], but also fails with [`Error::Conflict`] if the guard's key was
-    /// written after `guard.seen`. Only a store shared between replicas checks the guard. To
-    /// exclude writers in the same process, the caller must hold a lock.
-    fn commit_guarded(
-        &self,
-        change: Change,
-        fence: Option<Fence>,
-        _guard: Guard,
-    ) -> BoxFuture<'_, Result<Committed, Error>> {
-        match fence {
-            Some(fence) => self.commit_fenced(change, fence),
-            None => self.commit(change),
-        }
     }
 }

@@ -48,7 +48,7 @@ async fn compact(backend: &Weak<dyn Backend>, up_to: Revision) -> Option<Revisio
     let current = backend.status().revision;
     match backend.compact(up_to).await {
         Ok(()) => Some(current),
-        Err(error @ (Error::ReadOnly(_) | Error::Closed)) => {
+        Err(error @ (Error::ReadOnly(_) | Error::NotMade(_) | Error::Closed)) => {
             tracing::error!(%error, "the store is no longer compacted");
             None
         }
@@ -70,7 +70,7 @@ pub(crate) async fn write_compaction_mark(
         Some(marked) => Change::Update { key, value, expected: marked.modified },
         None => Change::Create { key, value },
     };
-    backend.commit(change).await.map(|_| ())
+    backend.commit(change.into()).await.map(|_| ())
 }
 
 #[cfg(test)]
@@ -88,11 +88,11 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn states_are_readable_for_at_least_one_interval_and_at_most_two() {
-        let store: Arc<dyn Backend> = Arc::new(Memory::new());
+        let store: Arc<dyn Backend> = Arc::new(Memory::default());
         tokio::spawn(compact_each(INTERVAL, &store));
         tokio::time::sleep(Duration::from_secs(1)).await;
-        let first = store.commit(create("/a", "1")).await.unwrap().revision;
-        let second = store.commit(update("/a", "2", first)).await.unwrap().revision;
+        let first = store.commit(create("/a", "1").into()).await.unwrap().revision;
+        let second = store.commit(update("/a", "2", first).into()).await.unwrap().revision;
         tokio::time::sleep(INTERVAL).await;
         assert!(readable(&*store, first).await);
         tokio::time::sleep(INTERVAL).await;
@@ -103,8 +103,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn an_idle_store_is_compacted_too() {
-        let store: Arc<dyn Backend> = Arc::new(Memory::new());
-        let last = store.commit(create("/a", "1")).await.unwrap().revision;
+        let store: Arc<dyn Backend> = Arc::new(Memory::default());
+        let last = store.commit(create("/a", "1").into()).await.unwrap().revision;
         tokio::spawn(compact_each(INTERVAL, &store));
         tokio::time::sleep(INTERVAL + Duration::from_secs(1)).await;
         assert!(readable(&*store, last).await);
@@ -116,16 +116,16 @@ mod tests {
     #[tokio::test]
     async fn a_store_that_rejects_the_mark_is_still_compacted() {
         let options = crate::Options { value_bytes_max: 0, ..crate::Options::default() };
-        let store: Arc<dyn Backend> = Arc::new(Memory::with_options(options));
-        let first = store.commit(create("/a", "")).await.unwrap().revision;
-        let last = store.commit(update("/a", "", first)).await.unwrap().revision;
+        let store: Arc<dyn Backend> = Arc::new(Memory::new(options));
+        let first = store.commit(create("/a", "").into()).await.unwrap().revision;
+        let last = store.commit(update("/a", "", first).into()).await.unwrap().revision;
         assert_eq!(compact(&Arc::downgrade(&store), last).await, Some(last));
         assert!(!readable(&*store, first).await);
     }
 
     #[tokio::test(start_paused = true)]
     async fn compaction_ends_when_the_store_is_dropped() {
-        let store: Arc<dyn Backend> = Arc::new(Memory::new());
+        let store: Arc<dyn Backend> = Arc::new(Memory::default());
         let compaction = tokio::spawn(compact_each(INTERVAL, &store));
         assert_eq!(Arc::strong_count(&store), 1);
         drop(store);

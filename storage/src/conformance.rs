@@ -52,26 +52,29 @@ pub(crate) fn delete(key: &str, expected: Revision) -> Change {
 }
 
 async fn changes_fail_unless_their_precondition_holds(store: &dyn Backend) {
-    let created = store.commit(create("/a", "1")).await.unwrap();
-    assert!(matches!(store.commit(create("/a", "2")).await, Err(Error::KeyExists(_))));
+    let created = store.commit(create("/a", "1").into()).await.unwrap();
+    assert!(matches!(store.commit(create("/a", "2").into()).await, Err(Error::KeyExists(_))));
     let wrong = Revision(created.revision.0 + 5);
-    assert!(matches!(store.commit(update("/a", "2", wrong)).await, Err(Error::Conflict(_))));
-    assert_eq!(store.commit(update("/b", "2", wrong)).await, Err(Error::KeyNotFound));
-    let updated = store.commit(update("/a", "2", created.revision)).await.unwrap();
+    assert!(matches!(store.commit(update("/a", "2", wrong).into()).await, Err(Error::Conflict(_))));
+    assert_eq!(store.commit(update("/b", "2", wrong).into()).await, Err(Error::KeyNotFound));
+    let updated = store.commit(update("/a", "2", created.revision).into()).await.unwrap();
     assert_eq!(updated.previous.unwrap().value, "1");
-    assert!(matches!(store.commit(delete("/a", created.revision)).await, Err(Error::Conflict(_))));
-    store.commit(delete("/a", updated.revision)).await.unwrap();
+    assert!(matches!(
+        store.commit(delete("/a", created.revision).into()).await,
+        Err(Error::Conflict(_))
+    ));
+    store.commit(delete("/a", updated.revision).into()).await.unwrap();
     let read = store.get(&Key::new("/a"), At::Latest).await.unwrap();
     assert_eq!(read.value, None);
 }
 
 async fn keys_are_counted_as_of_a_revision(store: &dyn Backend) {
-    let first = store.commit(create("/x/b", "1")).await.unwrap().revision;
+    let first = store.commit(create("/x/b", "1").into()).await.unwrap().revision;
     for key in ["/w/a", "/x/a", "/x/c", "/y/a"] {
-        store.commit(create(key, "1")).await.unwrap();
+        store.commit(create(key, "1").into()).await.unwrap();
     }
     let full = store.status().revision;
-    let last = store.commit(delete("/x/b", first)).await.unwrap().revision;
+    let last = store.commit(delete("/x/b", first).into()).await.unwrap().revision;
     for (from, revision, count) in
         [("", first, 1), ("", full, 3), ("/x/b", full, 2), ("/x/b", last, 1)]
     {
@@ -80,17 +83,17 @@ async fn keys_are_counted_as_of_a_revision(store: &dyn Backend) {
 }
 
 async fn revisions_grow_by_one(store: &dyn Backend) {
-    let first = store.commit(create("/a", "1")).await.unwrap().revision;
+    let first = store.commit(create("/a", "1").into()).await.unwrap().revision;
     assert_eq!(first, Revision(2));
-    let second = store.commit(update("/a", "2", first)).await.unwrap().revision;
-    let third = store.commit(delete("/a", second)).await.unwrap().revision;
+    let second = store.commit(update("/a", "2", first).into()).await.unwrap().revision;
+    let third = store.commit(delete("/a", second).into()).await.unwrap().revision;
     assert_eq!((second, third), (Revision(3), Revision(4)));
     assert_eq!(store.status().revision, third);
 }
 
 async fn the_past_can_be_read_until_it_is_compacted(store: &dyn Backend) {
-    let first = store.commit(create("/a", "1")).await.unwrap().revision;
-    let second = store.commit(update("/a", "2", first)).await.unwrap().revision;
+    let first = store.commit(create("/a", "1").into()).await.unwrap().revision;
+    let second = store.commit(update("/a", "2", first).into()).await.unwrap().revision;
     let past = store.get(&Key::new("/a"), At::Exact(first)).await.unwrap();
     assert_eq!(past.value.unwrap().value, "1");
     store.compact(second).await.unwrap();
@@ -104,9 +107,9 @@ async fn the_past_can_be_read_until_it_is_compacted(store: &dyn Backend) {
 
 async fn pages_come_in_order(store: &dyn Backend) {
     for name in ["c", "a", "b", "d"] {
-        store.commit(create(&format!("/x/{name}"), name)).await.unwrap();
+        store.commit(create(&format!("/x/{name}"), name).into()).await.unwrap();
     }
-    store.commit(create("/y/a", "other")).await.unwrap();
+    store.commit(create("/y/a", "other").into()).await.unwrap();
     let page = Page { from: Some("/x/b".to_owned()), limit: Some(2) };
     let read = store.range("/x/", At::Latest, page).await.unwrap();
     let names: Vec<_> = read.value.iter().map(|kv| kv.key.as_str()).collect();
@@ -117,10 +120,10 @@ async fn pages_come_in_order(store: &dyn Backend) {
 
 async fn watches_see_every_change_once_and_in_order(store: &dyn Backend) {
     let mut watch = store.watch("/x/", store.status().revision).unwrap();
-    let created = store.commit(create("/x/a", "1")).await.unwrap().revision;
-    store.commit(create("/y/a", "other")).await.unwrap();
-    let updated = store.commit(update("/x/a", "2", created)).await.unwrap().revision;
-    let deleted = store.commit(delete("/x/a", updated)).await.unwrap().revision;
+    let created = store.commit(create("/x/a", "1").into()).await.unwrap().revision;
+    store.commit(create("/y/a", "other").into()).await.unwrap();
+    let updated = store.commit(update("/x/a", "2", created).into()).await.unwrap().revision;
+    let deleted = store.commit(delete("/x/a", updated).into()).await.unwrap().revision;
     for (revision, kind) in
         [(created, EventKind::Put), (updated, EventKind::Put), (deleted, EventKind::Delete)]
     {
@@ -130,8 +133,8 @@ async fn watches_see_every_change_once_and_in_order(store: &dyn Backend) {
 }
 
 async fn watches_resume_from_any_kept_revision(store: &dyn Backend) {
-    let first = store.commit(create("/x/a", "1")).await.unwrap().revision;
-    let second = store.commit(update("/x/a", "2", first)).await.unwrap().revision;
+    let first = store.commit(create("/x/a", "1").into()).await.unwrap().revision;
+    let second = store.commit(update("/x/a", "2", first).into()).await.unwrap().revision;
     let event = store.watch("/x/", first).unwrap().next().await.unwrap();
     assert_eq!(event.revision(), second);
     assert_eq!(event.previous.as_ref().unwrap().value, "1");
@@ -143,28 +146,28 @@ async fn watches_resume_from_any_kept_revision(store: &dyn Backend) {
 async fn watches_may_start_in_the_future(store: &dyn Backend) {
     let mut watch = store.watch("/", Revision(3)).unwrap();
     for key in ["/a", "/b", "/c"] {
-        store.commit(create(key, "1")).await.unwrap();
+        store.commit(create(key, "1").into()).await.unwrap();
     }
     assert_eq!(watch.next().await.unwrap().revision(), Revision(4));
 }
 
 async fn deletions_have_revisions_of_their_own(store: &dyn Backend) {
-    let created = store.commit(create("/a", "1")).await.unwrap().revision;
-    let deleted = store.commit(delete("/a", created)).await.unwrap();
+    let created = store.commit(create("/a", "1").into()).await.unwrap().revision;
+    let deleted = store.commit(delete("/a", created).into()).await.unwrap();
     assert!(deleted.revision > created);
     let event = store.watch("/", created).unwrap().next().await.unwrap();
     assert_eq!((event.kind, event.revision()), (EventKind::Delete, deleted.revision));
     assert_eq!((event.current.created, &event.current.value[..]), (created, b"1".as_slice()));
-    let again = store.commit(create("/a", "2")).await.unwrap();
+    let again = store.commit(create("/a", "2").into()).await.unwrap();
     assert_eq!(again.previous, None);
     let read = store.get(&Key::new("/a"), At::Latest).await.unwrap().value.unwrap();
     assert_eq!((read.created, read.modified), (again.revision, again.revision));
 }
 
 async fn compaction_keeps_current_values(store: &dyn Backend) {
-    let kept = store.commit(create("/kept", "1")).await.unwrap().revision;
-    let gone = store.commit(create("/gone", "1")).await.unwrap().revision;
-    let deleted = store.commit(delete("/gone", gone)).await.unwrap().revision;
+    let kept = store.commit(create("/kept", "1").into()).await.unwrap().revision;
+    let gone = store.commit(create("/gone", "1").into()).await.unwrap().revision;
+    let deleted = store.commit(delete("/gone", gone).into()).await.unwrap().revision;
     let future = store.compact(deleted.next()).await;
     assert_eq!(future, Err(Error::FutureRevision { current: deleted }));
     let full = store.status().bytes;
@@ -187,7 +190,7 @@ async fn unread_watches_end_without_blocking_others(store: Arc<dyn Backend>) {
         for number in 0..TOGETHER {
             let store = Arc::clone(&store);
             let change = create(&format!("/{round}/{number}"), "1");
-            writers.spawn(async move { store.commit(change).await.unwrap() });
+            writers.spawn(async move { store.commit(change.into()).await.unwrap() });
         }
         for _ in 0..TOGETHER {
             quick.next().await.unwrap();
@@ -202,7 +205,7 @@ async fn unread_watches_end_without_blocking_others(store: Arc<dyn Backend>) {
 
 async fn watches_end_when_the_store_is_dropped(store: Arc<dyn Backend>) {
     let mut watch = store.watch("/", Revision::FIRST).unwrap();
-    store.commit(create("/a", "1")).await.unwrap();
+    store.commit(create("/a", "1").into()).await.unwrap();
     drop(store);
     assert_eq!(watch.next().await.unwrap().revision(), Revision(2));
     assert_eq!(watch.next().await.unwrap_err(), WatchEnd::Closed);
@@ -216,7 +219,7 @@ async fn every_watch_sees_one_order_under_concurrent_writers(store: Arc<dyn Back
         let store = Arc::clone(&store);
         writers.spawn(async move {
             for number in 0..CHANGES {
-                store.commit(create(&format!("/{writer}/{number}"), "1")).await.unwrap();
+                store.commit(create(&format!("/{writer}/{number}"), "1").into()).await.unwrap();
             }
         });
     }
@@ -236,7 +239,7 @@ async fn every_watch_sees_one_order_under_concurrent_writers(store: Arc<dyn Back
 async fn concurrent_writers_never_lose_a_change(store: Arc<dyn Backend>) {
     const WRITERS: u64 = 8;
     const CHANGES: u64 = 25;
-    store.commit(create("/counter", "0")).await.unwrap();
+    store.commit(create("/counter", "0").into()).await.unwrap();
     let mut tasks = tokio::task::JoinSet::new();
     for _ in 0..WRITERS {
         let store = Arc::clone(&store);
@@ -259,7 +262,7 @@ async fn increment(store: &dyn Backend) {
         let read = store.get(&Key::new("/counter"), At::Latest).await.unwrap().value.unwrap();
         let number: u64 = std::str::from_utf8(&read.value).unwrap().parse().unwrap();
         let change = update("/counter", &(number + 1).to_string(), read.modified);
-        match store.commit(change).await {
+        match store.commit(change.into()).await {
             Ok(_) => return,
             Err(Error::Conflict(_)) => {}
             Err(error) => panic!("{error}"),
@@ -271,7 +274,7 @@ async fn a_cancelled_change_is_atomic(store: &dyn Backend) {
     for number in 0..20 {
         let change = create(&format!("/dropped/{number}"), "value");
         let polled = number % 2 == 0;
-        let mut commit = store.commit(change);
+        let mut commit = store.commit(change.into());
         if polled {
             let mut context = Context::from_waker(Waker::noop());
             // The change may or may not have completed.
@@ -280,7 +283,7 @@ async fn a_cancelled_change_is_atomic(store: &dyn Backend) {
         drop(commit);
     }
     // Once this change is committed, each earlier one has either happened or never will.
-    store.commit(create("/last", "1")).await.unwrap();
+    store.commit(create("/last", "1").into()).await.unwrap();
     let read = store.range("/dropped/", At::Latest, Page::default()).await.unwrap();
     assert!(read.value.iter().all(|kv| kv.value == "value"));
     assert_eq!(store.status().keys, read.value.len() + 1);
@@ -292,7 +295,7 @@ mod tests {
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
     async fn memory_conforms() {
-        run(async || Arc::new(crate::memory::Memory::new()) as _).await;
+        run(async || Arc::new(crate::memory::Memory::default()) as _).await;
     }
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
@@ -302,7 +305,7 @@ mod tests {
         run(async || {
             number += 1;
             let path = directory.path().join(number.to_string());
-            Arc::new(crate::sled::Sled::open(&path, crate::sled::Options::default()).unwrap()) as _
+            Arc::new(crate::sled::Sled::open(&path, crate::Options::default()).unwrap()) as _
         })
         .await;
     }

@@ -16,15 +16,15 @@ use parking_lot::{Mutex, RwLock, RwLockWriteGuard};
 use tuning::Tunable;
 
 use self::diff_worker::DiffWorker;
+use crate::Options;
 use crate::backend::{
-    At, BoxFuture, Change, Committed, Error, Event, Fence, Key, KeyValue, Page, Revision, Snapshot,
-    Status, WATCH_EVENTS_MAX, Watch,
+    At, BoxFuture, Change, Committed, Error, Event, Key, KeyValue, Page, Revision, Snapshot,
+    SpaceClass, Status, WATCH_EVENTS_MAX, Watch,
 };
 use crate::failure::ReadOnlyCause;
 use crate::mvcc::shared_change::{SharedChange, SharedVersion};
 use crate::mvcc::{Index, rebuild_values, stored_bytes};
 use crate::queue::EventSender;
-use crate::registry::Options;
 
 pub(crate) const RELOADING: &str = "its history has changed, and it is being read again";
 
@@ -41,20 +41,6 @@ const TRIM_DIVISOR: u64 = 256;
 
 /// How many keys or changes are visited before the lock is released.
 const STEP: Tunable = Tunable::new(512);
-
-/// Whether a write may use the space that the store reserves for deleting objects when it is full.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum SpaceClass {
-    Usual,
-    /// The write may use the reserved space too, for example to remove a finalizer.
-    Reserve,
-}
-
-impl From<Fence> for SpaceClass {
-    fn from(fence: Fence) -> Self {
-        if fence == crate::internal::RESERVE { Self::Reserve } else { Self::Usual }
-    }
-}
 
 /// The index, its watchers, and the store's health.
 #[derive(Debug)]

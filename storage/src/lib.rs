@@ -8,27 +8,24 @@
 pub mod backend;
 pub mod cache;
 mod compaction;
-mod compressed;
+pub mod compressed;
 #[cfg(test)]
 mod conformance;
 mod engine;
 pub mod etcd;
 mod failure;
 pub mod fault;
-#[doc(hidden)]
-pub mod internal;
 pub mod memory;
-#[doc(hidden)]
 pub mod mvcc;
+mod options;
 mod os;
 mod queue;
-mod registry;
 pub mod sled;
 pub mod transformed;
 
 pub use backend::{
-    At, Backend, Change, Committed, Error, Event, EventKind, Fence, Guard, Key, KeyValue, Page,
-    Revision, Snapshot, Status, Watch, WatchEnd,
+    At, Backend, Change, Commit, Committed, Error, Event, EventKind, Fence, ForeignData, Guard,
+    Key, KeyValue, Page, Revision, Snapshot, SpaceClass, Status, Watch, WatchEnd,
 };
 pub use compaction::{COMPACTION_INTERVAL, compact_each};
-pub use registry::{BackendKind, Options, open, open_with_faults};
+pub use options::Options;

@@ -4,14 +4,13 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
+use crate::Options;
 use crate::backend::{
-    At, Backend, BoxFuture, Change, Committed, Error, Fence, Key, KeyValue, Page, Revision,
-    Snapshot, Status, Watch,
+    At, Backend, BoxFuture, Change, Commit, Committed, Error, Key, KeyValue, Page, Revision,
+    Snapshot, SpaceClass, Status, Watch,
 };
-use crate::engine::{SpaceClass, StoreEngine};
-use crate::internal::SharedChange;
-use crate::mvcc::Index;
-use crate::registry::Options;
+use crate::engine::StoreEngine;
+use crate::mvcc::{Index, SharedChange};
 
 /// A store that is lost when the process ends.
 #[derive(Debug)]
@@ -22,19 +21,20 @@ pub struct Memory {
 }
 
 impl Memory {
-    /// An empty store with the default limits.
-    #[must_use]
-    pub fn new() -> Self {
-        Self::with_options(Options::default())
-    }
-
     /// An empty store with the given limits.
     #[must_use]
-    pub fn with_options(options: Options) -> Self {
+    pub fn new(options: Options) -> Self {
         Self::from_index(Index::default(), options)
     }
 
-    pub(crate) fn from_index(index: Index, options: Options) -> Self {
+    /// A store with these entries and their revisions, and without a limit on its size.
+    #[must_use]
+    pub fn restore(stored: Snapshot<Vec<KeyValue>>) -> Self {
+        let options = Options { total_bytes_max: u64::MAX, ..Options::default() };
+        Self::from_index(Index::restore(stored.revision, stored.value), options)
+    }
+
+    fn from_index(index: Index, options: Options) -> Self {
         Self { engine: Arc::new(StoreEngine::new(index, options)), writing: Mutex::new(()) }
     }
 
@@ -47,7 +47,7 @@ impl Memory {
 
 impl Default for Memory {
     fn default() -> Self {
-        Self::new()
+        Self::new(Options::default())
     }
 }
 
@@ -88,16 +88,8 @@ impl Backend for Memory {
         Box::pin(std::future::ready(self.engine.range(prefix, at, &page)))
     }
 
-    fn commit(&self, change: Change) -> BoxFuture<'_, Result<Committed, Error>> {
-        Box::pin(async move { self.apply(&change, SpaceClass::Usual) })
-    }
-
-    fn commit_fenced(
-        &self,
-        change: Change,
-        fence: Fence,
-    ) -> BoxFuture<'_, Result<Committed, Error>> {
-        Box::pin(async move { self.apply(&change, fence.into()) })
+    fn commit(&self, commit: Commit) -> BoxFuture<'_, Result<Committed, Error>> {
+        Box::pin(async move { self.apply(&commit.change, commit.space) })
     }
 
     fn watch(&self, prefix: &str, after: Revision) -> Result<Watch, Error> {

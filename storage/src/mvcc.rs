@@ -7,15 +7,16 @@ pub(crate) mod shared_change;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Bound;
-use std::sync::Arc;
 
 use bytes::Bytes;
 
 use self::content::VersionValue;
-use self::shared_change::{SharedChange, SharedVersion};
+use self::shared_change::SharedVersion;
 use crate::backend::{
     At, Change, Committed, Error, Event, EventKind, Key, KeyValue, Page, Revision, Snapshot,
 };
+
+pub use self::shared_change::SharedChange;
 
 /// One version of a key; a deletion has no value.
 #[derive(Debug, Clone)]
@@ -281,17 +282,6 @@ impl Index {
             counted.value += usize::from(known > 0 && versions[known - 1].value.is_some());
         }
         Ok(keys.next().map(|(key, _)| key.clone()))
-    }
-
-    /// The events after a revision, for the keys that start with `prefix`.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Compacted`] if the revision is compacted.
-    pub fn events_after(&self, prefix: &str, after: Revision) -> Result<Vec<Arc<Event>>, Error> {
-        let mut events = Vec::new();
-        self.events_step(prefix, after, usize::MAX, &mut events)?;
-        Ok(events.iter().map(|change| Arc::new(change.event())).collect())
     }
 
     /// Scans the next `changes_max` changes, and adds those under the prefix to `events`. Returns

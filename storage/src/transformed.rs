@@ -11,11 +11,11 @@ use tokio::sync::mpsc;
 use tuning::Tunable;
 
 use crate::backend::{
-    At, Backend, BoxFuture, Change, Committed, Error, Event, Fence, Guard, Key, KeyValue, Page,
-    Revision, Snapshot, Status, Watch, WatchEnd,
+    At, Backend, BoxFuture, Change, Commit, Committed, Error, Event, Key, KeyValue, Page, Revision,
+    Snapshot, Status, Watch, WatchEnd,
 };
 use crate::failure::ReadOnlyCause;
-use crate::internal::SharedChange;
+use crate::mvcc::SharedChange;
 
 /// The number of events that are decoded ahead of a watcher. The inner watch buffers the rest.
 const READ_AHEAD: Tunable = Tunable::new(64);
@@ -38,7 +38,6 @@ pub trait Transformer: Send + Sync + fmt::Debug + 'static {
     fn is_stale(&self, key: &Key, stored: &Bytes) -> bool;
 
     /// Whether every stored form that differs from its value begins with `k8s:enc:`.
-    #[doc(hidden)]
     fn marks_transformed_values(&self) -> bool {
         false
     }
@@ -204,30 +203,9 @@ impl Backend for Transformed {
         self.inner.takes_request_of(bytes)
     }
 
-    fn commit(&self, change: Change) -> BoxFuture<'_, Result<Committed, Error>> {
-        let committing = self.to_stored_form(change).map(|change| self.inner.commit(change));
-        Box::pin(async move { self.decode_commit_result(committing?.await) })
-    }
-
-    fn commit_fenced(
-        &self,
-        change: Change,
-        fence: Fence,
-    ) -> BoxFuture<'_, Result<Committed, Error>> {
-        let committing =
-            self.to_stored_form(change).map(|change| self.inner.commit_fenced(change, fence));
-        Box::pin(async move { self.decode_commit_result(committing?.await) })
-    }
-
-    fn commit_guarded(
-        &self,
-        change: Change,
-        fence: Option<Fence>,
-        guard: Guard,
-    ) -> BoxFuture<'_, Result<Committed, Error>> {
-        let committing = self
-            .to_stored_form(change)
-            .map(|change| self.inner.commit_guarded(change, fence, guard));
+    fn commit(&self, commit: Commit) -> BoxFuture<'_, Result<Committed, Error>> {
+        let stored = self.to_stored_form(commit.change);
+        let committing = stored.map(|change| self.inner.commit(Commit { change, ..commit }));
         Box::pin(async move { self.decode_commit_result(committing?.await) })
     }
 
@@ -314,6 +292,7 @@ mod tests {
     use crate::backend::WATCH_EVENTS_MAX;
     use crate::conformance::{create, update};
     use crate::memory::Memory;
+    use crate::{Fence, Guard};
 
     /// A test transformer that prefixes values with `+`. Reading a value with any other prefix
     /// fails until the flag is set.
@@ -338,12 +317,12 @@ mod tests {
     #[tokio::test]
     async fn a_watch_forwards_every_event_and_the_end_reason_of_the_inner_watch() {
         let store =
-            Transformed::new(Arc::new(Memory::new()), Arc::new(PrefixTransformer::default()));
+            Transformed::new(Arc::new(Memory::default()), Arc::new(PrefixTransformer::default()));
         let mut slow = store.watch("", Revision::FIRST).unwrap();
         for number in 0..WATCH_EVENTS_MAX + 2 * READ_AHEAD.get() {
-            store.commit(create(&format!("/{number}"), "1")).await.unwrap();
+            store.commit(create(&format!("/{number}"), "1").into()).await.unwrap();
         }
-        let taken = store.commit(create("/0", "2")).await;
+        let taken = store.commit(create("/0", "2").into()).await;
         assert!(matches!(taken, Err(Error::KeyExists(found)) if found.value == "1"));
         let mut last = Revision::FIRST;
         while let Ok(event) = slow.next().await {
@@ -359,7 +338,7 @@ mod tests {
     #[test]
     fn a_conflict_without_a_value_stays_a_conflict() {
         let store =
-            Transformed::new(Arc::new(Memory::new()), Arc::new(PrefixTransformer::default()));
+            Transformed::new(Arc::new(Memory::default()), Arc::new(PrefixTransformer::default()));
         let (created, modified) = Default::default();
         let fenced = KeyValue { key: Key::new("/a"), value: Bytes::new(), created, modified };
         let conflict = Err(Error::Conflict(Box::new(fenced)));
@@ -369,7 +348,7 @@ mod tests {
     #[test]
     fn a_conflict_with_an_unreadable_value_makes_the_store_unavailable() {
         let store =
-            Transformed::new(Arc::new(Memory::new()), Arc::new(PrefixTransformer::default()));
+            Transformed::new(Arc::new(Memory::default()), Arc::new(PrefixTransformer::default()));
         let (created, modified) = Default::default();
         let found = KeyValue { key: Key::new("/a"), value: "-1".into(), created, modified };
         let outcome = store.decode_commit_result(Err(Error::Conflict(Box::new(found))));
@@ -378,29 +357,32 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn an_unreadable_old_value_fails_its_list_and_stops_no_write() {
-        let inner = Arc::new(Memory::new());
-        let old = inner.commit(create("/a", "-1")).await.unwrap().revision;
+        let inner = Arc::new(Memory::default());
+        let old = inner.commit(create("/a", "-1").into()).await.unwrap().revision;
         let store = Transformed::new(inner, Arc::new(PrefixTransformer::default()));
-        let current = store.commit(update("/a", "2", old)).await.unwrap().revision;
+        let current = store.commit(update("/a", "2", old).into()).await.unwrap().revision;
         let listed = store.range("", At::Exact(old), Page::default()).await;
         assert_eq!(listed, Err(Error::Corrupt("unknown".into())));
-        store.commit(update("/a", "3", current)).await.unwrap();
+        store.commit(update("/a", "3", current).into()).await.unwrap();
     }
 
     #[tokio::test(start_paused = true)]
     async fn an_unreadable_value_stops_reads_writes_and_watches_until_it_can_be_read() {
-        let inner = Arc::new(Memory::new());
+        let inner = Arc::new(Memory::default());
         let signed = Arc::new(PrefixTransformer::default());
         let store = Transformed::new(Arc::clone(&inner) as _, Arc::clone(&signed) as _);
         let mut watch = store.watch("", Revision::FIRST).unwrap();
         let mut failing = store.failing();
         assert!(tokio::time::timeout(RETRY, &mut failing).await.is_err());
-        inner.commit(create("/a", "-1")).await.unwrap();
+        inner.commit(create("/a", "-1").into()).await.unwrap();
         tokio::time::timeout(RETRY / 2, failing).await.unwrap();
-        inner.commit(create("/b", "+2")).await.unwrap();
+        inner.commit(create("/b", "+2").into()).await.unwrap();
         assert!(tokio::time::timeout(RETRY * 3, watch.next()).await.is_err());
         assert!(store.range("", At::Latest, Page::default()).await.is_err());
-        assert_eq!(store.commit(create("/c", "3")).await, Err(Error::ReadOnly("unknown".into())));
+        assert_eq!(
+            store.commit(create("/c", "3").into()).await,
+            Err(Error::ReadOnly("unknown".into()))
+        );
         assert!(store.status().failure.is_some() && store.catch_up().await.is_err());
 
         signed.0.store(true, Ordering::Relaxed);
@@ -408,11 +390,14 @@ mod tests {
             assert_eq!(watch.next().await.unwrap().current.value, expected);
         }
         store
-            .commit_fenced(create("/c", "3"), Fence { name: "a", seen: Revision::FIRST })
+            .commit(Commit {
+                fence: Some(Fence { name: "a", seen: Revision::FIRST }),
+                ..create("/c", "3").into()
+            })
             .await
             .unwrap();
         let guard = Guard::new(Key::new("/a"), Revision::FIRST);
-        store.commit_guarded(create("/d", "3"), None, guard).await.unwrap();
+        store.commit(Commit { guard: Some(guard), ..create("/d", "3").into() }).await.unwrap();
         for key in ["/c", "/d"].map(Key::new) {
             assert_eq!(inner.get(&key, At::Latest).await.unwrap().value.unwrap().value, "+3");
         }

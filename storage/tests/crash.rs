@@ -12,7 +12,8 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
 
-use storage::{At, Backend, BackendKind, Change, Key, KeyValue, Options, Page, Revision};
+use storage::sled::Sled;
+use storage::{At, Backend, Change, Key, KeyValue, Options, Page, Revision};
 
 const CHILD: &str = "the_child_writes_until_it_is_killed";
 const DIRECTORY: &str = "STORAGE_CRASH_DIRECTORY";
@@ -22,7 +23,7 @@ const WRITERS: u64 = 4;
 const KEYS_OF_A_WRITER: u64 = 3;
 
 fn open(directory: &Path) -> Arc<dyn Backend> {
-    storage::open(BackendKind::Sled, directory, Options::default()).unwrap()
+    Arc::new(Sled::open(directory, Options::default()).unwrap())
 }
 
 fn key(writer: u64, step: u64) -> Key {
@@ -71,7 +72,7 @@ async fn write(store: Arc<dyn Backend>, writer: u64, first_step: u64) {
         let current = store.get(&key, At::Latest).await.unwrap().value;
         let change = change(key, step, current.as_ref());
         let what = if change.value().is_some() { "put" } else { "gone" };
-        let revision = store.commit(change).await.unwrap().revision;
+        let revision = store.commit(change.into()).await.unwrap().revision;
         let line = format!("ack {revision} {writer} {step} {what}\n");
         std::io::stdout().lock().write_all(line.as_bytes()).unwrap();
         if step % 40 == 3 {

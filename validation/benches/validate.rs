@@ -7,7 +7,8 @@ use api::flowcontrol::v1::FlowSchema;
 use api::schema::Described;
 use criterion::{Criterion, criterion_group, criterion_main};
 use serde_json::{Value, json};
-use validation::flowcontrol::{Gates, validate_create, validate_update};
+use validation::flowcontrol::{Context, FlowControlKind, Gates};
+use validation::lifecycle::Silent;
 
 const RULES: usize = 20;
 
@@ -64,12 +65,13 @@ fn flow_schema(precedence: i32) -> Value {
 fn benchmark(criterion: &mut Criterion) {
     let object = flow_schema(500);
     let old = flow_schema(501);
-    let gates = Gates::default();
+    let Some(kind) = FlowSchema::type_def().map(|it| FlowControlKind::new(it)) else { return };
+    let context = Context { gates: Gates::default(), observer: &Silent };
     criterion.bench_function("create a FlowSchema with 20 rules", |bencher| {
-        bencher.iter(|| validate_create("FlowSchema", black_box(&object), gates));
+        bencher.iter(|| kind.create(black_box(&object), context));
     });
     criterion.bench_function("update a FlowSchema with 20 rules", |bencher| {
-        bencher.iter(|| validate_update("FlowSchema", black_box(&object), &old, gates));
+        bencher.iter(|| kind.update(black_box(&object), &old, "", context));
     });
 }
 

@@ -67,8 +67,7 @@ pub fn dns_subdomain(text: &str, unit: Unit) -> Vec<String> {
 
 /// Checks a DNS-1123 subdomain, allowing uppercase letters.
 #[must_use]
-#[doc(hidden)]
-pub fn dns_subdomain_caseless(text: &str) -> Vec<String> {
+pub(crate) fn dns_subdomain_caseless(text: &str) -> Vec<String> {
     let mut messages: Vec<String> =
         Unit::Bytes.length_error(text, SUBDOMAIN_BYTES_MAX).into_iter().collect();
     if !is_subdomain(&text.to_lowercase()) {
@@ -129,8 +128,7 @@ pub fn qualified_name(text: &str) -> Vec<String> {
 
 /// Checks a label key that must have a prefix.
 #[must_use]
-#[doc(hidden)]
-pub fn prefixed_qualified_name(text: &str) -> Vec<String> {
+pub(crate) fn prefixed_qualified_name(text: &str) -> Vec<String> {
     let messages = qualified_name(text);
     if messages.is_empty() && !text.contains('/') {
         return vec!["must include a prefix (e.g. 'example.com/key')".to_owned()];
@@ -202,8 +200,7 @@ pub fn path_segment(text: &str) -> Vec<String> {
 
 /// Checks that a `generateName` prefix can start a URL path segment.
 #[must_use]
-#[doc(hidden)]
-pub fn path_segment_prefix(text: &str) -> Vec<String> {
+pub(crate) fn path_segment_prefix(text: &str) -> Vec<String> {
     ['/', '%']
         .into_iter()
         .filter(|character| text.contains(*character))
@@ -269,7 +266,8 @@ static CLASSES: [u8; 256] = {
 };
 
 /// Checks the characters of a status condition's `reason`. Its length is not checked.
-pub(crate) fn condition_reason(text: &str) -> Vec<String> {
+#[must_use]
+pub fn condition_reason(text: &str) -> Vec<String> {
     const RULE: &str = "a condition reason must start with alphabetic character, optionally \
         followed by a string of alphanumeric characters or '_,:', and must end with an alphanumeric \
         character or '_' (e.g. 'my_name',  or 'MY_NAME',  or 'MyName',  or 'ReasonA,ReasonB',  or \

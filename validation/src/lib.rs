@@ -1,5 +1,14 @@
-//! Validation of API objects: field errors, string formats, object metadata, validation tags, and
-//! the flow control kinds.
+//! Validates Rust structs by their validation tags, as Kubernetes validates its own types.
+//!
+//! | to | use |
+//! |---|---|
+//! | put tags on a struct | the derive [`api::Schema`] |
+//! | compile the tags, and check a create or an update | [`rules::Validator`], [`rules::Request`] |
+//! | add functions and tags of your own | [`rules::CustomRules`], [`rules::CustomTag`] |
+//! | read or make errors | [`field::Error`], [`field::ErrorList`], [`field::PathRef`] |
+//!
+//! `examples/own_type.rs` is a whole program. The other modules hold the server's rules for string
+//! formats, object metadata and the flow control kinds, and change with it.
 //!
 //! There are two styles of validation, as in Kubernetes. *Handwritten* rules are ordinary
 //! functions. *Declarative* rules are *validation tags* on a type's fields, such as
@@ -17,46 +26,14 @@ pub mod lifecycle;
 pub mod object_meta;
 pub mod rules;
 pub mod text;
-mod value_checks;
+pub mod value_checks;
 mod view;
-
-/// Internal API for the other crates in this workspace, with no stability guarantee.
-#[doc(hidden)]
-pub mod internal {
-    pub use validation_tags::{Format, info};
-
-    pub use crate::flowcontrol::kind::FlowControlKind;
-    pub use crate::flowcontrol::tag::ApfTag;
-    pub use crate::value_checks::{at_least, label, one_of, subdomain};
-
-    /// Checks the characters of a status condition's `reason`, and returns the error messages. Its
-    /// length is not checked.
-    #[must_use]
-    pub fn condition_reason(text: &str) -> Vec<String> {
-        crate::format::condition_reason(text)
-    }
-
-    /// The requirements of a label selector, in the order in which they are written.
-    ///
-    /// # Errors
-    ///
-    /// Returns the same error message as kube-apiserver if the selector is invalid.
-    pub fn label_requirements(selector: &str) -> Result<Vec<api::selector::Requirement>, String> {
-        crate::label_selector::requirements(selector)
-    }
-
-    /// Returns the rejected value as it appears in the error message.
-    #[must_use]
-    pub fn shown_text(value: &crate::field::Shown) -> &str {
-        value.text()
-    }
-}
 
 /// Runs the examples in the guides as doctests.
 #[cfg(doctest)]
 #[doc = include_str!("../../docs/development/adding-a-validation-rule.md")]
 #[doc = include_str!("../../docs/development/adding-a-validation-tag.md")]
-pub struct Documentation;
+pub(crate) struct Documentation;
 
 /// Checks that a validation tag on a field of the wrong type is a compile error. The tests in
 /// `api-derive` check the text and position of each such error.

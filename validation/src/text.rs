@@ -1,6 +1,5 @@
 //! Formatting of values in error messages.
 
-pub use api::quote::{go_quote, is_printable};
 use serde::Serialize;
 
 /// Compact JSON with HTML-sensitive characters escaped, as Go's `json.Marshal` writes it.

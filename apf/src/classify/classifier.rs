@@ -9,7 +9,7 @@ use crate::digest::RequestDigest;
 
 /// Finds the first FlowSchema that matches a request, using an index of the rules by subject.
 #[derive(Debug, Default)]
-pub struct Classifier {
+pub(crate) struct Classifier {
     schemas: Vec<Arc<FlowSchema>>,
     subjects: SubjectIndex,
 }
@@ -28,7 +28,7 @@ pub struct Claim {
 impl Classifier {
     /// Indexes `schemas`, which must be in matching order.
     #[must_use]
-    pub fn new(schemas: Vec<Arc<FlowSchema>>) -> Self {
+    pub(crate) fn new(schemas: Vec<Arc<FlowSchema>>) -> Self {
         let mut subjects = SubjectIndex::default();
         for ((position, object), rank) in schemas.iter().cloned().enumerate().zip(0..) {
             subjects.insert(&Arc::new(RankedSchema { rank, position, object }));
@@ -39,13 +39,13 @@ impl Classifier {
     /// Finds the first FlowSchema with a rule that matches the request (kube-apiserver's
     /// `matchesFlowSchema`). A FlowSchema without rules matches nothing.
     #[must_use]
-    pub fn classify(&self, digest: &RequestDigest<'_>) -> Option<Claim> {
+    pub(crate) fn classify(&self, digest: &RequestDigest<'_>) -> Option<Claim> {
         self.subjects.classify(digest)
     }
 
     /// Returns the FlowSchemas, sorted by matching precedence.
     #[must_use]
-    pub fn schemas(&self) -> &[Arc<FlowSchema>] {
+    pub(crate) fn schemas(&self) -> &[Arc<FlowSchema>] {
         &self.schemas
     }
 }

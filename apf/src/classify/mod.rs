@@ -14,7 +14,8 @@ use api::flowcontrol::v1::{
 
 use crate::digest::{RequestDigest, ResourceTarget, Target};
 
-pub use classifier::{Claim, Classifier};
+pub use classifier::Claim;
+pub(crate) use classifier::Classifier;
 pub(crate) use indexed_rule::RankedSchema;
 pub(crate) use router::effective_method;
 pub use router::{Route, Router};
@@ -110,7 +111,7 @@ impl SubjectMatcher {
         matcher.unwrap_or(Self::Nobody)
     }
 
-    /// Whether the subject matches a user (kube-apiserver's `matchesSubject`). [`Classifier`] uses
+    /// Whether the subject matches a user (kube-apiserver's `matchesSubject`). `Classifier` uses
     /// an index instead of calling this for each subject.
     #[must_use]
     pub fn matches(&self, user_name: &str, groups: &[String]) -> bool {

@@ -9,7 +9,7 @@ use crate::shuffle_shard::{Dealer, DealerError};
 /// The name of the exempt level and of its FlowSchema.
 pub const EXEMPT: &str = "exempt";
 /// The name of the level and FlowSchema for requests that no other FlowSchema matches.
-pub const CATCH_ALL: &str = "catch-all";
+pub(crate) const CATCH_ALL: &str = "catch-all";
 
 /// The parsed spec of a priority level.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -19,7 +19,6 @@ pub struct Limits {
 
 /// Returns the sum of `nominalConcurrencyShares` over all given levels.
 #[must_use]
-#[doc(hidden)]
 pub fn share_sum<'a>(specs: impl IntoIterator<Item = &'a LevelSpec>) -> u64 {
     specs.into_iter().map(|spec| u64::from(spec.nominal_concurrency_shares)).sum()
 }

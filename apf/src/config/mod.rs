@@ -18,7 +18,8 @@ use features::Release;
 
 use crate::bootstrap;
 
-pub use level::{BrokenLevel, CATCH_ALL, EXEMPT, LevelKind, LevelSpec, LimitResponse, Queuing};
+pub(crate) use level::CATCH_ALL;
+pub use level::{BrokenLevel, EXEMPT, LevelKind, LevelSpec, LimitResponse, Queuing};
 pub use limits::{Limits, share_sum};
 
 /// A priority level of the active configuration.
@@ -64,7 +65,7 @@ pub struct Digested {
 /// Built-in replacements for missing mandatory FlowSchemas. They have no UID.
 static FALLBACK_SCHEMAS: LazyLock<BTreeMap<&str, Arc<FlowSchema>>> = LazyLock::new(|| {
     // The mandatory FlowSchemas are the same in every supported Kubernetes version.
-    let objects = bootstrap::flow_schemas_in(Release::LATEST).filter(|object| object.mandatory);
+    let objects = bootstrap::flow_schemas(Release::LATEST).filter(|object| object.mandatory);
     objects.map(|object| (object.name, Arc::new(object.build()))).collect()
 });
 

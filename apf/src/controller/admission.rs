@@ -148,7 +148,7 @@ impl FlowController {
             objects: &*self.options.objects,
             interested_watches: &|target| self.watches.interested_watches(target),
         };
-        let estimated = estimator.estimate_in(self.release, &request.digest.target, request.query);
+        let estimated = estimator.estimate(self.release, &request.digest.target, request.query);
         let observer = schema.flow.observer();
         if let Some(watches) = estimated.watch_count {
             observer.watches_counted(watches);

@@ -40,6 +40,7 @@ use crate::seating::Seating;
 use crate::watch_tracker::{WatchRegistration, WatchTracker};
 
 pub use self::admission::{Admitted, Rejected, Request};
+pub use self::incremental::IncrementalConfig;
 pub use self::occupation::NotOccupied;
 pub use self::reconfigure::LevelLimits;
 pub use self::snapshot::{Classification, Precedent};

@@ -123,15 +123,6 @@ pub struct Precedent {
     pub(super) route: Route,
 }
 
-impl Precedent {
-    /// Whether both requests matched the same FlowSchema, with no configuration change in between.
-    /// Their flows may differ.
-    #[must_use]
-    pub const fn is_classified_as(&self, other: &Self) -> bool {
-        self.generation == other.generation && self.route.position == other.route.position
-    }
-}
-
 impl ActiveConfig {
     pub(super) fn new(
         schemas: Vec<Arc<FlowSchema>>,
@@ -235,7 +226,6 @@ impl Classification {
 
     /// Whether a burst of cheap requests must be able to reach the priority level's limit. That holds
     /// for every limited level, except the built-in ones that queue and have many seats.
-    #[doc(hidden)]
     #[must_use]
     pub const fn is_level_tight(&self) -> bool {
         self.is_level_tight

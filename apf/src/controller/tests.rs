@@ -1,5 +1,3 @@
-#![expect(deprecated, reason = "tests may assume the default Kubernetes version")]
-
 use std::future::Future;
 use std::pin::pin;
 use std::sync::Arc;
@@ -23,7 +21,9 @@ use crate::test_support::{
 
 fn controller_with_bootstrap_objects(options: Options) -> FlowController {
     let controller = FlowController::new(options, &SystemClock);
-    let schemas = bootstrap::flow_schemas().map(|object| Arc::new(object.build())).collect();
+    let schemas = bootstrap::flow_schemas(Release::default())
+        .map(|object| Arc::new(object.build()))
+        .collect();
     let levels = bootstrap::priority_levels().map(|object| Arc::new(object.build())).collect();
     let updates = controller.digest(schemas, levels);
     assert_eq!(updates.len(), 11);
@@ -69,7 +69,9 @@ fn a_built_in_level_is_tight_once_its_spec_is_edited() {
         let edited = levels.iter_mut().find(|it| it.metadata.name == "global-default").unwrap();
         let response = &mut edited.spec.limited.as_mut().unwrap().limit_response;
         response.queuing.as_mut().unwrap().queue_length_limit = queue_length_limit;
-        let schemas = bootstrap::flow_schemas().map(|schema| Arc::new(schema.build())).collect();
+        let schemas = bootstrap::flow_schemas(Release::default())
+            .map(|schema| Arc::new(schema.build()))
+            .collect();
         let _updates = controller.digest(schemas, levels.into_iter().map(Arc::new).collect());
 
         let classification = controller.classify(&digest).unwrap();

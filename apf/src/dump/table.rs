@@ -7,7 +7,6 @@ const PADDING: usize = 1;
 /// Renders `rows`, of which the first is the header. Every cell except the last of its row is
 /// followed by a comma and padded to the column width.
 #[must_use]
-#[doc(hidden)]
 pub fn render(rows: &[Vec<String>]) -> String {
     let columns = rows.iter().map(Vec::len).max().unwrap_or_default();
     let widths: Vec<usize> = (0..columns)

@@ -19,7 +19,7 @@ use crate::seat_seconds::SeatSeconds;
 pub use query::{ListQuery, UndecodableQuery};
 
 /// The execution time assumed for a request until its actual time is known.
-pub const ESTIMATED_SERVICE_DURATION: Duration = Duration::from_millis(3);
+pub(crate) const ESTIMATED_SERVICE_DURATION: Duration = Duration::from_millis(3);
 
 /// The estimated cost of a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -70,7 +70,7 @@ pub trait ObjectStatisticsSource: Send + Sync + 'static {
 
 /// Reports every resource's statistics as unknown, for a server that does not collect them.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct NoObjectStatistics;
+pub(crate) struct NoObjectStatistics;
 
 impl ObjectStatisticsSource for NoObjectStatistics {
     fn object_statistics(&self, _api_group: &str, _resource: &str) -> ObjectStatistics {
@@ -133,7 +133,7 @@ impl WorkEstimate {
 
     /// The work done after the response is sent: the final seats times the additional latency.
     #[must_use]
-    pub fn final_work(&self) -> SeatSeconds {
+    pub(crate) fn final_work(&self) -> SeatSeconds {
         if self.additional_latency.is_zero() {
             return SeatSeconds::ZERO;
         }
@@ -142,7 +142,7 @@ impl WorkEstimate {
 
     /// The total work, assuming that execution takes [`ESTIMATED_SERVICE_DURATION`].
     #[must_use]
-    pub fn total_work(&self) -> SeatSeconds {
+    pub(crate) fn total_work(&self) -> SeatSeconds {
         SeatSeconds::estimated(self.initial_seats).plus(self.final_work())
     }
 }
@@ -150,7 +150,7 @@ impl WorkEstimate {
 impl Estimator<'_> {
     /// Estimates the work of a request. `query` is its raw query string.
     #[must_use]
-    pub fn estimate_in(&self, release: Release, target: &Target<'_>, query: &str) -> Estimated {
+    pub fn estimate(&self, release: Release, target: &Target<'_>, query: &str) -> Estimated {
         let (work, watch_count) = match target {
             Target::NonResource { .. } => (WorkEstimate::ONE_SEAT, None),
             Target::Resource(resource) => match resource.verb {

@@ -62,7 +62,7 @@ impl ListQuery {
     /// Whether the estimate assumes that a watch starts with events for the existing objects:
     /// `sendInitialEvents` is true, or `resourceVersion` is empty or `0`.
     #[must_use]
-    pub fn watch_sends_initial_events(&self) -> bool {
+    pub(crate) fn watch_sends_initial_events(&self) -> bool {
         self.send_initial_events || matches!(self.resource_version.as_str(), "" | "0")
     }
 }

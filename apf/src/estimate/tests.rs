@@ -1,5 +1,3 @@
-#![expect(deprecated, reason = "tests may assume the default Kubernetes version")]
-
 use super::*;
 use crate::test_support::{Json, load_test_vectors};
 
@@ -54,7 +52,7 @@ impl RecordedCase<'_> {
             objects: &FixedStatistics(self.statistics()),
             interested_watches: &|_| self.number("interestedWatches"),
         };
-        estimator.estimate(&Target::Resource(target), text("query")).work
+        estimator.estimate(Release::default(), &Target::Resource(target), text("query")).work
     }
 }
 

@@ -47,7 +47,7 @@ impl Seats {
 
     /// Whether the seats have not been released yet.
     #[must_use]
-    pub const fn are_held(&self) -> bool {
+    pub(crate) const fn are_held(&self) -> bool {
         self.held.is_some()
     }
 }

@@ -1,5 +1,3 @@
-#![expect(deprecated, reason = "tests may assume the default Kubernetes version")]
-
 use super::*;
 use crate::test_support::{Json, load_test_vectors, strings};
 
@@ -13,7 +11,9 @@ fn bucket_bounds(kind: Kind) -> Json {
 fn type_of(metric: &Metric) -> &'static str {
     match metric.kind {
         Kind::TimingHistogram(_) => "timing_histogram",
-        Kind::Counter | Kind::Gauge | Kind::Histogram(_) => metric.exposed_type(),
+        Kind::Counter => "counter",
+        Kind::Gauge => "gauge",
+        Kind::Histogram(_) => "histogram",
     }
 }
 

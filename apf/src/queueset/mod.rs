@@ -183,7 +183,7 @@ impl<T> QueueSet<T> {
 
     /// Returns the data that the caller attached to a request, and the number of seats that the
     /// request needs.
-    pub fn data_and_seats(&self, id: RequestId) -> Option<(&T, u64)> {
+    pub(crate) fn data_and_seats(&self, id: RequestId) -> Option<(&T, u64)> {
         self.requests.get(id).map(|request| (&request.data, request.work.max_seats()))
     }
 

@@ -33,7 +33,7 @@ impl<T> QueueSet<T> {
     /// The last configured queue length limit times the configured number of queues, each taken as
     /// at least 1. The utilization metric divides the number of waiting requests by this.
     #[must_use]
-    pub fn waiting_capacity(&self) -> u64 {
+    pub(crate) fn waiting_capacity(&self) -> u64 {
         self.queue_length_limit.max(1) * (self.configured_queue_count() as u64).max(1)
     }
 }

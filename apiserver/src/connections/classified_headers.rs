@@ -12,7 +12,7 @@ pub(crate) const NOT_CACHED: HeaderValue = HeaderValue::from_static("no-cache, p
 
 /// The UIDs of a request's FlowSchema and priority level, as header values.
 #[derive(Debug)]
-pub struct ClassifiedHeaders([Option<HeaderValue>; 2]);
+pub(crate) struct ClassifiedHeaders([Option<HeaderValue>; 2]);
 
 impl ClassifiedHeaders {
     pub(crate) fn of(classification: &Classification) -> Self {

@@ -25,7 +25,7 @@ const NEVER: i64 = i64::MIN;
 
 /// A certificate that a client presented in the handshake.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ClientCertificate {
+pub(crate) struct ClientCertificate {
     /// The identity in the certificate.
     pub holder: Holder,
     /// Whether it was valid for client authentication under the client CA at the handshake.
@@ -71,7 +71,7 @@ impl ClientCertificate {
     /// Returns the identity, and whether it is trusted at the given time. This can change on an
     /// open connection, because the certificate can expire or its CA can be removed.
     #[must_use]
-    pub fn at(&self, now_unix_seconds: i64) -> PeerCertificate<'_> {
+    pub(crate) fn at(&self, now_unix_seconds: i64) -> PeerCertificate<'_> {
         let [is_client, is_front_proxy] =
             self.validity.expiry_times().map(|end| now_unix_seconds <= end);
         PeerCertificate { holder: &self.holder, is_client, is_front_proxy }

@@ -4,21 +4,22 @@ use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use relay::internal::keep_alive;
+use relay::socket::keep_alive;
 use settings::config::Bounds;
+use system::shutdown::Shutdown;
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::sync::watch;
 use tokio_util::task::TaskTracker;
 
 use super::limiter::ConnectionLimiter;
 use super::serve::{RequestHandler, serve};
-use super::{ConnectionThreads, ServerTls, Shutdown, limits, plain_http};
+use super::{ConnectionThreads, ServerTls, limits, plain_http};
 
 /// How long a connection is idle before TCP keep-alive probes begin, as in kube-apiserver.
 const KEEP_ALIVE_IDLE: Duration = Duration::from_secs(180);
 
 /// A bound socket with its TLS configuration and limits.
-pub struct TlsListener {
+pub(crate) struct TlsListener {
     socket: TcpListener,
     tls: watch::Sender<ServerTls>,
     pub(super) limiter: ConnectionLimiter,
@@ -28,12 +29,12 @@ pub struct TlsListener {
 
 /// Replaces the TLS configuration of a running [`TlsListener`].
 #[derive(Clone)]
-pub struct TlsReloader(watch::Sender<ServerTls>);
+pub(crate) struct TlsReloader(watch::Sender<ServerTls>);
 
 impl TlsReloader {
     /// Uses `tls` for new connections. If the CAs changed, the certificates of open connections are
     /// verified again.
-    pub fn replace(&self, tls: ServerTls) {
+    pub(crate) fn replace(&self, tls: ServerTls) {
         self.0.send_if_modified(|current| !std::mem::replace(current, tls).has_same_cas(current));
     }
 }
@@ -44,7 +45,7 @@ impl TlsListener {
     /// # Errors
     ///
     /// The OS error, such as a port in use.
-    pub fn bind(address: SocketAddr, tls: ServerTls) -> io::Result<Self> {
+    pub(crate) fn bind(address: SocketAddr, tls: ServerTls) -> io::Result<Self> {
         let socket = if address.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
         // Lets a restarted server bind while its old connections are in TIME_WAIT.
         socket.set_reuseaddr(true)?;
@@ -61,7 +62,7 @@ impl TlsListener {
 
     /// Replaces the default connection limits.
     #[must_use]
-    pub fn with_bounds(mut self, bounds: Bounds) -> Self {
+    pub(crate) fn with_bounds(mut self, bounds: Bounds) -> Self {
         self.limiter = ConnectionLimiter::from_bounds(bounds);
         self.streams_max = bounds.streams_max;
         self
@@ -69,7 +70,7 @@ impl TlsListener {
 
     /// Serves connections on these threads instead of the caller's.
     #[must_use]
-    pub fn with_workers(self, workers: ConnectionThreads) -> Self {
+    pub(crate) fn with_workers(self, workers: ConnectionThreads) -> Self {
         Self { workers, ..self }
     }
 
@@ -78,18 +79,18 @@ impl TlsListener {
     /// # Errors
     ///
     /// The OS error.
-    pub fn local_address(&self) -> io::Result<SocketAddr> {
+    pub(crate) fn local_address(&self) -> io::Result<SocketAddr> {
         self.socket.local_addr()
     }
 
     /// A handle for reloading certificates while the server runs.
     #[must_use]
-    pub fn reloader(&self) -> TlsReloader {
+    pub(crate) fn reloader(&self) -> TlsReloader {
         TlsReloader(self.tls.clone())
     }
 
     /// Accepts connections until shutdown, then drains them.
-    pub async fn run(self, service: impl RequestHandler, shutdown: Shutdown) {
+    pub(crate) async fn run(self, service: impl RequestHandler, shutdown: Shutdown) {
         let connections = TaskTracker::new();
         while let Some(accepted) = shutdown.graceful.run_until_cancelled(self.accept()).await {
             let (stream, peer) = match accepted {

@@ -42,91 +42,78 @@ use stall_timeout::StallTimeout;
 use write_timeout::WriteTimeoutWaiver;
 
 pub(crate) use chunks::{BYTES_IN_A_ROW_MAX, in_chunks};
-pub use client_chain::ClientCertificate;
-pub use listener::{TlsListener, TlsReloader};
-pub use request_body::IncomingBody;
+pub(crate) use client_chain::ClientCertificate;
+pub(crate) use listener::{TlsListener, TlsReloader};
+pub(crate) use request_body::IncomingBody;
 pub(crate) use respond::AbortResponse;
-pub use serve::RequestHandler;
+pub(crate) use serve::RequestHandler;
 pub(crate) use serve::when_woken;
 pub(crate) use stall_timeout::LargeBody;
-pub use system::shutdown::Shutdown;
-pub use tls::{ClientAuthorities, ServerTls, TlsError};
+pub(crate) use tls::{ClientAuthorities, ServerTls, TlsError};
 pub(crate) use unread_watch::WatchBody;
-pub use workers::ConnectionThreads;
-
-// Aliases that keep the names from earlier versions of this crate working.
-#[doc(hidden)]
-pub use self::{
-    ClientAuthorities as Authorities, ConnectionThreads as Workers, IncomingBody as Arriving,
-    RequestHandler as Connection, ServerTls as Tls, TlsListener as Listener,
-    TlsReloader as Reloader,
-};
+pub(crate) use workers::ConnectionThreads;
 
 /// Limits and timeouts of connections.
-pub mod limits {
+pub(crate) mod limits {
     use std::time::Duration;
 
-    pub use settings::config::connections::{
-        CONNECTIONS_MAX, CONNECTIONS_PER_ADDRESS_MAX, STREAMS_MAX,
-    };
+    use settings::config::STREAMS_MAX;
 
     /// How long a TLS handshake may take.
-    pub const HANDSHAKE_MAX: Duration = Duration::from_secs(10);
+    pub(crate) const HANDSHAKE_MAX: Duration = Duration::from_secs(10);
     /// How long a new connection may take to send the complete headers of its first request.
-    pub const HEAD_MAX: Duration = Duration::from_secs(32);
+    pub(crate) const HEAD_MAX: Duration = Duration::from_secs(32);
     /// The timeout for the headers of later HTTP/1 requests, which is kube-apiserver's idle
     /// timeout.
-    pub const IDLE_MAX: Duration = Duration::from_secs(90);
+    pub(crate) const IDLE_MAX: Duration = Duration::from_secs(90);
     /// The buffer limit for request headers. It is below kube-apiserver's 1 MiB, because any
     /// unauthenticated client can make the server buffer this much. No Kubernetes client comes near
     /// it.
-    pub const HEAD_BYTES_MAX: usize = 256 * 1024;
+    pub(crate) const HEAD_BYTES_MAX: usize = 256 * 1024;
     /// The maximum number of bytes of an unread HTTP/1 request body that the server drains in order
     /// to reuse the connection. kube-apiserver has the same limit.
-    pub const UNREAD_BYTES_MAX: u64 = 256 * 1024;
+    pub(crate) const UNREAD_BYTES_MAX: u64 = 256 * 1024;
     /// The timeout for draining an unread HTTP/1 body, after which the connection is closed. It is
     /// also the longest wait for each frame of an HTTP/2 body that is being discarded.
-    pub const UNREAD_MAX: Duration = Duration::from_secs(5);
+    pub(crate) const UNREAD_MAX: Duration = Duration::from_secs(5);
     /// The most headers in an HTTP/1 request. It is high because impersonation sends a header per
     /// group.
-    pub const HEADERS_MAX: usize = 1_000;
+    pub(crate) const HEADERS_MAX: usize = 1_000;
     /// How many streams a client may reset before the server has accepted them. Exceeding this
     /// closes the connection. It is twice the default stream limit, so that a client can cancel
     /// that many concurrent requests twice in a row. If the configured stream limit is higher than
     /// this value, the stream limit is used instead.
-    pub const RESET_STREAMS_MAX: usize = 2 * STREAMS_MAX as usize;
+    pub(crate) const RESET_STREAMS_MAX: usize = 2 * STREAMS_MAX as usize;
     /// How many request body bytes are buffered per HTTP/2 stream. The connection's window allows
     /// this much for every stream. Otherwise requests queued by APF could use it up and starve
     /// running requests.
-    pub const RECEIVE_BYTES_MAX: u32 = 256 * 1024;
+    pub(crate) const RECEIVE_BYTES_MAX: u32 = 256 * 1024;
     /// How many response bytes are buffered per HTTP/2 stream.
-    pub const SEND_BYTES_MAX: usize = 128 * 1024;
+    pub(crate) const SEND_BYTES_MAX: usize = 128 * 1024;
     /// The write timeout: how long a client may go without reading.
-    pub const WRITE_STALL_MAX: Duration = Duration::from_secs(60);
+    pub(crate) const WRITE_STALL_MAX: Duration = Duration::from_secs(60);
     /// The stalled-stream timeout: how long a client may go without reading one HTTP/2 response.
-    pub const ANSWER_STALL_MAX: Duration = Duration::from_secs(60);
+    pub(crate) const ANSWER_STALL_MAX: Duration = Duration::from_secs(60);
     /// How often an idle HTTP/2 connection is pinged.
-    pub const PING_INTERVAL: Duration = Duration::from_secs(30);
+    pub(crate) const PING_INTERVAL: Duration = Duration::from_secs(30);
     /// The timeout for a ping's acknowledgement.
-    pub const PING_TIMEOUT: Duration = Duration::from_secs(15);
+    pub(crate) const PING_TIMEOUT: Duration = Duration::from_secs(15);
     /// How long connections may stay open once shutdown has stopped waiting for running requests.
-    pub const DRAIN_MAX: Duration = Duration::from_secs(1);
+    pub(crate) const DRAIN_MAX: Duration = Duration::from_secs(1);
     /// The listen backlog, unless the OS has a lower limit. When it is full, connection attempts
     /// are dropped, and clients retry only after a second.
-    pub const BACKLOG: u32 = 4096;
+    pub(crate) const BACKLOG: u32 = 4096;
     /// The pause after a failed accept, such as when file descriptors run out.
-    pub const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+    pub(crate) const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 }
 
 /// Information about a connection and its client.
 #[derive(Debug)]
-pub struct ConnectionInfo {
+pub(crate) struct ConnectionInfo {
     /// The client's address.
     pub peer: SocketAddr,
     /// The client's certificate, if it presented one.
     pub certificate: Option<ClientCertificate>,
-    /// Unused. It remains because removing a public field would break the published API.
-    pub last_request: LastRequest,
     /// The user for requests that the server sends to itself, which carry no credentials. `None` on
     /// all other connections.
     pub(crate) own_user: Option<Arc<User>>,
@@ -142,10 +129,6 @@ pub struct ConnectionInfo {
     certified_requests: Arc<()>,
 }
 
-/// An empty placeholder. It remains because structs in the published API have a field of this type.
-#[derive(Debug, Default)]
-pub struct LastRequest(());
-
 /// The task that takes over an upgraded connection.
 struct UpgradeTask(Pin<Box<dyn Future<Output = ()> + Send>>);
 
@@ -158,11 +141,10 @@ impl fmt::Debug for UpgradeTask {
 impl ConnectionInfo {
     /// Describes a new connection from `peer`.
     #[must_use]
-    pub fn new(peer: SocketAddr, certificate: Option<ClientCertificate>) -> Self {
+    pub(crate) fn new(peer: SocketAddr, certificate: Option<ClientCertificate>) -> Self {
         Self {
             peer,
             certificate,
-            last_request: LastRequest(()),
             own_user: None,
             is_loader: false,
             write_timeout_waiver: WriteTimeoutWaiver::default(),
@@ -187,13 +169,13 @@ impl ConnectionInfo {
 
     /// Closes the connection once its in-flight requests complete: `GOAWAY` in HTTP/2, `Connection:
     /// close` in HTTP/1.
-    pub fn close(&self) {
+    pub(crate) fn close(&self) {
         self.closing.cancel();
     }
 
     /// Sets the task to run after a protocol upgrade. It keeps the connection's permit, and is
     /// cancelled when the server stops.
-    pub fn continue_with(&self, next: impl Future<Output = ()> + Send + 'static) {
+    pub(crate) fn continue_with(&self, next: impl Future<Output = ()> + Send + 'static) {
         *self.next.lock() = Some(UpgradeTask(Box::pin(next)));
     }
 

@@ -34,7 +34,7 @@ const DISCARDING_MAX: Duration = Duration::from_secs(30);
 
 /// The body of a request.
 #[derive(Debug)]
-pub struct IncomingBody {
+pub(crate) struct IncomingBody {
     /// The body from the connection; taken on drop, or at the end of an HTTP/1 body.
     incoming: Option<Incoming>,
     /// The body of an in-process request, until it is read.

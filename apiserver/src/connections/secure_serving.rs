@@ -16,24 +16,23 @@ use https::crypto;
 
 /// Builds the TLS configuration from the flags and the loaded certificates.
 pub(crate) fn tls(settings: &Settings, pki: &Pki) -> Result<ServerTls, TlsError> {
-    let config = &settings.config;
     let authorities = ClientAuthorities {
         clients: pki.client_cas(),
         front_proxies: pki.front_proxy_authorities.as_ref(),
     };
-    let provider = if config.bind_address.is_loopback() {
+    let provider = if settings.serving.bind_address.is_loopback() {
         crypto::provider_for_loopback()
     } else {
         crypto::provider()
     };
-    ServerTls::with_provider(
+    ServerTls::new(
         provider,
-        &config.tls_protocol,
+        &settings.serving.tls_protocol,
         &pki.certificate,
         &pki.key,
         authorities,
     )
-    .map(|tls| if settings.serves_http2 { tls } else { tls.without_http2() })
+    .map(|tls| if settings.serving.serves_http2 { tls } else { tls.without_http2() })
 }
 
 /// The CAs that are published for extension API servers.
@@ -71,7 +70,7 @@ impl CertificateFiles {
     fn warn_if_renewal_is_due(&mut self) {
         // TLS uses the machine's clock, even if the server was given another.
         let now = SystemClock.timestamp().unix_seconds();
-        let due = self.pki.renewal_due(&self.settings.config, now);
+        let due = self.pki.renewal_due(&self.settings, now);
         if due != self.warned
             && let Some(due) = due
         {
@@ -122,8 +121,7 @@ fn with_refused_proxy_cas(
     former: &Arc<CaBundle>,
     new: Option<(Pki, ServerTls)>,
 ) -> Option<(Pki, ServerTls, Arc<CaBundle>)> {
-    let withheld =
-        new.as_ref().map_or(&old, |(pki, _)| pki).refused_front_proxy_cas(&settings.config);
+    let withheld = new.as_ref().map_or(&old, |(pki, _)| pki).refused_front_proxy_cas(settings);
     let withheld = withheld.map_or_else(|_| Arc::clone(former), Arc::new);
     match new {
         Some((pki, tls)) => Some((pki, tls, withheld)),
@@ -135,7 +133,6 @@ fn with_refused_proxy_cas(
 /// Reads the files again. Returns the TLS configuration if it has changed, and the error if a file
 /// is invalid.
 fn reload(settings: &Settings, old: &Pki) -> (Option<(Pki, ServerTls)>, Option<String>) {
-    let config = &settings.config;
     let accept = |read: Result<Pki, pki::Error>| {
         let new = read.map_err(|error| error.to_string())?;
         if new == *old {
@@ -144,7 +141,7 @@ fn reload(settings: &Settings, old: &Pki) -> (Option<(Pki, ServerTls)>, Option<S
         let tls = tls(settings, &new).map_err(|error| error.to_string())?;
         Ok::<_, String>(Some((new, tls)))
     };
-    let why = match accept(old.reread(config)) {
+    let why = match accept(old.reread(settings)) {
         Ok(new) => return (new, None),
         Err(why) => why,
     };
@@ -152,7 +149,7 @@ fn reload(settings: &Settings, old: &Pki) -> (Option<(Pki, ServerTls)>, Option<S
     // of a CA from another file.
     let new = PkiFileGroup::ALL.into_iter().fold(None, |new: Option<(Pki, ServerTls)>, part| {
         let base = new.as_ref().map_or(old, |(pki, _)| pki);
-        accept(base.clone().reload_skipping_unsupported_cas(part, config)).ok().flatten().or(new)
+        accept(base.clone().reload_skipping_unsupported_cas(part, settings)).ok().flatten().or(new)
     });
     (new, Some(why))
 }
@@ -162,7 +159,7 @@ mod tests {
     use std::ffi::OsString;
     use std::fs;
 
-    use commands::{Command, parse};
+    use settings::flags::parse_temporary;
 
     use super::*;
 
@@ -175,12 +172,10 @@ mod tests {
         fs::write(&path, &old).unwrap();
         let flags = [("data-dir", data.path()), ("client-ca-file", &path)];
         let flags = flags.map(|(flag, path)| format!("--{flag}={}", path.display()));
-        let arguments = ["apiserver".to_owned()].into_iter().chain(flags).map(OsString::from);
-        let Command::Serve(config) = parse(arguments).unwrap() else { panic!("a subcommand") };
-        let pki = Pki::prepare(&config, None, 1_796_000_000).unwrap();
+        let settings = parse_temporary(flags.map(OsString::from).into()).unwrap();
+        let pki = Pki::prepare_and_save(&settings, &[], 1_796_000_000).unwrap();
         fs::write(&path, &new).unwrap();
         fs::write(&pki.certificate.path, "broken").unwrap();
-        let settings = Settings::from(*config);
         let (reloaded, why) = reload(&settings, &pki);
         let (reloaded, _) = reloaded.unwrap();
         assert!(why.unwrap().ends_with("apiserver.crt: holds no certificate"));
@@ -213,10 +208,8 @@ mod tests {
             ("requestheader-client-ca-file", &proxies),
         ];
         let flags = flags.map(|(flag, path)| format!("--{flag}={}", path.display()));
-        let arguments = ["apiserver".to_owned()].into_iter().chain(flags).map(OsString::from);
-        let Command::Serve(config) = parse(arguments).unwrap() else { panic!("a subcommand") };
-        let mut current = Pki::prepare(&config, None, 1_796_000_000).unwrap();
-        let settings = Settings::from(*config);
+        let settings = parse_temporary(flags.map(OsString::from).into()).unwrap();
+        let mut current = Pki::prepare_and_save(&settings, &[], 1_796_000_000).unwrap();
 
         for (file, written, trusted, has_proxies) in [
             (&clients, format!("{new}{garbage}"), old.as_str(), true),

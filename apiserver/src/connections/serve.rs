@@ -8,7 +8,8 @@ use axum::body::Body;
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use http::{Request, Response};
-use relay::internal::ReadAhead;
+use relay::socket::ReadAhead;
+use system::shutdown::Shutdown;
 use tokio::io::{AsyncBufReadExt as _, AsyncRead, AsyncWrite};
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -16,10 +17,10 @@ use tokio::time::Instant;
 use super::client_chain::ClientChain;
 use super::respond::ConnectionResponder;
 use super::write_timeout::{WriteTimeout, WriteTimeoutWaiver};
-use super::{ConnectionInfo, IncomingBody, ServerTls, Shutdown, limits, protocols};
+use super::{ConnectionInfo, IncomingBody, ServerTls, limits, protocols};
 
 /// The request handler of a connection.
-pub trait RequestHandler: Clone + Send + Sync + 'static {
+pub(crate) trait RequestHandler: Clone + Send + Sync + 'static {
     /// Serves one request.
     fn serve(
         &self,

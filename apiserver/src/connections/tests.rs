@@ -1,8 +1,6 @@
 //! Tests connections from the client's side, over real sockets or over in-memory pipes with tokio's
 //! clock paused.
 
-#![expect(deprecated, reason = "tests may assume the default Kubernetes version")]
-
 mod certificates;
 mod http;
 mod limits;
@@ -22,6 +20,7 @@ use rustls::{ClientConfig, RootCertStore};
 use rustls_pki_types::pem::PemObject as _;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use settings::config::Bounds;
+use system::shutdown::Shutdown;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::sync::Semaphore;
@@ -31,7 +30,7 @@ use tokio_rustls::client::TlsStream;
 
 use super::{
     ClientAuthorities, ConnectionInfo, IncomingBody, LargeBody, RequestHandler, ServerTls,
-    Shutdown, TlsListener,
+    TlsListener,
 };
 use crate::identity::pki::{Authority, Pair, PemFile, Subject};
 
@@ -142,15 +141,12 @@ struct TestPki {
 }
 
 fn new_pki() -> TestPki {
-    let directory = tempfile::tempdir().unwrap();
     let now = jiff::Timestamp::now().as_second().max(NOW);
-    let authority = Authority::load_or_make(directory.path()).unwrap();
-    let issue = |name: &str, subject: &Subject<'_>| {
-        authority.load_or_issue(directory.path(), name, subject, now).unwrap()
-    };
+    let authority = Authority::in_memory().unwrap();
+    let issue = |subject: &Subject<'_>| authority.issue(subject, now).unwrap();
     let server = Subject::Server { names: vec!["localhost".to_owned()], addresses: Vec::new() };
-    let server = issue("server", &server);
-    let client = issue("client", &Subject::Client { user: "alice", groups: &["dev"] });
+    let server = issue(&server);
+    let client = issue(&Subject::Client { user: "alice", groups: &["dev"] });
     TestPki { authority: authority.certificate, server, client }
 }
 

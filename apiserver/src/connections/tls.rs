@@ -4,7 +4,7 @@ use std::fmt;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use https::internal::LogLimit;
+use https::log_limit::LogLimit;
 use rustls::client::danger::HandshakeSignatureValid;
 use rustls::crypto::CryptoProvider;
 use rustls::server::ServerConfig;
@@ -20,7 +20,7 @@ use crate::identity::pki::{self, CaBundle, Certificate, ChainError, PemFile, Usa
 
 /// TLS cannot be set up.
 #[derive(Debug, thiserror::Error)]
-pub enum TlsError {
+pub(crate) enum TlsError {
     /// A file has invalid content.
     #[error("{}: {why}", path.display())]
     Content {
@@ -41,7 +41,7 @@ pub enum TlsError {
 
 /// The CAs that client certificates are verified against. A field that is `None` trusts no CA.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct ClientAuthorities<'a> {
+pub(crate) struct ClientAuthorities<'a> {
     /// The client CA.
     pub clients: Option<&'a PemFile>,
     /// The front proxy (request header) CA.
@@ -50,7 +50,7 @@ pub struct ClientAuthorities<'a> {
 
 /// The serving certificate and the trusted client CAs.
 #[derive(Clone)]
-pub struct ServerTls {
+pub(crate) struct ServerTls {
     acceptor: TlsAcceptor,
     clients: Arc<ClientVerifier>,
     /// Front proxy CAs that are configured, but that a reload refused to trust, for example because
@@ -59,37 +59,20 @@ pub struct ServerTls {
 }
 
 impl ServerTls {
-    /// Like [`Self::speaking`], with the default TLS versions and cipher suites.
-    ///
-    /// # Errors
-    ///
-    /// [`TlsError`], which names the file at fault.
+    /// A configuration with the default TLS versions and cipher suites.
     #[cfg(test)]
     pub(crate) fn try_new(
         certificate: &PemFile,
         key: &PemFile,
         authorities: ClientAuthorities<'_>,
     ) -> Result<Self, TlsError> {
-        Self::speaking(&Protocol::default(), certificate, key, authorities)
+        Self::new(https::crypto::provider(), &Protocol::default(), certificate, key, authorities)
     }
 
     /// Builds a TLS configuration for the TLS versions and cipher suites in `protocol`.
     /// `certificate` holds the serving certificate followed by its chain. Client certificates are
     /// verified against `authorities`.
-    ///
-    /// # Errors
-    ///
-    /// [`TlsError`], which names the file at fault.
-    pub fn speaking(
-        protocol: &Protocol,
-        certificate: &PemFile,
-        key: &PemFile,
-        authorities: ClientAuthorities<'_>,
-    ) -> Result<Self, TlsError> {
-        Self::with_provider(https::crypto::provider(), protocol, certificate, key, authorities)
-    }
-
-    pub(crate) fn with_provider(
+    pub(crate) fn new(
         provider: CryptoProvider,
         protocol: &Protocol,
         certificate: &PemFile,

@@ -29,7 +29,7 @@ const SPARE_THREAD_IDLE_MAX: Duration = Duration::from_millis(20);
 /// The threads that serve connections. They run until the last clone is dropped. The default value
 /// has no threads, and serves connections on the caller's runtime.
 #[derive(Clone, Default)]
-pub struct ConnectionThreads {
+pub(crate) struct ConnectionThreads {
     threads: Arc<[ConnectionThread]>,
     /// While fewer connections than this are open, new connections are served on the caller's
     /// runtime.
@@ -44,7 +44,7 @@ impl ConnectionThreads {
     /// # Errors
     ///
     /// The OS error.
-    pub fn start() -> io::Result<Self> {
+    pub(crate) fn start() -> io::Result<Self> {
         Self::with_thread_count(
             std::thread::available_parallelism().map_or(1, usize::from).min(WORKERS_MAX),
         )

@@ -29,7 +29,7 @@ pub(crate) async fn unpublish_generated_ca(backend: &dyn Backend) -> Result<(), 
         let key = Key::new(PUBLISHED_CAS_KEY);
         let stored = backend.get(&key, At::Latest).await?.value;
         let Some(stored) = stored.filter(|stored| has_ca(&stored.value)) else { return Ok(()) };
-        match backend.commit(Change::Delete { key, expected: stored.modified }).await {
+        match backend.commit(Change::Delete { key, expected: stored.modified }.into()).await {
             // Another replica that is starting has changed the ConfigMap, so read it again.
             Err(storage::Error::Conflict(_) | storage::Error::KeyNotFound) => {}
             deleted => return Ok(deleted.map(drop)?),
@@ -65,7 +65,7 @@ mod tests {
 
     #[tokio::test]
     async fn every_replica_gets_the_keys_that_were_stored_first() {
-        let store = Memory::new();
+        let store = Memory::default();
         let first = keys_with_ca("first");
         for offered in [&first, &keys_with_ca("second")] {
             assert!(store_unless_present(&store, offered).await.unwrap() == first);
@@ -80,11 +80,11 @@ mod tests {
         let both = format!("{operators}{generated}");
 
         for (published, is_deleted) in [(both, true), (operators, false)] {
-            let store = Memory::new();
+            let store = Memory::default();
             store_unless_present(&store, &keys_with_ca(&generated)).await.unwrap();
             let key = Key::new(PUBLISHED_CAS_KEY);
             let value = json!({"data": {"client-ca-file": published}}).to_string().into();
-            store.commit(Change::Create { key: key.clone(), value }).await.unwrap();
+            store.commit(Change::Create { key: key.clone(), value }.into()).await.unwrap();
 
             unpublish_generated_ca(&store).await.unwrap();
             assert_eq!(store.get(&key, At::Latest).await.unwrap().value.is_none(), is_deleted);

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use commands::{Console, Parent, StubDirectoryError, stub_directory};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use settings::config::{EtcdStubFlags, OBJECTS};
-use storage::sled::Sled;
+use storage::sled::{Sled, UnsyncedOpenError};
 
 const NOT_KEPT: &str = "objects will not outlast this API server, and no other shares them";
 
@@ -18,13 +18,24 @@ enum EnvtestStoreError {
     #[error(transparent)]
     Directory(#[from] StubDirectoryError),
     #[error(transparent)]
-    Store(#[from] storage::Error),
+    Store(#[from] UnsyncedOpenError),
 }
 
-/// Opens or creates the store, and returns it with its directory. A failure is only a warning,
-/// because most suites never restart their server.
-pub(super) fn open_or_warn(flags: &EtcdStubFlags) -> Option<(Sled, PathBuf)> {
-    open(flags).inspect_err(warn).ok()
+/// Opens or creates the store, and returns it with its directory. If there is no place for one,
+/// that is only a warning, because most suites never restart their server.
+///
+/// Fails if an existing store does not open, so that a test does not go on without its objects.
+pub(super) fn open_if_possible(
+    flags: &EtcdStubFlags,
+) -> Result<Option<(Sled, PathBuf)>, storage::Error> {
+    match open(flags) {
+        Ok(opened) => Ok(Some(opened)),
+        Err(EnvtestStoreError::Store(UnsyncedOpenError::Store(error))) => Err(error),
+        Err(error) => {
+            warn(&error);
+            Ok(None)
+        }
+    }
 }
 
 fn open(flags: &EtcdStubFlags) -> Result<(Sled, PathBuf), EnvtestStoreError> {
@@ -36,17 +47,10 @@ fn open(flags: &EtcdStubFlags) -> Result<(Sled, PathBuf), EnvtestStoreError> {
 }
 
 fn warn(error: &EnvtestStoreError) {
-    let warning = if matches!(error, EnvtestStoreError::NoStub) {
-        format!(
-            "{NOT_KEPT}: {error}; add --storage-backend=etcd to use a real etcd, or \
-             --storage-backend=memory to hide this warning"
-        )
-    } else {
-        format!(
-            "{NOT_KEPT}, because etcd's --data-dir cannot be used: {error}; to use a real etcd, \
-             set TEST_ASSET_ETCD and add --storage-backend=etcd"
-        )
-    };
+    let warning = format!(
+        "{NOT_KEPT}, because etcd's --data-dir cannot be used: {error}; to use a real etcd, set \
+         TEST_ASSET_ETCD"
+    );
     tracing::warn!("{warning}");
     if let Some(console) = Console::if_hidden(Parent::now()) {
         console.show(&warning);

@@ -8,7 +8,7 @@
 use std::time::Duration;
 
 use api::time::Clock;
-use controllers::internal::EventHistory;
+use controllers::event_expiry::EventHistory;
 use registry::catalog::Catalog;
 use serde_json::{Map, Value, from_value, json};
 use storage::Backend;

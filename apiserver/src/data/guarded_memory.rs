@@ -3,11 +3,10 @@
 use futures_util::future::BoxFuture;
 use storage::memory::Memory;
 use storage::{
-    At, Backend, Change, Committed, Error, Fence, Guard, Key, KeyValue, Page, Revision, Snapshot,
-    Status, Watch,
+    At, Backend, Commit, Committed, Error, Key, KeyValue, Page, Revision, Snapshot, Status, Watch,
 };
 
-/// A store in memory that checks the [`Guard`] of a write, which otherwise only etcd does.
+/// A store in memory that checks the guard of a write, which otherwise only etcd does.
 #[derive(Debug)]
 pub(super) struct GuardedMemory(pub(super) Memory);
 
@@ -29,21 +28,15 @@ impl Backend for GuardedMemory {
         self.0.range(prefix, at, page)
     }
 
-    fn commit(&self, change: Change) -> BoxFuture<'_, Result<Committed, Error>> {
-        self.0.commit(change)
-    }
-
-    fn commit_guarded(
-        &self,
-        change: Change,
-        _: Option<Fence>,
-        guard: Guard,
-    ) -> BoxFuture<'_, Result<Committed, Error>> {
+    fn commit(&self, commit: Commit) -> BoxFuture<'_, Result<Committed, Error>> {
         Box::pin(async move {
-            match self.0.get(&guard.key, At::Latest).await?.value {
-                Some(found) if found.modified > guard.seen => Err(Error::Conflict(found.into())),
-                _ => self.0.commit(change).await,
+            if let Some(guard) = &commit.guard
+                && let Some(found) = self.0.get(&guard.key, At::Latest).await?.value
+                && found.modified > guard.seen
+            {
+                return Err(Error::Conflict(found.into()));
             }
+            self.0.commit(commit).await
         })
     }
 

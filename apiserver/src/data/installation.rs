@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use features::Release;
-use records::layout::{EVENTS_EXPIRE_SINCE, INSTALLATION_KEY, RELEASES};
+use registry::records::layout::{EVENTS_EXPIRE_SINCE, INSTALLATION_KEY, RELEASES};
 use serde_json::{Map, Value};
 use storage::{At, Backend, Change, Key};
 
@@ -141,7 +141,7 @@ pub(crate) async fn update_installation_record(
             Some(stored) => Change::Update { key, value, expected: stored.modified },
             None => Change::Create { key, value },
         };
-        match backend.commit(change).await {
+        match backend.commit(change.into()).await {
             // Another replica that is starting has written the record, so read it again.
             Err(storage::Error::Conflict(_) | storage::Error::KeyExists { .. }) => {}
             recorded => return Ok(recorded.map(drop)?),
@@ -157,8 +157,8 @@ mod tests {
 
     #[tokio::test]
     async fn an_upgrade_is_recorded_only_when_a_new_server_version_first_starts() {
-        let new = Memory::new();
-        let released = Memory::new();
+        let new = Memory::default();
+        let released = Memory::default();
         initialize_store_if_new(&new, 10, Release::LATEST).await.unwrap();
         get_or_create(&released, INSTALLATION_KEY, r#"{"version":"0.1.6"}"#.into()).await.unwrap();
         for now in ["first", "second"] {
@@ -169,8 +169,8 @@ mod tests {
 
     #[tokio::test]
     async fn event_ttls_count_from_the_first_start_of_a_server_that_supports_expiry() {
-        let new = Memory::new();
-        let released = Memory::new();
+        let new = Memory::default();
+        let released = Memory::default();
         initialize_store_if_new(&new, 10, Release::LATEST).await.unwrap();
         get_or_create(&released, INSTALLATION_KEY, r#"{"unixSeconds":10}"#.into()).await.unwrap();
         for now in [20, 30] {
@@ -181,7 +181,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_store_counts_as_simulated_once_it_was_started_with_simulated_nodes() {
-        let store = Memory::new();
+        let store = Memory::default();
         for (simulates, expected) in [(false, false), (false, false), (true, true), (false, true)] {
             assert_eq!(record_node_simulation_flag(&store, simulates).await.unwrap(), expected);
         }

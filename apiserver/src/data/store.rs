@@ -4,15 +4,13 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::{fs, io};
 
-use settings::config::{Config, OBJECTS, Settings};
+use settings::config::{OBJECTS, Settings, Storage};
 use settings::files::outgoing;
-use storage::etcd::Waiting;
+use storage::etcd::{Etcd, EtcdCall, EtcdCalls, Waiting, is_empty_prefix};
 use storage::fault::Faults;
-use storage::internal::{EtcdCall, EtcdCalls, ForeignData, OpenError, StartupReserve};
-use storage::internal::{is_empty_prefix, open_etcd, ownership_hint};
 use storage::memory::Memory;
-use storage::sled::Sled;
-use storage::{Backend, BackendKind, Change, Key};
+use storage::sled::{Sled, StartupReserve, ownership_hint};
+use storage::{Backend, Change, ForeignData, Key};
 use system::output_file;
 use tuning::Tunable;
 
@@ -32,12 +30,14 @@ pub(crate) enum OpenStoreError {
     #[error(transparent)]
     Store(#[from] storage::Error),
     #[error(transparent)]
-    Etcd(#[from] OpenError),
+    Etcd(storage::Error),
     /// etcd holds the data of an existing kube-apiserver cluster. The generic error suggests
     /// choosing another prefix, but the running nodes would then see an empty cluster, so this case
     /// has its own message.
     #[error("{0}: only a new cluster can use this server, so put kube-apiserver back in this one")]
     ExistingCluster(ForeignData),
+    #[error("{0}; to run without etcd, pass --storage-backend=memory")]
+    AvoidableEtcd(storage::Error),
     #[error(transparent)]
     Flags(#[from] outgoing::Error),
     #[error("the store in {} cannot be used: {}{}", .0.display(), .1, ownership_hint(.0, .1))]
@@ -49,11 +49,15 @@ pub(crate) enum OpenStoreError {
 }
 
 impl OpenStoreError {
-    /// Adapts the error for cluster mode: if etcd holds another server's data, the message advises
-    /// going back to kube-apiserver instead of choosing another prefix.
-    pub(crate) fn with_cluster_mode_hint(self) -> Self {
+    /// Adds the way out of an error of etcd. A real cluster with another server's data must go back
+    /// to kube-apiserver, and any other server can do without etcd.
+    pub(crate) fn with_etcd_hint(self, settings: &Settings) -> Self {
         match self {
-            Self::Etcd(OpenError::Foreign(data)) => Self::ExistingCluster(data),
+            Self::Etcd(storage::Error::Foreign(data)) if settings.cluster_mode.is_some() => {
+                Self::ExistingCluster(data)
+            }
+            Self::Etcd(error @ storage::Error::Foreign(_)) => Self::AvoidableEtcd(error),
+            Self::Etcd(error) if settings.has_found_real_etcd() => Self::AvoidableEtcd(error),
             other => other,
         }
     }
@@ -75,27 +79,32 @@ pub(crate) struct LazyStore {
 
 enum StoreLocation {
     Etcd(Box<storage::etcd::Settings>),
-    Local(BackendKind, PathBuf),
+    Sled(PathBuf),
+    Memory(Arc<Memory>),
 }
 
 impl LazyStore {
     /// Opens the store if it exists. Otherwise only checks that it can be created, unless it is
-    /// kept in the directory of envtest's `etcd` stub.
-    pub(crate) async fn open_if_exists(settings: &Settings) -> Result<Self, OpenStoreError> {
+    /// kept in the directory of envtest's `etcd` stub. `memory` is the store of
+    /// `--storage-backend=memory`.
+    pub(crate) async fn open_if_exists(
+        settings: &Settings,
+        memory: Arc<Memory>,
+    ) -> Result<Self, OpenStoreError> {
         if let Some(store) = Self::open_under_envtest(settings).await? {
             return Ok(store);
         }
 
-        let config = &settings.config;
-        let location = match &config.etcd {
-            Some(flags) => StoreLocation::Etcd(Box::new(outgoing::etcd(flags)?)),
-            None => StoreLocation::Local(config.storage_backend, config.data_dir.join(OBJECTS)),
+        let location = match &settings.storage.backend {
+            Storage::Etcd(flags) => StoreLocation::Etcd(Box::new(outgoing::etcd(flags)?)),
+            Storage::Sled => StoreLocation::Sled(settings.storage.data_dir.join(OBJECTS)),
+            Storage::Memory => StoreLocation::Memory(memory),
         };
 
         let exists = match &location {
             StoreLocation::Etcd(settings) => !with_retries(|| is_empty_prefix(settings)).await?,
-            StoreLocation::Local(BackendKind::Memory, _) => true,
-            StoreLocation::Local(BackendKind::Sled, directory) => {
+            StoreLocation::Memory(_) => true,
+            StoreLocation::Sled(directory) => {
                 let exists = has_files(directory);
                 if !exists {
                     output_file::check(&directory.join("db"))
@@ -116,19 +125,18 @@ impl LazyStore {
     /// the settings do not ask for that, if the server's own data directory already has a store, or
     /// if the stub's directory cannot be used.
     async fn open_under_envtest(settings: &Settings) -> Result<Option<Self>, OpenStoreError> {
-        let Some(flags) = settings.etcd_stub.clone().filter(|stub| stub.keeps_objects) else {
+        let Some(flags) = settings.storage.etcd_stub.clone().filter(|stub| stub.keeps_objects)
+        else {
             return Ok(None);
         };
-        let config = &settings.config;
         // Keep using an existing store in the old place: with `--storage-backend=etcd3`, versions
         // up to 0.1.8 kept it under `--cert-dir`.
-        if config.storage_backend == BackendKind::Sled && has_files(&config.data_dir.join(OBJECTS))
-        {
+        if settings.storage.backend == Storage::Sled && has_sled_store(settings) {
             return Ok(None);
         }
-        let opened = tokio::task::spawn_blocking(move || envtest_store::open_or_warn(&flags));
-        Ok(opened.await?.map(|(mut sled, directory)| Self {
-            location: StoreLocation::Local(BackendKind::Sled, directory),
+        let opened = tokio::task::spawn_blocking(move || envtest_store::open_if_possible(&flags));
+        Ok(opened.await??.map(|(mut sled, directory)| Self {
+            location: StoreLocation::Sled(directory),
             starting: Some(StartupReserve::on(&mut sled)),
             opened: Some(Arc::new(sled)),
             waiting: None,
@@ -139,9 +147,7 @@ impl LazyStore {
     /// Returns the data directory that contains the sled store, or `None` for other backends.
     pub(crate) fn data_dir(&self) -> Option<PathBuf> {
         match &self.location {
-            StoreLocation::Local(BackendKind::Sled, objects) => {
-                objects.parent().map(Path::to_owned)
-            }
+            StoreLocation::Sled(objects) => objects.parent().map(Path::to_owned),
             _ => None,
         }
     }
@@ -153,7 +159,7 @@ impl LazyStore {
 
     /// Whether the data survives the process, which is true for sled and etcd.
     pub(crate) fn is_durable(&self) -> bool {
-        !matches!(self.location, StoreLocation::Local(BackendKind::Memory, _))
+        !matches!(self.location, StoreLocation::Memory(_))
     }
 
     /// Reports each later etcd call to `observer`. Does nothing unless etcd has been opened.
@@ -168,13 +174,13 @@ impl LazyStore {
         let backend = match (&self.opened, &self.location) {
             (Some(opened), _) => Arc::clone(opened),
             (None, StoreLocation::Etcd(settings)) => {
-                let mut etcd = with_retries(|| open_etcd(settings)).await?;
+                let mut etcd = with_retries(|| Etcd::open(settings)).await?;
                 self.waiting = Some(etcd.wait_out_outages());
                 self.calls = Some(etcd.calls());
                 Arc::new(etcd)
             }
-            (None, StoreLocation::Local(BackendKind::Memory, _)) => Arc::new(Memory::new()),
-            (None, StoreLocation::Local(BackendKind::Sled, directory)) => {
+            (None, StoreLocation::Memory(memory)) => Arc::clone(memory) as _,
+            (None, StoreLocation::Sled(directory)) => {
                 let mut sled = open_sled(directory.clone()).await?;
                 self.starting = Some(StartupReserve::on(&mut sled));
                 Arc::new(sled)
@@ -182,6 +188,10 @@ impl LazyStore {
         };
         Ok(Arc::clone(self.opened.insert(backend)))
     }
+}
+
+pub(crate) fn has_sled_store(settings: &Settings) -> bool {
+    has_files(&settings.storage.data_dir.join(OBJECTS))
 }
 
 fn has_files(directory: &Path) -> bool {
@@ -199,25 +209,25 @@ async fn open_sled(directory: PathBuf) -> Result<Sled, OpenStoreError> {
 }
 
 /// Returns advice for the user if the sled store's disk is too full for the server to start.
-pub(crate) fn full_disk_hint(config: &Config) -> Option<String> {
-    if config.etcd.is_some() || config.storage_backend != BackendKind::Sled {
+pub(crate) fn full_disk_hint(settings: &Settings) -> Option<String> {
+    if settings.storage.backend != Storage::Sled {
         return None;
     }
-    storage::internal::full_disk_hint(&config.data_dir.join(OBJECTS))
+    storage::sled::full_disk_hint(&settings.storage.data_dir.join(OBJECTS))
 }
 
 /// Calls etcd, and retries a few times if it is unavailable.
-async fn with_retries<T, F>(ask_etcd: impl Fn() -> F) -> Result<T, OpenError>
+async fn with_retries<T, F>(ask_etcd: impl Fn() -> F) -> Result<T, OpenStoreError>
 where
-    F: Future<Output = Result<T, OpenError>>,
+    F: Future<Output = Result<T, storage::Error>>,
 {
     let mut tries = 1;
     loop {
         match ask_etcd().await {
-            Err(OpenError::Unavailable(why)) if tries < ETCD_TRIES => {
+            Err(storage::Error::Unreachable(why)) if tries < ETCD_TRIES => {
                 tracing::warn!(why, "waiting for etcd");
             }
-            answer => return answer,
+            answer => return answer.map_err(OpenStoreError::Etcd),
         }
         tries += 1;
     }
@@ -230,7 +240,7 @@ pub(super) async fn get_or_create(
     key: &str,
     value: bytes::Bytes,
 ) -> Result<bytes::Bytes, OpenStoreError> {
-    match backend.commit(Change::Create { key: Key::new(key), value: value.clone() }).await {
+    match backend.commit(Change::Create { key: Key::new(key), value: value.clone() }.into()).await {
         Ok(_) => Ok(value),
         Err(storage::Error::KeyExists(stored)) => Ok(stored.value),
         Err(error) => Err(error.into()),

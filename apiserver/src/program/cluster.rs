@@ -34,11 +34,11 @@ async fn finish_cluster_start(
             cause => LoadError::Other(cause.to_string()),
         })
     };
-    cluster.install(&started.server.catalog, load).await?;
+    cluster.install(&started.server.registry.catalog, load).await?;
 
     let mut kubeconfig = started.kubeconfig.clone();
-    let config = &started.server.settings.config;
-    let is_in_memory = !config.keeps_pki && config.etcd.is_none();
+    let settings = &started.server.settings;
+    let is_in_memory = !settings.serving.keeps_pki && settings.storage.etcd().is_none();
     let own = started.authority.as_ref();
     let unique = Unique {
         authority: is_in_memory && own.is_some_and(|own| own.certificate == kubeconfig.authority),
@@ -47,7 +47,7 @@ async fn finish_cluster_start(
     if let Some(key) = key {
         let own = own.ok_or("the server has no CA to issue the certificate of a user")?;
         let user = "kubernetes-admin";
-        let now = started.server.clock.timestamp().unix_seconds();
+        let now = started.server.registry.clock.timestamp().unix_seconds();
         let subject = Subject::Client { user, groups: &[ADMINISTRATORS] };
         kubeconfig.users = vec![(user, Identity::Certificate(own.issue_rsa(&subject, key, now)?))];
     }

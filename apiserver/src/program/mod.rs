@@ -5,18 +5,18 @@ mod cluster;
 mod free_memory;
 mod health_check;
 mod serve;
+mod temporary;
 
 use std::ffi::OsString;
-use std::path::Path;
 use std::process::ExitCode;
 use std::time::Duration;
 
 use clusters::kind::real::CheckFiles;
 use commands::{Parent, ServerError, TemporaryServer};
-use settings::config::{Config, LoggingFormat, Settings};
+use settings::config::{LoggingFormat, OutputSettings, Settings};
 
-use crate::start::test_server::TestServer;
-use crate::start::{Ready, offline};
+use self::temporary::RestartableServer;
+use crate::start::{KeptState, Ready, offline};
 
 /// Runs the program with the process's arguments.
 #[must_use]
@@ -25,6 +25,10 @@ pub fn main() -> ExitCode {
 }
 
 /// Checks the files given by flags, for the command `kind-config`.
+///
+/// # Errors
+///
+/// The message with which the server would not start.
 pub fn check_files(settings: Settings, applies_manifests: bool) -> Result<(), String> {
     offline::check_files(settings, applies_manifests).map_err(|error| error.to_string())
 }
@@ -57,11 +61,12 @@ impl commands::Server for Program {
     }
 
     fn start_temporary(&self, settings: Settings) -> Result<Box<dyn TemporaryServer>, ServerError> {
-        Ok(Box::new(WrappedTestServer(TestServer::start_blocking_with(settings)?)))
+        let kept = KeptState::new(&settings)?;
+        RestartableServer::start(settings, kept)
     }
 
-    fn start_logging(&self, config: &Config) {
-        crate::telemetry::logging::start(config.verbosity, config.logging_format);
+    fn start_logging(&self, output: &OutputSettings) {
+        crate::telemetry::logging::start(output.verbosity, output.logging_format);
     }
 
     fn start_logging_warnings(&self) {
@@ -74,28 +79,5 @@ impl commands::Server for Program {
 
     fn check_health(&self, timeout: Duration) -> Result<(), String> {
         health_check::run(timeout).map_err(|error| error.to_string())
-    }
-}
-
-/// A wrapper, so that its trait implementation stays out of `TestServer`'s public API.
-struct WrappedTestServer(TestServer);
-
-impl TemporaryServer for WrappedTestServer {
-    fn url(&self) -> &str {
-        self.0.url()
-    }
-
-    fn use_context(&mut self, name: &str) -> Result<(), Vec<&'static str>> {
-        let users = &mut self.0.access.users;
-        let Some(index) = users.iter().position(|(known, _)| *known == name) else {
-            return Err(users.iter().map(|(known, _)| *known).collect());
-        };
-        // The first user is the current context.
-        users.swap(0, index);
-        Ok(())
-    }
-
-    fn write_kubeconfig(&self, path: &Path) -> Result<(), ServerError> {
-        Ok(self.0.access.write(path)?)
     }
 }

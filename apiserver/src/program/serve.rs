@@ -21,13 +21,12 @@ pub(super) fn serve(
     on_start: impl FnOnce(&Ready),
     complete: impl AsyncFnOnce(StartedServer) -> Result<(), String>,
 ) -> Result<(), String> {
-    let config = &settings.config;
-    crate::telemetry::logging::start(config.verbosity, config.logging_format);
+    crate::telemetry::logging::start(settings.output.verbosity, settings.output.logging_format);
     if let Some(limit) = system::os::raise_limit() {
         tracing::debug!("up to {limit} files and sockets may be open");
     }
 
-    let parent = config.ends_with_parent.then_some(parent);
+    let parent = settings.ends_with_parent.then_some(parent);
     let mut builder = Builder::new_multi_thread();
     // One thread is enough in cluster mode, where most controllers run in other processes. A
     // second thread would only add wake-ups.

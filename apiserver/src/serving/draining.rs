@@ -9,16 +9,13 @@ use auth::request_info::RequestInfo;
 use axum::body::Body;
 use parking_lot::Mutex;
 use settings::config::ShutdownFlags;
+use system::shutdown::Shutdown;
 use tokio::time::{Instant, timeout, timeout_at};
 use tokio_util::task::TaskTracker;
 use tokio_util::task::task_tracker::TaskTrackerToken;
 
-use crate::connections::{Shutdown, in_chunks};
+use crate::connections::in_chunks;
 use crate::serving::response::RequestFailure;
-
-// Aliases for the names that earlier versions of this crate exported.
-#[doc(hidden)]
-pub use self::{InFlightToken as Running, ShutdownDrain as Draining};
 
 /// The `Retry-After` values during shutdown: for the 429 and for the 503.
 const RETRY_AFTER_429_SECONDS: u64 = 5;
@@ -34,7 +31,7 @@ const SERVED_AGENT: &str = "kube-apiserver/";
 
 /// Tracks the running requests and the progress of shutdown.
 #[derive(Debug)]
-pub struct ShutdownDrain {
+pub(crate) struct ShutdownDrain {
     flags: ShutdownFlags,
     shutdown: Shutdown,
     /// The request timeout, which also bounds the wait for running requests.
@@ -55,12 +52,12 @@ pub struct ShutdownDrain {
 }
 
 /// A token that a request holds while it runs.
-pub type InFlightToken = TaskTrackerToken;
+pub(crate) type InFlightToken = TaskTrackerToken;
 
 impl ShutdownDrain {
     /// Creates the state with no running requests.
     #[must_use]
-    pub fn new(flags: ShutdownFlags, request_timeout: Duration, shutdown: Shutdown) -> Self {
+    pub(crate) fn new(flags: ShutdownFlags, request_timeout: Duration, shutdown: Shutdown) -> Self {
         Self {
             flags,
             shutdown,
@@ -77,7 +74,7 @@ impl ShutdownDrain {
 
     /// Whether shutdown has begun.
     #[must_use]
-    pub fn is_initiated(&self) -> bool {
+    pub(crate) fn is_initiated(&self) -> bool {
         self.shutdown.initiated.is_cancelled()
     }
 
@@ -95,7 +92,7 @@ impl ShutdownDrain {
     /// # Errors
     ///
     /// 503 or 429, once new requests are rejected.
-    pub fn enter(
+    pub(crate) fn enter(
         &self,
         info: &RequestInfo,
         user_agent: &str,
@@ -154,7 +151,7 @@ impl ShutdownDrain {
     }
 
     /// Runs the shutdown sequence, from the signal until the listener is closed.
-    pub async fn lead(&self) {
+    pub(crate) async fn lead(&self) {
         self.shutdown.initiated.cancelled().await;
         tracing::info!(delay = ?self.flags.delay, "the server was told to end");
         let orderly = async {
@@ -171,7 +168,7 @@ impl ShutdownDrain {
     }
 
     /// Waits until running requests and watches finish or time out.
-    pub async fn drained(&self) {
+    pub(crate) async fn drained(&self) {
         self.running.close();
         self.sending.close();
         self.watches.close();

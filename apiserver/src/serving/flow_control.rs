@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use apf::config::ConditionUpdate;
 use apf::controller::{ADJUSTMENT_PERIOD, Admitted, FlowController, Options, Rejected, Request};
 use apf::digest::{RequestDigest, RequestKind, Target};
 use apf::dump::Detail;
@@ -14,25 +13,18 @@ use apf::moment::Moment;
 use apf::queue_wait_limit::QueueWaitLimit;
 use apf::ratios::{InFlight, Phase};
 use apf::watch_tracker::WatchRegistration;
-use api::flowcontrol::v1::{FlowSchema, PriorityLevelConfiguration};
-use api::internal::FieldSelector;
+use api::field_selector::FieldSelector;
 use api::time::Clock;
 use auth::User;
 use auth::request_info::RequestInfo;
-use insight::target;
-use settings::config::Config;
+use settings::config::Settings;
 
-pub use crate::connections::LastRequest;
 use crate::connections::classified_headers::ClassifiedHeaders;
 use crate::serving::request::FlowControlOutcome;
 use crate::serving::request::RequestContext;
-pub use crate::serving::request::seats::HeldSeats;
+use crate::serving::request::seats::HeldSeats;
 use crate::serving::response::RequestFailure;
 use crate::telemetry::metrics::{Counting, Metrics};
-
-// Aliases for the names that earlier versions of this crate exported.
-#[doc(hidden)]
-pub use self::{HeldSeats as Seats, SeatRequest as Applicant};
 
 /// A request without a deadline waits in a queue for at most `--request-timeout` divided by this.
 const DEFAULT_WAIT_DIVISOR: u32 = 4;
@@ -55,7 +47,7 @@ enum ConcurrencyLimiter {
 }
 
 /// Classifies requests and gives them their seats.
-pub struct FlowControl {
+pub(crate) struct FlowControl {
     limiter: ConcurrencyLimiter,
     /// The counts of in-flight requests, kept with either limiter.
     in_flight: Arc<InFlight>,
@@ -65,7 +57,7 @@ pub struct FlowControl {
 }
 
 /// What flow control needs to know to give a request its seats.
-pub struct SeatRequest<'a> {
+pub(crate) struct SeatRequest<'a> {
     /// The request's verb and target.
     pub info: &'a Arc<RequestInfo>,
     /// The request's raw query string.
@@ -74,8 +66,6 @@ pub struct SeatRequest<'a> {
     pub user: &'a Arc<User>,
     /// The request's context, which receives the classification.
     pub record: &'a RequestContext,
-    /// Unused. The field remains because it is part of the crate's published API.
-    pub last: &'a LastRequest,
     /// When the request was received.
     pub received: Instant,
     /// When the request began to ask for seats.
@@ -88,26 +78,27 @@ impl FlowControl {
     /// Builds the limiter that the flags select. Only the mandatory priority levels exist until the
     /// first configuration is read.
     #[must_use]
-    pub fn new(
-        config: &Config,
+    pub(crate) fn new(
+        settings: &Settings,
         objects: Arc<dyn ObjectStatisticsSource>,
         counting: &Counting,
         clock: &dyn Clock,
     ) -> Self {
-        let default_wait = config.request_timeout / DEFAULT_WAIT_DIVISOR;
+        let default_wait = settings.generic.request_timeout / DEFAULT_WAIT_DIVISOR;
         let has_tight_in_flight_limit = (1..DEFAULT_READS_IN_FLIGHT)
-            .contains(&config.max_requests_inflight)
-            || (1..DEFAULT_WRITES_IN_FLIGHT).contains(&config.max_mutating_requests_inflight);
+            .contains(&settings.generic.max_requests_inflight)
+            || (1..DEFAULT_WRITES_IN_FLIGHT)
+                .contains(&settings.generic.max_mutating_requests_inflight);
 
-        if config.priority_and_fairness {
+        if settings.generic.priority_and_fairness {
             let options = Options {
-                server_concurrency_limit: config.server_concurrency(),
-                estimator: EstimatorConfig::from(&config.features()),
+                server_concurrency_limit: settings.generic.server_concurrency(),
+                estimator: EstimatorConfig::from(&settings.features),
                 observer: Arc::new(counting.observer()),
                 objects,
             };
             let controller = Arc::new(
-                FlowController::new(options, clock).in_release(config.features().release()),
+                FlowController::new(options, clock).in_release(settings.features.release()),
             );
             let in_flight = Arc::clone(controller.in_flight());
             let limiter = ConcurrencyLimiter::Levels(controller);
@@ -115,8 +106,8 @@ impl FlowControl {
         } else {
             let in_flight = Arc::new(InFlight::new(Moment::now()));
             let limits = MaxInFlight::new(
-                config.max_requests_inflight,
-                config.max_mutating_requests_inflight,
+                settings.generic.max_requests_inflight,
+                settings.generic.max_mutating_requests_inflight,
                 Arc::clone(&in_flight),
             );
             let limiter = limits.map_or(ConcurrencyLimiter::Nothing, ConcurrencyLimiter::InFlight);
@@ -126,13 +117,13 @@ impl FlowControl {
 
     /// The counts of in-flight requests.
     #[must_use]
-    pub fn in_flight(&self) -> &Arc<InFlight> {
+    pub(crate) fn in_flight(&self) -> &Arc<InFlight> {
         &self.in_flight
     }
 
     /// The API Priority and Fairness controller, or `None` if that feature is disabled.
     #[must_use]
-    pub fn controller(&self) -> Option<&Arc<FlowController>> {
+    pub(crate) fn controller(&self) -> Option<&Arc<FlowController>> {
         match &self.limiter {
             ConcurrencyLimiter::Levels(controller) => Some(controller),
             ConcurrencyLimiter::InFlight(_) | ConcurrencyLimiter::Nothing => None,
@@ -141,7 +132,7 @@ impl FlowControl {
 
     /// Records the peak number of executing requests every second. With Priority and Fairness, also
     /// records the peak number of queued requests.
-    pub async fn keep_noting_watermarks(&self, metrics: &Metrics) {
+    pub(crate) async fn keep_noting_watermarks(&self, metrics: &Metrics) {
         let phases: &[Phase] = match &self.limiter {
             ConcurrencyLimiter::Levels(_) => &[Phase::Executing, Phase::Waiting],
             ConcurrencyLimiter::InFlight(_) => &[Phase::Executing],
@@ -158,50 +149,13 @@ impl FlowControl {
         }
     }
 
-    /// Applies a complete configuration, and returns the status conditions to write.
-    pub fn digest(
-        &self,
-        flow_schemas: Vec<Arc<FlowSchema>>,
-        levels: Vec<Arc<PriorityLevelConfiguration>>,
-    ) -> Vec<ConditionUpdate> {
-        match &self.limiter {
-            ConcurrencyLimiter::Levels(controller) => controller.digest(flow_schemas, levels),
-            ConcurrencyLimiter::InFlight(_) | ConcurrencyLimiter::Nothing => Vec::new(),
-        }
-    }
-
     /// Periodically redistributes seats between priority levels according to their demand.
-    pub async fn keep_adjusting(&self) {
+    pub(crate) async fn keep_adjusting(&self) {
         let ConcurrencyLimiter::Levels(controller) = &self.limiter else { return };
         loop {
             tokio::time::sleep(ADJUSTMENT_PERIOD).await;
             controller.adjust();
         }
-    }
-
-    /// Waits until a deleted priority level has no requests left. The caller must then call
-    /// `digest` again, even though the configuration has not changed.
-    #[doc(hidden)]
-    #[deprecated(
-        since = "0.1.5",
-        note = "use `apf::controller::FlowController::unwanted_level_idle`"
-    )]
-    pub async fn wants_digest(&self) {
-        match &self.limiter {
-            ConcurrencyLimiter::Levels(controller) => controller.unwanted_level_idle().await,
-            ConcurrencyLimiter::InFlight(_) | ConcurrencyLimiter::Nothing => {
-                std::future::pending::<()>().await;
-            }
-        }
-    }
-
-    /// Calls `acquire_seats`. This name remains because it is part of the crate's published API.
-    ///
-    /// # Errors
-    ///
-    /// [`RequestFailure::TooManyRequests`]
-    pub async fn admit(&self, seat_request: SeatRequest<'_>) -> Result<HeldSeats, RequestFailure> {
-        self.acquire_seats(seat_request).await
     }
 
     /// Gives a request its seats, or rejects it with a 429. Priority and Fairness may queue it,
@@ -246,7 +200,7 @@ impl FlowControl {
             digest: RequestDigest {
                 user_name: &user.name,
                 groups: &user.groups,
-                target: target(info),
+                target: info.flow_control_target(),
             },
             precedent: None,
             query,
@@ -286,8 +240,11 @@ impl FlowControl {
     /// Classifies a request without acquiring seats. This lets an injected 429 carry the same
     /// Priority and Fairness headers as a real 429.
     pub(crate) fn classify(&self, info: &RequestInfo, user: &User, record: &RequestContext) {
-        let digest =
-            RequestDigest { user_name: &user.name, groups: &user.groups, target: target(info) };
+        let digest = RequestDigest {
+            user_name: &user.name,
+            groups: &user.groups,
+            target: info.flow_control_target(),
+        };
         let Some(classification) = self.controller().and_then(|levels| levels.classify(&digest))
         else {
             return;
@@ -306,12 +263,12 @@ impl FlowControl {
     /// Registers a watch, which raises the work estimate of writes to the objects that it watches.
     /// Returns `None` if the watch is not counted, like a watch of one node's pods.
     #[must_use]
-    pub fn register_watch(
+    pub(crate) fn register_watch(
         &self,
         info: &RequestInfo,
         fields: &FieldSelector,
     ) -> Option<WatchRegistration> {
-        match (&self.limiter, target(info)) {
+        match (&self.limiter, info.flow_control_target()) {
             (ConcurrencyLimiter::Levels(controller), Target::Resource(target)) => {
                 controller.register_watch(&target, fields.required("spec.nodeName"))
             }
@@ -323,7 +280,7 @@ impl FlowControl {
     /// `None` for any other name, or if Priority and Fairness is disabled. `first_argument` tells
     /// whether the named query parameter is enabled.
     #[must_use]
-    pub fn dump(&self, name: &str, first_argument: impl Fn(&str) -> bool) -> Option<String> {
+    pub(crate) fn dump(&self, name: &str, first_argument: impl Fn(&str) -> bool) -> Option<String> {
         let ConcurrencyLimiter::Levels(controller) = &self.limiter else { return None };
         match name {
             "dump_priority_levels" => Some(controller.dump_priority_levels()),

@@ -4,20 +4,20 @@
 
 use std::sync::Arc;
 
-use admission::internal::Exemption;
+use admission::dynamic::Exemption;
 use api::json::Fields as _;
 use api::selector::Selector;
 use api::status::Status;
 use arc_swap::ArcSwap;
 use auth::User;
 use auth::request_info::RequestInfo;
-use https::internal::LogLimit;
+use https::log_limit::LogLimit;
 use registry::admission::{
     Admitting, Attributes, Mutated, Operation, Pass, Phase, Plugin, Recorder,
 };
 use registry::catalog::REVIEW_GROUPS;
-use registry::internal::own_writes::ControllerUser;
-use registry::internal::try_again_later;
+use registry::errors::try_again_later;
+use registry::own_writes::ControllerUser;
 use serde_json::{Value, json};
 
 pub(crate) const NAMESPACE_NAME_LABEL: &str = "kubernetes.io/metadata.name";

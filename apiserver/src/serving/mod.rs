@@ -2,17 +2,17 @@
 //! `router` for the paths, and at `filters` for what happens before a handler runs.
 
 pub(crate) mod cpu;
-pub mod draining;
-pub mod filters;
-pub mod flow_control;
+pub(crate) mod draining;
+pub(crate) mod filters;
+pub(crate) mod flow_control;
 pub(crate) mod handlers;
 pub(crate) mod health;
 pub(crate) mod holds;
 pub(crate) mod loopback;
-pub mod nonresource;
+pub(crate) mod nonresource;
 pub(crate) mod relayed;
-pub mod request;
-pub mod response;
+pub(crate) mod request;
+pub(crate) mod response;
 pub(crate) mod review_kind;
 mod router;
 pub(crate) mod rules;

@@ -11,7 +11,10 @@ use futures_util::{StreamExt as _, stream};
 use http::{Request, Response, Version};
 use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;
-use relay::internal::{Answer, Backend, Chunks, Error, Join, Upgrade, chunks};
+use relay::backend::Backend;
+use relay::error::Error;
+use relay::proxy::{Chunks, chunks};
+use relay::upgrade::{Answer, Join, Upgrade};
 use tokio_util::sync::CancellationToken;
 
 use crate::connections::AbortResponse;
@@ -139,8 +142,10 @@ impl RelaySlot {
 
 #[cfg(test)]
 mod tests {
+    use system::shutdown::Shutdown;
+
     use super::*;
-    use crate::connections::{ConnectionInfo, IncomingBody, Shutdown};
+    use crate::connections::{ConnectionInfo, IncomingBody};
     use crate::serving::request::ReceivedRequest;
     use crate::serving::testing::start;
 

@@ -1,6 +1,6 @@
 //! The kinds of reviews, and their paths.
 
-use registry::resources::GroupVersionKind;
+use api::meta::GroupVersionKind;
 
 const AUTHENTICATION: &str = "authentication.k8s.io";
 const AUTHORIZATION: &str = "authorization.k8s.io";

@@ -17,7 +17,7 @@ use auth::User;
 use auth::authorize::{Attributes, node};
 use auth::request_info::RequestInfo;
 use auth::user::MASTERS_GROUP;
-use controllers::internal::InForce;
+use controllers::InForce;
 use tokio::time::Instant;
 
 use super::holds::ManifestHolds;

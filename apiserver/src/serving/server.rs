@@ -3,12 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use api::time::Clock;
 use settings::config::Settings;
 use storage::Backend;
 use tokio::runtime::Handle;
 use tokio_util::sync::CancellationToken;
-use validation::flowcontrol::{Context, Gates};
 
 use crate::identity::access::{Access, TokenKeys};
 use crate::serving::cpu::CpuScheduler;
@@ -21,20 +19,18 @@ use crate::serving::skew::SkewWarning;
 use crate::serving::watch_lag::WatchLag;
 use crate::telemetry::audit::Audit;
 use crate::telemetry::create_log::CreateLog;
-use crate::telemetry::metrics::{Metrics, ValidationObserver};
+use crate::telemetry::metrics::Metrics;
 use crate::telemetry::object_counts::ObjectCounts;
 use crate::telemetry::write_record::WriteRecord;
 use admission::QuotaLocks;
 use admission::dynamic::DynamicAdmission;
-use registry::catalog::{Catalog, Served};
+use registry::catalog::Served;
 use registry::hooks::services::ServiceNetwork;
 
 /// The state shared by all requests.
-pub struct Server {
-    /// Creates, updates and deletes objects.
+pub(crate) struct Server {
+    /// Holds the served resources and the clock, and creates, updates and deletes objects.
     pub registry: Arc<registry::Registry>,
-    /// The served resources, with their object stores and their discovery and OpenAPI documents.
-    pub catalog: Arc<Catalog>,
     /// Authentication and authorization.
     pub access: Access,
     /// The keys for service account tokens.
@@ -53,18 +49,6 @@ pub struct Server {
     pub object_counts: Arc<ObjectCounts>,
     /// The server's metrics.
     pub metrics: Arc<Metrics>,
-    /// The clock.
-    pub clock: Arc<dyn Clock>,
-    /// The feature gates of validation.
-    #[doc(hidden)]
-    pub gates: Gates,
-    /// Records validation metrics.
-    #[doc(hidden)]
-    pub rules_observer: ValidationObserver,
-    /// How long a request may take.
-    pub request_timeout: Duration,
-    /// The minimum timeout for watches that do not set `timeoutSeconds`.
-    pub min_request_timeout: Duration,
     /// The state of the health checks.
     pub health: HealthChecks,
     /// The audit log, if enabled.
@@ -73,8 +57,6 @@ pub struct Server {
     pub draining: ShutdownDrain,
     /// The runtimes that run the server's tasks.
     pub runtimes: Vec<Handle>,
-    /// The probability that a request closes its HTTP/2 connection.
-    pub goaway_chance: f64,
     /// Stops the controllers. It is cancelled when shutdown starts to refuse requests, or when
     /// startup fails.
     pub stop: CancellationToken,
@@ -107,8 +89,8 @@ pub struct Server {
 impl Server {
     /// The resources, stores and documents that are served now.
     #[must_use]
-    pub fn served(&self) -> Arc<Served> {
-        self.catalog.now()
+    pub(crate) fn served(&self) -> Arc<Served> {
+        self.registry.served()
     }
 
     /// Whether kube-controller-manager holds its Lease. The controllers observe that Lease, and
@@ -119,19 +101,15 @@ impl Server {
 
     /// The status of the storage backend.
     #[must_use]
-    pub fn storage_status(&self) -> storage::Status {
+    pub(crate) fn storage_status(&self) -> storage::Status {
         self.backend.status()
     }
 
-    /// The feature gates and observer for validation.
-    #[must_use]
-    #[doc(hidden)]
-    pub fn validation(&self) -> Context<'_> {
-        Context { gates: self.gates, observer: &self.rules_observer }
-    }
-
     /// Compacts old revisions at every `interval`.
-    pub fn keep_compacting(&self, interval: Duration) -> impl Future<Output = ()> + Send + use<> {
+    pub(crate) fn keep_compacting(
+        &self,
+        interval: Duration,
+    ) -> impl Future<Output = ()> + Send + use<> {
         storage::compact_each(interval, &self.backend)
     }
 }

@@ -7,8 +7,8 @@
 use std::sync::Arc;
 
 use auth::request_info::RequestInfo;
-use registry::internal::{is_disabled, is_group_disabled, serving};
-use registry::resources::{Resource, Resources};
+use registry::resources::{Resource, Resources, is_disabled, is_group_disabled};
+use registry::serving;
 
 use super::review_kind::ReviewKind;
 use super::server::Server;
@@ -53,7 +53,7 @@ pub(crate) struct StoredObjects {
 impl Target {
     /// Finds the target of a request, using the current CRDs and APIServices.
     pub(crate) fn find(server: &Server, connection: &ConnectionInfo, info: &RequestInfo) -> Self {
-        let served = server.catalog.peek();
+        let served = server.registry.catalog.peek();
         let mut target = Self::in_catalog(&served.resources, info);
         // Requests from `--load` skip this check. Like the controllers, they may write objects such
         // as namespaces even if the core group is disabled.
@@ -190,7 +190,7 @@ fn api_service_for_path(server: &Server, path: &str) -> Option<String> {
 pub(crate) fn api_service_for_prefix(server: &Server, path: &str) -> Option<String> {
     let mut segments = path.strip_prefix("apis/")?.split('/');
     let (group, version) = segments.next().zip(segments.next())?;
-    serving::api_service_of(&server.catalog.peek(), group, version)
+    serving::api_service_of(&server.registry.catalog.peek(), group, version)
 }
 
 /// The name in the path of a ComponentStatus, which is empty for a list. `None` for other paths.
@@ -277,7 +277,6 @@ impl PathForm {
 }
 
 #[cfg(test)]
-#[expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 mod tests {
     use super::*;
     use registry::RuntimeConfig;
@@ -286,7 +285,8 @@ mod tests {
 
     /// Describes stored objects as `resource/namespace/name`, with `*` for all namespaces.
     fn assert_targets(base: &str, cases: &[(&str, &str)]) {
-        let resources = Resources::built_in(&RuntimeConfig::default());
+        let resources =
+            Resources::built_in(features::Features::default(), &RuntimeConfig::default());
         for (path, expected) in cases {
             let query = Some("fieldSelector=metadata.name=selected");
             let info = RequestInfo::resolve("GET", &format!("{base}{path}"), query).unwrap();

@@ -10,12 +10,11 @@ use bytes::Bytes;
 use http::{Request, Response};
 use http_body_util::BodyExt as _;
 use serde_json::Value;
+use system::shutdown::Shutdown;
 
-use crate::connections::{
-    ConnectionInfo, ConnectionThreads, IncomingBody, RequestHandler as _, Shutdown,
-};
+use crate::connections::{ConnectionInfo, ConnectionThreads, IncomingBody, RequestHandler as _};
 use crate::serving::filters::FilterChain;
-use crate::start::{self, Ready, ServerSetup, StartedServer};
+use crate::start::{self, KeptState, Ready, ServerSetup, StartedServer};
 
 const TOKENS: &str = "admin,admin,1,system:masters\nuser,user,2,apiserver:administrators\n";
 
@@ -36,8 +35,9 @@ pub(crate) async fn start_with_clock(
     flags.extend(["--controllers=namespace".into(), "--token-auth-file".into()]);
     flags.push(tokens.path().into());
     let settings = settings::flags::parse_temporary(flags).unwrap();
-    let setup = ServerSetup { clock, workers: ConnectionThreads::default(), tokens: None };
-    Box::pin(start::start_with(&settings, shutdown, setup)).await.unwrap()
+    let workers = ConnectionThreads::default();
+    let setup = ServerSetup { clock, workers, tokens: None, kept: KeptState::default() };
+    Box::pin(start::start(&settings, shutdown, setup)).await.unwrap()
 }
 
 /// Builds a request with `body` as JSON, or without a body if `body` is `null`. A PATCH is sent as

@@ -9,31 +9,32 @@ use admission::QuotaLocks;
 use admission::dynamic::{DynamicAdmission, WebhookCredentials};
 use api::time::Clock;
 use auth::authenticate::TokenAuthenticator;
-use controllers::internal::EndpointReconciler;
-use controllers::system_objects::TrustedCas;
+use controllers::system_objects::{EndpointReconciler, TrustedCas};
 use delegation::aggregation::Aggregator;
 use features::Gate;
 use registry::Registry;
-use registry::catalog::Catalog;
+use registry::catalog::{Catalog, CatalogOptions};
+use registry::documents::AboutServer;
 use registry::hooks::{Hooks, services::ServiceNetwork};
 use registry::resources::Resources;
-use settings::config::{Config, Settings};
+use settings::config::Settings;
 use settings::files::outgoing;
 use storage::Backend;
+use storage::etcd::ETCD_REQUEST_BYTES_MAX;
+use system::shutdown::Shutdown;
 use tokio::runtime::Handle;
 use tokio::sync::watch;
-use validation::flowcontrol::Gates;
 
 use super::StartError;
 use super::controller_manager::{ControllerManager, StartMode};
 use super::load::{self, LoadPlan, ManifestLoader, PendingManifestLoader};
-use crate::connections::{ConnectionInfo, Shutdown};
+use crate::connections::ConnectionInfo;
 use crate::data::{installation, migration};
 use crate::identity::access::{Access, AccessFiles, TokenKeys};
 use crate::identity::pki::{self, Pki};
 use crate::serving::cpu::CpuScheduler;
 use crate::serving::loopback;
-use crate::serving::nonresource::{AboutServer, build_info};
+use crate::serving::nonresource::build_info;
 use crate::serving::relayed::BackendRelays;
 use crate::serving::rules::RulesInForce;
 use crate::serving::{draining::ShutdownDrain, flow_control::FlowControl};
@@ -79,39 +80,22 @@ impl RequestLogs {
     /// Creates the log files. The audit policy is read first, so that an invalid policy does not
     /// leave an empty log file behind.
     pub(super) fn open(settings: &Settings, parts: &ServerParts) -> Result<Self, StartError> {
-        let webhook = settings.audit_webhook.as_ref();
         let clock = Arc::clone(&parts.clock);
-        let audit = Audit::open_with(
-            &settings.config.audit,
-            webhook,
-            settings.config.features(),
-            parts.counting.audit(),
-            clock,
-        );
+        let audit = Audit::open(&settings.audit, settings.features, parts.counting.audit(), clock);
         let mut logs = Self { audit: audit.map_err(StartError::file)?, ..Self::default() };
-        if let Some(path) = &settings.create_log {
+        if let Some(path) = &settings.output.create_log {
             logs.create_log = Some(CreateLog::open(path).map_err(StartError::file)?);
         }
-        if let Some(directory) = &settings.write_record {
+        if let Some(directory) = &settings.output.write_record {
             logs.write_record = Some(WriteRecord::open(directory).map_err(StartError::file)?);
         }
         Ok(logs)
     }
 }
 
-/// Under envtest, returns the request size limit that the suite's etcd would enforce, so that the
-/// server can imitate it. `None` if the limit is unknown, as with a real etcd: the suite may have
-/// raised it.
-async fn imitated_etcd_limit(settings: &Settings) -> Option<usize> {
-    // `ends_with_parent` is set when the program runs under the name `kube-apiserver`, which is how
-    // envtest starts it.
-    let is_under_envtest = settings.config.ends_with_parent;
-    if !is_under_envtest || settings.config.etcd.is_some() {
-        return None;
-    }
-    let Some(stub) = settings.etcd_stub.clone() else {
-        return Some(storage::internal::ETCD_REQUEST_BYTES_MAX);
-    };
+/// Under envtest, returns the request size limit that the suite has given to the etcd stub.
+async fn limit_of_etcd_stub(settings: &Settings) -> Option<usize> {
+    let stub = settings.storage.etcd_stub.clone().filter(|_| settings.storage.etcd().is_none())?;
     tokio::task::spawn_blocking(move || commands::stub_request_limit(&stub.server)).await.ok()?
 }
 
@@ -125,36 +109,35 @@ pub(super) async fn build(
     run: StartMode,
 ) -> Result<Arc<Server>, StartError> {
     let ServerParts { resources, keys, admission, counting, clock, address, shutdown, .. } = parts;
-    let config = &settings.config;
-    let features = config.features();
+    let features = settings.features;
     let now = clock.timestamp().unix_seconds();
 
     let published = published_address(settings, address);
     let about_server = AboutServer::new(&keys, &url(published), pki::reachable(published))
-        .with_keys_at(settings.jwks_uri.as_deref());
-    let catalog = open_catalog(config, &backend, resources, about_server, now).await?;
+        .with_keys_at(settings.authentication.jwks_uri.as_deref());
     let aggregator = Arc::new(parts.aggregator);
-    let discovery = outgoing::AggregatedDiscovery(Arc::clone(&aggregator));
-    let mut catalog = registry::internal::serving::with_discovery(catalog, Arc::new(discovery));
-    catalog.modes.collects_garbage = settings.collects_garbage;
-    catalog.modes.imitated_etcd_limit = imitated_etcd_limit(settings).await;
-    catalog.modes.simulates_webhooks = settings.simulates_webhooks;
-    let (catalog, faults) = add_fault_resource(catalog, config, &clock).await?;
+    let catalog =
+        open_catalog(settings, &backend, resources, about_server, &aggregator, now).await?;
+    let (catalog, faults) = add_fault_resource(catalog, settings, &clock).await?;
 
-    let object_counts = Arc::new(ObjectCounts::new(&catalog, config.count_objects_period));
+    let object_counts =
+        Arc::new(ObjectCounts::new(&catalog, settings.storage.count_objects_period));
     let flow_control =
-        FlowControl::new(config, Arc::clone(&object_counts) as _, &counting, &*clock);
+        FlowControl::new(settings, Arc::clone(&object_counts) as _, &counting, &*clock);
     let controller = flow_control.controller();
     let rehearsal = faults.map(|faults| Arc::new(faults.with(controller.cloned())));
     let in_flight = Arc::clone(flow_control.in_flight());
-    let metrics =
-        counting.into_metrics(server_info_for_metrics(config, now), in_flight, controller.cloned());
+    let metrics = counting.into_metrics(
+        server_info_for_metrics(settings, now),
+        in_flight,
+        controller.cloned(),
+    );
     let metrics = Arc::new(metrics.started_at(clock.now()));
 
     let has_kubeconfig = settings.cluster_mode.is_none();
     let token_metrics = Arc::new(metrics.tokens());
     let mut access =
-        Access::from_files(parts.access, config, &keys, &catalog, &token_metrics, has_kubeconfig);
+        Access::from_files(parts.access, settings, &keys, &catalog, &token_metrics, has_kubeconfig);
     access.authenticator.tokens.extend(parts.tokens);
 
     let dynamic = match run {
@@ -162,15 +145,16 @@ pub(super) async fn build(
         StartMode::Trial => DynamicAdmission::for_trial(parts.credentials),
     };
     let quota_locks =
-        QuotaLocks::new(config.controllers.has(controllers::Controller::ResourceQuota));
-    let services = ServiceNetwork::new(config.service_networks.clone(), config.service_node_ports);
-    let gates = Gates { declarative_beta: features.enforces_beta_tags() };
+        QuotaLocks::new(settings.controllers.has(controllers::Controller::ResourceQuota));
+    let services = ServiceNetwork::new(
+        settings.generic.service_networks.clone(),
+        settings.generic.service_node_ports,
+    );
     let rules = RulesInForce::default();
     let registry = Registry {
         catalog: Arc::clone(&catalog),
         clock: Arc::clone(&clock),
         authorizer: Arc::clone(&access.chain),
-        gates,
         validation_observer: Arc::new(metrics.validation_observer()),
         admission: admission::restricted_chain(
             &admission,
@@ -180,7 +164,7 @@ pub(super) async fn build(
         )
         .with_first(Box::new(rules.holds.clone())),
         hooks: Hooks::built_in(services.clone(), access.rbac.is_some())
-            .with_pod_deletion_pause(settings.pod_deletion_pause),
+            .with_pod_deletion_pause(settings.storage.pod_deletion_pause),
     };
 
     // If the Kubernetes version was not set by a flag, the default may differ from the version of
@@ -191,7 +175,7 @@ pub(super) async fn build(
         runtimes: parts.runtimes.into_iter().chain([Handle::current()]).collect(),
         registry: Arc::new(registry),
         watch_lag: WatchLag::start(
-            &settings.watch_lag,
+            &settings.storage.watch_lag,
             &catalog,
             write_record.clone(),
             &shutdown.graceful,
@@ -204,19 +188,16 @@ pub(super) async fn build(
         services,
         quota_locks,
         access,
-        catalog,
         flow_control,
         object_counts,
         keys,
-        clock: Arc::clone(&clock),
-        gates,
-        request_timeout: config.request_timeout,
-        min_request_timeout: config.min_request_timeout,
-        health: HealthChecks::new(config.priority_and_fairness),
+        health: HealthChecks::new(settings.generic.priority_and_fairness),
         audit,
-        draining: ShutdownDrain::new(config.shutdown, config.request_timeout, shutdown.clone()),
-        goaway_chance: config.goaway_chance,
-        rules_observer: metrics.validation_observer(),
+        draining: ShutdownDrain::new(
+            settings.generic.shutdown,
+            settings.generic.request_timeout,
+            shutdown.clone(),
+        ),
         relays: BackendRelays::new(shutdown.refusing.child_token(), metrics.streams()),
         cpu: Arc::new(CpuScheduler::new(metrics.stalls())),
         metrics,
@@ -235,7 +216,7 @@ pub(super) async fn build(
 /// Returns the server address to advertise in discovery. In cluster mode it must be reachable from
 /// other machines.
 fn published_address(settings: &Settings, bound: SocketAddr) -> SocketAddr {
-    match settings.config.advertise_address {
+    match settings.generic.advertise_address {
         Some(ip) if settings.cluster_mode.is_some() => SocketAddr::new(ip, bound.port()),
         _ => bound,
     }
@@ -243,14 +224,15 @@ fn published_address(settings: &Settings, bound: SocketAddr) -> SocketAddr {
 
 /// Updates the store's installation record, and opens a watch cache for each resource.
 async fn open_catalog(
-    config: &Config,
+    settings: &Settings,
     backend: &Arc<dyn Backend>,
     resources: Resources,
     about_server: AboutServer,
+    aggregator: &Arc<Aggregator>,
     now: i64,
 ) -> Result<Catalog, StartError> {
-    let features = config.features();
-    let simulates = config.controllers.simulates();
+    let features = settings.features;
+    let simulates = settings.simulation.is_some();
     let is_new = installation::initialize_store_if_new(&**backend, now, features.release()).await?;
     let has_other_releases =
         installation::record_kubernetes_version(&**backend, features.release()).await;
@@ -258,21 +240,26 @@ async fn open_catalog(
     // Objects written under a different Kubernetes version or different feature gates may have a
     // different set of fields.
     let may_have_other_fields = has_other_releases || (!is_new && features.changes_fields());
-    let catalog = Catalog::open(backend, resources, about_server).await;
-    Ok(catalog
-        .map_err(StartError::store)?
-        .with_simulation(simulates)
-        .with_simulated_store(was_simulated)
-        .with_other_releases(may_have_other_fields))
+
+    let options = CatalogOptions {
+        collects_garbage: settings.storage.collects_garbage,
+        simulates_webhooks: settings.admission.simulates_webhooks,
+        imitated_etcd_limit: limit_of_etcd_stub(settings).await.unwrap_or(ETCD_REQUEST_BYTES_MAX),
+        simulates,
+        was_simulated,
+        has_other_releases: may_have_other_fields,
+        discovery: Some(Arc::new(outgoing::AggregatedDiscovery(Arc::clone(aggregator)))),
+    };
+    Catalog::open(backend, resources, about_server, options).await.map_err(StartError::store)
 }
 
 /// Adds the `Fault` resource to the catalog, if fault injection is enabled.
 async fn add_fault_resource(
     catalog: Catalog,
-    config: &Config,
+    settings: &Settings,
     clock: &Arc<dyn Clock>,
 ) -> Result<(Arc<Catalog>, Option<rehearsal::Opened>), StartError> {
-    if !config.rehearsal {
+    if !settings.generic.rehearsal {
         return Ok((Arc::new(catalog), None));
     }
     let faults = rehearsal::Rehearsal::open(Arc::clone(clock)).await.map_err(StartError::store)?;
@@ -297,24 +284,24 @@ pub(super) async fn populate(
     migration::run(&*server.backend).await;
     // Record the upgrade only after the migration, which recognizes old objects by comparing them
     // with the last change of the installation record.
-    let now = server.clock.timestamp().to_string();
+    let now = server.registry.clock.timestamp().to_string();
     if let Some(upgraded_at) = installation::record_upgrade(&*server.backend, &now).await {
-        registry::internal::set_upgrade_time(&server.catalog, upgraded_at);
+        server.registry.catalog.set_upgrade_time(upgraded_at);
     }
 
     load::leave_roles_to_manifests(&loader, &controllers.client, plan);
     // Bootstrapping needs the upgrade time set above, to keep APIServices that were edited before
     // the upgrade.
-    let endpoints = controllers.bootstrap(settings.keeps_endpoints, cas).await?;
-    if !controllers.has_stored_rules {
+    let endpoints = controllers.bootstrap(settings.generic.keeps_endpoints, cas).await?;
+    if !controllers.client.postpones_writes() {
         // Foundations are what other objects depend on, such as namespaces and CRDs.
         loader.apply(&plan.foundations).await?;
     }
 
     controllers.start(settings.renews_identity).await?;
-    controllers.expire_events(settings.event_ttl).await;
+    controllers.expire_events(settings.storage.event_ttl).await;
 
-    let left = if controllers.has_stored_rules {
+    let left = if controllers.client.postpones_writes() {
         plan.foundations.iter().chain(&plan.objects).cloned().collect()
     } else {
         Box::pin(load::apply_objects(&loader, &server.registry, plan, controllers.run)).await?
@@ -327,7 +314,7 @@ pub(super) async fn populate(
         plan,
         left,
     );
-    if !settings.config.load.is_empty() {
+    if !settings.storage.load.is_empty() {
         Box::pin(reloader.try_pending_once()).await?;
     }
     Ok((endpoints, reloader))
@@ -341,12 +328,12 @@ pub(super) fn administrator(pki: &Pki) -> Result<Arc<ConnectionInfo>, StartError
 }
 
 /// The start time, build and feature gates that the metrics report.
-fn server_info_for_metrics(config: &Config, now: i64) -> About {
+fn server_info_for_metrics(settings: &Settings, now: i64) -> About {
     About {
         start_seconds: now,
-        build: build_info(config.features().release()),
-        feature_gates: config.feature_gates.iter().collect(),
-        impersonation: if config.features().on(Gate::ConstrainedImpersonation) {
+        build: build_info(settings.features.release()),
+        feature_gates: settings.features.gates().collect(),
+        impersonation: if settings.features.on(Gate::ConstrainedImpersonation) {
             "constrainedimpersonation"
         } else {
             "impersonation"

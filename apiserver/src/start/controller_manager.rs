@@ -6,18 +6,22 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-use auth::internal::issue_secret_token;
+use auth::authenticate::service_account::issue_secret_token;
 use auth::user::ServiceAccountName;
-use controllers::flow_control::EventCounter;
-use controllers::internal::{self, EndpointReconciler, OptionalObjects, RunningTasks};
-use controllers::system_objects::{self, ClusterInfo, TrustedCas};
-use controllers::{Client, leadership, token_use};
+use controllers::access::{node_graph, rbac, role_aggregation, token_use};
+use controllers::flow_control::{self, EventCounter};
+use controllers::system_objects::{
+    self, ClusterInfo, EndpointReconciler, OptionalObjects, TrustedCas, identity,
+};
+use controllers::{
+    Client, ClientOptions, Controller, RunningTasks, api_service_availability, crd,
+    dynamic_admission, event_expiry, leadership, simulated,
+};
 use features::Gate;
 use registry::resources::Resource;
-use settings::config::{Config, OBJECTS};
+use settings::config::{OBJECTS, Settings, Storage};
 use settings::files::outgoing;
-use simulation::internal::{Signed, Signer};
-use storage::BackendKind;
+use simulation::credentials::{Signed, Signer};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
@@ -42,63 +46,57 @@ pub(crate) enum StartMode {
 /// Creates the built-in objects and starts the controllers, step by step.
 pub(crate) struct ControllerManager<'a> {
     server: &'a Arc<Server>,
-    config: &'a Config,
+    settings: &'a Settings,
     pub(super) client: Client,
     cluster: ClusterInfo<'a>,
     root_ca: &'a str,
     pub(super) run: StartMode,
-    /// Whether the store already contained admission webhooks or policies at startup.
-    pub(super) has_stored_rules: bool,
     signer: Option<Arc<dyn Signer>>,
 }
 
 impl<'a> ControllerManager<'a> {
     /// Gathers what the controllers publish about the cluster: its address, its port and its CAs.
+    /// With an `authority`, the simulated controllers issue tokens and sign certificates.
     pub(crate) fn new(
         server: &'a Arc<Server>,
-        config: &'a Config,
         pki: &'a Pki,
         port: u16,
         run: StartMode,
+        tasks: RunningTasks,
+        authority: Option<Arc<Authority>>,
     ) -> Self {
-        let front_proxy = config.front_proxy.as_ref().zip(pki.front_proxy_authorities.as_ref());
+        let settings = &server.settings;
+        let front_proxy =
+            settings.authentication.front_proxy.as_ref().zip(pki.front_proxy_authorities.as_ref());
         let cluster = ClusterInfo {
             address: system_objects::advertised_address(
-                config.advertise_address,
-                config.bind_address,
+                settings.generic.advertise_address,
+                settings.serving.bind_address,
             ),
             port,
-            service_address: config.service_address,
+            service_address: settings.generic.service_address(),
             services: &server.services,
             client_ca: &pki.client_authorities.text,
             front_proxy: front_proxy.map(|(flags, ca)| (&flags.proxy, &*ca.text)),
         };
 
-        let client = Client::new(Arc::clone(&server.registry), server.stop.clone());
-        let has_stored_rules = internal::has_stored_rules(&client);
-        let has_manifests = !config.load.is_empty();
-        let client = internal::for_start(
-            client,
-            Arc::clone(&server.aggregator),
-            has_stored_rules,
-            has_manifests,
-        );
+        let options = ClientOptions {
+            stop: server.stop.clone(),
+            tasks,
+            aggregator: Arc::clone(&server.aggregator),
+            has_manifests: !settings.storage.load.is_empty(),
+        };
+        let client = Client::new(Arc::clone(&server.registry), options);
 
         let root_ca = &pki.server_authority;
-        Self { server, config, client, cluster, root_ca, run, has_stored_rules, signer: None }
-    }
-
-    /// Counts the controllers' tasks in `tasks`.
-    pub(crate) fn with_tasks(self, tasks: RunningTasks) -> Self {
-        Self { client: internal::with_tasks(self.client, tasks), ..self }
-    }
-
-    /// Lets the simulated controllers issue tokens, and sign certificates with `authority`.
-    pub(crate) fn with_signing_ca(self, authority: Option<Arc<Authority>>) -> Self {
-        let Some(authority) = authority else { return self };
-        let server = Arc::clone(self.server);
-        let root_ca = self.root_ca.to_owned();
-        Self { signer: Some(Arc::new(SimulationKeys { server, authority, root_ca })), ..self }
+        let signer = authority.map(|authority| -> Arc<dyn Signer> {
+            Arc::new(SimulationKeys {
+                server: Arc::clone(server),
+                authority,
+                root_ca: root_ca.clone(),
+            })
+        });
+        Self { server, settings, client, cluster, root_ca, run, signer }
     }
 
     /// Creates the objects that every cluster has. If the store contains admission webhooks or
@@ -112,14 +110,14 @@ impl<'a> ControllerManager<'a> {
         // parallel.
         let client = self.client.clone();
         let flow_control =
-            tokio::spawn(async move { internal::start_flow_control_producer(&client).await });
+            tokio::spawn(async move { flow_control::producer::start(&client).await });
 
         // Some default roles are namespaced, so the namespaces come first.
         let has_kubeconfig = self.server.settings.cluster_mode.is_none();
         let keeps_account =
-            has_kubeconfig && access::kubeconfig_account::is_created_by_server(self.config);
+            has_kubeconfig && access::kubeconfig_account::is_created_by_server(self.settings);
         let optional = OptionalObjects { keeps_endpoints, keeps_account };
-        let started = internal::start_system_objects(&self.client, &self.cluster, optional, cas);
+        let started = system_objects::start(&self.client, &self.cluster, optional, cas);
         let endpoints = started.await.map_err(StartError::controller)?;
         if self.server.access.rbac.is_some() {
             self.create_roles(has_kubeconfig).await.map_err(StartError::controller)?;
@@ -130,11 +128,11 @@ impl<'a> ControllerManager<'a> {
     }
 
     /// Creates the default roles and bindings, and those for the users of the generated kubeconfig.
-    async fn create_roles(&self, has_kubeconfig: bool) -> Result<(), internal::Error> {
-        internal::bootstrap_policy(&self.client, self.config.features()).await?;
+    async fn create_roles(&self, has_kubeconfig: bool) -> Result<(), controllers::error::Error> {
+        rbac::bootstrap_policy(&self.client, self.settings.features).await?;
         if has_kubeconfig {
             let policy = access::kubeconfig_policy().into();
-            internal::create_default_roles(&self.client, policy).await?;
+            rbac::create_defaults(&self.client, policy).await?;
         }
         Ok(())
     }
@@ -142,8 +140,8 @@ impl<'a> ControllerManager<'a> {
     /// Starts serving the stored CRDs and enforcing RBAC, and starts the controllers that write
     /// objects.
     pub(crate) async fn start(&self, renews_identity: bool) -> Result<(), StartError> {
-        let Self { server, config, client, cluster, root_ca, run, .. } = self;
-        internal::start_crds(client).await.map_err(StartError::controller)?;
+        let Self { server, settings, client, cluster, root_ca, run, .. } = self;
+        crd::start(client).await.map_err(StartError::controller)?;
 
         // The startup dry run skips RBAC: it has no authorizers, and its controllers need no
         // permissions.
@@ -158,36 +156,36 @@ impl<'a> ControllerManager<'a> {
                 ignored.extend(policy.filter(|object| object["kind"] == "ClusterRoleBinding"));
             }
             let in_force = &server.rules.rbac;
-            let started =
-                internal::start_rbac(client, authorizer, in_force, &config.controllers, ignored);
+            let aggregates = settings.controllers.has(Controller::RoleAggregation);
+            let started = rbac::start(client, authorizer, in_force, aggregates, ignored);
             started.await.map_err(StartError::controller)?;
         }
 
-        let mut enabled = config.controllers.clone();
-        if !server.settings.collects_garbage {
+        let mut enabled = settings.controllers.clone();
+        if !server.settings.storage.collects_garbage {
             // With `--enable-garbage-collector=false` a delete sets no `orphan` finalizer, so
             // disable the controller too. Otherwise it would delete dependents that a client has
             // asked to orphan.
-            internal::disable_garbage_collector(&mut enabled);
+            enabled.disable(Controller::GarbageCollector);
         }
         let needs = leadership::Needs {
             enabled,
             root_ca: (*root_ca).to_owned(),
             quota_locks: server.quota_locks.clone(),
         };
-        internal::start_leadership(client, needs).await.map_err(StartError::controller)?;
+        leadership::start(client, needs).await.map_err(StartError::controller)?;
 
-        client.spawn(server.metrics.count_outages(&server.catalog));
+        client.spawn(server.metrics.count_outages(&server.registry.catalog));
         if *run == StartMode::Real {
-            internal::start_api_service_checks(client, Arc::clone(&server.aggregator))
+            api_service_availability::start(client, Arc::clone(&server.aggregator))
                 .map_err(StartError::controller)?;
         }
 
-        if config.features().on(Gate::APIServerIdentity) {
+        if settings.features.on(Gate::APIServerIdentity) {
             let address = cluster.address.map(|address| SocketAddr::new(address, cluster.port));
             match pki::hostname() {
                 Some(hostname) => {
-                    internal::start_identity(client, hostname, address, renews_identity);
+                    identity::start(client, hostname, address, renews_identity);
                 }
                 None => {
                     tracing::warn!("this machine has no host name, so there is no identity Lease");
@@ -201,8 +199,8 @@ impl<'a> ControllerManager<'a> {
         if let Some(rehearsal) = &server.rehearsal {
             client.spawn(Arc::clone(rehearsal).run());
         }
-        if !config.compaction_interval.is_zero() {
-            client.spawn(server.keep_compacting(config.compaction_interval));
+        if !settings.storage.compaction_interval.is_zero() {
+            client.spawn(server.keep_compacting(settings.storage.compaction_interval));
         }
         Ok(())
     }
@@ -217,19 +215,19 @@ impl<'a> ControllerManager<'a> {
         let Self { server, client, .. } = self;
         let history = event_ttls::record_ttl_and_load_history(
             &*server.backend,
-            &server.catalog,
-            &*server.clock,
+            &server.registry.catalog,
+            &*server.registry.clock,
             ttl,
         )
         .await;
         if ttl.as_secs() > 0 {
             let backend = Arc::clone(&server.backend);
-            let longest: internal::LongestTtl = Box::new(move || {
+            let longest: event_expiry::LongestTtl = Box::new(move || {
                 let backend = Arc::clone(&backend);
                 Box::pin(async move { event_ttls::longest_recorded_ttl(&*backend).await })
             });
             let longest = server.backend.is_shared().then_some(longest);
-            internal::start_event_expiry(client, ttl, history, longest);
+            event_expiry::start(client, ttl, history, longest);
         }
     }
 
@@ -247,20 +245,20 @@ impl<'a> ControllerManager<'a> {
             |server| async move { server.object_counts.keep_counting(&server.metrics).await },
         );
 
-        internal::start_dynamic_admission(client, server.dynamic.clone(), &server.rules.admission);
+        dynamic_admission::start(client, server.dynamic.clone(), &server.rules.admission);
         if let Some(authorizer) = &server.access.node {
-            internal::start_node_graph(client, authorizer, &server.rules.node_graph);
+            node_graph::start(client, authorizer, &server.rules.node_graph);
         }
 
         self.keep_reloading();
         if self.run == StartMode::Real
-            && let Some(files) = store_files(self.config)
+            && let Some(files) = store_files(self.settings)
         {
             self.spawn(|server| async move { server.metrics.keep_measuring(files).await });
         }
 
         join_startup_task(flow_control).await?;
-        internal::write_postponed(client).await;
+        client.write_postponed().await;
         Ok(())
     }
 
@@ -268,14 +266,18 @@ impl<'a> ControllerManager<'a> {
     fn keep_reloading(&self) {
         let Self { server, client, .. } = self;
         let metrics_of = |file| {
-            server.metrics.reloads(file, self.identity().as_deref(), Arc::clone(&server.clock))
+            server.metrics.reloads(
+                file,
+                self.identity().as_deref(),
+                Arc::clone(&server.registry.clock),
+            )
         };
         if let Some(reload) = server.access.reload.clone() {
             let issuers = Arc::clone(&server.access.issuers);
             let metrics = metrics_of(ReloadMetricNames::AUTHENTICATION);
             let gate = Gate::StructuredAuthenticationConfigurationEgressSelector;
             let has_egress =
-                server.settings.egress_selectors.is_some() && self.config.features().on(gate);
+                server.settings.egress_selectors.is_some() && self.settings.features.on(gate);
             client.spawn(async move { issuers.keep_reloading(reload, has_egress, metrics).await });
         }
         if let Some(file) = server.access.authorization_file.clone() {
@@ -290,10 +292,10 @@ impl<'a> ControllerManager<'a> {
 
     /// The name of this server's identity Lease, if it has one.
     fn identity(&self) -> Option<String> {
-        if !self.config.features().on(Gate::APIServerIdentity) {
+        if !self.settings.features.on(Gate::APIServerIdentity) {
             return None;
         }
-        pki::hostname().map(|hostname| internal::identity_name(&hostname))
+        pki::hostname().map(|hostname| identity::name_of(&hostname))
     }
 }
 
@@ -309,21 +311,25 @@ pub(crate) struct LastControllers {
 impl LastControllers {
     pub(super) async fn start(self) -> Result<(), StartError> {
         let Self { server, client, run, signer } = self;
-        let Config { controllers: enabled, service_networks, .. } = &server.settings.config;
+        let Settings { controllers: enabled, simulation, generic, .. } = &server.settings;
         if run == StartMode::Real {
-            let filled = internal::wait_for_aggregated_roles(&client, enabled);
-            filled.await.map_err(StartError::controller)?;
-            internal::allow_deletions(&client);
+            if enabled.has(Controller::RoleAggregation) {
+                role_aggregation::wait_until_filled(&client)
+                    .await
+                    .map_err(StartError::controller)?;
+            }
+            client.allow_deletions();
         }
-        let has_ipv6 = service_networks.iter().any(|network| network.family() == "IPv6");
-        let started = internal::start_simulation(&client, enabled, signer, rescale, has_ipv6);
+        let Some(simulation) = simulation else { return Ok(()) };
+        let has_ipv6 = generic.service_networks.iter().any(|network| network.family() == "IPv6");
+        let started = simulated::start(&client, simulation, signer, rescale, has_ipv6);
         started.await.map_err(StartError::controller)
     }
 }
 
 /// Waits for a startup step that was spawned as a separate task.
 async fn join_startup_task(
-    step: JoinHandle<Result<(), internal::Error>>,
+    step: JoinHandle<Result<(), controllers::error::Error>>,
 ) -> Result<(), StartError> {
     step.await.map_err(|_panic| StartError::Panicked)?.map_err(StartError::controller)
 }
@@ -352,7 +358,7 @@ impl Signer for SimulationKeys {
     }
 
     fn certificate(&self, request: &[u8], valid: Range<i64>) -> Signed {
-        let front_proxy = self.server.settings.config.front_proxy.as_ref();
+        let front_proxy = self.server.settings.authentication.front_proxy.as_ref();
         let proxies = front_proxy.map(|flags| &*flags.proxy.allowed_names).unwrap_or_default();
         Ok(self.authority.sign_request(request, valid, proxies)?)
     }
@@ -360,24 +366,27 @@ impl Signer for SimulationKeys {
 
 /// Where the store has its files; `None` if it is in memory, or if no etcd client can be built from
 /// the flags.
-fn store_files(config: &Config) -> Option<StoreFiles> {
-    match (&config.etcd, config.storage_backend) {
-        (Some(flags), _) => Some(StoreFiles::Etcd(Box::new(outgoing::etcd(flags).ok()?))),
-        (None, BackendKind::Sled) => Some(StoreFiles::Directory(config.data_dir.join(OBJECTS))),
-        (None, BackendKind::Memory) => None,
+fn store_files(settings: &Settings) -> Option<StoreFiles> {
+    match &settings.storage.backend {
+        Storage::Etcd(flags) => Some(StoreFiles::Etcd(Box::new(outgoing::etcd(flags).ok()?))),
+        Storage::Sled => Some(StoreFiles::Directory(settings.storage.data_dir.join(OBJECTS))),
+        Storage::Memory => None,
     }
 }
 
 /// Starts enforcing the stored FlowSchemas and priority levels, and starts seat borrowing between
 /// levels.
-async fn enforce_flow_control(server: Arc<Server>, client: Client) -> Result<(), internal::Error> {
+async fn enforce_flow_control(
+    server: Arc<Server>,
+    client: Client,
+) -> Result<(), controllers::error::Error> {
     if let Some(controller) = server.flow_control.controller() {
         let count = |resource: &Resource, initial| {
             register_watch_metrics(&server.metrics, resource, initial)
         };
         let controller = Arc::clone(controller);
         let in_force = &server.rules.flow_control;
-        internal::start_flow_control_consumer(&client, controller, &count, in_force).await?;
+        flow_control::consumer::start(&client, controller, &count, in_force).await?;
         let adjusted = Arc::clone(&server);
         client.spawn(async move { adjusted.flow_control.keep_adjusting().await });
     }
@@ -391,7 +400,7 @@ fn register_watch_metrics(metrics: &Metrics, resource: &Resource, initial: usize
     let kind = &resource.kind;
     let endpoint = Endpoint::watch_of(&kind.group, &kind.version, &resource.described.plural);
     let watching = metrics.requests.watching(&endpoint, Instant::now());
-    let events = metrics.watch_of(resource);
+    let events = metrics.watch(resource);
     events.begins_with(initial);
     Box::new(move |bytes| {
         // The watch counts as open for as long as this closure holds the guard.

@@ -2,7 +2,7 @@
 
 use std::io;
 
-use controllers::internal::Error as ControllerError;
+use controllers::error::Error as ControllerError;
 
 use super::load::ManifestError;
 use crate::data::store;

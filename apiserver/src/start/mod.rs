@@ -5,13 +5,14 @@
 //! 1. `prepare` checks the flags, most files and an existing store, and stores nothing. If a
 //!    rejected manifest could leave data behind, it also runs a `trial` start on a copy of the
 //!    store in memory.
-//! 2. `start_with` opens the store, and `build` makes the server and its first objects.
+//! 2. `start` opens the store, and `build` makes the server and its first objects.
 //! 3. The result is `Ready`, which serves until shutdown. Meanwhile, `StartedServer` applies
 //!    the manifests that need a stored webhook.
 
 mod build;
 mod controller_manager;
 pub(crate) mod error;
+mod kept_state;
 pub(crate) mod load;
 pub(crate) mod offline;
 mod prepare;
@@ -23,26 +24,28 @@ mod trial;
 use std::os::unix::fs::{MetadataExt as _, lchown};
 use std::sync::Arc;
 
-use api::time::{Clock, SystemClock};
+use api::time::Clock;
 use auth::authenticate::TokenAuthenticator;
-use controllers::internal::RunningTasks;
+use controllers::RunningTasks;
 use settings::checks;
-use settings::config::{Config, Settings};
+use settings::config::Settings;
 use storage::Backend;
+use system::shutdown::Shutdown;
 use tokio::sync::watch;
 
 use self::build::{RequestLogs, administrator, build, populate, url};
 use self::controller_manager::{ControllerManager, StartMode};
 pub(crate) use self::error::StartError;
+pub(crate) use self::kept_state::KeptState;
 use self::load::RETRIES_MAX;
 use self::prepare::{PreparedStart, ServerCertificates, on_another_thread, prepare};
-pub use self::ready::Ready;
+pub(crate) use self::ready::Ready;
 pub(crate) use self::started::StartedServer;
-use crate::connections::{ConnectionThreads, Shutdown, secure_serving};
-use crate::data::{cluster_keys, store};
+use crate::connections::{ConnectionThreads, secure_serving};
+use crate::data::{cluster_keys, directory, real_etcd, store};
 use crate::identity::access::TokenKeys;
 use crate::identity::pki::{self, Kubeconfig, Pki};
-pub use crate::serving::server::Server;
+use crate::serving::server::Server;
 
 /// The inputs of a server that do not come from flags.
 pub(crate) struct ServerSetup {
@@ -51,35 +54,7 @@ pub(crate) struct ServerSetup {
     pub(crate) workers: ConnectionThreads,
     /// An additional bearer token authenticator, with which `TestServer` adds users.
     pub(crate) tokens: Option<Box<dyn TokenAuthenticator>>,
-}
-
-/// Builds a server and starts its controllers. It does not serve requests until `Ready::run`.
-///
-/// # Errors
-///
-/// A one-line message.
-pub async fn start(config: &Config, shutdown: Shutdown) -> Result<Ready, String> {
-    start_with_clock(config, shutdown, Arc::new(SystemClock)).await
-}
-
-/// Like [`start`], with another clock.
-///
-/// # Errors
-///
-/// A one-line message.
-pub async fn start_with_clock(
-    config: &Config,
-    shutdown: Shutdown,
-    clock: Arc<dyn Clock>,
-) -> Result<Ready, String> {
-    let settings = config.clone().into();
-    let (ready, mut started) =
-        start_program(&settings, shutdown, clock).await.map_err(|error| error.to_string())?;
-    if let Err(error) = started.complete(RETRIES_MAX).await {
-        ready.tasks.ended().await;
-        return Err(error.to_string());
-    }
-    Ok(ready)
+    pub(crate) kept: KeptState,
 }
 
 /// Starts a server with its own connection threads, as the `apiserver` program does.
@@ -94,21 +69,25 @@ pub(crate) async fn start_program(
         // thread.
         workers = workers.keep_first_connections_local();
     }
-    start_with(settings, shutdown, ServerSetup { clock, workers, tokens: None }).await
+    let setup = ServerSetup { clock, workers, tokens: None, kept: KeptState::default() };
+    start(settings, shutdown, setup).await
 }
 
 /// Runs startup up to the point where the server can serve requests.
-pub(crate) async fn start_with(
+pub(crate) async fn start(
     settings: &Settings,
     shutdown: Shutdown,
     setup: ServerSetup,
 ) -> Result<(Ready, StartedServer), StartError> {
+    let on_etcd = real_etcd::choose(settings).await?.map(Box::new);
+    let settings = on_etcd.as_deref().unwrap_or(settings);
+
     let tasks = RunningTasks::default();
     let started = Box::pin(prepare_and_build(settings, shutdown, setup, tasks.clone())).await;
     if started.is_err() {
         tasks.ended().await;
     }
-    started.map_err(|error| match store::full_disk_hint(&settings.config) {
+    started.map_err(|error| match store::full_disk_hint(settings) {
         Some(hint) => error.with_full_disk_hint(&hint),
         None => error,
     })
@@ -121,21 +100,25 @@ async fn prepare_and_build(
     tasks: RunningTasks,
 ) -> Result<(Ready, StartedServer), StartError> {
     https::crypto::install_default();
-    let config = &settings.config;
     let workers = setup.workers.clone();
     let mut prepared = Box::pin(prepare(settings, &shutdown, setup)).await?;
 
     // No data has been written so far. The steps below write the log files first, and then the
     // store and the certificates.
+    let is_new_directory = directory::is_new(settings);
     let logs = RequestLogs::open(settings, &prepared.parts)?;
     let raw = open_store(&mut prepared).await?;
-    std::mem::take(&mut prepared.certificates.unsaved).save().map_err(StartError::certificate)?;
     let backend = prepared.encryption.wrap(&raw);
     if settings.cluster_mode.is_some() {
         // A CA that a standalone server once generated for this store must not stay trusted.
         cluster_keys::unpublish_generated_ca(&*backend).await?;
     }
     share_keys_with_replicas(settings, &mut prepared, &*backend).await?;
+    if is_new_directory {
+        directory::add_gitignore(settings);
+    }
+    directory::restrict_pki(settings);
+    std::mem::take(&mut prepared.certificates.unsaved).save().map_err(StartError::certificate)?;
 
     let PreparedStart { parts, plan, listener, encryption, certificates, .. } = prepared;
     let ServerCertificates { pki, authority, .. } = certificates;
@@ -144,17 +127,21 @@ async fn prepare_and_build(
     // If a later step fails, this guard stops the controllers, so that they do not go on writing.
     let stop_on_failure = server.stop.clone().drop_guard();
     let (reloaded_cas, cas) = watch::channel(secure_serving::trusted_cas(&pki));
-    let controllers =
-        ControllerManager::new(&server, config, &pki, address.port(), StartMode::Real)
-            .with_tasks(tasks.clone())
-            .with_signing_ca(authority.clone());
+    let controllers = ControllerManager::new(
+        &server,
+        &pki,
+        address.port(),
+        StartMode::Real,
+        tasks.clone(),
+        authority.clone(),
+    );
     let (endpoints, reloader) =
         Box::pin(populate(&server, settings, &pki, controllers, cas, &plan)).await?;
     let kubeconfig = make_kubeconfig(&server, &pki, url(address))?;
-    if config.writes_kubeconfig {
-        write_kubeconfig(&kubeconfig, &config.kubeconfig_out, &shutdown).await?;
-        if !settings.names_kubeconfig {
-            give_kubeconfig_to_owner_of_data(config);
+    if settings.output.writes_kubeconfig {
+        write_kubeconfig(&kubeconfig, &settings.output.kubeconfig_out, &shutdown).await?;
+        if !settings.output.names_kubeconfig {
+            give_kubeconfig_to_owner_of_data(settings);
         }
     }
     let lacks_manifests = reloader.has_manifests();
@@ -173,19 +160,10 @@ async fn prepare_and_build(
     }
     stop_on_failure.disarm();
     // Log these warnings last, so that they are not mistaken for the cause of a startup failure.
-    checks::warn_of_unmet_dependencies(config);
+    checks::warn_of_unmet_dependencies(settings);
 
     let data_dir = prepared.store.data_dir();
-    let ready = Ready {
-        data_dir,
-        server,
-        listener,
-        workers,
-        shutdown,
-        url: url(address),
-        endpoints,
-        tasks,
-    };
+    let ready = Ready { data_dir, server, listener, workers, shutdown, endpoints, tasks };
     ready::spawn_background_tasks(&ready, &raw, encryption, pki, reloaded_cas);
     Ok((ready, started))
 }
@@ -224,7 +202,7 @@ async fn share_keys_with_replicas(
     let pki = &prepared.certificates.pki;
     let tls = secure_serving::tls(settings, pki).map_err(StartError::certificate)?;
     prepared.listener.reloader().replace(tls);
-    prepared.parts.keys = TokenKeys::new(&settings.config, pki).map_err(StartError::certificate)?;
+    prepared.parts.keys = TokenKeys::new(settings, pki).map_err(StartError::certificate)?;
     Ok(())
 }
 
@@ -232,9 +210,9 @@ async fn share_keys_with_replicas(
 fn make_kubeconfig(server: &Server, pki: &Pki, url: String) -> Result<Kubeconfig, StartError> {
     let mut tokens = Vec::new();
     if server.settings.cluster_mode.is_none() {
-        let now = server.clock.timestamp().unix_seconds();
-        let stores = &server.catalog.peek().stores;
-        let token = server.keys.kubeconfig_token(&server.settings.config, stores, now);
+        let now = server.registry.clock.timestamp().unix_seconds();
+        let stores = &server.registry.catalog.peek().stores;
+        let token = server.keys.kubeconfig_token(&server.settings, stores, now);
         match token {
             Ok(token) => tokens.push((pki::SERVICE_ACCOUNT_CONTEXT, token)),
             // A webhook or policy may have denied the creation of the service account.
@@ -249,13 +227,14 @@ fn make_kubeconfig(server: &Server, pki: &Pki, url: String) -> Result<Kubeconfig
 
 /// Gives the kubeconfig to the user who owns the data directory and the keys, so that one run under
 /// `sudo` does not lock that user out.
-fn give_kubeconfig_to_owner_of_data(config: &Config) {
-    if let (Ok(data), Ok(keys)) = (config.data_dir.metadata(), config.cert_dir.metadata())
+fn give_kubeconfig_to_owner_of_data(settings: &Settings) {
+    if let (Ok(data), Ok(keys)) =
+        (settings.storage.data_dir.metadata(), settings.serving.cert_dir.metadata())
         && data.uid() == keys.uid()
         && data.uid() != 0
     {
         // Ignore a failure: only root can give a file away.
-        drop(lchown(&config.kubeconfig_out, Some(data.uid()), None));
+        drop(lchown(&settings.output.kubeconfig_out, Some(data.uid()), None));
     }
 }
 

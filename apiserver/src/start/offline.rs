@@ -9,11 +9,12 @@ use registry::resources::Resources;
 use settings::config::Settings;
 use settings::files::outgoing;
 use storage::memory::Memory;
+use system::shutdown::Shutdown;
 
 use super::build::ServerParts;
 use super::prepare::ConfigFiles;
 use super::{StartError, trial};
-use crate::connections::{Shutdown, secure_serving};
+use crate::connections::secure_serving;
 use crate::identity::access::TokenKeys;
 use crate::identity::pki::Pki;
 use crate::telemetry::{audit::Audit, metrics::Counting};
@@ -29,37 +30,29 @@ pub(crate) fn check_files(settings: Settings, applies_manifests: bool) -> Result
 
 /// The steps of [`check_files`]. They read the same files as startup, but create no audit log.
 async fn check(mut settings: Settings, applies_manifests: bool) -> Result<(), StartError> {
-    settings.config.audit.log = None;
+    settings.audit.log = None;
     // The check does not listen, so it can use loopback instead of the configured address.
-    settings.config.bind_address = Ipv4Addr::LOCALHOST.into();
+    settings.serving.bind_address = Ipv4Addr::LOCALHOST.into();
 
-    let config = &settings.config;
     let files = ConfigFiles::read(&settings)?;
-    if let Some(flags) = &config.etcd {
+    if let Some(flags) = settings.storage.etcd() {
         outgoing::etcd(flags).map_err(StartError::file)?;
     }
-    let pki = Pki::from_configured_files(config).map_err(StartError::certificate)?;
-    let keys = TokenKeys::new(config, &pki).map_err(StartError::certificate)?;
+    let pki = Pki::from_configured_files(&settings).map_err(StartError::certificate)?;
+    let keys = TokenKeys::new(&settings, &pki).map_err(StartError::certificate)?;
     secure_serving::tls(&settings, &pki).map_err(StartError::certificate)?;
 
     let clock: Arc<dyn Clock> = Arc::new(SystemClock);
-    let counting = Counting::of(config.features().release());
-    let webhook = settings.audit_webhook.as_ref();
-    Audit::open_with(
-        &config.audit,
-        webhook,
-        config.features(),
-        counting.audit(),
-        Arc::clone(&clock),
-    )
-    .map_err(StartError::file)?;
+    let counting = Counting::of(settings.features.release());
+    Audit::open(&settings.audit, settings.features, counting.audit(), Arc::clone(&clock))
+        .map_err(StartError::file)?;
 
-    if !applies_manifests || !trial::is_needed(config) {
+    if !applies_manifests || !trial::is_needed(&settings) {
         return Ok(());
     }
 
     let parts = ServerParts {
-        resources: Resources::for_features(config.features(), &config.runtime_config),
+        resources: Resources::built_in(settings.features, &settings.generic.runtime_config),
         keys,
         access: files.access,
         tokens: None,
@@ -69,11 +62,11 @@ async fn check(mut settings: Settings, applies_manifests: bool) -> Result<(), St
         aggregator: files.aggregator,
         counting,
         clock,
-        address: SocketAddr::new(config.bind_address, config.secure_port),
+        address: SocketAddr::new(settings.serving.bind_address, settings.serving.secure_port),
         strict_transport_security: None,
         runtimes: Vec::new(),
         shutdown: Shutdown::default(),
     };
     let plan = Arc::new(files.plan.without_conversion_webhooks());
-    trial::run(&settings, &parts, &pki, Memory::new(), &plan).await
+    trial::run(&settings, &parts, &pki, Memory::default(), &plan).await
 }

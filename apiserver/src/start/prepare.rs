@@ -10,11 +10,12 @@ use admission::dynamic::WebhookCredentials;
 use delegation::aggregation::Aggregator;
 use registry::resources::Resources;
 use settings::{checks, config::Settings, files};
+use system::shutdown::Shutdown;
 
 use super::build::ServerParts;
 use super::load::LoadPlan;
 use super::{ServerSetup, StartError, trial};
-use crate::connections::{Shutdown, TlsListener, secure_serving};
+use crate::connections::{TlsListener, secure_serving};
 use crate::data::cluster_keys;
 use crate::data::encryption::{StoreEncryption, UndecryptableObjects};
 use crate::data::store::LazyStore;
@@ -52,16 +53,15 @@ pub(super) struct ConfigFiles {
 impl ConfigFiles {
     /// Reads and validates the files, without writes or network calls.
     pub(super) fn read(settings: &Settings) -> Result<Self, StartError> {
-        let config = &settings.config;
-        files::admission::check_plugins(&config.admission).map_err(StartError::flag)?;
+        files::admission::check_plugins(&settings.admission.options).map_err(StartError::flag)?;
         let (admission, restrictions, credentials) =
             files::admission::complete(settings).map_err(StartError::file)?;
-        let plan = LoadPlan::read(&config.load)?;
-        let encryption =
-            StoreEncryption::from_flags(settings.encryption.as_ref()).map_err(StartError::file)?;
-        let access = AccessFiles::read(config)?;
+        let plan = LoadPlan::read(&settings.storage.load)?;
+        let encryption = StoreEncryption::from_flags(settings.storage.encryption.as_ref())
+            .map_err(StartError::file)?;
+        let access = AccessFiles::read(settings)?;
         let aggregator =
-            files::outgoing::aggregator(&config.aggregation).map_err(StartError::file)?;
+            files::outgoing::aggregator(&settings.aggregation).map_err(StartError::file)?;
         if let Some(Err(why)) = settings.kubelet.as_ref().map(files::outgoing::kubelet) {
             if settings.cluster_mode.is_some() {
                 return Err(StartError::file(why));
@@ -80,25 +80,23 @@ pub(super) async fn prepare(
     shutdown: &Shutdown,
     setup: ServerSetup,
 ) -> Result<PreparedStart, StartError> {
-    let config = &settings.config;
     checks::check_flags(settings).map_err(StartError::flag)?;
     let strict_transport_security =
         checks::strict_transport_security(settings).map_err(StartError::flag)?;
     check_log_files(settings)?;
 
     // Building the type tables is slow, so do it in parallel with reading the files and the store.
-    let features = config.features();
-    let runtime_config = config.runtime_config.clone();
-    let resources = on_another_thread(move || Resources::for_features(features, &runtime_config));
+    let features = settings.features;
+    let runtime_config = settings.generic.runtime_config.clone();
+    let resources = on_another_thread(move || Resources::built_in(features, &runtime_config));
     let ConfigFiles { admission, restrictions, credentials, plan, encryption, access, aggregator } =
         ConfigFiles::read(settings)?;
     let plan = Arc::new(plan);
 
     let is_real_cluster = settings.cluster_mode.is_some();
-    let store = match LazyStore::open_if_exists(settings).await {
-        Err(error) if is_real_cluster => return Err(error.with_cluster_mode_hint().into()),
-        found => found?,
-    };
+    let store = LazyStore::open_if_exists(settings, setup.kept.memory)
+        .await
+        .map_err(|error| error.with_etcd_hint(settings))?;
     let mut unreadable = None;
     let mut stored_keys = None;
     if let Some(raw) = store.existing() {
@@ -109,23 +107,22 @@ pub(super) async fn prepare(
     // Standalone replicas keep their generated keys in etcd. In cluster mode the keys come from
     // flags.
     let mut offered_keys = None;
-    if config.etcd.is_some() && !is_real_cluster && stored_keys.is_none() {
+    if settings.storage.etcd().is_some() && !is_real_cluster && stored_keys.is_none() {
         offered_keys =
-            Some(ClusterKeys::load_or_generate(config).map_err(StartError::certificate)?);
+            Some(ClusterKeys::load_or_generate(settings).map_err(StartError::certificate)?);
     }
     let now = setup.clock.timestamp().unix_seconds();
-    let shared_keys = stored_keys.or(offered_keys.clone());
+    let shared_keys = stored_keys.or(offered_keys.clone()).or(setup.kept.keys);
     let certificates = ServerCertificates::prepare(settings, now, shared_keys).await?;
-    let keys = TokenKeys::new(config, &certificates.pki).map_err(StartError::certificate)?;
+    let keys = TokenKeys::new(settings, &certificates.pki).map_err(StartError::certificate)?;
     let (listener, address) = listen(settings, &certificates.pki)?;
     certificates.unsaved.check().map_err(StartError::certificate)?;
-    if config.writes_kubeconfig {
-        Kubeconfig::check(&config.kubeconfig_out, settings.names_kubeconfig)
-            .map_err(StartError::file)?;
+    if settings.output.writes_kubeconfig {
+        Kubeconfig::check(&settings.output.kubeconfig_out).map_err(StartError::file)?;
     }
 
     let resources = resources.await?;
-    for warning in config.runtime_config.warnings(&resources) {
+    for warning in settings.generic.runtime_config.warnings(&resources) {
         tracing::warn!("{warning}");
     }
     let parts = ServerParts {
@@ -148,7 +145,7 @@ pub(super) async fn prepare(
     // A dry run of startup is needed only if failing halfway would leave data on disk or in etcd.
     let would_leave_data =
         store.is_durable() || !certificates.unsaved.is_empty() || writes_logs(settings);
-    if would_leave_data && trial::is_needed(config) {
+    if would_leave_data && trial::is_needed(settings) {
         let copy = trial::copy(store.existing(), &*encryption).await?;
         trial::run(settings, &parts, &certificates.pki, copy, &plan).await?;
     }
@@ -166,29 +163,29 @@ pub(super) async fn prepare(
 
 /// Checks that the files of `--log-creates` and `--record-writes` can be created later.
 fn check_log_files(settings: &Settings) -> Result<(), StartError> {
-    if let Some(path) = &settings.create_log {
+    if let Some(path) = &settings.output.create_log {
         CreateLog::check(path).map_err(StartError::file)?;
     }
-    if let Some(directory) = &settings.write_record {
+    if let Some(directory) = &settings.output.write_record {
         WriteRecord::check(directory).map_err(StartError::file)?;
     }
     Ok(())
 }
 
 fn writes_logs(settings: &Settings) -> bool {
-    settings.config.audit.log.is_some()
-        || settings.create_log.is_some()
-        || settings.write_record.is_some()
+    settings.audit.log.is_some()
+        || settings.output.create_log.is_some()
+        || settings.output.write_record.is_some()
 }
 
 /// Binds `--bind-address` and `--secure-port`. For port 0, the returned address has the actual
 /// port.
 fn listen(settings: &Settings, pki: &Pki) -> Result<(TlsListener, SocketAddr), StartError> {
-    let config = &settings.config;
     let tls = secure_serving::tls(settings, pki).map_err(StartError::certificate)?;
-    let address = SocketAddr::new(config.bind_address, config.secure_port);
+    let address = SocketAddr::new(settings.serving.bind_address, settings.serving.secure_port);
     let failed = |cause| StartError::Listen { address, cause };
-    let listener = TlsListener::bind(address, tls).map_err(failed)?.with_bounds(config.connections);
+    let listener =
+        TlsListener::bind(address, tls).map_err(failed)?.with_bounds(settings.serving.connections);
     let bound = listener.local_address().map_err(failed)?;
     Ok((listener, bound))
 }
@@ -204,7 +201,7 @@ pub(super) struct ServerCertificates {
 
 impl ServerCertificates {
     /// Reads the certificates. In standalone mode, missing certificates are generated in memory.
-    /// `shared` holds the keys that all replicas on one etcd use.
+    /// `shared` holds the keys that all replicas on one etcd use, or that outlast a restart.
     pub(super) async fn prepare(
         settings: &Settings,
         now: i64,
@@ -217,17 +214,20 @@ impl ServerCertificates {
                      and its ClusterRoleBindings apiserver:* grant nothing unless you have edited them"
                 );
             }
-            let pki =
-                Pki::from_configured_files(&settings.config).map_err(StartError::certificate)?;
+            let pki = Pki::from_configured_files(settings).map_err(StartError::certificate)?;
             return Ok(Self { pki, authority: None, unsaved: UnsavedFiles::default() });
         }
 
-        let config = settings.config.clone();
-        let mut hosts = settings.server_names.clone();
+        let settings = settings.clone();
+        // Scripts for kube-apiserver read the certificates in `--cert-dir`. But the keys beside a
+        // sled store are that store's, and must stay.
+        let saves_shared =
+            settings.has_found_real_etcd() && !crate::data::store::has_sled_store(&settings);
+        let mut hosts = settings.serving.server_names.clone();
         let prepared = on_another_thread(move || {
             hosts.extend(pki::hostname());
             let hosts: Vec<_> = hosts.iter().map(String::as_str).collect();
-            Pki::prepare_with(&config, &hosts, now, shared)
+            Pki::prepare(&settings, &hosts, now, shared, saves_shared)
         });
         let (pki, authority, unsaved) = prepared.await?.map_err(StartError::certificate)?;
         Ok(Self { pki, authority: Some(Arc::new(authority)), unsaved })

@@ -4,13 +4,14 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use controllers::internal::{EndpointReconciler, RunningTasks};
-use controllers::system_objects::TrustedCas;
-use settings::config::{Config, VERSION};
+use controllers::RunningTasks;
+use controllers::system_objects::{EndpointReconciler, TrustedCas};
+use settings::config::{Settings, VERSION};
 use storage::Backend;
+use system::shutdown::Shutdown;
 use tokio::sync::watch;
 
-use crate::connections::{ConnectionThreads, Shutdown, TlsListener, secure_serving};
+use crate::connections::{ConnectionThreads, TlsListener, secure_serving};
 use crate::data::encryption::StoreEncryption;
 use crate::identity::pki::Pki;
 use crate::serving::{filters::FilterChain, server::Server};
@@ -22,13 +23,11 @@ const AUDIT_CLOSE_MAX: Duration = Duration::from_secs(5);
 const LEAVE_MAX: Duration = Duration::from_secs(2);
 
 /// A server that is ready to serve.
-pub struct Ready {
+pub(crate) struct Ready {
     pub(crate) server: Arc<Server>,
     pub(super) listener: TlsListener,
     pub(super) workers: ConnectionThreads,
     pub(super) shutdown: Shutdown,
-    /// The server's URL.
-    pub url: String,
     /// Keeps this server listed in the Service `kubernetes`. `None` unless the store can have
     /// replicas.
     pub(super) endpoints: Option<EndpointReconciler>,
@@ -46,9 +45,9 @@ impl Ready {
         tracing::info!(
             target: logging::START,
             version = VERSION,
-            kubernetes = settings.config.features().release().to_string(),
+            kubernetes = settings.features.release().to_string(),
             mode = if settings.cluster_mode.is_some() { "cluster" } else { "standalone" },
-            store = describe_store(&settings.config, self.data_dir.as_deref()),
+            store = describe_store(settings, self.data_dir.as_deref()),
             address = address.map(|address| address.to_string()).unwrap_or_default(),
             "the server has started"
         );
@@ -70,7 +69,7 @@ impl Ready {
     }
 
     /// Serves until the server is told to stop.
-    pub async fn run(self) {
+    pub(crate) async fn run(self) {
         let Self { server, listener, workers, shutdown, endpoints, tasks, .. } = self;
         // This task lists the server in the Service `kubernetes`, and removes it when shutdown
         // begins.
@@ -113,8 +112,8 @@ impl Ready {
     }
 }
 
-fn describe_store(config: &Config, data_dir: Option<&Path>) -> String {
-    match (&config.etcd, data_dir) {
+fn describe_store(settings: &Settings, data_dir: Option<&Path>) -> String {
+    match (settings.storage.etcd(), data_dir) {
         (Some(etcd), _) => {
             // Strip any `user:password@` from the URLs, so that it is not logged.
             let members = etcd.servers.iter().filter_map(|url| url.rsplit('@').next());
@@ -149,18 +148,15 @@ pub(super) fn spawn_background_tasks(
 
 #[cfg(test)]
 mod tests {
-    use std::ffi::OsString;
-
-    use commands::{Command, parse};
-    use settings::config::EtcdFlags;
+    use settings::config::{EtcdFlags, Storage};
+    use settings::flags::parse_temporary;
 
     use super::*;
 
     #[test]
     fn the_description_of_etcd_has_no_password() {
-        let arguments = ["apiserver"].into_iter().map(OsString::from);
-        let Command::Serve(mut config) = parse(arguments).unwrap() else { panic!("a subcommand") };
-        config.etcd = Some(EtcdFlags {
+        let mut settings = parse_temporary(Vec::new()).unwrap();
+        settings.storage.backend = Storage::Etcd(EtcdFlags {
             servers: vec!["https://user:p@ss@a.invalid".to_owned(), "b.invalid:2379".to_owned()],
             prefix: "/registry".to_owned(),
             ca_file: None,
@@ -168,7 +164,7 @@ mod tests {
             key_file: None,
         });
         assert_eq!(
-            describe_store(&config, None),
+            describe_store(&settings, None),
             "etcd at a.invalid,b.invalid:2379 with the prefix /registry"
         );
     }

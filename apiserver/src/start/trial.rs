@@ -9,12 +9,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use controllers::RunningTasks;
 use delegation::aggregation::Aggregator;
 use registry::RuntimeConfig;
-use settings::config::{Config, Settings};
+use settings::config::Settings;
 use storage::memory::Memory;
 use storage::transformed::Transformer;
 use storage::{At, Backend, KeyValue, Page, Snapshot};
+use system::shutdown::Shutdown;
 use tokio::runtime::Builder;
 use tokio::sync::{oneshot, watch};
 use tracing::subscriber::{NoSubscriber, set_default};
@@ -23,7 +25,7 @@ use super::StartError;
 use super::build::{RequestLogs, ServerParts, build, populate};
 use super::controller_manager::{ControllerManager, StartMode};
 use super::load::LoadPlan;
-use crate::connections::{Shutdown, secure_serving};
+use crate::connections::secure_serving;
 use crate::identity::pki::Pki;
 use crate::telemetry::metrics::Counting;
 
@@ -32,8 +34,8 @@ const STACK_BYTES: usize = 8 << 20;
 
 /// Whether there is a reason for a trial: a manifest of `--load` may be rejected, or a controller
 /// may need a resource that `--runtime-config` disables.
-pub(super) fn is_needed(config: &Config) -> bool {
-    !config.load.is_empty() || config.runtime_config != RuntimeConfig::default()
+pub(super) fn is_needed(settings: &Settings) -> bool {
+    !settings.storage.load.is_empty() || settings.generic.runtime_config != RuntimeConfig::default()
 }
 
 /// Copies the store, if it exists, into memory. Undecryptable values are skipped, because the real
@@ -43,13 +45,13 @@ pub(super) async fn copy(
     raw: Option<&Arc<dyn Backend>>,
     encryption: &dyn Transformer,
 ) -> Result<Memory, crate::data::store::OpenStoreError> {
-    let Some(raw) = raw else { return Ok(Memory::new()) };
+    let Some(raw) = raw else { return Ok(Memory::default()) };
     let Snapshot { revision, value } = raw.range("", At::Latest, Page::default()).await?;
     let decrypted = value.into_iter().filter_map(|stored| {
         let value = encryption.read(&stored.key, &stored.value).ok()?;
         Some(KeyValue { value, ..stored })
     });
-    Ok(storage::internal::memory_with(Snapshot { revision, value: decrypted.collect() }))
+    Ok(Memory::restore(Snapshot { revision, value: decrypted.collect() }))
 }
 
 /// Starts a server on `copy` and stops it again. It does not listen, log or audit.
@@ -114,7 +116,7 @@ async fn start(
         Box::pin(build(settings, parts, Arc::new(copy), RequestLogs::default(), StartMode::Trial))
             .await?;
     let controllers =
-        ControllerManager::new(&server, &settings.config, pki, port, StartMode::Trial);
+        ControllerManager::new(&server, pki, port, StartMode::Trial, RunningTasks::default(), None);
     let (_, cas) = watch::channel(secure_serving::trusted_cas(pki));
     let (_, reloader) = Box::pin(populate(&server, settings, pki, controllers, cas, plan)).await?;
     reloader.run(Duration::ZERO).await
@@ -129,17 +131,20 @@ mod tests {
 
     #[tokio::test]
     async fn a_copy_keeps_the_revisions_and_leaves_the_store_as_it_is() {
-        let raw: Arc<dyn Backend> = Arc::new(Memory::new());
+        let raw: Arc<dyn Backend> = Arc::new(Memory::default());
         let create = |key: &str| Change::Create { key: Key::new(key), value: "1".into() };
-        let expected = raw.commit(create("/b")).await.unwrap().revision;
-        raw.commit(create("/a")).await.unwrap();
+        let expected = raw.commit(create("/b").into()).await.unwrap().revision;
+        raw.commit(create("/a").into()).await.unwrap();
         let update = Change::Update { key: Key::new("/b"), value: "2".into(), expected };
-        raw.commit(update).await.unwrap();
+        raw.commit(update.into()).await.unwrap();
         let stored = raw.range("", At::Latest, Page::default()).await.unwrap();
 
         let copy = copy(Some(&raw), &StoreEncryption::default()).await.unwrap();
         assert_eq!(copy.range("", At::Latest, Page::default()).await.unwrap().value, stored.value);
-        assert_eq!(copy.commit(create("/c")).await.unwrap().revision, stored.revision.next());
+        assert_eq!(
+            copy.commit(create("/c").into()).await.unwrap().revision,
+            stored.revision.next()
+        );
         assert_eq!(raw.status().revision, stored.revision);
     }
 }

@@ -21,7 +21,7 @@ static STANDARD_ERROR: Lossy = Lossy::new();
 
 /// Starts logging. `verbosity` is the value of `-v`: 0 logs warnings, 1 adds information, 2 adds
 /// debug output with a line per request, and 6 adds trace output.
-pub fn start(verbosity: u8, format: LoggingFormat) {
+pub(crate) fn start(verbosity: u8, format: LoggingFormat) {
     let level = match verbosity {
         0 => LevelFilter::WARN,
         1 => LevelFilter::INFO,

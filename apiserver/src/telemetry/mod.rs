@@ -1,8 +1,8 @@
 //! What the server records: metrics, audit events and logs.
 
-pub mod audit;
+pub(crate) mod audit;
 pub(crate) mod create_log;
-pub mod logging;
-pub mod metrics;
-pub mod object_counts;
+pub(crate) mod logging;
+pub(crate) mod metrics;
+pub(crate) mod object_counts;
 pub(crate) mod write_record;

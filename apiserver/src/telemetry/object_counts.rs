@@ -28,7 +28,7 @@ const SAMPLE_COUNT: usize = 8;
 
 /// The number and size of each resource's stored objects, as last counted.
 #[derive(Debug)]
-pub struct ObjectCounts {
+pub(crate) struct ObjectCounts {
     catalog: Arc<Catalog>,
     /// The latest counts, by API group and resource.
     latest: ArcSwap<CountsByResource>,
@@ -52,7 +52,7 @@ struct ResourceCount {
 impl ObjectCounts {
     /// Starts without counts. A period of zero disables counting.
     #[must_use]
-    pub fn new(catalog: &Arc<Catalog>, period: Duration) -> Self {
+    pub(crate) fn new(catalog: &Arc<Catalog>, period: Duration) -> Self {
         Self {
             catalog: Arc::clone(catalog),
             latest: ArcSwap::default(),
@@ -61,7 +61,7 @@ impl ObjectCounts {
     }
 
     /// Counts the objects now, and then periodically.
-    pub async fn keep_counting(&self, metrics: &Metrics) {
+    pub(crate) async fn keep_counting(&self, metrics: &Metrics) {
         let Some(period) = self.period else { return };
         loop {
             self.count(metrics);
@@ -89,7 +89,7 @@ impl ObjectCounts {
 
             let count = ResourceCount { at: Instant::now(), objects, json_bytes, bytes };
             counts.entry(group.clone()).or_default().insert(plural.clone(), count);
-            metrics.note_counted(
+            metrics.note_objects(
                 group,
                 plural,
                 objects,
@@ -166,8 +166,8 @@ impl ObjectStatisticsSource for ObjectCounts {
 }
 
 #[cfg(test)]
-#[expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 mod tests {
+    use registry::catalog::CatalogOptions;
     use serde_json::json;
     use storage::Backend;
     use storage::memory::Memory;
@@ -183,10 +183,11 @@ mod tests {
     const GROUP: &str = "flowcontrol.apiserver.k8s.io";
 
     async fn catalog() -> Arc<Catalog> {
-        let backend: Arc<dyn Backend> = Arc::new(Memory::new());
-        let built_in = Resources::built_in(&registry::RuntimeConfig::default());
+        let backend: Arc<dyn Backend> = Arc::new(Memory::default());
+        let built_in =
+            Resources::built_in(features::Features::default(), &registry::RuntimeConfig::default());
         let about = AboutServer::default();
-        Arc::new(Catalog::open(&backend, built_in, about).await.unwrap())
+        Arc::new(Catalog::open(&backend, built_in, about, CatalogOptions::default()).await.unwrap())
     }
 
     fn flow_schema_count(counts: &ObjectCounts) -> Option<u64> {
@@ -225,13 +226,14 @@ mod tests {
     #[tokio::test]
     async fn a_resource_that_is_no_longer_served_loses_its_count() {
         let catalog = catalog().await;
-        let widgets = Compiled::new(&definition()).unwrap().serve(false);
+        let widgets =
+            Compiled::new(&definition(), features::Release::default()).unwrap().serve(false);
         let counts = ObjectCounts::new(&catalog, MINUTE);
         let metrics = metrics();
-        catalog.serve(&[widgets]).await.unwrap();
+        catalog.serve(&[widgets], &[]).await.unwrap();
         counts.count(&metrics);
         assert!(metrics.text().contains("resource=\"widgets\""));
-        catalog.serve(&[]).await.unwrap();
+        catalog.serve(&[], &[]).await.unwrap();
         counts.count(&metrics);
         assert!(!metrics.text().contains("resource=\"widgets\""));
         assert!(metrics.text().contains("resource=\"flowschemas\""));

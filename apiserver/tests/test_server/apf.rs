@@ -10,6 +10,8 @@ use serde_json::Value;
 const DATA: &str = "crates/insight/tests/data";
 const METRICS: &str = "apiserver_flowcontrol_upper_limit_seats{priority_level=\"exempt\"} 30\n";
 
+const EXPECT: &str = "lint manifests/ci-tenants.yaml --expect -";
+
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
 }
@@ -193,8 +195,18 @@ fn unreadable_input_exits_with_2_and_names_its_cause() {
             "apiVersion: v1\nkind: Pod\n",
             "-: no FlowSchema and no PriorityLevelConfiguration",
         ),
+        ("lint -", &invalid.replace("apiV", "apiv").replace("kind", "Kind"), "kind is missing"),
         ("lint --base -", &invalid.replace("-1", "1"), "--base needs both kinds"),
         ("lint none.yaml", "", "none.yaml: No such file"),
+        (EXPECT, "", "-: a list of expectations is exactly one document"),
+        (EXPECT, "[]", "-:1: must be a list"),
+        (EXPECT, "- {level: a, seats: 1}\n- {level: a}", "-:2: [1]: needs either"),
+        (EXPECT, "- {level: a, seats: 1, as: b}", "[0]: needs either"),
+        (EXPECT, "- level: a\n  seat: 1", "-:2: [0].seat: unknown field"),
+        (EXPECT, "- {seats: 1}", "[0].level: is required"),
+        (EXPECT, "- {level: a, as: b, request: list pods}", "unknown method"),
+        (EXPECT, "- {level: a, as: b, request: GET /api HTTP/1.1}", "must be a method and a path"),
+        ("lint - --expect -", "", "only one file can be standard input"),
         ("lint manifests --allow shadow", "", "unknown rule \"shadow\""),
         ("explain GET /api", "", "give a request, such as --as alice"),
         ("explain --as a list pods", "", "unknown method \"list\""),
@@ -228,13 +240,124 @@ fn our_manifests_pass() {
     }
 }
 
+/// The first block of YAML after `heading`.
+fn example_after<'p>(page: &'p str, heading: &str) -> &'p str {
+    let (_, section) = page.split_once(heading).unwrap();
+    section.split("```").nth(1).unwrap().trim_start_matches("yaml")
+}
+
+#[test]
+fn the_manuals_expectations_hold() {
+    let page = read("docs/reference/apf.md");
+    let arguments = format!("{EXPECT} manifests/protect-a-controller.yaml --allow dilution");
+    let (code, text) = apf(&arguments, example_after(&page, "### Expectations"));
+    assert!(code == 0 && text.contains("; 3 of 3 expectations met\n"), "{text}");
+}
+
+#[test]
+fn an_unmet_expectation_fails_with_the_reason_of_explain() {
+    for (entry, reasons) in [
+        (
+            "as: bot, groups: [cd], request: /api/v1/pods, level: ci",
+            &["bot reaches level global-default, not ci", "ci-tenants (8000): no: other subjects"]
+                [..],
+        ),
+        (
+            "as: bot, groups: [ci], request: GET /metrics, level: ci",
+            &["global-default (9900): MATCH: group", "nonResourceRules[0] lacks path /metrics"],
+        ),
+        ("as: bot, request: /api, level: cd", &["no FlowSchema refers to", "cd does not exist"]),
+        ("level: ci, seats: 8", &["level ci keeps 7 seats, not 8", "has 35 of the server's 600"]),
+        ("level: cd, seats: 0", &["level cd does not exist"]),
+    ] {
+        let (code, text) = apf(EXPECT, format!("- {{level: ci, seats: 7}}\n- {{{entry}}}\n"));
+        assert!(code == 1 && text.starts_with("-:2 error unmet-expectation: "), "{text}");
+        assert!(reasons.iter().all(|reason| text.contains(reason)), "{text}");
+        assert!(text.contains("; 1 of 2 expectations met\n"), "{text}");
+    }
+}
+
+#[test]
+fn different_objects_of_one_name_are_reported_unless_a_later_path_overrides() {
+    let folder = tempfile::tempdir().unwrap();
+    let [one, two] = [1, 2]
+        .map(|shares| level("v1", "{name: a}", &format!("nominalConcurrencyShares: {shares}")));
+    std::fs::write(folder.path().join("1.yaml"), &one).unwrap();
+    std::fs::write(folder.path().join("2.yaml"), &two).unwrap();
+    let path = folder.path().display();
+    let found = |arguments: &str, stdin: &str| {
+        findings(&format!("{arguments} --allow unused-level"), stdin)
+    };
+
+    let (code, text) = apf(&format!("lint {path}"), "");
+    assert!(code == 1 && text.contains("2.yaml:3 error duplicate: "), "{text}");
+    assert!(text.contains(&format!("in {path}/1.yaml:3\n")), "{text}");
+    assert_eq!(found("-", &format!("{one}---\n{two}---\n{two}")), ["23 duplicate"]);
+    assert_eq!(found("-", &format!("{one}---\n{one}")), [""; 0]);
+    assert_eq!(found(&format!("-f {path}/1.yaml -f {path}/2.yaml"), ""), [""; 0]);
+}
+
+#[test]
+fn skipped_subdirectories_are_named_in_every_format() {
+    for format in ["text", "json", "junit", "github"] {
+        let mentions = |flags: &str| {
+            apf(&format!("lint -o {format} {flags}"), "").1.contains("manifests/audit")
+        };
+        assert!(mentions("manifests") && !mentions("manifests -R"), "{format}");
+    }
+}
+
+#[test]
+fn junit_and_github_fail_what_fails_the_command() {
+    let file = format!("{DATA}/lint/levels.yaml");
+    let (code, xml) = apf(&format!("lint {file} -o junit"), "");
+    assert!(
+        code == 1 && xml.contains(r#"name="apiserver apf lint" tests="4" failures="3""#),
+        "{xml}"
+    );
+    assert!(xml.contains("fix: set borrowingLimitPercent: 0"), "{xml}");
+    let (code, xml) = apf("lint manifests/ci-tenants.yaml -o junit", "");
+    assert!(code == 0 && xml.contains(r#"tests="1" failures="0""#), "{xml}");
+
+    let (code, text) = apf(&format!("lint {file} -o github"), "");
+    let error = format!("::error file={file},line=7,title=cap-borrows");
+    assert!(code == 1 && text.starts_with(&error), "{text}");
+    assert!(text.contains(&format!("\n::notice file={file},line=13,")), "{text}");
+    assert!(text.ends_with("\n0 errors, 3 warnings, 1 note\n"), "{text}");
+}
+
+#[test]
+fn a_suggestion_for_a_group_takes_its_members() {
+    for (flags, member) in [
+        ("--jail system:serviceaccounts:ci", "system:serviceaccount:ci:bot"),
+        ("--jail-group ci", "bot --as-group ci"),
+        ("--protect-group ci", "bot --as-group ci"),
+    ] {
+        let (_, manifests) = apf(&format!("suggest {flags}"), "");
+        assert_eq!(apf("lint -", &manifests).0, 0, "{manifests}");
+        let (_, text) = apf(&format!("explain -f - --as {member} /api/v1/pods"), &manifests);
+        assert!(text.contains("ci (nominal seats"), "{text}");
+    }
+}
+
+#[test]
+fn a_suggestion_for_a_group_leaves_a_protected_member_in_its_level() {
+    let member = "system:serviceaccount:ci:bot";
+    let (_, protection) = apf(&format!("suggest --protect {member}"), "");
+    let (_, jail) = apf("suggest --jail-group system:serviceaccounts:ci -f -", &protection);
+    let both = format!("{protection}\n---\n{jail}");
+    assert_eq!(apf("lint -", &both).0, 0, "{both}");
+    let (_, text) = apf(&format!("explain -f - --as {member} /api/v1/pods"), &both);
+    assert!(text.contains("bot (nominal seats"), "{text}");
+}
+
 #[test]
 fn the_manual_has_every_rule_and_a_workload_that_runs() {
     let page = read("docs/reference/apf.md");
     for rule in insight::lint::Rule::ALL {
         assert!(page.contains(&format!("\n| `{}` |", rule.id())), "{rule:?}");
     }
-    let workload = page.split("```").nth(1).unwrap().trim_start_matches("yaml").replace("5m", "5s");
+    let workload = example_after(&page, "### Workloads").replace("5m", "5s");
     let (code, text) = apf("simulate --workload -", workload);
     assert!(code == 0 && text.contains("global-default/alice"), "{text}");
 }

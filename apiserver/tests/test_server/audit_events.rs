@@ -420,7 +420,7 @@ async fn a_request_whose_client_leaves_its_queue_is_rejected() {
         "matchingPrecedence": 500, "rules": [rule]}});
     audited.admin.create(&format!("{FLOW_CONTROL}/flowschemas"), &schema).await;
     let few = [r#"flow_schema="few""#];
-    let administrators = [apiserver::pki::ADMINISTRATORS];
+    let administrators = ["apiserver:administrators"];
     let dispatched = async || {
         audited.client("a", &administrators).await.get(CONFIG_MAPS).await;
         audited.metric("flowcontrol_dispatched_requests_total", &few).await

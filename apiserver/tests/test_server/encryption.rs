@@ -1,8 +1,8 @@
 //! Encryption at rest, through restarts, a rotation, and export and import.
 
 use std::path::Path;
+use std::process::Command;
 
-use apiserver::options::{Command, parse};
 use serde_json::{Value, json};
 use storage::sled::tools;
 
@@ -24,10 +24,9 @@ fn stored_secret(data: &Path) -> String {
 }
 
 fn storage_command(arguments: &[&str]) {
-    let arguments = ["apiserver", "storage"].iter().chain(arguments).map(Into::into);
-    let Ok(Command::Run(command)) = parse(arguments) else { panic!() };
-    let findings = command.run(&mut std::io::empty()).unwrap();
-    assert!(findings.ok, "{}", findings.text);
+    let mut program = Command::new(env!("CARGO_BIN_EXE_apiserver"));
+    let output = program.arg("storage").args(arguments).output().unwrap();
+    assert!(output.status.success(), "{output:?}");
 }
 
 #[tokio::test]

@@ -55,8 +55,21 @@ impl RehearsalServer {
             .await;
     }
 
-    async fn create(&mut self, name: &str) {
-        assert_eq!(self.admin.call("POST", CONFIG_MAPS, &named(name)).await.0, 201);
+    /// Creates a ConfigMap, and returns its resource version.
+    async fn create(&mut self, name: &str) -> String {
+        let created = self.admin.create(CONFIG_MAPS, &named(name)).await;
+        created["metadata"]["resourceVersion"].as_str().unwrap().to_owned()
+    }
+
+    /// The type of the first event that the user gets in a watch from this version.
+    async fn resume(&self, version: &str) -> Value {
+        first_event(self.user().await, &format!("resourceVersion={version}")).await
+    }
+
+    /// Ends one watch from this version with a 410.
+    async fn expire(&mut self, version: &str) {
+        self.fault(json!({"times": 1, "watch": {"end": "Expired"}})).await;
+        assert_eq!(self.resume(version).await, "ERROR");
     }
 
     /// Starts a watch. The caller must keep the returned client for as long as it reads the body.
@@ -71,6 +84,20 @@ impl RehearsalServer {
         let mut user = self.user().await;
         tokio::spawn(async move { user.get(CONFIG_MAPS).await.0 })
     }
+}
+
+/// The type of the first event of a watch with this query. An error must be a 410.
+async fn first_event(mut client: Client, query: &str) -> Value {
+    let path = format!("{CONFIG_MAPS}?watch=1&{query}");
+    let mut body = client.send("GET", &path, &Value::Null).await.into_body();
+    let mut text = Vec::new();
+    while !text.contains(&b'\n') {
+        text.extend(body.frame().await.unwrap().unwrap().into_data().unwrap());
+    }
+    let mut event: Value =
+        serde_json::Deserializer::from_slice(&text).into_iter().next().unwrap().unwrap();
+    assert!(event["type"] != "ERROR" || event["object"]["code"] == 410, "{event}");
+    event["type"].take()
 }
 
 async fn events(body: Incoming) -> Vec<Value> {
@@ -227,6 +254,89 @@ async fn an_open_watch_expires_as_a_real_one_does() {
     let status = json!({"kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Failure",
         "message": null, "reason": "Expired", "code": 410});
     assert_eq!(events[1], json!({"type": "ERROR", "object": status}));
+}
+
+#[tokio::test]
+async fn the_versions_up_to_the_last_event_stay_expired_until_the_fault_is_deleted() {
+    let mut stage = RehearsalServer::new().await;
+    let mut versions = Vec::new();
+    for name in ["older", "start", "delivered", "newer", "newest"] {
+        versions.push(stage.create(name).await);
+    }
+    stage.fault(json!({"times": 1, "watch": {"end": "Expired", "afterEvents": 1}})).await;
+    let mut user = stage.user().await;
+    let path = format!("{CONFIG_MAPS}?watch=1&resourceVersion={}", versions[1]);
+    assert_eq!(events(user.send("GET", &path, &Value::Null).await.into_body()).await.len(), 2);
+
+    for (version, expected) in versions.iter().zip(["ERROR", "ERROR", "ERROR", "ADDED"]) {
+        assert_eq!(stage.resume(version).await, expected, "{version} of {versions:?}");
+    }
+    let status = &stage.read().await["status"];
+    assert_eq!([&status["matched"], &status["fired"], &status["holding"]], [5, 1, 0]);
+    let admin = Client::connect(stage.server.kubeconfig()).await;
+    assert_eq!(first_event(admin, &format!("resourceVersion={}", versions[1])).await, "ADDED");
+
+    stage.delete().await;
+    assert_eq!(stage.resume(&versions[1]).await, "ADDED");
+}
+
+#[tokio::test]
+async fn each_kind_of_list_makes_an_expired_version_valid_again() {
+    let mut stage = RehearsalServer::new().await;
+    let version = stage.create("a").await;
+    stage.create("b").await;
+
+    stage.expire(&version).await;
+    assert_eq!(stage.user().await.get(CONFIG_MAPS).await.0, 200);
+    assert_eq!(stage.resume(&version).await, "ADDED");
+    stage.delete().await;
+
+    let streaming = format!(
+        "sendInitialEvents=true&resourceVersionMatch=NotOlderThan&resourceVersion={version}"
+    );
+    for query in ["", "resourceVersion=0", &streaming] {
+        stage.expire(&version).await;
+        assert_eq!(first_event(stage.user().await, query).await, "ADDED", "{query}");
+        assert_eq!(stage.resume(&version).await, "ADDED", "{query}");
+        stage.delete().await;
+    }
+}
+
+#[tokio::test]
+async fn a_version_stays_expired_after_a_failed_lost_or_unrelated_list() {
+    let mut stage = RehearsalServer::new().await;
+    let version = stage.create("a").await;
+    stage.create("b").await;
+    stage.expire(&version).await;
+
+    let mut lost = stage.read().await;
+    lost["metadata"] = json!({"name": "lost"});
+    lost["spec"] = json!({"rules": lost["spec"]["rules"], "times": 1, "afterCommit": true,
+        "respond": {"code": 503}});
+    stage.admin.create(FAULTS, &lost).await;
+    let mut user = stage.user().await;
+    for (path, code) in [
+        (CONFIG_MAPS.to_owned(), 503),
+        (format!("{CONFIG_MAPS}?resourceVersion=x"), 400),
+        (format!("{CONFIG_MAPS}/a"), 200),
+        ("/api/v1/secrets".to_owned(), 200),
+    ] {
+        assert_eq!(user.get(&path).await.0, code, "{path}");
+        assert_eq!(stage.resume(&version).await, "ERROR", "{path}");
+    }
+    assert_eq!(stage.admin.get(CONFIG_MAPS).await.0, 200);
+    assert_eq!(stage.resume(&version).await, "ERROR");
+}
+
+#[tokio::test]
+async fn a_closed_watch_can_be_resumed() {
+    let mut stage = RehearsalServer::new().await;
+    let version = stage.create("a").await;
+    stage.fault(json!({"times": 1, "watch": {"end": "Close"}})).await;
+    let (_user, body) = stage.watch().await;
+    assert_eq!(events(body).await, [Value::Null; 0]);
+    stage.create("b").await;
+    assert_eq!(stage.resume(&version).await, "ADDED");
 }
 
 #[tokio::test]

@@ -10,8 +10,8 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use eventually::wait_for;
 use features::Gate;
-use https::internal::WatchedFile;
 use https::testing::{Mock, response};
+use https::watched_file::WatchedFile;
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
 use serde_json::{Value, json};
 

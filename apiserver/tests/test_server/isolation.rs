@@ -13,10 +13,29 @@ const CLUSTER_ROLES: &str = "/apis/rbac.authorization.k8s.io/v1/clusterroles";
 
 /// Makes the value of a key unreadable in the data directory of a stopped server.
 pub(crate) fn damage(directory: &tempfile::TempDir, end_of_key: &str) {
+    replace_value(directory, end_of_key, |_| "damaged".to_owned());
+}
+
+/// Changes an object in the data directory of a stopped server. It may exceed the size limit of a
+/// request, as an object that was imported or stored by an earlier version may.
+fn edit_stored(directory: &tempfile::TempDir, end_of_key: &str, edit: impl FnOnce(&mut Value)) {
+    replace_value(directory, end_of_key, |stored| {
+        let mut object = serde_json::from_slice(stored).unwrap();
+        edit(&mut object);
+        String::from_utf8(codec::json::to_vec(&object)).unwrap()
+    });
+}
+
+fn replace_value(
+    directory: &tempfile::TempDir,
+    end_of_key: &str,
+    replace: impl FnOnce(&[u8]) -> String,
+) {
     let objects = directory.path().join("objects");
     let mut contents = tools::read(&objects).unwrap();
     let entry = contents.entries.iter_mut().find(|entry| entry.key.as_str().ends_with(end_of_key));
-    entry.unwrap().value = "damaged".into();
+    let entry = entry.unwrap();
+    entry.value = replace(&entry.value).into();
     std::fs::remove_dir_all(&objects).unwrap();
     tools::import(&objects, &contents).unwrap();
 }
@@ -35,10 +54,18 @@ fn crd(plural: &str, categories: usize, description: &str) -> Value {
 async fn a_crd_whose_status_is_too_large_blocks_no_other() {
     let directory = tempfile::tempdir().unwrap();
     let (server, mut admin) = start_from(on_disk(&directory)).await;
+    assert_eq!(admin.call("POST", CRDS, &crd("larges", 1, "")).await.0, 201);
+    drop(server);
     // Each `<` is stored as six bytes. Copying the names to `status.acceptedNames` then takes the
     // CRD beyond the size limit.
     let large = crd("larges", 10_000, &"<".repeat(1_200_000));
-    assert_eq!(admin.call("POST", CRDS, &large).await.0, 201);
+    edit_stored(&directory, "/larges.example.com", |stored| {
+        stored["spec"]["versions"] = large["spec"]["versions"].clone();
+        stored["spec"]["names"]["categories"] = large["spec"]["names"]["categories"].clone();
+        stored["status"]["conditions"] = Value::Null;
+    });
+
+    let (server, mut admin) = start_from(on_disk(&directory)).await;
     assert_eq!(admin.call("POST", CRDS, &crd("smalls", 1, "")).await.0, 201);
     wait_for_code(&mut admin, "/apis/example.com/v1/smalls", 200).await;
     assert_eq!(admin.get("/apis/example.com/v1/larges").await.0, 404);
@@ -106,12 +133,15 @@ async fn enforce_quota(admin: &mut Client, hard: Value) {
 #[tokio::test]
 async fn a_quota_whose_status_is_too_large_blocks_no_other() {
     let directory = tempfile::tempdir().unwrap();
-    let (_server, mut admin) = start_from(on_disk(&directory)).await;
+    let (server, mut admin) = start_from(on_disk(&directory)).await;
+    assert_eq!(admin.call("POST", &format!("{DEFAULT}/resourcequotas"), &named("a")).await.0, 201);
+    drop(server);
     let domain = vec!["a".repeat(60); 3].join(".");
     let hard: Value =
-        (0..9_000).map(|number| (format!("requests.{domain}/r{number:062}"), "1")).collect();
-    let large = json!({"metadata": {"name": "a"}, "spec": {"hard": hard}});
-    assert_eq!(admin.call("POST", &format!("{DEFAULT}/resourcequotas"), &large).await.0, 201);
+        (0..12_000).map(|number| (format!("requests.{domain}/r{number:062}"), "1")).collect();
+    edit_stored(&directory, "/resourcequotas/default/a", |quota| quota["spec"]["hard"] = hard);
+
+    let (_server, mut admin) = start_from(on_disk(&directory)).await;
     enforce_quota(&mut admin, json!({"secrets": "0"})).await;
     assert_eq!(admin.get(&format!("{DEFAULT}/resourcequotas/a")).await.1["status"], json!({}));
     let secret = named("a");

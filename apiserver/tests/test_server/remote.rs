@@ -55,7 +55,6 @@ struct Gateway {
 }
 
 impl Gateway {
-    #[expect(deprecated, reason = "tests may assume the default Kubernetes version")]
     fn start() -> Option<Self> {
         if skip_without("kubectl") {
             return None;
@@ -63,7 +62,9 @@ impl Gateway {
 
         let mut levels: Vec<_> = bootstrap::priority_levels().map(|level| level.build()).collect();
         levels.retain(|level| level.metadata.name != "global-default");
-        let schemas: Vec<_> = bootstrap::flow_schemas().map(|schema| schema.build()).collect();
+        let schemas: Vec<_> = bootstrap::flow_schemas(features::Release::default())
+            .map(|schema| schema.build())
+            .collect();
         let [schemas, levels] = [json!({"items": schemas}), json!({"items": levels})];
         let group = "/clusters/{name}/apis/flowcontrol.apiserver.k8s.io/v1";
         let router = Router::new()

@@ -39,8 +39,8 @@ async fn a_client_whose_ca_is_withheld_from_the_front_proxies_cannot_name_a_user
 struct FixedServiceResolver(String);
 
 impl Services for FixedServiceResolver {
-    fn address(&self, _namespace: &str, _name: &str, _port: u16) -> Result<String, String> {
-        Ok(self.0.clone())
+    fn addresses(&self, _namespace: &str, _name: &str, _port: u16) -> Result<Vec<String>, String> {
+        Ok(vec![self.0.clone()])
     }
 }
 

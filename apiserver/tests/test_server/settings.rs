@@ -11,7 +11,8 @@ use storage::sled::tools;
 use tempfile::NamedTempFile;
 
 use crate::support::{
-    Client, PODS, file, flag, named, start, start_error, start_from, wait_for_code,
+    CRDS, Client, PODS, crd, crd_version, file, flag, named, start, start_error, start_from,
+    wait_for_code,
 };
 
 fn pod(container: &Value) -> Value {
@@ -279,6 +280,20 @@ async fn a_delete_that_times_out_after_marking_a_pod_still_removes_it() {
     assert_eq!(admin.call("DELETE", &format!("{pods}/a?timeout=2s"), &json!({})).await.0, 504);
     let mut admin = Client::connect(server.kubeconfig()).await;
     crate::wait_until_gone(&mut admin, &format!("{pods}/a")).await;
+}
+
+#[tokio::test]
+async fn a_deleted_crd_stays_terminating_during_the_deletion_pause() {
+    let (_server, mut admin) = start(&["--pod-deletion-pause=1s"]).await;
+    let versions = [crd_version("v1", &json!({ "type": "object" }))];
+    admin.create(CRDS, &crd("kites", "Kite", &versions)).await;
+    wait_for_code(&mut admin, "/apis/example.com/v1/kites", 200).await;
+
+    let path = format!("{CRDS}/kites.example.com");
+    let begin = tokio::time::Instant::now();
+    admin.delete(&path).await;
+    crate::wait_until_gone(&mut admin, &path).await;
+    assert!(begin.elapsed().as_secs() >= 1);
 }
 
 #[tokio::test]

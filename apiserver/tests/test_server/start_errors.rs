@@ -3,13 +3,13 @@
 use apiserver::{Error, StartError, TestServer, TestServerBuilder};
 
 /// The error of `try_start_blocking`. `start_blocking` must return the same message in an
-/// `Error::Start`, for compatibility with released versions.
+/// `Error::Start`.
 #[track_caller]
 fn refusal(flags: &[&str]) -> StartError {
     let builder = TestServer::builder().flags(flags);
     let typed = builder.clone().try_start_blocking().unwrap_err();
-    let released = builder.start_blocking().unwrap_err();
-    assert!(matches!(&released, Error::Start(why) if *why == typed.to_string()), "{released:?}");
+    let general = builder.start_blocking().unwrap_err();
+    assert!(matches!(&general, Error::Start(why) if *why == typed.to_string()), "{general:?}");
     typed
 }
 

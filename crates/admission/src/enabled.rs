@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use validation::text::go_quote;
+use api::quote::go_quote;
 
 /// kube-apiserver's plugins, and whether each is enabled by default.
 const KNOWN: [(&str, bool); 39] = [

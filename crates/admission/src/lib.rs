@@ -6,17 +6,14 @@
 
 pub mod dynamic;
 mod enabled;
-#[doc(hidden)]
-pub mod internal;
-mod observer;
+pub mod observer;
 mod plugins;
 #[cfg(test)]
 mod tests;
 
 use kinds::admission::TolerationSeconds;
 use kinds::admission::pod_security::PodSecurity;
-use registry::admission::{Chain, Plugin};
-use registry::internal::{TimedPlugin, timed_chain};
+use registry::admission::{Chain, Plugin, TimedPlugin, timed_chain};
 
 use self::dynamic::DynamicAdmission;
 pub use self::enabled::AdmissionPlugins;

@@ -4,8 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use kinds::admission::pod_security::Standard;
-use registry::admission::Operation;
-use registry::internal::AdmissionTimer;
+use registry::admission::{AdmissionTimer, Operation};
 
 /// Receives the measurements of admission.
 pub trait Observer: std::fmt::Debug + Send + Sync {

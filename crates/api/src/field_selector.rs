@@ -3,6 +3,8 @@
 
 pub(crate) mod matching;
 
+pub use matching::FieldSelector;
+
 /// A requirement such as `spec.nodeName=a`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]

@@ -10,6 +10,8 @@ use serde_json::{Map, Value};
 use tuning::Tunable;
 
 pub use parse::parse;
+pub use parse::try_parse;
+pub use write::{Order, push_object, push_string, push_value};
 
 static NOTHING: Value = Value::Null;
 

@@ -1,5 +1,15 @@
-//! The wire types of the API, and the `TypeDef` tables that describe them. This crate starts no
-//! tasks, and opens files only in [`text::read`] and `text::read_bytes`.
+//! Describes a Rust struct as a Kubernetes type.
+//!
+//! | to | use |
+//! |---|---|
+//! | describe a struct, with its validation tags | the derive [`Schema`] |
+//! | get its description, for the crate `validation` | [`schema::Described`] |
+//! | read the arguments of a tag of your own | [`schema::tag`] |
+//! | give `apf` a clock | [`time::SystemClock`] |
+//! | hold times and quantities | [`time`], [`quantity`] |
+//!
+//! The other modules hold the server's wire types, and change with it. This crate starts no tasks,
+//! and only [`text`] opens files.
 //!
 //! Strict decoding, defaulting, validation, patching, server-side apply, OpenAPI, protobuf and
 //! `kubectl explain` all read a type's [`schema::TypeDef`]. Rust structs get theirs from
@@ -13,15 +23,13 @@ mod byte_set;
 pub mod decode;
 pub mod field_selector;
 pub mod flowcontrol;
-#[doc(hidden)]
-pub mod internal;
 pub mod json;
 pub mod meta;
 pub mod protobuf;
 pub mod quantity;
 pub mod query;
 pub mod quote;
-mod raw;
+pub mod raw;
 pub mod schema;
 pub mod selector;
 pub mod status;

@@ -6,6 +6,11 @@ use std::cmp::Ordering;
 
 use serde_json::Value;
 
+pub use spelled::{
+    quantity_as_float, quantity_as_integer, quantity_as_spelled, quantity_digits,
+    quantity_is_exact, quantity_of_integer,
+};
+
 /// Nano-units per unit. Quantities are stored in nano-units, their smallest precision.
 const NANOS: i128 = 1_000_000_000;
 

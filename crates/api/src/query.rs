@@ -6,6 +6,8 @@ pub(crate) mod parameters;
 
 use std::borrow::Cow;
 
+pub use parameters::Query;
+
 /// A `%` that is not followed by two hexadecimal digits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("a percent sign is not followed by two hexadecimal digits")]

@@ -86,6 +86,12 @@ impl Selector {
         self.0.is_empty()
     }
 
+    /// The requirements.
+    #[must_use]
+    pub fn requirements(&self) -> &[Requirement] {
+        &self.0
+    }
+
     /// The key and value of each requirement that allows exactly one value.
     pub fn required_values(&self) -> impl Iterator<Item = (&str, &str)> {
         self.0.iter().filter_map(|Requirement { key, condition }| match condition {
@@ -123,7 +129,9 @@ impl Requirement {
 }
 
 impl Condition {
-    fn holds(&self, value: Option<&str>) -> bool {
+    /// Whether a label with this value meets the condition; `None` stands for an absent label.
+    #[must_use]
+    pub fn holds(&self, value: Option<&str>) -> bool {
         let number = || value.and_then(|value| value.parse::<i64>().ok());
         match self {
             Self::Exists => value.is_some(),

@@ -1,12 +1,14 @@
-//! Decodes text files, and escapes text for safe printing.
+//! Decodes text, and escapes it for terminals and shells.
 //!
-//! The server and the commands share this decoder, so that they handle byte order marks and UTF-16
-//! in the same way.
+//! Text is UTF-8, or UTF-16 with a byte order mark, as for kubectl. Only this module knows that.
 
 use std::borrow::Cow;
 use std::fs::File;
-use std::io::{self, Read as _};
+use std::io::{self, Cursor, Read};
 use std::path::Path;
+
+use encoding_rs::{Encoding, UTF_8};
+use encoding_rs_io::DecodeReaderBytesBuilder;
 
 use crate::quote::go_quote;
 
@@ -15,84 +17,113 @@ pub const FILE_BYTES_MAX: u64 = 64 << 20;
 
 const BYTE_ORDER_MARK: char = '\u{feff}';
 
-/// Bytes that are invalid in the file's encoding.
+/// Why bytes cannot be decoded.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("line {line}: invalid {encoding}: save the file as UTF-8")]
-#[non_exhaustive]
-pub struct EncodingError {
-    /// The line of the first invalid byte, counted from 1.
-    pub line: usize,
-    /// The encoding that was detected from the file's first bytes.
-    pub encoding: &'static str,
+pub enum EncodingError {
+    /// Some bytes are invalid in the text's encoding.
+    #[error("line {line}: invalid {encoding}: save the file as UTF-8")]
+    Invalid {
+        /// The line of the first invalid byte, counted from 1.
+        line: usize,
+        /// `UTF-8` or `UTF-16`.
+        encoding: &'static str,
+    },
+    /// The text is in the named encoding, which kubectl rejects too.
+    #[error("{0} is not supported: save the file as UTF-8")]
+    Unsupported(&'static str),
 }
 
-/// Decodes UTF-8, UTF-16 or UTF-32, and removes the byte order mark. UTF-16 and UTF-32 are detected
-/// by that mark, or by the zero bytes among the first four bytes.
+impl From<EncodingError> for io::Error {
+    fn from(error: EncodingError) -> Self {
+        Self::new(io::ErrorKind::InvalidData, error)
+    }
+}
+
+/// Decodes a text, without its byte order mark.
 ///
 /// # Errors
 ///
-/// [`EncodingError`] if the bytes are invalid in the detected encoding.
+/// [`EncodingError`]
 pub fn decode(bytes: &[u8]) -> Result<Cow<'_, str>, EncodingError> {
-    match transcode(bytes) {
-        (text, None) => Ok(text),
-        (_, Some(error)) => Err(error),
+    let encoding = encoding_of(bytes)?;
+    let (text, is_invalid) = encoding.decode_without_bom_handling(bytes);
+    if !is_invalid {
+        return Ok(without_marks(text));
     }
+
+    // This decoder stops at the first invalid byte. It needs room for one more character.
+    let mut decoder = encoding.new_decoder_without_bom_handling();
+    let mut valid = String::with_capacity(text.len() + 4);
+    let _stop = decoder.decode_to_string_without_replacement(bytes, &mut valid, true);
+    Err(EncodingError::Invalid {
+        line: valid.split('\n').count(),
+        encoding: if encoding == UTF_8 { "UTF-8" } else { "UTF-16" },
+    })
 }
 
 /// Like [`decode`], but replaces invalid bytes with U+FFFD. Use it for formats that ignore the text
 /// around their content.
-#[must_use]
-pub fn decode_lossy(bytes: &[u8]) -> Cow<'_, str> {
-    transcode(bytes).0
+///
+/// # Errors
+///
+/// [`EncodingError::Unsupported`]
+pub fn decode_lossy(bytes: &[u8]) -> Result<Cow<'_, str>, EncodingError> {
+    let (text, _) = encoding_of(bytes)?.decode_without_bom_handling(bytes);
+    Ok(without_marks(text))
 }
 
-fn transcode(bytes: &[u8]) -> (Cow<'_, str>, Option<EncodingError>) {
-    let (text, error) = match bytes {
-        [0xff, 0xfe, 0, 0, ..] | [1..0x80, 0, 0, 0, ..] => utf_32(bytes, u32::from_le_bytes),
-        [0, 0, 0xfe, 0xff, ..] | [0, 0, 0, 1..0x80, ..] => utf_32(bytes, u32::from_be_bytes),
-        [0xff, 0xfe, ..] | [1..0x80, 0, _, 0, ..] => utf_16(bytes, u16::from_le_bytes),
-        [0xfe, 0xff, ..] | [0, 1..0x80, 0, ..] => utf_16(bytes, u16::from_be_bytes),
-        _ => return utf_8(bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(bytes)),
-    };
-    (text.trim_start_matches(BYTE_ORDER_MARK).to_owned().into(), error)
+/// Converts a stream to UTF-8, without its byte order mark. Invalid UTF-16 becomes U+FFFD, and UTF-8
+/// passes unchecked.
+///
+/// # Errors
+///
+/// `input` cannot be read, or its encoding is [`EncodingError::Unsupported`].
+pub fn decode_stream(mut input: impl Read) -> io::Result<impl Read> {
+    let mut head = Vec::new();
+    input.by_ref().take(4).read_to_end(&mut head)?;
+    encoding_of(&head)?;
+
+    let input = Cursor::new(head).chain(input);
+    Ok(DecodeReaderBytesBuilder::new().utf8_passthru(true).strip_bom(true).build(input))
 }
 
-fn utf_8(bytes: &[u8]) -> (Cow<'_, str>, Option<EncodingError>) {
-    match std::str::from_utf8(bytes) {
-        Ok(text) => (text.trim_start_matches(BYTE_ORDER_MARK).into(), None),
-        Err(error) => {
-            let line = bytes[..error.valid_up_to()].split(|byte| *byte == b'\n').count();
-            (String::from_utf8_lossy(bytes), Some(EncodingError { line, encoding: "UTF-8" }))
+/// Like [`decode_stream`], for data that must not be changed in silence. UTF-16 is read at once,
+/// because only then can it be checked.
+///
+/// # Errors
+///
+/// `input` cannot be read, or an [`EncodingError`].
+pub fn decode_stream_strictly(mut input: impl Read) -> io::Result<impl Read> {
+    let mut head = Vec::new();
+    input.by_ref().take(4).read_to_end(&mut head)?;
+    if encoding_of(&head)? != UTF_8 {
+        input.read_to_end(&mut head)?;
+        head = decode(&head)?.into_owned().into_bytes();
+    }
+    decode_stream(Cursor::new(head).chain(input))
+}
+
+/// The encoding that a text's byte order mark names, or else UTF-8. Two others are recognized by
+/// their zero bytes only to name them, because a parser's error about them would not help.
+fn encoding_of(bytes: &[u8]) -> Result<&'static Encoding, EncodingError> {
+    match bytes {
+        [0xff, 0xfe, 0, 0, ..]
+        | [0, 0, 0xfe, 0xff, ..]
+        | [1..0x80, 0, 0, 0, ..]
+        | [0, 0, 0, 1..0x80, ..] => Err(EncodingError::Unsupported("UTF-32")),
+        [1..0x80, 0, _, 0, ..] | [0, 1..0x80, 0, ..] => {
+            Err(EncodingError::Unsupported("UTF-16 without a byte order mark"))
         }
+        _ => Ok(Encoding::for_bom(bytes).map_or(UTF_8, |(encoding, _)| encoding)),
     }
 }
 
-fn utf_16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> (String, Option<EncodingError>) {
-    let (units, rest) = bytes.as_chunks();
-    collect(char::decode_utf16(units.iter().copied().map(unit)).map(Result::ok), rest, "UTF-16")
-}
-
-fn utf_32(bytes: &[u8], unit: fn([u8; 4]) -> u32) -> (String, Option<EncodingError>) {
-    let (units, rest) = bytes.as_chunks();
-    collect(units.iter().copied().map(unit).map(char::from_u32), rest, "UTF-32")
-}
-
-/// Collects decoded characters, with U+FFFD for each invalid one, and returns the first error.
-/// `rest` holds the bytes of an incomplete last code unit, which counts as invalid.
-fn collect(
-    characters: impl Iterator<Item = Option<char>>,
-    rest: &[u8],
-    encoding: &'static str,
-) -> (String, Option<EncodingError>) {
-    let mut text = String::new();
-    let mut error = None;
-    for character in characters.chain(rest.first().map(|_| None)) {
-        if character.is_none() && error.is_none() {
-            error = Some(EncodingError { line: text.split('\n').count(), encoding });
-        }
-        text.push(character.unwrap_or(char::REPLACEMENT_CHARACTER));
+/// Removes all leading byte order marks. Joined files have several if the first is otherwise empty.
+fn without_marks(text: Cow<'_, str>) -> Cow<'_, str> {
+    match text {
+        Cow::Borrowed(text) => text.trim_start_matches(BYTE_ORDER_MARK).into(),
+        Cow::Owned(text) => text.trim_start_matches(BYTE_ORDER_MARK).to_owned().into(),
     }
-    (text, error)
 }
 
 /// Replaces CRLF and CR line endings with LF.
@@ -123,8 +154,7 @@ pub fn read_bytes(path: &Path) -> io::Result<Vec<u8>> {
 /// The errors of [`read_bytes`] and [`decode`].
 pub fn read(path: &Path) -> io::Result<String> {
     let bytes = read_bytes(path)?;
-    let text = decode(&bytes).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))?;
-    Ok(with_line_feeds(text).into_owned())
+    Ok(with_line_feeds(decode(&bytes)?).into_owned())
 }
 
 /// Makes text safe to print on one line: line breaks, control characters and bidirectional
@@ -151,26 +181,71 @@ pub fn printable(text: &str) -> Cow<'_, str> {
     escaped.into()
 }
 
+/// Quotes a word if needed, so that a POSIX shell reads it unchanged.
+#[must_use]
+pub fn shell_quote(word: &str) -> Cow<'_, str> {
+    // A NUL is the only possible error.
+    shlex::Quoter::new().allow_nul(true).quote(word).unwrap_or_default()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
     const TEXT: &str = "a: \u{e4}\nb: \u{1f600}\n";
 
+    fn utf_16(text: &str) -> [Vec<u8>; 2] {
+        [u16::to_le_bytes, u16::to_be_bytes]
+            .map(|unit| text.encode_utf16().flat_map(unit).collect())
+    }
+
+    fn utf_32(text: &str) -> [Vec<u8>; 2] {
+        [u32::to_le_bytes, u32::to_be_bytes]
+            .map(|unit| text.chars().map(u32::from).flat_map(unit).collect())
+    }
+
+    fn streamed(bytes: &[u8]) -> io::Result<String> {
+        io::read_to_string(decode_stream(bytes)?)
+    }
+
     #[test]
-    fn every_encoding_reads_like_utf_8_with_or_without_its_mark() {
-        for text in [TEXT.to_owned(), format!("\u{feff}{TEXT}")] {
-            let units = || text.chars().map(u32::from);
-            let saved: [Vec<u8>; 5] = [
-                text.clone().into_bytes(),
-                text.encode_utf16().flat_map(u16::to_le_bytes).collect(),
-                text.encode_utf16().flat_map(u16::to_be_bytes).collect(),
-                units().flat_map(u32::to_le_bytes).collect(),
-                units().flat_map(u32::to_be_bytes).collect(),
-            ];
+    fn utf_8_and_marked_utf_16_read_the_same() {
+        let marked = format!("\u{feff}{TEXT}");
+        for bytes in utf_16(&marked).into_iter().chain([TEXT.into(), marked.into()]) {
+            assert_eq!(decode(&bytes).unwrap(), TEXT, "{bytes:?}");
+            assert_eq!(decode_lossy(&bytes).unwrap(), TEXT, "{bytes:?}");
+            assert_eq!(streamed(&bytes).unwrap(), TEXT, "{bytes:?}");
+        }
+    }
+
+    #[test]
+    fn utf_32_and_unmarked_utf_16_are_rejected_by_name() {
+        for (saved, name) in [
+            (utf_32(TEXT), "UTF-32"),
+            (utf_32(&format!("\u{feff}{TEXT}")), "UTF-32"),
+            (utf_16(TEXT), "UTF-16 without a byte order mark"),
+        ] {
+            let expected = format!("{name} is not supported: save the file as UTF-8");
             for bytes in saved {
-                assert_eq!(decode(&bytes).unwrap(), TEXT, "{bytes:?}");
+                assert_eq!(decode(&bytes).unwrap_err().to_string(), expected);
+                assert_eq!(decode_lossy(&bytes).unwrap_err().to_string(), expected);
+                assert_eq!(streamed(&bytes).unwrap_err().to_string(), expected);
             }
+        }
+    }
+
+    #[test]
+    fn joined_files_lose_only_their_leading_marks() {
+        let joined = "\u{feff}\u{feff}a\n\u{feff}b\n";
+        for bytes in utf_16(joined).into_iter().chain([joined.into()]) {
+            assert_eq!(decode(&bytes).unwrap(), "a\n\u{feff}b\n", "{bytes:?}");
+        }
+    }
+
+    #[test]
+    fn a_stream_may_be_shorter_than_a_mark() {
+        for text in ["", "a", "ab"] {
+            assert_eq!(streamed(text.as_bytes()).unwrap(), text);
         }
     }
 
@@ -178,9 +253,9 @@ mod tests {
     fn an_invalid_byte_is_reported_with_its_line() {
         let error = decode(b"a\nb\xe9\n").unwrap_err();
         assert_eq!(error.to_string(), "line 2: invalid UTF-8: save the file as UTF-8");
-        assert_eq!(decode_lossy(b"a\nb\xe9\n"), "a\nb\u{fffd}\n");
+        assert_eq!(decode_lossy(b"a\nb\xe9\n").unwrap(), "a\nb\u{fffd}\n");
         let error = decode(b"\xff\xfea\0\n\0b").unwrap_err();
-        assert_eq!((error.line, error.encoding), (2, "UTF-16"));
+        assert_eq!(error, EncodingError::Invalid { line: 2, encoding: "UTF-16" });
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 mod duration;
 mod layout;
-pub(crate) mod signed;
+mod signed;
 mod utc;
 
 use std::fmt;
@@ -12,6 +12,7 @@ use jiff::SignedDuration;
 use serde::{Deserialize, Serialize};
 
 pub use duration::{DurationError, go_duration, parse_go_duration};
+pub use signed::{GoDuration, parse_duration};
 pub use utc::UtcTime;
 
 /// RFC 3339 in UTC with whole seconds: `2006-01-02T15:04:05Z`.

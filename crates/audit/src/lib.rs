@@ -1,16 +1,14 @@
 //! Kubernetes audit policies, events and log formats.
 //!
 //! [`policy`] decides the level at which a request is logged. An [`Event`] records the request at
-//! one stage, and [`line`](mod@line) formats events. [`read`](mod@read) parses audit logs. The
-//! crate opens no files and reads no clock.
+//! one stage, and [`line`](mod@line) formats events. The crate opens no files and reads no
+//! clock.
 
 mod compact;
-mod compat;
 mod event;
 pub mod line;
 mod managed_fields;
 pub mod policy;
-pub mod read;
 mod source;
 mod stage;
 

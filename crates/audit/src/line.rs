@@ -2,12 +2,12 @@
 
 use std::borrow::Cow;
 
+use api::quote::go_quote;
 use auth::User;
 use bytes::Bytes;
 use serde::Serialize;
 use serde_json::Value;
 use serde_json::value::RawValue;
-use validation::text::go_quote;
 
 use crate::compact::compact;
 use crate::event::{Event, ObjectRef};

@@ -7,20 +7,11 @@
 
 pub mod authenticate;
 pub mod authorize;
-mod compat;
-mod component_users;
+pub mod component_users;
 pub mod impersonate;
-#[doc(hidden)]
-pub mod internal;
 pub mod pem;
 pub mod pkix;
 pub mod request_info;
 pub mod user;
 
 pub use user::User;
-
-/// The former path of [`api::query`].
-#[doc(hidden)]
-pub mod percent {
-    pub use api::query::{BadEscape, decode_path, pairs as query_pairs};
-}

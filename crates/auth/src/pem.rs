@@ -97,13 +97,15 @@ fn block(lines: &[&str]) -> Option<Block> {
 /// Normalizes a file's bytes so that [`blocks`] finds every block. This undoes what editors and
 /// `cat` may have done: another encoding, byte order marks, indentation, or a missing line break
 /// between two blocks.
-#[must_use]
-pub fn text_of_file(bytes: &[u8]) -> String {
+///
+/// # Errors
+/// The file is in an unsupported encoding.
+pub fn text_of_file(bytes: &[u8]) -> Result<String, api::text::EncodingError> {
     let is_stray = |character: char| {
         character.is_whitespace() || character.is_control() || character == '\u{feff}'
     };
     let mut text = String::new();
-    for line in api::text::with_line_feeds(api::text::decode_lossy(bytes)).lines() {
+    for line in api::text::with_line_feeds(api::text::decode_lossy(bytes)?).lines() {
         let mut line = line.trim_matches(is_stray);
         if let Some(label) = line.strip_prefix(END).and_then(|rest| rest.find(DASHES)) {
             let (end, rest) = line.split_at(END.len() + label + DASHES.len());
@@ -115,7 +117,7 @@ pub fn text_of_file(bytes: &[u8]) -> String {
         }
         text.extend([line, "\n"]);
     }
-    text
+    Ok(text)
 }
 
 #[cfg(test)]
@@ -133,24 +135,32 @@ mod tests {
         let one = encode("CERTIFICATE", &[1; 100]);
         let two = encode("CERTIFICATE", &[2]);
         let both = format!("{one}{two}");
+        let windows = format!("\u{feff}{one}\u{feff}{two}").replace('\n', "\r\n");
         for bytes in [
             format!("\u{feff}{one}\u{feff}{two}").into_bytes(),
-            both.replace('\n', "\r\n").encode_utf16().flat_map(u16::to_le_bytes).collect(),
+            windows.encode_utf16().flat_map(u16::to_le_bytes).collect(),
             both.replace('\n', "\r").into_bytes(),
             both.replace('\n', " \n\n\t").into_bytes(),
             format!("{}{}\u{1a}\0", one.trim_end(), two.trim_end()).into_bytes(),
             [b"friendlyName: Z\xfcrich\n", both.as_bytes(), b"\xff"].concat(),
         ] {
-            let text = text_of_file(&bytes);
+            let text = text_of_file(&bytes).unwrap();
             assert_eq!(found(&text), [Ok(vec![1; 100]), Ok(vec![2])], "{text}");
         }
+    }
+
+    #[test]
+    fn unmarked_utf_16_is_an_error_instead_of_a_file_without_blocks() {
+        let bytes: Vec<_> = encode("X", &[1]).encode_utf16().flat_map(u16::to_le_bytes).collect();
+        let error = text_of_file(&bytes).unwrap_err().to_string();
+        assert!(error.starts_with("UTF-16 without a byte order mark is not supported"), "{error}");
     }
 
     #[test]
     fn a_block_that_is_commented_out_stays_out() {
         let lines = encode("CERTIFICATE", &[1]);
         let text: String = lines.lines().map(|line| format!("# {line}\n")).collect();
-        assert_eq!(found(&text_of_file(text.as_bytes())), []);
+        assert_eq!(found(&text_of_file(text.as_bytes()).unwrap()), []);
     }
 
     #[test]

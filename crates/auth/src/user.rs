@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use api::quote::go_quote;
 use validation::format::{Unit, dns_label, dns_subdomain};
-use validation::text::go_quote;
 
 /// The user name of anonymous requests.
 pub const ANONYMOUS: &str = "system:anonymous";
@@ -20,13 +20,13 @@ pub const SERVICE_ACCOUNTS_GROUP: &str = "system:serviceaccounts";
 /// Extra key that identifies the credential that was used.
 pub const CREDENTIAL_ID_KEY: &str = "authentication.kubernetes.io/credential-id";
 /// Extra key with the node that a service account's token is bound to, or the node of its pod.
-pub const NODE_NAME_KEY: &str = "authentication.kubernetes.io/node-name";
+pub(crate) const NODE_NAME_KEY: &str = "authentication.kubernetes.io/node-name";
 /// Extra key with the UID of the node that `NODE_NAME_KEY` names.
-pub const NODE_UID_KEY: &str = "authentication.kubernetes.io/node-uid";
+pub(crate) const NODE_UID_KEY: &str = "authentication.kubernetes.io/node-uid";
 /// Extra key with the pod that a service account's token is bound to.
-pub const POD_NAME_KEY: &str = "authentication.kubernetes.io/pod-name";
+pub(crate) const POD_NAME_KEY: &str = "authentication.kubernetes.io/pod-name";
 /// Extra key with the UID of the pod that a service account's token is bound to.
-pub const POD_UID_KEY: &str = "authentication.kubernetes.io/pod-uid";
+pub(crate) const POD_UID_KEY: &str = "authentication.kubernetes.io/pod-uid";
 
 pub(crate) const NODE_PREFIX: &str = "system:node:";
 const SERVICE_ACCOUNT_PREFIX: &str = "system:serviceaccount:";
@@ -96,7 +96,7 @@ impl User {
 
     /// Adds `system:authenticated`, unless the user already has it, is anonymous, or is in
     /// `system:unauthenticated`.
-    pub fn ensure_authenticated(&mut self) {
+    pub(crate) fn ensure_authenticated(&mut self) {
         if self.name != ANONYMOUS && !self.is_in(UNAUTHENTICATED_GROUP) {
             self.ensure_group(AUTHENTICATED_GROUP);
         }
@@ -168,7 +168,7 @@ impl<'a> ServiceAccountName<'a> {
 
 /// Whether a user name is a service account's.
 #[must_use]
-pub fn is_service_account(user_name: &str) -> bool {
+pub(crate) fn is_service_account(user_name: &str) -> bool {
     ServiceAccountName::from_user_name(user_name).is_some()
 }
 

@@ -1,7 +1,6 @@
 //! Replays requests that were recorded from kube-apiserver through authentication, impersonation
 //! and authorization. The same requests must be allowed, and denials must have the same messages.
 
-#![expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 #![expect(clippy::unwrap_used, reason = "a panic fails the test, which is what it is for")]
 
 use std::collections::BTreeMap;
@@ -76,7 +75,11 @@ struct Server {
 impl Server {
     fn new() -> Self {
         let tokens = TokenFile::parse(TOKENS, Vec::new()).unwrap();
-        let rbac = RbacAuthorizer::new(RbacIndex::build(&bootstrap::policy().unwrap()));
+        let mut policy = auth::authorize::rbac::PolicyObjects::default();
+        for object in bootstrap::objects(features::Features::default()) {
+            policy.add(&object.unwrap()).unwrap();
+        }
+        let rbac = RbacAuthorizer::new(RbacIndex::build(&policy));
         Self {
             authenticator: Authenticator {
                 tokens: vec![Box::new(tokens)],

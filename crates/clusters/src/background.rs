@@ -68,10 +68,12 @@ impl Background {
         // Add these rules after the user's, because the first rule that matches wins.
         added.push("\n--simulate-state=shell-commands");
         let mut settings = flags::parse_cluster(&self.flags, &added)?;
-        controllers::internal::use_local_paths(&mut settings.config.controllers);
-        settings.server_names.clone_from(&topology.server_names);
-        let release = settings.config.features().release();
-        settings.config.load.insert(0, kind::objects::initial(topology, release));
+        if let Some(simulation) = &mut settings.simulation {
+            simulation.has_local_paths = true;
+        }
+        settings.serving.server_names.clone_from(&topology.server_names);
+        let release = settings.features.release();
+        settings.storage.load.insert(0, kind::objects::initial(topology, release));
         Ok(settings)
     }
 

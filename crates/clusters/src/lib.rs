@@ -24,6 +24,7 @@ mod wait;
 use self::command_line::ClusterCommand;
 use self::error::Error;
 use self::kubeconfig::Files;
+pub use self::kubeconfig::{KubeconfigText, KubeconfigTextError};
 use self::lifecycle::LaunchOptions;
 pub use self::lifecycle::SERVER_NAME;
 use self::state::{Cluster, ClusterStatus};

@@ -2,10 +2,10 @@
 
 use api::decode::{Decoded, Tree, decode, parse_json};
 use api::meta::DeleteOptions;
+use api::quote::go_quote as quote;
 use api::schema::{Described as _, TypeDef};
 use api::status::Status;
 use serde_json::Value;
-use validation::text::go_quote as quote;
 
 use super::MediaType;
 use super::protobuf::{self, DecodeError};
@@ -17,6 +17,15 @@ mod type_meta;
 
 use type_meta::declared_kind;
 pub use type_meta::not_text;
+
+/// The maximum size of a request body.
+pub const BODY_BYTES_MAX: usize = 3 * 1024 * 1024;
+
+/// The response to a body that is larger than [`BODY_BYTES_MAX`].
+#[must_use]
+pub fn too_large() -> Status {
+    Status::request_entity_too_large(&format!("limit is {BODY_BYTES_MAX}"))
+}
 
 /// How many bytes of a body an error quotes.
 const SUMMARY_BYTES: usize = 30;
@@ -187,7 +196,7 @@ pub fn read(
 }
 
 /// The error for encoding or decoding an unstructured object in protobuf.
-pub const NOT_MARSHALABLE: &str = "object *unstructured.Unstructured does not implement the \
+pub(crate) const NOT_MARSHALABLE: &str = "object *unstructured.Unstructured does not implement the \
     protobuf marshalling interface and cannot be encoded to a protobuf message";
 
 fn cannot_be_handled(found: &GroupVersionKind, kind: &GroupVersionKind, why: &str) -> Status {

@@ -12,8 +12,7 @@ use validation::text::json_escape;
 pub use members::Members;
 pub(crate) use members::Name;
 
-#[expect(deprecated, reason = "released paths")]
-pub use crate::compat::push_string;
+pub use projection::Projection;
 
 /// Compact JSON without a newline at the end.
 #[must_use]
@@ -88,6 +87,16 @@ pub fn levels(value: &serde_json::Value) -> usize {
         }
         _ => 0,
     }
+}
+
+/// A float as it is read back from the JSON that Go writes: a whole one is an integer. `None` if it
+/// is not finite.
+#[must_use]
+pub fn round_trip(number: f64) -> Option<serde_json::Number> {
+    let digits = number.to_string();
+    let whole = digits.parse::<i64>().map(Into::into);
+    let whole = whole.or_else(|_| digits.parse::<u64>().map(Into::into));
+    whole.ok().or_else(|| serde_json::Number::from_f64(number))
 }
 
 #[cfg(test)]

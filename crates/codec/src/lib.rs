@@ -3,13 +3,10 @@
 
 pub mod accept;
 pub mod body;
-mod compat;
 pub mod continue_token;
 #[cfg(test)]
 #[path = "../../patch/src/growth.rs"]
 mod growth;
-#[doc(hidden)]
-pub mod internal;
 pub mod json;
 pub mod older_versions;
 pub mod protobuf;

@@ -24,8 +24,7 @@ pub fn flow_control() -> Vec<(GroupVersion, Resource)> {
         let key = recorded.group_version();
         key.group == GROUP && key.version == v1::VERSION
     });
-    let current =
-        current.map(|version| version.resources_in(Release::default())).unwrap_or_default();
+    let current = current.map(|version| version.resources(Release::default())).unwrap_or_default();
 
     let all = VERSIONS.into_iter().flat_map(|(version, shares)| {
         let older = BetaVersion { package: format!("io.k8s.api.flowcontrol.{version}."), shares };

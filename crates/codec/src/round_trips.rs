@@ -1,7 +1,7 @@
 //! Objects of every served kind survive a round trip through every media type.
 
-use api::decode::{Decoded, decode, parse_json};
-use api::internal::{Order, decode_in_place, push_value};
+use api::decode::{Decoded, decode, decode_in_place, parse_json};
+use api::json::{Order, push_value};
 use api::schema::TypeDef;
 use serde_json::{Value, json};
 

@@ -11,7 +11,7 @@ use std::any::Any;
 pub(super) fn hide() {
     let print = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| {
-        if !is_late_timer(panic.payload()) && !storage::internal::is_catching_damage() {
+        if !is_late_timer(panic.payload()) && !storage::sled::is_catching_damage() {
             print(panic);
         }
     }));

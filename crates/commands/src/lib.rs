@@ -14,10 +14,8 @@ mod stale_check;
 mod subcommands;
 mod view;
 
-pub use command_line::{Command, parse};
+pub use envtest::Parent;
 pub use envtest::console::Console;
-pub use envtest::stub_client::{StubDirectoryError, stub_directory, stub_request_limit};
-pub use envtest::{Bound, Etcd, Parent};
+pub use envtest::stub_client::{StubDirectoryError, is_stub, stub_directory, stub_request_limit};
 pub use program::{main, until_stopped};
 pub use server::{Server, ServerError, TemporaryServer};
-pub use subcommands::{Findings, Subcommand};

@@ -8,14 +8,16 @@ use std::time::Duration;
 
 use clusters::kind;
 use settings::config::{Settings, VERSION};
+use settings::flags::persona::Persona;
 use settings::flags::variable;
+use signal_hook::consts::{SIGHUP, SIGQUIT};
 use system::exit::Exit;
 use system::shutdown::{Shutdown, shutdown_on_signal};
 use tokio::runtime::Builder;
 
-use crate::command_line::{self, Command, Invocation};
+use crate::command_line::{self, Command};
 use crate::envtest::console::Console;
-use crate::envtest::{Etcd, Parent, Persona};
+use crate::envtest::{Etcd, Parent, stub_client};
 use crate::server::Server;
 use crate::subcommands::apf::{self, Apf};
 use crate::subcommands::{Findings, Subcommand, kind_assets, setup_envtest};
@@ -57,7 +59,7 @@ pub fn main(server: &dyn Server) -> ExitCode {
     let serve = |settings: &Settings| {
         let started = format!(
             "{VERSION} serves Kubernetes {} with {}={}",
-            settings.config.features().release(),
+            settings.features.release(),
             variable::NAME,
             added.as_deref().unwrap_or_default().display(),
         );
@@ -68,43 +70,43 @@ pub fn main(server: &dyn Server) -> ExitCode {
         exit_code_of(served.inspect_err(|error| report(&format!("Error: {error}"))))
     };
 
-    let invocation = command_line::invocation(arguments, added.as_deref());
-    if let Err(Exit::Failure(text)) = &invocation {
+    let command = command_line::parse(arguments, added.as_deref(), stub_client::is_stub);
+    if let Err(Exit::Failure(text)) = &command {
         report(text);
     }
-    match invocation {
-        Ok(Invocation::Serve(settings)) => serve(&settings),
-        Ok(Invocation::Command(Command::Serve(config))) => serve(&(*config).into()),
-        Ok(Invocation::Command(Command::Run(subcommand))) => {
+    match command {
+        Ok(Command::Serve(settings)) => serve(&settings),
+        Ok(Command::Offline(subcommand)) => {
             if matches!(subcommand, Subcommand::Storage(_)) {
                 // The store reports its warnings through the log.
                 server.start_logging_warnings();
             }
             print_findings(subcommand.run(&mut stdin().lock()), failure)
         }
-        Ok(Invocation::Apf(Apf::Report(report))) => {
+        Ok(Command::Apf(Apf::Report(report))) => {
             print_findings(report.run(&mut stdin().lock()), failure)
         }
-        Ok(Invocation::Apf(Apf::View(arguments))) => exit_code_of(view(&arguments, server)),
-        Ok(Invocation::Command(Command::StandIn(etcd))) => exit_code_of(stand_in(&etcd, parent)),
-        Ok(Invocation::Run(run)) => {
-            server.start_logging(&run.settings.config);
+        Ok(Command::Apf(Apf::View(arguments))) => exit_code_of(view(&arguments, server)),
+        Ok(Command::StandIn(etcd)) => exit_code_of(stand_in(&etcd, parent)),
+        Ok(Command::Run(run)) => {
+            server.start_logging(&run.settings.output);
             run::run(run, server).map(run::end_as).unwrap_or_else(|error| {
                 print_error(&format!("Error: {error}\n"));
                 error.exit_code()
             })
         }
-        Ok(Invocation::StaleCheck(arguments)) => stale_check::run(&arguments, server)
-            .unwrap_or_else(|error| {
+        Ok(Command::StaleCheck(arguments)) => {
+            stale_check::run(&arguments, server).unwrap_or_else(|error| {
                 print_error(&format!("Error: {error}\n"));
                 error.end()
-            }),
-        Ok(Invocation::Cluster(command)) => print_output(clusters::run(&command)),
-        Ok(Invocation::KindAssets(folder)) => print_findings(kind_assets::run(&folder), failure),
-        Ok(Invocation::KindConfig(request)) => {
+            })
+        }
+        Ok(Command::Cluster(command)) => print_output(clusters::run(&command)),
+        Ok(Command::KindAssets(folder)) => print_findings(kind_assets::run(&folder), failure),
+        Ok(Command::KindConfig(request)) => {
             print_output(kind::real::run(&request, server.file_check()))
         }
-        Ok(Invocation::HealthCheck(timeout)) => exit_code_of(server.check_health(timeout)),
+        Ok(Command::HealthCheck(timeout)) => exit_code_of(server.check_health(timeout)),
         Err(exit) => print_exit(&exit, failure),
     }
 }
@@ -180,9 +182,9 @@ fn exit_code_of(result: Result<(), String>) -> ExitCode {
     result.map_or_else(|error| print_error(&format!("Error: {error}\n")), |()| ExitCode::SUCCESS)
 }
 
-fn announce(Settings { config, .. }: &Settings, url: &str) {
-    let kubeconfig = system::shell::quoted(&config.kubeconfig_out);
-    let next = match config.writes_kubeconfig {
+fn announce(Settings { output, .. }: &Settings, url: &str) {
+    let kubeconfig = system::shell::quoted(&output.kubeconfig_out);
+    let next = match output.writes_kubeconfig {
         true => format!(". Next: kubectl --kubeconfig {kubeconfig} get flowschemas"),
         false => String::new(),
     };
@@ -196,6 +198,8 @@ fn announce(Settings { config, .. }: &Settings, url: &str) {
 
 fn view(arguments: &apf::view::Arguments, server: &dyn Server) -> Result<(), String> {
     until_stopped(Builder::new_current_thread(), None, async |shutdown| {
+        // These would end the process at once, and leave `kubectl proxy` running.
+        shutdown.initiate_on([SIGHUP, SIGQUIT]).map_err(|error| error.to_string())?;
         let announce = |url: &str| drop(writeln!(std::io::stdout(), "{url}"));
         let shown =
             shutdown.initiated.run_until_cancelled(view::serve(arguments, server, announce));

@@ -18,6 +18,10 @@ use crate::server::{Server, ServerError};
 
 const FORWARDED: [i32; 6] = [SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2];
 
+/// The variable with which the pytest plugin names an exit code. When the command exits with that
+/// code, the server is restarted, and the command runs again.
+const RESTART_VARIABLE: &str = "APISERVER_RESTART_CODE";
+
 #[derive(Debug, thiserror::Error)]
 pub(super) enum RunError {
     #[error(transparent)]
@@ -66,16 +70,29 @@ pub(super) fn run(
 
     let environment = Environment::new(server.url(), &kubeconfig, directory.path())
         .map_err(RunError::Environment)?;
-    let child =
-        Command::new(&program).args(arguments).env_clear().envs(&environment.variables).spawn();
-    let child = child.map_err(|source| RunError::Spawn { program, source })?;
-    // The open file limit is raised after the spawn, so that the command inherits the original one.
-    os::raise_limit();
-    let status = wait(child, &mut signals).map_err(RunError::Wait)?;
+    let mut command = Command::new(&program);
+    command.args(arguments).env_clear().envs(&environment.variables);
+    let status = loop {
+        let child = command
+            .spawn()
+            .map_err(|source| RunError::Spawn { program: program.clone(), source })?;
+        // The open file limit is raised after the spawn, so that the command inherits the original
+        // one.
+        os::raise_limit();
+        let status = wait(child, &mut signals).map_err(RunError::Wait)?;
+        if !asks_for_restart(status) {
+            break status;
+        }
+        server = server.restart()?;
+    };
     if let Err(error) = environment.save_bash_env_additions() {
         tracing::warn!(%error, "what the command has appended to $BASH_ENV is lost");
     }
     Ok(status)
+}
+
+fn asks_for_restart(status: ExitStatus) -> bool {
+    std::env::var(RESTART_VARIABLE).is_ok_and(|code| code == exit_code(status).to_string())
 }
 
 /// Waits for the command to end, and forwards signals to it meanwhile.

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use clusters::kind::real::CheckFiles;
-use settings::config::{Config, Settings};
+use settings::config::{OutputSettings, Settings};
 
 use crate::envtest::Parent;
 
@@ -30,10 +30,9 @@ pub trait Server {
     fn start_temporary(&self, settings: Settings) -> Result<Box<dyn TemporaryServer>, ServerError>;
 
     /// Sends the log of temporary servers to standard error.
-    fn start_logging(&self, config: &Config);
+    fn start_logging(&self, output: &OutputSettings);
 
     /// Sends warnings to standard error, for a command that has no logging flags.
-    #[doc(hidden)]
     fn start_logging_warnings(&self) {}
 
     /// The function with which `kind-config` checks the files that the server reads at startup.
@@ -53,4 +52,7 @@ pub trait TemporaryServer {
 
     /// Writes a kubeconfig with all contexts.
     fn write_kubeconfig(&self, path: &Path) -> Result<(), ServerError>;
+
+    /// Stops the server, and starts another with the same address, credentials and objects.
+    fn restart(self: Box<Self>) -> Result<Box<dyn TemporaryServer>, ServerError>;
 }

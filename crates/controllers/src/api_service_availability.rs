@@ -14,15 +14,15 @@ use tokio::time::Instant;
 
 use crate::Client;
 use crate::client::ResourceClient;
+use crate::client::write::Write;
 use crate::error::Error;
-use crate::hot_loops::HotLoops;
 use crate::informer::{InformerEvent, holds};
+use crate::runtime::hot_loops::HotLoops;
 use crate::runtime::{self, Attempt, Options, Outcome, Queue, Reconciler, Reconciling, Scanning};
-use crate::write::Write;
 use registry::Subresource;
-use registry::internal::serving::holds_api_services;
 use registry::objects::{ObjectStore, metadata};
 use registry::service_resolver;
+use registry::serving::holds_api_services;
 
 const FIELD_MANAGER: &str = "kube-apiserver";
 /// Changes of Services and EndpointSlices within this window share one check.
@@ -32,11 +32,7 @@ const BATCH_WINDOW: Duration = Duration::from_millis(5);
 /// an APIService changes, and when an aggregated server's next check is due. A change of a Service
 /// or an EndpointSlice rechecks the APIServices that refer to a Service, and the local ones whose
 /// status is outdated.
-pub fn start(client: &Client, aggregator: Arc<Aggregator>) -> Result<(), String> {
-    try_start(client, aggregator).map_err(|error| error.to_string())
-}
-
-pub(crate) fn try_start(client: &Client, aggregator: Arc<Aggregator>) -> Result<(), Error> {
+pub fn start(client: &Client, aggregator: Arc<Aggregator>) -> Result<(), Error> {
     // The API group may be disabled.
     let Ok(api_services) = ResourceClient::find(client, "apiregistration.k8s.io", "apiservices")
     else {

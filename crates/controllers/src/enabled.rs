@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use validation::text::go_quote;
+use api::quote::go_quote;
 
 /// A controller inside the server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -27,10 +27,12 @@ pub enum Controller {
     PolicyStatus,
     /// Removes the finalizer of unused, terminating VolumeAttributesClasses.
     AttributesClassProtection,
+    /// Removes the finalizer of unused, terminating PodGroups.
+    PodGroupProtection,
 }
 
 /// Each controller's name and aliases.
-const NAMES: [(Controller, &[&str]); 10] = [
+const NAMES: [(Controller, &[&str]); 11] = [
     (Controller::Namespace, &["namespace-controller", "namespace"]),
     (Controller::ServiceAccount, &["serviceaccount-controller", "serviceaccount"]),
     (
@@ -63,32 +65,24 @@ const NAMES: [(Controller, &[&str]); 10] = [
         Controller::AttributesClassProtection,
         &["volumeattributesclass-protection-controller", "vac-protection"],
     ),
+    (Controller::PodGroupProtection, &["podgroup-protection-controller", "podgroup-protection"]),
 ];
 
 /// The controllers that run.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Controllers {
-    pub(crate) built_in: BTreeSet<Controller>,
-    /// Whether `podgroup-protection` runs. It is not a variant of [`Controller`], because adding
-    /// one would break the released API.
-    pub(crate) protects_pod_groups: bool,
-    pub(crate) simulation: Option<Simulation>,
+    built_in: BTreeSet<Controller>,
 }
 
 /// What `--simulate-nodes` starts.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Simulation {
-    pub(crate) nodes: u32,
-    /// Indexes into [`simulation::CONTROLLERS`].
-    pub(crate) controllers: Vec<usize>,
-    pub(crate) options: SimulationOptions,
-}
-
-/// The simulation's settings, apart from the number of nodes.
-#[derive(Debug, Default, Clone, PartialEq, Eq)]
-pub struct SimulationOptions {
+pub struct Simulation {
+    /// The number of nodes.
+    pub nodes: u32,
     /// `--simulate-node-names`
     pub node_names: Vec<String>,
+    /// Indexes into [`simulation::CONTROLLERS`].
+    pub controllers: Vec<usize>,
     /// `--simulate-state`
     pub rules: String,
     /// `--simulate-heartbeats`
@@ -99,12 +93,24 @@ pub struct SimulationOptions {
     pub has_local_paths: bool,
 }
 
-impl SimulationOptions {
-    /// Returns `controllers` with these options. Has no effect unless nodes are simulated.
+impl Simulation {
+    /// The simulated controllers that a list of `--controllers` does not exclude.
     #[must_use]
-    pub fn apply_to(self, controllers: Controllers) -> Controllers {
-        let simulation = controllers.simulation.map(|it| Simulation { options: self, ..it });
-        Controllers { simulation, ..controllers }
+    pub fn controllers_in(list: &[&str]) -> Vec<usize> {
+        let runs = |index: &usize| {
+            let first = list.iter().find(|item| names_simulated(item, *index));
+            first.is_none_or(|item| !item.starts_with('-'))
+        };
+        (0..simulation::CONTROLLERS.len()).filter(runs).collect()
+    }
+
+    /// Whether the simulation creates a node with this name.
+    #[must_use]
+    pub fn has_node(&self, name: &str) -> bool {
+        (0..self.nodes).any(|index| match self.node_names.get(index as usize) {
+            Some(given) => given == name,
+            None => name == format!("node-{index}"),
+        })
     }
 }
 
@@ -119,7 +125,7 @@ impl Controllers {
                 Controller::GarbageCollector => false,
                 _ => !bare,
             });
-        Self { built_in: usual.collect(), protects_pod_groups: !bare, simulation: None }
+        Self { built_in: usual.collect() }
     }
 
     /// Parses a list as kube-controller-manager does: `*` enables all, `name` enables one, `-name`
@@ -133,8 +139,7 @@ impl Controllers {
             return Ok(Self::usual(bare));
         }
 
-        let is_known =
-            |item: &&&str| **item == "*" || find(item).is_some() || is_pod_group_protection(item);
+        let is_known = |item: &&&str| **item == "*" || find(item).is_some();
         let unknown: Vec<_> = list.iter().filter(|item| !is_known(item)).collect();
         if !unknown.is_empty() {
             let message = |item: &&str| {
@@ -146,53 +151,40 @@ impl Controllers {
 
         let all = list.contains(&"*");
         // The first mention of a controller wins.
-        let runs = |is_named: &dyn Fn(&str) -> bool| {
-            let first = list.iter().find(|item| is_named(item));
+        let runs = |controller: &Controller| {
+            let first = list.iter().find(|item| find(item) == Some(*controller));
             first.map_or(all, |item| !item.starts_with('-'))
         };
 
         let controllers = NAMES.iter().map(|(controller, _)| *controller);
-        Ok(Self {
-            built_in: controllers.filter(|it| runs(&|item| find(item) == Some(*it))).collect(),
-            protects_pod_groups: runs(&is_pod_group_protection),
-            simulation: None,
-        })
+        Ok(Self { built_in: controllers.filter(runs).collect() })
     }
 
-    /// Like [`Self::parse`], for a server with `nodes` simulated nodes. The simulated controllers
-    /// and the garbage collector run unless the list excludes them. If the list is empty, or names
-    /// only simulated controllers, all built-in controllers run.
+    /// Parses the list of a server with simulated nodes, which may also name simulated controllers.
+    /// The garbage collector runs unless the list excludes it. If the list is empty, or names only
+    /// simulated controllers, all built-in controllers run.
     ///
     /// # Errors
     ///
     /// One line per unknown name.
-    pub fn simulating(nodes: u32, list: &[&str]) -> Result<Self, Vec<String>> {
-        let names = |item: &str, index: usize| {
-            simulation::CONTROLLERS[index].is_named(item.strip_prefix('-').unwrap_or(item))
+    pub fn beside_simulation(list: &[&str]) -> Result<Self, Vec<String>> {
+        let is_simulated = |item: &str| {
+            (0..simulation::CONTROLLERS.len()).any(|index| names_simulated(item, index))
         };
-        let all = || 0..simulation::CONTROLLERS.len();
-        let mut others: Vec<_> =
-            list.iter().copied().filter(|item| !all().any(|index| names(item, index))).collect();
+        let mut others: Vec<_> = list.iter().copied().filter(|item| !is_simulated(item)).collect();
         others.push(if others.is_empty() { "*" } else { "garbage-collector" });
-
-        let runs = |index: &usize| {
-            list.iter().find(|item| names(item, *index)).is_none_or(|item| !item.starts_with('-'))
-        };
-
-        Ok(Self {
-            simulation: Some(Simulation {
-                nodes,
-                controllers: all().filter(runs).collect(),
-                options: SimulationOptions::default(),
-            }),
-            ..Self::parse(&others, false)?
-        })
+        Self::parse(&others, false)
     }
 
-    /// Whether nodes are simulated.
+    /// Turns a controller off.
+    pub fn disable(&mut self, controller: Controller) {
+        self.built_in.remove(&controller);
+    }
+
+    /// Whether any controller other than `podgroup-protection` runs.
     #[must_use]
-    pub fn simulates(&self) -> bool {
-        self.simulation.is_some()
+    pub fn has_any(&self) -> bool {
+        self.iter().any(|controller| controller != Controller::PodGroupProtection)
     }
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = Controller> {
@@ -213,9 +205,9 @@ fn find(item: &str) -> Option<Controller> {
     named.map(|(controller, _)| *controller)
 }
 
-fn is_pod_group_protection(item: &str) -> bool {
-    let name = item.strip_prefix('-').unwrap_or(item);
-    matches!(name, "podgroup-protection-controller" | "podgroup-protection")
+/// Whether a list item names the simulated controller with this index.
+fn names_simulated(item: &str, index: usize) -> bool {
+    simulation::CONTROLLERS[index].is_named(item.strip_prefix('-').unwrap_or(item))
 }
 
 #[cfg(test)]

@@ -2,7 +2,7 @@
 
 use api::status::Status;
 use auth::authorize::rbac::bootstrap::BootstrapError;
-use simulation::internal::StateError;
+use simulation::steering::StateError;
 use storage::cache::ReadError;
 
 /// Why a controller cannot start, or one of its passes failed.

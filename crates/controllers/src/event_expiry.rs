@@ -9,8 +9,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use api::json::Fields as _;
-use api::time::Timestamp;
+use futures_util::future::BoxFuture;
 use registry::objects::{ObjectEntry, ObjectStore};
 use storage::{Error, EventKind, Key, Revision};
 use tokio::sync::mpsc;
@@ -20,7 +19,6 @@ use tuning::Tunable;
 use crate::Client;
 use crate::client::ResourceClient;
 use crate::informer::{Informer, InformerEvent};
-use crate::starts::{EventHistory, LongestTtl};
 
 /// The most Events that are deleted concurrently, so that the deletions share a disk sync.
 const AT_ONCE_MAX: Tunable = Tunable::new(64);
@@ -29,43 +27,26 @@ const AT_ONCE_MAX: Tunable = Tunable::new(64);
 const OWN_WRITES_MAX: usize = 4096;
 const RETRY: Duration = Duration::from_secs(5);
 
-/// Returns the latest Unix second in which a stored Event may have been written, if that is known.
-type LastWrite = Box<dyn Fn(&ObjectEntry) -> Option<i64> + Send + Sync>;
-
-/// Starts the controller. An Event that is older than `since`, in Unix seconds, is treated as
-/// written at `since`.
-///
-/// The age of an already stored Event is taken from its metadata, so it expires early if its last
-/// write updated no timestamp there.
-pub fn start(client: &Client, ttl: Duration, since: i64) {
-    spawn(
-        client,
-        ttl,
-        Box::new(move |entry| Some(newest_time(entry)?.max(since))),
-        Vec::new(),
-        None,
-    );
+/// What is known about the age and TTL of the Events that are already stored at the start.
+#[derive(Debug, Default)]
+pub struct EventHistory {
+    /// A store revision, and a time in Unix seconds by which the store had reached it. Events up to
+    /// that revision count as written at that time, and later Events as written now.
+    pub seen: Option<(u64, i64)>,
+    /// Revisions, oldest first, each with the TTL in seconds that applied after it. Zero means
+    /// forever.
+    pub periods: Vec<(u64, u64)>,
 }
 
-/// See [`crate::internal::start_event_expiry`].
-pub(crate) fn start_from(
+/// Reads the longest `--event-ttl` of all replicas. Zero means forever, and `None` that the read
+/// failed.
+pub type LongestTtl = Box<dyn Fn() -> BoxFuture<'static, Option<Duration>> + Send + Sync>;
+
+/// Starts deleting expired Events. `longest` is required if replicas share the store.
+pub fn start(
     client: &Client,
     ttl: Duration,
     EventHistory { seen, periods }: EventHistory,
-    longest: Option<LongestTtl>,
-) {
-    let last_write = move |entry: &ObjectEntry| {
-        let (revision, second) = seen?;
-        (entry.modified.0 <= revision).then_some(second)
-    };
-    spawn(client, ttl, Box::new(last_write), periods, longest);
-}
-
-fn spawn(
-    client: &Client,
-    ttl: Duration,
-    last_write: LastWrite,
-    periods: Vec<(u64, u64)>,
     longest: Option<LongestTtl>,
 ) {
     // The API group may be disabled.
@@ -75,7 +56,7 @@ fn spawn(
 
     let (report, own_writes) = mpsc::channel(OWN_WRITES_MAX);
     if longest.is_some() {
-        registry::internal::report_writes(&store, report);
+        store.report_writes(report);
     }
 
     client.spawn(
@@ -83,7 +64,7 @@ fn spawn(
             client: client.clone(),
             store,
             ttl,
-            last_write,
+            seen,
             periods,
             longest,
             due: Deadlines::default(),
@@ -131,7 +112,8 @@ struct Expiry {
     client: Client,
     store: Arc<ObjectStore>,
     ttl: Duration,
-    last_write: LastWrite,
+    /// See [`EventHistory::seen`].
+    seen: Option<(u64, i64)>,
     /// See [`EventHistory::periods`].
     periods: Vec<(u64, u64)>,
     longest: Option<LongestTtl>,
@@ -171,6 +153,12 @@ impl Expiry {
         }
     }
 
+    /// The latest Unix second in which a stored Event may have been written, if that is known.
+    fn last_write(&self, entry: &ObjectEntry) -> Option<i64> {
+        let (revision, second) = self.seen?;
+        (entry.modified.0 <= revision).then_some(second)
+    }
+
     fn observe(&mut self, event: InformerEvent) {
         let now = Instant::now();
         match event {
@@ -182,7 +170,7 @@ impl Expiry {
                         self.due.set(&entry.key, write, deadline);
                     } else if let Some(ttl) = self.ttl_at(entry.modified) {
                         // Subtract one second, because stored times are rounded down.
-                        let age = unix_now - (self.last_write)(entry).unwrap_or(unix_now) - 1;
+                        let age = unix_now - self.last_write(entry).unwrap_or(unix_now) - 1;
                         let age = Duration::from_secs(age.try_into().unwrap_or(0));
                         let write = EventWrite { revision: entry.modified, assumed_ttl: Some(ttl) };
                         self.due.set(&entry.key, write, now + ttl.saturating_sub(age));
@@ -255,18 +243,9 @@ impl Expiry {
     }
 }
 
-/// The latest timestamp in an Event's managedFields and `creationTimestamp`, in Unix seconds. It
-/// stands in for the time of the last write, which the store does not record.
-fn newest_time(entry: &ObjectEntry) -> Option<i64> {
-    let event = entry.object.item_value();
-    let metadata = event.member("metadata");
-    let managed = metadata.items("managedFields").iter().map(|entry| entry.text("time"));
-    let times = managed.chain([metadata.text("creationTimestamp")]);
-    times.filter_map(|time| time.parse().ok()).map(Timestamp::unix_seconds).max()
-}
-
 #[cfg(test)]
 mod tests {
+    use api::time::Timestamp;
     use registry::testing::{NOW, TestCluster};
     use serde_json::json;
     use storage::cache::Freshness;
@@ -280,8 +259,7 @@ mod tests {
 
     impl Events {
         async fn new() -> Self {
-            let client =
-                Client::new(Arc::new(TestCluster::start().await.registry), Default::default());
+            let client = Client::for_test(Arc::new(TestCluster::start().await.registry));
             let store = ResourceClient::find(&client, "", "events").unwrap().store;
             Self(client, store)
         }
@@ -308,7 +286,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn an_event_lasts_from_its_last_write_and_no_finalizer_keeps_it() {
         let events = Events::new().await;
-        start(&events.0, MINUTE * 60, 0);
+        start(&events.0, MINUTE * 60, EventHistory::default(), None);
         events.write("held", json!({"finalizers": ["example.com/a"]})).await;
         events.write("updated", json!({})).await;
         assert_eq!(events.after(59).await, ["held", "updated"]);
@@ -318,34 +296,13 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn after_a_restart_the_stored_times_count_but_none_from_before_expiry_began() {
-        let now = NOW.parse::<Timestamp>().unwrap().unix_seconds();
-        let ago =
-            |minutes: i64| Timestamp::from_unix_seconds(now - minutes * 60).unwrap().to_string();
-        let events = Events::new().await;
-        events.write("ancient", json!({"creationTimestamp": ago(1000)})).await;
-        events.write("future", json!({"creationTimestamp": ago(-1000)})).await;
-        events
-            .write(
-                "updated",
-                json!({"creationTimestamp": ago(1000), "managedFields": [{"time": ago(30)}]}),
-            )
-            .await;
-        start(&events.0, MINUTE * 60, now - 50 * 60);
-        assert_eq!(events.after(9).await, ["ancient", "future", "updated"]);
-        assert_eq!(events.after(2).await, ["future", "updated"]);
-        assert_eq!(events.after(20).await, ["future"]);
-        assert_eq!(events.after(30).await, [""; 0]);
-    }
-
-    #[tokio::test(start_paused = true)]
     async fn an_event_of_another_replica_gets_the_longest_ttl() {
         for (minutes, left) in [(10_u32, 0), (0, 1)] {
             let events = Events::new().await;
             events.write("other", json!({})).await;
             let longest: LongestTtl =
                 Box::new(move || Box::pin(async move { Some(MINUTE * minutes) }));
-            start_from(&events.0, MINUTE, EventHistory::default(), Some(longest));
+            start(&events.0, MINUTE, EventHistory::default(), Some(longest));
             events.write("own", json!({})).await;
             assert_eq!(events.after(9).await, ["other"]);
             assert_eq!(events.after(2).await.len(), left);
@@ -362,7 +319,7 @@ mod tests {
             events.write(name, json!({})).await;
         }
         assert_eq!(events.after(0).await.len(), 3);
-        start_from(&events.0, MINUTE, EventHistory { seen: None, periods }, None);
+        start(&events.0, MINUTE, EventHistory { seen: None, periods }, None);
         assert_eq!(events.after(9).await, ["forever", "long"]);
         assert_eq!(events.after(2).await, ["forever"]);
         events.write("forever", json!({})).await;
@@ -380,7 +337,7 @@ mod tests {
         let seen = events.1.cache.list(Freshness::Consistent).await.unwrap().revision;
         events.write("updated", past).await;
         let history = EventHistory { seen: Some((seen.0, now - 50 * 60)), periods: Vec::new() };
-        start_from(&events.0, MINUTE * 60, history, None);
+        start(&events.0, MINUTE * 60, history, None);
         assert_eq!(events.after(9).await, ["forged", "old", "updated"]);
         assert_eq!(events.after(2).await, ["updated"]);
         assert_eq!(events.after(48).await, ["updated"]);

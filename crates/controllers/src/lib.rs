@@ -3,55 +3,45 @@
 //! Each controller gets a [`Client`] and the components that it updates, such as an authorizer. It
 //! writes through the registry like any client, but without HTTP.
 //!
-//! A `start` function returns once its controller runs. The public `start` functions that return a
-//! `Result` were released with `String` as their error type, so most of them wrap a `try_start`
-//! that returns the typed `internal::Error`.
+//! A `start` function returns once its controller runs.
 
+pub mod access;
 pub mod api_service_availability;
-mod authorization;
 mod client;
 pub mod crd;
 pub mod dynamic_admission;
-mod early_rules;
 mod enabled;
-mod error;
+pub mod error;
 pub mod event_expiry;
 pub mod flow_control;
 mod garbage_collector;
-mod hot_loops;
-pub mod identity;
 mod informer;
-#[doc(hidden)]
-pub mod internal;
-mod isolation;
 pub mod leadership;
-mod namespace_defaults;
 mod namespaces;
-pub mod node_graph;
-mod observed_lease;
-mod pause;
-mod policy_status;
-mod postponed;
-mod preferred;
 mod quota;
-pub mod rbac;
-mod role_aggregation;
-mod running;
 mod runtime;
 pub mod simulated;
-mod starts;
 mod storage_protection;
 pub mod system_objects;
-pub mod token_use;
-mod users;
-mod write;
 
 use admission::QuotaLocks;
+use futures_util::future::BoxFuture;
 
-pub use self::client::Client;
-pub use self::enabled::{Controller, Controllers};
+use self::access::role_aggregation;
+pub use self::client::authorization::may_be_unauthorized;
+pub use self::client::running::RunningTasks;
+pub use self::client::{Client, ClientOptions};
+use self::dynamic_admission::policy_status;
+pub use self::enabled::{Controller, Controllers, Simulation};
 use self::error::Error;
+pub use self::informer::in_force::InForce;
 use self::storage_protection::{CLAIMS, CLASSES, POD_GROUPS, VOLUMES};
+
+/// One step of the server's start. A controller that it starts keeps running afterwards.
+///
+/// With a box, the controller is compiled once, in this crate. The code of an `async fn` would be
+/// generated again in the server's crate, which takes longest to build.
+pub type Starting<'a, T = ()> = BoxFuture<'a, Result<T, Error>>;
 
 /// Starts the controllers that `--controllers` enables. `root_ca` is the CA of the server, in PEM.
 async fn start_enabled(
@@ -64,9 +54,9 @@ async fn start_enabled(
         let client = &client.of_controller(controller);
         match controller {
             Controller::Namespace => namespaces::start(client)?,
-            Controller::ServiceAccount => namespace_defaults::keep_service_accounts(client)?,
+            Controller::ServiceAccount => namespaces::defaults::keep_service_accounts(client)?,
             Controller::RootCertificate => {
-                namespace_defaults::publish_root_certificate(client, root_ca)?;
+                namespaces::defaults::publish_root_certificate(client, root_ca)?;
             }
             Controller::RoleAggregation => role_aggregation::start(client).await?,
             Controller::GarbageCollector => garbage_collector::start(client),
@@ -75,11 +65,8 @@ async fn start_enabled(
             Controller::VolumeProtection => storage_protection::start(client, &VOLUMES),
             Controller::PolicyStatus => policy_status::start(client)?,
             Controller::AttributesClassProtection => storage_protection::start(client, &CLASSES),
+            Controller::PodGroupProtection => storage_protection::start(client, &POD_GROUPS),
         }
-    }
-
-    if enabled.protects_pod_groups {
-        storage_protection::start(&client.of_pod_group_protection(), &POD_GROUPS);
     }
     Ok(())
 }

@@ -12,10 +12,10 @@ use storage::cache::Freshness;
 
 use crate::Client;
 use crate::client::ResourceClient;
+use crate::client::preferred::PreferredClient;
+use crate::client::write::{Write, remove_finalizer};
 use crate::informer::{InformerEvent, holds};
-use crate::preferred::PreferredClient;
 use crate::runtime::{self, Attempt, Options, Outcome, Queue, Reconciler, Reconciling, Scanning};
-use crate::write::{Write, remove_finalizer};
 use registry::objects::{ObjectEntry, ObjectStore, metadata};
 
 const FIELD_MANAGER: &str = "kube-controller-manager";

@@ -10,16 +10,17 @@ use crate::kubeconfig::{self, Connection, KubeconfigError};
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The webhook of `--audit-webhook-config-file`.
-pub struct AuditWebhook(pub(crate) Connection);
+pub struct AuditWebhook(Connection);
 
 impl AuditWebhook {
-    /// Reads the webhook's URL and credentials from a kubeconfig.
+    /// Reads the webhook's URL and credentials from a kubeconfig. With `reloads_ca`, the
+    /// `certificate-authority` file is reloaded when it changes.
     ///
     /// # Errors
     ///
     /// [`KubeconfigError`]
-    pub fn read(path: &Path) -> Result<Self, KubeconfigError> {
-        kubeconfig::read(path, false).map(Self)
+    pub fn read(path: &Path, reloads_ca: bool) -> Result<Self, KubeconfigError> {
+        kubeconfig::read(path, reloads_ca).map(Self)
     }
 
     /// Sends an `EventList`. It is sent again after a 429 or 5xx with `Retry-After`, or if the

@@ -11,7 +11,7 @@ use auth::authorize::{
     Verdict,
 };
 use expressions::authorization::MatchCondition;
-use expressions::internal::is_own_limit;
+use expressions::own_limit::is_own_limit;
 use serde_json::{Value, json};
 use tokio::runtime::{Handle, RuntimeFlavor};
 
@@ -52,7 +52,14 @@ impl AccessWebhook {
         Self::of(Ok(endpoint), policy)
     }
 
-    pub(crate) fn of(endpoint: Result<Endpoint, String>, policy: Policy) -> Self {
+    /// Stands in for a webhook that this server cannot call. It denies every request that meets
+    /// the webhook's match conditions.
+    #[must_use]
+    pub fn denying(why: String, policy: Policy) -> Self {
+        Self::of(Err(why), policy)
+    }
+
+    fn of(endpoint: Result<Endpoint, String>, policy: Policy) -> Self {
         // Failures are not shared: one request must not skip the webhook because the call of
         // another request failed.
         Self { endpoint, policy, cache: Cache::new(ResultSharing::OnlyCached) }

@@ -6,8 +6,10 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use https::client;
-use https::internal::{LogLimit, WebhookThreads, is_transient, may_be_client_restriction};
-use https::webhook::successful_body;
+use https::log_limit::LogLimit;
+use https::restriction::may_be_client_restriction;
+use https::webhook::{is_transient, successful_body};
+use https::webhook_threads::WebhookThreads;
 use serde_json::{Value, json};
 
 use crate::kubeconfig::{self, Connection, KubeconfigError};
@@ -70,13 +72,19 @@ pub struct Endpoint {
 
 impl Endpoint {
     /// Reads the webhook's URL and credentials from a kubeconfig. `timeout` applies to each attempt
-    /// of a SubjectAccessReview, but to all attempts of a TokenReview together.
+    /// of a SubjectAccessReview, but to all attempts of a TokenReview together. With `reloads_ca`,
+    /// the `certificate-authority` file is reloaded when it changes.
     ///
     /// # Errors
     ///
     /// [`KubeconfigError`]
-    pub fn read(path: &Path, version: Version, timeout: Duration) -> Result<Self, KubeconfigError> {
-        Ok(Self::new(kubeconfig::read(path, false)?, version, timeout))
+    pub fn read(
+        path: &Path,
+        version: Version,
+        timeout: Duration,
+        reloads_ca: bool,
+    ) -> Result<Self, KubeconfigError> {
+        Ok(Self::new(kubeconfig::read(path, reloads_ca)?, version, timeout))
     }
 
     pub(crate) fn new(connection: Connection, version: Version, timeout: Duration) -> Self {
@@ -186,7 +194,7 @@ mod tests {
             "contexts": [{"name": "c", "context": {"cluster": "c"}}]});
         let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(file.path(), config.to_string()).unwrap();
-        Endpoint::read(file.path(), Version::V1, timeout).unwrap()
+        Endpoint::read(file.path(), Version::V1, timeout, false).unwrap()
     }
 
     async fn responds(endpoint: Endpoint) -> bool {

@@ -11,8 +11,9 @@ use bytes::Bytes;
 use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE};
 use http::{HeaderValue, Method, Request, Response, Uri};
 use https::client::{self, Cause, Identity, Roots, Token, without_password};
-use https::internal::{WatchedFile, call_within, send_obeying_retry_after};
-use https::webhook::{Credentials, CredentialsByHost};
+use https::own_task::call_within;
+use https::watched_file::WatchedFile;
+use https::webhook::{Credentials, CredentialsByHost, send_obeying_retry_after};
 use parking_lot::Mutex;
 use rustls_pki_types::ServerName;
 use serde_json::Value;
@@ -36,7 +37,12 @@ pub struct KubeconfigError {
 impl KubeconfigError {
     /// Whether the error may be a limitation of this server, so that client-go might accept the
     /// kubeconfig.
-    pub(crate) fn is_restriction(&self, is_in_pod: bool) -> bool {
+    #[must_use]
+    pub fn is_restriction(&self) -> bool {
+        self.is_restriction_given(is_in_pod())
+    }
+
+    fn is_restriction_given(&self, is_in_pod: bool) -> bool {
         match &self.why {
             // If no cluster is selected, client-go falls back to the in-cluster configuration.
             KubeconfigProblem::Missing("context", text) | KubeconfigProblem::Server(text)
@@ -157,11 +163,11 @@ pub fn admission_credentials(path: &Path) -> Result<CredentialsByHost, Kubeconfi
 
 fn parse(path: &Path) -> Result<Value, KubeconfigProblem> {
     let text = api::text::read(path)?;
-    let problem = |why| match codec::internal::exceeds_yaml_limit(text.as_bytes()) {
+    let problem = |why| match codec::yaml::exceeds_yaml_limit(text.as_bytes()) {
         true => KubeconfigProblem::Limit(why),
         false => KubeconfigProblem::Syntax(why),
     };
-    Ok(codec::internal::parse_yaml_file(text.as_bytes()).map_err(problem)?.into_value())
+    Ok(codec::yaml::parse_yaml_file(text.as_bytes()).map_err(problem)?.into_value())
 }
 
 fn users(path: &Path) -> Result<CredentialsByHost, KubeconfigProblem> {
@@ -342,7 +348,8 @@ fn pem(
             STANDARD.decode(data.replace(char::is_whitespace, "")).map_err(|why| why.to_string())
         }
     };
-    Ok(Some(auth::pem::text_of_file(&bytes.map_err(|why| KubeconfigProblem::Member(member, why))?)))
+    let text = bytes.and_then(|it| auth::pem::text_of_file(&it).map_err(|why| why.to_string()));
+    text.map(Some).map_err(|why| KubeconfigProblem::Member(member, why))
 }
 
 #[cfg(test)]
@@ -433,8 +440,8 @@ mod tests {
         ] {
             std::fs::write(file.path(), text).unwrap();
             let error = read(file.path(), false).err().unwrap();
-            assert_eq!(error.is_restriction(true), expected, "{text}");
-            assert!(!error.is_restriction(false), "{text}");
+            assert_eq!(error.is_restriction_given(true), expected, "{text}");
+            assert!(!error.is_restriction_given(false), "{text}");
         }
     }
 
@@ -452,7 +459,7 @@ mod tests {
         ] {
             std::fs::write(file.path(), text).unwrap();
             assert_eq!(
-                read(file.path(), false).err().unwrap().is_restriction(false),
+                read(file.path(), false).err().unwrap().is_restriction_given(false),
                 expected,
                 "{text}"
             );

@@ -7,8 +7,6 @@ mod authentication;
 mod authorization;
 mod cache;
 mod endpoint;
-#[doc(hidden)]
-pub mod internal;
 mod kubeconfig;
 mod review;
 mod selectors;

@@ -6,9 +6,9 @@
 use api::decode::{Tree, decode};
 use api::json::Fields as _;
 use api::meta::GroupVersionKind;
+use api::quote::go_quote;
 use codec::protobuf::known;
 use serde_json::Value;
-use validation::text::go_quote;
 
 const FIELDS: [&str; 5] = ["apiVersion", "kind", "metadata", "spec", "status"];
 
@@ -32,7 +32,8 @@ pub(crate) fn status(body: &[u8], group: &str, version: &str, kind: &str) -> Res
     }
 
     // The v1 schema also fits v1beta1, whose `status` is the same.
-    let type_def = known::type_of(&GroupVersionKind::new(group, "v1", kind));
+    let type_def =
+        known::type_of(features::Release::default(), &GroupVersionKind::new(group, "v1", kind));
     let type_def = type_def.ok_or_else(|| wrong(&"the kind is unknown"))?;
     let mut decoded = decode(&type_def, Tree::from(review)).map_err(|why| wrong(&why))?.value;
     Ok(decoded.take_member("status").unwrap_or_default())

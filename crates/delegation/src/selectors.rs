@@ -7,7 +7,7 @@ use api::json::Fields as _;
 use api::selector::{Condition, Requirement};
 use auth::authorize::ResourceTarget;
 use serde_json::{Value, json};
-use validation::internal::label_requirements;
+use validation::label_selector;
 
 const FIELDS: &str = "fieldSelector";
 const LABELS: &str = "labelSelector";
@@ -47,7 +47,7 @@ fn of_fields(selector: &str) -> Vec<Value> {
 }
 
 fn of_labels(selector: &str) -> Vec<Value> {
-    let mut requirements = label_requirements(selector).unwrap_or_default();
+    let mut requirements = label_selector::requirements(selector).unwrap_or_default();
     requirements.sort_by(|one, other| one.key.cmp(&other.key));
     let reviewed = |Requirement { key, condition }| {
         let (operator, values) = match condition {

@@ -2,8 +2,9 @@
 
 use std::io::ErrorKind;
 
-use https::client::{Cause, Client, Identity, Roots, client_config};
-use https::internal::{WatchedFile, is_certificate_restriction, offering_http2};
+use https::client::{Cause, Client, Identity, Roots, client_config, offering_http2};
+use https::restriction::is_certificate_restriction;
+use https::watched_file::WatchedFile;
 use https::x509::{CaBundle, ChainError, certificates};
 use rustls_pki_types::ServerName;
 use tokio::time::Instant;
@@ -108,7 +109,8 @@ impl ReloadingClient {
 
 pub(crate) fn roots_in(file: &WatchedFile) -> Result<Roots, CaFileError> {
     let bytes = file.content().map_err(|why| CaFileError::Unreadable(why.to_string()))?;
-    roots_of(&auth::pem::text_of_file(bytes))
+    let text = auth::pem::text_of_file(bytes);
+    roots_of(&text.map_err(|why| CaFileError::Unreadable(why.to_string()))?)
 }
 
 pub(crate) fn roots_of(pem: &str) -> Result<Roots, CaFileError> {
@@ -125,7 +127,7 @@ pub(crate) fn roots_of(pem: &str) -> Result<Roots, CaFileError> {
 mod tests {
     use std::fs;
 
-    use https::internal::is_client_restriction;
+    use https::restriction::is_client_restriction;
 
     use super::*;
 

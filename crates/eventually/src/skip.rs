@@ -21,16 +21,11 @@ pub fn skip(reason: &str) {
 #[must_use]
 #[track_caller]
 pub fn skip_without(program: &str) -> bool {
-    let is_missing = !is_on_path(program);
+    let is_missing = which::which(program).is_err();
     if is_missing {
         skip(&format!("needs {program} on the PATH"));
     }
     is_missing
-}
-
-fn is_on_path(program: &str) -> bool {
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    std::env::split_paths(&path).any(|directory| directory.join(program).is_file())
 }
 
 /// The line to print. It begins with a newline, because the harness may be in the middle of a line.

@@ -7,7 +7,7 @@ use std::sync::{Arc, LazyLock};
 use features::{Change, Release};
 use serde_json::{Number, Value as Json, json};
 
-use crate::cel::value::Value;
+use crate::cel::Value;
 use crate::cel::{ANY, Dialect, Program, Type, Variable};
 use crate::declared::{map, user_info};
 
@@ -110,13 +110,7 @@ impl Expression {
     /// # Errors
     ///
     /// kube-apiserver's message for the compile error.
-    pub fn compile(text: &str, subject: Subject, wanted: Wanted) -> Result<Self, String> {
-        Self::compile_as(text, subject, wanted, Release::default())
-    }
-
-    /// Like [`Self::compile`], with the behaviour of the given Kubernetes release.
-    #[doc(hidden)]
-    pub fn compile_as(
+    pub fn compile(
         text: &str,
         subject: Subject,
         wanted: Wanted,
@@ -124,7 +118,7 @@ impl Expression {
     ) -> Result<Self, String> {
         let (name, value_type) = subject.variable();
         let variable = Variable { name: name.to_owned(), value_type: value_type.clone() };
-        let program = Program::compile_as(text, &[variable], Dialect::Plain, release)
+        let program = Program::compile(text, &[variable], Dialect::Plain, release)
             .map_err(|error| error.to_string())?;
         if wanted == Wanted::Condition && !matches!(program.result_type, Type::Bool) {
             return Err("must evaluate to bool".to_owned());
@@ -205,7 +199,7 @@ impl Expression {
             Value::of_json(&seen.value, &UNTYPED)
         };
         let value = value.map_err(|error| failed(&error))?;
-        let (value, _) = self.program.run(vec![value], COST_MAX);
+        let (value, _) = self.program.evaluate(vec![value], None, COST_MAX);
         value.map_err(|error| failed(&error))
     }
 }
@@ -215,7 +209,7 @@ mod tests {
     use super::*;
 
     fn of_claims(text: &str) -> Expression {
-        Expression::compile(text, Subject::Claims, Wanted::Texts).unwrap()
+        Expression::compile(text, Subject::Claims, Wanted::Texts, Release::default()).unwrap()
     }
 
     fn claims() -> Seen {
@@ -263,7 +257,9 @@ mod tests {
 
     #[test]
     fn conditions_are_type_checked_at_compile_time() {
-        let compile = |text, subject| Expression::compile(text, subject, Wanted::Condition);
+        let compile = |text, subject| {
+            Expression::compile(text, subject, Wanted::Condition, Release::default())
+        };
         assert_eq!(compile("claims.sub", Subject::Claims).unwrap_err(), "must evaluate to bool");
         let rule = compile("user.groups.exists(g, g == 'dev')", Subject::User).unwrap();
         let user = |groups: &[String]| Seen::user("alice", "", groups, &BTreeMap::new());
@@ -325,8 +321,7 @@ mod tests {
         ] {
             for (release, expected) in [("1.34", now), ("1.37", now), ("1.33", before)] {
                 let release = Release::all().find(|it| it.to_string() == release).unwrap();
-                let rule =
-                    Expression::compile_as(text, Subject::Claims, Wanted::Condition, release);
+                let rule = Expression::compile(text, Subject::Claims, Wanted::Condition, release);
                 assert_eq!(rule.unwrap().holds(&token).ok(), expected, "{text} in {release}");
             }
         }
@@ -344,7 +339,9 @@ mod tests {
             ("{'a__dash__b': 'y'} == claims.d", true),
             ("claims.e == claims.e", false),
         ] {
-            let rule = Expression::compile(text, Subject::Claims, Wanted::Condition).unwrap();
+            let rule =
+                Expression::compile(text, Subject::Claims, Wanted::Condition, Release::default())
+                    .unwrap();
             assert_eq!(rule.holds(&token), Ok(expected), "{text}");
         }
     }
@@ -358,7 +355,9 @@ mod tests {
             ("{} == claims", Some(false)),
             ("dyn(claims) == null", Some(false)),
         ] {
-            let rule = Expression::compile(text, Subject::Claims, Wanted::Condition).unwrap();
+            let rule =
+                Expression::compile(text, Subject::Claims, Wanted::Condition, Release::default())
+                    .unwrap();
             assert_eq!(rule.holds(&claims()).ok(), expected, "{text}");
         }
     }
@@ -373,7 +372,9 @@ mod tests {
             ("'example__dot__com__slash__k' in user.extra", false),
             ("optional.ofNonZeroValue(user.groups).hasValue()", true),
         ] {
-            let rule = Expression::compile(text, Subject::User, Wanted::Condition).unwrap();
+            let rule =
+                Expression::compile(text, Subject::User, Wanted::Condition, Release::default())
+                    .unwrap();
             assert_eq!(rule.holds(&user), Ok(expected), "{text}");
         }
     }
@@ -391,7 +392,9 @@ mod tests {
             ("[[claims.a], ['x']]", "expected type 'list(any)' but found 'list(string)'"),
             ("'%s'.format([claims.a])", "was given google.protobuf.Any"),
         ] {
-            let error = Expression::compile(text, Subject::Claims, Wanted::Texts).unwrap_err();
+            let error =
+                Expression::compile(text, Subject::Claims, Wanted::Texts, Release::default())
+                    .unwrap_err();
             assert!(error.contains(problem), "{text}: {error}");
         }
 

@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 use features::{Features, Gate};
 use serde_json::Value as Json;
 
-use crate::cel::value::Value;
+use crate::cel::Value;
 use crate::cel::{Dialect, EvalError, Program, Type, Variable};
 use crate::declared::{list, map, object, text};
 use crate::own_limit::marked_if;
@@ -55,18 +55,12 @@ impl MatchCondition {
     /// # Errors
     ///
     /// kube-apiserver's message for the compile error.
-    pub fn compile(text: &str) -> Result<Self, String> {
-        Self::compile_as(text, Features::default())
-    }
-
-    /// Like [`Self::compile`], for a release and its feature gates.
-    #[doc(hidden)]
-    pub fn compile_as(text: &str, features: Features) -> Result<Self, String> {
+    pub fn compile(text: &str, features: Features) -> Result<Self, String> {
         // Without the feature gate no request has selectors. They are then not declared, because a
         // condition that tests them would always skip its webhook.
         let value_type = request_type(features.on(Gate::AuthorizeWithSelectors));
         let variable = Variable { name: "request".to_owned(), value_type };
-        let program = Program::compile_as(text, &[variable], Dialect::Plain, features.release())
+        let program = Program::compile(text, &[variable], Dialect::Plain, features.release())
             .map_err(|error| error.to_string())?;
         if !matches!(program.result_type, Type::Bool) {
             return Err(format!("must evaluate to bool but got {}", program.result_type));
@@ -106,14 +100,15 @@ mod tests {
         for (name, expected) in [("1.34", true), ("1.37", false)] {
             let release = Release::containing(name).unwrap();
             let condition =
-                MatchCondition::compile_as("isURL(request.user)", Features::of(release)).unwrap();
+                MatchCondition::compile("isURL(request.user)", Features::of(release)).unwrap();
             assert_eq!(condition.holds(&spec), Ok(expected), "{name}");
         }
     }
 
     #[test]
     fn only_errors_from_own_limits_are_marked() {
-        let condition = MatchCondition::compile("''.matches(request.user)").unwrap();
+        let condition =
+            MatchCondition::compile("''.matches(request.user)", Features::default()).unwrap();
         for (user, is_own) in [("a".repeat(200_000), true), ("(".to_owned(), false)] {
             let why = condition.holds(&serde_json::json!({ "user": user })).unwrap_err();
             assert_eq!(crate::own_limit::is_own_limit(&why), is_own, "{why}");

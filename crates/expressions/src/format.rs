@@ -26,7 +26,6 @@ impl Format {
     }
 
     /// Like [`Self::of_text`], with the behaviour of the given Kubernetes release.
-    #[doc(hidden)]
     pub fn of_text_in(name: &str, release: Release) -> Option<Self> {
         let mut format = Self::of_text(name)?;
         if name.replace('-', "") == "uri" && release.has(Change::OnePortInUrls) {

@@ -112,12 +112,6 @@ pub fn parse_url_in(text: &str, release: Release) -> Result<UrlParts<'_>, UrlErr
     parse_url(text)
 }
 
-/// Why Go's `url.Parse` rejects a text, if it does.
-#[must_use]
-pub fn url_problem(text: &str) -> Option<String> {
-    parse_url(text).err().map(|error| error.to_string())
-}
-
 /// Rejects an HTTP or HTTPS URL with more than one port, such as `https://a:1:2/`, as Go does since
 /// [`Change::OnePortInUrls`].
 pub(crate) fn check_one_port(text: &str) -> Result<(), UrlError> {

@@ -18,11 +18,7 @@ pub mod authorization;
 pub mod cel;
 mod declared;
 pub mod format;
-mod go_url;
-#[doc(hidden)]
-pub mod internal;
+pub mod go_url;
 mod mail;
-mod own_limit;
+pub mod own_limit;
 pub mod pattern;
-
-pub use go_url::url_problem;

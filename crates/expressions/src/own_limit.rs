@@ -45,7 +45,14 @@ mod tests {
             ("'a'.matches('(')", (true, false)),
             ("'a'.matches(1)", (false, false)),
         ] {
-            let why = Program::compile(text, &[]).unwrap_err().to_string();
+            let why = Program::compile(
+                text,
+                &[],
+                crate::cel::Dialect::Plain,
+                features::Release::default(),
+            )
+            .unwrap_err()
+            .to_string();
             assert_eq!((is_about_pattern(&why), is_compile_limit(&why)), expected, "{why}");
         }
     }

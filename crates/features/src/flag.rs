@@ -7,6 +7,7 @@ use api::quote::go_quote;
 use api::strconv::parse_bool;
 
 use crate::gate::Stage;
+use crate::table::gates::ON_FROM_COMPATIBILITY;
 use crate::{Features, Gate, Release};
 
 /// An invalid flag value. Where kube-apiserver rejects it too, the message follows its wording.
@@ -75,7 +76,7 @@ fn items<'a>(values: impl IntoIterator<Item = &'a str>) -> impl Iterator<Item = 
 }
 
 /// Strips the optional component prefix, which must be `kube`.
-pub(crate) fn without_component(item: &str, separator: char) -> Result<&str, FlagError> {
+fn without_component(item: &str, separator: char) -> Result<&str, FlagError> {
     match item.split_once(separator).map(|(component, rest)| (component.trim(), rest.trim())) {
         None => Ok(item),
         Some(("kube", rest)) => Ok(rest),
@@ -83,7 +84,7 @@ pub(crate) fn without_component(item: &str, separator: char) -> Result<&str, Fla
     }
 }
 
-pub(crate) fn major_and_minor(version: &str) -> Result<(u32, u32), FlagError> {
+fn major_and_minor(version: &str) -> Result<(u32, u32), FlagError> {
     let mut parts = version.strip_prefix('v').unwrap_or(version).splitn(3, '.');
     let numbers = [parts.next(), parts.next()].map(|part| part?.parse::<u32>().ok());
     let is_patch = |patch: &str| {
@@ -183,6 +184,22 @@ impl Release {
 }
 
 impl Features {
+    /// Applies `--min-compatibility-version` to the defaults of gates that `--feature-gates` has
+    /// not set.
+    #[must_use]
+    pub fn with_compatibility(mut self, value: &str) -> Self {
+        let Ok(version) = without_component(value.trim(), '=').and_then(major_and_minor) else {
+            return self;
+        };
+        for &(gate, since) in ON_FROM_COMPATIBILITY {
+            let is_set = self.named.contains(gate) || self.named.contains(Gate::AllBeta);
+            if !is_set && self.release.0 >= since {
+                self = self.with(gate, version >= (1, u32::from(since)));
+            }
+        }
+        self
+    }
+
     /// Applies the values of `--feature-gates`, each a list of `name=bool`, to a release's defaults.
     ///
     /// # Errors

@@ -57,6 +57,23 @@ pub(crate) struct GateRow {
 }
 
 impl Gate {
+    /// Describes the effect that a gate from [`crate::Features::without_effect`] has in this
+    /// server. The text completes a sentence that starts with the gate's name.
+    #[must_use]
+    pub fn remaining_effect(self) -> &'static str {
+        match self {
+            Self::ComponentFlagz | Self::ComponentStatusz => "changes only the default roles here",
+            Self::MultiCIDRServiceAllocator => {
+                "changes only the default roles and ServiceCIDR, and the allowed cluster IPs here"
+            }
+            Self::AuthorizeWithSelectors
+            | Self::ConditionalAuthorization
+            | Self::InPlacePodVerticalScalingMemoryBackedVolumes
+            | Self::WebhookRoundTripLoadBalancing => "has only a part of its effect here",
+            _ => "has no effect here",
+        }
+    }
+
     /// Looks up a gate by name, among the gates of all releases.
     #[must_use]
     pub fn named(name: &str) -> Option<Self> {

@@ -8,8 +8,6 @@
 mod field;
 mod flag;
 mod gate;
-#[doc(hidden)]
-pub mod internal;
 mod release;
 mod resource;
 mod table;
@@ -19,11 +17,12 @@ mod tests;
 pub use field::FieldHistory;
 pub use flag::FlagError;
 pub use release::{PerRelease, Release};
-pub use resource::{Availability, ResourceHistory};
+pub use resource::{Availability, ResourceHistory, ResourceName};
 pub use table::changes::Change;
 pub use table::gates::Gate;
 
 use gate::{GateSet, GateSupport};
+use table::dependencies::{CHECKED_SINCE, NEEDED_BY};
 
 /// A Kubernetes release, and the feature gates that are on. The default is [`Release::default`]
 /// with its default gates.
@@ -112,6 +111,16 @@ impl Features {
     pub fn gates(&self) -> impl Iterator<Item = (&'static str, &'static str, bool)> + '_ {
         Gate::ALL.iter().filter_map(|gate| {
             Some((gate.name(), gate.spec_in(self.release)?.stage.label(), self.on(*gate)))
+        })
+    }
+
+    /// The unmet dependencies that make kube-apiserver refuse to start. Each pair is an enabled
+    /// gate and a disabled gate that it needs.
+    pub fn unmet_dependencies(self) -> impl Iterator<Item = (Gate, Gate)> {
+        let pairs =
+            NEEDED_BY.iter().flat_map(|(needed, gates)| gates.iter().map(|gate| (*gate, *needed)));
+        pairs.filter(move |(gate, needed)| {
+            self.release.0 >= CHECKED_SINCE && self.on(*gate) && !self.on(*needed)
         })
     }
 

@@ -25,8 +25,8 @@ impl Default for Release {
 
 impl Release {
     pub(crate) const OLDEST: Self = Self(RELEASES[0].0);
-    /// Programs written against earlier versions of this library rely on this default, so it does
-    /// not change when a newer Kubernetes release is added.
+    /// The release that is served without `--emulated-version`. Users rely on it, so it does not
+    /// change when a newer Kubernetes release is added.
     pub(crate) const DEFAULT: Self = Self(37);
     /// The newest release, which need not be [`Self::default`].
     pub const LATEST: Self = Self(RELEASES[RELEASES.len() - 1].0);

@@ -1,6 +1,6 @@
 //! The row type of the table of resources (`table::resources`), and lookups in that table.
 
-use crate::table::resources::RESOURCES;
+use crate::table::resources::{ADMISSION, FLOW_CONTROL, MISSING_VERSIONS, RESOURCES};
 use crate::{Features, Gate, Release};
 
 /// Whether a version of a resource is served.
@@ -113,5 +113,31 @@ impl Features {
             _ if version.contains("beta") => Availability::OnRequest,
             _ => Availability::ByDefault,
         }
+    }
+}
+
+/// A group, a version and a plural.
+pub type ResourceName = (&'static str, &'static str, &'static str);
+
+impl Release {
+    /// The versions of this server's resources that kube-apiserver can serve in this release, but
+    /// that this server does not implement.
+    pub fn missing_versions(self) -> impl Iterator<Item = ResourceName> {
+        let rows = MISSING_VERSIONS.iter().filter(move |(.., minors)| minors.contains(&self.0));
+        rows.flat_map(|&(group, version, plurals, _)| {
+            plurals.iter().map(move |plural| (group, version, *plural))
+        })
+    }
+
+    /// The resource versions that Kubernetes adds after this release.
+    pub fn later_versions(self) -> impl Iterator<Item = ResourceName> {
+        // Admission policies are left out because no admission rule can match them. The old flow
+        // control versions are left out because they are this project's addition, not Kubernetes'.
+        let rows = RESOURCES.iter().filter(move |row| {
+            row.since > self.0 && ![ADMISSION, FLOW_CONTROL].contains(&row.group)
+        });
+        rows.flat_map(|row| {
+            row.resources.iter().map(move |plural| (row.group, row.version, *plural))
+        })
     }
 }

@@ -61,8 +61,7 @@ fn gates_without_effect_are_reported_and_restricting_ones_rejected() {
 
 #[test]
 fn dependencies_are_met_by_default_and_checked_from_1_35() {
-    let unmet =
-        |minor, gates| Vec::from_iter(internal::unmet_dependencies(parse(minor, gates).unwrap()));
+    let unmet = |minor, gates| Vec::from_iter(parse(minor, gates).unwrap().unmet_dependencies());
     assert!(Release::all().all(|release| unmet(release.0, "").is_empty()));
     assert_eq!(unmet(34, "UserNamespacesSupport=false"), []);
     assert_eq!(
@@ -82,7 +81,7 @@ fn a_default_can_depend_on_the_compatibility_version() {
         (37, "1.37", "DRAFractionalCapacityRange=false", false),
         (38, "", "", true),
     ] {
-        let features = internal::with_compatibility(parse(minor, gates).unwrap(), version);
+        let features = parse(minor, gates).unwrap().with_compatibility(version);
         assert_eq!(
             features.on(Gate::DRAFractionalCapacityRange),
             is_on,

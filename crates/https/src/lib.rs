@@ -1,21 +1,19 @@
 //! TLS and outgoing requests: the crypto provider, certificate verification by Go's rules, one
 //! pooled HTTPS client, and webhook calls on top of it.
 
-mod checked_body;
+pub mod checked_body;
 pub mod client;
 pub mod crypto;
-mod escapes;
-#[doc(hidden)]
-pub mod internal;
-mod log_limit;
-mod names;
-mod own_task;
-mod restriction;
+pub mod escapes;
+pub mod log_limit;
+pub mod names;
+pub mod own_task;
+pub mod restriction;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
-mod watched_file;
+pub mod watched_file;
 pub mod webhook;
-mod webhook_threads;
+pub mod webhook_threads;
 pub mod x509;
 
 use http::{HeaderMap, header};

@@ -3,10 +3,10 @@
 //! might have received a denial.
 
 use api::decode::parse_json;
-use codec::internal::exceeds_yaml_limit;
+use codec::yaml::exceeds_yaml_limit;
 use serde::de::IgnoredAny;
 
-use crate::client::{Cause, Error, FailureKind};
+use crate::client::{Cause, Error};
 use crate::webhook::is_json;
 use crate::x509::{Certificate, ChainError, is_whole_sequence};
 
@@ -15,7 +15,7 @@ const GO_RSA_BITS_MIN: usize = 1024;
 /// Whether a request failed at a limit of this client.
 #[must_use]
 pub fn is_client_restriction(error: &Error) -> bool {
-    error.kind == FailureKind::OverLimit || is_restriction(&error.cause)
+    is_restriction(&error.cause)
 }
 
 /// Whether Go's client might have received a response. Unlike [`is_client_restriction`], this
@@ -23,12 +23,17 @@ pub fn is_client_restriction(error: &Error) -> bool {
 /// what it would have accepted.
 #[must_use]
 pub fn may_be_client_restriction(error: &Error) -> bool {
-    match (&error.cause, error.kind) {
-        (_, FailureKind::Tls | FailureKind::HandshakeReset | FailureKind::MalformedHttp2)
-        | (Cause::Location(_), _) => true,
-        // A proxy refuses the tunnel to a server that is down.
-        (Cause::Proxy(_), FailureKind::Unrecognized) => false,
-        (_, FailureKind::Unrecognized) => true,
+    match &error.cause {
+        Cause::Tls(_)
+        | Cause::HandshakeClosed
+        | Cause::HandshakeReset(_)
+        | Cause::MalformedHttp2(_)
+        | Cause::MalformedBody
+        | Cause::Location(_)
+        | Cause::Unrecognized(_) => true,
+        // An unrecognized failure of a proxy does not count: it refuses the tunnel to a server that
+        // is down.
+        Cause::Proxy(cause) if matches!(**cause, Cause::Tls(_)) => true,
         _ => is_client_restriction(error),
     }
 }
@@ -36,6 +41,7 @@ pub fn may_be_client_restriction(error: &Error) -> bool {
 pub(crate) fn is_restriction(cause: &Cause) -> bool {
     match cause {
         Cause::TooLarge(_)
+        | Cause::OverLimit(_)
         | Cause::Certificate(
             ChainError::ShortRsaKey(GO_RSA_BITS_MIN..)
             | ChainError::Malformed(_)

@@ -40,7 +40,6 @@ pub fn response(head: &str, body: &str) -> String {
 }
 
 /// The head of a response that stays open, and whose body comes from [`Mock::stream`].
-#[doc(hidden)]
 pub const STREAMED_RESPONSE: &str = "HTTP/1.1 200 OK\r\nConnection: close\r\n\r\n";
 
 type Respond = dyn Fn(&Seen) -> String + Send + Sync;
@@ -81,7 +80,6 @@ impl Mock {
     }
 
     /// Appends text to every open [`STREAMED_RESPONSE`], and returns their number.
-    #[doc(hidden)]
     pub fn stream(&self, text: &str) -> usize {
         self.streamed.send(text.to_owned()).unwrap_or(0)
     }

@@ -1,18 +1,20 @@
-//! How long `simulate` and `lint` take, and how that grows: `cargo bench -p insight`.
+//! How long `simulate`, `lint` and `diff` take, and how that grows: `cargo bench -p insight`.
 //!
-//! `simulate` is compared with merely checking that each line of the log is JSON. `lint` is
-//! compared with a run on a tenth of the FlowSchemas. Add `--profile dist` to optimise as the
+//! `simulate` is compared with merely checking that each line of the log is JSON. `lint` and `diff`
+//! are compared with a run on a tenth of the FlowSchemas. Add `--profile dist` to optimise as the
 //! released packages do.
 
 #![expect(clippy::print_stdout, clippy::unwrap_used, reason = "a benchmark")]
 #![expect(clippy::disallowed_methods, reason = "it measures real time")]
-#![expect(deprecated, reason = "benchmarks may assume the default Kubernetes version")]
 
 use std::fs::File;
 use std::io::{BufRead as _, BufReader, BufWriter, Write};
 use std::time::Instant;
 
+use features::Release;
+use insight::diff::diff;
 use insight::lint::{Policy, lint};
+use insight::simulate::Intent;
 use insight::simulate::{self, Simulation};
 use insight::trace::Builder;
 use insight::{Configuration, Metrics, Objects, Server};
@@ -60,7 +62,7 @@ fn write_log(mut out: impl Write, requests: i64) {
 
 /// A FlowSchema for each namespace, all of one precedence and subject, on two small levels.
 fn tenants(count: usize) -> Configuration {
-    let mut objects = Objects::bootstrap();
+    let mut objects = Objects::bootstrap(Release::default());
     for number in 0..count {
         let level = ["global-default", "leader-election"][number % 2];
         let schema = json!({ "metadata": { "name": format!("t{number}") }, "spec": {
@@ -114,8 +116,9 @@ fn main() {
             expectations: &[],
             seed: 0,
         };
-        let (report, replaying) =
-            timed(|| simulate::Forecast::of_log(&simulation, &trace).unwrap().report);
+        let (report, replaying) = timed(|| {
+            simulate::Forecast::of_log(&simulation, &trace, Intent::Unknown).unwrap().report
+        });
 
         println!(
             "simulate, {} requests in {} MB: {:.2} s ({reading:.2} s reading), peak {}; JSON check alone {baseline:.2} s",
@@ -128,7 +131,12 @@ fn main() {
 
     for schemas in [1000 / divisor, 10_000 / divisor] {
         let configuration = tenants(schemas as usize);
-        let (report, seconds) = timed(|| lint(&configuration, &base, &Policy::default()).unwrap());
+        let (report, seconds) =
+            timed(|| lint(Release::default(), &configuration, &base, &Policy::default()).unwrap());
         println!("lint, {schemas} FlowSchemas, {} findings: {seconds:.3} s", report.findings.len());
+
+        let changed = tenants(schemas as usize + 1);
+        let (report, seconds) = timed(|| diff(&configuration, &changed, &[]).unwrap());
+        println!("diff, {schemas} FlowSchemas, {} moves: {seconds:.3} s", report.moves.len());
     }
 }

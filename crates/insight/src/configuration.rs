@@ -14,6 +14,12 @@ use api::flowcontrol::v1::FlowSchema;
 
 use crate::Objects;
 
+/// The built-in level for leader election, and the verbs that an election uses on its Lease.
+pub(crate) const LEADER_ELECTION: &str = "leader-election";
+pub(crate) const LEASE_VERBS: [&str; 3] = ["get", "create", "update"];
+/// The built-in level for the heartbeats of nodes.
+pub(crate) const NODE_HIGH: &str = "node-high";
+
 /// The flags of kube-apiserver that flow control depends on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Server {
@@ -66,6 +72,12 @@ impl Configuration {
             digested.flow_schemas.iter().map(|schema| by_name[level_name(schema)]).collect();
         let router = Router::new(digested.flow_schemas, &digested.levels);
         Self { objects, server, seating, router, levels }
+    }
+
+    /// The FlowSchemas and priority levels that this configuration was built from.
+    #[must_use]
+    pub fn objects(&self) -> &Objects {
+        &self.objects
     }
 
     /// The FlowSchemas whose level exists, in matching order.

@@ -1,8 +1,8 @@
 //! Answers questions about API Priority and Fairness without a server: how a request is classified
-//! ([`explain`]), what is wrong with a configuration ([`lint`]), and what it would do to some
-//! traffic ([`simulate`]). [`top`] finds who uses the seats, and [`suggest`] generates a dedicated
-//! priority level for one user. [`live`] keeps a short history of a running server's metrics and
-//! debug dumps.
+//! ([`explain`]), what is wrong with a configuration ([`lint`]), whom a change moves ([`diff`]),
+//! and what it would do to some traffic ([`simulate`]). [`top`] finds who uses the seats, and
+//! [`suggest`] generates a dedicated priority level for a user or a group. [`live`] keeps a short history of
+//! a running server's metrics and debug dumps.
 //!
 //! All decisions are made by the classifier, estimator, queue sets and borrowing of [`apf`], which
 //! the server runs too. Nothing here opens a file or reads a clock. Each report is `Serialize`, and
@@ -11,18 +11,19 @@
 //! ```
 //! use insight::{Configuration, Metrics, Objects, Request};
 //!
-//! let configuration = Configuration::new(Objects::bootstrap(), insight::Server::default());
+//! let objects = Objects::bootstrap(features::Release::default());
+//! let configuration = Configuration::new(objects, insight::Server::default());
 //! let request = Request::new("alice", &[], "GET", "/api/v1/pods")?;
 //! let explanation = insight::explain::request(&configuration, &Metrics::default(), &request);
 //! assert_eq!(explanation.placement.unwrap().level, "global-default");
 //! # Ok::<(), insight::RequestError>(())
 //! ```
 
-mod compat;
+mod audit_log;
 mod configuration;
+pub mod diff;
 pub mod explain;
-#[doc(hidden)]
-pub mod internal;
+mod field_reader;
 pub mod lint;
 pub mod live;
 mod metrics;
@@ -30,6 +31,7 @@ mod objects;
 pub mod page;
 mod request;
 pub mod simulate;
+mod subject;
 pub mod suggest;
 mod text;
 pub mod top;
@@ -37,7 +39,9 @@ pub mod trace;
 mod what_if;
 
 pub use configuration::{Configuration, Server};
+pub use field_reader::FieldError;
 pub use metrics::{Metrics, MetricsError};
 pub use objects::{Entry, Objects, Origin};
-pub use request::{Request, RequestError, target};
+pub use request::{Request, RequestError};
+pub use subject::Subject;
 pub use what_if::{Removal, RemovalError};

@@ -20,6 +20,8 @@ pub struct Metrics {
     costs_by_count: bool,
     pub(crate) release: Release,
     pub(crate) levels: BTreeMap<String, LevelMetrics>,
+    /// How many requests the server has rejected since its start.
+    pub(crate) rejections: BTreeMap<RejectionLabels, f64>,
     /// When the server started, in seconds since 1970.
     pub(crate) started: Option<f64>,
     /// The execution time of all requests, by FlowSchema.
@@ -35,16 +37,25 @@ pub(crate) struct ExecutionTime {
     pub(crate) requests: f64,
 }
 
-/// A level's limits in seats, and how long its requests have waited.
+/// A level's limits in seats, its load, and how long its requests have waited.
 #[derive(Debug, Clone, Copy, Default, PartialEq)]
 pub(crate) struct LevelMetrics {
     pub(crate) least: f64,
     pub(crate) nominal: f64,
     pub(crate) current: f64,
     pub(crate) most: Option<f64>,
+    pub(crate) seats_in_use: f64,
+    pub(crate) waiting: f64,
     pub(crate) waited_seconds: f64,
     pub(crate) waits: f64,
-    pub(crate) rejected: f64,
+}
+
+/// What 429s are counted by. The FlowSchema and the reason are empty if they are unknown.
+#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct RejectionLabels {
+    pub(crate) level: String,
+    pub(crate) schema: String,
+    pub(crate) reason: String,
 }
 
 /// A resource's object count, total size and number of watches.
@@ -68,7 +79,7 @@ pub enum MetricsError {
     Empty,
 }
 
-const READ: [&str; 13] = [
+const READ: [&str; 15] = [
     "resource_objects",
     "resource_size_estimate_bytes",
     "storage_objects",
@@ -77,6 +88,8 @@ const READ: [&str; 13] = [
     "flowcontrol_upper_limit_seats",
     "flowcontrol_lower_limit_seats",
     "flowcontrol_current_limit_seats",
+    "flowcontrol_current_executing_seats",
+    "flowcontrol_current_inqueue_requests",
     "flowcontrol_rejected_requests_total",
     "flowcontrol_request_wait_duration_seconds_sum",
     "flowcontrol_request_wait_duration_seconds_count",
@@ -153,6 +166,12 @@ impl Metrics {
                 let watches = &mut self.resource_stats_mut(group, resource).watches;
                 *watches = watches.saturating_add(value as u64);
             }
+            "flowcontrol_rejected_requests_total" => {
+                let [level, schema, reason] =
+                    ["priority_level", "flow_schema", "reason"].map(|name| label(name).to_owned());
+                let labels = RejectionLabels { level, schema, reason };
+                *self.rejections.entry(labels).or_default() += value;
+            }
             _ if name.contains("execution_seconds") => {
                 let schema = label("flow_schema");
                 self.executions.entry(schema.to_owned()).or_default().record_sample(name, value);
@@ -221,7 +240,7 @@ impl Metrics {
             objects: self,
             interested_watches: &|_| watchers,
         };
-        estimator.estimate_in(self.release, target, query).work
+        estimator.estimate(self.release, target, query).work
     }
 }
 
@@ -243,7 +262,8 @@ impl LevelMetrics {
             "flowcontrol_current_limit_seats" => self.current = value,
             "flowcontrol_upper_limit_seats" => self.most = Some(value),
             "flowcontrol_request_wait_duration_seconds_sum" => self.waited_seconds += value,
-            "flowcontrol_rejected_requests_total" => self.rejected += value,
+            "flowcontrol_current_executing_seats" => self.seats_in_use += value,
+            "flowcontrol_current_inqueue_requests" => self.waiting += value,
             _ => self.waits += value,
         }
     }

@@ -40,6 +40,8 @@ pub struct Origin {
     /// Returns the 1-based line number of a field such as `spec.rules[0]`. If the file omits the
     /// field, returns the line of its nearest parent.
     pub line_of: Arc<dyn Fn(&str) -> usize + Send + Sync>,
+    /// The file and line of a different object of the same name, read earlier from the same path.
+    pub duplicate_of: Option<String>,
 }
 
 impl<T> Entry<T> {
@@ -51,9 +53,9 @@ impl<T> Entry<T> {
 impl Objects {
     /// The objects that every server starts with.
     #[must_use]
-    pub fn bootstrap_in(release: Release) -> Self {
+    pub fn bootstrap(release: Release) -> Self {
         let mut objects = Self::default();
-        bootstrap::flow_schemas_in(release)
+        bootstrap::flow_schemas(release)
             .for_each(|schema| objects.add_schema(schema.build(), None));
         bootstrap::priority_levels().for_each(|level| objects.add_level(level.build(), None));
         objects.into_cluster()

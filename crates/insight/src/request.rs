@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use apf::digest::{RequestDigest, ResourceTarget, Target};
+use apf::digest::RequestDigest;
 use auth::User;
 use auth::authorize::{AlwaysAllow, Attributes};
 use auth::impersonate::{ConstrainedImpersonation, impersonate};
@@ -27,6 +27,9 @@ pub enum RequestError {
     /// The path has no leading slash.
     #[error("{0:?} is no path such as /api/v1/pods")]
     Path(String),
+    /// Something follows the path, such as `HTTP/1.1` or a flag of kubectl.
+    #[error("{0:?} contains a space: give only a method and a path, as in GET /api/v1/pods")]
+    Space(String),
     /// The user has no name.
     #[error("the user's name is empty")]
     NoUser,
@@ -53,6 +56,12 @@ impl Request {
         }
         let known = METHODS.iter().find(|known| known.eq_ignore_ascii_case(method));
         let method = known.ok_or_else(|| RequestError::Method(method.to_owned()))?;
+        // A label selector such as `a in (b)` has spaces, and does not affect flow control.
+        let mut parts = uri.split(['?', '&']).filter(|part| !part.starts_with("labelSelector="));
+        if parts.any(|part| part.contains(char::is_whitespace)) {
+            return Err(RequestError::Space(uri.to_owned()));
+        }
+
         let url = uri.strip_prefix("https://").or_else(|| uri.strip_prefix("http://"));
         let uri = url.map_or(uri, |url| url.find('/').map_or("/", |start| &url[start..]));
         if !uri.starts_with('/') {
@@ -67,26 +76,12 @@ impl Request {
     }
 }
 
-/// Extracts the attributes that FlowSchemas match on: the verb, and the resource or path.
-#[must_use]
-#[inline]
-pub fn target(info: &RequestInfo) -> Target<'_> {
-    if info.is_resource_request {
-        Target::Resource(ResourceTarget {
-            verb: &info.verb,
-            api_group: &info.api_group,
-            resource: &info.resource,
-            subresource: &info.subresource,
-            namespace: &info.namespace,
-            name: &info.name,
-        })
-    } else {
-        Target::NonResource { verb: &info.verb, path: &info.path }
-    }
-}
-
 pub(crate) fn digest<'a>(user: &'a User, info: &'a RequestInfo) -> RequestDigest<'a> {
-    RequestDigest { user_name: &user.name, groups: &user.groups, target: target(info) }
+    RequestDigest {
+        user_name: &user.name,
+        groups: &user.groups,
+        target: info.flow_control_target(),
+    }
 }
 
 /// Parses a method and a URI into the request's attributes and its query string.

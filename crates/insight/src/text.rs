@@ -73,12 +73,3 @@ pub(crate) fn format_seconds(seconds: f64) -> String {
         _ => format!("{:.1}h", seconds / 3600.0),
     }
 }
-
-/// Quotes a word for a POSIX shell, if necessary.
-pub(crate) fn shell_quote(word: &str) -> String {
-    let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "-_./:@".contains(letter);
-    match !word.is_empty() && word.chars().all(is_plain) {
-        true => word.to_owned(),
-        false => format!("'{}'", word.replace('\'', r"'\''")),
-    }
-}

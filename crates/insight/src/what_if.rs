@@ -4,7 +4,9 @@
 use std::collections::BTreeMap;
 use std::str::FromStr;
 
-use crate::{Configuration, Entry, Metrics, Server};
+use features::Release;
+
+use crate::{Configuration, Entry, Metrics, Objects, Server};
 
 /// An object to delete, named as for kubectl: `flowschema/NAME` or
 /// `prioritylevelconfiguration/NAME`.
@@ -82,6 +84,37 @@ impl Configuration {
         }
         Ok(Self::new(objects, self.server))
     }
+}
+
+impl Objects {
+    /// Returns a copy without the objects that the manifests `old` have and `new` lack. A built-in
+    /// object returns to its default instead, because kube-apiserver creates it again.
+    #[must_use]
+    pub fn without_dropped(&self, old: &Self, new: &Self, release: Release) -> Self {
+        let defaults = Self::bootstrap(release);
+        Self {
+            schemas: without_dropped(&self.schemas, &old.schemas, &new.schemas, &defaults.schemas),
+            levels: without_dropped(&self.levels, &old.levels, &new.levels, &defaults.levels),
+        }
+    }
+}
+
+fn without_dropped<T: Clone>(
+    base: &BTreeMap<String, Entry<T>>,
+    old: &BTreeMap<String, Entry<T>>,
+    new: &BTreeMap<String, Entry<T>>,
+    defaults: &BTreeMap<String, Entry<T>>,
+) -> BTreeMap<String, Entry<T>> {
+    let mut kept = base.clone();
+    for name in old.keys().filter(|name| !new.contains_key(*name)) {
+        // A cluster's own default wins, since a vendor or another version may differ from ours.
+        let default = base.get(name).filter(|entry| entry.is_built_in).or(defaults.get(name));
+        match default {
+            Some(default) => kept.insert(name.clone(), default.clone()),
+            None => kept.remove(name),
+        };
+    }
+    kept
 }
 
 fn remove<T>(

@@ -22,7 +22,10 @@ use api::json::Fields;
 use serde_json::{Value, json};
 
 pub use classes::{check_expansion, default_class, set_ingress_class, set_storage_class};
-pub use limits::{check_limits, fill_limits, is_limited};
+pub use limits::check_limits;
+pub use limits::{fill_limits, is_limited};
+pub use namespaces::namespace_refusal;
+pub use priority::set_group_priority;
 pub use priority::{keep_priority, second_default, set_priority};
 pub use runtime_class::{check_overhead, set_runtime_class};
 pub use secrets::check_mountable_secrets;

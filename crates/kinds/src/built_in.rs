@@ -18,7 +18,7 @@ use crate::kind::Kind;
 pub struct BuiltInKind {
     pub(crate) row: &'static Kind,
     pub(crate) features: Features,
-    pub(crate) type_def: Option<Arc<TypeDef>>,
+    pub(crate) type_def: Arc<TypeDef>,
     /// The compiled validation tags, and the values of the feature gates that the tags refer to.
     pub(crate) tags: OnceLock<(Validator, BTreeMap<String, bool>)>,
     gated: OnceLock<GatedFields>,
@@ -29,17 +29,9 @@ impl BuiltInKind {
     /// validation tags and the gated fields are compiled on first use.
     #[must_use]
     pub fn new(group: &str, type_def: Arc<TypeDef>, features: Features) -> Self {
-        Self::of_row(groups::find(group, &type_def.name), Some(type_def), features)
-    }
-
-    pub(crate) fn of_row(
-        row: Option<&'static Kind>,
-        type_def: Option<Arc<TypeDef>>,
-        features: Features,
-    ) -> Self {
         static UNLISTED: Kind = Kind::new("unlisted", "", "").lenient_generate_name();
         Self {
-            row: row.unwrap_or(&UNLISTED),
+            row: groups::find(group, &type_def.name).unwrap_or(&UNLISTED),
             features,
             type_def,
             tags: OnceLock::new(),
@@ -48,12 +40,7 @@ impl BuiltInKind {
     }
 
     pub(crate) fn gated(&self) -> &GatedFields {
-        self.gated.get_or_init(|| {
-            self.type_def
-                .as_ref()
-                .map(|type_def| GatedFields::new(type_def, &self.features))
-                .unwrap_or_default()
-        })
+        self.gated.get_or_init(|| GatedFields::new(&self.type_def, &self.features))
     }
 
     /// The paths of the fields that a create would drop because a feature gate is off, each with

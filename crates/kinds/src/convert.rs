@@ -4,7 +4,6 @@
 use features::ResourceHistory;
 
 use crate::groups;
-#[doc(hidden)]
 pub use crate::groups::flowcontrol::PRESERVE_ZERO;
 pub use crate::groups::flowcontrol::{OLDER_VERSIONS, Shares, shares};
 pub use crate::kind::Conversion;

@@ -12,12 +12,6 @@ use crate::BuiltInKind;
 use crate::common::Errors;
 use crate::common::checks::is_strictly_same;
 use crate::common::retired;
-#[expect(deprecated, reason = "released paths")]
-pub use crate::compat::{
-    allows_create_on_update, allows_unconditional_update, fill, generates_name,
-    keeps_status_on_create, metadata_with_status, orphans_dependents, prepare_create,
-    prepare_part_update, prepare_update,
-};
 use crate::groups;
 use crate::groups::core::pod;
 use crate::traits::Traits;
@@ -59,7 +53,6 @@ impl BuiltInKind {
 
     /// Sets the fields of an update that default to the current time. Call it before
     /// [`Self::prepare_update`].
-    #[doc(hidden)]
     pub fn stamp_update(&self, object: &mut Value, old: &Value, now: Timestamp) {
         (self.row.stamp_update)(object, old, now, &self.features);
     }
@@ -131,15 +124,16 @@ impl BuiltInKind {
     /// subresource.
     #[must_use]
     pub fn validate_create_by_status(&self, object: &Value) -> ErrorList {
-        let mut errors = Errors { features: self.features, ..Errors::default() };
+        let mut errors = Errors::new(self.features);
         (self.row.validate_create_by_status)(&mut errors, object);
         errors.list
     }
 
-    /// The function to apply to a stored object when it is read, if the kind has one.
-    #[must_use]
-    pub fn on_read(&self) -> Option<fn(&mut Value)> {
-        self.row.on_read
+    /// Adjusts an object that is read from storage. Returns whether it may have changed.
+    pub fn read_stored(&self, object: &mut Value) -> bool {
+        let Some(on_read) = self.row.on_read else { return false };
+        on_read(object);
+        true
     }
 
     fn generation(&self) -> Option<&'static [&'static str]> {
@@ -151,7 +145,6 @@ impl BuiltInKind {
 
 /// The error of converting a decoded object to kube-apiserver's internal type, if any.
 #[must_use]
-#[doc(hidden)]
 pub fn conversion_error(group: &str, kind: &str, object: &Value) -> Option<String> {
     (groups::find(group, kind)?.conversion_error)(object)
 }
@@ -204,22 +197,26 @@ pub fn etcd_folder(group: &str, kind: &str) -> Option<&'static str> {
 }
 
 #[cfg(test)]
-#[expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::common::testing::built_in;
+
+    fn traits(group: &str, kind: &str) -> Traits {
+        Traits::of(&built_in(group, kind))
+    }
 
     #[test]
     fn the_generation_increments_only_for_tracked_fields() {
         let mut old =
             json!({"kind": "Deployment", "metadata": {"name": "d"}, "spec": {"replicas": 1}});
-        prepare_create("apps", "Deployment", &mut old);
+        built_in("apps", "Deployment").prepare_create(&mut old);
         assert_eq!(old["metadata"]["generation"], 1);
         let generation = |change: &dyn Fn(&mut Value)| {
             let mut new = old.clone();
             change(&mut new);
-            prepare_update("apps", "Deployment", &mut new, &old);
+            built_in("apps", "Deployment").prepare_update(&mut new, &old);
             new["metadata"]["generation"].clone()
         };
         assert_eq!(generation(&|new| new["spec"]["replicas"] = 2.into()), 2);
@@ -231,11 +228,11 @@ mod tests {
     #[test]
     fn clients_cannot_set_the_status() {
         let mut old = json!({"kind": "Job", "metadata": {}, "spec": {}, "status": {"active": 7}});
-        prepare_create("batch", "Job", &mut old);
+        built_in("batch", "Job").prepare_create(&mut old);
         assert_eq!(old["status"], json!({}));
         let mut new = old.clone();
         new["status"]["active"] = 7.into();
-        prepare_update("batch", "Job", &mut new, &old);
+        built_in("batch", "Job").prepare_update(&mut new, &old);
         assert_eq!(new["status"], json!({}));
     }
 
@@ -250,17 +247,18 @@ mod tests {
             ("policy", "PodDisruptionBudget", false, false),
             ("example.com", "Unlisted", false, true),
         ] {
-            assert_eq!(allows_create_on_update(group, kind), creates, "{kind}");
-            assert_eq!(allows_unconditional_update(group, kind), unconditional, "{kind}");
+            assert_eq!(traits(group, kind).allows_create_on_update, creates, "{kind}");
+            assert_eq!(traits(group, kind).allows_unconditional_update, unconditional, "{kind}");
         }
     }
 
     #[test]
     fn jobs_and_replication_controllers_orphan_by_default() {
-        assert!(orphans_dependents("", "ReplicationController"));
-        assert!(orphans_dependents("batch", "Job"));
+        assert!(traits("", "ReplicationController").orphans_by_default);
+        assert!(traits("batch", "Job").orphans_by_default);
         assert!(
-            !orphans_dependents("batch", "CronJob") && !orphans_dependents("apps", "ReplicaSet")
+            !traits("batch", "CronJob").orphans_by_default
+                && !traits("apps", "ReplicaSet").orphans_by_default
         );
     }
 

@@ -7,6 +7,7 @@ mod names;
 use api::json::Fields;
 use serde_json::Value;
 
+pub use ca_bundle::awaits_ca_bundle;
 pub use condition::{Condition, is_true, set_condition};
 pub use names::{TakenNames, accepted_names};
 
@@ -44,7 +45,7 @@ pub fn established(crd: &Value, now: &str) -> Option<Value> {
         return None;
     }
     let mut established = crd.clone();
-    let condition = if ca_bundle::awaits_ca_bundle(crd) {
+    let condition = if awaits_ca_bundle(crd) {
         let message = "The conversion webhook CABundle is invalid";
         Condition::unmet(ESTABLISHED, "InvalidCABundle", message)
     } else {

@@ -2,15 +2,14 @@
 
 use serde_json::Value;
 
-#[expect(deprecated, reason = "released paths")]
-pub use crate::compat::refusal;
 use crate::groups;
 pub use crate::groups::apiextensions::CLEANUP;
 
-/// The warning for a client that deletes without a propagation policy.
+/// The reason why an object must not be deleted, if any. It applies regardless of which admission
+/// plugins are enabled.
 #[must_use]
-pub fn warning(group: &str, kind: &str) -> Option<&'static str> {
-    groups::find(group, kind)?.traits.deletion_warning
+pub fn refusal(group: &str, kind: &str, name: &str) -> Option<&'static str> {
+    (groups::find(group, kind)?.deletion.forbidden)(name)
 }
 
 /// Whether something other than `metadata.finalizers` blocks an object's removal, such as a
@@ -20,13 +19,6 @@ pub fn holds(group: &str, kind: &str, object: &Value) -> bool {
     groups::find(group, kind).is_some_and(|kind| (kind.deletion.is_blocked)(object))
 }
 
-/// The finalizer that is added when deletion begins, such as the one that keeps a CRD until its
-/// custom resources are gone.
-#[must_use]
-pub fn finalizer(group: &str, kind: &str) -> Option<&'static str> {
-    groups::find(group, kind)?.traits.finalizer
-}
-
 /// Makes the kind's own changes to an object when its deletion begins.
 pub fn begin(group: &str, kind: &str, object: &mut Value) {
     if let Some(kind) = groups::find(group, kind) {
@@ -34,17 +26,12 @@ pub fn begin(group: &str, kind: &str, object: &mut Value) {
     }
 }
 
-/// Whether propagation policies have no effect on a kind.
-#[must_use]
-pub fn ignores_propagation(group: &str, kind: &str) -> bool {
-    groups::find(group, kind).is_some_and(|kind| kind.traits.ignores_propagation)
-}
-
 #[cfg(test)]
 mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::admission::namespace_refusal;
 
     #[test]
     fn a_namespace_stays_until_its_own_finalizers_are_gone() {
@@ -57,10 +44,9 @@ mod tests {
     }
 
     #[test]
-    #[expect(deprecated, reason = "released functions keep working")]
     fn some_namespaces_cannot_be_deleted() {
-        assert!(refusal("", "Namespace", "default").is_some());
-        assert_eq!(refusal("", "Namespace", "mine"), None);
+        assert!(namespace_refusal("default").is_some());
+        assert_eq!(namespace_refusal("mine"), None);
         assert_eq!(refusal("", "ConfigMap", "default"), None);
     }
 }

@@ -63,9 +63,16 @@ pub fn spares(budget: &Value, pod: &Value) -> bool {
         || (healthy >= desired && desired > 0)
 }
 
+/// The error message if a budget's `disruptedPods` is too full for another eviction.
+#[must_use]
+pub fn backlog_error(budget: &Value) -> Option<&'static str> {
+    is_overfull(budget)
+        .then_some("DisruptedPods map too big - too many evictions not confirmed by PDB controller")
+}
+
 /// Whether the budget's status is up to date and `status.disruptedPods` has too many entries. Each
 /// entry is an eviction that the disruption controller has not processed yet.
-pub(crate) fn is_overfull(budget: &Value) -> bool {
+fn is_overfull(budget: &Value) -> bool {
     is_observed(budget)
         && budget.member("status").entries("disruptedPods").count() > DISRUPTED_PODS_MAX
 }

@@ -1,6 +1,7 @@
 //! [`Kind`], one row in the list of built-in kinds, and the types of its fields.
 
 use api::json::Fields;
+use api::raw::RawMember;
 use api::time::Timestamp;
 use features::{Change, Features, Gate};
 use serde_json::{Value, json};
@@ -9,7 +10,6 @@ use validation::format::{Unit, dns_label};
 use validation::object_meta::NameRule;
 
 use crate::common::Errors;
-use crate::raw::RawMember;
 use crate::table_choice::TableChoice;
 use crate::traits::Traits;
 
@@ -363,8 +363,7 @@ impl Column {
         Self::text("Age", "The time since the object was created, as the server sees it.");
 
     /// The Created At column.
-    #[doc(hidden)]
-    pub const CREATED_AT: Self =
+    pub(crate) const CREATED_AT: Self =
         Self::text("Created At", "The moment of the object's creation, by the server's clock.")
             .of_type("date");
 
@@ -429,7 +428,8 @@ impl Table {
 const WARNINGS_MAX: usize = 100;
 
 /// Collects the warnings for one request.
-#[derive(Debug, Default)]
+#[derive(Debug)]
+#[cfg_attr(test, derive(Default))]
 pub(crate) struct Warnings {
     pub(crate) list: Vec<String>,
     pub(crate) features: Features,

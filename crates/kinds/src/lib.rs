@@ -17,28 +17,26 @@
 pub mod admission;
 pub mod api_service;
 mod built_in;
-mod common;
-mod compat;
+pub mod common;
 pub mod convert;
 pub mod defaults;
 pub mod definition;
 pub mod deletion;
 pub mod deprecation;
 pub mod eviction;
+pub mod flow_rules;
 mod gated;
-mod groups;
-#[doc(hidden)]
-pub mod internal;
+pub mod groups;
 mod kind;
 pub mod raw;
-mod row_fields;
+pub mod row_fields;
 pub mod rules;
 mod selectable;
 pub mod services;
-mod simulated_addresses;
+pub mod simulated_addresses;
 pub mod table;
-mod table_choice;
-mod traits;
+pub mod table_choice;
+pub mod traits;
 pub mod warnings;
 
 pub use built_in::BuiltInKind;

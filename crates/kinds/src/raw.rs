@@ -1,7 +1,7 @@
 //! Fields of built-in kinds that hold raw JSON. kube-apiserver keeps their bytes as they were sent,
 //! so a difference in whitespace, key order or number format counts as a change.
 
-pub use api::internal::{EACH, RawMember};
+use api::raw::RawMember;
 
 use crate::groups;
 

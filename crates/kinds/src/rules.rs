@@ -15,13 +15,11 @@ use validation::flowcontrol::Context;
 
 use crate::BuiltInKind;
 use crate::common::{Errors, metadata};
-#[expect(deprecated, reason = "released paths")]
-pub use crate::compat::{
-    Write, validate, validate_create, validate_part_update, validate_status_update, validate_update,
-};
 use crate::kind::{Kind, Names, StatusRules, Subresource};
 pub use own_tags::meaning_of_own_tag;
+pub use tagged_part::TaggedPart;
 pub use wording::reword;
+pub use wording::reword_custom;
 
 /// The feature gates that `needed_features` may relax, each with the setting that accepts more.
 const LENIENT: [(Gate, bool); 14] = [
@@ -170,12 +168,12 @@ fn validate_object_update(errors: &mut Errors, kind: &Kind, object: &Value, old:
 }
 
 #[cfg(test)]
-#[expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::{defaults, groups};
+    use crate::common::testing::{built_in, validate};
+    use crate::groups;
 
     /// Values with missing fields or with the wrong JSON types.
     fn malformed_objects() -> Vec<Value> {
@@ -199,14 +197,16 @@ mod tests {
 
     #[test]
     fn malformed_objects_do_not_panic() {
-        for kind in groups::kinds() {
+        for row in groups::kinds() {
+            let kind = built_in(row.group, row.kind);
             for object in malformed_objects() {
                 let mut new = object.clone();
-                defaults::fill(kind.group, kind.kind, &mut new);
-                defaults::prepare_create(kind.group, kind.kind, &mut new);
-                defaults::prepare_update(kind.group, kind.kind, &mut new, &object);
-                let created = validate_create(kind.group, kind.kind, &new);
-                let changed = validate_update(kind.group, kind.kind, &new, &object);
+                kind.fill(&mut new);
+                kind.prepare_create(&mut new);
+                kind.prepare_update(&mut new, &object);
+                kind.read_stored(&mut new);
+                let created = validate(&kind, "", &new, None);
+                let changed = validate(&kind, "", &new, Some(&object));
                 assert!(created.iter().chain(&changed).all(|error| !error.to_string().is_empty()));
             }
         }
@@ -220,11 +220,12 @@ mod tests {
         bound["spec"]["nodeName"] = "n".into();
         let mut debugged = old.clone();
         debugged["spec"]["ephemeralContainers"] = json!([{"name": "d", "image": "d:1"}]);
+        let kind = built_in("", "Pod");
         for pod in [&mut old, &mut bound, &mut debugged] {
-            defaults::fill("", "Pod", pod);
+            kind.fill(pod);
         }
         for (subresource, object) in [("binding", &bound), ("ephemeralcontainers", &debugged)] {
-            let errors = |subresource| validate_part_update(("", "Pod", subresource), object, &old);
+            let errors = |subresource| validate(&kind, subresource, object, Some(&old));
             assert!(errors(subresource).is_empty(), "{subresource}");
             assert!(!errors("other").is_empty(), "{subresource}");
         }
@@ -233,12 +234,12 @@ mod tests {
     #[test]
     fn a_kind_that_is_not_listed_has_its_metadata_checked() {
         let object = json!({"metadata": {"name": "Bad", "finalizers": ["x"]}});
-        let fields: Vec<String> = validate_create("example.com", "X", &object)
-            .into_iter()
-            .map(|error| error.field)
-            .collect();
+        let kind = built_in("example.com", "X");
+        let errors = |object, old| handwritten(kind.row, "", object, old, kind.features).unwrap();
+        let fields: Vec<String> =
+            errors(&object, None).into_iter().map(|error| error.field).collect();
         assert_eq!(fields, ["metadata.name", "metadata.finalizers[0]"]);
         let renamed = json!({"metadata": {"name": "other"}});
-        assert!(!validate_update("example.com", "X", &renamed, &object).is_empty());
+        assert!(!errors(&renamed, Some(&object)).is_empty());
     }
 }

@@ -6,6 +6,7 @@ mod families;
 mod range;
 mod service_cidr;
 
+pub use allocate::health_check_out_of_range;
 pub use allocate::{Free, Refused, addresses, allocate, allocate_dry_run, node_ports};
 pub(crate) use families::family_of;
 pub use families::settle;

@@ -17,7 +17,7 @@ pub enum TableChoice {
     /// Name and age, so a row needs only the metadata.
     Plain,
     /// The Table of pods, whose rows can have conditions.
-    Pod,
+    Pod(&'static Table),
     /// A Table that is specific to the kind and needs no special handling.
     Own(&'static Table),
 }
@@ -32,22 +32,13 @@ impl TableChoice {
         earlier.map_or(kind.table, |(_, table)| table)
     }
 
-    /// The inverse of [`Self::table`], for already released functions of this project that take a
-    /// `Table`. Returns `None` instead of [`Self::Own`].
-    #[must_use]
-    pub fn from_released(table: &Table) -> Option<Self> {
-        let mut named = [Self::Generic, Self::Plain, Self::Pod].into_iter();
-        named.find(|choice| std::ptr::eq(choice.table(), table))
-    }
-
     /// Returns the selected Table.
     #[must_use]
     pub fn table(self) -> &'static Table {
         match self {
             Self::Generic => &GENERIC,
             Self::Plain => &PLAIN,
-            Self::Pod => &pod::table::POD,
-            Self::Own(table) => table,
+            Self::Pod(table) | Self::Own(table) => table,
         }
     }
 
@@ -55,7 +46,7 @@ impl TableChoice {
     #[must_use]
     pub fn row_conditions(self, object: &Value) -> Option<Value> {
         match self {
-            Self::Pod => pod::table::row_conditions(object),
+            Self::Pod(_) => pod::table::row_conditions(object),
             Self::Generic | Self::Plain | Self::Own(_) => None,
         }
     }
@@ -66,13 +57,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_table_from_a_released_function_converts_back() {
-        let back = |plural: &str| {
-            TableChoice::from_released(crate::table::in_release("", plural, Release::LATEST))
-        };
-        assert!(matches!(back("unknowns"), Some(TableChoice::Generic)));
-        assert!(matches!(back("serviceaccounts"), Some(TableChoice::Plain)));
-        assert!(matches!(back("pods"), Some(TableChoice::Pod)));
-        assert!(back("nodes").is_none());
+    fn specially_handled_tables_have_their_own_variants() {
+        let choice = |plural| TableChoice::in_release("", plural, Release::LATEST);
+        assert!(matches!(choice("unknowns"), TableChoice::Generic));
+        assert!(matches!(choice("serviceaccounts"), TableChoice::Plain));
+        assert!(matches!(choice("pods"), TableChoice::Pod(_)));
+        assert!(matches!(choice("nodes"), TableChoice::Own(_)));
     }
 }

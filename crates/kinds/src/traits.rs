@@ -76,6 +76,11 @@ impl Traits {
         deletion_warning: None,
     };
 
+    /// The traits of a kind that has no row in this crate, such as FlowSchema. Custom resources
+    /// start from them too.
+    pub const GENERIC: Self =
+        Self { counts_every_change: true, subresources_read_metadata: false, ..Self::PLAIN };
+
     /// The traits that a kind declares, plus the traits derived from its other settings and from
     /// feature gates.
     #[must_use]
@@ -93,7 +98,7 @@ impl Traits {
 
     /// The metadata fields that a status update writes. In the oldest API groups, an empty
     /// `metadata_with_status` means all metadata fields that clients can change.
-    pub(crate) fn metadata_with_status_in(&self, group: &str) -> &'static [&'static str] {
+    fn metadata_with_status_in(&self, group: &str) -> &'static [&'static str] {
         match (self.metadata_with_status, group) {
             ([], "" | "apps" | "autoscaling" | "batch" | "policy") => STATUS_METADATA,
             (named, _) => named,

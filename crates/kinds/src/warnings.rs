@@ -4,8 +4,6 @@
 use serde_json::Value;
 
 use crate::BuiltInKind;
-#[expect(deprecated, reason = "released paths")]
-pub use crate::compat::{before_creation, warnings_of as of};
 use crate::kind::Warnings;
 
 impl BuiltInKind {

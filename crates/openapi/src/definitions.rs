@@ -7,6 +7,7 @@ use api::json::Fields as _;
 use api::meta::status::Status;
 use api::meta::{DeleteOptions, WatchEvent, discovery};
 use api::schema::{Described, Field, List, ListType, PatchMerge, Shape, TypeDef, Union};
+use features::Release;
 use serde_json::{Map, Value, json};
 
 use crate::marks;
@@ -124,14 +125,15 @@ pub(crate) fn group_version_kind(group_version: &GroupVersion, kind: &str) -> Va
 /// Collects the schemas of one document: the types of its request and response bodies, and every
 /// type that these refer to.
 pub(crate) struct Definitions<'a> {
+    release: Release,
     dialect: Dialect,
     kinds: &'a KindIndex,
     schemas: BTreeMap<String, Value>,
 }
 
 impl<'a> Definitions<'a> {
-    pub(crate) fn new(dialect: Dialect, kinds: &'a KindIndex) -> Self {
-        Self { dialect, kinds, schemas: BTreeMap::new() }
+    pub(crate) fn new(dialect: Dialect, kinds: &'a KindIndex, release: Release) -> Self {
+        Self { release, dialect, kinds, schemas: BTreeMap::new() }
     }
 
     /// Returns the schemas as an object keyed by name; `None` if there are none.
@@ -153,8 +155,8 @@ impl<'a> Definitions<'a> {
         if !self.schemas.contains_key(name) {
             // A field marked `granular` holds a non-atomic copy of an atomic type. Publish the
             // atomic original.
-            let original =
-                recorded::type_def(name).filter(|original| original.atomic && !type_def.atomic);
+            let original = recorded::type_in(name, self.release)
+                .filter(|original| original.atomic && !type_def.atomic);
             let type_def = original.map_or(type_def, |recorded| &**recorded);
             // Insert a placeholder first, so that a recursive type terminates.
             self.schemas.insert(name.clone(), Value::Null);

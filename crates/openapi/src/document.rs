@@ -3,8 +3,8 @@
 use features::Release;
 use serde_json::{Value, json};
 
-pub(crate) fn info() -> Value {
-    json!({ "title": "Kubernetes", "version": Release::default().to_string() })
+pub(crate) fn info(release: Release) -> Value {
+    json!({ "title": "Kubernetes", "version": release.to_string() })
 }
 
 /// The name of the only documented security scheme.

@@ -4,12 +4,8 @@
 //! parameters and operation IDs are derived from each resource's verbs, and schemas from its
 //! [`api::schema::TypeDef`]. Pure: no I/O and no HTTP types.
 
-mod compat;
 pub mod digest;
 pub mod discovery;
-#[doc(hidden)]
-pub mod internal;
-#[doc(hidden)]
 pub mod marks;
 pub mod recorded;
 pub mod resource;

@@ -12,16 +12,13 @@ pub(crate) mod types;
 use std::sync::{Arc, LazyLock};
 
 use api::schema::TypeDef;
-use features::Release;
+use features::{Availability, Features, Release};
 
-use crate::resource::{GroupVersion, Resource};
+use crate::resource::{Group, GroupVersion, Resource, Version};
 
-#[expect(deprecated, reason = "released paths")]
-pub use crate::compat::groups;
-#[doc(hidden)]
-#[expect(deprecated, reason = "released paths")]
-pub use crate::compat::tag_options;
-pub use tags::tag_options_for;
+pub use tags::is_tagged;
+pub use tags::tag_options;
+pub use types::wire_paths;
 
 /// A built-in group version.
 #[derive(Debug)]
@@ -39,7 +36,7 @@ impl RecordedVersion {
 
     /// Parses the resources of this group version, with the [`TypeDef`]s of a Kubernetes release.
     #[must_use]
-    pub fn resources_in(&self, release: Release) -> Vec<Resource> {
+    pub fn resources(&self, release: Release) -> Vec<Resource> {
         resources::parse(self.line, release)
     }
 }
@@ -55,29 +52,45 @@ pub fn group_versions() -> &'static [RecordedVersion] {
     &VERSIONS
 }
 
-/// Looks up a type of the default release by its OpenAPI name, such as `io.k8s.api.core.v1.Pod`.
+/// The built-in groups, in discovery order, with the resources that are served without
+/// `--runtime-config`.
 #[must_use]
-pub fn type_def(openapi_name: &str) -> Option<&'static Arc<TypeDef>> {
-    type_in(openapi_name, Release::default())
+pub fn groups(features: &Features) -> Vec<Group> {
+    let mut groups: Vec<Group> = Vec::new();
+    for recorded in group_versions() {
+        let GroupVersion { group, version } = recorded.group_version().clone();
+        let mut resources = recorded.resources(features.release());
+        resources.retain(|resource| {
+            features.availability(&group, &version, &resource.plural) == Availability::ByDefault
+        });
+        if resources.is_empty() {
+            continue;
+        }
+        let version = Version { name: version, resources };
+        match groups.last_mut() {
+            Some(last) if last.name == group => last.versions.push(version),
+            _ => groups.push(Group { name: group, versions: vec![version] }),
+        }
+    }
+    groups
 }
 
-/// Looks up a built-in type, with the fields and validation tags of a Kubernetes release.
-#[doc(hidden)]
+/// Looks up a built-in type by its OpenAPI name, such as `io.k8s.api.core.v1.Pod`, with the fields
+/// and validation tags of a Kubernetes release.
 pub fn type_in(openapi_name: &str, release: Release) -> Option<&'static Arc<TypeDef>> {
     types::find(openapi_name, types::ReleaseScope::Of(release))
 }
 
-pub(crate) fn type_of_any_release(openapi_name: &str) -> Option<&'static Arc<TypeDef>> {
+/// Looks up a built-in type with the fields of all releases.
+#[must_use]
+pub fn type_of_any_release(openapi_name: &str) -> Option<&'static Arc<TypeDef>> {
     types::find(openapi_name, types::ReleaseScope::AnyRelease)
 }
 
-/// For a field of a struct that is inlined in JSON but nested in protobuf, returns the protobuf
-/// numbers of the enclosing messages, then its own. [`Field::number`] is 0 for such a field.
-///
-/// [`Field::number`]: api::schema::Field::number
+/// `type_def` with the fields of all releases, as protobuf needs it.
 #[must_use]
-pub fn wire_path(openapi_name: &str, field: &str) -> Option<&'static [u32]> {
-    types::wire_paths(openapi_name)?.get(field).map(Vec::as_slice)
+pub fn wire_type(type_def: &Arc<TypeDef>) -> Arc<TypeDef> {
+    Arc::clone(type_of_any_release(&type_def.openapi_name).unwrap_or(type_def))
 }
 
 /// Whether kube-apiserver has a description for a field of a recorded type.

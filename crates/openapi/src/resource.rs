@@ -184,16 +184,14 @@ impl Resource {
 
     /// The OpenAPI name of the list kind, which is in the same package as the kind.
     #[must_use]
-    #[doc(hidden)]
-    pub fn list_openapi_name(&self) -> String {
+    pub(crate) fn list_openapi_name(&self) -> String {
         let package = self.type_def.openapi_name.strip_suffix(&self.type_def.name);
         format!("{}{}", package.unwrap_or_default(), self.list_kind)
     }
 
     /// Builds the type of the list kind: `kind`, `apiVersion`, `metadata` and `items`.
     #[must_use]
-    #[doc(hidden)]
-    pub fn list_type_def(&self) -> TypeDef {
+    pub(crate) fn list_type_def(&self) -> TypeDef {
         let item = Shape::Struct(TypeRef::Owned(Arc::clone(&self.type_def)));
         let items =
             Shape::List(Box::new(List { item, list_type: ListType::Unset, patch_merge: None }));

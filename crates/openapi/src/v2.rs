@@ -4,6 +4,7 @@ mod protobuf;
 
 use std::collections::BTreeMap;
 
+use features::Release;
 use serde_json::{Map, Value, json};
 
 use crate::definitions::{Definitions, Dialect, KindIndex};
@@ -21,12 +22,12 @@ const INLINED: [&str; 2] = ["dryRun", "fieldValidation"];
 
 /// Builds the OpenAPI v2 document for these groups.
 #[must_use]
-pub fn document(groups: &[Group]) -> Value {
+pub fn document(groups: &[Group], release: Release) -> Value {
     let served: Vec<GroupVersion> =
         groups.iter().flat_map(Group::group_versions).map(|(key, _)| key).collect();
     let kinds = KindIndex::new(groups, &served);
     let mut writer = DocumentWriter {
-        definitions: Definitions::new(Dialect::V2, &kinds),
+        definitions: Definitions::new(Dialect::V2, &kinds, release),
         parameters: BTreeMap::new(),
     };
     let items = nonresource_paths::all(groups);
@@ -35,7 +36,7 @@ pub fn document(groups: &[Group]) -> Value {
     let paths = paths.into_iter().map(|(path, item)| (path.to_owned(), item));
     document::object([
         ("swagger", json!("2.0")),
-        ("info", document::info()),
+        ("info", document::info(release)),
         ("paths", Value::Object(paths.collect())),
         ("definitions", writer.definitions.into_value().unwrap_or_default()),
         ("parameters", json!(writer.parameters)),

@@ -4,6 +4,7 @@ mod protobuf;
 
 use std::collections::BTreeMap;
 
+use features::Release;
 use serde_json::{Map, Value, json};
 
 use crate::definitions::{Definitions, Dialect, KindIndex};
@@ -67,7 +68,7 @@ pub fn keys(groups: &[Group]) -> Vec<Key> {
 
 /// Builds the document for a key; `None` if its group or version is not served.
 #[must_use]
-pub fn document(groups: &[Group], key: &Key) -> Option<Value> {
+pub fn document(groups: &[Group], key: &Key, release: Release) -> Option<Value> {
     let paths = match key {
         Key::OpenIdConfiguration => Vec::from_iter(nonresource_paths::openid_configuration()),
         Key::CoreVersions => Vec::from_iter(nonresource_paths::core_versions()),
@@ -90,7 +91,7 @@ pub fn document(groups: &[Group], key: &Key) -> Option<Value> {
         | Key::OpenIdKeys
         | Key::Version => &[],
     };
-    Some(render(&paths, &KindIndex::new(groups, covered)))
+    Some(render(&paths, &KindIndex::new(groups, covered), release))
 }
 
 fn version<'a>(groups: &'a [Group], key: &GroupVersion) -> Option<&'a Version> {
@@ -112,8 +113,8 @@ pub fn index<'a>(hashes: impl IntoIterator<Item = (&'a Key, &'a str)>) -> Value 
     json!({ "paths": paths })
 }
 
-fn render(paths: &[PathItem], kinds: &KindIndex) -> Value {
-    let mut definitions = Definitions::new(Dialect::V3, kinds);
+fn render(paths: &[PathItem], kinds: &KindIndex, release: Release) -> Value {
+    let mut definitions = Definitions::new(Dialect::V3, kinds, release);
     let paths: BTreeMap<&str, Value> =
         paths.iter().map(|item| (item.path.as_str(), path_item(item, &mut definitions))).collect();
 
@@ -126,7 +127,7 @@ fn render(paths: &[PathItem], kinds: &KindIndex) -> Value {
     let paths = paths.into_iter().map(|(path, item)| (path.to_owned(), item));
     document::object([
         ("openapi", json!("3.0.0")),
-        ("info", document::info()),
+        ("info", document::info(release)),
         ("paths", Value::Object(paths.collect())),
         ("components", Value::Object(components)),
     ])

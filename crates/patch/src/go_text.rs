@@ -1,7 +1,7 @@
 //! Formats values like Go's `fmt` package, for kube-apiserver's error messages.
 
+use api::quote::go_quote as quoted;
 use serde_json::{Map, Number, Value};
-use validation::text::go_quote as quoted;
 
 /// Go's JSON encoder uses an exponent outside `PLAIN_MIN..PLAIN_MAX`.
 const PLAIN_MAX: f64 = 1e21;

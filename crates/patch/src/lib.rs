@@ -5,23 +5,19 @@
 //! [`api::schema::TypeDef::apply_defaults`]). The results of the three patch formats must be
 //! decoded again, because a patch can write any value anywhere.
 
-mod compat;
 mod duplicates;
 mod error;
 pub mod fieldset;
 pub mod go_text;
 #[cfg(test)]
 mod growth;
-#[doc(hidden)]
-pub mod internal;
 mod json_patch;
 pub mod managed;
 mod merge_patch;
-mod strategic;
+pub mod strategic;
 pub mod typed;
 
 pub use duplicates::note_duplicates;
 pub use error::{PatchError, Patched};
 pub use json_patch::json_patch;
 pub use merge_patch::merge_patch;
-pub use strategic::{restore, strategic};

@@ -1,5 +1,6 @@
 //! Handles a Binding, which assigns a pod to a node.
 
+use api::meta::GroupVersionKind;
 use api::status::{GroupResource, Status};
 use features::{Features, Gate};
 use serde_json::{Value, json};
@@ -8,7 +9,6 @@ use validation::field::{Error, ErrorList, Path};
 use crate::Subresource;
 use crate::admission::{Attributes, unstored};
 use crate::objects::metadata;
-use crate::resources::GroupVersionKind;
 use crate::write::{UpdatedObject, WriteContext, Written};
 
 const KINDS: [&str; 2] = ["Node", "<empty>"];

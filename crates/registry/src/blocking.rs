@@ -2,8 +2,6 @@
 
 use tokio::sync::Semaphore;
 
-#[expect(deprecated, reason = "released paths")]
-pub use crate::compat::{LONG_BYTES_MIN, LONG_OBJECTS_MIN, drive};
 use crate::work;
 
 /// Runs `work` on this thread. If `is_long`, tokio first moves the thread's other tasks to another
@@ -52,16 +50,5 @@ mod tests {
     #[test]
     fn work_runs_outside_a_runtime() {
         assert_eq!(run(true, || 1), 1);
-    }
-
-    #[tokio::test(start_paused = true)]
-    #[expect(deprecated, reason = "released functions keep working")]
-    async fn pending_futures_hold_no_permit() {
-        let begin = tokio::time::Instant::now();
-        let second = std::time::Duration::from_secs(1);
-        let wait =
-            async |_| drive(std::pin::pin!(async { tokio::time::sleep(second).await })).await;
-        futures_util::future::join_all((0..9).map(wait)).await;
-        assert_eq!(begin.elapsed(), second);
     }
 }

@@ -6,12 +6,12 @@ use std::sync::{Arc, OnceLock};
 
 use arc_swap::{ArcSwap, Guard};
 use features::Features;
-use https::internal::Loopback;
+use https::webhook::Loopback;
+use storage::etcd::ETCD_REQUEST_BYTES_MAX;
 use storage::{Backend, Error};
 
 use crate::crd_changes::{self, CrdsInForce};
 use crate::documents::{AboutServer, Documents};
-use crate::modes::ServerModes;
 use crate::objects::{ObjectStore, StoreOpener, Stores};
 use crate::resources::{Resource, Resources};
 use crate::serving::AggregatedKindLookup;
@@ -61,6 +61,42 @@ pub struct CustomResource {
     pub served: Vec<Arc<Resource>>,
 }
 
+/// What changes how objects are handled. It comes from flags, and from how the store was used
+/// before.
+#[derive(Debug)]
+pub struct CatalogOptions {
+    /// `--enable-garbage-collector`: whether a delete sets the collector's finalizers.
+    pub collects_garbage: bool,
+    /// Whether an admission webhook that is backed by simulated pods is treated as allowing every
+    /// request (`--simulate-webhooks`).
+    pub simulates_webhooks: bool,
+    /// The request size limit of etcd (`--max-request-bytes`) that a local store imitates.
+    pub imitated_etcd_limit: usize,
+    /// Whether this server simulates nodes and their pods (`--simulate-nodes`).
+    pub simulates: bool,
+    /// Whether any server has ever run with `--simulate-nodes` on this store.
+    pub was_simulated: bool,
+    /// Whether the store may hold objects that were written under another emulated Kubernetes
+    /// version or other feature gates, and so may have other fields.
+    pub has_other_releases: bool,
+    /// Finds the kinds of aggregated API servers.
+    pub discovery: Option<Arc<dyn AggregatedKindLookup>>,
+}
+
+impl Default for CatalogOptions {
+    fn default() -> Self {
+        Self {
+            collects_garbage: true,
+            simulates_webhooks: true,
+            imitated_etcd_limit: ETCD_REQUEST_BYTES_MAX,
+            simulates: false,
+            was_simulated: false,
+            has_other_releases: false,
+            discovery: None,
+        }
+    }
+}
+
 /// Holds the current [`Served`] snapshot.
 #[derive(Debug)]
 pub struct Catalog {
@@ -73,14 +109,17 @@ pub struct Catalog {
     kept: Stores,
     pub(crate) opener: StoreOpener,
     about: Arc<AboutServer>,
-    #[doc(hidden)]
-    pub modes: ServerModes,
+    /// How this server differs from a default one.
+    pub options: CatalogOptions,
+    /// When this version of the server first opened a store that another version created. The
+    /// start knows this only after it has migrated the store.
+    upgraded_at: OnceLock<String>,
     /// Whether admission webhooks or policies may exist. It is false only while it is known that
     /// there are none.
     pub(crate) may_have_webhooks_or_policies: AtomicBool,
-    pub(crate) discovery: Option<Arc<dyn AggregatedKindLookup>>,
     pub(crate) crds_in_force: CrdsInForce,
     pub(crate) running_writes: RunningWrites,
+    /// Set after the catalog is built, because the server that it calls owns the catalog.
     pub(crate) loopback: OnceLock<Arc<dyn Loopback>>,
 }
 
@@ -94,6 +133,7 @@ impl Catalog {
         backend: &Arc<dyn Backend>,
         built_in: Resources,
         about: AboutServer,
+        options: CatalogOptions,
     ) -> Result<Self, Error> {
         let about = Arc::new(about);
         let (stores, opener) = Stores::open(backend, &built_in).await?;
@@ -111,9 +151,9 @@ impl Catalog {
             kept: stores,
             opener,
             about,
-            modes: ServerModes::default(),
+            options,
+            upgraded_at: OnceLock::new(),
             may_have_webhooks_or_policies: true.into(),
-            discovery: None,
             crds_in_force: CrdsInForce::default(),
             running_writes: RunningWrites::default(),
             loopback: OnceLock::new(),
@@ -138,6 +178,39 @@ impl Catalog {
         self.built_in.features()
     }
 
+    /// Whether the store may have simulated pods, which outlast a restart without
+    /// `--simulate-nodes`.
+    #[must_use]
+    pub fn is_simulated(&self) -> bool {
+        self.options.simulates || self.options.was_simulated
+    }
+
+    /// Whether the resource has a conversion webhook whose Service is backed only by simulated
+    /// pods, so that there is no real server to call. Always false without `--simulate-nodes`.
+    #[must_use]
+    pub fn has_simulated_converter(&self, resource: &Resource) -> bool {
+        resource.reviewed.as_ref().is_some_and(|webhook| webhook.is_simulated(self))
+    }
+
+    /// Sets the server that handles calls to webhooks behind the Service `default/kubernetes`.
+    pub fn set_loopback(&self, server: Arc<dyn Loopback>) {
+        self.loopback.get_or_init(|| server);
+    }
+
+    /// Records when the server was upgraded. Objects created up to this time were validated by
+    /// another version of the server.
+    pub fn set_upgrade_time(&self, timestamp: String) {
+        self.upgraded_at.get_or_init(|| timestamp);
+    }
+
+    /// Whether another version of the server created the object.
+    #[must_use]
+    pub fn predates_upgrade(&self, object: &Value) -> bool {
+        // UTC timestamps can be compared as strings.
+        let created = crate::objects::metadata::text(object, "creationTimestamp");
+        self.upgraded_at.get().is_some_and(|upgrade| created <= upgrade.as_str())
+    }
+
     /// Borrows the current snapshot. Hold the guard only briefly, or use `now` instead.
     pub fn peek(&self) -> Guard<Arc<Served>> {
         self.current.load()
@@ -160,20 +233,14 @@ impl Catalog {
             || REVIEW_GROUPS.contains(&group.as_str())
     }
 
-    /// Replaces the served custom resources with `custom`. The built-in kinds stay served. Only one
-    /// task may call this.
+    /// Replaces the served custom resources with `custom`. The built-in kinds stay served. It
+    /// reuses the stores in `opened`, which the caller has opened in advance. Only one task may
+    /// call this.
     ///
     /// # Errors
     ///
     /// Backend errors, which leave the catalog unchanged.
-    pub async fn serve(&self, custom: &[CustomResource]) -> Result<(), Error> {
-        self.serve_with(custom, &[]).await
-    }
-
-    /// Like [`Self::serve`], but reuses the stores in `opened`, which the caller has opened in
-    /// advance.
-    #[doc(hidden)]
-    pub async fn serve_with(
+    pub async fn serve(
         &self,
         custom: &[CustomResource],
         opened: &[Arc<ObjectStore>],
@@ -196,12 +263,23 @@ impl Catalog {
     }
 
     /// Opens and fills the store of a custom resource.
-    #[doc(hidden)]
     pub async fn open_custom(&self, stored: &Arc<Resource>) -> Result<Arc<ObjectStore>, Error> {
         // Clear the outdated flag: a CRD that was removed can come back unchanged, for example
         // after etcd is restored from a backup.
         stored.set_outdated(false);
         self.opener.open(stored).await
+    }
+
+    /// Waits until the running creates in a namespace are stored or rejected. They may have passed
+    /// admission before the namespace began to terminate.
+    pub async fn wait_for_creates(&self, namespace: &str) {
+        self.wait_for_writes(ObjectParent::Namespace(namespace.to_owned())).await;
+    }
+
+    /// Like [`Self::wait_for_creates`], for the creates and updates of a CRD's custom resources.
+    /// They may have been checked against its former definition.
+    pub async fn wait_for_writes_of_crd(&self, name: &str) {
+        self.wait_for_writes(ObjectParent::Crd(name.to_owned())).await;
     }
 
     /// Waits until the writes that may already have passed their last check of `parent` are stored
@@ -227,7 +305,6 @@ impl Catalog {
 }
 
 #[cfg(test)]
-#[expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 mod tests {
     use storage::Key;
     use storage::cache::Freshness;
@@ -239,15 +316,17 @@ mod tests {
     use crate::resources::custom::testing::definition;
 
     async fn catalog() -> Catalog {
-        let backend: Arc<dyn Backend> = Arc::new(Memory::new());
+        let backend: Arc<dyn Backend> = Arc::new(Memory::default());
         let change = storage::Change::Create {
             key: Key::new("/registry/example.com/widgets/default/a"),
             value:
                 br#"{"metadata":{"name":"a","namespace":"default"},"spec":{}}"#.as_slice().into(),
         };
-        backend.commit(change).await.unwrap();
-        let built_in = Resources::built_in(&RuntimeConfig::default());
-        Catalog::open(&backend, built_in, AboutServer::default()).await.unwrap()
+        backend.commit(change.into()).await.unwrap();
+        let built_in = Resources::built_in(Features::default(), &RuntimeConfig::default());
+        Catalog::open(&backend, built_in, AboutServer::default(), CatalogOptions::default())
+            .await
+            .unwrap()
     }
 
     fn store(catalog: &Catalog, custom: &CustomResource) -> Option<Arc<ObjectStore>> {
@@ -257,9 +336,10 @@ mod tests {
     #[tokio::test]
     async fn stored_objects_appear_when_their_crd_is_served() {
         let catalog = catalog().await;
-        let custom = Compiled::new(&definition()).unwrap().serve(false);
+        let custom =
+            Compiled::new(&definition(), features::Release::default()).unwrap().serve(false);
         assert!(store(&catalog, &custom).is_none());
-        catalog.serve(std::slice::from_ref(&custom)).await.unwrap();
+        catalog.serve(std::slice::from_ref(&custom), &[]).await.unwrap();
         let served = catalog.now();
         assert!(served.resources.find("example.com", "v1", "widgets").is_some());
         assert!(served.resources.find("example.com", "v1beta1", "widgets").is_some());
@@ -268,7 +348,7 @@ mod tests {
         let [widget] = &list.unwrap().entries[..] else { panic!("not one widget") };
         let widget = widget.object.value(&custom.stored);
         assert_eq!(widget["spec"]["color"], "blue", "read with its defaults");
-        catalog.serve(&[]).await.unwrap();
+        catalog.serve(&[], &[]).await.unwrap();
         assert!(!catalog.peek().resources.has_group("example.com"));
         assert!(served.resources.has_group("example.com"), "who looked before sees what was");
     }
@@ -276,16 +356,17 @@ mod tests {
     #[tokio::test]
     async fn cache_and_watches_last_until_the_crd_is_recompiled() {
         let catalog = catalog().await;
-        let compiled = Compiled::new(&definition()).unwrap();
-        catalog.serve(&[compiled.serve(false)]).await.unwrap();
+        let compiled = Compiled::new(&definition(), features::Release::default()).unwrap();
+        catalog.serve(&[compiled.serve(false)], &[]).await.unwrap();
         let first = store(&catalog, &compiled.serve(false)).unwrap();
         let mut watch = first.cache.subscribe_with_state();
-        catalog.serve(&[compiled.serve(true)]).await.unwrap();
+        catalog.serve(&[compiled.serve(true)], &[]).await.unwrap();
         assert!(Arc::ptr_eq(&store(&catalog, &compiled.serve(true)).unwrap(), &first));
         assert!(watch.events.try_recv().is_err() && !watch.events.is_closed());
 
-        let recompiled = Compiled::new(&definition()).unwrap().serve(false);
-        catalog.serve(std::slice::from_ref(&recompiled)).await.unwrap();
+        let recompiled =
+            Compiled::new(&definition(), features::Release::default()).unwrap().serve(false);
+        catalog.serve(std::slice::from_ref(&recompiled), &[]).await.unwrap();
         assert!(!Arc::ptr_eq(&store(&catalog, &recompiled).unwrap(), &first));
         assert!(watch.events.recv().await.is_none(), "the watch ends");
     }

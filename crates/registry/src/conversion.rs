@@ -95,7 +95,6 @@ async fn convert(
 
 /// Like [`as_served`], for objects that are only read. They are converted in batches. An object is
 /// returned as it is if an earlier read found that conversion does not change it.
-#[doc(hidden)]
 pub async fn as_read(
     registry: &Registry,
     resource: &Resource,
@@ -211,7 +210,7 @@ mod tests {
     #[tokio::test]
     async fn batched_and_unbatched_conversion_give_the_same_objects() {
         let TestCluster { registry, .. } = TestCluster::start().await;
-        let widgets = Compiled::in_release(&definition(), Release::LATEST).unwrap().serve(false);
+        let widgets = Compiled::new(&definition(), Release::LATEST).unwrap().serve(false);
         let store = registry.catalog.opener.open(&widgets.stored).await.unwrap();
 
         for number in 0..9 {

@@ -11,7 +11,6 @@ use crate::resources::Resource;
 
 /// Builds a 503 with a `Retry-After` of three seconds, which clients retry automatically. Go
 /// clients retry ten times, which covers the 30 seconds that an etcd restart can take.
-#[doc(hidden)]
 pub fn outage(message: String) -> Status {
     let again = Details { retry_after_seconds: 3, ..Details::default() };
     Status::service_unavailable(message).with_details(again)
@@ -40,7 +39,7 @@ pub fn storage(error: &storage::Error) -> Status {
         // Use kube-apiserver's exact message for a full etcd, because tools may match on the text.
         // There is no `Retry-After`, so clients use their normal backoff.
         storage::Error::NoSpace => Status::other("etcdserver: mvcc: database space exceeded"),
-        _ if storage::internal::may_be_sent_again(error) => outage(error.to_string()),
+        storage::Error::NotMade(_) => outage(error.to_string()),
         // No `Retry-After` here: the change may have been stored, so an automatic retry is not
         // safe.
         storage::Error::ReadOnly(_) | storage::Error::Closed => {
@@ -82,6 +81,15 @@ pub fn invalid_as(kind: GroupResource<'_>, name: &str, errors: &ErrorList) -> Re
         None => Ok(()),
         Some(aggregate) => Err(Status::invalid(kind, name, &aggregate, errors.causes())),
     }
+}
+
+/// Builds a 429 that clients retry after a second, for example for a request that has waited too
+/// long for a configuration change to take effect.
+#[must_use]
+pub fn try_again_later(cause: &str) -> Status {
+    let message = format!("{cause}, please try again later");
+    let again = Details { retry_after_seconds: 1, ..Details::default() };
+    Status::failure(429, Some(Reason::TooManyRequests), message).with_details(again)
 }
 
 /// Converts the error of a patch that cannot be applied to a Status.

@@ -9,27 +9,24 @@ pub mod admission;
 mod binding;
 pub mod blocking;
 pub mod catalog;
-mod compat;
-mod context;
+pub mod context;
 pub mod conversion;
-mod crd_changes;
+pub mod crd_changes;
 pub mod documents;
 pub mod errors;
 pub mod hooks;
-#[doc(hidden)]
-pub mod internal;
-mod modes;
 pub mod objects;
 pub mod options;
-mod own_writes;
+pub mod own_writes;
+pub mod records;
 pub mod resources;
 mod runtime_config;
 pub mod service_resolver;
-mod serving;
+pub mod serving;
 mod subresource;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
-mod work;
+pub mod work;
 pub mod write;
 
 use std::sync::Arc;
@@ -53,8 +50,6 @@ pub struct Registry {
     pub clock: Arc<dyn Clock>,
     /// Checks the additional permissions that some writes need, such as `escalate` or `bind`.
     pub authorizer: Arc<dyn Authorizer>,
-    /// The feature gates of validation.
-    pub gates: Gates,
     /// Counts mismatches between declarative and handwritten validation.
     pub validation_observer: Arc<dyn Observer>,
     /// The enabled admission plugins.
@@ -79,7 +74,6 @@ impl Registry {
     /// Whether a user has a permission, without waiting for an authorization webhook. See
     /// [`Self::deferred_authorizer`].
     #[must_use]
-    #[doc(hidden)]
     pub fn allows(&self, user: &User, verb: &str, target: ResourceTarget<'_>) -> bool {
         self.authorizer.allows(user, verb, target)
     }
@@ -91,8 +85,8 @@ impl Registry {
     }
 
     /// Returns the validation context, which holds the feature gates and the mismatch observer.
-    #[doc(hidden)]
     pub fn validation(&self) -> Context<'_> {
-        Context { gates: self.gates, observer: &*self.validation_observer }
+        let gates = Gates { declarative_beta: self.features().enforces_beta_tags() };
+        Context { gates, observer: &*self.validation_observer }
     }
 }

@@ -12,7 +12,7 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, OnceLock};
 
 use auth::User;
-use auth::internal::controller_user;
+use auth::component_users::controller_user;
 use auth::user::{AUTHENTICATED_GROUP, MASTERS_GROUP};
 
 use crate::Registry;

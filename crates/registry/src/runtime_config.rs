@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use features::internal::ResourceName;
+use features::ResourceName;
 use features::{Availability, Features};
 use openapi::recorded;
 use openapi::resource::GroupVersion;
@@ -109,6 +109,18 @@ impl RuntimeConfig {
         own.unwrap_or_else(|| self.serves(group, &key.version, default))
     }
 
+    /// Sets the flags that allow API versions newer than the emulated Kubernetes version.
+    /// `of_beta` is `--emulation-forward-compatible`, and `by_name` is
+    /// `--runtime-config-emulation-forward-compatible`.
+    #[must_use]
+    pub fn with_later_versions(self, of_beta: bool, by_name: bool) -> Self {
+        Self {
+            emulation_forward_compatible: of_beta,
+            runtime_config_forward_compatible: by_name,
+            ..self
+        }
+    }
+
     /// Whether kube-apiserver would serve a resource in an API version that is newer than the
     /// emulated Kubernetes version.
     pub(crate) fn enables_newer_version(
@@ -154,18 +166,6 @@ impl RuntimeConfig {
             Some(format!("--runtime-config {key}={enabled}: {cause}"))
         };
         self.enabled.iter().filter_map(warning).collect()
-    }
-}
-
-/// Sets the flags that allow API versions newer than the emulated Kubernetes version. `of_beta` is
-/// `--emulation-forward-compatible`, and `by_name` is
-/// `--runtime-config-emulation-forward-compatible`.
-#[must_use]
-pub fn with_later_versions(config: RuntimeConfig, of_beta: bool, by_name: bool) -> RuntimeConfig {
-    RuntimeConfig {
-        emulation_forward_compatible: of_beta,
-        runtime_config_forward_compatible: by_name,
-        ..config
     }
 }
 

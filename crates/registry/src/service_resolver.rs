@@ -9,8 +9,8 @@ use features::Gate;
 use serde_json::Value;
 
 use crate::catalog::{Catalog, Served};
-use https::internal::{Loopback, ProxyTarget};
-use https::webhook::Services;
+use https::client::ProxyTarget;
+use https::webhook::{Loopback, Services};
 
 /// Where the calls to a Service go.
 enum ServiceBackend {
@@ -21,10 +21,6 @@ enum ServiceBackend {
 }
 
 impl Services for Catalog {
-    fn address(&self, namespace: &str, name: &str, port: u16) -> Result<String, String> {
-        Ok(self.addresses(namespace, name, port)?.into_iter().next().unwrap_or_default())
-    }
-
     fn addresses(&self, namespace: &str, name: &str, port: u16) -> Result<Vec<String>, String> {
         match self.resolve_service(namespace, name, port)? {
             ServiceBackend::Addresses(addresses) => Ok(addresses),
@@ -71,7 +67,7 @@ impl Services for Catalog {
     fn has_simulated_pod(&self, namespace: &str, name: &str, port: u16) -> bool {
         // Callers may skip a webhook if this returns true, which is allowed only while
         // `--simulate-nodes` is set.
-        self.modes.simulates
+        self.options.simulates
             && matches!(self.resolve_service(namespace, name, port), Ok(ServiceBackend::Simulated))
     }
 }
@@ -97,7 +93,7 @@ impl Catalog {
 
         let is_simulated = self.is_simulated();
         let is_real = |address: &SocketAddr| {
-            !(is_simulated && kinds::internal::is_simulated_address(address.ip()))
+            !(is_simulated && kinds::simulated_addresses::is_simulated_address(address.ip()))
         };
         let mut ready = ready_addresses(&slices(&served, namespace, name), port_name);
         if !ready.iter().any(is_real) {

@@ -6,16 +6,16 @@
 
 use std::sync::Arc;
 
+use api::meta::GroupVersionKind;
 use api::status::Status;
+use crds::definition::version_order;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use storage::cache::Freshness;
 
 use crate::catalog::{Catalog, REVIEW_GROUPS, Served};
-use crate::internal::{is_damaged, is_disabled, is_group_disabled};
 use crate::objects::ObjectStore;
-use crate::resources::custom::version_order;
-use crate::resources::{GroupVersionKind, Resource};
+use crate::resources::{Resource, is_disabled, is_group_disabled};
 
 const GROUP: &str = "apiregistration.k8s.io";
 const PLURAL: &str = "apiservices";
@@ -49,13 +49,6 @@ pub trait AggregatedKindLookup: std::fmt::Debug + Send + Sync {
     /// Finds the resource of a kind on the server behind an APIService; `None` while that server is
     /// unavailable.
     fn mapping(&self, api_service: &str, is_kind: &dyn Fn(&str) -> bool) -> Option<KindMapping>;
-}
-
-/// Lets [`mapping`] find the kinds of aggregated API servers.
-#[must_use]
-pub fn with_discovery(mut catalog: Catalog, discovery: Arc<dyn AggregatedKindLookup>) -> Catalog {
-    catalog.discovery = Some(discovery);
-    catalog
 }
 
 #[derive(Deserialize)]
@@ -104,7 +97,7 @@ pub fn locate<'a>(served: &'a Served, api_version: &str, kind: &str) -> KindLoca
     }
     let is_in_doubt = || {
         let stored = served.stores.peek(GROUP, PLURAL, "", &format!("{version}.{group}"));
-        stored.is_some_and(|stored| is_damaged(&stored.object))
+        stored.is_some_and(|stored| stored.object.is_damaged())
     };
     let resource = served.resources.of_kind(api_version, kind);
     let resource = resource.filter(|resource| resource.is_typed() || !is_in_doubt());
@@ -147,7 +140,7 @@ pub fn mapping(catalog: &Catalog, api_version: &str, kind: &str) -> Option<KindM
     let is_kind = |listed: &str| is_spelling_of(kind, listed);
     let served = catalog.peek();
     if let Some(name) = api_service_of(&served, group, version) {
-        return catalog.discovery.as_ref()?.mapping(&name, &is_kind);
+        return catalog.options.discovery.as_ref()?.mapping(&name, &is_kind);
     }
     let found = served
         .resources

@@ -4,7 +4,7 @@
 
 use api::json::Fields as _;
 use features::{Change, Features, Gate};
-use kinds::internal::Traits;
+use kinds::traits::Traits;
 use patch::fieldset::{FieldSet, Path};
 use serde_json::{Value, json};
 
@@ -155,7 +155,7 @@ impl Subresource {
         object: &mut Value,
         live: &Value,
     ) {
-        let traits = resource.strategy.traits();
+        let traits = resource.traits;
         if self.takes == WrittenPart::Resources {
             resource.drop_empty(object);
         }
@@ -200,7 +200,7 @@ impl Subresource {
     pub(crate) fn checks_deletion_time(self, resource: &Resource) -> bool {
         // APIService is a special case: its status update resets ownerReferences, but keeps the
         // deletionTimestamp from the request.
-        self.metadata(&resource.strategy.traits()).contains(&"ownerReferences")
+        self.metadata(&resource.traits).contains(&"ownerReferences")
             || (self.is_status() && resource.is_typed() && resource.kind.kind == "APIService")
     }
 
@@ -256,7 +256,7 @@ impl Subresource {
             {
                 field_set(&["spec"])
             }
-            ResetFields::SpecAndOtherMetadata => match self.metadata(&resource.strategy.traits()) {
+            ResetFields::SpecAndOtherMetadata => match self.metadata(&resource.traits) {
                 [] => patch::managed::reset_on_status(),
                 taken => status_reset_fields(taken),
             },
@@ -359,7 +359,6 @@ mod tests {
         assert_eq!(Subresource::find("status"), Some(Subresource::STATUS));
         assert_eq!(Subresource::find("approval"), Some(Subresource::APPROVAL));
         assert_eq!(Subresource::find("exec"), None);
-        // Users of the public API match on these constants, so this must keep compiling.
         assert!(matches!(Subresource::find("finalize"), Some(Subresource::FINALIZE)));
     }
 }

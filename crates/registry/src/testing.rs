@@ -14,17 +14,16 @@ use parking_lot::Mutex;
 use serde_json::Value;
 use storage::Backend;
 use storage::memory::Memory;
-use validation::flowcontrol::Gates;
 use validation::lifecycle::Silent;
 
 use crate::admission::{Chain, Recorder};
-use crate::catalog::Catalog;
+use crate::catalog::{Catalog, CatalogOptions};
 use crate::documents::AboutServer;
 use crate::hooks::Hooks;
 use crate::objects::{ObjectStore, metadata};
 use crate::options::DeleteOptions;
 use crate::resources::Resources;
-use crate::write::{Deleted, Deleter, Deletion, UpdatedObject, WriteContext};
+use crate::write::{Deleted, Deleter, Deletion, LabelSource, UpdatedObject, WriteContext};
 use crate::{Registry, RuntimeConfig, Subresource};
 
 /// The constant time that the clock of every [`TestCluster`] shows.
@@ -66,17 +65,19 @@ pub struct TestCluster {
 impl TestCluster {
     /// Starts without plugins and hooks.
     pub async fn start() -> Self {
-        Self::on(Arc::new(Memory::new())).await
+        Self::on(Arc::new(Memory::default())).await
     }
 
     pub(crate) async fn on(backend: Arc<dyn Backend>) -> Self {
-        let resources = Resources::for_features(Features::default(), &RuntimeConfig::default());
-        let catalog = Catalog::open(&backend, resources, AboutServer::default()).await.unwrap();
+        let resources = Resources::built_in(Features::default(), &RuntimeConfig::default());
+        let catalog =
+            Catalog::open(&backend, resources, AboutServer::default(), CatalogOptions::default())
+                .await
+                .unwrap();
         let registry = Registry {
             catalog: Arc::new(catalog),
             clock: Arc::new(FixedClock),
             authorizer: Arc::new(AlwaysDeny),
-            gates: Gates::default(),
             validation_observer: Arc::new(Silent),
             admission: Chain::default(),
             hooks: Hooks::default(),
@@ -119,7 +120,7 @@ impl TestCluster {
         let write = WriteContext { name: "", ..self.context(&store, object, Subresource::NONE) };
         let (decoded, unknown_fields) = write.decode(object.clone()).unwrap();
         assert_eq!(unknown_fields, [""; 0]);
-        Ok(Box::pin(write.create(decoded)).await?.value(&store.resource))
+        Ok(Box::pin(write.create(decoded, LabelSource::Defaulted)).await?.value(&store.resource))
     }
 
     /// Replaces an object or one of its subresources.
@@ -144,6 +145,6 @@ impl TestCluster {
         });
         let deletion =
             Deletion { registry: &self.registry, resource: &store.resource, store: &store };
-        deletion.delete_for(&key, name, options, deleter).await
+        deletion.delete(&key, name, options, deleter).await
     }
 }

@@ -80,6 +80,14 @@ pub struct FaultSpec {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[k8s(validate(optional, unionMember))]
     pub watch: Option<Watch>,
+    /// Only requests for objects of these names match. As in RBAC, a create has no name, and a list
+    /// or watch has one if it selects `metadata.name`.
+    #[serde(
+        skip_serializing_if = "Vec::is_empty",
+        deserialize_with = "api::decode::null_as_empty"
+    )]
+    #[k8s(list_type = "atomic", validate(optional, maxItems = 32))]
+    pub resource_names: Vec<String>,
 }
 
 /// An error response. A 429 is flow control's own; other codes are a Status.

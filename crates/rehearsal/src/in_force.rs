@@ -13,7 +13,6 @@ use tokio_util::task::AbortOnDropHandle;
 
 use crate::fault::{FaultSpec, FaultStatus};
 use crate::ledger::FaultLedger;
-use crate::names::Names;
 use crate::{Effect, occupancy, resource, response};
 
 /// How many requests one Fault may hold or delay at a time.
@@ -92,10 +91,9 @@ impl ActiveFault {
         }
     }
 
-    pub(crate) fn set_spec(&mut self, spec: FaultSpec, names: Names) {
+    pub(crate) fn set_spec(&mut self, spec: FaultSpec) {
         self.released.send_replace(spec.hold.as_ref().and_then(|hold| hold.release).unwrap_or(0));
         self.ledger.spec = spec;
-        self.ledger.names = names;
     }
 
     pub(crate) fn hold(&self) -> HoldGuard {

@@ -1,14 +1,16 @@
-//! Matches and counts requests for one Fault. The caller passes the time.
+//! Matches and counts requests for one Fault, and remembers the versions that it has expired. The
+//! caller passes the time.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use apf::classify::{SubjectMatcher, target_matches};
 use api::time::MicroTime;
 use auth::User;
 use auth::request_info::RequestInfo;
+use storage::Revision;
 
 use crate::fault::{FaultSpec, FaultStatus, MatchedRequest};
-use crate::names::Names;
 
 const REQUESTS_KEPT: usize = 100;
 const URI_BYTES_MAX: usize = 256;
@@ -38,12 +40,21 @@ pub enum Stage {
     Watching,
 }
 
+/// A user's watches of one resource, in any namespace and API version.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct WatchedResource {
+    user: String,
+    group: String,
+    resource: String,
+}
+
 /// A Fault's spec and status.
 #[derive(Debug, Default)]
 pub(crate) struct FaultLedger {
     pub(crate) spec: FaultSpec,
-    pub(crate) names: Names,
     pub(crate) status: FaultStatus,
+    /// The newest resource version that a watch cannot resume from, until its user lists again.
+    expired: BTreeMap<WatchedResource, Revision>,
 }
 
 impl FaultLedger {
@@ -60,15 +71,52 @@ impl FaultLedger {
 
     pub(crate) fn matches(&self, stage: Stage, caller: &Caller) -> bool {
         let user = &caller.user;
-        let target = insight::target(&caller.info);
+        let target = caller.info.flow_control_target();
+        let names = &self.spec.resource_names;
         stage == self.stage()
-            && self.names.admit(&caller.info.name)
-            && caller.user_agent.starts_with(&self.spec.user_agent_prefix)
+            && (names.is_empty() || names.iter().any(|name| *name == caller.info.name))
+            && self.matches_user_agent(caller)
             && self.spec.rules.iter().any(|rule| {
                 let mut subjects = rule.subjects.iter().map(SubjectMatcher::new);
                 target_matches(rule, &target)
                     && subjects.any(|subject| subject.matches(&user.name, &user.groups))
             })
+    }
+
+    fn matches_user_agent(&self, caller: &Caller) -> bool {
+        caller.user_agent.starts_with(&self.spec.user_agent_prefix)
+    }
+
+    /// Notes that the Fault has ended the caller's watch with a 410, at the version `reached`.
+    pub(crate) fn expire(&mut self, caller: &Caller, reached: Revision) {
+        if let Some(watched) = self.watched_resource(caller) {
+            let expired = self.expired.entry(watched).or_insert(reached);
+            *expired = reached.max(*expired);
+        }
+    }
+
+    /// Whether the caller must list again before it can watch from `version`.
+    pub(crate) fn has_expired(&self, caller: &Caller, version: Revision) -> bool {
+        let expired = self.watched_resource(caller).and_then(|watched| self.expired.get(&watched));
+        expired.is_some_and(|expired| version <= *expired)
+    }
+
+    /// Lets the caller watch from any version again. On an idle server, its new list has the very
+    /// version that had expired.
+    pub(crate) fn note_list(&mut self, caller: &Caller) {
+        if let Some(watched) = self.watched_resource(caller) {
+            self.expired.remove(&watched);
+        }
+    }
+
+    /// `None` for another client of the same user, such as the test itself. Its watches go on, and
+    /// its lists do not count.
+    fn watched_resource(&self, caller: &Caller) -> Option<WatchedResource> {
+        self.matches_user_agent(caller).then(|| WatchedResource {
+            user: caller.user.name.clone(),
+            group: caller.info.api_group.clone(),
+            resource: caller.info.resource.clone(),
+        })
     }
 
     /// Counts a request that matches. Returns whether the Fault fires for it.
@@ -120,6 +168,30 @@ mod tests {
         assert!(!matches(Stage::Admission, "b", "/api/v1/pods", "mine/1"));
         assert!(!matches(Stage::Admission, "a", "/api/v1/nodes", "mine/1"));
         assert!(!matches(Stage::Admission, "a", "/api/v1/pods", "other"));
+    }
+
+    #[test]
+    fn a_version_expires_for_one_client_and_one_resource() {
+        let mut ledger = ledger();
+        let client = caller("a", "/api/v1/namespaces/x/events", "mine/1");
+        ledger.expire(&client, Revision(7));
+        ledger.expire(&client, Revision(3));
+
+        for other in [
+            caller("b", "/api/v1/events", "mine/1"),
+            caller("a", "/api/v1/pods", "mine/1"),
+            caller("a", "/apis/events.k8s.io/v1/events", "mine/1"),
+            caller("a", "/api/v1/events", "other"),
+        ] {
+            assert!(!ledger.has_expired(&other, Revision(7)), "{other:?}");
+            ledger.note_list(&other);
+        }
+
+        let in_all_namespaces = caller("a", "/api/v1/events", "mine/1");
+        let expired = [6, 7, 8].map(|at| ledger.has_expired(&in_all_namespaces, Revision(at)));
+        assert_eq!(expired, [true, true, false]);
+        ledger.note_list(&client);
+        assert!(!ledger.has_expired(&client, Revision(7)));
     }
 
     #[test]

@@ -6,7 +6,6 @@ mod access;
 mod fault;
 mod in_force;
 mod ledger;
-mod names;
 mod occupancy;
 mod reach;
 mod resource;

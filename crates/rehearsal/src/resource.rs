@@ -5,8 +5,11 @@ use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use api::json::Fields;
+use api::schema::Described as _;
 use api::time::parse_go_duration;
 use kinds::table::{Column, Table, age_of, cell};
+use kinds::table_choice::TableChoice;
+use kinds::traits::Traits;
 use openapi::resource::{GroupVersion, Resource as Described, Serves, Subresource, Verb};
 use registry::objects::ObjectStore;
 use registry::resources::{Resource, Strategy};
@@ -17,7 +20,7 @@ use validation::flowcontrol::Context;
 use validation::object_meta::{self, Metadata, NameRule};
 use validation::rules::{CustomRules, Request, Validator};
 
-use crate::{FaultSpec, GROUP, VERSION, names, reach};
+use crate::{Fault, FaultSpec, GROUP, VERSION, reach};
 
 const FAULTS_MAX: usize = 100;
 const DELAY_MAX: Duration = Duration::from_secs(600);
@@ -53,7 +56,7 @@ pub fn resource() -> Resource {
 
 #[expect(clippy::expect_used, reason = "every test of this crate builds the resource")]
 pub(crate) fn resource_with_store(stored: FaultStoreCell) -> Resource {
-    let type_def = Arc::new(names::served_type().expect("a Fault is a struct"));
+    let type_def = Arc::clone(Fault::type_def().expect("a Fault is a struct"));
     let validator = Validator::new(&type_def, CustomRules::default()).expect("its tags are valid");
 
     let group_version = GroupVersion::new(GROUP, VERSION);
@@ -85,7 +88,8 @@ pub(crate) fn resource_with_store(stored: FaultStoreCell) -> Resource {
     Resource::built_in(
         &group_version,
         described,
-        &TABLE,
+        TableChoice::Own(&TABLE),
+        Traits::GENERIC,
         Box::new(FaultStrategy { validator, stored }),
     )
 }
@@ -127,7 +131,7 @@ impl Strategy for FaultStrategy {
         self.validate(object, None)
     }
 
-    fn validate_update(&self, object: &Value, old: &Value, _: Context<'_>) -> ErrorList {
+    fn validate_update(&self, _: &str, object: &Value, old: &Value, _: Context<'_>) -> ErrorList {
         let mut errors = self.validate(object, Some(old));
         errors.extend(object_meta::validate_update(&Metadata::of(object), &Metadata::of(old)));
         // The action is immutable, because requests and watches that it already affects cannot be
@@ -221,7 +225,7 @@ mod tests {
         let context = Context { gates: Gates::default(), observer: &Silent };
         let errors = match old {
             None => rules.validate_create(&fault(spec), context),
-            Some(old) => rules.validate_update(&fault(spec), &fault(old), context),
+            Some(old) => rules.validate_update("", &fault(spec), &fault(old), context),
         };
         errors.iter().map(ToString::to_string).collect()
     }

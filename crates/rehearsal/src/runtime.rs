@@ -20,10 +20,9 @@ use storage::memory::Memory;
 use storage::{Backend, Revision};
 use tokio::sync::{Notify, watch};
 
-use crate::fault::{FaultSpec, FaultStatus};
+use crate::fault::{FaultSpec, FaultStatus, WatchEnd};
 use crate::in_force::{ActiveFault, RequestAction};
 use crate::ledger::{Caller, Stage};
-use crate::names::Names;
 use crate::reach::is_exempt_path;
 use crate::resource;
 use crate::watches::{ClaimSlot, OpenWatch, WatchClaim};
@@ -65,6 +64,14 @@ struct RehearsalState {
     read_at: Option<Revision>,
 }
 
+impl RehearsalState {
+    fn note_list(&mut self, caller: &Caller) {
+        for fault in self.faults.values_mut() {
+            fault.ledger.note_list(caller);
+        }
+    }
+}
+
 /// The Faults of a server. They are kept in a separate in-memory store, so they do not survive a
 /// restart, and do not advance the resourceVersions of other objects.
 pub struct Rehearsal {
@@ -87,7 +94,7 @@ impl Rehearsal {
     pub async fn open(clock: Arc<dyn Clock>) -> Result<Opened, storage::Error> {
         let stored = resource::FaultStoreCell::default();
         let resource = Arc::new(resource::resource_with_store(Arc::clone(&stored)));
-        let backend: Arc<dyn Backend> = Arc::new(Memory::with_options(storage::Options::default()));
+        let backend: Arc<dyn Backend> = Arc::new(Memory::default());
         let (_, opener) = Stores::open(&backend, &Resources::default()).await?;
         let store = opener.open(&resource).await?;
         stored.get_or_init(|| Arc::downgrade(&store));
@@ -150,11 +157,19 @@ impl Rehearsal {
         Some(Verdict { fault, effect: Effect::Proceed, after_commit })
     }
 
+    /// Notes that the caller has listed a resource, so that its expired versions are valid again.
+    pub fn note_list(&self, caller: &Caller) {
+        self.state.lock().note_list(caller);
+    }
+
     /// Registers a watch, so that current and future Faults apply to it. Also returns the name of a
     /// Fault that fires at once. Returns `None` if the path is exempt from Faults.
+    ///
+    /// `resumes_from` is `None` for a watch that starts afresh, which counts as a list.
     pub async fn open_watch(
         self: &Arc<Self>,
         caller: Caller,
+        resumes_from: Option<Revision>,
     ) -> Option<(OpenWatch, Option<String>)> {
         if is_exempt_path(&caller.info.path) {
             return None;
@@ -163,7 +178,12 @@ impl Rehearsal {
         let (number, fired) = {
             let state = &mut *self.state.lock();
             self.read_store(state);
-            let fired = self.claim(state.faults.iter_mut(), &caller, &slot);
+            if resumes_from.is_none() {
+                state.note_list(&caller);
+            }
+            let fired = resumes_from
+                .and_then(|version| self.claim_if_expired(state, &caller, version, &slot))
+                .or_else(|| self.claim(state.faults.iter_mut(), &caller, &slot));
             state.opened += 1;
             state.watches.insert(state.opened, (caller, slot.clone()));
             (state.opened, fired)
@@ -175,6 +195,18 @@ impl Rehearsal {
 
     pub(crate) fn forget_watch(&self, number: u64) {
         self.state.lock().watches.remove(&number);
+    }
+
+    /// Forgets a watch that a Fault ends at the version `reached`.
+    pub(crate) fn end_watch(&self, number: u64, reached: Revision) {
+        let state = &mut *self.state.lock();
+        if let Some((caller, slot)) = state.watches.remove(&number)
+            && let Some(claim) = slot.send_replace(None)
+            && claim.end == WatchEnd::Expired
+            && let Some(fault) = state.faults.values_mut().find(|fault| fault.owns(&claim.held))
+        {
+            fault.ledger.expire(&caller, reached);
+        }
     }
 
     /// Returns whether any Fault matched, and the first one that fired. Later Faults do not count
@@ -209,6 +241,25 @@ impl Rehearsal {
         Some(name.clone())
     }
 
+    /// Ends the watch with a 410 if a Fault has expired its version, and returns that Fault's name.
+    fn claim_if_expired(
+        &self,
+        state: &mut RehearsalState,
+        caller: &Caller,
+        version: Revision,
+        slot: &ClaimSlot,
+    ) -> Option<String> {
+        let (name, fault) =
+            state.faults.iter_mut().find(|(_, fault)| fault.ledger.has_expired(caller, version))?;
+        // The status shows the attempt, but `times` does not decide it.
+        if fault.ledger.matches(Stage::Watching, caller) {
+            fault.ledger.count(caller, MicroTime::from_system_time(self.clock.now()));
+        }
+        let claim = WatchClaim { events_left: 0, end: WatchEnd::Expired, held: fault.hold() };
+        slot.send_replace(Some(claim));
+        Some(name.clone())
+    }
+
     fn read_store(&self, state: &mut RehearsalState) {
         let revision = Some(self.store.cache.progress());
         if std::mem::replace(&mut state.read_at, revision) == revision {
@@ -221,8 +272,7 @@ impl Rehearsal {
             let name = entry.object.metadata.name.to_string();
             let uid = entry.object.metadata.uid.to_string();
             let spec = &entry.object.value(&self.store.resource)["spec"];
-            let (Ok(spec), Ok(names)) = (FaultSpec::deserialize(spec), Names::deserialize(spec))
-            else {
+            let Ok(spec) = FaultSpec::deserialize(spec) else {
                 continue;
             };
 
@@ -237,7 +287,7 @@ impl Rehearsal {
                     Arc::clone(&self.changed),
                 )
             });
-            fault.set_spec(spec, names);
+            fault.set_spec(spec);
             state.faults.insert(name, fault);
         }
 

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use storage::Revision;
 use tokio::sync::watch;
 
 use crate::fault::WatchEnd;
@@ -61,10 +62,10 @@ impl OpenWatch {
         });
     }
 
-    /// Notes in the Fault's status that the watch ends now.
-    pub async fn end(&mut self) {
-        self.rehearsal.forget_watch(self.number);
-        drop(self.slot.send_replace(None));
+    /// Notes in the Fault's status that the watch ends now. `reached` is the version from which its
+    /// client would resume.
+    pub async fn end(&mut self, reached: Revision) {
+        self.rehearsal.end_watch(self.number, reached);
         self.rehearsal.publish().await;
     }
 }

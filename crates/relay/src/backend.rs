@@ -8,7 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use http::header::{CONTENT_LENGTH, HOST, TRANSFER_ENCODING};
 use http::{HeaderValue, Method, Request, Response, StatusCode, Version};
-use https::internal::call_within;
+use https::own_task::call_within;
 use hyper::body::{Body, Incoming};
 use hyper::client::conn::http1;
 use hyper_util::rt::TokioIo;
@@ -138,7 +138,7 @@ impl Backend {
     }
 
     async fn connect(&self) -> Result<Box<dyn Transport>, Error> {
-        let found = https::internal::NODES.lookup(&self.host, self.port).await;
+        let found = https::names::NODES.lookup(&self.host, self.port).await;
         let socket = self.connect_to(&found).await?;
         let Some(Tls { config, name }) = &self.tls else { return Ok(Box::new(socket)) };
         let name =

@@ -6,23 +6,21 @@
 //! reach the backend only through a `Switched`, which holds the backend connection only if the
 //! backend has answered with 101.
 
-mod backend;
-mod channels;
-mod error;
-mod headers;
-#[doc(hidden)]
-pub mod internal;
+pub mod backend;
+pub mod channels;
+pub mod error;
+pub mod headers;
 mod links;
-mod messages;
+pub mod messages;
 mod outcome;
-mod proxy;
-mod socket;
+pub mod proxy;
+pub mod socket;
 mod source;
-mod spdy;
+pub mod spdy;
 mod splice;
-mod target;
+pub mod target;
 mod tunnel;
-mod upgrade;
+pub mod upgrade;
 mod web_socket;
 
 /// How much a stream reads at once, in each direction. Together with its frame headers, a chunk

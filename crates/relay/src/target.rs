@@ -1,6 +1,6 @@
 //! Writes paths and queries as Go does.
 
-use https::internal::{ESCAPED_IN_PATH, RESERVED};
+use https::escapes::{ESCAPED_IN_PATH, RESERVED};
 use percent_encoding::utf8_percent_encode;
 
 /// Escapes a decoded path.

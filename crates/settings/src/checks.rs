@@ -4,13 +4,12 @@
 use std::path::Path;
 
 use api::json::Fields as _;
-use controllers::internal::may_be_endpoint;
+use controllers::system_objects::may_be_endpoint;
 use features::Gate;
-use features::internal::{remaining_effect, unmet_dependencies};
 use http::{HeaderValue, Uri};
 use registry::resources::Resources;
 
-use crate::config::{Config, IssuerFlags, Settings};
+use crate::config::{IssuerFlags, Settings};
 use crate::files;
 use crate::flags;
 
@@ -18,7 +17,7 @@ use crate::flags;
 /// that are ignored or that kube-apiserver reads differently.
 pub fn check_flags(settings: &Settings) -> Result<(), String> {
     check_without_effect(settings)?;
-    check_gates(&settings.config)?;
+    check_gates(settings)?;
     check_address_family(settings)?;
     strict_transport_security(settings)?;
     check_jwks_uri(settings)?;
@@ -34,7 +33,7 @@ pub fn check_flags(settings: &Settings) -> Result<(), String> {
 /// Warns about a comma in `--oidc-required-claim`. It is not an error, because released versions
 /// accept a comma-separated list.
 fn warn_of_split_claim(settings: &Settings) {
-    if settings.splits_required_claim {
+    if settings.authentication.splits_required_claim {
         tracing::warn!(
             "--oidc-required-claim is split at commas here but not by kube-apiserver, which would \
              accept other tokens; repeat the flag for each claim"
@@ -44,10 +43,10 @@ fn warn_of_split_claim(settings: &Settings) {
 
 /// Rejects unsupported flags that must not be ignored, and warns about the flags that are ignored.
 fn check_without_effect(settings: &Settings) -> Result<(), String> {
-    for flag in &settings.config.without_effect {
+    for flag in &settings.without_effect {
         match cause(flag, settings) {
             Some(cause) => return Err(format!("--{flag}: {cause}")),
-            None if settings.etcd_stub.as_ref().is_some_and(|stub| stub.keeps_objects)
+            None if settings.storage.etcd_stub.as_ref().is_some_and(|stub| stub.keeps_objects)
                 && matches!(*flag, "etcd-servers" | "etcd-prefix") => {}
             None if *flag == "min-compatibility-version" => {
                 tracing::warn!(
@@ -67,17 +66,14 @@ fn check_without_effect(settings: &Settings) -> Result<(), String> {
 /// The unsupported flag for which [`check_flags`] fails, if there is one.
 #[must_use]
 pub fn refused_flag(settings: &Settings) -> Option<&'static str> {
-    settings.config.without_effect.iter().copied().find(|flag| cause(flag, settings).is_some())
+    settings.without_effect.iter().copied().find(|flag| cause(flag, settings).is_some())
 }
 
-/// Returns why a flag in `Config::without_effect` fails startup, or `None` if it can be ignored.
+/// Returns why a flag in `Settings::without_effect` fails startup, or `None` if it can be ignored.
 /// Startup fails for flags that are unsafe to ignore, such as those that control access, auditing
 /// or where traffic goes.
 pub fn cause(flag: &str, settings: &Settings) -> Option<&'static str> {
     Some(match flag {
-        _ if flags::restricts(flag) => {
-            "a Config cannot hold it; start the server with apiserver::cli::main or TestServer"
-        }
         "authorization-policy-file" => "the authorization mode ABAC is not supported",
         "authorization-webhook-config-file" => "it needs the mode Webhook in --authorization-mode",
         "egress-selector-config-file"
@@ -87,7 +83,7 @@ pub fn cause(flag: &str, settings: &Settings) -> Option<&'static str> {
              proxyProtocol in it Direct"
         }
         "encryption-provider-config-automatic-reload" => "it needs --encryption-provider-config",
-        "etcd-servers-overrides" if settings.config.etcd.is_some() => {
+        "etcd-servers-overrides" if settings.storage.etcd().is_some() => {
             "storing resources in another etcd is not supported"
         }
         "kubernetes-service-node-port" => "a node port for the Service kubernetes is not supported",
@@ -101,9 +97,9 @@ pub fn cause(flag: &str, settings: &Settings) -> Option<&'static str> {
 
 /// Warns about combinations of settings with which kube-apiserver would not start. They are not
 /// errors, because released versions accept them.
-pub fn warn_of_unmet_dependencies(config: &Config) {
-    if config.priority_and_fairness
-        && !config.runtime_config.serves(api::flowcontrol::GROUP, "v1", true)
+pub fn warn_of_unmet_dependencies(settings: &Settings) {
+    if settings.generic.priority_and_fairness
+        && !settings.generic.runtime_config.serves(api::flowcontrol::GROUP, "v1", true)
     {
         tracing::warn!(
             "kube-apiserver would not start: --runtime-config disables flowcontrol.apiserver.k8s.io/v1, \
@@ -111,13 +107,14 @@ pub fn warn_of_unmet_dependencies(config: &Config) {
         );
     }
 
-    if !config.runtime_config.serves("", "v1", true) {
+    if !settings.generic.runtime_config.serves("", "v1", true) {
         tracing::warn!(
             "kube-apiserver would not start: --runtime-config disables the core group; add api/v1=true"
         );
     }
 
-    let uid_headers = config.front_proxy.as_ref().map(|flags| &flags.proxy.uid_headers);
+    let uid_headers =
+        settings.authentication.front_proxy.as_ref().map(|flags| &flags.proxy.uid_headers);
     let is_standard = |header: &String| header.eq_ignore_ascii_case("X-Remote-Uid");
     if uid_headers.is_some_and(|headers| !headers.is_empty() && !headers.iter().any(is_standard)) {
         tracing::warn!(
@@ -125,21 +122,21 @@ pub fn warn_of_unmet_dependencies(config: &Config) {
         );
     }
 
-    for (gate, needed) in unmet_dependencies(config.features()) {
+    for (gate, needed) in settings.features.unmet_dependencies() {
         tracing::warn!(
             "kube-apiserver would not start: the feature gate {gate} is on and needs {needed}, which is off"
         );
     }
 
-    warn_of_unserved_mutating_policies(config);
+    warn_of_unserved_mutating_policies(settings);
 }
 
 /// Warns if the MutatingAdmissionPolicy plugin is enabled but its API version is not served. In
 /// kube-apiserver, the plugin would wait forever for its list of policies.
-fn warn_of_unserved_mutating_policies(config: &Config) {
+fn warn_of_unserved_mutating_policies(settings: &Settings) {
     const GROUP: &str = "admissionregistration.k8s.io";
-    let features = config.features();
-    let enabled = &config.runtime_config;
+    let features = settings.features;
+    let enabled = &settings.generic.runtime_config;
     let version = match features.release() {
         release if release.includes("1.36") => "v1",
         release if release.includes("1.34") => "v1beta1",
@@ -147,12 +144,12 @@ fn warn_of_unserved_mutating_policies(config: &Config) {
     };
 
     let is_enabled_by_name = || {
-        let resources = Resources::for_features(features, enabled);
+        let resources = Resources::built_in(features, enabled);
         resources.find(GROUP, version, "mutatingadmissionpolicies").is_some()
     };
 
     if features.on(Gate::MutatingAdmissionPolicy)
-        && config.admission.plugins.has("MutatingAdmissionPolicy")
+        && settings.admission.options.plugins.has("MutatingAdmissionPolicy")
         && !enabled.serves(GROUP, version, version == "v1")
         && !is_enabled_by_name()
     {
@@ -174,22 +171,25 @@ fn is_direct(path: &Path) -> bool {
 
 /// Checks that this server supports the given `--feature-gates` and `--runtime-config`, and rejects
 /// flags whose feature gate is off.
-fn check_gates(config: &Config) -> Result<(), String> {
-    let features = config.features();
+fn check_gates(settings: &Settings) -> Result<(), String> {
+    let features = settings.features;
     for gate in features.without_effect().map_err(|error| error.to_string())? {
-        tracing::warn!("the feature gate {gate} is set and {}", remaining_effect(gate));
+        tracing::warn!("the feature gate {gate} is set and {}", gate.remaining_effect());
     }
-    if let Some(key) = config.runtime_config.unsupported() {
+    if let Some(key) = settings.generic.runtime_config.unsupported() {
         return Err(format!("--runtime-config {key}=false: it cannot be disabled here"));
     }
 
-    let has_uid_headers =
-        config.front_proxy.as_ref().is_some_and(|flags| !flags.proxy.uid_headers.is_empty());
+    let has_uid_headers = settings
+        .authentication
+        .front_proxy
+        .as_ref()
+        .is_some_and(|flags| !flags.proxy.uid_headers.is_empty());
     for (flag, is_set, gate) in [
         ("requestheader-uid-headers", has_uid_headers, Gate::RemoteRequestHeaderUID),
         (
             "authentication-config",
-            matches!(config.issuers, IssuerFlags::File(_)),
+            matches!(settings.authentication.issuers, IssuerFlags::File(_)),
             Gate::StructuredAuthenticationConfiguration,
         ),
     ] {
@@ -204,11 +204,12 @@ fn check_gates(config: &Config) -> Result<(), String> {
 /// because pods could not reach the server through the Service `kubernetes`. An address that never
 /// becomes an endpoint, such as a loopback address, is accepted.
 fn check_address_family(settings: &Settings) -> Result<(), String> {
-    let config = &settings.config;
-    let bound = settings.cluster_mode.is_some().then_some(config.bind_address);
-    let address = config.advertise_address.or(bound).map(|address| address.to_canonical());
-    let address = address.filter(|address| settings.keeps_endpoints && may_be_endpoint(address));
-    match address.zip(config.service_networks.first()) {
+    let bound = settings.cluster_mode.is_some().then_some(settings.serving.bind_address);
+    let address =
+        settings.generic.advertise_address.or(bound).map(|address| address.to_canonical());
+    let address =
+        address.filter(|address| settings.generic.keeps_endpoints && may_be_endpoint(address));
+    match address.zip(settings.generic.service_networks.first()) {
         Some((address, network)) if address.is_ipv4() != network.first().is_ipv4() => Err(format!(
             "service IP family \"{network}\" must match public address family \"{address}\": \
              change --advertise-address or the first --service-cluster-ip-range"
@@ -220,7 +221,7 @@ fn check_address_family(settings: &Settings) -> Result<(), String> {
 /// Validates the directives and builds the `Strict-Transport-Security` header; `None` if there are
 /// no directives.
 pub fn strict_transport_security(settings: &Settings) -> Result<Option<HeaderValue>, String> {
-    let directives = &settings.strict_transport_security;
+    let directives = &settings.serving.strict_transport_security;
     let is_known = |directive: &String| {
         ["includeSubDomains", "preload"].contains(&&**directive)
             || directive.starts_with("max-age=")
@@ -237,7 +238,7 @@ pub fn strict_transport_security(settings: &Settings) -> Result<Option<HeaderVal
 
 /// Validates `--service-account-jwks-uri`.
 fn check_jwks_uri(settings: &Settings) -> Result<(), String> {
-    match settings.jwks_uri.as_deref() {
+    match settings.authentication.jwks_uri.as_deref() {
         Some(uri) if !uri.parse().is_ok_and(|uri: Uri| uri.scheme_str() == Some("https")) => {
             Err(format!("service-account-jwks-uri requires https scheme, parsed as: {uri}"))
         }

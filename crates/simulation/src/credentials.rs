@@ -8,8 +8,9 @@ use api::json::Fields;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
-use crate::object::Resource;
-use crate::{ReconcilePass, Verb, conditions, time};
+use crate::cluster::object::Resource;
+use crate::reconcile::conditions;
+use crate::{ReconcilePass, Verb, time};
 
 /// The type of the only Secrets that the simulation reads.
 pub const TOKEN_TYPE: &str = "kubernetes.io/service-account-token";

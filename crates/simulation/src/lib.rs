@@ -6,90 +6,39 @@
 //! it runs the same controller on that object again. A plan has a size limit, so a large change
 //! takes several plans.
 
-mod address;
-mod affected;
-mod allocatable;
-mod autoscaler;
-mod bounds;
-mod budget;
-mod census;
 mod cluster;
-mod conditions;
-mod container_events;
-mod container_id;
-mod container_stage;
-mod container_status;
-mod content;
-mod credentials;
-mod cron_job;
-mod csi;
-mod daemon_set;
-mod deployment;
-mod devices;
-mod disks;
-mod disruption;
-mod ephemeral;
-mod event;
-mod eviction;
-mod expected;
-mod failed_pull;
-mod generation;
-mod glob;
-#[doc(hidden)]
-pub mod internal;
-mod job;
+pub mod credentials;
 mod kubelet;
-mod labels;
-mod local_path;
-mod members;
-mod mounts;
-mod new_image;
-mod node;
-mod node_features;
-mod object;
-mod outage;
-mod owner;
-mod peers;
-mod placement;
-mod plan;
-mod pod_group;
-mod reclaim;
-mod references;
-mod replica_set;
-mod repulsion;
-mod resize;
-mod revisions;
-mod rules;
-mod run;
-mod scheduler;
-mod service;
-mod state;
-mod stateful_set;
-mod summary;
-mod term;
+mod network;
+mod nodes;
+pub mod reconcile;
+pub mod scheduler;
+pub mod steering;
 #[cfg(test)]
 mod tests;
 mod time;
-mod timetable;
-mod tolerations;
-mod verbs;
-mod verdicts;
-mod volume;
-mod waiting;
-mod zone;
+pub mod volumes;
+mod workloads;
 
-use self::budget::WriteBudget;
-pub use self::cluster::Cluster;
-pub use self::event::Event;
-pub use self::node::{NODES_MAX, new_node};
-use self::object::Object;
-pub use self::object::{Id, Resource};
-use self::plan::ReconcilePass;
-pub use self::plan::{Failure, Plan, Verb, Write};
-pub use self::state::LOG_ANNOTATION;
+use self::cluster::object::Object;
+pub use self::cluster::object::{Id, Resource};
+pub use self::cluster::{
+    Affected, Cluster, ClusterOptions, ReferenceKind, References, Source, readers_of,
+};
+use self::network::service;
+pub use self::nodes::node::{NODES_MAX, new_node};
+use self::nodes::{eviction, node, outage};
+use self::reconcile::budget::WriteBudget;
+pub use self::reconcile::event::Event;
+use self::reconcile::plan::ReconcilePass;
+pub use self::reconcile::plan::{Failure, Plan, Verb, Write};
+pub use self::steering::state::LOG_ANNOTATION;
 pub use self::time::{Millis, backoff};
-pub use self::volume::new_storage_class;
-pub use kinds::internal::is_simulated_address;
+pub use self::volumes::volume::new_storage_class;
+use self::volumes::{ephemeral, reclaim, volume};
+use self::workloads::{
+    autoscaler, cron_job, daemon_set, deployment, disruption, job, replica_set, stateful_set,
+};
 
 /// The program that does a controller's work in a real cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -178,16 +127,9 @@ pub static CONTROLLERS: &[Controller] = controllers! {
 };
 
 impl Controller {
-    /// Reconciles one object, and returns the writes to send. If the server rejected a write of the
-    /// previous plan, pass that error as `failure`.
-    #[must_use]
-    pub fn plan(&self, cluster: &Cluster, id: &Id, now: Millis, failure: Option<&Failure>) -> Plan {
-        self.plan_with_create_limit(cluster, id, now, failure, None, usize::MAX)
-    }
-
-    /// Like [`Self::plan`], but stops creating objects after `allowance` size units. `deadline` is
-    /// carried over from the previous plan.
-    fn plan_with_create_limit(
+    /// Reconciles one object, and returns the writes to send. `failure` and `deadline` come from
+    /// the previous plan. It stops creating objects after `allowance` size units.
+    fn plan(
         &self,
         cluster: &Cluster,
         id: &Id,

@@ -1,7 +1,7 @@
 //! The program's output when it exits without serving.
 
+use api::quote::go_quote;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
-use validation::text::go_quote;
 
 /// How the program ends without serving.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -14,13 +14,11 @@ pub enum Exit {
 
 impl Exit {
     /// A failure with one `Error:` line for each error.
-    #[doc(hidden)]
     pub fn failure(errors: impl IntoIterator<Item = String>) -> Self {
         Self::Failure(errors.into_iter().map(|error| format!("Error: {error}\n")).collect())
     }
 
     /// Converts a clap error or help request.
-    #[doc(hidden)]
     pub fn from_parser(error: &clap::Error) -> Self {
         match error.kind() {
             ErrorKind::DisplayHelp => Self::Success(without_trailing_blanks(&error.to_string())),
@@ -37,6 +35,10 @@ pub fn describe(error: &clap::Error) -> String {
     let message = match error.kind() {
         ErrorKind::UnknownArgument | ErrorKind::InvalidSubcommand => unknown(argument),
         ErrorKind::InvalidValue if !has_value => format!("flag needs an argument: {argument}"),
+        ErrorKind::MissingRequiredArgument => {
+            let missing = error.get(ContextKind::InvalidArg).map(ToString::to_string);
+            format!("missing required arguments: {}", missing.unwrap_or_default())
+        }
         _ => {
             let text = error.to_string();
             text.lines().next().unwrap_or_default().trim_start_matches("error: ").to_owned()

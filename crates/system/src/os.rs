@@ -21,7 +21,7 @@ use rustix::process::{
 use rustix::termios::{LocalModes, tcgetattr, tcgetpgrp};
 
 /// The signal for a write past the limit on file sizes.
-pub const SIGXFSZ: i32 = Signal::XFSZ.as_raw();
+pub(crate) const SIGXFSZ: i32 = Signal::XFSZ.as_raw();
 
 /// macOS reports no hard limit on open files, but may reject a soft one above `OPEN_MAX`.
 const MACOS_OPEN_MAX: u64 = 10_240;
@@ -35,7 +35,7 @@ pub const PIPE_BYTES: usize = if cfg!(target_os = "linux") { 4096 } else { 512 }
 
 /// Waits up to `within` until a write would not block, and returns whether that is so. The write
 /// may still fail.
-pub fn becomes_writable(file: &impl AsFd, within: Duration) -> bool {
+pub(crate) fn becomes_writable(file: &impl AsFd, within: Duration) -> bool {
     let timeout = Timespec::try_from(within).unwrap_or_default();
     poll(&mut [PollFd::new(file, PollFlags::OUT)], Some(&timeout)) != Ok(0)
 }

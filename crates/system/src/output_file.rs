@@ -1,12 +1,15 @@
 //! Writes an output file that a flag names. If the path is a link, device or pipe, it stays one.
 
-use std::fs::{self, File, Metadata, Permissions};
+use std::fs::{self, DirBuilder, File, Metadata, Permissions};
 use std::io::{self, Write as _};
 use std::os::fd::AsFd as _;
-use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _, fchown};
+use std::os::unix::fs::{
+    DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _, fchown,
+};
 use std::path::Path;
 
-/// Writes a file with the given mode, and creates its parent directories.
+/// Writes a file with the given mode, and creates its parent directories, which other users cannot
+/// write.
 ///
 /// A regular file is replaced atomically, so that readers never see a partial file. A link, a
 /// device or a pipe is written in place, and so is a file that cannot be replaced, such as a
@@ -14,7 +17,7 @@ use std::path::Path;
 pub fn write(path: &Path, content: &[u8], mode: u32) -> io::Result<()> {
     let directory = path.parent().filter(|parent| !parent.as_os_str().is_empty());
     let directory = directory.unwrap_or_else(|| Path::new("."));
-    fs::create_dir_all(directory)?;
+    DirBuilder::new().recursive(true).mode(0o755).create(directory)?;
     let is_plain = |found: Metadata| found.is_file() && found.nlink() == 1 && !is_stdout(&found);
     if fs::symlink_metadata(path).map_or(true, is_plain) {
         match replace(directory, path, content, mode) {
@@ -97,7 +100,8 @@ fn write_in_place(path: &Path, content: &[u8], mode: u32) -> io::Result<()> {
     file.write_all(content)
 }
 
-fn is_stdout(file: &Metadata) -> bool {
+/// Whether the file is this process's standard output.
+pub fn is_stdout(file: &Metadata) -> bool {
     let stdout = io::stdout().as_fd().try_clone_to_owned().and_then(|fd| File::from(fd).metadata());
     stdout.is_ok_and(|stdout| (stdout.dev(), stdout.ino()) == (file.dev(), file.ino()))
 }

@@ -19,6 +19,26 @@ pub struct Shutdown {
     pub immediate: CancellationToken,
 }
 
+impl Shutdown {
+    /// Lets these signals initiate the shutdown too, except those that are ignored, as SIGHUP is
+    /// under `nohup`.
+    ///
+    /// # Errors
+    ///
+    /// The OS error.
+    pub fn initiate_on(&self, signals: impl IntoIterator<Item = i32>) -> io::Result<()> {
+        for number in crate::os::not_ignored(signals) {
+            let mut arrivals = signal(SignalKind::from_raw(number))?;
+            let initiated = self.initiated.clone();
+            tokio::spawn(async move {
+                arrivals.recv().await;
+                initiated.cancel();
+            });
+        }
+        Ok(())
+    }
+}
+
 /// Handles SIGTERM and SIGINT: the first signal starts a graceful shutdown, and the second an
 /// immediate one.
 ///

@@ -1,11 +1,11 @@
-//! Shared timers and blocking work on tokio.
-//!
-//! This crate is only for the other crates of the workspace, and may change in any commit.
+//! Shared timers, back-off and blocking work on tokio.
 
+mod backoff;
 mod ticks;
 
 use tokio::runtime::{Handle, RuntimeFlavor};
 
+pub use self::backoff::Backoff;
 pub use self::ticks::{next_tick, tick_after};
 
 /// Runs `work` on this thread. If `is_long` is set and the runtime is multi-threaded, the thread's

@@ -3,6 +3,7 @@ package clients
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"os"
 	"strconv"
 	"testing"
@@ -11,6 +12,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	clientfeatures "k8s.io/client-go/features"
+	featurestesting "k8s.io/client-go/features/testing"
 	"k8s.io/client-go/informers"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/leaderelection"
@@ -70,6 +73,18 @@ func (r *rehearsal) create(client *kubernetes.Clientset, name string) error {
 	return err
 }
 
+// inform runs the developer's informer of ConfigMaps. The result tells whether it knows a name.
+func (r *rehearsal) inform() func(name string) bool {
+	factory := informers.NewSharedInformerFactoryWithOptions(r.developer, 0, informers.WithNamespace(r.namespace))
+	cached := factory.Core().V1().ConfigMaps().Lister().ConfigMaps(r.namespace)
+	factory.Start(r.t.Context().Done())
+	r.t.Cleanup(factory.Shutdown)
+	return func(name string) bool {
+		_, err := cached.Get(name)
+		return err == nil
+	}
+}
+
 func TestRehearsalOfTooManyRequests(t *testing.T) {
 	rehearse(t, "too-many-requests", func(t *testing.T, r *rehearsal) {
 		r.begin()
@@ -94,14 +109,7 @@ func TestRehearsalOfALostResponse(t *testing.T) {
 func TestRehearsalOfAnExpiredWatch(t *testing.T) {
 	rehearse(t, "expired-watch", func(t *testing.T, r *rehearsal) {
 		must(t, r.create(r.admin, "old"))
-		factory := informers.NewSharedInformerFactoryWithOptions(r.developer, 0, informers.WithNamespace(r.namespace))
-		cached := factory.Core().V1().ConfigMaps().Lister().ConfigMaps(r.namespace)
-		has := func(name string) bool {
-			_, err := cached.Get(name)
-			return err == nil
-		}
-		factory.Start(t.Context().Done())
-		t.Cleanup(factory.Shutdown)
+		has := r.inform()
 		eventually(t, "the first list", func() bool { return has("old") })
 
 		r.begin()
@@ -110,6 +118,30 @@ func TestRehearsalOfAnExpiredWatch(t *testing.T) {
 		eventually(t, "the second list", func() bool { return has("new") && !has("old") })
 		equal(t, "expired watches", r.status().Fired, 1)
 	})
+}
+
+// Nothing is written until the informer is back, so its new list has the version that expired.
+func TestRehearsalOfAnExpiredWatchOnAnIdleServer(t *testing.T) {
+	for _, streaming := range []bool{true, false} {
+		t.Run(fmt.Sprintf("streaming=%t", streaming), func(t *testing.T) {
+			featurestesting.SetFeatureDuringTest(t, clientfeatures.WatchListClient, streaming)
+			rehearse(t, "expired-watch", func(t *testing.T, r *rehearsal) {
+				must(t, r.create(r.admin, "old"))
+				has := r.inform()
+				eventually(t, "the first list", func() bool { return has("old") })
+
+				r.begin()
+				eventually(t, "the second watch", func() bool { return r.status().Matched >= 2 })
+
+				// One after the other, so that a single further list cannot deliver both.
+				for _, name := range []string{"a", "b"} {
+					must(t, r.create(r.admin, name))
+					eventually(t, "the event of "+name, func() bool { return has(name) })
+				}
+				equal(t, "the second watch was served", r.status(), faultStatus{Matched: 2, Fired: 1})
+			})
+		})
+	}
 }
 
 func TestRehearsalOfAStarvedLeaderElection(t *testing.T) {

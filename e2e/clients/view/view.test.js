@@ -169,6 +169,33 @@ test("the numbers equal the dumps while a level is full and markup stays text", 
   assert.deepEqual(complaints, []);
 });
 
+test("the keyboard's focus stays on its level while other levels come and go", async () => {
+  const { page } = await view();
+  const focused = () => page.evaluate("document.activeElement.textContent");
+  const spec = { type: "Limited", limited: { limitResponse: { type: "Reject" } } };
+  const level = JSON.stringify({ apiVersion: FLOW_CONTROL, kind: "PriorityLevelConfiguration", metadata: { name: "a" }, spec });
+  await page.getByRole("button", { name: "global-default" }).focus();
+
+  for (const [verb, state] of [["create", "attached"], ["delete", "detached"]]) {
+    kubectl([verb, "-f", "-"], level);
+    await page.locator('[data-level="a"]').waitFor({ state });
+    assert.equal(await focused(), "global-default");
+  }
+});
+
+test("an explanation is scrolled into the window", async () => {
+  const { page } = await view();
+  const viewport = { width: 1366, height: 640 };
+  await page.setViewportSize(viewport);
+  await page.locator(".findings").waitFor();
+  await page.getByLabel("Pause").check();
+  await page.getByLabel("User").fill("alice");
+  await page.getByLabel("User").press("Enter");
+  const answer = page.getByText("level global-default (nominal seats");
+  const { y, height } = await answer.boundingBox();
+  assert.ok(y >= 0 && y + height <= viewport.height, `the answer spans ${y} to ${y + height}`);
+});
+
 test("a wrong token or Host is refused and a lost program is said", async () => {
   const { child, page, url } = await view();
   await page.locator(".state.live").waitFor();
@@ -197,15 +224,22 @@ test("a lost cluster is said", async () => {
   await firstLine(server);
   const { page } = await view("--kubeconfig", join(data, "kubeconfig"), "--context", "admin");
   await page.locator(".state.live").waitFor();
+  await page.getByLabel("User").fill("alice");
+  await page.getByLabel("User").press("Enter");
+  await page.getByText(/by the FlowSchemas of .* UTC/).waitFor();
+  const opacity = () => page.evaluate("getComputedStyle(document.getElementById('explanation')).opacity");
+  assert.equal(await opacity(), "1");
   server.kill();
   await page.getByText(/The connection to the cluster is lost: .*refused/).first().waitFor();
   await page.locator(".numbers.stale").waitFor();
+  assert.equal(await opacity(), "0.5");
 });
 
 test("the demo overloads a level", async () => {
   const { page } = await view("--demo");
   await page.locator('[data-level="ci"] td.waiting').first().waitFor();
   await page.locator(".findings").getByText("list-without-watch").waitFor();
+  await page.locator(".rejections").getByText("the flow's queues were full").waitFor();
   await page.locator(".faults").getByText("slow-lists").waitFor();
 });
 
@@ -223,7 +257,7 @@ test("a click on a level shows its charts on a small screen, with whole labels a
   await eventually(async () => {
     const { y, height } = await page.locator("#detail").boundingBox();
     assert.ok(y >= 0 && y + height <= viewport.height, `the charts span ${y} to ${y + height}`);
-    assert.match(await page.locator(".about").textContent(), /such as a user, can wait in 4 queues/);
+    assert.match(await page.locator("#detail .about").textContent(), /such as a user, can wait in 4 queues/);
   });
   assert.match(await page.locator(".state").textContent(), /^paused, /);
 

@@ -83,7 +83,7 @@
   source: e2e/cases-kinds/kinds.json
   pattern: '^\w+ Wording \S*: Invalid value: "(object|array|string|integer|number|boolean)": .* => Invalid value: '
 - change: Integer formats of custom resources are checked
-  source: crates/custom/tests/data/objects.jsonl
+  source: crates/crds/tests/data/objects.jsonl
   pattern: '^\w+ (Wording|Causes) .* => .*(Checked value must be of type|must be of type int(32|64))'
 - change: Services and CSIDrivers have more warnings
   source: e2e/cases-kinds/spelling-and-paths.json and rules-of-kinds.json

@@ -43,7 +43,7 @@ impl Round {
 impl Cost {
     /// The median loss of throughput over all rounds, in percent.
     #[must_use]
-    pub fn loss_percent(&self) -> f64 {
+    pub(crate) fn loss_percent(&self) -> f64 {
         median(self.rounds.iter().map(Round::loss).collect())
     }
 }

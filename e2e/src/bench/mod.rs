@@ -23,8 +23,10 @@ use crate::harness::Program;
 
 pub use cost::Cost;
 pub use fan_out::FanOut;
+pub use kind::measure as measure_kind;
 pub use lists::Lists;
 pub use report::Report;
+pub use shapes::{Mode, Shapes};
 
 /// Benchmark settings.
 #[derive(Debug, Clone)]

@@ -27,7 +27,7 @@ pub struct Case {
 impl Case {
     /// Whether a step runs kubectl.
     #[must_use]
-    pub fn needs_kubectl(&self) -> bool {
+    pub(crate) fn needs_kubectl(&self) -> bool {
         self.steps.iter().any(|step| matches!(step.action, Action::Kubectl(_)))
     }
 }

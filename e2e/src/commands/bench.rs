@@ -5,9 +5,10 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
+use e2e::bench::cluster::Comparison;
 use e2e::bench::cluster::{self, Encoding, Size};
 use e2e::bench::{self, Baseline, Plan};
-use e2e::internal::{Comparison, Mode, Shapes};
+use e2e::bench::{Mode, Shapes};
 use e2e::{Error, binary};
 
 use super::print_line;
@@ -190,7 +191,7 @@ pub(crate) struct InsideKubeadm {
 impl InsideKubeadm {
     pub(crate) fn run(self) -> Result<ExitCode, Error> {
         let idle = Duration::from_secs(self.idle_seconds);
-        print_line(&e2e::internal::measure_inside_kubeadm(self.pods, idle)?);
+        print_line(&cluster::measure_inside_kubeadm(self.pods, idle)?);
         Ok(ExitCode::SUCCESS)
     }
 }
@@ -227,7 +228,7 @@ impl Bench {
             plan.connections
         ));
         if let Some(baseline) = &plan.baseline {
-            let version = e2e::internal::etcd_version(&baseline.etcd)?;
+            let version = e2e::harness::etcd_version(&baseline.etcd)?;
             print_line(&format!("etcd {version}"));
             if version.starts_with("3.4.") {
                 print_line(OLD_ETCD);
@@ -280,7 +281,7 @@ impl Part {
             Self::Floor => print_line(&comparison.floor(plan, small)?.to_string()),
             Self::Kind => {
                 let idle = Duration::from_secs(flags.rest_seconds);
-                print_line(&e2e::internal::measure_kind(plan, idle)?);
+                print_line(&bench::measure_kind(plan, idle)?);
             }
             Self::Kubeadm => {
                 let idle = Duration::from_secs(flags.idle_seconds);

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use e2e::internal::conformance::{self, Area, Plan, Progress, Subject, Version};
+use e2e::conformance::{self, Area, Plan, Progress, Subject, Version};
 use e2e::replay::Tool;
 use e2e::{Error, binary};
 

@@ -3,8 +3,8 @@
 use std::path::PathBuf;
 use std::process::ExitCode;
 
+use e2e::crash::RewriteKills;
 use e2e::crash::{self, Plan, Report};
-use e2e::internal::RewriteKills;
 use e2e::{Error, binary};
 
 use super::{print_error, print_line};

@@ -5,9 +5,10 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use e2e::bench::Baseline;
+use e2e::diff::metrics::{self, Observed};
 use e2e::diff::{self, KubeApiserver, Plan, sequences};
-use e2e::internal::metrics::{self, Observed};
-use e2e::internal::{Folder, Oracle, Reviews, diff_applies};
+use e2e::diff::{Oracle, Reviews, diff_applies};
+use e2e::harness::Folder;
 use e2e::{Error, binary};
 
 use super::print_line;

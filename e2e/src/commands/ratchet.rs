@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use e2e::internal::Folder;
+use e2e::harness::Folder;
 use e2e::ratchet::{FILE, Ratchet as List};
 use e2e::replay::{Options, Tool};
 use e2e::suite::{FileOutcome, SUITES};

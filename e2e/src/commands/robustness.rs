@@ -4,8 +4,8 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use e2e::internal::halt_if_interrupted;
-use e2e::internal::robustness::{self, Plan};
+use e2e::harness::halt_if_interrupted;
+use e2e::robustness::{self, Plan};
 use e2e::{Error, binary};
 
 use super::print_line;

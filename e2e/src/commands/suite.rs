@@ -4,7 +4,7 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
 
-use e2e::internal::{Folder, stdout_of};
+use e2e::harness::{Folder, stdout_of};
 use e2e::project::{self, Project};
 use e2e::{Error, binary};
 

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use e2e::internal::Folder;
+use e2e::harness::Folder;
 use e2e::upstream::{self, Claims, Listing, Plan};
 use e2e::{Error, binary};
 

@@ -40,12 +40,8 @@ impl fmt::Display for Version {
 
 /// The absolute path of a file. A bare name is also looked up on the PATH.
 pub(super) fn find_program(path: &Path) -> Option<PathBuf> {
-    let mut candidates = vec![path.to_owned()];
-    if path.components().count() == 1 {
-        let folders = std::env::var_os("PATH").unwrap_or_default();
-        candidates.extend(std::env::split_paths(&folders).map(|folder| folder.join(path)));
-    }
-    std::path::absolute(candidates.into_iter().find(|candidate| candidate.is_file())?).ok()
+    let program = if path.is_file() { path.to_owned() } else { which::which(path).ok()? };
+    std::path::absolute(program).ok()
 }
 
 /// How the server for a case file or a group of scenarios is started.

@@ -25,7 +25,7 @@ impl RewriteStep {
     const ALL: [Self; 2] = [Self::Copy, Self::Cleanup];
 
     fn of(store: &Path) -> Option<Self> {
-        let signs = ["db.rewrite/db", "db.rewrite/tip"];
+        let signs = ["db.rewrite/db", "db.rewrite/conf"];
         Self::ALL.into_iter().find(|step| store.join(signs[*step as usize]).exists())
     }
 }

@@ -16,7 +16,7 @@ mod examples;
 mod explore;
 mod known;
 mod manifests;
-pub(crate) mod metrics;
+pub mod metrics;
 mod mutate;
 pub(crate) mod oracle;
 mod pair;
@@ -34,7 +34,10 @@ pub(crate) mod yaml;
 use std::path::PathBuf;
 use std::time::Duration;
 
+pub use admission::Reviews;
+pub use applies::run as diff_applies;
 pub use compare::Class;
+pub use oracle::Oracle;
 pub use report::{Report, Tally};
 pub use servers::{KubeApiserver, launch, launch_for_sequences};
 

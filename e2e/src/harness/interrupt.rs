@@ -65,7 +65,7 @@ impl Drop for Registration {
 
 /// Runs `hook` after an interrupt, before any process is killed. It must not create or drop a
 /// process or a folder.
-pub fn on_interrupt(hook: impl FnOnce() + Send + 'static) -> Registration {
+pub(crate) fn on_interrupt(hook: impl FnOnce() + Send + 'static) -> Registration {
     CLEANUP.lock().add(CleanupPhase::Hooks, hook)
 }
 

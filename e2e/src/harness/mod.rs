@@ -1,5 +1,5 @@
 //! What all commands share: how they start servers and other programs, send requests, wait, and
-//! clean up. Only a [`Process`] and a [`Folder`] are cleaned up after an interrupt.
+//! clean up. Only a `Process` and a [`Folder`] are cleaned up after an interrupt.
 
 mod etcd;
 mod files;
@@ -19,7 +19,8 @@ pub(crate) use flags::{
     ON_LOOPBACK, certificate_flags, cluster_mode, file_flag, path_flag, signing_key_flags,
 };
 pub(crate) use interrupt::handles_interrupts;
-pub use interrupt::{Registration, halt_if_interrupted, handle_interrupts, on_interrupt};
+pub(crate) use interrupt::on_interrupt;
+pub use interrupt::{Registration, halt_if_interrupted, handle_interrupts};
 pub use process::stdout_of;
 pub(crate) use process::{Process, READY_WAIT, output};
 pub(crate) use program::{Program, Running, start_on_free_port};

@@ -32,7 +32,7 @@ impl Message {
     }
 
     /// Adds a header unless there is one of that name.
-    pub fn default_header(&mut self, name: &str, value: impl Into<String>) {
+    pub(crate) fn default_header(&mut self, name: &str, value: impl Into<String>) {
         if !self.has(name) {
             self.headers.push((name.to_owned(), value.into()));
         }

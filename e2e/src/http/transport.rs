@@ -208,7 +208,7 @@ impl Connection {
     /// # Errors
     ///
     /// If the socket fails and no response has arrived.
-    pub fn send_watching(&mut self, bytes: &[u8]) -> io::Result<Vec<u8>> {
+    pub(crate) fn send_watching(&mut self, bytes: &[u8]) -> io::Result<Vec<u8>> {
         let mut rest = bytes;
         while !rest.is_empty() {
             self.socket().set_write_timeout(Some(POLL_TIMEOUT))?;
@@ -284,7 +284,11 @@ impl Connection {
     /// # Errors
     ///
     /// If the socket or TLS fails, or the connection has ended.
-    pub fn read_at_once(&mut self, buffer: &mut [u8], received: &mut Vec<u8>) -> io::Result<()> {
+    pub(crate) fn read_at_once(
+        &mut self,
+        buffer: &mut [u8],
+        received: &mut Vec<u8>,
+    ) -> io::Result<()> {
         let mut arrived = match self.socket().read(buffer)? {
             0 => return Err(io::ErrorKind::UnexpectedEof.into()),
             length => &buffer[..length],

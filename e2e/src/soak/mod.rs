@@ -22,7 +22,7 @@ use crate::robustness::stage::{Scenario, Stage};
 use crate::robustness::tally::Count;
 
 pub use sample::Sample;
-pub use verdict::{Series, Verdict};
+pub use verdict::Verdict;
 
 /// The maximum number of samples per run, including those of the warm-up.
 const SAMPLES: u32 = 60;

@@ -19,7 +19,7 @@ const SHOWN_MAX: usize = 20;
 
 /// The trend of one measurement over a run.
 #[derive(Debug, Clone, Copy, PartialEq)]
-pub struct Series {
+pub(crate) struct Series {
     /// The measurement's name and unit.
     pub name: &'static str,
     /// The average over the first fifth.

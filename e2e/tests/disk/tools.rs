@@ -44,7 +44,8 @@ fn a_store_can_be_checked_compacted_exported_and_imported() {
     let to = copy.path().join("data").display().to_string();
     let imported = storage(&["import", "-f", &file.display().to_string()], &to);
     assert!(imported.stdout.contains("keys imported"), "{imported:?}");
-    assert_eq!(storage(&["export"], &to).stdout, exported.stdout);
+    // The header differs, because an import raises the store's revision.
+    assert!(storage(&["export"], &to).stdout.lines().skip(1).eq(exported.stdout.lines().skip(1)));
     let checked = storage(&["check"], &to);
     assert_eq!(checked.status.code(), Some(0), "{checked:?}");
 

@@ -19,8 +19,9 @@ use crate::support::server_binary;
 const SCRIPT_WAIT: Duration = Duration::from_secs(60);
 
 /// Patterns for the paths of files that contain no key, token or object.
-const PUBLIC: [&str; 6] = [
+const PUBLIC: [&str; 7] = [
     r"\.crt$",
+    r"/\.gitignore$",
     r"/objects/(conf|tip|snap\.\w+)$",
     r"^/assets/",
     r"/kind-version\.txt$",
@@ -64,7 +65,7 @@ serve() {
 stop_at_settings() {
     ln -sf "$IN/pipe" data/objects/conf
     "$@" &
-    { kill -9 $!; wait; } >"$IN/pipe"
+    { until find . -type f -name conf | grep -q .; do sleep 0.05; done; kill -9 $!; wait; } >"$IN/pipe"
 }
 printf '#!/bin/sh\ncd && cp -RPp tmp seen' >"$IN/look"
 printf '#!/bin/sh\nlook; exit 1' >"$IN/kubectl"
@@ -131,14 +132,14 @@ const ROWS: &[(&str, &str, &str)] = &[
         "the copy of a store beside it",
         r#"mkdir -p data/objects; apiserver storage import <"$IN/export"
         stop_at_settings apiserver storage check"#,
-        "db.trial/tip",
+        "db.trial/conf",
     ),
     (
         "the copy of a store elsewhere",
         r#"apiserver storage import <"$IN/export"
         (cd data/objects; touch db.trial db.trial-2 db.trial-3)
         stop_at_settings apiserver storage export"#,
-        "apiserver-store-.*/tip",
+        "apiserver-store-.*/conf",
     ),
     // CI jobs append their tokens to `$BASH_ENV`.
     ("run", "BASH_ENV=/dev/null apiserver run -- look", "/kubeconfig /BASH_ENV"),

@@ -256,8 +256,7 @@ fn launch_with_users(folder: &Path, rows: &[ObjectRow]) -> Launch {
         "--enable-bootstrap-token-auth",
         "--controllers=*",
     ];
-    let launch =
-        e2e::internal::without_flag(launch(folder, Backend::Sled), "--authorization-mode=RBAC");
+    let launch = launch(folder, Backend::Sled).without_flag("--authorization-mode=RBAC");
     with_flags(launch, &flags)
 }
 

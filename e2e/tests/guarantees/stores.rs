@@ -79,14 +79,16 @@ fn no_command_makes_a_store_worse() {
     let cut_short =
         healthy.with("a log that is cut short", Broken, "db", |log| log.truncate(1 << 20));
     let released_cut_short = released.with("", Broken, "db", |log| log.truncate(log.len() / 2));
-    let without_tip = healthy.without("a removed tip", Intact, "tip");
 
     let marker = "db.rewrite/THE-SERVER-DELETES-THIS-DIRECTORY";
     let dead_rewrite = unused_bit
         .with("", Intact, "db.rewrite/db", |log| log.resize(12 << 20, 1))
         .with("damage and a dead rewrite", Intact, marker, Vec::clear);
     let variants = [
-        unused_bit.without("a flipped unused bit and no tip", Intact, "tip"),
+        healthy.without("a removed tip", Broken, "tip"),
+        cut_short.without("an interrupted copy", Broken, "tip"),
+        released_cut_short.without("a release's interrupted copy", Broken, "tip"),
+        released.with("a release's store with an empty tip", Intact, "tip", Vec::clear),
         released_cut_short.with(
             "a release's copy that ran out of space",
             Broken,
@@ -152,7 +154,7 @@ fn no_command_makes_a_store_worse() {
     add(&with_blobs, &[ForOneCopy], &[Compact], false);
     add(&with_blobs, &[ForNoCopy], &[Start, Export], false);
     add(&zeroed, &[ForNoCopy], &[Start, Export, Check, Compact], false);
-    for sample in [&healthy, &without_tip, &copied_over, &with_blobs, &zeroed, &used_bit] {
+    for sample in [&healthy, &copied_over, &with_blobs, &zeroed, &used_bit] {
         add(sample, &[ForNoCopyInMemory], &[Start, Export], false);
     }
     add(&dead_rewrite, &[ForNoCopyWithoutProc], &[Compact], false);
@@ -183,16 +185,49 @@ fn no_command_makes_a_store_worse() {
     assert!(failures.is_empty(), "{} rows fail:\n{}", failures.len(), failures.join("\n"));
 }
 
-/// A user may have removed the tip to accept a loss, but an interrupted copy lacks it too.
 #[test]
-fn every_command_warns_of_a_store_without_a_tip() {
-    let whole = Sample::released("release-0.1.8");
-    let without_tip = whole.without("a removed tip", Intact, "tip");
+fn every_command_refuses_an_interrupted_copy_and_names_the_way_to_accept_the_loss() {
+    let cut_short = Sample::released("release-0.1.8")
+        .with("", Broken, "db", |log| log.truncate(log.len() / 2))
+        .without("an interrupted copy", Broken, "tip");
+    let machine = StoreSandbox::with(&cut_short);
+    let remedy = "storage compact --accept-loss --data-dir=data";
     for action in [Start, Export, Check, Compact] {
-        for (sample, must_warn) in [(&whole, false), (&without_tip, true)] {
-            let output = StoreSandbox::with(sample).run(Ample, action.command());
-            let warns = String::from_utf8_lossy(&output.stderr).contains("may lack objects");
-            assert!(output.status.success() && warns == must_warn, "{action:?}: {output:?}");
+        let output = machine.run(Ample, action.command());
+        let error = String::from_utf8_lossy(&output.stderr);
+        assert!(!output.status.success() && error.contains(remedy), "{action:?}: {output:?}");
+    }
+
+    let output = machine.run(Ample, &format!(r#""$SERVER" {remedy} && {}"#, Start.command()));
+    assert!(output.status.success(), "{output:?}");
+}
+
+#[test]
+fn a_first_start_or_an_import_that_is_killed_at_any_step_can_be_repeated() {
+    let folder = tempfile::tempdir().unwrap();
+    let library = killing_library(folder.path());
+    let sample = Sample::released("release-0.1.8");
+    let import = r#""$SERVER" storage import -f saved"#;
+    for command in [Start.command(), import] {
+        for step in 1.. {
+            let machine = StoreSandbox::with(&sample);
+            std::fs::write(machine.path("saved"), &sample.export).unwrap();
+            let kill = format!("LD_PRELOAD='{}' KILL_AT_STEP={step}", library.display());
+            let output = machine.run(Ample, &format!("rm -r data/objects/*; {kill} {command}"));
+            if output.status.success() {
+                assert!(step > 1, "it was never killed");
+                break;
+            }
+
+            // A second import is refused if the first has already installed its log.
+            let repeated = machine.run(Ample, command);
+            let export = machine.run(Ample, Export.command());
+            let is_whole = if command == import {
+                sample.is_whole_after_start(&String::from_utf8_lossy(&export.stdout))
+            } else {
+                repeated.status.success() && export.status.success()
+            };
+            assert!(is_whole, "{command}, step {step}: {repeated:?}");
         }
     }
 }

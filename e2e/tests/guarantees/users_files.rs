@@ -1,9 +1,10 @@
-//! The program replaces or deletes only files that it generated, or that a flag names.
+//! The program replaces or deletes only files that it generated, and keeps the user's entries in
+//! its kubeconfig.
 //!
 //! A first command generates the files. Each row then overwrites one of them and runs a command.
 
 use std::fs;
-use std::os::unix::fs::{MetadataExt as _, chown};
+use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, chown};
 use std::path::Path;
 use std::process::{Command, Output};
 
@@ -78,7 +79,7 @@ fn check(first: &str, rows: &[FileRow]) {
 }
 
 #[test]
-fn a_kubeconfig_is_replaced_only_if_it_was_generated_or_is_named() {
+fn a_kubeconfig_is_changed_only_if_it_was_generated() {
     let refused =
         |name, content: MakeContent| (name, START, KUBECONFIG, content, FileOutcome::Refused);
     let replaced =
@@ -105,6 +106,7 @@ fn a_kubeconfig_is_replaced_only_if_it_was_generated_or_is_named() {
         }),
         replaced("between separators", |_, ours| format!("---\n{ours}---\n# end\n").into()),
         replaced("zeros from a power failure", |_, ours| vec![0; ours.len()]),
+        replaced("an empty document", |_, _| b"---\n".to_vec()),
         replaced("edited", |_, ours| {
             let renamed = ours.replace("name: admin", "name: mine");
             format!("{renamed}preferences: {{}}\n").into()
@@ -117,15 +119,15 @@ fn a_kubeconfig_is_replaced_only_if_it_was_generated_or_is_named() {
             let lines = ours.lines().filter(|line| !line.contains("certificate-authority"));
             lines.collect::<Vec<_>>().join("\n").into()
         }),
-        ("named by the flag", NAMED, KUBECONFIG, ENCRYPTED, FileOutcome::Replaced),
-        named("twice", |_, ours| ours.repeat(2).into(), FileOutcome::Replaced),
+        named("encrypted", ENCRYPTED, FileOutcome::Refused),
+        named("twice", |_, ours| ours.repeat(2).into(), FileOutcome::Refused),
+        named("ours, broken", |_, ours| format!("{ours}\t[").into(), FileOutcome::Refused),
         named(
-            "ours, broken",
-            |_, ours| {
-                (ours.replace("cluster: apiserver", "cluster: apiserver # mine") + "\t[").into()
-            },
-            FileOutcome::Replaced,
+            "only users",
+            |_, _| b"kind: Config\nusers: [{name: a, user: {token: a}}]".to_vec(),
+            FileOutcome::Refused,
         ),
+        named("empty", |_, _| b"\n".to_vec(), FileOutcome::Replaced),
         named("after the user's", |_, ours| (foreign(ours) + ours).into(), FileOutcome::Refused),
         named("broken", |_, ours| (foreign(ours) + "\t[").into(), FileOutcome::Refused),
         named(
@@ -144,6 +146,104 @@ fn a_kubeconfig_is_replaced_only_if_it_was_generated_or_is_named() {
 
 fn foreign(kubeconfig: &str) -> String {
     kubeconfig.replace(": apiserver", ": production")
+}
+
+#[test]
+fn the_users_entries_stay_and_so_do_their_choices_under_the_same_ca() {
+    const ALICE: &str = "- name: alice # mine\n  user: {token: the-only-copy}\n";
+    const HER_CONTEXT: &str =
+        "- name: alice\n  context: {cluster: apiserver, user: alice, namespace: hers}\n";
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("config");
+    let restart = || {
+        let output = run(folder.path(), "run --data-dir=data --kubeconfig-out=config -- true");
+        assert!(output.status.success(), "{output:?}");
+        fs::read_to_string(&path).unwrap()
+    };
+    let restart_with = |text: String| {
+        fs::write(&path, text).unwrap();
+        let text = restart();
+        assert!(text.contains(ALICE) && text.contains(HER_CONTEXT), "{text}");
+        assert_eq!(text.matches("server: https://").count(), 1, "{text}");
+        assert_eq!(text.matches("    user: reader\n").count(), 1, "{text}");
+        assert!(!text.contains("stale"), "{text}");
+        text
+    };
+
+    let edited = restart()
+        .replace("\nusers:\n", &format!("\nusers:\n{ALICE}"))
+        .replace("\ncontexts:\n", &format!("\ncontexts:\n{HER_CONTEXT}"))
+        .replace("    user: reader\n", "    user: admin\n    namespace: chosen\n")
+        .replace("    token: ", "    token: stale")
+        .replace("server: https://", "server: https://stale")
+        .replace("current-context: admin", "current-context: reader");
+    let text = restart_with(edited);
+    assert!(text.contains("current-context: reader\n") && text.contains("chosen"), "{text}");
+
+    for (current, expected) in [("alice", "alice"), ("missing", "admin")] {
+        let current = format!("current-context: {current}");
+        let text = restart_with(text.replace("current-context: reader", &current));
+        assert!(text.contains(&format!("current-context: {expected}\n")), "{text}");
+    }
+
+    fs::remove_dir_all(folder.path().join("data")).unwrap();
+    let text = restart_with(text);
+    assert!(text.contains("current-context: admin\n") && !text.contains("chosen"), "{text}");
+}
+
+#[test]
+fn the_kubeconfig_is_appended_to_standard_output_that_has_content() {
+    let folder = tempfile::tempdir().unwrap();
+    let log = folder.path().join("log");
+    fs::write(&log, "earlier output\n").unwrap();
+    let mut command = Command::new(server_binary());
+    command.args(["run", "--kubeconfig-out=/dev/stdout", "--", "true"]).current_dir(&folder);
+    command.stdout(fs::File::options().append(true).open(&log).unwrap());
+    assert!(command.status().unwrap().success());
+    let text = fs::read_to_string(log).unwrap();
+    assert!(text.starts_with("earlier output\n") && text.contains("current-context"), "{text}");
+    assert!(!folder.path().join(".gitignore").exists());
+}
+
+#[test]
+fn only_a_new_data_directory_gets_a_gitignore() {
+    for (own_file, expected) in [
+        (None, true),
+        (Some("kubeconfig"), true),
+        (Some("notes"), false),
+        (Some(".gitignore"), false),
+    ] {
+        let folder = tempfile::tempdir().unwrap();
+        let data = folder.path().join("data");
+        if let Some(name) = own_file {
+            fs::create_dir(&data).unwrap();
+            fs::write(data.join(name), "").unwrap();
+        }
+        assert!(run(folder.path(), NAMED).status.success());
+        let text = fs::read_to_string(data.join(".gitignore")).unwrap_or_default();
+        assert_eq!(text.ends_with("\npki\nkubeconfig\n"), expected, "{own_file:?}: {text}");
+    }
+}
+
+#[test]
+fn other_users_cannot_write_pki_whatever_the_umask() {
+    for command in [START, NAMED] {
+        let folder = tempfile::tempdir().unwrap();
+        let assert_start_protects = |directories: &[&str]| {
+            let mut shell = Command::new("sh");
+            shell.args(["-c", &format!("umask 0; exec \"$0\" {command}")]).arg(server_binary());
+            assert!(shell.current_dir(&folder).status().unwrap().success());
+            for directory in directories {
+                let mode = folder.path().join(directory).metadata().unwrap().mode();
+                assert_eq!(mode & 0o022, 0, "{command}: {directory}");
+            }
+        };
+
+        assert_start_protects(&["data", "data/pki"]);
+        let as_released = fs::Permissions::from_mode(0o777);
+        fs::set_permissions(folder.path().join("data/pki"), as_released).unwrap();
+        assert_start_protects(&["data/pki"]);
+    }
 }
 
 #[test]

@@ -4,9 +4,8 @@ use std::collections::BTreeSet;
 
 use e2e::case::{Body, Call};
 use e2e::client::Client;
-use e2e::diff::{self, Class, Plan};
-use e2e::internal::metrics::{self, Observed};
-use e2e::internal::{Reviews, diff_applies};
+use e2e::diff::metrics::{self, Observed};
+use e2e::diff::{self, Class, Plan, Reviews, diff_applies};
 use e2e::replay::{self, Options};
 use eventually::wait_for;
 use serde_json::{Value, json};

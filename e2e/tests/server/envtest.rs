@@ -326,18 +326,20 @@ fn a_misspelt_resource_is_reported_although_the_test_never_stops_its_server() {
 }
 
 #[test]
-fn a_suite_with_its_own_etcd_is_told_that_objects_are_not_kept_there() {
+fn a_suite_whose_etcd_stub_has_no_directory_is_told_that_objects_are_not_kept() {
     let output_with = |flags: &str| {
         let test = format!(
-            "./kube-apiserver --secure-port=0 --cert-dir=c {flags} \
-                --etcd-servers=unix://etcd.sock >ready 2>/dev/null &
+            "./etcd --listen-client-urls=http://127.0.0.1:0 >etcd.out 2>/dev/null &
+            while kill -0 $! && [ ! -s etcd.out ]; do sleep 0.1; done
+            ./kube-apiserver --secure-port=0 --cert-dir=c {flags} \
+                --etcd-servers=$(grep -o 'http://[0-9.:]*[0-9]' etcd.out) >ready 2>/dev/null &
             while kill -0 $! && [ ! -s ready ]; do sleep 0.1; done"
         );
         below_runners(&["go"], &test)
     };
     let output = output_with("");
     assert!(output.starts_with("apiserver: objects will not outlast"), "{output}");
-    assert!(output.contains("--storage-backend=etcd"), "{output}");
+    assert!(output.contains("TEST_ASSET_ETCD"), "{output}");
     assert_eq!(output_with("--storage-backend=memory"), "");
 }
 

@@ -7,10 +7,11 @@ use std::io::{self, Read as _, Write as _};
 use std::net::{Shutdown, TcpStream};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
-use std::process::Command;
+use std::process::{Command, Stdio};
 
 use e2e::os::{self, Signal};
 use e2e::target::Target;
+use eventually::wait_for;
 use flate2::read::GzDecoder;
 use serde_json::{Value, json};
 use tempfile::TempDir;
@@ -198,14 +199,25 @@ fn a_link_does_not_lead_the_server_into_another_directory() {
 }
 
 #[test]
-fn a_damaged_store_is_kept_and_opens_after_its_repair() {
+fn a_damaged_store_ends_the_start_and_opens_after_its_repair() {
     let etcd = EtcdStub::start("data");
     etcd.start_server(&[]).create("kept");
     let tip = etcd.path("data/apiserver-stores/prefix-registry/objects/tip");
-    fs::write(&tip, "not a revision").unwrap();
-    let log = etcd.start_server(&[]).log();
-    assert!(log.contains(WARNING), "{log}");
+    let saved = fs::read(&tip).unwrap();
     fs::remove_file(&tip).unwrap();
+
+    let servers = format!("--etcd-servers=http://{}", etcd.program.target.address.authority());
+    let mut server = Command::new(etcd.assets.path().join("kube-apiserver"));
+    server
+        .args(["--secure-port=0", "--cert-dir=certificates", &servers])
+        .current_dir(etcd.path(""));
+    let mut server = KillOnDrop(server.stderr(Stdio::piped()).spawn().unwrap());
+    let ended =
+        wait_for("the end of the start").until(|| server.0.try_wait().unwrap(), Option::is_some);
+    let log = io::read_to_string(server.0.stderr.take().unwrap()).unwrap();
+    assert!(!ended.unwrap().success() && log.contains("--accept-loss"), "{log}");
+
+    fs::write(&tip, saved).unwrap();
     assert_eq!(names(&etcd.start_server(&[]).list()), ["kept"]);
 }
 
@@ -258,7 +270,7 @@ fn objects_may_be_as_large_as_the_stub_allows() {
         (raised, in_memory, [201, 500]),
         (raised, &[], [201, 500]),
         (&[], &[], [500, 500]),
-        (&["--max-request-bytes=0x200000"], &[], [201, 201]),
+        (&["--max-request-bytes=0x1c0000"], &[], [201, 500]),
     ] {
         let assets = assets();
         let usual = ["--data-dir=data", "--listen-client-urls=http://127.0.0.1:0"];
@@ -273,5 +285,22 @@ fn objects_may_be_as_large_as_the_stub_allows() {
             send(&server.target, "POST", path, &object).0
         });
         assert_eq!(statuses, expected, "{etcd_flags:?} {server_flags:?}");
+    }
+}
+
+#[test]
+fn the_default_service_account_is_created_only_if_its_controller_runs() {
+    for (flags, expected) in [(&[][..], 201), (&["--controllers=serviceaccount"], 409)] {
+        let etcd = EtcdStub::start("data");
+        let server = etcd.start_server(&[flags, &["--kubeconfig-out=kubeconfig"]].concat());
+        let path = "/api/v1/namespaces/default/serviceaccounts";
+        assert_eq!(send(&server.target, "POST", path, &named("default")).0, expected, "{flags:?}");
+
+        let kubeconfig = fs::read_to_string(server.folder.path().join("kubeconfig")).unwrap();
+        let token = kubeconfig.lines().find_map(|line| line.trim().strip_prefix("token: "));
+        let review = json!({ "spec": { "token": token.unwrap().trim_matches('"') } });
+        let path = "/apis/authentication.k8s.io/v1/tokenreviews";
+        let (_, review) = send(&server.target, "POST", path, &review);
+        assert_eq!(review["status"]["user"]["username"], "system:serviceaccount:default:default");
     }
 }

@@ -124,14 +124,23 @@ fn assert_limits_of_kubernetes(server: &Server) {
     assert!(server.get(&patched).1["metadata"]["managedFields"].is_null());
 }
 
-/// Creates a sled store in `folder` with a widget that Kubernetes would have rejected as too large.
-fn store_oversized_widget(folder: &Path) {
-    let server = start(&launch(folder, Backend::Sled));
+/// Imports a widget that Kubernetes would have rejected as too large into the store of `target`.
+fn import_oversized_widget(target: &Launch, flags: &[&str]) {
+    let folder = tempfile::tempdir().unwrap();
+    let source = launch(folder.path(), Backend::Sled);
+    let server = start(&source);
     serve_widgets(&server);
-    let mut oversized = widget("a", 1_700_000);
-    oversized["metadata"]["finalizers"] = json!(["a.io/a", "a.io/b", "a.io/c"]);
-    server.create(WIDGETS, oversized);
+    let mut small = widget("a", 100);
+    small["metadata"]["finalizers"] = json!(["a.io/a", "a.io/b", "a.io/c"]);
+    server.create(WIDGETS, small);
     stop(server, Duration::from_secs(60));
+
+    let file = folder.path().join("export");
+    let path = file.to_str().unwrap();
+    storage(&source, &["export", "-f", path]);
+    let export = std::fs::read_to_string(&file).unwrap();
+    std::fs::write(&file, export.replace(&"x".repeat(100), &"x".repeat(1_700_000))).unwrap();
+    storage(target, &[&["import", "-f", path], flags].concat());
 }
 
 fn assert_oversized_widget_can_be_deleted(server: &Server) {
@@ -152,34 +161,27 @@ fn assert_oversized_widget_can_be_deleted(server: &Server) {
 
 #[test]
 #[ignore = "slow: writes objects at the size limits"]
-fn envtest_has_the_limits_of_kubernetes() {
-    assert_limits_of_kubernetes(&Running::launched(|folder| {
-        as_under_envtest(folder, Backend::Memory)
-    }));
+fn a_local_store_has_the_limits_of_kubernetes() {
+    assert_limits_of_kubernetes(&Running::new());
 }
 
 #[test]
-fn under_envtest_a_stored_oversized_object_can_be_deleted() {
-    let folder = tempfile::tempdir().unwrap();
-    store_oversized_widget(folder.path());
-    assert_oversized_widget_can_be_deleted(&start(&as_under_envtest(folder.path(), Backend::Sled)));
-}
-
-#[test]
-fn outside_envtest_an_oversized_object_is_stored_with_a_warning() {
-    let server = Running::new();
-    for (call, result) in [
-        (post(CONFIG_MAPS, config_map("markup", &markup())), None),
-        (post(CONFIG_MAPS, config_map("keys", &many_keys())), Some("drop its managedFields")),
-        (post(DEPLOYMENTS, deployment("a", 1_700_000)), Some("reject it")),
+fn an_oversized_object_is_rejected_in_every_mode() {
+    for server in [
+        Running::launched(|folder| launch(folder, Backend::Sled)),
+        Running::launched(|folder| launch(folder, Backend::Memory)),
+        Running::launched(|folder| as_under_envtest(folder, Backend::Memory)),
     ] {
-        let head = server.response(&call).head;
-        let warned = head.header("warning").map(|warning| warning.split(':').next().unwrap());
-        let expected = result.map(|result| {
-            format!("299 - \"this object is too large for etcd, so Kubernetes would {result}")
-        });
-        assert_eq!((head.status, warned), (201, expected.as_deref()));
+        assert_eq!(outcome(&server, &post(DEPLOYMENTS, deployment("a", 1_700_000))), TOO_LARGE);
     }
+}
+
+#[test]
+fn a_stored_oversized_object_can_be_deleted() {
+    let folder = tempfile::tempdir().unwrap();
+    let on_sled = launch(folder.path(), Backend::Sled);
+    import_oversized_widget(&on_sled, &[]);
+    assert_oversized_widget_can_be_deleted(&start(&on_sled));
 }
 
 mod etcd {
@@ -219,24 +221,11 @@ mod etcd {
 
     #[test]
     #[ignore = "needs etcd"]
-    fn envtest_only_warns_beside_a_real_etcd_whose_limit_it_does_not_know() {
-        let folder = tempfile::tempdir().unwrap();
-        let (_etcd, servers) = etcd_with(folder.path(), &["--max-request-bytes=1800000"]);
-        let server = start(&as_under_envtest(folder.path(), Backend::Memory).flag(servers));
-        let head = server.response(&post(DEPLOYMENTS, deployment("a", 1_700_000))).head;
-        assert_eq!(head.status, 201);
-        assert!(head.header("warning").unwrap().contains("too large for etcd"));
-    }
-
-    #[test]
-    #[ignore = "needs etcd"]
     fn an_imported_oversized_object_can_be_deleted() {
         let folder = tempfile::tempdir().unwrap();
-        store_oversized_widget(folder.path());
         let (_etcd, servers) = etcd_with(folder.path(), &[]);
         let replica = replica(folder.path(), &servers);
-        storage(&replica, &["export", "-f", "export"]);
-        storage(&replica, &["import", "-f", "export", &servers]);
+        import_oversized_widget(&replica, &[&servers]);
         assert_oversized_widget_can_be_deleted(&start(&replica));
     }
 

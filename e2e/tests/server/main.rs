@@ -4,6 +4,7 @@
 
 #![expect(clippy::unwrap_used, clippy::panic, reason = "all of this is tests")]
 
+mod apf_diff;
 mod applied_manifests;
 mod assets;
 mod audit;
@@ -28,6 +29,7 @@ mod identity;
 mod interrupts;
 mod large_objects;
 mod life;
+mod live_view;
 mod manual;
 mod old_versions;
 mod operator_log;
@@ -36,6 +38,7 @@ mod pipes;
 mod process;
 mod random;
 mod real_cluster;
+mod real_etcd;
 mod releases;
 mod retries;
 mod run;

@@ -136,6 +136,11 @@ fn the_guide_to_fixing_429s_shows_real_output() {
 }
 
 #[test]
+fn the_guide_to_checking_flow_schemas_in_ci_shows_real_output() {
+    check("docs/apf/check-in-ci.md");
+}
+
+#[test]
 fn the_guide_to_validate_shows_real_output() {
     check("docs/guide/validate.md");
 }

@@ -176,7 +176,7 @@ fn an_unusable_authorization_configuration_is_logged_and_the_former_one_stays() 
     };
     write(&["RBAC", "AlwaysDeny"]);
     let launch = launch(folder.path(), Backend::Memory);
-    let launch = e2e::internal::without_flag(launch, "--authorization-mode=RBAC");
+    let launch = launch.without_flag("--authorization-mode=RBAC");
     let launch = launch.flag(format!("--authorization-config={}", path.display()));
     let server = launch.flag("--logging-format=json").start().unwrap();
 

@@ -88,14 +88,15 @@ fn with_the_stub_for_etcd_the_test_defaults_stay() {
 
 #[test]
 #[ignore = "slow: starts and stops several servers"]
-fn a_start_outside_cluster_mode_needs_no_etcd() {
+fn a_start_without_its_etcd_needs_the_memory_backend() {
     let mut cluster = Cluster::new(true);
     cluster.etcd.0.kill().unwrap();
     assert_test_defaults(&cluster.launch("in-memory").flag("--storage-backend=memory"));
     let launch = |name| cluster.launch(name).flag("--storage-backend=");
-    assert_test_defaults(
-        &launch("envtest").flag("--tls-cert-file=").flag("--tls-private-key-file="),
-    );
+    // Storing elsewhere would lose the objects once this etcd is up.
+    let envtest = launch("envtest").flag("--tls-cert-file=").flag("--tls-private-key-file=");
+    let Err(error) = envtest.start() else { panic!("it started") };
+    assert!(error.to_string().contains("pass --storage-backend=memory"), "{error}");
     // With a serving certificate and no storage backend, this could be a real cluster whose etcd is
     // not up yet. So the server enters cluster mode, which rejects the `--data-dir` of a `Launch`.
     let Err(error) = launch("doubt").start() else { panic!("it started") };

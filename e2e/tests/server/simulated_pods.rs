@@ -113,6 +113,32 @@ fn the_rule_of_the_guide_triggers_a_pod_failure_policy_by_container_name() {
 }
 
 #[test]
+fn a_job_fails_if_any_of_its_containers_does() {
+    const JOBS: &str = "/apis/batch/v1/namespaces/default/jobs";
+    let server = start();
+    let annotations = json!({ "metadata": { "annotations": { STATE: "shell-commands" } } });
+    server.call_ok("PATCH", "/api/v1/namespaces/default", annotations);
+
+    let container = |name: &str, script: &str| json!({ "name": name, "image": "app", "command": ["sh", "-c", script] });
+    for (job, init, second, verdict) in [
+        ("second", "true", "exit 1", "Failed"),
+        ("init", "exit 1", "true", "Failed"),
+        ("waiting", "until check; do sleep 60; done", "true", "Complete"),
+    ] {
+        let pod = json!({
+            "restartPolicy": "Never",
+            "initContainers": [container("init", init)],
+            "containers": [container("first", "sleep 0.1"), container("second", second)],
+        });
+        let spec = json!({ "backoffLimit": 0, "template": { "spec": pod } });
+        server.create(JOBS, json!({ "metadata": { "name": job }, "spec": spec }));
+        let job = server
+            .until(&format!("{JOBS}/{job}"), |_, job| job["status"]["conditions"][1].is_object());
+        assert_eq!(job["status"]["conditions"][1]["type"], verdict, "{job}");
+    }
+}
+
+#[test]
 fn the_table_of_pods_shows_a_failed_init_container() {
     let server = start();
     for (name, state, policy, shown) in [

@@ -118,3 +118,19 @@ fn watches_and_lists_from_an_old_revision_get_the_exact_versions_of_a_large_obje
         }
     }
 }
+
+#[test]
+fn only_the_first_event_of_a_watch_of_tables_has_the_columns_even_if_it_is_a_bookmark() {
+    let server = Running::new();
+    let call = Call::of("GET", format!("{SECRETS}?watch=1&allowWatchBookmarks=1&{WITH_STATE}"))
+        .with_header("Accept", "application/json;as=Table;v=v1;g=meta.k8s.io");
+    let (_, body) = server.target().open(&call, Timeouts::of_seconds(60)).unwrap();
+    let mut lines = BufReader::new(body).lines();
+    let mut next_event = || serde_json::from_str::<Value>(&lines.next().unwrap().unwrap()).unwrap();
+
+    let first = next_event();
+    assert_eq!(first["type"], "BOOKMARK");
+    assert_eq!(first["object"]["columnDefinitions"][0]["name"], "Name");
+    server.create(SECRETS, named("a"));
+    assert_eq!(next_event()["object"]["columnDefinitions"], Value::Null);
+}

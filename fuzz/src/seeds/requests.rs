@@ -1,8 +1,7 @@
 //! Seeds from the requests of the recorded cases.
 
-use apiserver::codec::{protobuf, yaml};
-use auth::percent::query_pairs;
 use auth::request_info::RequestInfo;
+use codec::{protobuf, yaml};
 
 use super::cases::Request;
 use super::{Seeds, choice_and_texts, texts};
@@ -32,7 +31,7 @@ pub(super) fn seeds(cases: &[Vec<Request>], seeds: &mut Seeds) {
 fn of_url(request: &Request, seeds: &mut Seeds) {
     let Request { method, path, query, .. } = request;
     seeds.insert(("request_info", texts(&[method, path, query])));
-    for (name, value) in query_pairs(query) {
+    for (name, value) in api::query::pairs(query) {
         match &*name {
             "labelSelector" | "fieldSelector" => {
                 seeds.insert(("selectors", texts(&[&value, "a"])));

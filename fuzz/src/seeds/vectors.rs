@@ -24,7 +24,7 @@ pub(super) fn seeds(repository: &Path, seeds: &mut Seeds) -> io::Result<()> {
     for case in lines(&repository.join("crates/kinds/tests/data/creates.jsonl"))? {
         created(&case, seeds);
     }
-    custom(&repository.join("crates/custom/tests/data"), seeds)?;
+    custom(&repository.join("crates/crds/tests/data"), seeds)?;
     for text in ["100m", "1Ki", "1e3", "-0.5", "2024-02-29T12:30:00Z", "2024-02-29T12:30:00.5Z"] {
         seeds.insert(("scalars", texts(&[text])));
     }

@@ -2,10 +2,8 @@
 //!
 //! What must hold: the chosen media type was offered.
 
-use apiserver::codec::MediaType;
-use apiserver::codec::accept::{
-    DOCUMENT, OBJECT, Transform, check_route, negotiate, negotiate_aggregated,
-};
+use codec::MediaType;
+use codec::accept::{DOCUMENT, OBJECT, Transform, check_route, negotiate, negotiate_aggregated};
 
 use crate::{bounded, texts};
 

@@ -4,7 +4,7 @@
 //! What must hold: only a mutating webhook's response has a patch; a `v1` response has the
 //! request's UID; a denial becomes an error status.
 
-use apiserver::dynamic::review::{Version, read, refusal};
+use admission::dynamic::review::{Version, read, refusal};
 
 use crate::{bounded, choice_and_texts, json};
 

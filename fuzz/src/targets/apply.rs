@@ -30,7 +30,9 @@ fn check(kind: &Kind, live: &Value, applied: &Value) {
         versions: &versions,
     };
     let writer = Writer { manager: "fuzz", now: kinds::now() };
-    let write = |live: &Value, force| apply(&endpoint, Some(live), applied, writer, force);
+    let write = |live: &Value, force| {
+        apply(&endpoint, Some(live), applied, writer, force).map(|merged| merged.object)
+    };
 
     check_books(&update(&endpoint, Some(live), live.clone(), writer));
     let Ok(once) = write(live, true) else { return };

@@ -2,12 +2,12 @@
 //!
 //! What must hold: the first matching rule wins.
 
-use apiserver::audit::policy_from_text;
-use apiserver::codec::yaml;
+use apiserver::offline::policy_from_text;
 use audit::policy::{PolicyDocument, PolicyRule};
 use audit::{Level, Plan, Policy};
 use auth::User;
 use auth::request_info::RequestInfo;
+use codec::yaml;
 
 use crate::{bounded, texts};
 

@@ -4,7 +4,8 @@
 
 use std::path::Path;
 
-use apiserver::authentication::config::AuthenticationConfig;
+use apiserver::offline::{AuthenticationConfig, ConfigLoadReason};
+use features::Release;
 
 use crate::{bounded, texts};
 
@@ -14,7 +15,13 @@ pub(super) fn run(data: &[u8]) {
     let Some([text]) = texts(data) else { return };
     bounded(|| {
         let own = [OWN_ISSUER.to_owned()];
-        let read = AuthenticationConfig::from_text(text.as_bytes(), Path::new("FILE"), &own);
+        let read = AuthenticationConfig::from_text(
+            text.as_bytes(),
+            Path::new("FILE"),
+            &own,
+            Release::default(),
+            ConfigLoadReason::Start,
+        );
         let config = match read {
             Ok(config) => config,
             Err(why) => return assert!(!why.to_string().is_empty()),

@@ -5,7 +5,9 @@
 
 use std::sync::Arc;
 
+use expressions::cel::Dialect;
 use expressions::cel::{EvalError, ListType, Program, Type, UNKNOWN, Value, Variable};
+use features::Release;
 
 use crate::{bounded, json, texts};
 
@@ -19,12 +21,16 @@ pub(super) fn run(data: &[u8]) {
     let Some(object) = json(object) else { return };
     let variables = variables();
     bounded(|| {
-        let Ok(program) = Program::compile(expression, &variables) else { return };
+        let Ok(program) =
+            Program::compile(expression, &variables, Dialect::Plain, Release::default())
+        else {
+            return;
+        };
 
         let run = |cost_max| {
             let values = [&object].map(|object| Value::of_json(object, &variables[0].value_type));
             let [Ok(object)] = values else { return None };
-            Some(program.evaluate(vec![object, text(), list()], cost_max))
+            Some(program.evaluate(vec![object, text(), list()], None, cost_max))
         };
         let outcome = |cost_max| run(cost_max).map(|(value, cost)| (value.err(), cost));
         let Some((error, cost)) = outcome(COST_MAX) else { return };

@@ -2,8 +2,9 @@
 //!
 //! What must hold: cells have their column's type.
 
-use custom::Definition;
-use custom::definition::Cell;
+use crds::definition::Cell;
+use crds::definition::Definition;
+use features::Release;
 use serde_json::{Value, json};
 
 use crate::seeds::definition;
@@ -38,7 +39,7 @@ fn cell(path: &str, column_type: &str, object: &Value) -> Option<Cell> {
     let mut definition = definition(&json!({"type": "object"}));
     definition["spec"]["versions"][0]["additionalPrinterColumns"] =
         json!([{"name": "x", "type": column_type, "jsonPath": path}]);
-    let definition =
-        Definition::parse(&definition).expect("columns do not keep it from being read");
+    let definition = Definition::parse(&definition, Release::default())
+        .expect("columns do not keep it from being read");
     definition.versions[0].columns.first().map(|column| column.cell(object))
 }

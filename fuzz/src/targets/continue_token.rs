@@ -2,9 +2,9 @@
 //!
 //! What must hold: a decoded token names no key outside the resource, and round-trips.
 
-use apiserver::codec::continue_token::ContinueToken;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use codec::continue_token::ContinueToken;
 
 use crate::{bounded, choice_and_texts};
 

@@ -2,7 +2,7 @@
 //!
 //! What must hold: encoding a decoded object and decoding it again gives the same value.
 
-use apiserver::codec::protobuf::known;
+use codec::protobuf::known;
 
 use crate::{assert_is_json, bounded};
 

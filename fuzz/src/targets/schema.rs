@@ -3,8 +3,9 @@
 //! What must hold: a CRD that passes validation can be served; pruning and defaulting are
 //! idempotent.
 
-use custom::schema::{KindName, Schema};
-use custom::{Definition, validate_create, validate_update};
+use crds::definition::{Definition, validate_create, validate_update};
+use crds::schema::{KindName, Schema};
+use features::Release;
 use serde_json::Value;
 use validation::field::ErrorList;
 
@@ -18,7 +19,7 @@ pub(super) fn run(data: &[u8]) {
     let Some(schema) = json(schema) else { return };
     bounded(|| {
         define(&schema);
-        let Ok(compiled) = Schema::compile(KIND, &schema) else { return };
+        let Ok(compiled) = Schema::compile(KIND, &schema, Release::default()) else { return };
         assert_is_json(compiled.openapi_v2());
         assert_is_json(compiled.openapi_v3());
         if let Some(object) = json(object) {
@@ -32,12 +33,13 @@ fn define(schema: &Value) {
     let definition = definition(schema);
     let mut created = ErrorList::default();
     let mut updated = ErrorList::default();
-    validate_create(&definition, &mut created);
-    validate_update(&definition, &definition, &mut updated);
+    validate_create(&mut created, &definition, Release::default());
+    validate_update(&mut updated, &definition, &definition, Release::default());
     if created.is_empty() {
         let updated: Vec<String> = updated.iter().map(ToString::to_string).collect();
         assert!(updated.is_empty(), "{updated:?}");
-        assert!(Definition::parse(&definition).is_ok());
+        let parsed = Definition::parse(&definition, Release::default()).expect("it is valid");
+        assert!(parsed.versions.iter().all(|version| version.schema.compile_rules().is_ok()));
     }
 }
 

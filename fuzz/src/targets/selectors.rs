@@ -5,7 +5,8 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-use apiserver::selector::{FieldSelector, LabelSelector};
+use api::field_selector::FieldSelector;
+use validation::label_selector::LabelSelector;
 
 use crate::{bounded, texts};
 

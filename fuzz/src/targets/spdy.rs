@@ -4,7 +4,7 @@
 //! What must hold: the result does not depend on how the bytes are split, and the decoder leaves
 //! fewer than 12 bytes unread, which is the size of a frame header plus an ID.
 
-use relay::internal::{Decoder, Event};
+use relay::spdy::{Decoder, Event};
 
 use crate::bounded;
 

@@ -4,7 +4,7 @@
 //! decoding it is idempotent.
 
 use api::decode::{Tree, decode_value, parse_json};
-use patch::strategic;
+use patch::strategic::strategic;
 use serde_json::json;
 
 use crate::{assert_is_json, bounded, choice_and_texts, kinds};

@@ -6,10 +6,10 @@
 
 use std::sync::{Arc, LazyLock};
 
-use apiserver::codec::MediaType;
-use apiserver::codec::body::{Body, FieldValidation, read};
-use apiserver::options::RuntimeConfig;
-use apiserver::resources::{Resource, Resources};
+use codec::MediaType;
+use codec::body::{Body, FieldValidation, read};
+use registry::RuntimeConfig;
+use registry::resources::{Resource, Resources};
 use serde_json::{Value, json};
 use validation::flowcontrol::{Context, Gates};
 use validation::lifecycle::Silent;
@@ -18,7 +18,7 @@ use crate::kinds;
 use crate::{assert_is_json, bounded, choice_and_texts};
 
 static RESOURCES: LazyLock<Resources> =
-    LazyLock::new(|| Resources::built_in(&RuntimeConfig::default()));
+    LazyLock::new(|| Resources::built_in(features::Features::default(), &RuntimeConfig::default()));
 
 fn context() -> Context<'static> {
     Context { gates: Gates::default(), observer: &Silent }
@@ -77,7 +77,7 @@ fn unchanged(resource: &Resource, object: &Value) {
     object["metadata"]["resourceVersion"] = json!("1");
     let mut new = object.clone();
     resource.strategy.prepare_update(&mut new, &object);
-    let errors = resource.strategy.validate_update(&new, &object, context());
+    let errors = resource.strategy.validate_update("", &new, &object, context());
     let errors: Vec<String> = errors.iter().map(ToString::to_string).collect();
     assert!(errors.is_empty(), "{errors:?}");
 }
@@ -85,8 +85,8 @@ fn unchanged(resource: &Resource, object: &Value) {
 fn changed(resource: &Resource, mut object: Value, old: &Value) {
     resource.strategy.prepare_update(&mut object, old);
     for errors in [
-        resource.strategy.validate_update(&object, old, context()),
-        resource.strategy.validate_status_update(&object, old, context()),
+        resource.strategy.validate_update("", &object, old, context()),
+        resource.strategy.validate_update("status", &object, old, context()),
     ] {
         assert!(errors.iter().all(|error| !error.to_string().is_empty()));
     }

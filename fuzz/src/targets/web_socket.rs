@@ -5,7 +5,7 @@
 //! fewer than 139 bytes unread, which is the size of the longest header plus the largest payload of
 //! a control frame.
 
-use relay::internal::{Heard, Messages, Part};
+use relay::messages::{Heard, Messages, Part};
 
 use crate::bounded;
 

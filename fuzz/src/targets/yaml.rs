@@ -2,7 +2,7 @@
 //!
 //! What must hold: encoding a parsed document and parsing it again gives the same value.
 
-use apiserver::codec::yaml;
+use codec::yaml;
 
 use crate::bounded;
 

@@ -7,21 +7,24 @@ import re
 import subprocess
 import tempfile
 import warnings
-from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from importlib import metadata
 from pathlib import Path
-from typing import cast
+from typing import IO, cast
 
 import pytest
 
+from ._environment import inherited
 from ._isolation import Isolation
 
 __all__ = ["ApiServer"]
 
 _STOP_SECONDS = 30
 _ISOLATION = "apiserver-isolation"
+# When its command exits with this code, `apiserver run` restarts the server and runs the command again.
+_RESTART_CODE = "75"
 
 
 @dataclass(frozen=True)
@@ -30,6 +33,16 @@ class ApiServer:
 
     url: str
     kubeconfig: Path
+
+    def restart(self) -> None:
+        """Stops the server, and returns when it is ready again. It keeps its address, credentials and objects."""
+        if self not in _restarts:
+            pytest.fail("only the server of a fixture that is still in use can be restarted", pytrace=False)
+        _restarts[self]()
+
+
+# Not a field of ApiServer, which projects may copy, compare and serialize.
+_restarts: dict[ApiServer, Callable[[], None]] = {}
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -73,27 +86,54 @@ def _binary() -> str:
     return next((str(file.locate()) for file in files if file.name == "apiserver"), "apiserver")
 
 
+def _wait_until_ready(lines: IO[str], log: IO[str]) -> tuple[str, str]:
+    """Returns the kubeconfig and the cache directory, which the shell announces after each start."""
+    kubeconfig, cache = (lines.readline().rstrip("\n") for _ in range(2))
+    if not kubeconfig:
+        log.seek(0)
+        pytest.fail(f"apiserver did not start:\n{log.read()}", pytrace=False)
+    return kubeconfig, cache
+
+
+@contextmanager
+def _restartable(server: ApiServer, process: subprocess.Popen[bytes], lines: IO[str], log: IO[str]) -> Iterator[None]:
+    def restart() -> None:
+        # If the server has ended, the wait fails with its log.
+        with suppress(BrokenPipeError):
+            os.write(cast(IO[bytes], process.stdin).fileno(), b"restart\n")
+        _wait_until_ready(lines, log)
+
+    _restarts[server] = restart
+    try:
+        yield
+    finally:
+        del _restarts[server]
+
+
 @contextmanager
 def _serve(config: pytest.Config, flags: Sequence[str], *, for_session: bool) -> Iterator[ApiServer]:
     isolation = cast(Isolation, config.pluginmanager.get_plugin(_ISOLATION))
     ready, announce = os.pipe()
     # The shell ends with its input, so the server also stops if pytest is killed.
-    wait = f'printf "%s\\n" "$KUBECONFIG" "$KUBECACHEDIR" >/dev/fd/{announce}; read -r _'
+    wait = f'printf "%s\\n" "$KUBECONFIG" "$KUBECACHEDIR" >/dev/fd/{announce}; read -r order'
+    wait += f'; [ "$order" != restart ] || exit {_RESTART_CODE}'
+    environment = {**inherited(), "APISERVER_RESTART_CODE": _RESTART_CODE}
     with open(ready) as lines, tempfile.TemporaryFile("w+") as log:
         try:
             command = [_binary(), "run", *config.getini("apiserver_flags"), *flags, "--", "/bin/sh", "-c", wait]
             with isolation.suspended():
-                process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=log, stderr=log, pass_fds=[announce])
+                process = subprocess.Popen(
+                    command, stdin=subprocess.PIPE, stdout=log, stderr=log, pass_fds=[announce], env=environment
+                )
         finally:
             os.close(announce)
         try:
-            kubeconfig, cache = (lines.readline().rstrip("\n") for _ in range(2))
-            if not kubeconfig:
-                log.seek(0)
-                pytest.fail(f"apiserver did not start:\n{log.read()}", pytrace=False)
+            kubeconfig, cache = _wait_until_ready(lines, log)
             url = re.findall(r"https://[^\s\"']+", Path(kubeconfig).read_text())[0]
-            with isolation.serving(url, kubeconfig, cache, for_session=for_session):
-                yield ApiServer(url, Path(kubeconfig))
+            server = ApiServer(url, Path(kubeconfig))
+            serving = isolation.serving(url, kubeconfig, cache, for_session=for_session)
+            with serving, _restartable(server, process, lines, log):
+                yield server
         finally:
             try:
                 process.communicate(b"\n", timeout=_STOP_SECONDS)

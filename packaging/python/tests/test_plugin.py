@@ -47,6 +47,52 @@ def test_a_server_goes_with_its_test_and_that_of_the_session_stays(pytester: pyt
     pytester.runpytest_subprocess().assert_outcomes(passed=2)
 
 
+@pytest.mark.parametrize("flag", ["--storage-backend=memory", "--data-dir=data", "--cert-dir=keys"])
+def test_a_restart_keeps_the_address_the_credentials_and_the_objects(pytester: pytest.Pytester, flag: str) -> None:
+    pytester.makefile(".yaml", loaded="{apiVersion: v1, kind: ConfigMap, metadata: {name: loaded}, data: {a: old}}")
+    pytester.makepyfile("""
+        import subprocess
+        def kubectl(command):
+            return subprocess.check_output(["kubectl", *command.split()], text=True, timeout=60)
+        def test_it(apiserver):
+            kubeconfig = apiserver.kubeconfig.read_text()
+            kubectl('patch configmap loaded -p {"data":{"a":"new"}}')
+            for name in ("first", "second"):
+                kubectl(f"create configmap {name}")
+                objects = kubectl("get configmaps -o json")
+                watch = ["kubectl", "get", "--raw", "/api/v1/namespaces?watch=1"]
+                with subprocess.Popen(watch, stdout=subprocess.PIPE, text=True) as watching:
+                    assert watching.stdout.readline()
+                    try:
+                        apiserver.restart()
+                        watching.communicate(timeout=20)
+                    finally:
+                        watching.kill()
+                assert apiserver.kubeconfig.read_text() == kubeconfig
+                assert kubectl("get configmaps -o json") == objects
+                assert "system:serviceaccount:" in kubectl("--context service-account auth whoami")
+    """)
+    flags = f"apiserver_flags=--load=loaded.yaml {flag}"
+    pytester.runpytest_subprocess("-o", flags).assert_outcomes(passed=1)
+
+
+def test_a_restart_that_cannot_work_says_why(pytester: pytest.Pytester) -> None:
+    pytester.makefile(".csv", tokens="token,user,1")
+    pytester.makepyfile("""
+        import os, pytest
+        ended = []
+        @pytest.mark.apiserver("--token-auth-file=tokens.csv")
+        def test_missing_file(apiserver):
+            ended.append(apiserver)
+            os.remove("tokens.csv")
+            apiserver.restart()
+        def test_ended_server(): ended[0].restart()
+    """)
+    result = pytester.runpytest_subprocess()
+    result.assert_outcomes(failed=2)
+    result.stdout.fnmatch_lines(["*did not start*", "*tokens.csv*", "*still in use can be restarted*"])
+
+
 def test_mistakes_are_named(pytester: pytest.Pytester) -> None:
     pytester.makepyfile("""
         import pytest

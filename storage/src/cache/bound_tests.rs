@@ -38,7 +38,7 @@ struct CachedStore {
 
 impl CachedStore {
     async fn with_caches(resources: usize) -> Self {
-        let store = Arc::new(Memory::new());
+        let store = Arc::new(Memory::default());
         let decoder = RefCountDecoder::default();
         let set = CacheSet::new(Arc::clone(&store) as _).unwrap();
         let mut caches = Vec::new();
@@ -56,7 +56,7 @@ impl CachedStore {
             Some(stored) => Change::Update { key, value, expected: stored.modified },
             None => Change::Create { key, value },
         };
-        let revision = self.store.commit(change).await.unwrap().revision;
+        let revision = self.store.commit(change.into()).await.unwrap().revision;
         self.caches[0].wait_for(revision).await.unwrap();
         revision
     }

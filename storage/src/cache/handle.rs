@@ -18,7 +18,7 @@ use crate::backend::{Backend, Error, Event, Revision};
 use crate::engine::RELOADING;
 
 /// How long a read waits for a revision in the future.
-pub const FUTURE_WAIT: Duration = Duration::from_secs(3);
+pub(crate) const FUTURE_WAIT: Duration = Duration::from_secs(3);
 
 /// The cache of one prefix.
 pub struct Cache<D: Decoder> {
@@ -36,7 +36,7 @@ pub struct Cache<D: Decoder> {
     pub(super) is_invalid: AtomicBool,
     pub(super) resets: AtomicU64,
     /// How many changes the cache has received.
-    pub(crate) events: AtomicU64,
+    pub(super) events: AtomicU64,
     pub(super) timeline: Arc<Mutex<RevisionTimeline>>,
 }
 
@@ -62,21 +62,18 @@ impl<D: Decoder> Cache<D> {
 
     /// Whether a client's watch has recently lagged, meaning that its buffer was more than a
     /// quarter full. After each such lag, the next eight calls return true.
-    #[doc(hidden)]
     pub fn has_lagging_watcher(&self) -> bool {
         self.state.lock().has_lagging_watcher()
     }
 
     /// Like [`Self::pace_deletion`], but returns the end time of the pause instead of sleeping. The
     /// caller can then release its locks or other guards before it sleeps.
-    #[doc(hidden)]
     pub fn deletion_slot(&self, key: &str) -> Option<tokio::time::Instant> {
         self.state.lock().deletion_slot(key, tokio::time::Instant::now())
     }
 
     /// Throttles a bulk deletion: sleeps before `key` is deleted if a client that watches the
     /// object is far behind.
-    #[doc(hidden)]
     pub async fn pace_deletion(&self, key: &str) {
         if let Some(slot) = self.deletion_slot(key) {
             tokio::time::sleep_until(slot).await;
@@ -107,7 +104,7 @@ impl<D: Decoder> Cache<D> {
     ///
     /// # Errors
     ///
-    /// [`ReadError::TooLarge`] if a revision is not reached within [`FUTURE_WAIT`].
+    /// [`ReadError::TooLarge`] if a revision is not reached within three seconds.
     /// `ReadError::Store` if the store is closed or unavailable, or the cache stays invalid.
     pub async fn wait_until(&self, freshness: Freshness) -> Result<(), ReadError> {
         if freshness != Freshness::Consistent && self.is_invalid.load(Ordering::Acquire) {
@@ -216,7 +213,6 @@ impl<D: Decoder> Cache<D> {
 
     /// Like [`Self::list_exact`], but if the cache no longer has all objects of the revision whole,
     /// returns a handle for reading them page by page.
-    #[doc(hidden)]
     pub async fn past(&self, revision: Revision) -> Result<PastList<'_, D>, ReadError> {
         self.wait_until(Freshness::NotOlderThan(revision)).await?;
         let oldest = self.backend.status().compacted;
@@ -271,7 +267,6 @@ impl<D: Decoder> Cache<D> {
     /// How many client watches the cache has ended for being too slow. The server's own watches,
     /// from `subscribe` and `subscribe_with_state`, do not count. The count restarts at zero when
     /// the cache ends all its watches.
-    #[doc(hidden)]
     pub fn slow_watchers(&self) -> u64 {
         self.state.lock().slow_watchers()
     }
@@ -315,23 +310,12 @@ impl<D: Decoder<Object: Attributes>> Cache<D> {
     }
 
     /// Like [`Self::subscribe`], but delivers a change only if the old or the new object matches
-    /// `filter`.
+    /// `filter`. The past events are returned beside the subscription, so that the caller can
+    /// unpack them one at a time.
     ///
     /// # Errors
     ///
     /// [`ReadError::TooOld`].
-    pub fn subscribe_matching(
-        &self,
-        filter: Filter,
-        after: Revision,
-    ) -> Result<Subscription<D::Object>, ReadError> {
-        let (subscription, backlog) = self.resume_matching(filter, after)?;
-        Ok(Subscription { backlog: backlog.take_all(self), ..subscription })
-    }
-
-    /// Like [`Self::subscribe_matching`], but returns the past events beside the subscription, so
-    /// that the caller can unpack them one at a time.
-    #[doc(hidden)]
     pub fn resume_matching(
         &self,
         filter: Filter,
@@ -342,14 +326,19 @@ impl<D: Decoder<Object: Attributes>> Cache<D> {
 
     /// Like [`Self::subscribe_with_state`], with only the objects that match and their changes.
     #[must_use]
-    #[expect(clippy::needless_pass_by_value, reason = "a released signature")]
-    pub fn subscribe_matching_with_state(&self, filter: Filter) -> Subscription<D::Object> {
-        if self.filter_matches_everything(&filter) {
+    pub fn subscribe_matching_with_state(&self, filter: &Filter) -> Subscription<D::Object> {
+        if self.filter_matches_everything(filter) {
             return self.state.lock().subscribe_with_state(EventFilter::All, self.progress());
         }
         let wanted = self.event_filter_for(filter.clone());
-        let (list, events) = self.select(&filter, |state| state.add_watcher(wanted));
+        let (list, events) = self.select(filter, |state| state.add_watcher(wanted));
         Subscription::from_state(list, events)
+    }
+
+    /// How many changes the cache has received from its backend.
+    #[must_use]
+    pub fn events_received(&self) -> u64 {
+        self.events.load(Ordering::Relaxed)
     }
 
     /// The number of watchers that have the same first condition as `filter`, or, if it has none,

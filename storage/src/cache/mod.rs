@@ -31,14 +31,16 @@ use std::sync::Arc;
 
 use tokio::sync::mpsc;
 
-use self::versions::Outline;
 use crate::backend::{Error, EventKind, Key, KeyValue, Revision};
 
+pub use backlog::WatchBacklog;
 pub use feed::{CacheSet, Caches, Feed};
 pub use filter::{Attribute, Attributes, Filter};
-pub use handle::{Cache, FUTURE_WAIT};
+pub use handle::Cache;
+pub use past::{PastList, StoredList};
 pub use state::{HISTORY_BYTES_MAX, HISTORY_EVENTS_MAX, List};
 pub use timeline::FRESH_FOR;
+pub use versions::{Outline, OutlineFilter};
 pub use watchers::WATCHER_EVENTS_MAX;
 
 /// Decodes stored values into objects.
@@ -52,14 +54,12 @@ pub trait Decoder: Send + Sync + 'static {
     /// Decodes the last value of a deleted key. `last` is the cached object for the same value,
     /// with its revision from before the deletion. An implementation can reuse it instead of
     /// decoding again.
-    #[doc(hidden)]
     fn decode_deleted(&self, stored: &KeyValue, _last: &Self::Object) -> Self::Object {
         self.decode(stored)
     }
 
     /// Returns what the history keeps of an old version in place of `object`. With `None`, it keeps
     /// the whole object.
-    #[doc(hidden)]
     fn outline(&self, _object: &Self::Object) -> Option<Box<dyn Outline<Self::Object>>> {
         None
     }

@@ -42,17 +42,17 @@ const LARGE: PacingCase =
 impl PacingCase {
     /// Deletes all objects. Returns whether the watch stayed open, and the total delay in seconds.
     async fn run(self) -> (bool, u64) {
-        let store = Arc::new(Memory::new());
+        let store = Arc::new(Memory::default());
         let value = Bytes::from(vec![0; self.bytes]);
         for number in 0..self.objects {
             let key = Key::new(&format!("/x/a/{number}"));
-            store.commit(Change::Create { key, value: value.clone() }).await.unwrap();
+            store.commit(Change::Create { key, value: value.clone() }.into()).await.unwrap();
         }
         let set = CacheSet::new(Arc::clone(&store) as _).unwrap();
         let cache = set.cache("/x/", BlankDecoder).await.unwrap();
         tokio::spawn(set.feed().0.run());
         let filter = Filter { prefix: "/x/a/".to_owned(), values: Vec::new() };
-        let mut events = cache.subscribe_matching_with_state(filter).events;
+        let mut events = cache.subscribe_matching_with_state(&filter).events;
         tokio::spawn(async move {
             while events.recv().await.is_some() {
                 sleep(Duration::from_millis(self.millis_per_event)).await;
@@ -68,7 +68,7 @@ impl PacingCase {
         let paused = start.elapsed();
 
         let unwatched = Change::Create { key: Key::new("/x/b/0"), value };
-        cache.wait_for(store.commit(unwatched).await.unwrap().revision).await.unwrap();
+        cache.wait_for(store.commit(unwatched.into()).await.unwrap().revision).await.unwrap();
         cache.pace_deletion("/x/b/0").await;
         assert_eq!(start.elapsed(), paused, "the watcher has delayed another namespace");
         (cache.slow_watchers() == 0, paused.as_secs())
@@ -82,7 +82,7 @@ async fn delete_all(
 ) {
     for entry in entries {
         cache.pace_deletion(entry.key.as_str()).await;
-        let deleted = store.commit(delete(entry.key.as_str(), entry.modified)).await;
+        let deleted = store.commit(delete(entry.key.as_str(), entry.modified).into()).await;
         cache.wait_for(deleted.unwrap().revision).await.unwrap();
     }
 }

@@ -27,11 +27,9 @@ use crate::backend::{EventKind, Key, Revision};
 const HISTORY_EVENTS_KEPT: usize = 100;
 
 /// The maximum number of events in the history.
-#[doc(hidden)]
 pub const HISTORY_EVENTS_MAX: usize = 16_384;
 
 /// The maximum size of the objects in the history. The last event is always kept.
-#[doc(hidden)]
 pub const HISTORY_BYTES_MAX: u64 = 64 << 20;
 
 /// Up to this many objects are scanned without an index.

@@ -19,8 +19,8 @@ impl Decoder for TextDecoder {
 }
 
 async fn store_with_cache() -> (Arc<Memory>, Arc<Cache<TextDecoder>>) {
-    let store = Arc::new(Memory::new());
-    store.commit(create("/x/a", "1")).await.unwrap();
+    let store = Arc::new(Memory::default());
+    store.commit(create("/x/a", "1").into()).await.unwrap();
     let set = CacheSet::new(Arc::clone(&store) as Arc<dyn Backend>).unwrap();
     let cache = set.cache("/x/", TextDecoder).await.unwrap();
     tokio::spawn(set.feed().0.run());
@@ -35,7 +35,7 @@ fn listed_values(list: &List<String>) -> Vec<&str> {
 async fn a_consistent_list_sees_every_acknowledged_change() {
     let (store, cache) = store_with_cache().await;
     for number in 0..100 {
-        store.commit(create(&format!("/x/n{number:02}"), "n")).await.unwrap();
+        store.commit(create(&format!("/x/n{number:02}"), "n").into()).await.unwrap();
         let list = cache.list(Freshness::Consistent).await.unwrap();
         assert_eq!(list.entries.len(), number + 2);
         assert_eq!(list.revision, store.status().revision);
@@ -45,9 +45,9 @@ async fn a_consistent_list_sees_every_acknowledged_change() {
 #[tokio::test]
 async fn a_list_at_an_old_revision_undoes_later_changes() {
     let (store, cache) = store_with_cache().await;
-    let second = store.commit(create("/x/b", "2")).await.unwrap().revision;
-    let third = store.commit(update("/x/a", "3", Revision(2))).await.unwrap().revision;
-    store.commit(delete("/x/b", second)).await.unwrap();
+    let second = store.commit(create("/x/b", "2").into()).await.unwrap().revision;
+    let third = store.commit(update("/x/a", "3", Revision(2)).into()).await.unwrap().revision;
+    store.commit(delete("/x/b", second).into()).await.unwrap();
     let list = cache.list_exact(second).await.unwrap();
     assert_eq!(listed_values(&list), ["1", "2"]);
     let list = cache.list_exact(third).await.unwrap();
@@ -69,21 +69,21 @@ async fn a_future_revision_is_awaited_and_then_rejected() {
         }
     });
     tokio::task::yield_now().await;
-    store.commit(create("/other", "1")).await.unwrap();
+    store.commit(create("/other", "1").into()).await.unwrap();
     assert_eq!(waiting.await.unwrap(), Ok(Revision(3)));
 }
 
 #[tokio::test]
 async fn a_watch_delivers_exactly_the_events_after_its_start_revision() {
     let (store, cache) = store_with_cache().await;
-    let second = store.commit(create("/x/b", "2")).await.unwrap().revision;
-    let third = store.commit(update("/x/b", "3", second)).await.unwrap().revision;
+    let second = store.commit(create("/x/b", "2").into()).await.unwrap().revision;
+    let third = store.commit(update("/x/b", "3", second).into()).await.unwrap().revision;
     cache.wait_for(third).await.unwrap();
     let mut watch = cache.subscribe(second).unwrap();
     assert_eq!(watch.backlog.len(), 1);
     assert_eq!(watch.backlog[0].revision(), third);
     assert_eq!(watch.backlog[0].previous.as_ref().unwrap().object, "2");
-    let deleted = store.commit(delete("/x/b", third)).await.unwrap().revision;
+    let deleted = store.commit(delete("/x/b", third).into()).await.unwrap().revision;
     let event = watch.events.recv().await.unwrap();
     assert_eq!((event.kind, event.revision()), (EventKind::Delete, deleted));
 }
@@ -102,7 +102,7 @@ async fn a_stalled_watcher_is_dropped_without_affecting_other_watchers() {
     let mut revision = Revision(2);
     let mut quick = cache.subscribe_with_state();
     for _ in 0..=WATCHER_EVENTS_MAX {
-        revision = store.commit(update("/x/a", "again", revision)).await.unwrap().revision;
+        revision = store.commit(update("/x/a", "again", revision).into()).await.unwrap().revision;
         assert_eq!(quick.events.recv().await.unwrap().revision(), revision);
     }
     let mut seen = 0;
@@ -115,7 +115,7 @@ async fn a_stalled_watcher_is_dropped_without_affecting_other_watchers() {
 #[tokio::test]
 async fn progress_advances_with_changes_under_other_prefixes() {
     let (store, cache) = store_with_cache().await;
-    let other = store.commit(create("/y/a", "1")).await.unwrap().revision;
+    let other = store.commit(create("/y/a", "1").into()).await.unwrap().revision;
     cache.wait_for(other).await.unwrap();
     assert_eq!(cache.progress(), other);
     assert_eq!(cache.size(), (1, 1));
@@ -133,9 +133,9 @@ async fn watches_end_when_the_store_is_dropped() {
 #[tokio::test(start_paused = true)]
 async fn a_compacted_revision_stays_readable_for_75_seconds() {
     let (store, cache) = store_with_cache().await;
-    let second = store.commit(create("/x/b", "2")).await.unwrap().revision;
-    let third = store.commit(create("/y/other", "3")).await.unwrap().revision;
-    let last = store.commit(update("/x/b", "4", second)).await.unwrap().revision;
+    let second = store.commit(create("/x/b", "2").into()).await.unwrap().revision;
+    let third = store.commit(create("/y/other", "3").into()).await.unwrap().revision;
+    let last = store.commit(update("/x/b", "4", second).into()).await.unwrap().revision;
     cache.wait_for(last).await.unwrap();
     store.compact(last).await.unwrap();
     tokio::time::advance(FRESH_FOR).await;
@@ -153,7 +153,7 @@ async fn a_compacted_revision_stays_readable_for_75_seconds() {
 #[tokio::test(start_paused = true)]
 async fn an_unchanged_list_expires_too_once_its_revision_is_compacted() {
     let (store, cache) = store_with_cache().await;
-    let other = store.commit(create("/y/other", "2")).await.unwrap().revision;
+    let other = store.commit(create("/y/other", "2").into()).await.unwrap().revision;
     store.compact(other).await.unwrap();
     cache.wait_for(other).await.unwrap();
     let error = cache.list_exact(Revision(1)).await.unwrap_err();
@@ -163,8 +163,8 @@ async fn an_unchanged_list_expires_too_once_its_revision_is_compacted() {
 #[tokio::test(start_paused = true)]
 async fn old_revisions_stay_readable_until_they_are_compacted() {
     let (store, cache) = store_with_cache().await;
-    let second = store.commit(create("/x/b", "2")).await.unwrap().revision;
-    store.commit(delete("/x/b", second)).await.unwrap();
+    let second = store.commit(create("/x/b", "2").into()).await.unwrap().revision;
+    store.commit(delete("/x/b", second).into()).await.unwrap();
     tokio::time::advance(10 * FRESH_FOR).await;
     assert_eq!(listed_values(&cache.list_exact(second).await.unwrap()), ["1", "2"]);
     // This revision predates the cache, so it is read from the backend.
@@ -184,16 +184,16 @@ impl Decoder for CountingDecoder {
 #[tokio::test]
 async fn current_and_historical_lists_reuse_decoded_objects() {
     const OBJECTS: usize = 10_000;
-    let store = Arc::new(Memory::new());
+    let store = Arc::new(Memory::default());
     for number in 0..OBJECTS {
-        store.commit(create(&format!("/x/{number:05}"), "1")).await.unwrap();
+        store.commit(create(&format!("/x/{number:05}"), "1").into()).await.unwrap();
     }
     let decoded = Arc::new(AtomicUsize::new(0));
     let set = CacheSet::new(Arc::clone(&store) as Arc<dyn Backend>).unwrap();
     let cache = set.cache("/x/", CountingDecoder(Arc::clone(&decoded))).await.unwrap();
     tokio::spawn(set.feed().0.run());
     let before = store.status().revision;
-    store.commit(create("/x/one more", "1")).await.unwrap();
+    store.commit(create("/x/one more", "1").into()).await.unwrap();
     for _ in 0..5 {
         let now = cache.list(Freshness::Consistent).await.unwrap();
         assert_eq!(now.entries.len(), OBJECTS + 1);
@@ -207,15 +207,15 @@ async fn current_and_historical_lists_reuse_decoded_objects() {
 
 #[tokio::test]
 async fn a_list_page_read_from_the_backend_decodes_only_changed_objects() {
-    let store = Arc::new(Memory::new());
+    let store = Arc::new(Memory::default());
     let mut created = Vec::new();
     for number in 0..100 {
         let key = format!("/x/{number:02}");
-        created.push((store.commit(create(&key, "1")).await.unwrap().revision, key));
+        created.push((store.commit(create(&key, "1").into()).await.unwrap().revision, key));
     }
     let listed = store.status().revision;
     for (revision, key) in created.iter().step_by(2) {
-        store.commit(update(key, "2", *revision)).await.unwrap();
+        store.commit(update(key, "2", *revision).into()).await.unwrap();
     }
     let decoded = Arc::new(AtomicUsize::new(0));
     let set = CacheSet::new(store).unwrap();
@@ -223,7 +223,7 @@ async fn a_list_page_read_from_the_backend_decodes_only_changed_objects() {
     tokio::spawn(set.feed().0.run());
     decoded.store(0, Ordering::Relaxed);
 
-    let Ok(past::PastList::Stored(list)) = cache.past(listed).await else { panic!("it is cached") };
+    let Ok(PastList::Stored(list)) = cache.past(listed).await else { panic!("it is cached") };
     let (entries, next) = list.read("/x/", "/x/10".to_owned(), 4, &|_| true).await.unwrap();
     assert_eq!(next, Some(Key::new("/x/14")));
     let read = entries.iter().map(|entry| (entry.modified, entry.key.as_str().to_owned()));
@@ -239,7 +239,7 @@ async fn a_thousand_watchers_share_each_event() {
     let mut watches: Vec<_> = (0..WATCHERS).map(|_| cache.subscribe_with_state()).collect();
     let mut revision = Revision(2);
     for _ in 0..100 {
-        revision = store.commit(update("/x/a", "again", revision)).await.unwrap().revision;
+        revision = store.commit(update("/x/a", "again", revision).into()).await.unwrap().revision;
     }
     cache.wait_for(revision).await.unwrap();
     for expected in 3..=revision.0 {
@@ -256,16 +256,16 @@ async fn a_thousand_watchers_share_each_event() {
 async fn cache_after_watch_overflow(
     compact: bool,
 ) -> (Arc<Memory>, Arc<Cache<TextDecoder>>, Subscription<String>) {
-    let store = Arc::new(Memory::new());
-    let mut revision = store.commit(create("/x/a", "1")).await.unwrap().revision;
+    let store = Arc::new(Memory::default());
+    let mut revision = store.commit(create("/x/a", "1").into()).await.unwrap().revision;
     let set = CacheSet::new(Arc::clone(&store) as Arc<dyn Backend>).unwrap();
     let cache = set.cache("/x/", TextDecoder).await.unwrap();
     let watch = cache.subscribe_with_state();
     for _ in 0..=WATCH_EVENTS_MAX {
-        revision = store.commit(update("/x/a", "again", revision)).await.unwrap().revision;
+        revision = store.commit(update("/x/a", "again", revision).into()).await.unwrap().revision;
     }
-    let deleted = store.commit(delete("/x/a", revision)).await.unwrap().revision;
-    store.commit(create("/x/b", "new")).await.unwrap();
+    let deleted = store.commit(delete("/x/a", revision).into()).await.unwrap().revision;
+    store.commit(create("/x/b", "new").into()).await.unwrap();
     if compact {
         store.compact(deleted).await.unwrap();
     }
@@ -292,13 +292,13 @@ async fn caches_reload_and_end_their_watches_after_missing_changes() {
     let seen = Revision(3);
     assert!(matches!(cache.subscribe(seen), Err(ReadError::TooOld { .. })));
     let mut watch = cache.subscribe_with_state();
-    let created = store.commit(create("/x/c", "live")).await.unwrap().revision;
+    let created = store.commit(create("/x/c", "live").into()).await.unwrap().revision;
     assert_eq!(watch.events.recv().await.unwrap().revision(), created);
 }
 
 #[tokio::test]
 async fn the_feed_ends_when_the_store_is_dropped() {
-    let store = Arc::new(Memory::new());
+    let store = Arc::new(Memory::default());
     let set = CacheSet::new(Arc::clone(&store) as Arc<dyn Backend>).unwrap();
     let cache = set.cache("/x/", TextDecoder).await.unwrap();
     let feed = tokio::spawn(set.feed().0.run());
@@ -309,17 +309,17 @@ async fn the_feed_ends_when_the_store_is_dropped() {
 
 #[tokio::test]
 async fn a_cache_added_to_a_running_feed_gets_the_stored_state_and_later_changes() {
-    let store = Arc::new(Memory::new());
-    store.commit(create("/x/a", "1")).await.unwrap();
+    let store = Arc::new(Memory::default());
+    store.commit(create("/x/a", "1").into()).await.unwrap();
     let set = CacheSet::new(Arc::clone(&store) as Arc<dyn Backend>).unwrap();
     let (feed, caches) = set.feed();
     tokio::spawn(feed.run());
     // A cache that joins between two changes misses neither.
     for number in 0..50 {
-        store.commit(create(&format!("/x/n{number:02}"), "n")).await.unwrap();
+        store.commit(create(&format!("/x/n{number:02}"), "n").into()).await.unwrap();
         let cache = caches.cache("/x/", TextDecoder).await.unwrap();
         let last = store
-            .commit(update("/x/a", "again", revision_of_first_key(&store).await))
+            .commit(update("/x/a", "again", revision_of_first_key(&store).await).into())
             .await
             .unwrap();
         let list = cache.list(Freshness::Consistent).await.unwrap();
@@ -336,12 +336,12 @@ async fn revision_of_first_key(store: &Memory) -> Revision {
 
 #[tokio::test]
 async fn a_cache_added_to_a_running_feed_has_no_history() {
-    let store = Arc::new(Memory::new());
+    let store = Arc::new(Memory::default());
     let set = CacheSet::new(Arc::clone(&store) as Arc<dyn Backend>).unwrap();
     let (feed, caches) = set.feed();
     tokio::spawn(feed.run());
     let first = caches.cache("/x/", TextDecoder).await.unwrap();
-    let created = store.commit(create("/x/a", "1")).await.unwrap().revision;
+    let created = store.commit(create("/x/a", "1").into()).await.unwrap().revision;
     first.wait_for(created).await.unwrap();
     let later = caches.cache("/x/", TextDecoder).await.unwrap();
     assert!(matches!(later.subscribe(Revision(0)), Err(ReadError::TooOld { .. })));
@@ -352,7 +352,7 @@ async fn a_cache_added_to_a_running_feed_has_no_history() {
 async fn end_watches_delivers_buffered_events_first() {
     let (store, cache) = store_with_cache().await;
     let mut watch = cache.subscribe_with_state();
-    let created = store.commit(create("/x/b", "2")).await.unwrap().revision;
+    let created = store.commit(create("/x/b", "2").into()).await.unwrap().revision;
     cache.wait_for(created).await.unwrap();
     cache.end_watches();
     assert_eq!(watch.events.recv().await.unwrap().revision(), created);
@@ -361,7 +361,7 @@ async fn end_watches_delivers_buffered_events_first() {
 
 #[tokio::test]
 async fn adding_a_cache_fails_after_the_feed_task_has_stopped() {
-    let store = Arc::new(Memory::new());
+    let store = Arc::new(Memory::default());
     let set = CacheSet::new(Arc::clone(&store) as Arc<dyn Backend>).unwrap();
     let (feed, caches) = set.feed();
     drop(feed);
@@ -370,7 +370,7 @@ async fn adding_a_cache_fails_after_the_feed_task_has_stopped() {
 
 #[tokio::test]
 async fn batched_changes_reach_only_the_matching_caches_in_order() {
-    let store = Arc::new(Memory::new());
+    let store = Arc::new(Memory::default());
     let set = CacheSet::new(Arc::clone(&store) as Arc<dyn Backend>).unwrap();
     let mut watches = Vec::new();
     for (prefix, expected) in [("/x/", "0 1 2 3 6"), ("/x/y/", "1 2"), ("/z/", "4")] {
@@ -380,7 +380,7 @@ async fn batched_changes_reach_only_the_matching_caches_in_order() {
     for (number, key) in
         ["/x/a", "/x/y/a", "/x/y/b", "/x/b", "/z/a", "/none", "/x/c"].iter().enumerate()
     {
-        store.commit(create(key, &number.to_string())).await.unwrap();
+        store.commit(create(key, &number.to_string()).into()).await.unwrap();
     }
     tokio::spawn(set.feed().0.run());
     for (mut events, cache, expected) in watches {
@@ -411,8 +411,8 @@ impl Decoder for BlockingDecoder {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn filling_a_cache_blocks_no_other_cache_and_misses_no_change() {
-    let store = Arc::new(Memory::new());
-    store.commit(create("/y/a", &"slow".repeat(100_000))).await.unwrap();
+    let store = Arc::new(Memory::default());
+    store.commit(create("/y/a", &"slow".repeat(100_000)).into()).await.unwrap();
     let set = CacheSet::new(Arc::clone(&store) as Arc<dyn Backend>).unwrap();
     let other = set.cache("/x/", TextDecoder).await.unwrap();
     let (feed, caches) = set.feed();
@@ -423,22 +423,22 @@ async fn filling_a_cache_blocks_no_other_cache_and_misses_no_change() {
     let filling = tokio::spawn(async move { caches.cache("/y/", decoder).await.unwrap() });
     is_filling.recv().await.unwrap();
 
-    store.commit(create("/y/b", "late")).await.unwrap();
-    store.commit(create("/x/a", "1")).await.unwrap();
+    store.commit(create("/y/b", "late").into()).await.unwrap();
+    store.commit(create("/x/a", "1").into()).await.unwrap();
     assert_eq!(listed_values(&other.list(Freshness::Consistent).await.unwrap()), ["1"]);
 
     open.send(()).unwrap();
     let filled = filling.await.unwrap();
     assert_eq!(listed_values(&filled.peek_list()), ["slow", "late"]);
-    store.commit(create("/y/c", "last")).await.unwrap();
+    store.commit(create("/y/c", "last").into()).await.unwrap();
     assert_eq!(filled.list(Freshness::Consistent).await.unwrap().entries.len(), 3);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_cache_whose_first_revision_is_compacted_serves_nothing_until_it_is_filled() {
-    let store = Arc::new(Memory::new());
+    let store = Arc::new(Memory::default());
     let set = CacheSet::new(Arc::clone(&store) as Arc<dyn Backend>).unwrap();
-    let last = store.commit(create("/x/a", "1")).await.unwrap().revision;
+    let last = store.commit(create("/x/a", "1").into()).await.unwrap().revision;
     store.compact(last).await.unwrap();
 
     let cache = set.cache("/x/", TextDecoder).await.unwrap();
@@ -450,7 +450,7 @@ async fn a_cache_whose_first_revision_is_compacted_serves_nothing_until_it_is_fi
 
 #[tokio::test]
 async fn a_cache_that_joins_at_a_compacted_revision_loads_the_newest_and_repeats_no_change() {
-    let store = Arc::new(Memory::new());
+    let store = Arc::new(Memory::default());
     let (feed, caches) = CacheSet::new(Arc::clone(&store) as Arc<dyn Backend>).unwrap().feed();
 
     // The feed tells the cache its revision, which is compacted before the cache reads it.
@@ -458,14 +458,14 @@ async fn a_cache_that_joins_at_a_compacted_revision_loads_the_newest_and_repeats
     let mut feeding = Box::pin(feed.run());
     assert!(adding.as_mut().now_or_never().is_none());
     assert!(feeding.as_mut().now_or_never().is_none());
-    let first = store.commit(create("/x/a", "1")).await.unwrap().revision;
-    let last = store.commit(update("/x/a", "2", first)).await.unwrap().revision;
+    let first = store.commit(create("/x/a", "1").into()).await.unwrap().revision;
+    let last = store.commit(update("/x/a", "2", first).into()).await.unwrap().revision;
     store.compact(last).await.unwrap();
 
     tokio::spawn(feeding);
     let cache = adding.await.unwrap();
     assert_eq!(listed_values(&cache.peek_list()), ["2"]);
-    store.commit(create("/x/b", "3")).await.unwrap();
+    store.commit(create("/x/b", "3").into()).await.unwrap();
     assert_eq!(listed_values(&cache.list(Freshness::Consistent).await.unwrap()), ["2", "3"]);
     assert_eq!(cache.subscribe(last).unwrap().backlog.len(), 1);
     let error = cache.subscribe(first).unwrap_err();

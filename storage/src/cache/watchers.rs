@@ -14,7 +14,6 @@ use super::{Entry, Event};
 use crate::queue::EventSender;
 
 /// The size of a watcher's event buffer. A watcher that overflows it is dropped.
-#[doc(hidden)]
 pub const WATCHER_EVENTS_MAX: usize = 1024;
 /// A watcher is also dropped when the objects in its buffer reach this total stored size.
 pub(super) const WATCHER_BYTES_MAX: usize = 128 << 20;

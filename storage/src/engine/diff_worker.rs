@@ -7,7 +7,7 @@ use std::sync::mpsc::{SyncSender, sync_channel};
 use tuning::Tunable;
 
 use crate::backend::{Event, EventKind};
-use crate::internal::SharedChange;
+use crate::mvcc::SharedChange;
 
 /// Values below this size are not stored as diffs, because the saving is not worth the work.
 const VALUE_BYTES_MIN: Tunable = Tunable::new(1 << 10);

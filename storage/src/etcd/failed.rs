@@ -13,17 +13,6 @@ use crate::backend::Error;
 /// The default of etcd's `--max-request-bytes`.
 pub const ETCD_REQUEST_BYTES_MAX: usize = 1536 * 1024;
 
-/// The suffix of the error message for a change that failed in an outage and is safe to retry.
-pub(super) const NOT_MADE: &str = "; the change was not made";
-
-/// Whether a failed write is safe to retry: etcd was unavailable, and the write was definitely not
-/// applied. This checks the error's message, because adding a variant to [`Error`] would break the
-/// public API.
-#[must_use]
-pub fn may_be_sent_again(error: &Error) -> bool {
-    matches!(error, Error::ReadOnly(why) if why.ends_with(NOT_MADE))
-}
-
 #[derive(Debug, thiserror::Error)]
 pub(super) enum WriteError {
     /// etcd may have received the change, and may still commit it.
@@ -157,7 +146,7 @@ mod tests {
 
     #[test]
     fn a_write_with_unknown_outcome_is_never_reported_as_safe_to_retry() {
-        assert!(may_be_sent_again(&Error::ReadOnly(format!("down{NOT_MADE}"))));
-        assert!(!may_be_sent_again(&call_error(NOT_MADE).into_write_error().into()));
+        let error = call_error("down; the change was not made").into_write_error();
+        assert!(matches!(Error::from(error), Error::ReadOnly(_)));
     }
 }

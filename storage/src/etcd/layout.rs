@@ -81,8 +81,8 @@ impl KeyLayout {
         Error::Corrupt(format!("the etcd prefix {} {why}", self.0))
     }
 
-    pub(super) fn foreign_data_error(&self) -> super::OpenError {
-        super::OpenError::Foreign(super::ForeignData { prefix: self.0.clone() })
+    pub(super) fn foreign_data_error(&self) -> Error {
+        Error::Foreign(crate::ForeignData { prefix: self.0.clone() })
     }
 
     /// Parses the revision mapping from the etcd key `format`. Fails if the format is unknown or an

@@ -128,7 +128,7 @@ impl EtcdMirror {
 
     /// Whether to retry an operation that began at `begin`. Sleeps before returning true.
     pub(super) async fn should_retry<T>(&self, outcome: &Result<T, Error>, begin: Instant) -> bool {
-        let should_retry = matches!(outcome, Err(Error::ReadOnly(_)))
+        let should_retry = matches!(outcome, Err(Error::ReadOnly(_) | Error::NotMade(_)))
             && self.waiting.lock().strong_count() > 0
             && begin.elapsed() < OUTAGE_MAX;
         if should_retry {

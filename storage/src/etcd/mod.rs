@@ -6,7 +6,8 @@
 //!
 //! If no consistent read or write has succeeded for a second, a background task reads those keys to
 //! detect an outage. Each write runs in its own task. The gRPC messages are declared by hand for
-//! prost, because the etcd client crates need protoc to build.
+//! prost, because the etcd client crates need protoc to build. Public futures are boxed, so that the
+//! client is not compiled again in the crates that await them.
 
 mod allowance;
 pub(crate) mod calls;
@@ -17,7 +18,6 @@ mod follower;
 mod layout;
 mod member;
 mod mirror;
-pub(crate) mod open_error;
 mod pager;
 mod prefix;
 mod scan;
@@ -33,21 +33,20 @@ use std::sync::Arc;
 use tokio::runtime::Handle;
 use tokio::task::{JoinHandle, JoinSet};
 
-use self::calls::EtcdCalls;
 use self::failed::WriteError;
 use self::follower::MirrorUpdater;
 pub use self::member::socket_member;
 use self::mirror::{EtcdMirror, VerifiedConnection};
-use self::open_error::{ForeignData, OpenError};
+
+pub use self::calls::{EtcdCall, EtcdCalls};
+pub use self::failed::ETCD_REQUEST_BYTES_MAX;
 use self::prefix::EtcdPrefix;
-pub(crate) use self::prefix::is_empty;
 pub use self::prefix::{export, import};
-use self::transaction::ConditionalChange;
 use crate::backend::{
-    At, Backend, BoxFuture, Change, Committed, Error, Fence, Guard, Key, KeyValue, Page, Revision,
-    Snapshot, Status, Watch,
+    At, Backend, BoxFuture, Commit, Committed, Error, Key, KeyValue, Page, Revision, Snapshot,
+    Status, Watch,
 };
-use crate::internal::SharedChange;
+use crate::mvcc::SharedChange;
 
 /// The etcd cluster and key prefix of a store.
 #[derive(Debug, Clone)]
@@ -72,8 +71,30 @@ pub struct Etcd {
 
 /// Returns the size of one etcd member's database file. It opens a separate connection, because a
 /// failed call would make the store's connection unusable.
-pub(crate) async fn database_bytes(settings: &Settings) -> Result<u64, Error> {
-    Ok(EtcdPrefix::new(settings)?.connect().await?.status().await?.db_size)
+///
+/// # Errors
+///
+/// If etcd is unavailable, or does not report the size.
+pub fn database_bytes(settings: &Settings) -> BoxFuture<'_, Result<u64, Error>> {
+    Box::pin(async { Ok(EtcdPrefix::new(settings)?.connect().await?.status().await?.db_size) })
+}
+
+/// Whether the prefix has no keys, in which case [`Etcd::open`] would create a new store. This check
+/// does not write to etcd.
+///
+/// # Errors
+///
+/// [`Error::Unreachable`] if etcd is unavailable.
+pub fn is_empty_prefix(settings: &Settings) -> BoxFuture<'_, Result<bool, Error>> {
+    Box::pin(async { prefix::is_empty(settings).await.map_err(outage_as_unreachable) })
+}
+
+/// Before a store is open, an outage does not make anything read-only.
+fn outage_as_unreachable(error: Error) -> Error {
+    match error {
+        Error::ReadOnly(why) | Error::NotMade(why) => Error::Unreachable(why),
+        other => other,
+    }
 }
 
 /// While this guard exists, operations wait for an unavailable etcd. See
@@ -89,15 +110,15 @@ impl Etcd {
     ///
     /// # Errors
     ///
-    /// [`Error::ReadOnly`] if etcd is unavailable; [`Error::Corrupt`] if the prefix holds another
-    /// program's data, an unknown format or an incomplete import.
-    pub async fn open(settings: &Settings) -> Result<Self, Error> {
-        Self::try_open(settings).await.map_err(OpenError::into_public_error)
+    /// [`Error::Unreachable`] if etcd is unavailable; [`Error::Foreign`] if the prefix holds another
+    /// program's data; [`Error::Corrupt`] for an unknown format or an incomplete import.
+    pub fn open(settings: &Settings) -> BoxFuture<'_, Result<Self, Error>> {
+        Box::pin(async { Self::load(settings).await.map_err(outage_as_unreachable) })
     }
 
-    pub(crate) async fn try_open(settings: &Settings) -> Result<Self, OpenError> {
+    async fn load(settings: &Settings) -> Result<Self, Error> {
         let prefix = EtcdPrefix::new(settings)?;
-        let etcd = prefix.connect().await.map_err(Error::from)?;
+        let etcd = prefix.connect().await?;
         let (position, contents) = prefix.open(&etcd).await?;
         let mirror = Arc::new(EtcdMirror::new(prefix, position, contents));
         let followed = Arc::clone(&mirror);
@@ -124,7 +145,7 @@ impl Etcd {
     /// the skipped range, and their watches must fail as too old.
     async fn advance_to_etcd_revision(&self) -> Result<(), Error> {
         match crate::compaction::write_compaction_mark(self, self.status().compacted).await {
-            Err(error @ Error::ReadOnly(_)) => Err(error),
+            Err(error @ (Error::ReadOnly(_) | Error::NotMade(_))) => Err(error),
             // Other errors are harmless: another replica has made the same write, or etcd is full.
             _ => self.catch_up().await,
         }
@@ -140,7 +161,6 @@ impl Etcd {
     }
 
     /// Returns a handle for observing this store's calls to etcd, for metrics.
-    #[doc(hidden)]
     pub fn calls(&self) -> EtcdCalls {
         self.mirror.calls.clone()
     }
@@ -148,7 +168,7 @@ impl Etcd {
     /// Runs the write in its own task, which is aborted if this future is dropped. Otherwise a
     /// caller that is not polled for a long time would leave its response unread, which would fill
     /// the HTTP/2 flow control window and block all other calls.
-    async fn write(&self, write: ConditionalChange) -> Result<Committed, Error> {
+    async fn write(&self, write: Commit) -> Result<Committed, Error> {
         let mirror = Arc::clone(&self.mirror);
         let mut task = JoinSet::new();
         task.spawn_on(async move { mirror.write(write).await }, &self.runtime);
@@ -222,25 +242,8 @@ impl Backend for Etcd {
         Box::pin(self.mirror.takes_request_of(bytes))
     }
 
-    fn commit(&self, change: Change) -> BoxFuture<'_, Result<Committed, Error>> {
-        Box::pin(self.write(ConditionalChange { change, fence: None, guard: None }))
-    }
-
-    fn commit_fenced(
-        &self,
-        change: Change,
-        fence: Fence,
-    ) -> BoxFuture<'_, Result<Committed, Error>> {
-        Box::pin(self.write(ConditionalChange { change, fence: Some(fence), guard: None }))
-    }
-
-    fn commit_guarded(
-        &self,
-        change: Change,
-        fence: Option<Fence>,
-        guard: Guard,
-    ) -> BoxFuture<'_, Result<Committed, Error>> {
-        Box::pin(self.write(ConditionalChange { change, fence, guard: Some(guard) }))
+    fn commit(&self, commit: Commit) -> BoxFuture<'_, Result<Committed, Error>> {
+        Box::pin(self.write(commit))
     }
 
     fn watch(&self, prefix: &str, after: Revision) -> Result<Watch, Error> {

@@ -6,12 +6,12 @@ use bytes::Bytes;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use tuning::Tunable;
 
+use super::Settings;
 use super::client::{EtcdClient, EtcdConnection};
 use super::failed::{CallError, WriteError};
 use super::layout::{HeadState, KeyLayout, RevisionMapping, format_value};
 use super::scan::scan;
 use super::wire::{Compare, RangeRequest, RequestOp, ResponseHeader, TxnRequest};
-use super::{OpenError, Settings};
 use crate::backend::{Error, KeyValue, Revision};
 use crate::compressed::{compress, decompress_all};
 use crate::sled::tools::Contents;
@@ -180,13 +180,13 @@ impl EtcdPrefix {
     pub(super) async fn open(
         &self,
         etcd: &EtcdConnection,
-    ) -> Result<(MirrorPosition, Contents), OpenError> {
+    ) -> Result<(MirrorPosition, Contents), Error> {
         self.initialize_if_empty(etcd, format_value(Revision::FIRST, false)).await?;
         self.load(etcd).await?.ok_or_else(|| self.layout.foreign_data_error())
     }
 }
 
-pub(crate) async fn is_empty(settings: &Settings) -> Result<bool, Error> {
+pub(super) async fn is_empty(settings: &Settings) -> Result<bool, Error> {
     let prefix = EtcdPrefix::new(settings)?;
     let etcd = prefix.connect().await?;
     prefix.is_empty(&etcd).await

@@ -6,16 +6,9 @@ use prost::Message as _;
 use super::layout::{HeadState, KeyLayout};
 use super::prefix::MirrorPosition;
 use super::wire::{Compare, RequestOp, TxnRequest, TxnResponse};
-use crate::backend::{Change, Error, Fence, Guard, Revision};
+use crate::backend::{Change, Commit, Error, Revision};
 
-/// A change and its conditions.
-pub(super) struct ConditionalChange {
-    pub(super) change: Change,
-    pub(super) fence: Option<Fence>,
-    pub(super) guard: Option<Guard>,
-}
-
-impl ConditionalChange {
+impl Commit {
     /// The operation's name in the metrics.
     pub(super) fn operation(&self) -> &'static str {
         match self.change {

@@ -5,15 +5,15 @@ use tokio::time::Instant;
 
 use super::allowance::TimeoutBudget;
 use super::client::RETRY_TIMEOUT;
-use super::failed::{NOT_MADE, WriteError};
+use super::failed::WriteError;
 use super::mirror::{CatchUpTarget, EtcdMirror, VerifiedConnection, abandon_as_diverged};
-use super::transaction::{ConditionalChange, no_op_txn_of_size};
+use super::transaction::no_op_txn_of_size;
 use super::wire;
-use crate::backend::{At, Change, Committed, Error, Key, KeyValue, Revision};
+use crate::backend::{At, Change, Commit, Committed, Error, Key, KeyValue, Revision};
 use crate::engine::RELOADING;
 
 impl EtcdMirror {
-    pub(super) async fn write(&self, write: ConditionalChange) -> Result<Committed, Error> {
+    pub(super) async fn write(&self, write: Commit) -> Result<Committed, Error> {
         let begin = Instant::now();
         let before = self.engine.revision();
         let first = Box::pin(self.send(&write, true)).await;
@@ -47,11 +47,11 @@ impl EtcdMirror {
             outcome = Ok(stored.modified);
         }
 
-        if let Err(Error::ReadOnly(why)) = &mut outcome
+        if let Err(Error::ReadOnly(why)) = &outcome
             && !is_uncertain
             && was_rejected
         {
-            why.push_str(NOT_MADE);
+            return Err(Error::NotMade(why.clone()));
         }
 
         let revision = outcome?;
@@ -73,7 +73,7 @@ impl EtcdMirror {
                 Ok(_) => Ok(true),
                 Err(WriteError::Rejected(Error::TooLarge { .. })) => Ok(false),
                 Err(WriteError::InDoubt(why) | WriteError::Rejected(Error::ReadOnly(why))) => {
-                    Err(Error::ReadOnly(why + NOT_MADE))
+                    Err(Error::NotMade(why))
                 }
                 Err(WriteError::Rejected(error)) => Err(error),
             };
@@ -88,7 +88,7 @@ impl EtcdMirror {
         Ok(self.engine.get(key, At::Latest)?.value)
     }
 
-    async fn send(&self, write: &ConditionalChange, may_put: bool) -> Result<Revision, WriteError> {
+    async fn send(&self, write: &Commit, may_put: bool) -> Result<Revision, WriteError> {
         self.check_available()?;
         let asked = Instant::now();
         let decided_on = self.position.borrow().mapping;

@@ -10,6 +10,12 @@ fn keys_and_values(snapshot: &Snapshot<Vec<KeyValue>>) -> Vec<(&str, &[u8])> {
     snapshot.value.iter().map(|kv| (kv.key.as_str(), kv.value.as_ref())).collect()
 }
 
+fn all_events(index: &Index) -> Vec<Event> {
+    let mut changes = Vec::new();
+    index.events_step("", index.compacted(), usize::MAX, &mut changes).unwrap();
+    changes.iter().map(SharedChange::event).collect()
+}
+
 #[test]
 fn the_first_change_makes_revision_two() {
     let (committed, _) = Index::default().apply(&create("a", "1")).unwrap();
@@ -160,7 +166,7 @@ proptest! {
             prop_assert_eq!(read, expected);
         }
 
-        let events = index.events_after("", index.compacted()).unwrap();
+        let events = all_events(&index);
         let revisions: Vec<_> = events.iter().map(|event| event.revision().0).collect();
         let expected: Vec<_> = (index.compacted().0 + 1..=index.revision().0).collect();
         prop_assert_eq!(revisions, expected);
@@ -247,7 +253,7 @@ proptest! {
                 index.range("", At::Exact(Revision(at)), &Page::default()).map(|read| read.value)
             };
             let reads = Vec::from_iter((1..=index.revision().0).map(read));
-            (reads, index.events_after("", index.compacted()), index.bytes(), index.history_bytes())
+            (reads, all_events(&index), index.bytes(), index.history_bytes())
         });
 
         prop_assert_eq!(plain, packed);

@@ -3,18 +3,22 @@
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
 use tempfile::tempdir;
 
 use super::directory::{StoreDirectory, snapshot_position};
 use super::disk::DiskJournal;
+use super::expected_log::OnLoss;
 use super::layout::CHUNK_BYTES_MAX;
+use super::live::Digest;
 use super::log::SEGMENT_BYTES;
-use super::rewrite_tests::{TestStore, copy_of, copy_over, needs_no_trial, run_script};
+use super::rewrite_tests::{TestStore, copy_of, copy_over, needs_no_trial};
 use super::source::{RecoverySource, RecoverySources};
 use super::workspace::MARKER;
-use super::{opening, tools};
+use super::{opening, scan, tip, tools};
+use crate::backend::Revision;
 
 #[test]
 fn a_store_copied_over_an_older_or_newer_backup_opens_correctly() {
@@ -70,7 +74,7 @@ fn stale_files_from_an_overwritten_store_do_not_replace_the_log() {
 fn a_log_whose_tail_has_an_erased_segment_keeps_its_snapshot() {
     let folder = tempdir().unwrap();
     let path = folder.path();
-    let (log, _) = opening::open(&StoreDirectory::lock(path).unwrap(), |_| Ok(())).unwrap();
+    let (log, _) = opening::open(&StoreDirectory::lock(path).unwrap(), OnLoss::Refuse).unwrap();
     // Write a batch that spans several segments at the log's tail, then drop its tree. The segments
     // become unused, so sled erases them when it next opens the log.
     let mut batch = sled::Batch::default();
@@ -78,8 +82,8 @@ fn a_log_whose_tail_has_an_erased_segment_keeps_its_snapshot() {
     log.db.open_tree("unused").unwrap().apply_batch(batch).unwrap();
     log.db.drop_tree("unused").unwrap();
     drop(log);
-    // This log was written without its tip, which is therefore empty.
-    fs::remove_file(path.join("tip")).unwrap();
+    let first_tip = tip::encode(Revision::FIRST, Digest::default());
+    fs::write(path.join("tip"), &first_tip).unwrap();
     let mut subject = TestStore::open(path);
     subject.write(0, Some(100));
     let copy = copy_of(path);
@@ -92,9 +96,9 @@ fn a_log_whose_tail_has_an_erased_segment_keeps_its_snapshot() {
     fs::rename(snapshot, mixed.path().join(other)).unwrap();
     assert!(!needs_no_trial(mixed.path()));
 
-    // Remove the file `tip`, which records the last acknowledged revision. After a power failure it
-    // can be stale, so recovery must choose the snapshot without its help.
-    fs::remove_file(copy.path().join("tip")).unwrap();
+    // After a power failure the tip can be stale, so recovery must choose the snapshot without its
+    // help.
+    fs::write(copy.path().join("tip"), first_tip).unwrap();
     subject.assert_opens_in(copy.path());
 }
 
@@ -253,11 +257,19 @@ fn a_tip_file_older_than_a_rewrite_is_not_reported_as_damage() {
     let earlier_tip = fs::read(&tip).unwrap();
     subject.write(0, None);
     subject.rewrite();
-    // With a marker, that tip would have to be another log's, because a rewrite syncs the tip.
     let copy = copy_of(folder.path());
-    run_script(copy.path(), "rm in-use.*");
     fs::write(copy.path().join("tip"), earlier_tip).unwrap();
     subject.assert_stored_in(copy.path());
+}
+
+#[test]
+fn a_record_is_found_in_a_segment_whose_header_is_damaged() {
+    let folder = tempdir().unwrap();
+    TestStore::open(folder.path()).write(2000, Some(100));
+    let log = fs::File::options().read(true).write(true).open(folder.path().join("db")).unwrap();
+    log.write_all_at(b"damage", 0).unwrap();
+    assert!(scan::contains(&log, b"/2000").unwrap());
+    assert!(!scan::contains(&log, b"/2001").unwrap());
 }
 
 fn files(directory: &Path) -> BTreeMap<PathBuf, Option<Vec<u8>>> {

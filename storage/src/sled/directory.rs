@@ -16,12 +16,11 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use rustix::fs::{AtFlags, fstat, statat};
 use rustix::io::Errno;
-use uuid::Uuid;
 
 use super::errors::cannot;
 use super::foreign;
 use super::journal::Durability;
-use super::own_log::OwnLog;
+use super::own_log::OwnFiles;
 use super::scan::begins_with_segment;
 use super::source::RecoverySource;
 use super::workspace::{LINK, Workspace};
@@ -38,17 +37,12 @@ const HIDDEN: &str = "in___motion";
 const LOCK_TRIES: u32 = 20;
 const LOCK_PAUSE: Duration = Duration::from_millis(50);
 
-/// A random number for one opening of a store.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) struct Session(pub(super) u64);
-
 /// A store's directory, which no other process can use while this exists.
 pub(super) struct StoreDirectory {
     /// The directory's path as the user wrote it, for error messages.
     pub(super) name: PathBuf,
     pub(super) path: PathBuf,
     pub(super) durability: Durability,
-    pub(super) session: Session,
     /// The real path of the log. It can be outside the directory if `db` is a symbolic link.
     pub(super) log: PathBuf,
     /// The open directory, which holds the lock. sled's own lock is not enough, because it is on
@@ -56,7 +50,7 @@ pub(super) struct StoreDirectory {
     handle: File,
     /// The directory of `log`.
     log_parent: File,
-    pub(super) own_log: Mutex<OwnLog>,
+    pub(super) own_files: Mutex<OwnFiles>,
 }
 
 impl StoreDirectory {
@@ -87,11 +81,10 @@ impl StoreDirectory {
             name: name.to_owned(),
             path,
             durability,
-            session: Session(Uuid::new_v4().as_u64_pair().1),
             log,
             handle,
             log_parent,
-            own_log: Mutex::default(),
+            own_files: Mutex::default(),
         })
     }
 
@@ -234,10 +227,8 @@ impl StoreDirectory {
             restricted => restricted.map_err(cannot("set the mode of", &new))?,
         }
         fs::rename(&new, &self.log).map_err(cannot("create", &self.log))?;
-        // Ignore failed renames: opening the store creates these files if they are missing.
-        for name in [SETTINGS, super::tip::NAME] {
-            drop(fs::rename(workspace.join(name), self.path.join(name)));
-        }
+        // Ignore a failed rename: opening the store creates this file if it is missing.
+        drop(fs::rename(workspace.join(SETTINGS), self.path.join(SETTINGS)));
         self.sync()
     }
 
@@ -305,7 +296,6 @@ impl StoreDirectory {
     ) -> io::Result<Vec<(PathBuf, PathBuf)>> {
         let mut log = self.log.clone();
         let mut others = blob_files(&self.path)?;
-        others.push(self.path.join(super::tip::NAME));
         if !self.is_log_empty() {
             others.push(self.path.join(SETTINGS));
         }

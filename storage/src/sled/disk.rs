@@ -5,23 +5,26 @@ use std::path::Path;
 use std::thread::JoinHandle;
 use std::time::Duration;
 
+use tasks::Backoff;
 use tokio::time::Instant;
 
 use super::directory::StoreDirectory;
-use super::errors::{cannot, catch_panic, catch_panic_as_corruption, unusable_store_error};
+use super::errors::{
+    UnsyncedOpenError, cannot, catch_panic, catch_panic_as_corruption, unusable_store_error,
+};
+use super::expected_log::OnLoss;
 use super::journal::{Durability, Journal, MaintenanceCause};
 use super::layout::LogRecord;
 use super::live::LiveRecords;
 use super::log::SledLog;
-use super::marker::Marker;
+use super::opening;
 use super::rewrite::LogRewrite;
-use super::signing::open_and_sign;
 use super::space::{self, DiskUsage};
-use super::tip;
+use super::tip::TipFile;
 use super::tools::Contents;
 use super::workspace::Workspace;
-use crate::backend::Error;
-use crate::engine::SpaceClass;
+use crate::backend::SpaceClass;
+use crate::backend::{Error, Revision};
 
 /// The backoff after a failed rewrite.
 const RETRY_PAUSE_MIN: Duration = Duration::from_secs(1);
@@ -49,31 +52,41 @@ pub(super) struct DiskJournal {
 impl DiskJournal {
     /// Opens the log and reads it.
     pub(super) fn open(path: &Path) -> Result<(Self, Contents), Error> {
-        Self::open_with(path, Durability::Synced)
-    }
-
-    /// Opens the log so that writes are not synced to disk. See [`super::Sled::open_unsynced`].
-    pub(super) fn open_unsynced(path: &Path) -> Result<(Self, Contents), Error> {
-        let (mut disk, mut contents) = Self::open_with(path, Durability::Unsynced)?;
-        if !contents.entries.is_empty() {
-            contents.revision = contents.revision.next();
-            disk.live.revision = contents.revision;
-            disk.write_log(|log| log.store_revision_and_sync(contents.revision))
-                .map_err(|error| unusable_store_error(path, &error))?;
-        } else if disk.room(SpaceClass::Usual) < space::RESERVE_BYTES {
-            return Err(unusable_store_error(path, &io::Error::other("its disk is nearly full")));
-        }
+        let directory =
+            StoreDirectory::lock(path).map_err(|error| unusable_store_error(path, &error))?;
+        let opened = opening::open(&directory, OnLoss::Refuse)?;
+        let disk = Self::new(directory, opened, Revision::FIRST)?;
+        let contents = disk.live.contents();
         Ok((disk, contents))
     }
 
-    fn open_with(path: &Path, durability: Durability) -> Result<(Self, Contents), Error> {
-        let failed = |error| unusable_store_error(path, &error);
-        let directory = StoreDirectory::lock_with(path, durability).map_err(failed)?;
-        let mark = |digest| Marker::Opening(digest).create(&directory);
-        let (log, live) = open_and_sign(&directory, mark, SledLog::sync)?;
+    /// Opens the log so that writes are not synced to disk. See [`super::Sled::open_unsynced`].
+    pub(super) fn open_unsynced(path: &Path) -> Result<(Self, Contents), UnsyncedOpenError> {
+        let unusable = |error| UnsyncedOpenError::Directory(unusable_store_error(path, &error));
+        let directory = StoreDirectory::lock_with(path, Durability::Unsynced).map_err(unusable)?;
+        let is_new = directory.files().map_err(unusable)?.is_empty();
+        let failed = if is_new { UnsyncedOpenError::Directory } else { UnsyncedOpenError::Store };
 
-        let contents = live.contents();
-        let disk = Self {
+        let (log, live) = opening::open(&directory, OnLoss::Refuse).map_err(failed)?;
+        let is_empty = live.bytes == 0;
+        let revision = if is_empty { live.revision } else { live.revision.next() };
+        let disk = Self::new(directory, (log, live), revision).map_err(failed)?;
+        if is_empty && disk.room(SpaceClass::Usual) < space::RESERVE_BYTES {
+            return Err(unusable(io::Error::other("its disk is nearly full")));
+        }
+        let contents = disk.live.contents();
+        Ok((disk, contents))
+    }
+
+    /// Takes over a log that was just opened, raises its revision to at least `revision_min`, and
+    /// makes the tip describe it.
+    pub(super) fn new(
+        directory: StoreDirectory,
+        (log, live): (SledLog, LiveRecords),
+        revision_min: Revision,
+    ) -> Result<Self, Error> {
+        directory.remember_log(&log);
+        let mut disk = Self {
             log: Some(log),
             live,
             rewrite: None,
@@ -82,9 +95,27 @@ impl DiskJournal {
             closing: None,
             directory,
         };
-        disk.write_and_sync_tip().map_err(failed)?;
-        Marker::Opening(disk.live.digest).finish_opening(&disk.directory).map_err(failed)?;
-        Ok((disk, contents))
+        let prepared = disk.raise_revision(revision_min).and_then(|()| disk.install_tip());
+        prepared.map_err(|error| unusable_store_error(&disk.directory.name, &error))?;
+        Ok(disk)
+    }
+
+    fn raise_revision(&mut self, revision: Revision) -> io::Result<()> {
+        if revision <= self.live.revision {
+            return Ok(());
+        }
+        self.live.revision = revision;
+        self.write_log(|log| log.store_revision_and_sync(revision))
+    }
+
+    /// Writes the tip, and flags the log only once the tip is on disk.
+    fn install_tip(&mut self) -> io::Result<()> {
+        self.write_and_sync_tip()?;
+        if self.log.as_ref().is_some_and(|log| log.has_tip) {
+            return Ok(());
+        }
+        self.directory.sync()?;
+        self.write_log(|log| log.flag_tip().and_then(|()| log.sync()))
     }
 
     /// Runs a write to the open log, provided that its file is the store's before and after.
@@ -94,39 +125,29 @@ impl DiskJournal {
     ) -> io::Result<()> {
         self.directory.check_log_is_own()?;
         let log = self.log.as_mut().ok_or_else(log_is_closed)?;
-        let written = catch_panic(|| write(log));
-        match written {
-            Ok(()) => self.directory.remember_log(log),
-            Err(_) => self.directory.forget_tip(),
-        }
-
-        let checked = self.directory.check_log_is_own();
-        if self.directory.is_lost() && self.directory.is_log(&log.file) {
-            // The write may be in the copy, and `rsync --inplace --delete` removes the marker.
-            drop(Marker::Open(self.directory.session).create(&self.directory));
-        }
-        written.and(checked)
+        catch_panic(|| write(log)).inspect_err(|_| self.directory.forget_tip())?;
+        self.directory.remember_log(log);
+        self.directory.check_log_is_own()
     }
 
     /// Call this right after a check which shows that the tip is still ours, as that at the end of
     /// [`Self::write_log`].
     fn write_tip(&self) -> io::Result<()> {
-        let file = &self.log.as_ref().ok_or_else(log_is_closed)?.tip;
-        let content = tip::encode(self.live.revision, self.live.digest, self.directory.session);
-        file.write(&content).inspect_err(|_| self.directory.forget_tip())?;
-        self.directory.remember_tip(content);
-        Ok(())
+        self.directory.with_tip(|tip| tip.write(self.live.revision, self.live.digest))
     }
 
     /// Makes sure that a power failure cannot bring back an earlier tip.
     fn write_and_sync_tip(&self) -> io::Result<()> {
         self.directory.check_log_is_own()?;
         self.write_tip()?;
-        if self.directory.durability == Durability::Unsynced {
-            return Ok(());
+        match self.directory.durability {
+            Durability::Synced => self.directory.with_tip(TipFile::sync),
+            Durability::Unsynced => Ok(()),
         }
-        let file = &self.log.as_ref().ok_or_else(log_is_closed)?.tip;
-        file.sync().inspect_err(|_| self.directory.forget_tip())
+    }
+
+    pub(super) fn key_count(&self) -> usize {
+        self.live.after(Revision(0)).count()
     }
 
     fn track_appended_record(&mut self, record: &LogRecord) {
@@ -189,7 +210,6 @@ impl DiskJournal {
         self.write_and_sync_tip()?;
         let old = self.log.as_mut().ok_or_else(log_is_closed)?;
         self.directory.swap(workspace)?;
-        std::mem::swap(&mut new.tip, &mut old.tip);
         std::mem::swap(&mut new.path, &mut old.path);
         self.directory.remember_log(&new);
         let old = self.log.take();
@@ -233,8 +253,9 @@ impl DiskJournal {
             // of inodes.
             self.insufficient_bytes = spare_bytes.min(self.live.bytes / 2);
         }
-        let pause = self.failed.map_or(RETRY_PAUSE_MIN, |(_, pause)| 2 * pause);
-        self.failed = Some((Instant::now(), pause.min(RETRY_PAUSE_MAX)));
+        let backoff = Backoff { first: RETRY_PAUSE_MIN, max: RETRY_PAUSE_MAX };
+        let pause = self.failed.map_or(backoff.first, |(_, pause)| backoff.after(pause));
+        self.failed = Some((Instant::now(), pause));
         let live_bytes = self.live.bytes;
         tracing::warn!(%error, live_bytes, "the store's file could not be rewritten, and grows until it is");
         if self.log.is_some() { Ok(()) } else { Err(error) }
@@ -291,8 +312,12 @@ impl Journal for DiskJournal {
         let (log, live) = catch_panic_as_corruption(&self.directory.name, || {
             // After a failure sled accepts no writes, and holds its lock until it is dropped.
             drop(old);
-            open_and_sign(&self.directory, |_| Ok(()), SledLog::check_writable)
+            let (mut log, live) = opening::open(&self.directory, OnLoss::Refuse)?;
+            log.check_writable()
+                .map_err(|error| unusable_store_error(&self.directory.name, &error))?;
+            Ok((log, live))
         })?;
+        self.directory.remember_log(&log);
         self.log = Some(log);
         self.live.replace(live);
         Ok(self.live.contents())
@@ -307,10 +332,5 @@ impl Drop for DiskJournal {
     fn drop(&mut self) {
         self.clear_rewrite();
         self.wait_for_old_log_to_close();
-        // Close the log first, because sled may write to it until then.
-        if let Some(log) = self.log.take() {
-            drop(log);
-            Marker::Open(self.directory.session).remove(&self.directory);
-        }
     }
 }

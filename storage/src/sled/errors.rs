@@ -11,6 +11,17 @@ use crate::os::is_unsupported;
 
 const RESTORE_HINT: &str = "; restore the store from a backup while no server runs";
 
+/// Why [`super::Sled::open_unsynced`] failed.
+#[derive(Debug, thiserror::Error)]
+pub enum UnsyncedOpenError {
+    /// The directory is in use, or cannot take a new store.
+    #[error(transparent)]
+    Directory(Error),
+    /// The directory has a store that does not open.
+    #[error(transparent)]
+    Store(Error),
+}
+
 thread_local! {
     static IS_CATCHING_DAMAGE: Cell<bool> = const { Cell::new(false) };
 }

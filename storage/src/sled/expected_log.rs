@@ -1,122 +1,162 @@
-//! Refuses a log that is not the one which its tip describes, such as a restored backup that a
-//! write of the former server has reached. While there is a `marker`, a log must prove itself.
+//! Decides whether a log is whole: it must hold what its tip describes. Whole records may follow,
+//! because a server can be killed between a write and its tip.
+//!
+//! An interrupted copy lacks the tip, but so can a whole store of version 0.1.10 or earlier. A log
+//! without a tip is therefore refused if it is flagged as having one, or shows that it was cut off.
 
+use std::fs::File;
 use std::io;
 use std::path::PathBuf;
 
-use super::directory::{LOG, StoreDirectory, ignore_not_found};
-use super::errors::cannot;
-use super::live::Digest;
+use super::directory::{
+    BLOBS, LOG, StoreDirectory, file_bytes, ignore_not_found, snapshot_position,
+};
+use super::errors::{cannot, unusable_store_error};
+use super::layout::LogRecord;
+use super::live::{Digest, LiveRecords};
 use super::log::{SEGMENT_BYTES, SledLog};
-use super::marker::Marker;
-use super::tip::{self, Seal};
+use super::scan::LogScan;
+use super::tip::{self, FoundTip, Tip};
 use crate::backend::{Error, Revision};
 
-/// One disk block. A first start that ends before it has written the tip leaves a smaller log.
-const USED_LOG_BYTES_MIN: u64 = 4096;
+/// One disk sector. A first start that ends before it has written the tip leaves a smaller log.
+const USED_LOG_BYTES_MIN: u64 = 512;
 /// sled pads a small log to this size when it opens it again.
 const PADDED_LOG_BYTES: u64 = SEGMENT_BYTES as u64 - 1;
 
-/// What the files beside a log say about it. Read them before sled creates an empty tip.
+/// A sign that a log lacks acknowledged writes, or is not the store's.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum LogFault {
+    #[error(transparent)]
+    Unreadable(Error),
+    #[error("the log skips from revision {0} to {1}")]
+    Gap(Revision, Revision),
+    #[error("the log ends at revision {end}, but revision {tip} was reached")]
+    EndsEarly { end: Revision, tip: Revision },
+    #[error("the log has other records than its tip describes")]
+    OtherDigest,
+    #[error("the checksum of {} is wrong (move it away if it is a file of your own)", .0.display())]
+    DamagedTip(PathBuf),
+    #[error("the file `tip` is missing or empty, as in an interrupted copy")]
+    LostTip,
+    #[error("the log is cut off, and the file `tip` is missing or empty")]
+    CutOff,
+}
+
+/// What to do with a log that has a [`LogFault`].
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum OnLoss {
+    Refuse,
+    /// Keeps the records that can be read.
+    Accept,
+}
+
+/// What the files in a store's directory say about its log. Read them before sled pads the log.
 pub(super) struct ExpectedLog {
-    /// `None` for a new store, and if the tip is missing, which is how a user accepts a loss. A
-    /// damaged tip has an error of its own.
-    seal: Option<Seal>,
-    /// A copy onto a full disk leaves a part of the log, and an empty tip. Such a part can look
-    /// like a complete log, even like a new one.
-    may_be_incomplete: bool,
+    pub(super) tip: Option<Tip>,
+    on_loss: OnLoss,
     log_bytes: u64,
-    markers: Vec<Marker>,
     /// The store's path as shown in error messages.
     name: PathBuf,
 }
 
 impl ExpectedLog {
-    pub(super) fn read(directory: &StoreDirectory) -> io::Result<Self> {
-        let tip_path = directory.name.join(tip::NAME);
-        let seal = tip::read_seal_in(&directory.path).map_err(cannot("read", &tip_path))?;
+    /// Fails for the faults that show without opening the log.
+    pub(super) fn read(directory: &StoreDirectory, on_loss: OnLoss) -> Result<Self, Error> {
+        let failed = |error| unusable_store_error(&directory.name, &error);
+        let log_bytes = ignore_not_found(file_bytes(&directory.log)).map_err(failed)?.unwrap_or(0);
+        let mut expected = Self { tip: None, on_loss, log_bytes, name: directory.name.clone() };
 
-        let log_bytes = size_of_file(directory, LOG)?.unwrap_or(0);
-        let tip_bytes = size_of_file(directory, tip::NAME)?;
-        let is_used = log_bytes >= USED_LOG_BYTES_MIN;
-        if is_used && matches!(tip_bytes, None | Some(0)) {
-            tracing::warn!(file = %tip_path.display(), "this file is missing or empty, so the store may lack objects");
+        match FoundTip::read_in(directory).map_err(failed)? {
+            FoundTip::Valid(tip) => expected.tip = Some(tip),
+            FoundTip::Damaged => {
+                expected.judge(&[LogFault::DamagedTip(directory.name.join(tip::NAME))])?;
+            }
+            FoundTip::Missing => {
+                if is_cut_off(directory, log_bytes).map_err(failed)? {
+                    expected.judge(&[LogFault::CutOff])?;
+                }
+            }
         }
-
-        Ok(Self {
-            seal: seal.filter(|_| log_bytes > 0),
-            may_be_incomplete: is_used && tip_bytes == Some(0),
-            log_bytes,
-            markers: Marker::find_all(directory)?,
-            name: directory.name.clone(),
-        })
+        Ok(expected)
     }
 
-    /// The digests are those of the live records at the tip's revision and at the end of `log`.
-    pub(super) fn check(&self, log: &SledLog, at_tip: Digest, at_end: Digest) -> Result<(), Error> {
-        let Some(seal) = &self.seal else { return Ok(()) };
-        // An interrupted start has already checked these records.
-        if self.markers.contains(&Marker::Opening(at_end)) {
-            return Ok(());
+    /// Reads all records of `log`, and shows each to `visit`. Returns the live ones, and the faults.
+    pub(super) fn replay(
+        &self,
+        log: &SledLog,
+        mut visit: impl FnMut(&LogRecord),
+    ) -> (LiveRecords, Vec<LogFault>) {
+        let acknowledged = self.tip.map_or(Revision::FIRST, |tip| tip.revision);
+        let mut live = LiveRecords::empty_at(log.floor);
+        let mut digest_at_tip = live.digest;
+        let mut faults = Vec::new();
+        for record in log.records() {
+            let record = match record {
+                Ok(record) => record,
+                Err(error) => {
+                    faults.push(LogFault::Unreadable(error));
+                    continue;
+                }
+            };
+            // Only a rewrite drops records, and it raises the floor, at which `live` begins.
+            let is_acknowledged = record.revision <= acknowledged;
+            if !is_acknowledged && record.revision > live.revision.next() {
+                faults.push(LogFault::Gap(live.revision, record.revision));
+            }
+            visit(&record);
+            live.apply(record);
+            if is_acknowledged {
+                digest_at_tip = live.digest;
+            }
         }
-        // Older versions write no tip before the first commit, however often they open the log.
-        let was_never_written = self.log_bytes == PADDED_LOG_BYTES
-            && log.records().next().is_none()
-            && log.floor == Revision::FIRST;
-        if self.may_be_incomplete && !was_never_written {
-            return Err(self.empty_tip());
-        }
-
-        let may_be_overwritten = self.markers.iter().any(|it| *it != Marker::Open(seal.session));
-        let Some(expected) = seal.digest else {
-            return if may_be_overwritten { Err(self.unverifiable()) } else { Ok(()) };
-        };
-
-        let is_signed = log.is_signed_by(seal.session);
-        // Without a marker, the user may have put another log here, or a later one.
-        if self.markers.is_empty() && (!is_signed || log.floor > log.tip.read()?) {
-            return Ok(());
-        }
-        // A killed server can leave records after its tip. After a backup's tip, such a record may
-        // be the late write.
-        let found = if may_be_overwritten { at_end } else { at_tip };
-        if is_signed && found == expected { Ok(()) } else { Err(self.mismatch()) }
+        faults.extend(self.find_fault_at_end(log, live.revision, digest_at_tip));
+        (live, faults)
     }
 
-    fn empty_tip(&self) -> Error {
-        Error::Corrupt(format!(
-            "the store in {} may be an incomplete copy, because its tip is empty; copy all its \
-             files again, or remove {} to accept the log as it is",
-            self.name.display(),
-            self.name.join(tip::NAME).display()
-        ))
+    fn find_fault_at_end(&self, log: &SledLog, end: Revision, at_tip: Digest) -> Option<LogFault> {
+        match self.tip {
+            Some(tip) if end < tip.revision => Some(LogFault::EndsEarly { end, tip: tip.revision }),
+            // A rewrite has dropped the records that a tip below the floor describes.
+            Some(tip) if tip.revision < log.floor => None,
+            Some(tip) => tip.digest.filter(|it| *it != at_tip).map(|_| LogFault::OtherDigest),
+            None if log.has_tip => Some(LogFault::LostTip),
+            None => {
+                let was_written =
+                    self.log_bytes >= USED_LOG_BYTES_MIN && self.log_bytes != PADDED_LOG_BYTES;
+                (was_written && end == Revision::FIRST).then_some(LogFault::CutOff)
+            }
+        }
     }
 
-    fn unverifiable(&self) -> Error {
-        let paths = self.markers.iter().map(|marker| marker.path_in(&self.name));
-        let paths: Vec<_> = paths.map(|path| path.display().to_string()).collect();
-        Error::Corrupt(format!(
-            "the store in {} was not closed, and cannot be verified, because its tip is empty or \
-             from version 0.1.10 or earlier; if you copied a backup there while a server was \
-             running, copy all its files again; to go on, remove {}",
-            self.name.display(),
-            paths.join(" and ")
-        ))
+    /// Fails with the first fault, unless the user has accepted a loss.
+    pub(super) fn judge(&self, faults: &[LogFault]) -> Result<(), Error> {
+        match faults.first() {
+            Some(fault) if self.on_loss == OnLoss::Refuse => Err(Error::Corrupt(format!(
+                "the store in {} is damaged or incomplete: {fault}; {}",
+                self.name.display(),
+                self.remedy()
+            ))),
+            _ => Ok(()),
+        }
     }
 
-    fn mismatch(&self) -> Error {
-        Error::Corrupt(format!(
-            "the log in {} is not the one that its tip describes, so it may be damaged, or have \
-             been overwritten while a server was running; bring back all files from a copy, or \
-             remove {} to accept the log as it is",
-            self.name.display(),
-            self.name.join(tip::NAME).display()
-        ))
+    pub(super) fn remedy(&self) -> String {
+        let data_dir = self.name.parent().unwrap_or(&self.name).display();
+        format!(
+            "restore all its files from a backup while no server runs, or save a copy of them and \
+             go on without what is lost: `apiserver storage compact --accept-loss --data-dir={data_dir}`"
+        )
     }
 }
 
-/// `None` if the file is missing.
-fn size_of_file(directory: &StoreDirectory, name: &str) -> io::Result<Option<u64>> {
-    let found = ignore_not_found(directory.path.join(name).metadata());
-    Ok(found.map_err(cannot("find", &directory.name.join(name)))?.map(|file| file.len()))
+fn is_cut_off(directory: &StoreDirectory, log_bytes: u64) -> io::Result<bool> {
+    if log_bytes < USED_LOG_BYTES_MIN {
+        // sled writes a snapshot only after it has padded the log.
+        return Ok(directory.snapshots()?.iter().any(|file| snapshot_position(file).is_some()));
+    }
+    let scan = File::open(&directory.log)
+        .and_then(|log| LogScan::read(Some(&log), &directory.path.join(BLOBS)))
+        .map_err(cannot("read", &directory.name.join(LOG)))?;
+    Ok(scan.ends_inside_a_message())
 }

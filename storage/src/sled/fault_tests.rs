@@ -12,6 +12,7 @@ use super::journal::MaintenanceCause;
 use super::layout::LogRecord;
 use super::stall::STALLED_TICKS;
 use super::*;
+use crate::Change;
 use crate::conformance::{create, delete, update};
 
 /// The outcome of the disk's next append.
@@ -87,7 +88,7 @@ pub(super) fn enqueue_commit(
     store: &Sled,
     change: Change,
 ) -> BoxFuture<'_, Result<Committed, Error>> {
-    let mut commit = store.commit(change);
+    let mut commit = store.commit(change.into());
     assert!(matches!(commit.as_mut().poll(&mut Context::from_waker(Waker::noop())), Poll::Pending));
     commit
 }
@@ -162,7 +163,7 @@ async fn a_cancelled_change_is_still_committed() {
     let (disk, store) = start_on_scripted_disk(Options::default());
     drop(enqueue_commit(&store, create("/a", "1")));
     drop(disk.acts);
-    store.commit(create("/b", "1")).await.unwrap();
+    store.commit(create("/b", "1").into()).await.unwrap();
     assert_eq!(read(&store, "/a").await.unwrap().modified, Revision(2));
 }
 
@@ -170,11 +171,11 @@ async fn a_cancelled_change_is_still_committed() {
 async fn a_disk_that_fails_makes_the_store_read_only() {
     let (disk, store) = start_on_scripted_disk(Options::default());
     disk.push_outcome(DiskOutcome::Work);
-    store.commit(create("/a", "1")).await.unwrap();
+    store.commit(create("/a", "1").into()).await.unwrap();
     disk.push_outcome(DiskOutcome::Fail);
     let read_only = Error::ReadOnly("the disk is on fire".to_owned());
-    assert_eq!(store.commit(create("/b", "1")).await, Err(read_only.clone()));
-    assert_eq!(store.commit(delete("/a", Revision(2))).await, Err(read_only));
+    assert_eq!(store.commit(create("/b", "1").into()).await, Err(read_only.clone()));
+    assert_eq!(store.commit(delete("/a", Revision(2)).into()).await, Err(read_only));
     assert_eq!(store.status().failure.as_deref(), Some("the disk is on fire"));
     assert_eq!(store.status().revision, Revision(2));
     assert_eq!(read(&store, "/b").await, None);
@@ -186,14 +187,14 @@ async fn a_disk_that_fails_makes_the_store_read_only() {
 async fn a_writer_panic_makes_the_store_read_only_and_fails_waiting_changes() {
     let (disk, store) = start_on_scripted_disk(Options::default());
     disk.push_outcome(DiskOutcome::Work);
-    store.commit(create("/a", "1")).await.unwrap();
+    store.commit(create("/a", "1").into()).await.unwrap();
     let broken = enqueue_commit(&store, create("/b", "1"));
     disk.wait_for(2).await;
     let behind = enqueue_commit(&store, create("/c", "1"));
     disk.push_outcome(DiskOutcome::Panic);
     assert!(matches!(broken.await, Err(Error::ReadOnly(_))));
     assert!(matches!(behind.await, Err(Error::ReadOnly(_))));
-    let after = store.commit(create("/d", "1")).await;
+    let after = store.commit(create("/d", "1").into()).await;
     assert_eq!(after, Err(Error::ReadOnly("the writer panicked".to_owned())));
     assert_eq!(store.status().failure.as_deref(), Some("the writer panicked"));
     assert_eq!(read(&store, "/a").await.unwrap().value, "1");
@@ -307,7 +308,7 @@ fn start_on_full_disk(last_step: DiskOutcome) -> Sled {
 #[tokio::test]
 async fn a_change_that_does_not_fit_waits_for_a_rewrite_to_make_room() {
     let store = start_on_full_disk(DiskOutcome::Work);
-    assert_eq!(store.commit(create("/a", "1")).await.unwrap().revision, Revision(2));
+    assert_eq!(store.commit(create("/a", "1").into()).await.unwrap().revision, Revision(2));
     assert!(!store.status().full);
 }
 
@@ -318,7 +319,7 @@ async fn no_change_is_acknowledged_after_a_rewrite_has_lost_the_log_or_panicked(
     {
         let store = start_on_full_disk(last_step);
         for key in ["/waiting", "/later"] {
-            let outcome = store.commit(create(key, "1")).await;
+            let outcome = store.commit(create(key, "1").into()).await;
             assert!(matches!(outcome, Err(Error::ReadOnly(_))), "{key}: {outcome:?}");
             // Wait until the channel is closed, because a request that is sent while it closes
             // would get no answer.

@@ -6,7 +6,7 @@ use super::journal::{Journal, MaintenanceCause};
 use super::layout::LogRecord;
 use super::tools::Contents;
 use crate::backend::Error;
-use crate::engine::SpaceClass;
+use crate::backend::SpaceClass;
 use crate::fault::{Fault, Faults};
 
 /// The errno of an I/O error.

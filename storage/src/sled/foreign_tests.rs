@@ -7,7 +7,9 @@ use tempfile::{TempDir, tempdir};
 
 use super::directory::{StoreDirectory, files_in};
 use super::disk::DiskJournal;
+use super::expected_log::OnLoss;
 use super::foreign::keep_under_second_name;
+use super::opening;
 use super::rewrite::LogRewrite;
 use super::rewrite_tests::{TestStore, copy_of, copy_over};
 use super::tools;
@@ -134,10 +136,9 @@ fn a_copy_of_a_store_is_kept_under_any_name() {
     let [fresh, restarted, compacted] = [(); 3].map(|()| small_store());
     drop(TestStore::open(restarted.path()));
     tools::compact(compacted.path()).unwrap();
-    // With no snapshot and an empty tip, as older versions could leave it, the compacted store has
-    // the same files as an unfinished rewrite, except for the marker.
+    // With no snapshot, the compacted store has the same files as an unfinished rewrite, except for
+    // the marker.
     let folders = [&fresh, &restarted, &compacted].map(|it| (it, copy_of(it.path())));
-    fs::write(compacted.path().join("tip"), "").unwrap();
     for (original, folder) in folders {
         let log = fs::read(original.path().join("db")).unwrap();
         for name in ["db.trial", "db.trial-3", "db.rewrite"] {
@@ -176,7 +177,7 @@ fn what_a_crash_leaves_of_a_workspace_is_removed() {
 #[test]
 fn a_store_whose_creation_crashed_opens() {
     let created = tempdir().unwrap();
-    drop(TestStore::open(created.path()));
+    drop(opening::open(&StoreDirectory::lock(created.path()).unwrap(), OnLoss::Refuse).unwrap());
     let log = fs::read(created.path().join("db")).unwrap();
     let settings = fs::read(created.path().join("conf")).unwrap();
     let without_header = [&[0; 20][..], &log[20..]].concat();
@@ -184,7 +185,7 @@ fn a_store_whose_creation_crashed_opens() {
         (b"", b""),
         (b"", &settings[..30]),
         (b"", &[0; 62]),
-        (&[0; 4096], &settings),
+        (&vec![0; log.len()], &settings),
         (&log[..10], &settings),
         (&log[..30], &settings),
         (&without_header, &settings),

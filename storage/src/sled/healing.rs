@@ -2,13 +2,14 @@
 
 use std::time::Duration;
 
+use tasks::Backoff;
 use tokio::time::Instant;
 
 use super::journal::Journal;
 use super::tools::Contents;
 use super::writer::JournalWriter;
 use crate::backend::Change;
-use crate::engine::SpaceClass;
+use crate::backend::SpaceClass;
 
 /// How often the writer polls for requests while the disk is failed or full.
 pub(super) const REQUEST_POLL: Duration = Duration::from_millis(5);
@@ -36,7 +37,7 @@ impl DiskFailure {
         if self.is_permanent || now < at {
             return false;
         }
-        let pause = (2 * pause).min(PAUSE_MAX);
+        let pause = Backoff { first: PAUSE_MIN, max: PAUSE_MAX }.after(pause);
         self.next = Some((now + pause, pause));
         true
     }

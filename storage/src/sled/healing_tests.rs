@@ -78,11 +78,11 @@ async fn a_store_recovers_when_its_disk_is_writable_again() {
         let faults = Faults::default();
         let store = open(directory.path(), &faults);
         let mut watch = store.watch("/", Revision::FIRST).unwrap();
-        store.commit(create("/a", "1")).await.unwrap();
+        store.commit(create("/a", "1").into()).await.unwrap();
         faults.set(Some(fault));
-        let failed = store.commit(update("/a", "2", Revision(2))).await;
+        let failed = store.commit(update("/a", "2", Revision(2)).into()).await;
         assert!(matches!(failed, Err(Error::ReadOnly(_))), "{fault:?}: {failed:?}");
-        let rejected = store.commit(create("/b", "1")).await;
+        let rejected = store.commit(create("/b", "1").into()).await;
         assert!(matches!(rejected, Err(Error::ReadOnly(_))), "{fault:?}: {rejected:?}");
         assert!(store.status().failure.is_some());
         assert_eq!(value(&store, "/a").await.unwrap(), "1", "reads go on, {fault:?}");
@@ -91,7 +91,7 @@ async fn a_store_recovers_when_its_disk_is_writable_again() {
         clear_fault_and_wait_for_recovery(&store, &faults).await;
         let expected = if made { "2" } else { "1" };
         assert_eq!(value(&store, "/a").await.unwrap(), expected, "{fault:?}");
-        let revision = store.commit(create("/b", "1")).await.unwrap().revision;
+        let revision = store.commit(create("/b", "1").into()).await.unwrap().revision;
         assert_eq!(revision, Revision(if made { 4 } else { 3 }));
         let mut seen = Vec::new();
         while seen.last() != Some(&revision) {
@@ -113,9 +113,9 @@ async fn a_short_write_commits_a_prefix_of_the_batch() {
     let (store, monitor) = open_monitored(directory.path(), &faults);
 
     let gate = monitor.gate.lock().await;
-    let mut first = store.commit(create("/first", "1"));
+    let mut first = store.commit(create("/first", "1").into());
     let mut waiting: Vec<_> =
-        (0..8).map(|number| store.commit(create(&format!("/{number}"), "1"))).collect();
+        (0..8).map(|number| store.commit(create(&format!("/{number}"), "1").into())).collect();
 
     // The other changes queue up while the first is written.
     let noop = &mut std::task::Context::from_waker(std::task::Waker::noop());
@@ -135,7 +135,7 @@ async fn a_short_write_commits_a_prefix_of_the_batch() {
     let keys: Vec<_> =
         found.value.iter().map(|entry| (entry.key.as_str(), entry.modified.0)).collect();
     assert_eq!(keys, [("/0", 3), ("/1", 4), ("/2", 5), ("/3", 6), ("/first", 2)]);
-    assert_eq!(store.commit(create("/4", "1")).await.unwrap().revision, Revision(7));
+    assert_eq!(store.commit(create("/4", "1").into()).await.unwrap().revision, Revision(7));
 }
 
 #[tokio::test]
@@ -143,17 +143,17 @@ async fn a_full_disk_accepts_deletions_and_loses_no_data() {
     let directory = tempfile::tempdir().unwrap();
     let faults = Faults::default();
     let store = open(directory.path(), &faults);
-    store.commit(create("/a", "1")).await.unwrap();
-    store.commit(create("/b", "1")).await.unwrap();
+    store.commit(create("/a", "1").into()).await.unwrap();
+    store.commit(create("/b", "1").into()).await.unwrap();
     faults.set(Some(Fault::FullDisk));
-    assert_eq!(store.commit(create("/c", "1")).await, Err(Error::NoSpace));
-    assert_eq!(store.commit(update("/a", "2", Revision(2))).await, Err(Error::NoSpace));
+    assert_eq!(store.commit(create("/c", "1").into()).await, Err(Error::NoSpace));
+    assert_eq!(store.commit(update("/a", "2", Revision(2)).into()).await, Err(Error::NoSpace));
     assert!(store.status().full && store.status().failure.is_none());
-    let deleted = store.commit(delete("/b", Revision(3))).await.unwrap().revision;
+    let deleted = store.commit(delete("/b", Revision(3)).into()).await.unwrap().revision;
     store.compact(deleted).await.unwrap();
     assert_eq!(value(&store, "/a").await.unwrap(), "1");
     clear_fault_and_wait_for_recovery(&store, &faults).await;
-    store.commit(create("/c", "1")).await.unwrap();
+    store.commit(create("/c", "1").into()).await.unwrap();
 }
 
 #[tokio::test]
@@ -161,15 +161,15 @@ async fn a_corrupt_disk_is_read_only_until_it_recovers() {
     let directory = tempfile::tempdir().unwrap();
     let faults = Faults::default();
     let (store, monitor) = open_monitored(directory.path(), &faults);
-    store.commit(create("/a", "1")).await.unwrap();
+    store.commit(create("/a", "1").into()).await.unwrap();
     faults.set(Some(Fault::CorruptPage));
-    assert!(matches!(store.commit(create("/b", "1")).await, Err(Error::ReadOnly(_))));
+    assert!(matches!(store.commit(create("/b", "1").into()).await, Err(Error::ReadOnly(_))));
     // Wait for a second reopen attempt, which proves that the first one finished and failed.
     wait_for_count("two attempts to reopen the disk", &monitor.reopens, 2).await;
     assert!(store.status().failure.is_some());
     assert_eq!(value(&store, "/a").await.unwrap(), "1");
     clear_fault_and_wait_for_recovery(&store, &faults).await;
-    store.commit(create("/b", "1")).await.unwrap();
+    store.commit(create("/b", "1").into()).await.unwrap();
 }
 
 /// A disk that accepts one write, then fails, and has lost that write when it is reopened.
@@ -199,11 +199,11 @@ impl Journal for LossyDisk {
 async fn a_disk_that_lost_acknowledged_changes_stays_read_only() {
     let recovered = Contents { revision: Revision::FIRST, ..Contents::default() };
     let store = Sled::start(LossyDisk::default(), recovered, Options::default()).unwrap();
-    store.commit(create("/a", "1")).await.unwrap();
-    assert!(store.commit(create("/b", "1")).await.is_err());
+    store.commit(create("/a", "1").into()).await.unwrap();
+    assert!(store.commit(create("/b", "1").into()).await.is_err());
     let failure = async || store.status().failure.unwrap_or_default();
     wait_for("the loss to be noticed").until_async(failure, |why| why.contains("lost")).await;
-    assert!(matches!(store.commit(create("/b", "1")).await, Err(Error::ReadOnly(_))));
+    assert!(matches!(store.commit(create("/b", "1").into()).await, Err(Error::ReadOnly(_))));
     assert_eq!(value(&store, "/a").await.unwrap(), "1", "it is still in memory");
     assert_eq!(value(&store, "/b").await, None);
 }

@@ -8,9 +8,9 @@ use super::errors::unusable_store_error;
 use super::expected_log::ExpectedLog;
 use super::journal::Durability;
 use super::layout::LogRecord;
-use super::live::Digest;
 use super::log::{FORMAT_KEY, META_TREE, PROBE_TREE, RECORDS_TREE, REVISION_KEY, SledLog};
 use super::opening::with_copy;
+use super::tools::Contents;
 use crate::backend::{Error, Key, KeyValue, Revision};
 
 /// The name of sled's default tree.
@@ -58,30 +58,18 @@ fn inspect(
     let mut log = SledLog::open_without_reading_records(directory, name, Durability::Synced)?;
     let mut inspection = StoreInspection::default();
     inspection.check_tree_and_metadata_names(&log);
-    let tip = log.tip.read().unwrap_or(Revision::FIRST);
-    let mut digest_at_tip = None;
-    for read in log.records() {
-        match read {
-            Ok(record) => {
-                if record.revision > tip {
-                    digest_at_tip.get_or_insert_with(|| inspection.digest());
-                }
-                inspection.check_record(record);
-            }
-            Err(error) => inspection.broken.push(error.to_string()),
-        }
+    let (live, faults) = expected.replay(&log, |record| inspection.check_record(record));
+    inspection.contents = live.contents();
+    inspection.broken.extend(faults.iter().map(ToString::to_string));
+    if !faults.is_empty()
+        && let Some(last) = inspection.broken.last_mut()
+    {
+        *last = format!("{last}; {}", expected.remedy());
     }
+
     // Sync even though this only read, because reading can make sled write blob files.
     if let Err(error) = log.sync() {
         inspection.broken.push(unusable_store_error(name, &error).to_string());
-    }
-    inspection.revision = inspection.revision.max(log.floor);
-    let digest = inspection.digest();
-    let checked = log.tip.check(inspection.revision);
-    let checked =
-        checked.and_then(|()| expected.check(&log, digest_at_tip.unwrap_or(digest), digest));
-    if let Err(error) = checked {
-        inspection.broken.push(error.to_string());
     }
     inspection.blobs = blob_files(directory).map_or(0, |files| files.len());
     Ok(inspection)
@@ -89,7 +77,7 @@ fn inspect(
 
 #[derive(Default)]
 struct StoreInspection {
-    revision: Revision,
+    contents: Contents,
     records: usize,
     blobs: usize,
     newest: BTreeMap<Key, LogRecord>,
@@ -119,19 +107,14 @@ impl StoreInspection {
     }
 
     /// Checks the next record. Records come oldest first.
-    fn check_record(&mut self, record: LogRecord) {
+    fn check_record(&mut self, record: &LogRecord) {
         self.records += 1;
-        self.revision = self.revision.max(record.revision);
-        if let Some(why) = self.find_inconsistency(&record) {
+        if let Some(why) = self.find_inconsistency(record) {
             let revision = record.revision;
             let key = record.key.as_str();
             self.broken.push(format!("the record of revision {revision}, {key}: {why}"));
         }
-        self.newest.insert(record.key.clone(), record);
-    }
-
-    fn digest(&self) -> Digest {
-        Digest::of(self.newest.values().filter(|record| record.value.is_some()))
+        self.newest.insert(record.key.clone(), record.clone());
     }
 
     fn find_inconsistency(&self, record: &LogRecord) -> Option<&'static str> {
@@ -162,14 +145,10 @@ impl StoreInspection {
                 self.blobs
             ));
         }
-        let entries = self.newest.into_iter().filter_map(|(key, record)| {
-            let LogRecord { revision: modified, created, value, .. } = record;
-            Some(KeyValue { key, value: value?, created, modified })
-        });
         Checked {
-            revision: self.revision,
+            revision: self.contents.revision,
             records: self.records,
-            entries: entries.collect(),
+            entries: self.contents.entries,
             broken: self.broken,
         }
     }
@@ -186,7 +165,7 @@ mod tests {
             LogRecord::new(Revision(revision), Revision(created), Key::new("/a"), value)
         };
         let mut inspection = StoreInspection::default();
-        inspection.check_record(record(5, 2, false));
+        inspection.check_record(&record(5, 2, false));
 
         for (next, expected) in [
             (record(6, 6, true), None),

@@ -5,7 +5,7 @@ use std::io;
 use super::layout::LogRecord;
 use super::tools::Contents;
 use crate::backend::Error;
-use crate::engine::SpaceClass;
+use crate::backend::SpaceClass;
 
 /// Why the writer asks the journal to free disk space.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -9,15 +9,13 @@ use std::sync::Arc;
 
 use rustix::fs::{Dir, Mode, OFlags, openat};
 use tuning::Tunable;
-use uuid::Uuid;
 
-use super::directory::{BLOBS, LOG, Session, ignore_not_found, is_blob_name, sync_directory};
+use super::directory::{BLOBS, LOG, ignore_not_found, is_blob_name, sync_directory};
 use super::errors::{cannot, unusable_store_error};
 use super::expected_log::ExpectedLog;
 use super::journal::Durability;
 use super::layout::{CHUNK_BYTES_MAX, LogRecord, chunk_revision};
 use super::live::LiveRecords;
-use super::tip::TipFile;
 use crate::backend::{Error, Revision};
 
 /// The version of the on-disk format that this server writes and reads.
@@ -29,8 +27,9 @@ pub(super) const META_TREE: &str = "meta";
 pub(super) const PROBE_TREE: &str = "probe";
 pub(super) const FORMAT_KEY: &str = "format";
 pub(super) const REVISION_KEY: &str = "revision";
-/// This key is in the default tree, which the `storage check` of older versions ignores.
-const SIGNATURE_KEY: &str = "signature";
+/// The flag of [`SledLog::has_tip`]. It is in sled's default tree, which the `storage check` of
+/// older versions ignores.
+const HAS_TIP_KEY: &str = "tip";
 
 pub(super) const SEGMENT_BYTES: usize = 2 << 20;
 /// The size of sled's page cache. It is small, because records are read only when the log is
@@ -47,7 +46,7 @@ const CACHE_BYTES: u64 = 1 << 20;
 const UNBATCHED_RECORDS_MAX: Tunable = Tunable::new(16);
 const UNBATCHED_BYTES_MAX: usize = SEGMENT_BYTES / 8;
 
-/// The end of a value is enough to recognize it, because it has a checksum or a random number.
+/// The end of a record is enough to recognize it, because it has the checksum.
 const FINGERPRINT_BYTES: usize = 32;
 
 /// The log on disk.
@@ -60,13 +59,14 @@ pub(super) struct SledLog {
     /// The file's path as shown in error messages.
     pub(super) path: PathBuf,
     durability: Durability,
-    pub(super) tip: TipFile,
+    /// Whether the log is flagged as having a tip. A copy without the tip is then incomplete.
+    pub(super) has_tip: bool,
     /// A lower bound for the store's revision. It is stored separately, because a rewrite drops the
     /// newest record if that was a deletion.
     pub(super) floor: Revision,
     /// The size of all records, including superseded records and deletions.
     pub(super) record_bytes: u64,
-    /// The value that was read or written last: a signature, or a record's chunk.
+    /// The last chunk of the record that was read or written last.
     newest: Option<sled::IVec>,
     /// Tracks the blob files that need syncing. It is `None` if the log was new when it was opened,
     /// because such a log never gets any.
@@ -125,27 +125,15 @@ impl SledLog {
         expected: &ExpectedLog,
     ) -> Result<(Self, LiveRecords), Error> {
         let mut log = Self::open_without_reading_records(directory, name, durability)?;
-        let mut live = LiveRecords::empty_at(log.floor);
         let mut record_bytes = 0;
         let mut newest = None;
-        let tip = log.tip.read()?;
-        let mut digest_at_tip = live.digest;
-        for record in log.records() {
-            let record = record.map_err(|error| {
-                unusable_store_error(name, &io::Error::new(io::ErrorKind::InvalidData, error))
-            })?;
+        let (live, faults) = expected.replay(&log, |record| {
             record_bytes += record.bytes();
             newest = record.chunks().last();
-            let is_acknowledged = record.revision <= tip;
-            live.apply(record);
-            if is_acknowledged {
-                digest_at_tip = live.digest;
-            }
-        }
+        });
+        expected.judge(&faults)?;
         log.record_bytes = record_bytes;
         log.newest = newest.map(|(_, chunk)| chunk);
-        log.tip.check(live.revision)?;
-        expected.check(&log, digest_at_tip, live.digest)?;
         log.sync().map_err(|error| unusable_store_error(name, &error))?;
         Ok((log, live))
     }
@@ -164,9 +152,11 @@ impl SledLog {
         Ok(log)
     }
 
-    /// A new log in an empty directory, for [`Self::bulk_load`].
+    /// A new log in an empty directory, for [`Self::bulk_load`]. It is flagged as having a tip, so
+    /// sync the tip before the log is moved into the store.
     pub(super) fn create(directory: &Path, durability: Durability) -> io::Result<Self> {
-        let log = Self::open_files(directory, directory, durability)?;
+        let mut log = Self::open_files(directory, directory, durability)?;
+        log.flag_tip()?;
         log.meta.insert(FORMAT_KEY, FORMAT).map_err(cannot("write", &log.path))?;
         Ok(log)
     }
@@ -182,9 +172,9 @@ impl SledLog {
             records: db.open_tree(RECORDS_TREE).map_err(cannot("open", &path))?,
             meta: db.open_tree(META_TREE).map_err(cannot("open", &path))?,
             file: Arc::new(File::open(directory.join(LOG)).map_err(cannot("open", &path))?),
+            has_tip: db.contains_key(HAS_TIP_KEY).map_err(cannot("read", &path))?,
             path,
             durability,
-            tip: TipFile::open(directory, name)?,
             floor: Revision::FIRST,
             record_bytes: 0,
             newest: None,
@@ -231,8 +221,6 @@ impl SledLog {
     /// Every record, oldest first.
     pub(super) fn records(&self) -> impl Iterator<Item = Result<LogRecord, Error>> {
         let mut chunks = self.chunks().peekable();
-        // Above the floor, revisions are consecutive.
-        let mut previous = self.floor;
         std::iter::from_fn(move || {
             let (revision, first) = match chunks.next()? {
                 Ok(chunk) => chunk,
@@ -248,9 +236,7 @@ impl SledLog {
                 [whole] => whole.clone(),
                 parts => parts.concat().into(),
             };
-            let in_sequence = self.tip.check_next(previous, revision);
-            previous = previous.max(revision);
-            Some(in_sequence.and_then(|()| LogRecord::decode(revision, bytes)))
+            Some(LogRecord::decode(revision, bytes))
         })
     }
 
@@ -276,8 +262,8 @@ impl SledLog {
     /// Fails if the tree has a key after `last_read`, which means that iteration ended early.
     ///
     /// sled silently skips the rest of a damaged log segment. If that part recorded the split of a
-    /// B-tree leaf, iteration stops at that leaf. `TipFile::check` misses this loss in a rewritten
-    /// log, whose revision comes from `floor` and not from the lost records.
+    /// B-tree leaf, iteration stops at that leaf. A tip without a digest misses this loss in a
+    /// rewritten log, whose revision comes from `floor` and not from the lost records.
     fn check_no_keys_after(&self, last_read: &sled::IVec) -> Result<(), Error> {
         let last = self.records.last().map_err(|error| Error::Corrupt(error.to_string()))?;
         if last.is_some_and(|(key, _)| key > *last_read) {
@@ -288,11 +274,6 @@ impl SledLog {
 
     pub(super) fn file_bytes(&self) -> u64 {
         self.file.metadata().map_or(0, |file| file.len())
-    }
-
-    /// The position after the last message that sled has written.
-    pub(super) fn end_position(&self) -> u64 {
-        u64::try_from(self.db.context.pagecache.log.stable_offset() + 1).unwrap_or(0)
     }
 
     /// Bytes that are in the file, and in no earlier version of it. `None` if there are blob files,
@@ -311,7 +292,8 @@ impl SledLog {
     pub(super) fn bulk_load(&mut self, records: &[LogRecord]) -> io::Result<()> {
         for (key, chunk) in records.iter().flat_map(LogRecord::chunks) {
             self.record_bytes += chunk.len() as u64;
-            self.records.insert(key, chunk).map_err(cannot("write", &self.path))?;
+            self.records.insert(key, &chunk).map_err(cannot("write", &self.path))?;
+            self.newest = Some(chunk);
         }
         // Flush now, or sled's buffers would pile up in memory.
         self.db.flush().map(drop).map_err(cannot("write", &self.path))
@@ -326,18 +308,11 @@ impl SledLog {
         self.sync()
     }
 
-    /// Writes the session and a random number, without syncing. That tells this log from a backup
-    /// that has all of its records.
-    pub(super) fn sign(&mut self, session: Session) -> io::Result<()> {
-        let signature = [&session.0.to_be_bytes()[..], Uuid::new_v4().as_bytes()].concat();
-        self.db.insert(SIGNATURE_KEY, &*signature).map_err(cannot("write", &self.path))?;
-        self.newest = Some(signature.into());
+    /// Sets [`Self::has_tip`], without syncing.
+    pub(super) fn flag_tip(&mut self) -> io::Result<()> {
+        self.db.insert(HAS_TIP_KEY, "").map_err(cannot("write", &self.path))?;
+        self.has_tip = true;
         Ok(())
-    }
-
-    pub(super) fn is_signed_by(&self, session: Session) -> bool {
-        let signature = self.db.get(SIGNATURE_KEY).ok().flatten();
-        signature.is_some_and(|signature| signature.starts_with(&session.0.to_be_bytes()))
     }
 
     /// Verifies that the log is writable, by writing more than a segment and removing it again.

@@ -26,15 +26,12 @@ mod journal;
 mod layout;
 mod live;
 mod log;
-mod log_end;
-mod marker;
 mod opening;
 mod own_log;
 pub(crate) mod ownership;
 mod replay;
 mod rewrite;
 mod scan;
-mod signing;
 mod source;
 mod space;
 mod stall;
@@ -51,22 +48,25 @@ use std::time::Duration;
 use tokio::sync::mpsc;
 
 use crate::backend::{
-    At, Backend, BoxFuture, Change, Committed, Error, Fence, Key, KeyValue, Page, Revision,
-    Snapshot, Status, Watch,
+    At, Backend, BoxFuture, Commit, Committed, Error, Key, KeyValue, Page, Revision, Snapshot,
+    SpaceClass, Status, Watch,
 };
-use crate::engine::{SpaceClass, StoreEngine};
+use crate::engine::StoreEngine;
 use crate::fault::Faults;
-use crate::internal::SharedChange;
-use crate::mvcc::Index;
+use crate::mvcc::{Index, SharedChange};
 use disk::DiskJournal;
 use faulty::FaultyJournal;
 use journal::Journal;
 use stall::StallDetector;
-use starting::StartupReserve;
+
 use tools::Contents;
 use writer::{JournalWriter, ReplySender, WriterRequest};
 
-pub use crate::registry::Options;
+use crate::Options;
+pub use errors::UnsyncedOpenError;
+pub use errors::is_catching_damage;
+pub use ownership::ownership_hint;
+pub use starting::{StartupReserve, full_disk_hint};
 
 /// The capacity of the writer's queue.
 const REQUESTS_MAX: usize = 1024;
@@ -108,12 +108,12 @@ impl Sled {
     ///
     /// # Errors
     ///
-    /// The errors of [`Self::open`], and an error if the store is empty and its disk is nearly
-    /// full.
-    #[doc(hidden)]
-    pub fn open_unsynced(directory: &Path) -> Result<Self, Error> {
+    /// [`UnsyncedOpenError`]
+    pub fn open_unsynced(directory: &Path) -> Result<Self, UnsyncedOpenError> {
         let (disk, recovered) = DiskJournal::open_unsynced(directory)?;
-        tracing_span_for(directory).in_scope(|| Self::start(disk, recovered, Options::default()))
+        tracing_span_for(directory)
+            .in_scope(|| Self::start(disk, recovered, Options::default()))
+            .map_err(UnsyncedOpenError::Store)
     }
 
     /// Like [`Self::open`], with injected disk faults.
@@ -152,17 +152,6 @@ impl Sled {
             progress,
             _observer,
         })
-    }
-
-    fn commit_with_space_class(
-        &self,
-        room: SpaceClass,
-        change: Change,
-    ) -> BoxFuture<'_, Result<Committed, Error>> {
-        let is_startup_write =
-            self.starting.upgrade().is_some_and(|starting| starting.try_charge(&change));
-        let room = if is_startup_write { SpaceClass::Reserve } else { room };
-        Box::pin(self.submit(move |reply| WriterRequest::Commit { change, room, reply }))
     }
 
     async fn submit<T>(
@@ -225,16 +214,12 @@ impl Backend for Sled {
         Box::pin(std::future::ready(self.engine.range(prefix, at, &page)))
     }
 
-    fn commit(&self, change: Change) -> BoxFuture<'_, Result<Committed, Error>> {
-        self.commit_with_space_class(SpaceClass::Usual, change)
-    }
-
-    fn commit_fenced(
-        &self,
-        change: Change,
-        fence: Fence,
-    ) -> BoxFuture<'_, Result<Committed, Error>> {
-        self.commit_with_space_class(fence.into(), change)
+    fn commit(&self, commit: Commit) -> BoxFuture<'_, Result<Committed, Error>> {
+        let Commit { change, space, .. } = commit;
+        let is_startup_write =
+            self.starting.upgrade().is_some_and(|starting| starting.try_charge(&change));
+        let room = if is_startup_write { SpaceClass::Reserve } else { space };
+        Box::pin(self.submit(move |reply| WriterRequest::Commit { change, room, reply }))
     }
 
     fn watch(&self, prefix: &str, after: Revision) -> Result<Watch, Error> {
@@ -269,10 +254,10 @@ mod grouping_tests;
 #[cfg(test)]
 mod healing_tests;
 #[cfg(test)]
-mod late_write_tests;
-#[cfg(test)]
 mod rewrite_tests;
 #[cfg(test)]
 mod tests;
+#[cfg(test)]
+mod tip_tests;
 #[cfg(test)]
 mod tools_tests;

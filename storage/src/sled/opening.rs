@@ -6,56 +6,40 @@
 mod memory_copy;
 mod temp_copy;
 
-use std::io;
 use std::path::Path;
 
 use self::temp_copy::{CopyFolder, TempStoreCopy};
-use super::directory::{StoreDirectory, blob_files, ignore_not_found, remove};
+use super::directory::{StoreDirectory, blob_files};
 use super::errors::{catch_panic_as_corruption, unusable_store_error};
-use super::expected_log::ExpectedLog;
-use super::live::{Digest, LiveRecords};
+use super::expected_log::{ExpectedLog, OnLoss};
+use super::foreign;
+use super::live::LiveRecords;
 use super::log::SledLog;
 use super::source::{RecoverySource, RecoverySources};
 use super::space::OPENING_BYTES;
 use super::tools::require_store;
 use super::workspace::Workspace;
-use super::{foreign, tip};
 use crate::backend::Error;
 
-/// Opens a store for writing, after checking that it can be read. `before_writing` gets the digest
-/// of its records before sled changes the log, or just after that if there was no trial.
+/// Opens a store for writing, after checking that it can be read.
 pub(super) fn open(
     directory: &StoreDirectory,
-    before_writing: impl Fn(Digest) -> io::Result<()>,
+    on_loss: OnLoss,
 ) -> Result<(SledLog, LiveRecords), Error> {
     let failed = |error| unusable_store_error(&directory.name, &error);
     directory.check_is_in_place().map_err(failed)?;
     foreign::check_directory(directory).map_err(failed)?;
-    let expected = ExpectedLog::read(directory).map_err(failed)?;
+    let expected = ExpectedLog::read(directory, on_loss)?;
     let read = |path: &Path| SledLog::open(path, &directory.name, directory.durability, &expected);
 
-    let (source, tried) = if directory.files().map_err(failed)?.is_empty() {
-        (RecoverySource::LogAlone, None)
+    let source = if directory.files().map_err(failed)?.is_empty() {
+        RecoverySource::LogAlone
     } else {
         let has_blobs = !blob_files(&directory.path).map_err(failed)?.is_empty();
         let folder = if has_blobs { CopyFolder::BesideLog } else { CopyFolder::Anywhere };
-        try_sources(directory, folder, |copy| Ok(read(copy)?.1.digest), |_| true)?
+        try_sources(directory, &expected, folder, |copy| read(copy).map(drop), |()| true)?.0
     };
-
-    read_in_place(directory, &source, |path| {
-        tried.map_or(Ok(()), &before_writing).map_err(failed)?;
-        let (log, live) = read(path)?;
-        match tried {
-            None => before_writing(live.digest).map_err(failed)?,
-            Some(digest) if digest == live.digest => {}
-            Some(_) => {
-                let cause =
-                    "its log has changed meanwhile; if you copied a backup there, copy it again";
-                return Err(failed(io::Error::other(cause)));
-            }
-        }
-        Ok((log, live))
-    })
+    read_in_place(directory, &source, read)
 }
 
 /// Calls `read` on a temporary copy of the store, or on an intact store itself if there is no room
@@ -69,21 +53,15 @@ pub(super) fn with_copy<T>(
     let failed = |error| unusable_store_error(path, &error);
     require_store(path)?;
     let directory = StoreDirectory::lock(path).map_err(failed)?;
-    let expected = ExpectedLog::read(&directory).map_err(failed)?;
+    let expected = ExpectedLog::read(&directory, OnLoss::Refuse)?;
     let read = |path: &Path| read(path, &expected);
-    let source = match try_sources(&directory, CopyFolder::Anywhere, read, is_valid)? {
+    let source = match try_sources(&directory, &expected, CopyFolder::Anywhere, read, is_valid)? {
         (_, Some(result)) => return Ok(result),
         (source, None) => source,
     };
 
-    let tip = directory.path.join(tip::NAME);
-    let had_tip = !matches!(ignore_not_found(tip.symlink_metadata()), Ok(None));
     let checked = foreign::check_directory(&directory).map_err(failed);
     let result = checked.and_then(|()| read_in_place(&directory, &source, read));
-    // Opening has created an empty tip, which a start would take for that of an incomplete copy.
-    if !had_tip && tip.metadata().is_ok_and(|tip| tip.len() == 0) {
-        drop(remove(&tip));
-    }
     result.map_err(|error| {
         Error::Corrupt(format!("{error}; to read a copy instead, {}", advice(&directory)))
     })
@@ -111,6 +89,7 @@ fn read_in_place<T>(
 /// without a result, or an error if it may be damaged.
 fn try_sources<T>(
     directory: &StoreDirectory,
+    expected: &ExpectedLog,
     folder: CopyFolder,
     read: impl Fn(&Path) -> Result<T, Error>,
     is_valid: fn(&T) -> bool,
@@ -133,7 +112,8 @@ fn try_sources<T>(
         Ok(Some(copy)) => read_copy(copy),
         // A lack of room is no reason to prefer a less likely source.
         Ok(None) => {
-            let is_safe = sources.needs_no_trial(directory, log.as_ref()).map_err(failed)?;
+            let is_safe =
+                sources.needs_no_trial(directory, log.as_ref(), expected.tip).map_err(failed)?;
             return if is_safe { Ok((sources.likeliest, None)) } else { Err(no_room(directory)) };
         }
         Err(error) => Err(failed(error)),

@@ -9,7 +9,7 @@ use std::path::PathBuf;
 
 use tuning::Tunable;
 
-use super::directory::{Session, StoreDirectory};
+use super::directory::StoreDirectory;
 use super::grouping::is_large;
 use super::layout::LogRecord;
 use super::live::LiveRecords;
@@ -31,7 +31,6 @@ const PACED_BYTES_MAX: u64 = 8 << 20;
 pub(super) struct LogRewrite {
     pub(super) log: SledLog,
     pub(super) workspace: PathBuf,
-    session: Session,
     /// The live records up to this revision have been copied.
     copied: Revision,
     /// Deletions that must be written to the new log, because their keys may already have been
@@ -51,7 +50,6 @@ impl LogRewrite {
         Ok(Self {
             log,
             workspace,
-            session: directory.session,
             copied: Revision(0),
             deletions: Vec::new(),
             small_bytes: 0,
@@ -104,7 +102,6 @@ impl LogRewrite {
 
         let is_complete = live.after(self.copied).next().is_none();
         if is_complete {
-            self.log.sign(self.session)?;
             self.log.store_revision_and_sync(live.revision)?;
         }
         Ok(is_complete)

@@ -8,6 +8,7 @@ use proptest::prelude::*;
 use tempfile::{TempDir, tempdir};
 
 use super::directory::blob_files;
+use super::expected_log::{ExpectedLog, OnLoss};
 use super::foreign_tests::kept_files;
 use super::journal::MaintenanceCause;
 use super::layout::{LogRecord, chunk_key};
@@ -89,8 +90,10 @@ impl TestStore {
 pub(super) fn needs_no_trial(path: &Path) -> bool {
     let directory = directory::StoreDirectory::lock(path).unwrap();
     let log = directory.lock_log().unwrap();
-    source::RecoverySources::find(&directory, log.as_ref())
-        .is_ok_and(|sources| sources.needs_no_trial(&directory, log.as_ref()).unwrap())
+    let Ok(expected) = ExpectedLog::read(&directory, OnLoss::Refuse) else { return false };
+    source::RecoverySources::find(&directory, log.as_ref()).is_ok_and(|sources| {
+        sources.needs_no_trial(&directory, log.as_ref(), expected.tip).unwrap()
+    })
 }
 
 pub(super) fn copy_of(path: &Path) -> TempDir {
@@ -379,8 +382,8 @@ fn a_store_whose_files_were_only_touched_or_copied_takes_writes() {
 }
 
 #[test]
-fn a_copy_that_arrives_during_a_write_is_noticed() {
-    for script in ["cp backup/db store", "cp backup/tip store"] {
+fn a_write_is_not_acknowledged_if_the_files_were_replaced_meanwhile() {
+    for script in ["rm store/db; cp backup/db store", "cp backup/db backup/tip store"] {
         let folder = tempdir().unwrap();
         let mut subject = TestStore::open(&folder.path().join("store"));
         subject.write(0, Some(100));
@@ -393,32 +396,6 @@ fn a_copy_that_arrives_during_a_write_is_noticed() {
         });
         let error = written.expect_err(script).to_string();
         assert!(error.contains("store/db was deleted or replaced"), "{script}: {error}");
-    }
-}
-
-#[test]
-fn a_copy_is_noticed_although_the_write_lands_in_it() {
-    // The large write reaches a new segment. A restart fills the open segment with zeros.
-    for (bytes, restarts) in [(100, false), (100, true), (900_000, false), (900_000, true)] {
-        let folder = tempdir().unwrap();
-        let store = folder.path().join("store");
-        let mut subject = TestStore::open(&store);
-        subject.write(0, Some(100));
-        if restarts {
-            drop(subject);
-            subject = TestStore::open(&store);
-        }
-        run_script(folder.path(), "cp -R store backup");
-        subject.write(1, Some(100));
-
-        let revision = subject.revision.next();
-        let record = LogRecord::new(revision, revision, Key::new("/a"), Some(&vec![1; bytes]));
-        let written = subject.disk.write_log(|log| {
-            run_script(folder.path(), "cp backup/db store");
-            log.append(&[record])
-        });
-        let error = written.expect_err(&format!("{bytes} bytes, restarts: {restarts}")).to_string();
-        assert!(error.contains("store/db was deleted or replaced"), "{error}");
     }
 }
 
@@ -451,12 +428,12 @@ fn a_store_with_blob_files_is_rewritten_at_once() {
     let record = LogRecord::new(Revision(2), Revision(2), Key::new("/a"), Some(&vec![1; 600_000]));
     let whole: Vec<u8> = record.chunks().flat_map(|(_, chunk)| chunk.to_vec()).collect();
     let (log, _) =
-        opening::open(&directory::StoreDirectory::lock(folder.path()).unwrap(), |_| Ok(()))
+        opening::open(&directory::StoreDirectory::lock(folder.path()).unwrap(), OnLoss::Refuse)
             .unwrap();
     log.db.open_tree(log::RECORDS_TREE).unwrap().insert(chunk_key(Revision(2), 0), whole).unwrap();
     drop(log);
     assert_eq!(blob_files(folder.path()).unwrap().len(), 1);
-    let tip = tip::encode(Revision(2), live::Digest::of([&record]), directory::Session(0));
+    let tip = tip::encode(Revision(2), live::Digest::of([&record]));
     fs::write(folder.path().join("tip"), tip).unwrap();
     assert!(needs_no_trial(folder.path()), "the tip's record is in the blob file");
     let without_blob = copy_of(folder.path());

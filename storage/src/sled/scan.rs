@@ -21,7 +21,11 @@ const SEGMENT: u64 = SEGMENT_BYTES as u64;
 pub(super) const SEGMENT_HEADER_BYTES: usize = 20;
 /// The maximum number of unused bytes at the end of a completed segment. sled fills larger gaps
 /// with padding.
-pub(super) const UNUSED_BYTES_MAX: u64 = 32;
+const UNUSED_BYTES_MAX: u64 = 32;
+/// sled's type tag for the padding that finishes a segment if the next message does not fit.
+const PADDING_KIND: u8 = 2;
+/// The highest of sled's type tags.
+const KIND_MAX: u8 = 11;
 /// sled's type tags for log messages whose body is in a blob file.
 pub(super) const BLOB_KINDS: [u8; 3] = [7, 9, 11];
 
@@ -33,6 +37,8 @@ pub(super) struct LogScan {
     /// The position of the first segment that sled does not know to be durable.
     tail: u64,
     has_damaged_header: bool,
+    /// Whether the file ends with a part of a message.
+    is_truncated: bool,
 }
 
 pub(super) struct LogSegment {
@@ -40,6 +46,8 @@ pub(super) struct LogSegment {
     offset: u64,
     /// The length up to the first message that is missing or damaged.
     valid_bytes: u64,
+    /// Whether sled had begun another message, either after the valid ones or in the next segment.
+    is_continued: bool,
 }
 
 impl LogScan {
@@ -63,6 +71,7 @@ impl LogScan {
 
     fn add_segment(&mut self, header: &SegmentHeader, offset: u64, bytes: &[u8], blobs: &Path) {
         let mut valid_bytes = SEGMENT_HEADER_BYTES;
+        let mut is_padded = false;
         for message in LogMessage::parse_all(&bytes[SEGMENT_HEADER_BYTES..], header.position) {
             // Stop at a corrupt blob file, because sled truncates the log there, as it does at a
             // corrupt message.
@@ -72,10 +81,30 @@ impl LogScan {
                 break;
             }
             valid_bytes += message.bytes;
+            is_padded = message.kind == PADDING_KIND;
         }
+
+        // A segment that sled reuses still has its old bytes after the last message, but it also
+        // has its full size.
+        let rest = &bytes[valid_bytes..];
+        let has_full_size = SEGMENT - bytes.len() as u64 <= UNUSED_BYTES_MAX;
+        self.is_truncated = !has_full_size && !is_zeroed(rest);
+        let is_torn = is_message_before_zeros(rest, header.position);
+
         self.tail = self.tail.max(segment_start(header.durable));
-        let segment = LogSegment { offset, valid_bytes: valid_bytes as u64 };
+        let segment = LogSegment {
+            offset,
+            valid_bytes: valid_bytes as u64,
+            is_continued: is_padded || is_torn,
+        };
         self.segments.insert(header.position, segment);
+    }
+
+    /// Whether the file or the newest segment ends inside a message, or with the padding that sled
+    /// writes only before another message. The two ends differ once sled reuses segments, or if a
+    /// copy has zeros for its missing part.
+    pub(super) fn ends_inside_a_message(&self) -> bool {
+        self.is_truncated || self.segments.values().next_back().is_some_and(|it| it.is_continued)
     }
 
     /// Whether the file has data, but not one segment. sled would take it for an empty log.
@@ -166,6 +195,19 @@ pub(super) fn read_blob(path: &Path) -> io::Result<Vec<u8>> {
     }
 }
 
+/// Whether `bytes` are the start of a message of this segment, followed only by zeros.
+fn is_message_before_zeros(mut bytes: &[u8], segment_position: u64) -> bool {
+    let Some(header) = MessageHeader::take(&mut bytes) else { return false };
+    let after_body = usize::try_from(header.body_bytes).ok().and_then(|end| bytes.get(end..));
+    (1..=KIND_MAX).contains(&header.kind)
+        && header.segment_number == segment_position / SEGMENT
+        && after_body.is_some_and(is_zeroed)
+}
+
+fn is_zeroed(bytes: &[u8]) -> bool {
+    bytes.iter().all(|byte| *byte == 0)
+}
+
 fn segment_start(position: u64) -> u64 {
     position - position % SEGMENT
 }
@@ -188,7 +230,7 @@ pub(super) fn contains(log: &File, bytes: &[u8]) -> io::Result<bool> {
 }
 
 /// The file offset of each segment, by its position in the log.
-pub(super) fn find_segments(log: &File) -> io::Result<BTreeMap<u64, u64>> {
+fn find_segments(log: &File) -> io::Result<BTreeMap<u64, u64>> {
     let mut segments = BTreeMap::new();
     let mut header = [0; SEGMENT_HEADER_BYTES];
     for offset in (0..log.metadata()?.len()).step_by(SEGMENT_BYTES) {
@@ -233,22 +275,24 @@ impl SegmentHeader {
     }
 }
 
-/// The first fields of a message, which tell how much more must be read.
-pub(super) struct MessageStart {
-    pub(super) checksum: [u8; Self::CHECKSUM_BYTES],
+struct MessageHeader {
+    checksum: u32,
     kind: u8,
-    pub(super) body_bytes: u64,
+    body_bytes: u64,
+    segment_number: u64,
+    page: u64,
 }
 
-impl MessageStart {
-    pub(super) const CHECKSUM_BYTES: usize = 4;
-    pub(super) const BYTES_MAX: usize = 14;
-
-    /// Consumes these fields.
-    pub(super) fn take(bytes: &mut &[u8]) -> Option<Self> {
-        let checksum = bytes.split_off(..Self::CHECKSUM_BYTES)?.try_into().ok()?;
-        let kind = *bytes.split_off_first()?;
-        Some(Self { checksum, kind, body_bytes: take_varint(bytes)? })
+impl MessageHeader {
+    /// Consumes a header, without verifying it.
+    fn take(bytes: &mut &[u8]) -> Option<Self> {
+        Some(Self {
+            checksum: u32::from_le_bytes(bytes.split_off(..size_of::<u32>())?.try_into().ok()?),
+            kind: *bytes.split_off_first()?,
+            body_bytes: take_varint(bytes)?,
+            segment_number: take_varint(bytes)?,
+            page: take_varint(bytes)?,
+        })
     }
 }
 
@@ -263,23 +307,21 @@ pub(super) struct LogMessage<'a> {
 
 impl<'a> LogMessage<'a> {
     /// `None` if the message is damaged, or is left from an earlier use of its segment.
-    pub(super) fn parse(bytes: &'a [u8], segment_position: u64) -> Option<Self> {
+    fn parse(bytes: &'a [u8], segment_position: u64) -> Option<Self> {
         let mut rest = bytes;
-        let MessageStart { checksum, kind, body_bytes } = MessageStart::take(&mut rest)?;
-        let length = usize::try_from(body_bytes).ok()?;
-        let segment_number = take_varint(&mut rest)?;
-        let page = take_varint(&mut rest)?;
-        let header = &bytes[checksum.len()..bytes.len() - rest.len()];
-        let body = rest.get(..length)?;
+        let header = MessageHeader::take(&mut rest)?;
+        let header_bytes = bytes.len() - rest.len();
+        let body = rest.get(..usize::try_from(header.body_bytes).ok()?)?;
+
         let mut hasher = crc32fast::Hasher::new();
         hasher.update(body);
-        hasher.update(header);
-        if hasher.finalize() != !u32::from_le_bytes(checksum)
-            || segment_number != segment_position / SEGMENT
+        hasher.update(&bytes[size_of::<u32>()..header_bytes]);
+        if hasher.finalize() != !header.checksum
+            || header.segment_number != segment_position / SEGMENT
         {
             return None;
         }
-        Some(Self { kind, page, body, bytes: checksum.len() + header.len() + length })
+        Some(Self { kind: header.kind, page: header.page, body, bytes: header_bytes + body.len() })
     }
 
     /// The consecutive messages at the start of `bytes`, up to the first that does not parse.

@@ -12,7 +12,7 @@ use std::path::PathBuf;
 use super::directory::{BLOBS, LOG, StoreDirectory, snapshot_position};
 use super::errors::cannot;
 use super::scan::LogScan;
-use super::tip::TipFile;
+use super::tip::Tip;
 use super::{foreign, replay};
 
 /// A set of files in a store's directory from which sled can try to recover the store.
@@ -75,14 +75,14 @@ impl RecoverySources {
         &self,
         directory: &StoreDirectory,
         log: Option<&File>,
+        tip: Option<Tip>,
     ) -> io::Result<bool> {
-        let tip = TipFile::read_revision_in(&directory.path);
         let (Some(scan), Some(log), Some(tip)) = (&self.scan, log, tip) else { return Ok(false) };
         let covered = match &self.likeliest {
             RecoverySource::LogWithSnapshot(snapshot) => snapshot_position(snapshot).unwrap_or(0),
             _ => 0,
         };
-        replay::is_intact(scan, log, &directory.path.join(BLOBS), covered, tip)
+        replay::is_intact(scan, log, &directory.path.join(BLOBS), covered, tip.revision)
             .map_err(cannot("read", &directory.path.join(LOG)))
     }
 }

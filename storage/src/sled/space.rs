@@ -7,7 +7,7 @@
 
 use tuning::Tunable;
 
-use crate::engine::SpaceClass;
+use crate::backend::SpaceClass;
 use crate::os::DiskSpace;
 
 /// The minimum free space that is reserved for deletions and log rewrites. On a small disk it is

@@ -3,6 +3,7 @@ use std::cell::Cell;
 use bytes::Bytes;
 
 use super::*;
+use crate::Change;
 use crate::conformance::{create, delete, update};
 
 fn open(directory: &Path) -> Sled {
@@ -39,16 +40,16 @@ async fn writes_survive_a_restart() {
     let directory = tempfile::tempdir().unwrap();
     let before = {
         let store = open(directory.path());
-        let first = store.commit(create("/a", "1")).await.unwrap().revision;
-        store.commit(create("/b", "1")).await.unwrap();
-        store.commit(update("/a", "2", first)).await.unwrap();
-        store.commit(delete("/b", Revision(3))).await.unwrap();
-        store.commit(create_with_size("/large", 300_000, b'x')).await.unwrap();
+        let first = store.commit(create("/a", "1").into()).await.unwrap().revision;
+        store.commit(create("/b", "1").into()).await.unwrap();
+        store.commit(update("/a", "2", first).into()).await.unwrap();
+        store.commit(delete("/b", Revision(3)).into()).await.unwrap();
+        store.commit(create_with_size("/large", 300_000, b'x').into()).await.unwrap();
         keys(&store).await
     };
     let store = open(directory.path());
     assert_eq!(keys(&store).await, before);
-    assert_eq!(store.commit(create("/c", "1")).await.unwrap().revision, Revision(7));
+    assert_eq!(store.commit(create("/c", "1").into()).await.unwrap().revision, Revision(7));
 }
 
 #[tokio::test]
@@ -56,8 +57,8 @@ async fn the_revision_survives_a_restart_even_if_the_newest_record_was_compacted
     let directory = tempfile::tempdir().unwrap();
     {
         let store = open(directory.path());
-        store.commit(create("/a", "1")).await.unwrap();
-        let deleted = store.commit(delete("/a", Revision(2))).await.unwrap().revision;
+        store.commit(create("/a", "1").into()).await.unwrap();
+        let deleted = store.commit(delete("/a", Revision(2)).into()).await.unwrap().revision;
         store.compact(deleted).await.unwrap();
     }
     let store = open(directory.path());
@@ -70,8 +71,8 @@ async fn a_watch_from_before_a_restart_is_too_old() {
     let directory = tempfile::tempdir().unwrap();
     {
         let store = open(directory.path());
-        store.commit(create("/a", "1")).await.unwrap();
-        store.commit(create("/b", "1")).await.unwrap();
+        store.commit(create("/a", "1").into()).await.unwrap();
+        store.commit(create("/b", "1").into()).await.unwrap();
     }
     let store = open(directory.path());
     let error = store.watch("/", Revision(2)).unwrap_err();
@@ -84,11 +85,11 @@ async fn assert_disk_bounded_under_overwrites(value_bytes: usize, rounds: u8, di
     {
         let store = open(directory.path());
         let mut modified =
-            store.commit(create_with_size("/a", value_bytes, 0)).await.unwrap().revision;
+            store.commit(create_with_size("/a", value_bytes, 0).into()).await.unwrap().revision;
         for round in 0..rounds {
             let value = Bytes::from(vec![round; value_bytes]);
             let change = Change::Update { key: Key::new("/a"), value, expected: modified };
-            modified = store.commit(change).await.unwrap().revision;
+            modified = store.commit(change.into()).await.unwrap().revision;
             store.compact(modified).await.unwrap();
         }
         assert_eq!(blob_files(directory.path()), 0);
@@ -124,10 +125,13 @@ async fn the_disk_stays_bounded_under_concurrent_hot_loops_without_a_compaction(
         let mut last: Option<Change> = None;
         for round in 0..ROUNDS {
             let key = format!("/{writer}/{round}");
-            let created =
-                store.commit(create_with_size(&key, VALUE_BYTES, round)).await.unwrap().revision;
+            let created = store
+                .commit(create_with_size(&key, VALUE_BYTES, round).into())
+                .await
+                .unwrap()
+                .revision;
             if let Some(deletion) = last.replace(delete(&key, created)) {
-                store.commit(deletion).await.unwrap();
+                store.commit(deletion.into()).await.unwrap();
             }
         }
     };
@@ -147,11 +151,12 @@ async fn the_disk_stays_bounded_under_concurrent_hot_loops_without_a_compaction(
 async fn small_objects_between_large_overwrites_do_not_keep_the_file_large() {
     let directory = tempfile::tempdir().unwrap();
     let store = open(directory.path());
-    let mut modified = store.commit(create_with_size("/hot", 500_000, 0)).await.unwrap().revision;
+    let mut modified =
+        store.commit(create_with_size("/hot", 500_000, 0).into()).await.unwrap().revision;
     let value = "x".repeat(500_000);
     for round in 0..150 {
-        modified = store.commit(update("/hot", &value, modified)).await.unwrap().revision;
-        store.commit(create_with_size(&format!("/small/{round}"), 200, 0)).await.unwrap();
+        modified = store.commit(update("/hot", &value, modified).into()).await.unwrap().revision;
+        store.commit(create_with_size(&format!("/small/{round}"), 200, 0).into()).await.unwrap();
         let bytes = disk_bytes(directory.path());
         assert!(bytes < 50_000_000, "{bytes} bytes after round {round}");
     }
@@ -162,10 +167,10 @@ async fn an_overwritten_value_is_stored_as_a_diff() {
     let directory = tempfile::tempdir().unwrap();
     let store = open(directory.path());
     let key = Key::new("/a");
-    let first = store.commit(create_with_size("/a", 5000, b'x')).await.unwrap().revision;
+    let first = store.commit(create_with_size("/a", 5000, b'x').into()).await.unwrap().revision;
     let read = async || store.get(&key, At::Exact(first)).await.unwrap().value.unwrap().value;
     let whole = read().await;
-    store.commit(update("/a", &"x".repeat(5001), first)).await.unwrap();
+    store.commit(update("/a", &"x".repeat(5001), first).into()).await.unwrap();
     let unpacked = read().await;
     assert_eq!(unpacked, whole);
     assert_ne!(unpacked.as_ptr(), whole.as_ptr(), "the index still has the whole value");
@@ -176,15 +181,15 @@ async fn a_full_store_rejects_writes_and_accepts_deletions() {
     let directory = tempfile::tempdir().unwrap();
     let options = Options { value_bytes_max: 600, total_bytes_max: 1000 };
     let store = Sled::open(directory.path(), options).unwrap();
-    let created = store.commit(create_with_size("/a", 600, b'x')).await.unwrap().revision;
-    assert_eq!(store.commit(create_with_size("/b", 600, b'x')).await, Err(Error::NoSpace));
+    let created = store.commit(create_with_size("/a", 600, b'x').into()).await.unwrap().revision;
+    assert_eq!(store.commit(create_with_size("/b", 600, b'x').into()).await, Err(Error::NoSpace));
     assert_eq!(
-        store.commit(create_with_size("/c", 601, b'x')).await,
+        store.commit(create_with_size("/c", 601, b'x').into()).await,
         Err(Error::TooLarge { limit_bytes: 600 })
     );
-    let deleted = store.commit(delete("/a", created)).await.unwrap().revision;
+    let deleted = store.commit(delete("/a", created).into()).await.unwrap().revision;
     store.compact(deleted).await.unwrap();
-    store.commit(create_with_size("/b", 600, b'x')).await.unwrap();
+    store.commit(create_with_size("/b", 600, b'x').into()).await.unwrap();
 }
 
 #[tokio::test]
@@ -212,7 +217,7 @@ fn records_without_a_format_are_not_taken_for_a_new_store() {
     let directory = tempfile::tempdir().unwrap();
     {
         let locked = directory::StoreDirectory::lock(directory.path()).unwrap();
-        let (mut log, _) = opening::open(&locked, |_| Ok(())).unwrap();
+        let (mut log, _) = opening::open(&locked, expected_log::OnLoss::Refuse).unwrap();
         let record = layout::LogRecord::new(Revision(2), Revision(2), Key::new("/a"), Some(b"1"));
         log.append(&[record]).unwrap();
         log.meta.remove(log::FORMAT_KEY).unwrap();
@@ -227,7 +232,7 @@ async fn store_with_forty_keys() -> tempfile::TempDir {
     let directory = tempfile::tempdir().unwrap();
     let store = open(directory.path());
     for number in 0..40 {
-        store.commit(create_with_size(&format!("/{number}"), 5_000, number)).await.unwrap();
+        store.commit(create_with_size(&format!("/{number}"), 5_000, number).into()).await.unwrap();
     }
     directory
 }
@@ -286,7 +291,7 @@ thread_local! {
 async fn opening_waits_for_a_store_that_is_just_being_closed() {
     let directory = tempfile::tempdir().unwrap();
     let store = open(directory.path());
-    store.commit(create("/a", "1")).await.unwrap();
+    store.commit(create("/a", "1").into()).await.unwrap();
     CLOSED_WHEN_FOUND_LOCKED.set(Some(store));
     let store = open(directory.path());
     assert!(CLOSED_WHEN_FOUND_LOCKED.take().is_none(), "the first store did not hold its lock");

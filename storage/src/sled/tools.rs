@@ -6,15 +6,17 @@ use std::path::Path;
 
 use tuning::Tunable;
 
-use super::directory::{LOG, StoreDirectory};
+use super::directory::{LOG, StoreDirectory, files_in, is_snapshot_name, remove};
 use super::disk::DiskJournal;
 use super::errors::{catch_panic, unusable_store_error};
+use super::expected_log::OnLoss;
+use super::foreign::keep_under_second_name;
 use super::journal::Durability;
 use super::layout::LogRecord;
 use super::live::Digest;
 use super::log::SledLog;
-use super::opening::with_copy;
-use super::tip;
+use super::opening::{self, with_copy};
+use super::tip::{self, FoundTip, Tip};
 use super::workspace::Workspace;
 use crate::backend::{Error, KeyValue, Revision};
 
@@ -39,6 +41,8 @@ pub struct Compacted {
     pub before_bytes: u64,
     /// The size after.
     pub after_bytes: u64,
+    /// The number of keys in the store.
+    pub keys: usize,
 }
 
 /// Reads a store. Its files stay as they are, unless there is no room for a temporary copy. An
@@ -77,23 +81,33 @@ pub fn import(directory: &Path, contents: &Contents) -> Result<(), Error> {
     }
 
     let records = to_sorted_records(contents)?;
-    let locked =
-        StoreDirectory::lock(directory).map_err(|error| unusable_store_error(directory, &error))?;
-    if let Some(file) =
-        locked.files().map_err(|error| unusable_store_error(directory, &error))?.first()
+    let failed = |error| unusable_store_error(directory, &error);
+    let locked = StoreDirectory::lock(directory).map_err(failed)?;
+    let mut files = locked.files().map_err(failed)?;
+    // An import that was killed can leave the tip of an empty store.
+    if let FoundTip::Missing | FoundTip::Valid(Tip { revision: Revision::FIRST, .. }) =
+        FoundTip::read_in(&locked).map_err(failed)?
     {
+        files.retain(|file| !file.ends_with(tip::NAME));
+    }
+    if let Some(file) = files.first() {
         return Err(taken(file));
     }
 
+    let install_tip = |revision, digest| {
+        locked.with_tip(|tip| tip.write(revision, digest).and_then(|()| tip.sync()))
+    };
     let built = catch_panic(|| {
         let workspace = Workspace::Rewrite.create(&locked)?;
         let mut log = SledLog::create(&workspace, Durability::Synced)?;
         records.chunks(BATCH_RECORDS.get()).try_for_each(|batch| log.bulk_load(batch))?;
-        log.sign(locked.session)?;
         log.store_revision_and_sync(contents.revision)?;
-        log.tip.write(&tip::encode(contents.revision, Digest::of(&records), locked.session))?;
-        log.tip.sync()?;
-        locked.install_first_log(&workspace)
+
+        // The log must never be without a tip, and this first one is also valid without the log.
+        install_tip(Revision::FIRST, Digest::default())?;
+        locked.sync()?;
+        locked.install_first_log(&workspace)?;
+        install_tip(contents.revision, Digest::of(&records))
     });
     Workspace::Rewrite.remove(&locked);
     built.map_err(|error| error_with_path(directory, &error))
@@ -107,12 +121,42 @@ pub fn import(directory: &Path, contents: &Contents) -> Result<(), Error> {
 /// old one unchanged.
 pub fn compact(directory: &Path) -> Result<Compacted, Error> {
     require_store(directory)?;
-    let (mut disk, _) = DiskJournal::open(directory)?;
+    rewrite(DiskJournal::open(directory)?.0, directory)
+}
+
+/// Like [`compact`], but keeps what is left of a store that is damaged or incomplete. Such a store
+/// gets at least the revision `revision_min`, which must be higher than those of the lost writes.
+///
+/// # Errors
+///
+/// The errors of [`compact`], if sled cannot read the log at all.
+pub fn compact_despite_loss(directory: &Path, revision_min: Revision) -> Result<Compacted, Error> {
+    // The log itself may be what is lost.
+    let traces = files_in(directory, |name| name == tip::NAME.as_bytes() || is_snapshot_name(name));
+    if traces.unwrap_or_default().is_empty() {
+        require_store(directory)?;
+    }
+    let failed = |error| unusable_store_error(directory, &error);
+    let locked = StoreDirectory::lock(directory).map_err(failed)?;
+    // Try this first, because another set of the store's files may still have every record.
+    if let Ok(whole) = opening::open(&locked, OnLoss::Refuse) {
+        return rewrite(DiskJournal::new(locked, whole, Revision::FIRST)?, directory);
+    }
+
+    let rest = opening::open(&locked, OnLoss::Accept)?;
+    if FoundTip::read_in(&locked).map_err(failed)? == FoundTip::Damaged {
+        let tip = locked.path.join(tip::NAME);
+        keep_under_second_name(&tip).and_then(|()| remove(&tip)).map_err(failed)?;
+    }
+    rewrite(DiskJournal::new(locked, rest, revision_min)?, directory)
+}
+
+fn rewrite(mut disk: DiskJournal, directory: &Path) -> Result<Compacted, Error> {
     let before_bytes =
         disk.directory.bytes().map_err(|error| error_with_path(directory, &error))?;
     while !disk.rewrite_step().map_err(|error| Error::Corrupt(error.to_string()))? {}
     let after_bytes = disk.directory.bytes().map_err(|error| error_with_path(directory, &error))?;
-    Ok(Compacted { before_bytes, after_bytes })
+    Ok(Compacted { before_bytes, after_bytes, keys: disk.key_count() })
 }
 
 /// The total size of the files in a directory, recursively.

@@ -8,19 +8,20 @@ use super::directory::StoreDirectory;
 use super::layout::{LogRecord, chunk_key};
 use super::tools::{Contents, check, compact, disk_bytes, import, read};
 use super::*;
+use crate::Change;
 use crate::conformance::{create, delete, update};
 
 /// Creates a store with some history, and returns its contents.
 async fn create_store_with_history(directory: &Path) -> Contents {
     let store = Sled::open(directory, Options::default()).unwrap();
-    store.commit(create("/a", "1")).await.unwrap();
-    store.commit(create("/b", "1")).await.unwrap();
-    store.commit(update("/a", "2", Revision(2))).await.unwrap();
-    store.commit(delete("/b", Revision(3))).await.unwrap();
+    store.commit(create("/a", "1").into()).await.unwrap();
+    store.commit(create("/b", "1").into()).await.unwrap();
+    store.commit(update("/a", "2", Revision(2)).into()).await.unwrap();
+    store.commit(delete("/b", Revision(3)).into()).await.unwrap();
     let large = Bytes::from(vec![0xff; 100_000]);
-    store.commit(Change::Create { key: Key::new("/large"), value: large }).await.unwrap();
-    store.commit(create("/c", "1")).await.unwrap();
-    store.commit(delete("/c", Revision(7))).await.unwrap();
+    store.commit(Change::Create { key: Key::new("/large"), value: large }.into()).await.unwrap();
+    store.commit(create("/c", "1").into()).await.unwrap();
+    store.commit(delete("/c", Revision(7)).into()).await.unwrap();
     let found = store.range("/", At::Latest, Page::default()).await.unwrap();
     Contents { revision: found.revision, entries: found.value }
 }
@@ -38,7 +39,7 @@ async fn read_and_import_round_trip() {
     let checked = check(&to).unwrap();
     assert_eq!((checked.broken, checked.entries), (Vec::new(), contents.entries));
     let store = Sled::open(&to, Options::default()).unwrap();
-    assert_eq!(store.commit(create("/c", "1")).await.unwrap().revision, Revision(9));
+    assert_eq!(store.commit(create("/c", "1").into()).await.unwrap().revision, Revision(9));
     let error = import(&to, &Contents::default()).unwrap_err().to_string();
     assert!(error.contains("is not empty"), "{error}");
 }
@@ -114,14 +115,15 @@ async fn check_reports_every_inconsistency() {
 
     {
         let (mut log, _) =
-            opening::open(&StoreDirectory::lock(&directory).unwrap(), |_| Ok(())).unwrap();
+            opening::open(&StoreDirectory::lock(&directory).unwrap(), expected_log::OnLoss::Refuse)
+                .unwrap();
         let record = |revision, created| {
             LogRecord::new(Revision(revision), Revision(created), Key::new("/a"), Some(b""))
         };
         // Add two invalid records: the first changes the key's creation revision, and the second is
         // modified before it is created.
         log.append(&[record(20, 20), record(21, 22)]).unwrap();
-        log.tip.write(&tip::encode(Revision(30), live::Digest(0), directory::Session(0))).unwrap();
+        std::fs::write(directory.join("tip"), tip::encode(Revision(30), live::Digest(0))).unwrap();
         log.meta.insert("strange", "1").unwrap();
         log.db.open_tree("strangers").unwrap();
         let records = log.db.open_tree("log").unwrap();

@@ -22,8 +22,8 @@ use super::journal::{Durability, Journal, MaintenanceCause};
 use super::layout::LogRecord;
 use super::space::GROWTH_FACTOR;
 use super::stall::{StallDetector, WaitingWrite};
-use crate::backend::{Change, Committed, Error, Key, KeyValue, Revision};
-use crate::engine::{SpaceClass, StoreEngine};
+use crate::backend::{Change, Committed, Error, Key, KeyValue, Revision, SpaceClass};
+use crate::engine::StoreEngine;
 use crate::mvcc::stored_bytes;
 
 /// The maximum number of requests among which the writer looks for small changes.

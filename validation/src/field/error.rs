@@ -4,7 +4,8 @@ use std::fmt;
 
 use serde::Serialize;
 
-use crate::text::{go_quote, json};
+use crate::text::json;
+use api::quote::go_quote;
 
 /// The type of a field error, as `field.ErrorType` in Kubernetes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -120,7 +121,9 @@ impl Shown {
         Self(String::new())
     }
 
-    pub(crate) fn text(&self) -> &str {
+    /// The value as it appears in the error message.
+    #[must_use]
+    pub fn text(&self) -> &str {
         &self.0
     }
 }

@@ -10,5 +10,3 @@ pub use error::{Error, ErrorType, Level, Origin, Shown};
 pub use list::ErrorList;
 pub use path::{Path, clipped};
 pub use path_ref::PathRef;
-#[doc(hidden)]
-pub use path_ref::PathRef as Trail;

@@ -3,19 +3,14 @@
 use api::decode;
 use api::schema::{Described, TypeDef};
 use serde::Serialize;
-use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-/// Whether `spec` equals `fixed`. The struct `T` cannot hold the `added_fields` of its table, so
-/// these must have their defaults.
-pub(super) fn equals<T>(spec: &Value, fixed: &T) -> bool
-where
-    T: Described + Serialize + DeserializeOwned + PartialEq,
-{
+/// Whether `spec` equals `fixed`, if both have their defaults. A stored spec lacks the fields that
+/// its Kubernetes version does not have.
+pub(super) fn equals<T: Described + Serialize>(spec: &Value, fixed: &T) -> bool {
     let Some(type_def) = T::type_def() else { return false };
-    let fixed_json = serde_json::to_value(fixed).unwrap_or_default();
-    T::deserialize(spec).is_ok_and(|spec| spec == *fixed)
-        && with_defaults(type_def, spec.clone()) == with_defaults(type_def, fixed_json)
+    let fixed = serde_json::to_value(fixed).unwrap_or_default();
+    with_defaults(type_def, spec.clone()) == with_defaults(type_def, fixed)
 }
 
 /// The canonical form of a value, with the defaults of its table.
@@ -28,28 +23,21 @@ fn with_defaults(type_def: &TypeDef, value: Value) -> Option<Value> {
 #[cfg(test)]
 mod tests {
     use api::Schema;
-    use serde::Deserialize;
     use serde_json::json;
 
     use super::*;
 
-    #[derive(PartialEq, Serialize, Deserialize, Schema)]
-    #[k8s(package = "example.v1", added_fields = LaterFields)]
+    #[derive(Serialize, Schema)]
+    #[k8s(package = "example.v1")]
     struct Spec {
         rank: i32,
-    }
-
-    #[derive(Schema)]
-    #[k8s(package = "example.v1")]
-    #[expect(dead_code, reason = "only its table is used")]
-    struct LaterFields {
         #[k8s(default = 7)]
         weight: Option<i32>,
         note: Option<String>,
     }
 
     #[test]
-    fn an_added_field_of_a_fixed_spec_must_have_its_default() {
+    fn a_field_that_the_fixed_spec_leaves_out_must_have_its_default() {
         for (spec, expected) in [
             (json!({"rank": 1}), true),
             (json!({"weight": 7, "rank": 1}), true),
@@ -57,7 +45,11 @@ mod tests {
             (json!({"rank": 1, "weight": 3}), false),
             (json!({"rank": 1, "note": "a"}), false),
         ] {
-            assert_eq!(equals(&spec, &Spec { rank: 1 }), expected, "{spec}");
+            assert_eq!(
+                equals(&spec, &Spec { rank: 1, weight: None, note: None }),
+                expected,
+                "{spec}"
+            );
         }
     }
 }

@@ -7,10 +7,11 @@ use std::sync::LazyLock;
 
 use api::flowcontrol::bootstrap;
 use api::flowcontrol::v1::{FlowSchemaSpec, PolicyRulesWithSubjects};
+use api::schema::Shape;
 use serde_json::Value;
 
 use super::walk::{CrossFieldRules, StructRules};
-use super::{conditions, fixed_spec, internal};
+use super::{conditions, fixed_spec, go_format};
 use crate::field::{Error, ErrorList, PathRef};
 use crate::object_meta::{self, Metadata, NameRule};
 use crate::view::{get_field, int32, items, string};
@@ -26,7 +27,7 @@ static SPEC: LazyLock<StructRules> =
 static RULE: LazyLock<StructRules> =
     LazyLock::new(|| StructRules::of::<PolicyRulesWithSubjects>(CROSS_FIELD_RULES));
 
-pub(super) fn validate(metadata: &Metadata<'_>, object: &Value) -> ErrorList {
+pub(super) fn validate(metadata: &Metadata<'_>, object: &Value, spec_shape: &Shape) -> ErrorList {
     let mut errors = object_meta::validate(metadata, NameRule::DnsSubdomain);
     errors.extend(object_meta::validate_finalizer_names(metadata));
 
@@ -43,7 +44,7 @@ pub(super) fn validate(metadata: &Metadata<'_>, object: &Value) -> ErrorList {
     {
         errors.push(Error::invalid(
             &path,
-            internal::format_as_go_type::<FlowSchemaSpec>(spec),
+            go_format::format_as_go_type(spec_shape, spec),
             format!("spec of '{name}' must equal the fixed value"),
         ));
     }

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use api::schema::TypeDef;
+use api::schema::{Shape, TypeDef};
 use serde_json::Value;
 
 use super::{Context, STATUS, conditions, flow_schema, priority_level};
@@ -18,6 +18,8 @@ use crate::rules::{CustomRules, Request, Validator, describe};
 pub struct FlowControlKind {
     name: String,
     validator: Validator,
+    /// The spec with only the fields of the emulated Kubernetes version, as errors show it.
+    spec_shape: Shape,
     /// The top-level fields that have no `k8s:` tags in the emulated Kubernetes version. A
     /// handwritten error in such a field has no declarative counterpart, so its `covered` flag is
     /// cleared.
@@ -29,7 +31,7 @@ impl FlowControlKind {
     ///
     /// # Panics
     ///
-    /// If a validation tag is on a field or type that it cannot apply to.
+    /// If the type has no spec, or a tag is on a field or type that it cannot apply to.
     #[must_use]
     #[expect(clippy::expect_used, reason = "a test compiles the tags of every release")]
     pub fn new(type_def: &TypeDef) -> Self {
@@ -41,6 +43,7 @@ impl FlowControlKind {
             name: type_def.name.clone(),
             validator: Validator::of_built_in(type_def, CustomRules::default())
                 .expect("valid tags"),
+            spec_shape: type_def.field("spec").expect("both kinds have a spec").shape.clone(),
             untagged: names.filter(|name| !is_tagged(name)).collect(),
         }
     }
@@ -84,8 +87,8 @@ impl FlowControlKind {
     /// Runs the handwritten rules, including those for metadata and status.
     fn run_handwritten_rules(&self, metadata: &Metadata<'_>, object: &Value) -> ErrorList {
         match self.name.as_str() {
-            "FlowSchema" => flow_schema::validate(metadata, object),
-            _ => priority_level::validate(metadata, object),
+            "FlowSchema" => flow_schema::validate(metadata, object, &self.spec_shape),
+            _ => priority_level::validate(metadata, object, &self.spec_shape),
         }
     }
 

@@ -11,11 +11,12 @@ use std::sync::LazyLock;
 
 use api::flowcontrol::bootstrap;
 use api::flowcontrol::v1::PriorityLevelConfigurationSpec;
+use api::schema::Shape;
 use serde::Deserialize as _;
 use serde_json::Value;
 
 use super::walk::{CrossFieldRules, StructRules};
-use super::{conditions, fixed_spec, internal};
+use super::{conditions, fixed_spec, go_format};
 use crate::field::{Error, ErrorList, PathRef, Shown};
 use crate::object_meta::{self, Metadata, NameRule};
 use crate::view::{get_field, int32, optional, string};
@@ -32,7 +33,7 @@ pub(super) const CROSS_FIELD_RULES: CrossFieldRules =
 static SPEC: LazyLock<StructRules> =
     LazyLock::new(|| StructRules::of::<PriorityLevelConfigurationSpec>(CROSS_FIELD_RULES));
 
-pub(super) fn validate(metadata: &Metadata<'_>, object: &Value) -> ErrorList {
+pub(super) fn validate(metadata: &Metadata<'_>, object: &Value, spec_shape: &Shape) -> ErrorList {
     let mut errors = object_meta::validate(metadata, NameRule::DnsSubdomain);
     errors.extend(object_meta::validate_finalizer_names(metadata));
     if metadata.annotations.contains_key(PRESERVE_ZERO) {
@@ -49,7 +50,7 @@ pub(super) fn validate(metadata: &Metadata<'_>, object: &Value) -> ErrorList {
             validate_exempt_name(&mut errors, &spec, metadata.name, &path);
             validate_spec_twins(&mut errors, &spec, &path);
             SPEC.validate(&mut errors, spec_json, &path);
-            validate_mandatory_level_spec(&mut errors, spec_json, metadata.name, &path);
+            validate_mandatory_level_spec(&mut errors, spec_json, spec_shape, metadata.name, &path);
         }
         // The object was already decoded against its schema, so a failure here is a server bug.
         Err(error) => errors.push(Error::internal(&path, error.to_string())),
@@ -151,6 +152,7 @@ fn entropy_bits(queues: i32, hand_size: i32) -> i32 {
 fn validate_mandatory_level_spec(
     errors: &mut ErrorList,
     spec: &Value,
+    spec_shape: &Shape,
     name: &str,
     path: &PathRef<'_>,
 ) {
@@ -164,10 +166,6 @@ fn validate_mandatory_level_spec(
         (fixed_spec::equals(spec, fixed), format!("spec of '{name}' must equal the fixed value"))
     };
     if !same {
-        errors.push(Error::invalid(
-            path,
-            internal::format_as_go_type::<PriorityLevelConfigurationSpec>(spec),
-            detail,
-        ));
+        errors.push(Error::invalid(path, go_format::format_as_go_type(spec_shape, spec), detail));
     }
 }

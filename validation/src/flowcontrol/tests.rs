@@ -2,12 +2,15 @@
 //! errors (the `details.causes` of the Status response).
 
 use api::decode::{Tree, decode};
+use api::flowcontrol::v1::{FlowSchema, PriorityLevelConfiguration};
 use api::schema::{Described, TypeDef};
-use serde_json::{Map, json};
+use serde_json::{Map, Value, json};
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use super::*;
+use crate::field::ErrorList;
+use crate::lifecycle::Silent;
 
 const RECORDED: &str = include_str!("../../tests/data/flowcontrol.json");
 const GATE_OFF: &str = include_str!("../../tests/data/flowcontrol-beta-gate-off.json");
@@ -118,18 +121,18 @@ fn stored_object(case: &Value, kind: &str) -> Value {
 fn validate_case(case: &Value, context: Context<'_>) -> ErrorList {
     let kind = case["kind"].as_str().unwrap();
     match case["operation"].as_str().unwrap() {
-        "create" => {
-            validate_create_observed(kind, &prepared_for_create(kind, &case["object"]), context)
-        }
+        "create" => FlowControlKind::new(type_def(kind))
+            .create(&prepared_for_create(kind, &case["object"]), context),
         operation => {
             let old = stored_object(case, kind);
             let status = operation == "status";
             let object = prepared_for_update(kind, &case["object"], &old, status);
-            if status {
-                validate_status_update_observed(kind, &object, &old, context)
-            } else {
-                validate_update_observed(kind, &object, &old, context)
-            }
+            FlowControlKind::new(type_def(kind)).update(
+                &object,
+                &old,
+                if status { STATUS } else { "" },
+                context,
+            )
         }
     }
 }
@@ -236,7 +239,9 @@ fn recorded_causes(causes: &Value) -> Vec<(String, String, String)> {
 }
 
 fn causes_on_create(kind: &str, object: &Value) -> Vec<(String, String, String)> {
-    let errors = validate_create(kind, &prepared_for_create(kind, object), Gates::default());
+    let context = Context { gates: Gates::default(), observer: &Silent };
+    let errors =
+        FlowControlKind::new(type_def(kind)).create(&prepared_for_create(kind, object), context);
     errors.causes().into_iter().map(|cause| (cause.reason, cause.field, cause.message)).collect()
 }
 

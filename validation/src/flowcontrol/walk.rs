@@ -131,7 +131,7 @@ mod tests {
                 count_cross_field_rules(&StructRules::of::<Spec>(row)) > 0,
                 "CROSS_FIELD_RULES in validation/src/flowcontrol/{file} names {:?}, but the spec has \
                  no such struct, so the rule never runs. Name a struct of the spec in \
-                 crates/api/src/flowcontrol/v1.rs; for `added_fields`, the one that gets the fields.",
+                 crates/api/src/flowcontrol/v1.rs.",
                 row[0].0
             );
         }

@@ -46,7 +46,6 @@ impl LabelSelector {
     }
 
     /// Like [`Self::matches`], for labels that are not in a map.
-    #[doc(hidden)]
     pub fn matches_labels(&self, labels: &impl Labels) -> bool {
         self.0.matches(labels)
     }
@@ -58,7 +57,12 @@ impl LabelSelector {
     }
 }
 
-pub(crate) fn requirements(selector: &str) -> Result<Vec<Requirement>, String> {
+/// The requirements of a label selector, in the order in which they are written.
+///
+/// # Errors
+///
+/// kube-apiserver's message for an invalid selector.
+pub fn requirements(selector: &str) -> Result<Vec<Requirement>, String> {
     SelectorParser { tokens: tokens(selector), at: 0 }.requirements()
 }
 

@@ -10,8 +10,8 @@ use serde_json::Value;
 
 use crate::field::{Error, ErrorList, PathRef, Shown};
 use crate::format::{self, Unit};
-use crate::text::{go_quote, is_printable};
 use crate::view::StringList;
+use api::quote::{go_quote, is_printable};
 
 pub use view::Metadata;
 use view::{ManagedFieldsEntry, OwnerReference};

@@ -10,7 +10,7 @@ use super::formats;
 use super::plan::ItemIdentity;
 use super::value::{MaybeNil, NonNil};
 use crate::field::{Error, Level, PathRef, Shown};
-use crate::text::go_quote;
+use api::quote::go_quote;
 
 impl RuleEngine<'_> {
     pub(super) fn apply(&self, rule: &Rule, node: &ValueNode<'_>) -> RuleOutcome {
@@ -233,6 +233,7 @@ impl RuleEngine<'_> {
                 let errors = formats::check(*format, non_nil.text(), path, &shown);
                 RuleOutcome { errors: errors.into_iter().collect(), stop: false }
             }
+            Rule::Eq(value) => self.check_equal(value, node).into(),
             Rule::Neq(value)
                 if self.typed_values().equals_literal(node.value_type, node.new, value) =>
             {
@@ -245,6 +246,16 @@ impl RuleEngine<'_> {
             }
             _ => RuleOutcome::default(),
         }
+    }
+
+    fn check_equal(&self, wanted: &Literal, node: &ValueNode<'_>) -> Option<Error> {
+        let wanted = match wanted {
+            Literal::Text(text) => text.clone(),
+            other => other.to_string(),
+        };
+        let new = self.typed_values().json(node.value_type, node.new);
+        let given = new.as_str().map_or_else(|| new.to_string(), str::to_owned);
+        (given != wanted).then(|| Error::not_supported(node.path, Shown::json(&new), &[&*wanted]))
     }
 
     fn apply_enum(&self, non_nil: NonNil<'_>, node: &ValueNode<'_>) -> Option<Error> {

@@ -1,11 +1,10 @@
 //! Shows that no tag is silent: below every wrapper and in every shape of type, a tag gives the
-//! right verdicts, or is refused, or is listed as unenforced.
+//! right verdicts, or is refused.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use api::internal::Note;
-use api::schema::{Field, List, ListType, Presence, Shape, TypeRef};
+use api::schema::{Field, List, ListType, Presence, Serialization, Shape, TypeRef};
 use serde_json::json;
 use validation_tags::{Scope, TAGS};
 
@@ -109,7 +108,8 @@ impl Case {
 
     fn flatten(self, presence: Presence) -> Self {
         let mut case = self.nest().with_presence(presence).map_objects(|it| it["v"].clone());
-        case.fields[0].rules.push(Note::Flattened("v".to_owned()).into_tag());
+        let declaration = case.fields[0].declaration.get_or_insert_default();
+        declaration.serialization = Serialization::Flattened("v");
         case.fields = struct_type("T", case.fields, &[]).with_flattened_fields().fields;
         case
     }
@@ -127,9 +127,6 @@ impl Case {
         let Ok(validator) = Validator::new(&struct_type("T", self.fields, &[]), custom) else {
             return Ok(false);
         };
-        if !validator.unenforced_tags().is_empty() {
-            return Ok(false);
-        }
 
         let options = &BTreeMap::from([("On".to_owned(), true), ("Off".to_owned(), false)]);
         let old = self.old.as_ref();

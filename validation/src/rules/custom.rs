@@ -7,7 +7,6 @@ use std::sync::Arc;
 use api::schema::tag::Tag;
 use serde_json::Value;
 
-use super::built_in;
 use crate::field::{ErrorList, PathRef};
 
 /// A function called by a `customValidation` tag. It receives the field path, the new value and, on
@@ -56,7 +55,7 @@ impl CustomRules {
     }
 
     pub(super) fn tag(&self, name: &str) -> Option<&dyn CustomTag> {
-        built_in::find(name).or_else(|| self.tags.get(name).map(AsRef::as_ref))
+        self.tags.get(name).map(AsRef::as_ref)
     }
 
     pub(super) fn find_function(&self, owner: &str, field: Option<&str>) -> Option<CustomRule> {
@@ -163,5 +162,35 @@ mod tests {
             error.to_string().contains("tag \"test:multipleOf\": there is no code for it"),
             "{error}"
         );
+    }
+
+    /// A counter.
+    #[derive(Serialize, Schema)]
+    #[k8s(package = "example.v1alpha1")]
+    struct Counter {
+        /// Its value.
+        #[k8s(validate(optional, minimum = 0, monotonic))]
+        count: i32,
+        /// What is added each time.
+        #[k8s(validate(optional, eq = 1))]
+        step: i32,
+    }
+
+    #[test]
+    fn a_built_in_tag_runs_without_being_registered() {
+        let validator =
+            Validator::new(Counter::type_def().unwrap(), CustomRules::default()).unwrap();
+        for (object, expected) in [
+            (json!({"count": 2}), "count: Invalid value: 2: may not be decreased from 3"),
+            (json!({"count": 3, "step": 2}), "step: Unsupported value: 2: supported values: \"1\""),
+        ] {
+            let errors = validator.validate(Request {
+                object: &object,
+                old: Some(&json!({"count": 3})),
+                subresource: "",
+                options: &BTreeMap::new(),
+            });
+            assert_eq!(errors.aggregate().unwrap(), expected);
+        }
     }
 }

@@ -202,9 +202,6 @@ fn apf_tags_are_accepted_only_on_the_flow_control_types() {
     Validator::new(flow_schema, CustomRules::default()).unwrap();
 
     let copied = api::flowcontrol::v1::FlowSchemaSpec::type_def().unwrap().fields.clone();
-    Validator::new(&struct_type("T", copied, &[]), CustomRules::default()).unwrap();
-
-    let fields = vec![field("a", Shape::Int32, Presence::Always, &["+apf:atMost(3)"])];
-    let error = Validator::new(&struct_type("T", fields, &[]), CustomRules::default()).unwrap_err();
-    assert!(error.to_string().contains("\"apf:atMost\": there is no code for it"), "{error}");
+    let error = Validator::new(&struct_type("T", copied, &[]), CustomRules::default()).unwrap_err();
+    assert!(error.to_string().contains("\"apf:atLeast\": there is no code for it"), "{error}");
 }

@@ -2,9 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use api::internal::Note;
 use api::schema::tag::Tag;
-use api::schema::{Shape, TypeDef};
+use api::schema::{Serialization, Shape, TypeDef};
 
 use crate::field::PathRef;
 
@@ -15,14 +14,6 @@ pub struct DescribedRule {
     pub path: String,
     /// The tag.
     pub tag: Tag,
-}
-
-impl DescribedRule {
-    /// Returns a human-readable description of this tag and of each tag nested in it. Only built-in
-    /// tags have a description.
-    pub fn meanings(&self) -> impl Iterator<Item = &'static str> {
-        self.tag.chain().filter_map(|tag| validation_tags::info(&tag.name)).map(|info| info.meaning)
-    }
 }
 
 /// Lists the tags of a type and its nested types, in field order. A recursive type is not expanded
@@ -54,7 +45,7 @@ impl RuleCollector<'_> {
         }
         self.push(path, &type_def.rules);
         for field in &type_def.fields {
-            if field.rules.iter().any(|tag| Note::of(tag) == Some(Note::Promoted)) {
+            if field.declaration.iter().any(|it| it.serialization == Serialization::Promoted) {
                 continue;
             }
             let path = if field.name.is_empty() { *path } else { path.child(&field.name) };
@@ -91,7 +82,7 @@ impl RuleCollector<'_> {
 
     fn push(&mut self, path: &PathRef<'_>, tags: &[Tag]) {
         let rule = |tag: &Tag| DescribedRule { path: path.to_string(), tag: tag.clone() };
-        self.rules.extend(tags.iter().filter(|tag| Note::of(tag).is_none()).map(rule));
+        self.rules.extend(tags.iter().map(rule));
     }
 }
 
@@ -118,7 +109,10 @@ mod tests {
         }
         let limited =
             rules.iter().rfind(|rule| rule.path == "spec.limited" && !rule.tag.is_apf()).unwrap();
-        assert_eq!(limited.meanings().count(), 3);
-        assert_eq!(limited.meanings().last(), Some("Must be set."));
+        let meanings =
+            limited.tag.chain().map(|tag| validation_tags::info(&tag.name).unwrap().meaning);
+        let meanings: Vec<_> = meanings.collect();
+        assert_eq!(meanings.len(), 3);
+        assert_eq!(meanings.last(), Some(&"Must be set."));
     }
 }

@@ -32,6 +32,7 @@ pub(super) fn check(
         Format::PrefixedLabelKey => invalid(format::prefixed_qualified_name(text)),
         Format::LabelValue => invalid(format::label_value(text)),
         Format::PathSegmentName => invalid(format::path_segment(text)),
+        Format::ConditionReason => plain(format::condition_reason(text)),
         Format::Uuid => plain(format::uuid(text)),
         Format::ExtendedResourceName => plain(format::extended_resource_name(text)),
         Format::ResourcePoolName => check_resource_pool_name(text, path),

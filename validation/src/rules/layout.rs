@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use validation_tags::model::{Type, TypeId};
 
-/// It is empty unless a struct has serde attributes that change its JSON.
+/// What the Rust declarations say about the types of a `Model`.
 #[derive(Debug, Default)]
 pub(super) struct JsonLayout {
     /// The flattened structs, whose fields are in the object of their parent. Each flattened field
@@ -12,6 +12,8 @@ pub(super) struct JsonLayout {
     pub(super) embedded: BTreeSet<TypeId>,
     /// The structs whose JSON may hold more than their fields describe. They are compared as JSON.
     pub(super) converted: BTreeSet<TypeId>,
+    /// `ObjectMeta` and the like. Their tags are Kubernetes' own, which the user cannot change.
+    pub(super) metadata: BTreeSet<TypeId>,
     /// By struct and index of the field.
     pub(super) fields: BTreeMap<(TypeId, usize), FieldLayout>,
 }
@@ -23,13 +25,26 @@ pub(super) struct FieldLayout {
     /// Why tags may not see the field's value.
     pub(super) hidden_by: Option<String>,
     /// The discriminator value that the Rust name suggests, if the JSON name gives another.
-    pub(super) suggested_member_name: Option<String>,
+    pub(super) suggested_member_name: Option<&'static str>,
+    pub(super) replaced_type: Option<ReplacedType>,
+}
+
+/// The Rust type of a field that `openapi = …` turns into any JSON value.
+#[derive(Debug, Clone, PartialEq)]
+pub(super) struct ReplacedType {
+    pub(super) value_type: Type,
+    /// Why the tags inside that type do not run.
+    pub(super) hidden_by: String,
 }
 
 impl JsonLayout {
     pub(super) fn field(&self, owner: TypeId, index: usize) -> &FieldLayout {
-        static PLAIN: FieldLayout =
-            FieldLayout { is_promoted: false, hidden_by: None, suggested_member_name: None };
+        static PLAIN: FieldLayout = FieldLayout {
+            is_promoted: false,
+            hidden_by: None,
+            suggested_member_name: None,
+            replaced_type: None,
+        };
         self.fields.get(&(owner, index)).unwrap_or(&PLAIN)
     }
 

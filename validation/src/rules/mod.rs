@@ -1,13 +1,10 @@
 //! Declarative validation: the engine that runs validation tags.
 //! Upstream: `k8s.io/apimachinery/pkg/api/validate`.
 //!
-//! Build a [`Validator`] once per type, and use it for all objects of that type. It can be built
-//! from a `TypeDef`, or from a `Model` that describes types known only at run time. Objects must be
+//! Build a [`Validator`] once per type, and use it for all objects of that type. Objects must be
 //! in canonical form, as returned by `api::decode`.
 
 mod apply;
-mod built_in;
-mod compat;
 mod custom;
 mod describe;
 mod engine;
@@ -16,7 +13,7 @@ mod layout;
 mod plan;
 mod structs;
 mod type_def;
-mod unenforced;
+mod unenforceable;
 mod unions;
 mod update;
 mod value;
@@ -26,13 +23,13 @@ use std::collections::BTreeMap;
 use api::schema::TypeDef;
 use serde_json::Value;
 use validation_tags::model::{Model, Type, TypeId};
-use validation_tags::{CheckError, Rule, Tag};
+use validation_tags::{CheckError, Rule, Strictness, Tag};
 
 use crate::field::{Error, ErrorList, PathRef};
 
 pub use custom::{CustomRule, CustomRules, CustomTag};
 pub use describe::{DescribedRule, describe};
-pub use unenforced::UnenforcedTag;
+pub use unenforceable::UnenforceableTag;
 
 use engine::{RuleEngine, ValueNode};
 use layout::JsonLayout;
@@ -53,6 +50,17 @@ pub struct Request<'a> {
     pub options: &'a BTreeMap<String, bool>,
 }
 
+/// Why the tags of a type cannot be compiled.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum TagError {
+    /// A tag is unknown, or is on a field or type that it cannot apply to.
+    #[error(transparent)]
+    Invalid(#[from] CheckError),
+    /// These tags would do nothing, or would reject valid objects.
+    #[error("{}", Vec::from_iter(.0.iter().map(ToString::to_string)).join("\n"))]
+    Unenforceable(Vec<UnenforceableTag>),
+}
+
 /// The compiled validation tags of one type.
 #[derive(Debug)]
 pub struct Validator {
@@ -60,50 +68,33 @@ pub struct Validator {
     root: TypeId,
     custom: CustomRules,
     subresources: Vec<String>,
-    unenforced: Vec<UnenforcedTag>,
 }
 
 impl Validator {
-    /// Compiles the tags of `type_def`. Each of the [`Self::unenforced_tags`] is logged as a
-    /// warning, through `tracing`.
+    /// Compiles the tags of `type_def`.
     ///
     /// # Errors
     ///
-    /// Fails if a tag is on a field or type that it cannot apply to. The derive macro catches most
-    /// such mistakes at compile time, but not all, because it sees only one struct at a time.
-    pub fn new(type_def: &TypeDef, custom: CustomRules) -> Result<Self, CheckError> {
-        let ConvertedType { mut model, layout, mut unenforced } = type_def::convert(type_def);
-        let checked = match check(&model, &custom) {
-            Err(_) if check(&type_def::former_model(type_def), &custom).is_ok() => {
-                compat::check_without_refused_tags(&mut model, &custom, &mut unenforced)?
-            }
-            checked => checked?,
-        };
-        let validator = Self::of_checked(checked, layout, TypeId(0), custom);
-        Ok(validator.with_unenforced_tags(&model, unenforced))
+    /// Fails if a tag is misplaced, or cannot be enforced as it is written, such as a union member
+    /// below `ifEnabled`, or a tag on a field that serde skips. The derive macro catches many
+    /// mistakes at compile time, but not all, because it sees only one struct at a time.
+    pub fn new(type_def: &TypeDef, custom: CustomRules) -> Result<Self, TagError> {
+        let ConvertedType { model, layout, mut unenforceable } = type_def::convert(type_def);
+        let validator = Self::of_checked(check(&model, &custom)?, layout, TypeId(0), custom);
+
+        unenforceable.extend(unenforceable::find(&model, &validator.plan, validator.root));
+        if unenforceable.is_empty() {
+            Ok(validator)
+        } else {
+            Err(TagError::Unenforceable(unenforceable))
+        }
     }
 
-    /// Like [`Self::new`], but does not search for unenforced tags. Tests do that for the server's
-    /// own types, and its users could not change them.
-    #[doc(hidden)]
+    /// Like [`Self::new`], but does not search for tags that cannot be enforced. Tests do that for
+    /// the server's own types, and its users could not change them.
     pub fn of_built_in(type_def: &TypeDef, custom: CustomRules) -> Result<Self, CheckError> {
         let ConvertedType { model, layout, .. } = type_def::convert(type_def);
         Ok(Self::of_checked(check(&model, &custom)?, layout, TypeId(0), custom))
-    }
-
-    /// Compiles the tags of the type `root` in `model`.
-    ///
-    /// # Errors
-    ///
-    /// Fails if a tag is on a field or type that it cannot apply to, as [`Self::new`] does.
-    pub fn of_model(
-        model: &Model<Tag>,
-        root: TypeId,
-        custom: CustomRules,
-    ) -> Result<Self, CheckError> {
-        let checked = check(model, &custom)?;
-        let validator = Self::of_checked(checked, JsonLayout::default(), root, custom);
-        Ok(validator.with_unenforced_tags(model, Vec::new()))
     }
 
     fn of_checked(
@@ -115,23 +106,7 @@ impl Validator {
         let subresources = model.get(root).map(|named| subresources(&named.rules));
         let subresources = subresources.unwrap_or_default();
         let plan = ValidationPlan::new(model, layout);
-        Self { plan, root, custom, subresources, unenforced: Vec::new() }
-    }
-
-    fn with_unenforced_tags(mut self, declared: &Model<Tag>, left_out: Vec<UnenforcedTag>) -> Self {
-        self.unenforced = left_out;
-        self.unenforced.extend(unenforced::find(declared, &self.plan, self.root));
-        for tag in &self.unenforced {
-            tracing::warn!("{tag}");
-        }
-        self
-    }
-
-    /// The tags that this validator cannot enforce as they are written, such as a union member
-    /// below `ifEnabled`, or a tag on a field that serde skips. Assert in a test that there are none.
-    #[must_use]
-    pub fn unenforced_tags(&self) -> &[UnenforcedTag] {
-        &self.unenforced
+        Self { plan, root, custom, subresources }
     }
 
     /// The subresources that this validator supports, as paths such as `/status`. `/` is the object
@@ -178,7 +153,7 @@ impl Validator {
 }
 
 fn check(model: &Model<Tag>, custom: &CustomRules) -> Result<Model<Rule>, CheckError> {
-    validation_tags::internal::check_for_engine(model, &|name| custom.has_function_or_tag(name))
+    validation_tags::check(model, &|name| custom.has_function_or_tag(name), Strictness::Lenient)
 }
 
 fn subresources(rules: &[Rule]) -> Vec<String> {

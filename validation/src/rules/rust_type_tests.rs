@@ -12,16 +12,19 @@ fn validator<T: Described>() -> Validator {
     Validator::new(T::type_def().unwrap(), CustomRules::default()).unwrap()
 }
 
-/// The errors of a type whose tags are all enforced.
+fn refusal<T: Described>() -> TagError {
+    Validator::new(T::type_def().unwrap(), CustomRules::default()).unwrap_err()
+}
+
 fn errors<T: Described + Serialize>(new: &T) -> Vec<String> {
-    assert_eq!(unenforced::<T>(), [""; 0]);
     error_messages(&validator::<T>(), &to_value(new).unwrap(), None)
 }
 
-/// The place and the outermost name of each unenforced tag.
-fn unenforced<T: Described>() -> Vec<String> {
-    let validator = validator::<T>();
-    let tags = validator.unenforced_tags().iter();
+/// The place and the outermost name of each tag for which the type is refused.
+fn unenforceable<T: Described>() -> Vec<String> {
+    let error = refusal::<T>();
+    let TagError::Unenforceable(tags) = &error else { panic!("{error}") };
+    let tags = tags.iter();
     tags.map(|it| format!("{} {}", it.place.trim_start_matches("v1alpha1."), it.tag.name)).collect()
 }
 
@@ -132,40 +135,14 @@ fn fields_have_serdes_names() {
 }
 
 #[test]
-fn a_tag_that_uses_a_former_name_is_reported_and_not_refused() {
-    types! {
-        #[serde(rename_all = "camelCase")]
-        struct T {
-            #[k8s(validate(optional, maximum = 5))] _size: i32,
-            #[k8s(validate(optional, dependentRequired("Size")))] unit: String,
-        }
-    }
-    assert_eq!(unenforced::<T>(), ["T.unit dependentRequired"]);
-    let errors = error_messages(&validator::<T>(), &json!({"size": 9}), None);
-    assert_eq!(errors, [format!("size: {TOO_HIGH}")]);
-}
-
-#[test]
-fn a_mistake_in_the_second_type_of_a_name_is_reported_and_not_refused() {
-    type Rows = Vec<Vec<Limit>>;
+fn a_mistake_in_the_second_type_of_a_name_is_refused() {
     types! {
         #[k8s(name = "Limit")]
-        struct Second {
-            #[k8s(validate(optional, test::unknown, minimum = 2))] n: i32,
-            rows: Rows,
-        }
+        struct Second { #[k8s(validate(optional, test::unknown))] n: i32 }
         struct T { first: Limit, second: Second }
     }
-    assert_eq!(unenforced::<T>(), ["Limit.n test:unknown"]);
-    let object = json!({"first": {"n": 1}, "second": {"n": 1, "rows": [[{"n": 9}]]}});
-    assert_eq!(
-        error_messages(&validator::<T>(), &object, None),
-        [
-            "second.n: Invalid value: 1: must be greater than or equal to 2".to_owned(),
-            format!("second.rows[0][0].n: {TOO_HIGH}"),
-        ]
-    );
-    Validator::new(Second::type_def().unwrap(), CustomRules::default()).unwrap_err();
+    let error = refusal::<T>().to_string();
+    assert!(error.contains("\"test:unknown\": there is no code for it"), "{error}");
 }
 
 #[test]
@@ -221,7 +198,7 @@ fn as_text<S: serde::Serializer>(value: &impl Serialize, to: S) -> Result<S::Ok,
 
 #[test]
 #[expect(dead_code, reason = "serde skips some fields")]
-fn tags_that_serde_can_hide_are_reported() {
+fn tags_that_serde_can_hide_are_refused() {
     types! {
         #[allow(deprecated, reason = "the fields are hidden on purpose")]
         #[serde(transparent)]
@@ -242,7 +219,7 @@ fn tags_that_serde_can_hide_are_reported() {
         }
     }
     assert_eq!(
-        unenforced::<T>(),
+        unenforceable::<T>(),
         [
             "T.skipped required",
             "Limit.n required",
@@ -254,7 +231,7 @@ fn tags_that_serde_can_hide_are_reported() {
         ]
     );
     assert_eq!(
-        validator::<T>().unenforced_tags()[2].to_string(),
+        refusal::<T>().to_string().lines().nth(2).unwrap(),
         "v1alpha1.Limit.n: cannot enforce +k8s:maximum=5: #[serde(serialize_with)] can hide \
          v1alpha1.T.converted"
     );
@@ -271,7 +248,6 @@ fn a_struct_that_serde_writes_in_its_own_way_is_compared_as_json() {
             #[k8s(validate(optional, immutable))] count: Option<Count>,
         }
     }
-    assert_eq!(unenforced::<T>(), [""; 0]);
     let new = json!({"names": ["a", "b", "a"], "count": {"n": "2"}});
     assert_eq!(
         error_messages(&validator::<T>(), &new, Some(&json!({"count": {"n": "1"}}))),
@@ -280,7 +256,7 @@ fn a_struct_that_serde_writes_in_its_own_way_is_compared_as_json() {
 }
 
 #[test]
-fn a_flattened_struct_that_cannot_be_told_from_its_parent_is_reported() {
+fn a_flattened_struct_that_cannot_be_told_from_its_parent_is_refused() {
     types! {
         struct Count { #[serde(serialize_with = "as_text")] n: i32 }
         struct Middle { #[serde(flatten)] count: Count }
@@ -290,20 +266,33 @@ fn a_flattened_struct_that_cannot_be_told_from_its_parent_is_reported() {
             #[serde(flatten)] #[k8s(validate(optional, immutable))] plain: Option<Plain>,
         }
     }
-    assert_eq!(unenforced::<T>(), ["T.middle immutable"]);
+    assert_eq!(unenforceable::<T>(), ["T.middle immutable"]);
 }
 
 #[test]
-fn what_the_derive_notes_about_a_field_does_not_get_its_type_refused() {
+fn tags_that_openapi_hides_are_refused() {
     types! {
-        #[allow(deprecated, reason = "the field is hidden on purpose")]
-        struct Copied {
-            #[serde(rename = "lendablePercent", serialize_with = "as_text")]
-            #[k8s(validate(apf::between(0, 100)))]
-            percent: i32,
+        struct Outer { limits: Vec<Limit> }
+        struct T {
+            #[k8s(openapi = "example.Any")] outer: Option<Outer>,
+            #[k8s(openapi = "example.Any", validate(required))] text: String,
         }
     }
-    assert_eq!(unenforced::<Copied>(), ["Copied.lendablePercent apf:between"]);
+    assert_eq!(unenforceable::<T>(), ["Limit.n required", "Limit.n maximum", "T.text required"]);
+    assert!(refusal::<T>().to_string().contains("#[k8s(openapi)] can hide v1alpha1.T.outer"));
+}
+
+#[test]
+fn tags_that_openapi_does_not_hide_are_enforced() {
+    types! {
+        struct Untagged { n: i32 }
+        struct T {
+            #[k8s(openapi = "example.Any", validate(required))] json: api::schema::Json,
+            #[k8s(openapi = "example.Any", validate(required))] untagged: Option<Untagged>,
+            #[k8s(openapi = "example.Any", validate(optional, opaqueType))] limit: Option<Limit>,
+        }
+    }
+    assert_eq!(errors(&T::default()), ["json: Required value", "untagged: Required value"]);
 }
 
 #[test]
@@ -322,40 +311,27 @@ fn a_nullable_option_can_be_a_mode_discriminator() {
 }
 
 #[test]
-fn tags_that_the_table_has_no_place_for_are_reported() {
+fn tags_that_the_table_has_no_place_for_are_refused() {
     types! {
-        #[k8s(validate(immutable))]
-        struct Added { added: bool }
-
         #[allow(deprecated, reason = "the fields are hidden on purpose")]
-        #[k8s(added_fields = Added)]
         struct T {
             #[k8s(value_type(enum, constants("A") = enumExclude), validate(optional))] a: String,
             #[k8s(value_type(constants("A")), validate(optional))] b: String,
             #[k8s(value_type(maxLength = 1), value_type(minLength = 1), validate(optional))]
             c: String,
-            #[k8s(validate(apf::between(0, 100)))] #[serde(rename = "lendablePercent")] d: i32,
             #[k8s(value_type(enum, constants("A")), validate(optional))]
             e: BTreeMap<String, String>,
             #[k8s(values("A"), validate(required))] f: Vec<String>,
         }
     }
     assert_eq!(
-        unenforced::<T>(),
-        [
-            "T immutable",
-            "T.a constants",
-            "T.b constants",
-            "T.c maxLength",
-            "T.lendablePercent apf:between",
-            "e enum",
-            "T.f required",
-        ]
+        unenforceable::<T>(),
+        ["T.a constants", "T.b constants", "T.c maxLength", "e enum", "T.f required",]
     );
 }
 
 #[test]
-fn tags_that_cannot_mean_what_they_say_are_reported() {
+fn tags_that_cannot_mean_what_they_say_are_refused() {
     types! {
         #[k8s(validate(immutable, ifEnabled("Gate") = supportsSubresource = "/status"))]
         struct T {
@@ -367,11 +343,10 @@ fn tags_that_cannot_mean_what_they_say_are_reported() {
             #[k8s(validate(optional, item(n: 1) = maxLength = 1))] text: String,
             #[k8s(validate(optional, ifEnabled("Gate") = item(n: "a") = immutable))]
             items: Vec<Limit>,
-            #[k8s(validate(required))] limit: Limit,
         }
     }
     assert_eq!(
-        unenforced::<T>(),
+        unenforceable::<T>(),
         [
             "T immutable",
             "T ifEnabled",
@@ -379,17 +354,39 @@ fn tags_that_cannot_mean_what_they_say_are_reported() {
             "T.other unionDiscriminator",
             "T.text item",
             "T.items ifEnabled",
-            "T.limit required",
         ]
     );
 }
 
 #[test]
-fn object_metadata_and_recursion_need_no_report() {
+fn object_metadata_and_recursion_are_accepted() {
     types! {
         struct T { metadata: api::meta::ObjectMeta, limit: Limit, children: BTreeMap<String, T> }
     }
     let child = T { limit: Limit { n: 9 }, ..T::default() };
     let root = T { limit: Limit { n: 1 }, children: [("a".into(), child)].into(), ..T::default() };
     assert_eq!(errors(&root), [format!("children[a].limit.n: {TOO_HIGH}")]);
+}
+
+#[test]
+fn harmless_tags_are_accepted() {
+    types! {
+        struct Item { metadata: api::meta::ObjectMeta }
+        struct T {
+            #[k8s(validate(required))] limit: Limit,
+            items_without_keys: Vec<Item>,
+            rules: Vec<api::flowcontrol::v1::PolicyRulesWithSubjects>,
+        }
+    }
+    let object = T { limit: Limit { n: 9 }, ..T::default() };
+    assert_eq!(errors(&object), [format!("limit.n: {TOO_HIGH}")]);
+}
+
+#[test]
+fn a_type_is_not_taken_for_metadata_because_of_its_name() {
+    types! {
+        struct ObjectMeta { #[k8s(validate(optional, immutable))] uid: String }
+        struct T { items: Vec<ObjectMeta> }
+    }
+    assert_eq!(unenforceable::<T>(), ["ObjectMeta.uid immutable"]);
 }

@@ -131,11 +131,15 @@ fn summarize_recorded_error(error: &Value) -> ErrorSummary {
     )
 }
 
+fn validator(model: &Model<Tag>, root: TypeId) -> Validator {
+    let checked = check(model, &custom_rules()).unwrap();
+    Validator::of_checked(checked, JsonLayout::default(), root, custom_rules())
+}
+
 /// A validator for each type in the test data, keyed by type name.
 static VALIDATORS: LazyLock<BTreeMap<String, Validator>> = LazyLock::new(|| {
     let (model, names) = recorded_model();
-    let of =
-        |(root, name)| (name, Validator::of_model(&model, TypeId(root), custom_rules()).unwrap());
+    let of = |(root, name)| (name, validator(&model, TypeId(root)));
     names.into_iter().enumerate().map(of).collect()
 });
 
@@ -235,11 +239,10 @@ fn null_items_are_rejected_only_if_a_tag_checks_the_list() {
         }]);
         let root =
             NamedType { name: "Root".to_owned(), rules: vec![], definition, constants: vec![] };
-        let validator =
-            Validator::of_model(&Model { types: vec![root] }, TypeId(0), custom_rules());
+        let validator = validator(&Model { types: vec![root] }, TypeId(0));
         let object = &serde_json::json!({"list": [null]});
         let request = Request { object, old: None, subresource: "", options: &BTreeMap::new() };
-        validator.unwrap().validate(request).aggregate()
+        validator.validate(request).aggregate()
     };
     assert_eq!(errors("+k8s:listType=atomic"), None);
     assert_eq!(errors("+k8s:minItems=1").unwrap(), "list[0]: Required value");

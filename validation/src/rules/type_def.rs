@@ -3,59 +3,56 @@
 
 use std::collections::BTreeMap;
 
-use api::flowcontrol::v1::{FlowSchemaSpec, PriorityLevelConfigurationSpec};
-use api::internal::Note;
 use api::schema::tag::Tag;
-use api::schema::{Described as _, Field, Presence, Shape, TypeDef, ValueType};
+use api::schema::{
+    Declaration, Field, IgnoredTag, Presence, Serialization, Shape, TypeDef, ValueType,
+};
 use validation_tags::Model;
 use validation_tags::model::{self, Constant, Definition, Int, NamedType, Type, TypeId};
 
-use super::UnenforcedTag;
-use super::layout::{FieldLayout, JsonLayout};
+use super::UnenforceableTag;
+use super::layout::{FieldLayout, JsonLayout, ReplacedType};
 
 /// A type and all types nested in it. The type itself has index 0.
 pub(super) struct ConvertedType {
     pub(super) model: Model<Tag>,
     pub(super) layout: JsonLayout,
     /// The tags that are left out of the model.
-    pub(super) unenforced: Vec<UnenforcedTag>,
+    pub(super) unenforceable: Vec<UnenforceableTag>,
 }
 
 pub(super) fn convert(type_def: &TypeDef) -> ConvertedType {
     ModelBuilder::default().build(type_def)
 }
 
-/// The model as version 0.1.10 built it; see [`super::compat`].
-pub(super) fn former_model(type_def: &TypeDef) -> Model<Tag> {
-    ModelBuilder { is_former: true, ..ModelBuilder::default() }.build(type_def).model
-}
-
 #[derive(Default)]
-struct ModelBuilder<'a> {
+struct ModelBuilder {
     types: Vec<NamedType<Tag>>,
-    /// By name and address, because types from different Rust modules can have one name.
-    known: BTreeMap<(&'a str, Option<*const TypeDef>), TypeId>,
+    /// By address, because types from different Rust modules can have one name.
+    known: BTreeMap<*const TypeDef, TypeId>,
     layout: JsonLayout,
-    unenforced: Vec<UnenforcedTag>,
-    is_former: bool,
+    unenforceable: Vec<UnenforceableTag>,
 }
 
 /// The tags that say whether a field must be set, and the wrappers that they can have.
 const PRESENCE_TAGS: &[&str] =
     &["optional", "required", "forbidden", "alpha", "beta", "ifEnabled", "ifDisabled"];
 
+const METADATA_PACKAGE: &str = "io.k8s.apimachinery.pkg.apis.meta.v1.";
+
+const OPENAPI_ATTRIBUTE: &str = "#[k8s(openapi)]";
+
 type FieldWithLayout = (model::Field<Tag>, FieldLayout);
 
-impl<'a> ModelBuilder<'a> {
-    fn build(mut self, type_def: &'a TypeDef) -> ConvertedType {
+impl ModelBuilder {
+    fn build(mut self, type_def: &TypeDef) -> ConvertedType {
         self.add(type_def);
-        let Self { types, layout, unenforced, .. } = self;
-        ConvertedType { model: Model { types }, layout, unenforced }
+        let Self { types, layout, unenforceable, .. } = self;
+        ConvertedType { model: Model { types }, layout, unenforceable }
     }
 
-    fn add(&mut self, type_def: &'a TypeDef) -> TypeId {
-        let address = (!self.is_former).then_some(std::ptr::from_ref(type_def));
-        let key = (type_def.openapi_name.as_str(), address);
+    fn add(&mut self, type_def: &TypeDef) -> TypeId {
+        let key = std::ptr::from_ref(type_def);
         if let Some(id) = self.known.get(&key) {
             return *id;
         }
@@ -63,10 +60,12 @@ impl<'a> ModelBuilder<'a> {
         self.add_struct(type_def)
     }
 
-    fn add_struct(&mut self, type_def: &'a TypeDef) -> TypeId {
+    fn add_struct(&mut self, type_def: &TypeDef) -> TypeId {
         let name = short_name(&type_def.openapi_name);
-        let rules = self.engine_tags(&type_def.rules, is_flow_control(type_def), || name.clone());
-        let id = self.push(name, rules);
+        let id = self.push(name, engine_tags(&type_def.rules, type_def));
+        if type_def.openapi_name.starts_with(METADATA_PACKAGE) {
+            self.layout.metadata.insert(id);
+        }
 
         let mut fields: Vec<FieldWithLayout> =
             type_def.fields.iter().filter_map(|it| self.convert_field(id, type_def, it)).collect();
@@ -122,46 +121,41 @@ impl<'a> ModelBuilder<'a> {
         &mut self,
         owner_id: TypeId,
         owner: &TypeDef,
-        field: &'a Field,
+        field: &Field,
     ) -> Option<FieldWithLayout> {
+        let plain = Declaration::default();
+        let declaration = field.declaration.as_deref().unwrap_or(&plain);
         let mut name = field.name.clone();
-        let mut layout = FieldLayout::default();
-        let mut is_pointer = match field.presence {
-            Presence::Optional => true,
-            Presence::Nullable => matches!(field.shape, Shape::Struct(_)),
-            Presence::Always | Presence::OmitZero => false,
-        };
-        let mut has_pointer_items = false;
         let mut is_flattened = false;
         let mut hidden_by = None;
-        for note in field.rules.iter().filter_map(Note::of) {
-            match note {
-                Note::Promoted => return None,
-                Note::Flattened(declared) => {
-                    if name.is_empty() {
-                        // A later note says whether the struct is optional.
-                        is_pointer = false;
-                        name = declared;
-                    }
-                    is_flattened = !self.is_former;
-                }
-                // Up to 0.1.10, a nullable `Option` of a scalar was not a pointer.
-                Note::Pointer => is_pointer |= !self.is_former || field.name.is_empty(),
-                Note::PointerItems => has_pointer_items = !self.is_former,
-                Note::Skipped(attribute) => hidden_by = Some(attribute),
-                Note::Converted(attribute) => {
-                    self.layout.converted.insert(owner_id);
-                    hidden_by = Some(attribute);
-                }
-                Note::FormerName(former) if self.is_former => name = former,
-                Note::SuggestedMemberName(value) => layout.suggested_member_name = Some(value),
-                Note::FormerName(_) | Note::Ignored(..) => {}
+        match declaration.serialization {
+            Serialization::Plain => {}
+            Serialization::Promoted => return None,
+            Serialization::Flattened(declared) => {
+                declared.clone_into(&mut name);
+                is_flattened = true;
             }
+            Serialization::Skipped(attribute) => hidden_by = Some(attribute),
+            Serialization::Converted(attribute) => {
+                self.layout.converted.insert(owner_id);
+                hidden_by = Some(attribute);
+            }
+        }
+
+        let is_pointer = declaration.is_pointer
+            || match field.presence {
+                // Every flattened struct has this presence.
+                Presence::Optional => !is_flattened,
+                Presence::Nullable => matches!(field.shape, Shape::Struct(_)),
+                Presence::Always | Presence::OmitZero => false,
+            };
+        // Any JSON value but null counts as set, also the empty value of the Rust type.
+        if !is_pointer && declaration.replaced_shape.as_ref().is_some_and(is_unset_if_empty) {
+            hidden_by = Some(OPENAPI_ATTRIBUTE);
         }
         if field.value_type.is_some() && !is_string_or_strings(&field.shape) {
             self.layout.converted.insert(owner_id);
-            hidden_by =
-                Some("`value_type`, which is for a string or a list of strings,".to_owned());
+            hidden_by = Some("`value_type`, which is for a string or a list of strings,");
         }
 
         let value_type = self.convert_field_type(field, is_flattened);
@@ -172,17 +166,31 @@ impl<'a> ModelBuilder<'a> {
             self.remove_flattened_defaults(&value_type);
         }
         let value_type = match value_type {
-            Type::List(item) if has_pointer_items => Type::List(Box::new(Type::Pointer(item))),
+            Type::List(item) if declaration.has_pointer_items => {
+                Type::List(Box::new(Type::Pointer(item)))
+            }
             Type::List(_) | Type::Map(..) => value_type,
             _ if is_pointer => Type::Pointer(Box::new(value_type)),
             _ => value_type,
         };
 
         let place = || format!("{}.{name}", short_name(&owner.openapi_name));
-        layout.hidden_by = hidden_by.map(|cause| format!("{cause} can hide {}", place()));
-        let has_apf_tags = is_flow_control(owner) || is_copied(field);
+        for IgnoredTag { tag, reason } in &declaration.ignored_tags {
+            self.unenforceable.push(UnenforceableTag::new(&place(), tag, reason));
+        }
+        let hides = |cause| format!("{cause} can hide {}", place());
+        let layout = FieldLayout {
+            is_promoted: false,
+            hidden_by: hidden_by.map(hides),
+            suggested_member_name: declaration.suggested_member_name,
+            replaced_type: declaration.replaced_shape.as_ref().map(|shape| ReplacedType {
+                value_type: self.convert_shape(shape),
+                hidden_by: hides(OPENAPI_ATTRIBUTE),
+            }),
+        };
+
         let converted = model::Field {
-            rules: self.engine_tags(&field.rules, has_apf_tags, place),
+            rules: engine_tags(&field.rules, owner),
             name,
             value_type,
             default: field.default.as_ref().map(|default| {
@@ -213,7 +221,7 @@ impl<'a> ModelBuilder<'a> {
         }
     }
 
-    fn convert_field_type(&mut self, field: &'a Field, is_flattened: bool) -> Type {
+    fn convert_field_type(&mut self, field: &Field, is_flattened: bool) -> Type {
         match (&field.value_type, &field.shape) {
             (Some(items), Shape::List(_)) => {
                 Type::List(Box::new(self.add_named_string_type(&field.name, items)))
@@ -228,31 +236,6 @@ impl<'a> ModelBuilder<'a> {
         }
     }
 
-    /// Leaves out the derive's notes, and the `apf:` tags that belong to a flow control type. Other
-    /// `apf:` tags are kept, to be rejected as unknown.
-    fn engine_tags(
-        &mut self,
-        tags: &[Tag],
-        has_apf_tags: bool,
-        place: impl Fn() -> String,
-    ) -> Vec<Tag> {
-        let mut kept = Vec::new();
-        for tag in tags {
-            match Note::of(tag) {
-                Some(Note::Ignored(reason, tag)) => {
-                    self.unenforced.push(UnenforcedTag::new(&place(), &tag, &reason));
-                }
-                Some(_) => {}
-                None if has_apf_tags && tag.is_apf() => {
-                    let reason = "only `validation::flowcontrol` runs `apf:` tags";
-                    self.unenforced.push(UnenforcedTag::new(&place(), tag, reason));
-                }
-                None => kept.push(tag.clone()),
-            }
-        }
-        kept
-    }
-
     fn add_named_string_type(&mut self, name: &str, value_type: &ValueType) -> Type {
         let id = self.push(name.to_owned(), value_type.rules.clone());
         let named = &mut self.types[id.0];
@@ -262,7 +245,7 @@ impl<'a> ModelBuilder<'a> {
         Type::Named(id)
     }
 
-    fn convert_shape(&mut self, shape: &'a Shape) -> Type {
+    fn convert_shape(&mut self, shape: &Shape) -> Type {
         let opaque = |name: &str| Type::Opaque(name.to_owned());
         match shape {
             Shape::String(_) => Type::String,
@@ -293,31 +276,30 @@ fn is_string_or_strings(shape: &Shape) -> bool {
     )
 }
 
-fn is_flow_control(type_def: &TypeDef) -> bool {
-    type_def.openapi_name.starts_with("io.k8s.api.flowcontrol.")
-}
-
-/// Whether `field` has `apf:` tags, and the same name and tags as a field of a built-in flow
-/// control type. Such copies occur when a program redeclares the type to give it `added_fields`.
-fn is_copied(field: &Field) -> bool {
-    field.rules.iter().any(Tag::is_apf)
-        && (has_field(&FlowSchemaSpec::shape(), field)
-            || has_field(&PriorityLevelConfigurationSpec::shape(), field))
-}
-
-fn has_field(shape: &Shape, wanted: &Field) -> bool {
+fn is_unset_if_empty(shape: &Shape) -> bool {
     match shape {
-        Shape::List(list) => has_field(&list.item, wanted),
-        Shape::Struct(type_def) => type_def.fields.iter().any(|field| {
-            (field.name == wanted.name && written_tags(field).eq(written_tags(wanted)))
-                || has_field(&field.shape, wanted)
-        }),
-        _ => false,
+        Shape::String(_)
+        | Shape::Bool
+        | Shape::Int32
+        | Shape::Int64
+        | Shape::Double
+        | Shape::Quantity
+        | Shape::List(_)
+        | Shape::Map(_) => true,
+        Shape::Bytes
+        | Shape::Time
+        | Shape::MicroTime
+        | Shape::IntOrString
+        | Shape::Json(_)
+        | Shape::Struct(_) => false,
     }
 }
 
-fn written_tags(field: &Field) -> impl Iterator<Item = &Tag> {
-    field.rules.iter().filter(|tag| Note::of(tag).is_none())
+/// Leaves out the `apf:` tags of a flow control type, which `validation::flowcontrol` runs. Those
+/// of any other type are kept, to be rejected as unknown.
+fn engine_tags(tags: &[Tag], owner: &TypeDef) -> Vec<Tag> {
+    let is_flow_control = owner.openapi_name.starts_with("io.k8s.api.flowcontrol.");
+    tags.iter().filter(|tag| !(is_flow_control && tag.is_apf())).cloned().collect()
 }
 
 /// Shortens `io.k8s.api.flowcontrol.v1.FlowSchema` to `v1.FlowSchema`.

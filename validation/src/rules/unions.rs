@@ -8,7 +8,7 @@ use super::plan::ItemIdentity;
 use super::structs::{FieldRef, ItemUnion, ModeMember, StructCheck, UnionKind, UnionMember};
 use super::value::MaybeNil;
 use crate::field::{Error, ErrorList, PathRef, Shown};
-use crate::text::go_quote;
+use api::quote::go_quote;
 
 impl RuleEngine<'_> {
     pub(super) fn check_struct(&self, check: &StructCheck, node: &ValueNode<'_>) -> ErrorList {

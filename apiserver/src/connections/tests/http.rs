@@ -132,7 +132,8 @@ async fn an_http_1_1_request_needs_exactly_one_host_header() {
 async fn stream_limit_and_tls_version_follow_the_flags() {
     let pki = new_pki();
     let protocol = Protocol { min_version: MinVersion::Tls13, ..Protocol::default() };
-    let tls = ServerTls::speaking(
+    let tls = ServerTls::new(
+        https::crypto::provider(),
         &protocol,
         &file("server.crt", &pki.server.certificate),
         &file("server.key", &pki.server.key),

@@ -5,10 +5,12 @@ use std::time::Duration;
 use tokio::io::DuplexStream;
 use tokio::time::Instant;
 
+use settings::config::STREAMS_MAX;
+
 use super::*;
 use crate::connections::limits::{
-    ANSWER_STALL_MAX, HANDSHAKE_MAX, HEAD_MAX, IDLE_MAX, PING_INTERVAL, PING_TIMEOUT, STREAMS_MAX,
-    UNREAD_MAX, WRITE_STALL_MAX,
+    ANSWER_STALL_MAX, HANDSHAKE_MAX, HEAD_MAX, IDLE_MAX, PING_INTERVAL, PING_TIMEOUT, UNREAD_MAX,
+    WRITE_STALL_MAX,
 };
 use crate::connections::serve::serve;
 

@@ -6,8 +6,9 @@ use bytes::Bytes;
 use h2::client::SendRequest;
 
 use super::limits::serve_pipe;
+use settings::config::STREAMS_MAX;
+
 use super::*;
-use crate::connections::limits::STREAMS_MAX;
 
 async fn connect(pki: &TestPki) -> SendRequest<Bytes> {
     let stream = tls_handshake(&pki.connector("h2", None), serve_pipe(pki).0).await;

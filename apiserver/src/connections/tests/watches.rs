@@ -6,8 +6,10 @@ use tokio::io::DuplexStream;
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, sleep};
 
+use settings::config::STREAMS_MAX;
+
 use super::*;
-use crate::connections::limits::{HANDSHAKE_MAX, IDLE_MAX, STREAMS_MAX, WRITE_STALL_MAX};
+use crate::connections::limits::{HANDSHAKE_MAX, IDLE_MAX, WRITE_STALL_MAX};
 use crate::connections::serve::serve;
 use crate::connections::{AbortResponse, WatchBody};
 

@@ -5,8 +5,8 @@ use api::decode::null_as_empty;
 use api::schema::Json;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use ciphers::internal::Cipher;
-use records::layout::ENCRYPTED;
+use ciphers::Cipher;
+use registry::records::layout::ENCRYPTED;
 use serde::{Deserialize, Serialize};
 use settings::files::{self, Expected};
 

@@ -3,10 +3,10 @@
 use std::fmt;
 
 use bytes::Bytes;
-use ciphers::internal::Cipher;
-use records::layout::ENCRYPTED;
+use ciphers::Cipher;
+use registry::records::layout::ENCRYPTED;
 use storage::Backend;
-use storage::internal::{decompress, is_compressed};
+use storage::compressed::{decompress, is_compressed};
 
 use crate::data::store::CLUSTER_KEYS_KEY;
 

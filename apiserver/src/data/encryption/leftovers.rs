@@ -9,7 +9,7 @@
 use std::collections::BTreeSet;
 
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
-use records::layout::CRDS;
+use registry::records::layout::CRDS;
 use storage::{At, Backend, Change, Error, Guard, Key, KeyValue, Page, Revision, Snapshot};
 
 use super::keys::{EncryptionKeys, resource_of};
@@ -49,7 +49,9 @@ async fn commit_unless_crd_recreated(
     seen: Revision,
 ) -> Result<(), Error> {
     let crd = Key::new(&crd_key_of(change.key().as_str()).unwrap_or_default());
-    raw.commit_guarded(change, None, Guard::new(crd, seen)).await.map(drop)
+    raw.commit(storage::Commit { guard: Some(Guard::new(crd, seen)), ..change.into() })
+        .await
+        .map(drop)
 }
 
 async fn write_concurrently<T, F>(items: Vec<T>, write: impl FnMut(T) -> F) -> Result<(), Error>
@@ -111,7 +113,7 @@ async fn quarantine(raw: &dyn Backend, stored: KeyValue, seen: Revision) -> Resu
     let KeyValue { key, value, modified, .. } = stored;
     let aside = Key::new(&format!("{QUARANTINE_KEY_PREFIX}{modified}{}", key.as_str()));
     let value = bytes::Bytes::from([QUARANTINE_VALUE_PREFIX, &value].concat());
-    match raw.commit(Change::Create { key: aside, value: value.clone() }).await {
+    match raw.commit(Change::Create { key: aside, value: value.clone() }.into()).await {
         // The copy already exists: another replica made it, or a previous run was killed before it
         // deleted the original.
         Err(Error::KeyExists(found)) if found.value == value => {}
@@ -152,7 +154,9 @@ pub(super) async fn restore(raw: &dyn Backend, keys: &EncryptionKeys) -> Result<
             Err(Error::KeyExists(_) | Error::Conflict(_)) => return Ok(()),
             created => created?,
         }
-        raw.commit(Change::Delete { key: aside.key, expected: aside.modified }).await.map(drop)
+        raw.commit(Change::Delete { key: aside.key, expected: aside.modified }.into())
+            .await
+            .map(drop)
     })
     .await
 }

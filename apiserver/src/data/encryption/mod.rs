@@ -185,7 +185,7 @@ async fn reencrypt_if_stale(
         return Ok(());
     }
     let value = keys.reencrypt(raw, key.as_str(), value).map_err(storage::Error::Corrupt)?;
-    match raw.commit(Change::Update { key: key.clone(), value, expected: *modified }).await {
+    match raw.commit(Change::Update { key: key.clone(), value, expected: *modified }.into()).await {
         // A conflict or a missing key means that another replica changed the value first.
         Ok(_) | Err(storage::Error::Conflict(_) | storage::Error::KeyNotFound) => Ok(()),
         Err(error) => Err(error),

@@ -1,8 +1,6 @@
-#![expect(deprecated, reason = "tests may assume the default Kubernetes version")]
-
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use ciphers::internal::Cipher;
+use ciphers::Cipher;
 use registry::RuntimeConfig;
 use registry::resources::Resources;
 use serde_json::{Value, json};
@@ -121,8 +119,9 @@ fn the_most_specific_rule_wins() {
 #[test]
 fn every_built_in_resource_is_identified_by_its_storage_key() {
     let all = RuntimeConfig::parse(vec!["api/all=true"]).unwrap();
-    for resource in
-        Resources::built_in(&all).iter().filter(|resource| resource.is_stored_as_served())
+    for resource in Resources::built_in(features::Features::default(), &all)
+        .iter()
+        .filter(|resource| resource.is_stored_as_served())
     {
         let expected = (&*resource.kind.group, &*resource.described.plural);
         assert_eq!(resource_of(&resource.key("a", "a")), Some(expected));
@@ -163,10 +162,10 @@ fn an_invalid_file_is_rejected_with_its_cause() {
 
 #[tokio::test]
 async fn a_reload_rewrites_the_cluster_keys_and_never_drops_a_key_in_use() {
-    let raw = Memory::new();
+    let raw = Memory::default();
     let encryption = StoreEncryption::default();
     let own = Key::new(CLUSTER_KEYS_KEY);
-    raw.commit(Change::Create { key: own.clone(), value: PLAIN }).await.unwrap();
+    raw.commit(Change::Create { key: own.clone(), value: PLAIN }.into()).await.unwrap();
     let file = tempfile::NamedTempFile::new().unwrap();
     let mut in_use = Vec::new();
     let [a, b] = ["a", "b"].map(|name| provider_with_key("aescbc", name, SECRET));
@@ -201,11 +200,11 @@ async fn a_reload_quarantines_only_objects_of_deleted_crds() {
         ("/registry/apps/deployments/default/a", false),
         (A_SECRET, false),
     ] {
-        let raw = Memory::new();
+        let raw = Memory::default();
         let encryption = StoreEncryption::default();
         for (key, text) in [(CRD, &new), (place, &old)] {
             let value = file::parse(text).unwrap().store(key, &PLAIN).unwrap();
-            raw.commit(Change::Create { key: Key::new(key), value }).await.unwrap();
+            raw.commit(Change::Create { key: Key::new(key), value }.into()).await.unwrap();
         }
 
         let file = tempfile::NamedTempFile::new().unwrap();
@@ -227,7 +226,7 @@ fn keys_for_widgets(name: &str) -> EncryptionKeys {
 }
 
 async fn create(raw: &Memory, key: &str, value: Bytes) {
-    raw.commit(Change::Create { key: Key::new(key), value }).await.unwrap();
+    raw.commit(Change::Create { key: Key::new(key), value }.into()).await.unwrap();
 }
 
 async fn stored_at(raw: &Memory, key: &str) -> Option<KeyValue> {
@@ -240,7 +239,7 @@ async fn quarantined(raw: &Memory) -> Vec<KeyValue> {
 
 /// A store with [`A_WIDGET`], encrypted with the key `old`, and without its CRD.
 async fn store_with_leftover() -> Memory {
-    let raw = Memory::new();
+    let raw = Memory::default();
     create(&raw, A_WIDGET, keys_for_widgets("old").store(A_WIDGET, &PLAIN).unwrap()).await;
     raw
 }

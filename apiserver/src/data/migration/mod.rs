@@ -9,8 +9,8 @@
 mod tests;
 
 use futures_util::future::join_all;
-use records::layout::{CRDS, INSTALLATION_KEY};
-use records::stranded::{Crd, Scope, UNMIGRATED};
+use registry::records::layout::{CRDS, INSTALLATION_KEY};
+use registry::records::stranded::{Crd, Scope, UNMIGRATED};
 use serde_json::Value;
 use storage::{At, Backend, Change, Error, Guard, Key, KeyValue, Page};
 
@@ -106,7 +106,8 @@ async fn migrate_object(
     let mut stored = stored.clone();
     while let Some(value) = crd.migrated(&stored.value) {
         let change = Change::Update { key: stored.key, value, expected: stored.modified };
-        match backend.commit_guarded(change, None, guard.clone()).await {
+        match backend.commit(storage::Commit { guard: Some(guard.clone()), ..change.into() }).await
+        {
             // Another replica has written the object, and may have left it in its old version.
             Err(Error::Conflict(found)) if found.key != guard.key => stored = *found,
             Err(Error::KeyNotFound) => break,

@@ -2,8 +2,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use bytes::Bytes;
-use records::layout::ENCRYPTED;
-use records::stranded::findings;
+use registry::records::layout::ENCRYPTED;
+use registry::records::stranded::findings;
 use serde_json::json;
 use storage::Options;
 use storage::memory::Memory;
@@ -21,7 +21,7 @@ async fn put(store: &dyn Backend, key: &str, value: String) {
         Some(stored) => Change::Update { key, value, expected: stored.modified },
         None => Change::Create { key, value },
     };
-    store.commit(change).await.unwrap();
+    store.commit(change.into()).await.unwrap();
 }
 
 /// Stores a CRD that has only `v2`.
@@ -55,7 +55,7 @@ async fn unmigrated_names(store: &dyn Backend) -> Vec<String> {
 }
 
 async fn store_with_installation_record(record: &str) -> Memory {
-    let store = Memory::new();
+    let store = Memory::default();
     put(&store, INSTALLATION_KEY, record.to_owned()).await;
     store_v2_crd(&store, "things.a.b", "None").await;
     store_v1_object(&store, "a.b/things/early").await;
@@ -153,7 +153,7 @@ async fn objects_written_by_a_later_server_version_are_not_migrated() {
 async fn an_imported_store_or_a_store_without_an_installation_record_is_migrated() {
     let imported =
         store_with_installation_record(r#"{"unixSeconds":10,"eventsExpireSince":20}"#).await;
-    let shared = Memory::new();
+    let shared = Memory::default();
     store_v2_crd(&shared, "things.a.b", "None").await;
     store_v1_object(&shared, "a.b/things/early").await;
     for store in [imported, shared] {
@@ -216,7 +216,7 @@ async fn a_full_store_ends_the_migration_at_once_and_the_next_start_finishes_it(
     const BYTES_MAX: u64 = 1 << 20;
     let options = Options { total_bytes_max: BYTES_MAX, ..Options::default() };
     let writes = Arc::new(ReversingTransformer::default());
-    let store = Transformed::new(Arc::new(Memory::with_options(options)), Arc::clone(&writes) as _);
+    let store = Transformed::new(Arc::new(Memory::new(options)), Arc::clone(&writes) as _);
     for plural in ["others", "things"] {
         store_v2_crd(&store, &format!("{plural}.a.b"), "None").await;
         for index in 0..3 * CONCURRENCY.get() {
@@ -231,7 +231,7 @@ async fn a_full_store_ends_the_migration_at_once_and_the_next_start_finishes_it(
 
     let filler = store.get(&Key::new("filler"), At::Latest).await.unwrap().value.unwrap();
     let filler = Change::Delete { key: filler.key, expected: filler.modified };
-    store.compact(store.commit(filler).await.unwrap().revision).await.unwrap();
+    store.compact(store.commit(filler.into()).await.unwrap().revision).await.unwrap();
     assert!(!unmigrated_names(&store).await.is_empty());
     run(&store).await;
     assert!(unmigrated_names(&store).await.is_empty());
@@ -239,7 +239,7 @@ async fn a_full_store_ends_the_migration_at_once_and_the_next_start_finishes_it(
 
 #[tokio::test]
 async fn a_malformed_or_oversized_object_is_skipped_without_blocking_the_migration() {
-    let store = Memory::with_options(Options { value_bytes_max: 500, ..Options::default() });
+    let store = Memory::new(Options { value_bytes_max: 500, ..Options::default() });
     store_v2_crd(&store, "things.a.b", "None").await;
     let oversized = format!(r#"{{"apiVersion":"a.b/v","pad":"{}"}}"#, "x".repeat(469));
     for (index, value) in [&*oversized, "{", "[]", r#"{"apiVersion":1}"#].into_iter().enumerate() {

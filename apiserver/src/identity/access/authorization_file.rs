@@ -5,10 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use auth::authorize::{AuthorizationMode, Authorizer, Decision, Union};
+use delegation::AccessWebhook;
 use delegation::Policy;
-use delegation::internal::denying_webhook;
 use features::Features;
-use https::internal::WatchedFile;
+use https::watched_file::WatchedFile;
 use parking_lot::Mutex;
 use settings::files::authorization::{self, Configured, Declared, Loaded};
 use settings::files::{ConfigFileError, exceeds_own_limit};
@@ -151,7 +151,7 @@ fn deny_all_webhook() -> Configured {
         conditions: Vec::new(),
     };
     let why = "the authorization configuration exceeds a limit of this server";
-    Configured::Webhook(Box::new(denying_webhook(why.to_owned(), policy)))
+    Configured::Webhook(Box::new(AccessWebhook::denying(why.to_owned(), policy)))
 }
 
 /// As in kube-apiserver, a reload must keep the modes that the server started with, and cannot add
@@ -188,8 +188,8 @@ mod tests {
     use std::path::Path;
 
     use auth::authorize::{Attributes, Decision, Target};
-    use commands::{Command, parse};
     use serde_json::{Value, json};
+    use settings::flags::parse_temporary;
 
     use super::super::authorizers::Authorizers;
 
@@ -250,9 +250,7 @@ mod tests {
 
     fn start_with(path: &Path) -> Result<Authorizers, String> {
         let flag = format!("--authorization-config={}", path.display());
-        let arguments = ["apiserver".to_owned(), flag].into_iter().map(OsString::from);
-        let Command::Serve(config) = parse(arguments).unwrap() else { panic!("a subcommand") };
-        Authorizers::new(&config)
+        Authorizers::new(&parse_temporary(vec![OsString::from(flag)]).unwrap())
     }
 
     #[tokio::test]

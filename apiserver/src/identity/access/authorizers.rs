@@ -7,11 +7,10 @@ use std::time::Duration;
 use auth::authorize::node::NodeAuthorizer;
 use auth::authorize::rbac::RbacAuthorizer;
 use auth::authorize::{AuthorizationMode, Authorizer, Decision, Union};
-use delegation::internal::read_endpoint;
-use delegation::{AccessWebhook, Chain, Link, Policy};
+use delegation::{AccessWebhook, Chain, Endpoint, Link, Policy};
 use features::Gate;
-use https::internal::WatchedFile;
-use settings::config::{AccessWebhookFlags, Config};
+use https::watched_file::WatchedFile;
+use settings::config::{AccessWebhookFlags, Settings};
 use settings::files::authorization::{self, Configured};
 
 use super::authorization_file::AuthorizationFile;
@@ -32,10 +31,10 @@ pub(super) struct Authorizers {
 }
 
 impl Authorizers {
-    pub(super) fn new(config: &Config) -> Result<Self, String> {
-        let Some(path) = &config.authorization_config else {
-            let configured = authorizers_from_flags(config)?;
-            let built_in = BuiltInAuthorizers::new(config, &configured)?;
+    pub(super) fn new(settings: &Settings) -> Result<Self, String> {
+        let Some(path) = &settings.authorization.config_file else {
+            let configured = authorizers_from_flags(settings)?;
+            let built_in = BuiltInAuthorizers::new(settings, &configured)?;
             let chain = built_in.chain(configured);
             return Ok(Self {
                 union: chain.union(),
@@ -48,14 +47,14 @@ impl Authorizers {
 
         let watched = WatchedFile::open(path)
             .map_err(|why| format!("--authorization-config {}: {why}", path.display()))?;
-        let features = config.features();
+        let features = settings.features;
         let loaded = authorization::load(&watched, features)
             .map_err(|why| format!("--authorization-config {why}"))?;
         if let Some(why) = &loaded.restriction {
             return Err(format!("--authorization-config {why}"));
         }
 
-        let built_in = BuiltInAuthorizers::new(config, &loaded.authorizers)?;
+        let built_in = BuiltInAuthorizers::new(settings, &loaded.authorizers)?;
         let rbac = built_in.rbac();
         let node = built_in.node();
         let file = Arc::new(AuthorizationFile::new(watched, loaded, built_in, features));
@@ -73,14 +72,13 @@ pub(super) struct BuiltInAuthorizers {
 }
 
 impl BuiltInAuthorizers {
-    fn new(config: &Config, configured: &[Configured]) -> Result<Self, String> {
-        let node =
-            NodeAuthorizer::for_features(&config.features()).map_err(|error| error.to_string())?;
+    fn new(settings: &Settings, configured: &[Configured]) -> Result<Self, String> {
+        let node = NodeAuthorizer::new(&settings.features).map_err(|error| error.to_string())?;
         Ok(Self {
             modes: modes_of(configured),
             rbac: Arc::default(),
             node: Arc::new(node),
-            protects_faults: config.rehearsal,
+            protects_faults: settings.generic.rehearsal,
         })
     }
 
@@ -118,14 +116,14 @@ pub(super) fn non_blocking_authorizer(chain: Chain) -> Arc<dyn Authorizer> {
     if chain.has_webhook() { Arc::new(chain) } else { Arc::new(chain.union()) }
 }
 
-fn authorizers_from_flags(config: &Config) -> Result<Vec<Configured>, String> {
+fn authorizers_from_flags(settings: &Settings) -> Result<Vec<Configured>, String> {
     let mut configured: Vec<_> =
-        config.authorization_modes.iter().copied().map(Configured::Mode).collect();
+        settings.authorization.modes.iter().copied().map(Configured::Mode).collect();
     if let Some(AccessWebhookFlags { position, file, version, authorized_ttl, unauthorized_ttl }) =
-        config.access_webhook.clone()
+        settings.authorization.webhook.clone()
     {
-        let reloads_ca = config.features().on(Gate::ClientsAllowCARotation);
-        let endpoint = read_endpoint(&file, version, WEBHOOK_TIMEOUT, reloads_ca);
+        let reloads_ca = settings.features.on(Gate::ClientsAllowCARotation);
+        let endpoint = Endpoint::read(&file, version, WEBHOOK_TIMEOUT, reloads_ca);
         let endpoint =
             endpoint.map_err(|error| format!("--authorization-webhook-config-file {error}"))?;
         let policy = Policy {

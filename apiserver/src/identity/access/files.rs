@@ -6,7 +6,7 @@ use std::sync::Arc;
 use auth::authenticate::{Anonymous, TokenFile};
 use auth::authorize::Union;
 use delegation::TokenWebhook;
-use settings::config::Config;
+use settings::config::Settings;
 
 use super::authorizers::Authorizers;
 use crate::identity::jwt::{AuthenticationConfig, AuthenticationReload};
@@ -32,14 +32,18 @@ pub(crate) struct AccessFiles {
 }
 
 impl AccessFiles {
-    pub(crate) fn read(config: &Config) -> Result<Self, AccessError> {
-        let authorizers = Authorizers::new(config).map_err(AccessError::File)?;
-        let (external, reload) = super::read_jwt_config(config)?;
+    pub(crate) fn read(settings: &Settings) -> Result<Self, AccessError> {
+        let authorizers = Authorizers::new(settings).map_err(AccessError::File)?;
+        let (external, reload) = super::read_jwt_config(settings)?;
         let anonymous =
-            super::anonymous_auth_setting(config, &external).map_err(AccessError::File)?;
-        let tokens = config.token_auth_file.as_ref().map(|path| read_tokens(path, config));
+            super::anonymous_auth_setting(settings, &external).map_err(AccessError::File)?;
+        let tokens = settings
+            .authentication
+            .token_auth_file
+            .as_ref()
+            .map(|path| read_tokens(path, settings));
         let tokens = tokens.transpose().map_err(AccessError::File)?;
-        let token_webhook = super::token_webhook(config).map_err(AccessError::File)?;
+        let token_webhook = super::token_webhook(settings).map_err(AccessError::File)?;
         Ok(Self { authorizers, external, reload, anonymous, tokens, token_webhook })
     }
 
@@ -60,9 +64,9 @@ impl AccessFiles {
     }
 }
 
-fn read_tokens(path: &Path, config: &Config) -> Result<TokenFile, String> {
+fn read_tokens(path: &Path, settings: &Settings) -> Result<TokenFile, String> {
     let flag = format!("--token-auth-file {}", path.display());
-    let file = TokenFile::read(path, config.api_audiences.clone())
+    let file = TokenFile::read(path, settings.authentication.api_audiences.clone())
         .map_err(|error| format!("{flag}: {error}"))?;
     for warning in &file.warnings {
         tracing::warn!("{flag}: {warning}");
@@ -74,14 +78,12 @@ fn read_tokens(path: &Path, config: &Config) -> Result<TokenFile, String> {
 mod tests {
     use std::ffi::OsString;
 
-    use commands::{Command, parse};
+    use settings::flags::parse_temporary;
 
     use super::*;
 
     fn read(flags: &[&str]) -> Result<AccessFiles, AccessError> {
-        let arguments = ["apiserver"].iter().chain(flags).map(OsString::from);
-        let Command::Serve(config) = parse(arguments).unwrap() else { panic!("a subcommand") };
-        AccessFiles::read(&config)
+        AccessFiles::read(&parse_temporary(flags.iter().map(OsString::from).collect()).unwrap())
     }
 
     #[test]

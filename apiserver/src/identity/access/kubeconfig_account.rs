@@ -11,7 +11,7 @@ use auth::user::ServiceAccountName;
 use controllers::Controller;
 use registry::catalog::Catalog;
 use registry::objects::Stores;
-use settings::config::Config;
+use settings::config::Settings;
 
 use super::stored_objects::live_object;
 
@@ -26,11 +26,13 @@ pub(super) fn placeholder_account(stores: &Stores) -> Option<LiveObject> {
 }
 
 /// Whether a standalone server creates the account. It does if the ServiceAccount controller runs,
-/// or if the ServiceAccount admission plugin would reject pods without it. Otherwise a test may
-/// create the account itself, as on kube-apiserver.
-pub(crate) fn is_created_by_server(config: &Config) -> bool {
-    config.controllers.has(Controller::ServiceAccount)
-        || config.admission.plugins.has("ServiceAccount")
+/// or if the ServiceAccount admission plugin would reject pods without it. But under the name
+/// `kube-apiserver` only the controller counts, because scripts for it create the account
+/// themselves.
+pub(crate) fn is_created_by_server(settings: &Settings) -> bool {
+    let is_named_kube_apiserver = settings.ends_with_parent;
+    settings.controllers.has(Controller::ServiceAccount)
+        || (settings.admission.options.plugins.has("ServiceAccount") && !is_named_kube_apiserver)
 }
 
 /// Accepts a kubeconfig token issued for the [`placeholder_account`], even if the real service
@@ -41,12 +43,12 @@ impl PlaceholderAccountTokens {
     /// Returns `None` if the server creates the real service account, because no placeholder token
     /// is issued in that case.
     pub(super) fn new(
-        config: &Config,
+        settings: &Settings,
         usual: &ServiceAccountTokens,
         catalog: &Arc<Catalog>,
     ) -> Option<Self> {
         let objects = Arc::new(PlaceholderAccountLookup(Arc::clone(catalog)));
-        (!is_created_by_server(config))
+        (!is_created_by_server(settings))
             .then(|| Self(ServiceAccountTokens { objects, ..usual.clone() }))
     }
 }

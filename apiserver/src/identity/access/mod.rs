@@ -22,15 +22,14 @@ use auth::authenticate::{
 };
 use auth::authorize::node::NodeAuthorizer;
 use auth::authorize::rbac::RbacAuthorizer;
-use auth::authorize::rbac::bootstrap::{self, BootstrapError};
 use auth::authorize::{Authorizer, Union};
 use auth::impersonate::ConstrainedImpersonation;
 use auth::user::ServiceAccountName;
+use delegation::Endpoint;
 use delegation::TokenWebhook;
-use delegation::internal::read_endpoint;
-use features::{Features, Gate};
+use features::Gate;
 use serde_json::{Value, json};
-use settings::config::{Config, IssuerFlags};
+use settings::config::{IssuerFlags, Settings};
 
 use self::authorization_file::AuthorizationFile;
 use self::authorizers::{Authorizers, WEBHOOK_TIMEOUT};
@@ -54,7 +53,7 @@ const RBAC: &str = "rbac.authorization.k8s.io";
 const TOKEN_SECONDS: i64 = 365 * 86_400;
 
 /// The server's authentication, impersonation and authorization.
-pub struct Access {
+pub(crate) struct Access {
     /// Identifies the user of a request.
     pub authenticator: Authenticator,
     /// Decides whether a request is allowed.
@@ -63,8 +62,6 @@ pub struct Access {
     pub rbac: Option<Arc<RbacAuthorizer>>,
     /// The Node authorizer, if enabled.
     pub node: Option<Arc<NodeAuthorizer>>,
-    /// Whether kubelets may modify only their own node's objects.
-    pub restricts_nodes: bool,
     /// Checks the permissions to impersonate a user.
     pub impersonation: ConstrainedImpersonation,
     /// The external JWT issuers.
@@ -83,41 +80,33 @@ pub struct Access {
 }
 
 impl Access {
-    /// Builds the authenticators and authorizers, reading the files given by flags.
-    ///
-    /// # Errors
-    ///
-    /// A one-line message if the token file or a configuration file is invalid.
-    pub fn new(config: &Config, keys: &TokenKeys, catalog: &Arc<Catalog>) -> Result<Self, String> {
-        let files = AccessFiles::read(config).map_err(|error| error.to_string())?;
-        Ok(Self::from_files(files, config, keys, catalog, &Arc::default(), true))
-    }
-
     /// Builds the authenticators and authorizers from files that were already read. If
     /// `has_kubeconfig` is true, the generated kubeconfig's token is accepted even if it was issued
     /// for the placeholder service account.
     pub(crate) fn from_files(
         files: AccessFiles,
-        config: &Config,
+        settings: &Settings,
         keys: &TokenKeys,
         catalog: &Arc<Catalog>,
         metrics: &Arc<TokenMetrics>,
         has_kubeconfig: bool,
     ) -> Self {
-        let constrained = config.features().on(Gate::ConstrainedImpersonation);
+        let constrained = settings.features.on(Gate::ConstrainedImpersonation);
         let AccessFiles { authorizers, external, reload, anonymous, tokens, token_webhook } = files;
         let Authorizers { chain, union, rbac, node, file: authorization_file } = authorizers;
 
-        let files = config.issuer_key_files.clone();
-        let issuers = Issuers::start(external.issuers, files, config.api_audiences.clone());
-        let secret_tokens = config
+        let files = settings.authentication.issuer_key_files.clone();
+        let issuers =
+            Issuers::start(external.issuers, files, settings.authentication.api_audiences.clone());
+        let secret_tokens = settings
+            .authentication
             .service_account_lookup
             .then(|| Arc::new(SecretTokens::new(catalog, Arc::clone(metrics))));
         let authenticator = Authenticator {
             external: Some(issuers.tokens()),
             anonymous,
             ..build_authenticator(
-                config,
+                settings,
                 keys,
                 catalog,
                 tokens,
@@ -139,7 +128,6 @@ impl Access {
             token_webhook,
             catalog: Arc::clone(catalog),
             rbac,
-            restricts_nodes: config.restricts_nodes,
             node,
             impersonation: if constrained {
                 ConstrainedImpersonation::Enabled
@@ -194,17 +182,17 @@ impl Access {
     }
 }
 
-fn token_webhook(config: &Config) -> Result<Option<TokenWebhook>, String> {
-    let Some(flags) = &config.token_webhook else { return Ok(None) };
-    let reloads_ca = config.features().on(Gate::ClientsAllowCARotation);
-    let endpoint = read_endpoint(&flags.file, flags.version, WEBHOOK_TIMEOUT, reloads_ca);
+fn token_webhook(settings: &Settings) -> Result<Option<TokenWebhook>, String> {
+    let Some(flags) = &settings.authentication.token_webhook else { return Ok(None) };
+    let reloads_ca = settings.features.on(Gate::ClientsAllowCARotation);
+    let endpoint = Endpoint::read(&flags.file, flags.version, WEBHOOK_TIMEOUT, reloads_ca);
     let endpoint =
         endpoint.map_err(|error| format!("--authentication-token-webhook-config-file {error}"))?;
-    Ok(Some(TokenWebhook::new(endpoint, flags.ttl, config.api_audiences.clone())))
+    Ok(Some(TokenWebhook::new(endpoint, flags.ttl, settings.authentication.api_audiences.clone())))
 }
 
 fn build_authenticator(
-    config: &Config,
+    settings: &Settings,
     keys: &TokenKeys,
     catalog: &Arc<Catalog>,
     file: Option<TokenFile>,
@@ -212,17 +200,17 @@ fn build_authenticator(
     metrics: &Arc<TokenMetrics>,
     has_kubeconfig: bool,
 ) -> Authenticator {
-    let audiences = || config.api_audiences.clone();
+    let audiences = || settings.authentication.api_audiences.clone();
     let mut tokens: Vec<Box<dyn TokenAuthenticator>> = Vec::new();
     tokens.extend(file.map(|file| Box::new(file) as _));
 
     let authenticator = ServiceAccountTokens {
-        issuers: config.service_account_issuers.clone(),
+        issuers: settings.authentication.service_account_issuers.clone(),
         keys: keys.verifying.clone(),
         api_audiences: audiences(),
         objects: Arc::new(StoredObjects(Arc::clone(catalog))),
     };
-    let unstored = PlaceholderAccountTokens::new(config, &authenticator, catalog);
+    let unstored = PlaceholderAccountTokens::new(settings, &authenticator, catalog);
     if has_kubeconfig && let Some(unstored) = unstored {
         tokens.push(Box::new(unstored));
     }
@@ -243,13 +231,13 @@ fn build_authenticator(
         metrics: Arc::clone(metrics),
     }));
 
-    if config.bootstrap_tokens {
+    if settings.authentication.bootstrap_tokens {
         let secrets = StoredObjects(Arc::clone(catalog));
         tokens.push(Box::new(BootstrapTokens { secrets, api_audiences: audiences() }));
     }
 
     Authenticator {
-        front_proxy: config.front_proxy.as_ref().map(|flags| flags.proxy.clone()),
+        front_proxy: settings.authentication.front_proxy.as_ref().map(|flags| flags.proxy.clone()),
         client_certificates: true,
         tokens,
         api_audiences: audiences(),
@@ -259,10 +247,10 @@ fn build_authenticator(
 
 /// Reads the external JWT issuers from flags or a file, with the state for reloading the file.
 fn read_jwt_config(
-    config: &Config,
+    settings: &Settings,
 ) -> Result<(AuthenticationConfig, Option<AuthenticationReload>), AccessError> {
-    let disallowed = &config.service_account_issuers;
-    let path = match &config.issuers {
+    let disallowed = &settings.authentication.service_account_issuers;
+    let path = match &settings.authentication.issuers {
         IssuerFlags::None => return Ok((AuthenticationConfig::default(), None)),
         IssuerFlags::Oidc(flags) => {
             return match AuthenticationConfig::from_flags(flags, disallowed) {
@@ -274,8 +262,8 @@ fn read_jwt_config(
         IssuerFlags::File(path) => path,
     };
 
-    let release = config.features().release();
-    let (external, text) = AuthenticationConfig::from_file_for_version(path, disallowed, release)
+    let release = settings.features.release();
+    let (external, text) = AuthenticationConfig::from_file(path, disallowed, release)
         .map_err(|error| AccessError::File(error.to_string()))?;
     let reload = AuthenticationReload {
         path: path.clone(),
@@ -289,29 +277,29 @@ fn read_jwt_config(
 
 /// The anonymous authentication setting, from the file or the flag. Setting both is an error.
 fn anonymous_auth_setting(
-    config: &Config,
+    settings: &Settings,
     external: &AuthenticationConfig,
 ) -> Result<Anonymous, String> {
     match &external.anonymous {
-        Some(_) if !config.features().on(Gate::AnonymousAuthConfigurableEndpoints) => {
+        Some(_) if !settings.features.on(Gate::AnonymousAuthConfigurableEndpoints) => {
             Err("anonymous: Forbidden: anonymous is not supported when \
                  AnonymousAuthConfigurableEndpoints feature gate is disabled"
                 .to_owned())
         }
-        Some(_) if config.anonymous_auth_given => {
+        Some(_) if settings.authentication.anonymous_auth_given => {
             Err("anonymous: Forbidden: --anonymous-auth flag \
              cannot be set when anonymous field is configured in authentication configuration file"
                 .to_owned())
         }
         Some(anonymous) => Ok(anonymous.clone()),
-        None if config.anonymous_auth => Ok(Anonymous::Enabled),
+        None if settings.authentication.anonymous_auth => Ok(Anonymous::Enabled),
         None => Ok(Anonymous::Disabled),
     }
 }
 
 /// The keys of service account tokens.
 #[derive(Clone)]
-pub struct TokenKeys {
+pub(crate) struct TokenKeys {
     pub(crate) issuer: TokenIssuer,
     /// The keys that verify tokens, and that the server publishes.
     pub verifying: Vec<PublicKey>,
@@ -326,7 +314,7 @@ impl TokenKeys {
     /// # Errors
     ///
     /// A one-line message that names the invalid key.
-    pub fn new(config: &Config, pki: &Pki) -> Result<Self, String> {
+    pub(crate) fn new(settings: &Settings, pki: &Pki) -> Result<Self, String> {
         let named = |file: &pki::PemFile, error: &dyn std::fmt::Display| {
             format!("service account key {}: {error}", file.path.display())
         };
@@ -336,7 +324,7 @@ impl TokenKeys {
         // If --service-account-key-file is set, a signing key from a flag is trusted only if it is
         // listed there, so that an operator can revoke it. A generated key is always trusted: no
         // flag names it, and the generated kubeconfig depends on it.
-        let is_generated = config.service_account_signing_key_file.is_none();
+        let is_generated = settings.authentication.service_account_signing_key_file.is_none();
         let mut verifying = Vec::new();
         if is_generated || pki.token_keys.is_empty() {
             verifying.push(key.public().clone());
@@ -350,7 +338,7 @@ impl TokenKeys {
         }
 
         if verifying.iter().all(|known| known.id() != key.public().id()) {
-            let context = if config.writes_kubeconfig {
+            let context = if settings.output.writes_kubeconfig {
                 ", including that of the context service-account in its kubeconfig"
             } else {
                 ""
@@ -362,17 +350,18 @@ impl TokenKeys {
             );
         }
 
-        let issuer = config.service_account_issuers.first().cloned().unwrap_or_default();
+        let issuer =
+            settings.authentication.service_account_issuers.first().cloned().unwrap_or_default();
         Ok(Self {
             issuer: TokenIssuer { issuer, key },
             verifying,
-            seconds_max: config.token_seconds_max,
+            seconds_max: settings.authentication.token_seconds_max,
         })
     }
 
     /// The `iss` claim of new tokens.
     #[must_use]
-    pub fn issuer(&self) -> &str {
+    pub(crate) fn issuer(&self) -> &str {
         &self.issuer.issuer
     }
 
@@ -381,7 +370,7 @@ impl TokenKeys {
     /// # Errors
     ///
     /// If signing fails.
-    pub fn issue(&self, spec: &TokenSpec, now: i64) -> Result<Issued, String> {
+    pub(crate) fn issue(&self, spec: &TokenSpec, now: i64) -> Result<Issued, String> {
         let id = uuid::Uuid::new_v4().to_string();
         let token = self.issuer.issue(spec, &id, now).map_err(|error| error.to_string())?;
         Ok(Issued { token, id })
@@ -392,16 +381,16 @@ impl TokenKeys {
     /// # Errors
     ///
     /// If neither the account nor a placeholder for it exists, or if signing fails.
-    pub fn kubeconfig_token(
+    pub(crate) fn kubeconfig_token(
         &self,
-        config: &Config,
+        settings: &Settings,
         stores: &Stores,
         now: i64,
     ) -> Result<String, String> {
         let ServiceAccountName { namespace, name } = ACCOUNT;
         let uid = stored_objects::live_object(stores, "serviceaccounts", namespace, name)
             .or_else(|| {
-                if kubeconfig_account::is_created_by_server(config) {
+                if kubeconfig_account::is_created_by_server(settings) {
                     None
                 } else {
                     kubeconfig_account::placeholder_account(stores)
@@ -414,7 +403,7 @@ impl TokenKeys {
             namespace: namespace.to_owned(),
             account: ObjectRef { name: name.to_owned(), uid },
             bound: None,
-            audiences: config.api_audiences.clone(),
+            audiences: settings.authentication.api_audiences.clone(),
             lifetime_seconds: TOKEN_SECONDS,
             warn_after_seconds: None,
         };
@@ -433,24 +422,11 @@ impl registry::documents::PublishedIssuer for TokenKeys {
 }
 
 /// A new token.
-pub struct Issued {
+pub(crate) struct Issued {
     /// The token itself.
     pub token: String,
     /// The token's ID, which identifies it in logs without revealing it.
     pub id: String,
-}
-
-/// The bootstrap roles and bindings: the default ones, and those for the kubeconfig's users.
-///
-/// # Errors
-///
-/// An item is an error if a default role or binding cannot be read.
-#[deprecated(
-    since = "0.1.5",
-    note = "assumes Kubernetes 1.37; use `auth::authorize::rbac::bootstrap::objects_for`, which leaves out the roles of the kubeconfig's users"
-)]
-pub fn default_policy() -> impl Iterator<Item = Result<Value, BootstrapError>> {
-    bootstrap::objects_for(Features::default()).chain(kubeconfig_policy().map(Ok))
 }
 
 /// The RBAC objects for the kubeconfig's users. Readers get their own role, because only highly
@@ -481,11 +457,11 @@ pub(crate) fn kubeconfig_policy() -> [Value; 4] {
 }
 
 #[cfg(test)]
-#[expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 mod tests {
     use auth::User;
-    use auth::authorize::rbac::{PolicyObjects, RbacIndex};
+    use auth::authorize::rbac::{PolicyObjects, RbacIndex, bootstrap};
     use auth::authorize::{Attributes, ResourceTarget, Target};
+    use features::Features;
 
     use super::*;
 
@@ -494,8 +470,9 @@ mod tests {
         let target = ResourceTarget { group: api_group, resource, namespace, ..Default::default() };
         let attributes = Attributes { user: &user, verb, target: Target::Resource(target) };
         let mut policy = PolicyObjects::default();
-        for object in default_policy() {
-            policy.add(&object.unwrap()).unwrap();
+        let defaults = bootstrap::objects(Features::default()).map(Result::unwrap);
+        for object in defaults.chain(kubeconfig_policy()) {
+            policy.add(&object).unwrap();
         }
         RbacIndex::build(&policy).authorize(&attributes).is_allowed()
     }

@@ -10,7 +10,7 @@ use auth::user::{CREDENTIAL_ID_KEY, ServiceAccountName};
 use aws_lc_rs::constant_time::verify_slices_are_equal;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use controllers::token_use::{LAST_USED, UsedTokens};
+use controllers::access::token_use::{LAST_USED, UsedTokens};
 use http::HeaderMap;
 use registry::catalog::Catalog;
 

@@ -2,9 +2,8 @@
 
 use std::sync::Arc;
 
-use auth::authenticate::service_account::SecretClaims;
+use auth::authenticate::service_account::{SecretClaims, TokenRemarks};
 use auth::authenticate::{Outcome, TokenAuthenticator, TokenUser, bearer_token};
-use auth::internal::TokenRemarks;
 use auth::user::ServiceAccountName;
 use http::HeaderMap;
 

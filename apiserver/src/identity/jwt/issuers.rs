@@ -12,7 +12,7 @@ use super::source::{IssuerClient, KeySource};
 use super::{claims, limits};
 
 /// The currently trusted issuers, and the tasks that fetch their keys.
-pub struct Issuers {
+pub(crate) struct Issuers {
     tokens: ExternalTokens,
     running: ArcSwap<Vec<RunningIssuer>>,
     /// Pairs of an issuer URL and the local file from which that issuer's keys are read.
@@ -28,7 +28,7 @@ struct RunningIssuer {
 impl Issuers {
     /// Starts fetching the issuers' keys. An issuer listed in `files` gets its keys from that file.
     #[must_use]
-    pub fn start(
+    pub(crate) fn start(
         configs: Vec<IssuerConfig>,
         files: Vec<(String, PathBuf)>,
         api_audiences: Vec<String>,
@@ -41,7 +41,7 @@ impl Issuers {
 
     /// The authenticator for the issuers' tokens.
     #[must_use]
-    pub fn tokens(&self) -> ExternalTokens {
+    pub(crate) fn tokens(&self) -> ExternalTokens {
         self.tokens.clone()
     }
 
@@ -84,7 +84,8 @@ impl Issuers {
 
     /// Triggers a fetch of an issuer's keys, and returns whether it finished in time. Returns
     /// `false` for an unknown issuer.
-    pub async fn catch_up(&self, issuer: &str) -> bool {
+    #[cfg(test)]
+    pub(super) async fn catch_up(&self, issuer: &str) -> bool {
         let running = self.running.load_full();
         match running.iter().find(|running| running.config.issuer.url == issuer) {
             Some(running) => running.refresher.catch_up().await,

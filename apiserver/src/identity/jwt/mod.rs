@@ -5,7 +5,7 @@
 //! never blocks: on failure, the request fetches missing keys or claims and retries.
 
 mod claims;
-pub mod config;
+pub(crate) mod config;
 mod issuers;
 mod refresh;
 mod reload;
@@ -13,29 +13,30 @@ mod source;
 #[cfg(test)]
 mod tests;
 
-pub use config::{AuthenticationConfig, ConfigError, OidcFlags};
-pub use issuers::Issuers;
+pub(crate) use config::ConfigError;
+pub use config::{AuthenticationConfig, ConfigLoadReason};
+pub(crate) use issuers::Issuers;
 pub(crate) use reload::AuthenticationReload;
 
 /// Limits on key fetching.
-pub mod limits {
+pub(crate) mod limits {
     use std::time::Duration;
 
     /// The timeout for one document, from DNS lookup to the last byte.
-    pub const FETCH_MAX: Duration = Duration::from_secs(10);
+    pub(crate) const FETCH_MAX: Duration = Duration::from_secs(10);
     /// The maximum size of a document.
-    pub const DOCUMENT_BYTES_MAX: usize = 1024 * 1024;
+    pub(crate) const DOCUMENT_BYTES_MAX: usize = 1024 * 1024;
     /// The interval of background key refreshes.
-    pub const REFRESH_INTERVAL: Duration = Duration::from_secs(300);
+    pub(crate) const REFRESH_INTERVAL: Duration = Duration::from_secs(300);
     /// The delay before a failed fetch is retried.
-    pub const RETRY_INTERVAL: Duration = Duration::from_secs(10);
+    pub(crate) const RETRY_INTERVAL: Duration = Duration::from_secs(10);
     /// The minimum delay between two refreshes of a trusted issuer's keys, no matter how many
     /// tokens fail to verify.
-    pub const ASK_INTERVAL: Duration = Duration::from_millis(200);
+    pub(crate) const ASK_INTERVAL: Duration = Duration::from_millis(200);
     /// How long a request waits for an issuer's keys if no fetch of them has succeeded yet.
-    pub const CATCH_UP_MAX: Duration = Duration::from_secs(2);
+    pub(crate) const CATCH_UP_MAX: Duration = Duration::from_secs(2);
     /// How often the configuration file is checked for changes.
-    pub const RELOAD_INTERVAL: Duration = Duration::from_secs(1);
+    pub(crate) const RELOAD_INTERVAL: Duration = Duration::from_secs(1);
     /// How long a reload waits for all issuers in the changed file to respond.
-    pub const RELOAD_MAX: Duration = Duration::from_secs(60);
+    pub(crate) const RELOAD_MAX: Duration = Duration::from_secs(60);
 }

@@ -92,7 +92,7 @@ impl AuthenticationReload {
         text: &[u8],
         has_egress: bool,
     ) -> Result<AuthenticationConfig, String> {
-        let config = AuthenticationConfig::from_text_for_version(
+        let config = AuthenticationConfig::from_text(
             text,
             &self.path,
             &self.disallowed,

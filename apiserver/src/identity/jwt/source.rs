@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use api::quote::go_quote;
 use auth::authenticate::jwt::{KeySet, KeySetError};
 use bytes::Bytes;
 use http::header::{ACCEPT, AUTHORIZATION, USER_AGENT};
@@ -9,13 +10,12 @@ use http::{Request, StatusCode};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::Value;
-use validation::text::go_quote;
 
 use super::config::IssuerConfig;
 use super::limits;
 use crate::identity::pki::{self, CaBundle};
 use https::client::{self, Cause, Roots};
-use https::internal::{is_client_restriction, is_parser_restriction};
+use https::restriction::{is_client_restriction, is_parser_restriction};
 
 /// A failure to fetch or parse a document.
 #[derive(Debug, thiserror::Error)]
@@ -63,7 +63,8 @@ impl KeySourceError {
 
 fn parse_key_set(text: &[u8]) -> Result<KeySet, KeySourceError> {
     KeySet::from_json(text).map_err(|why| {
-        let is_restriction = match serde_json::from_str::<Value>(&api::text::decode_lossy(text)) {
+        let decoded = api::text::decode_lossy(text).unwrap_or_default();
+        let is_restriction = match serde_json::from_str::<Value>(&decoded) {
             Ok(set @ (Value::Null | Value::Object(_))) => {
                 matches!(set["keys"], Value::Null | Value::Array(_))
             }
@@ -82,7 +83,7 @@ fn parse_key_set(text: &[u8]) -> Result<KeySet, KeySourceError> {
 /// kube-apiserver might accept it. Its Go parser needs only the `issuer` field, and matches the
 /// field name case-insensitively.
 fn discovery_error(text: &[u8], issuer: &str, why: serde_json::Error) -> KeySourceError {
-    let text = api::text::decode_lossy(text);
+    let text = api::text::decode_lossy(text).unwrap_or_default();
     let is_restriction = match serde_json::from_str::<Value>(&text) {
         Ok(Value::Object(fields)) => fields.iter().any(|(name, value)| {
             name.eq_ignore_ascii_case("issuer") && value.as_str() == Some(issuer)

@@ -29,7 +29,7 @@ pub(super) const SERVER_NAME: &str = "apiserver";
 pub(super) const FOUND_KEY: &str = "existing-key";
 
 /// A certificate authority.
-pub struct Authority {
+pub(crate) struct Authority {
     pub(super) issuer: Issuer<'static, CertificateSigner>,
     /// The authority's certificate, in PEM.
     pub certificate: String,
@@ -37,7 +37,7 @@ pub struct Authority {
 
 /// The subject of a certificate.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Subject<'a> {
+pub(crate) enum Subject<'a> {
     /// A serving certificate for these host names and IP addresses.
     Server {
         /// Host names.
@@ -55,26 +55,8 @@ pub enum Subject<'a> {
 }
 
 impl Authority {
-    /// Loads the CA from `directory`, or generates one that does not expire.
-    ///
-    /// # Errors
-    ///
-    /// See [`Error`]. A broken authority is an error and not replaced, since clients trust it.
-    #[deprecated(
-        since = "0.1.5",
-        note = "use `apiserver::pki::Pki::prepare` for a server's own certificates, and the crate rcgen for others"
-    )]
-    pub fn load_or_make(directory: &Path) -> Result<Self, Error> {
-        let files = store::PairFiles::new(directory, AUTHORITY);
-        let pair = match files.load()? {
-            Some(pair) => pair,
-            None => files.save(make_authority()?)?,
-        };
-        Self::from_pair(pair, files)
-    }
-
     /// Generates a CA without saving it.
-    pub(super) fn in_memory() -> Result<Self, Error> {
+    pub(crate) fn in_memory() -> Result<Self, Error> {
         Self::from_pair(make_authority()?, store::PairFiles::default())
     }
 
@@ -97,30 +79,6 @@ impl Authority {
         let certificate =
             PemFile { path: files.certificate, text: pair.certificate }.public_text()?;
         Ok(Self { issuer, certificate })
-    }
-
-    /// Loads the certificate `name`. Issues a new one if it is missing, malformed, about to expire,
-    /// for another subject or from another CA. `now` is in Unix seconds.
-    ///
-    /// # Errors
-    ///
-    /// See [`Error`].
-    #[deprecated(
-        since = "0.1.5",
-        note = "use `apiserver::pki::Pki::prepare` for a server's own certificates, and the crate rcgen for others"
-    )]
-    pub fn load_or_issue(
-        &self,
-        directory: &Path,
-        name: &str,
-        subject: &Subject<'_>,
-        now: i64,
-    ) -> Result<Pair, Error> {
-        let files = store::PairFiles::new(directory, name);
-        match files.load()? {
-            Some(pair) if inspect::is_reusable(&pair, &self.certificate, subject, now) => Ok(pair),
-            _ => files.save(self.issue(subject, now)?),
-        }
     }
 
     pub(crate) fn issue(&self, subject: &Subject<'_>, now: i64) -> Result<Pair, Error> {
@@ -235,8 +193,8 @@ fn set_validity(params: &mut CertificateParams, now: i64) {
 }
 
 #[cfg(test)]
-#[expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 mod tests {
+    use super::super::home::PkiDirectory;
     use super::*;
 
     const NOW: i64 = 1_796_000_000;
@@ -249,15 +207,24 @@ mod tests {
         }
     }
 
+    fn authority_in(directory: &Path) -> Result<Authority, Error> {
+        let mut home = PkiDirectory::find(directory, directory);
+        let authority = home.authority()?;
+        home.unsaved.save().map(|()| authority)
+    }
+
     fn issue(authority: &Authority, directory: &Path, subject: &Subject<'_>, now: i64) -> Pair {
-        authority.load_or_issue(directory, "server", subject, now).unwrap()
+        let mut home = PkiDirectory::find(directory, directory);
+        let issued = home.certificate(authority, "server", subject, now).unwrap();
+        home.unsaved.save().unwrap();
+        Pair { certificate: issued.certificate.text, key: issued.key.text }
     }
 
     #[test]
     fn generated_files_are_reused() {
         let directory = tempfile::tempdir().unwrap();
-        let authority = Authority::load_or_make(directory.path()).unwrap();
-        let again = Authority::load_or_make(directory.path()).unwrap();
+        let authority = authority_in(directory.path()).unwrap();
+        let again = authority_in(directory.path()).unwrap();
         assert_eq!(authority.certificate, again.certificate);
         for subject in
             [server(&["localhost"]), Subject::Client { user: "somebody", groups: &["some:group"] }]
@@ -270,7 +237,7 @@ mod tests {
     #[test]
     fn a_certificate_is_renewed_for_new_names_and_before_it_expires() {
         let directory = tempfile::tempdir().unwrap();
-        let authority = Authority::load_or_make(directory.path()).unwrap();
+        let authority = authority_in(directory.path()).unwrap();
         let issue = |subject: &Subject<'_>, now| issue(&authority, directory.path(), subject, now);
         let first = issue(&server(&["localhost"]), NOW);
         let second = issue(&server(&["localhost", "other"]), NOW);
@@ -283,27 +250,31 @@ mod tests {
     #[test]
     fn a_certificate_is_renewed_for_another_user_or_group() {
         let directory = tempfile::tempdir().unwrap();
-        let authority = Authority::load_or_make(directory.path()).unwrap();
+        let authority = authority_in(directory.path()).unwrap();
         let client = |user, group| {
             let subject = Subject::Client { user, groups: &[group] };
             issue(&authority, directory.path(), &subject, NOW)
         };
-        let first = client("a", "g");
-        let second = client("b", "g");
-        let third = client("b", "h");
+        // Only the certificate of a generated user is ever replaced.
+        let [one, other, ..] = super::super::CERTIFICATE_IDENTITIES.map(|identity| identity.user);
+        let first = client(one, "g");
+        let second = client(other, "g");
+        let third = client(other, "h");
         assert!(first != second && second != third);
-        assert_eq!(client("b", "h"), third);
+        assert_eq!(client(other, "h"), third);
         let two = Subject::Client { user: "b", groups: &["g", "h"] };
-        assert!(authority.load_or_issue(directory.path(), "two", &two, NOW).is_err());
+        assert!(authority.issue(&two, NOW).is_err());
     }
 
     #[test]
     fn a_certificate_of_another_authority_is_renewed() {
         let directory = tempfile::tempdir().unwrap();
-        let authority = Authority::load_or_make(directory.path()).unwrap();
+        let authority = authority_in(directory.path()).unwrap();
         let first = issue(&authority, directory.path(), &server(&["localhost"]), NOW);
-        std::fs::remove_file(directory.path().join("ca.crt")).unwrap();
-        let renewed = Authority::load_or_make(directory.path()).unwrap();
+        for file in ["ca.crt", "ca.key"] {
+            std::fs::remove_file(directory.path().join(file)).unwrap();
+        }
+        let renewed = authority_in(directory.path()).unwrap();
         assert_ne!(renewed.certificate, authority.certificate);
         assert_ne!(issue(&renewed, directory.path(), &server(&["localhost"]), NOW), first);
     }
@@ -311,15 +282,15 @@ mod tests {
     #[test]
     fn a_broken_certificate_is_renewed_but_a_broken_authority_is_an_error() {
         let directory = tempfile::tempdir().unwrap();
-        let authority = Authority::load_or_make(directory.path()).unwrap();
+        let authority = authority_in(directory.path()).unwrap();
         let first = issue(&authority, directory.path(), &server(&["localhost"]), NOW);
         std::fs::write(directory.path().join("server.crt"), "not a certificate").unwrap();
         assert_ne!(issue(&authority, directory.path(), &server(&["localhost"]), NOW), first);
         std::fs::write(directory.path().join("ca.key"), &first.key).unwrap();
-        let error = Authority::load_or_make(directory.path()).err().unwrap().to_string();
+        let error = authority_in(directory.path()).err().unwrap().to_string();
         assert!(error.contains("ca.crt: is not the certificate of the key in "), "{error}");
         std::fs::write(directory.path().join("ca.key"), "not a key").unwrap();
-        let error = Authority::load_or_make(directory.path()).err().unwrap().to_string();
+        let error = authority_in(directory.path()).err().unwrap().to_string();
         assert!(error.contains("ca.key: ") && error.lines().count() == 1, "{error}");
     }
 }

@@ -2,7 +2,7 @@
 //! certificates, kubeconfigs and tokens of the others.
 
 use serde::{Deserialize, Serialize};
-use settings::config::Config;
+use settings::config::Settings;
 
 use super::home::PkiDirectory;
 use super::{Error, Pair, certificates};
@@ -19,9 +19,9 @@ pub(crate) struct ClusterKeys {
 impl ClusterKeys {
     /// Returns the keys that this replica proposes for a new etcd store. It reuses its local keys,
     /// so that they survive a move to etcd, and generates the missing ones.
-    pub(crate) fn load_or_generate(config: &Config) -> Result<Self, Error> {
+    pub(crate) fn load_or_generate(settings: &Settings) -> Result<Self, Error> {
         let (Pair { certificate, key }, token_key) =
-            PkiDirectory::from_config(config).load_or_generate_keys()?;
+            PkiDirectory::from_settings(settings).load_or_generate_keys()?;
         Ok(Self { ca_certificate: certificate, ca_key: key, token_key })
     }
 

@@ -5,7 +5,7 @@ use auth::pkix::rsa_modulus;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer};
 
 use super::{Error, PemFile};
-use https::internal::is_certificate_restriction;
+use https::restriction::is_certificate_restriction;
 use https::x509::{Certificate, certificates, signature};
 
 impl PemFile {

@@ -1,7 +1,7 @@
 //! Tells when a running server needs a restart, because only a start renews generated certificates.
 
 use api::time::Timestamp;
-use settings::config::Config;
+use settings::config::Settings;
 
 use super::Pki;
 use super::inspect::{RENEW_BEFORE_SECONDS, is_generated, with_first_certificate};
@@ -19,9 +19,9 @@ pub(crate) enum RenewalDue {
 
 impl Pki {
     /// Checks the generated serving and client certificates at the Unix second `now`.
-    pub(crate) fn renewal_due(&self, config: &Config, now: i64) -> Option<RenewalDue> {
+    pub(crate) fn renewal_due(&self, settings: &Settings, now: i64) -> Option<RenewalDue> {
         // A file of `--tls-cert-file` is the operator's to renew, even if a server has generated it.
-        let serving = config.tls.is_none().then_some(&self.certificate.text);
+        let serving = settings.serving.tls.is_none().then_some(&self.certificate.text);
         let clients = self.clients.iter().map(|(_, pair)| &pair.certificate);
         let generated = serving.into_iter().chain(clients).filter(|text| is_generated(text));
         let periods = Vec::from_iter(generated.filter_map(|text| {

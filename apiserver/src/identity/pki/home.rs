@@ -11,12 +11,14 @@ use std::path::{Path, PathBuf};
 
 use auth::authenticate::service_account::SigningKey;
 use rcgen::{KeyPair, PKCS_ECDSA_P256_SHA256};
-use settings::config::Config;
+use settings::config::Settings;
 use system::os;
 
 use super::authority::{AUTHORITY, make_authority};
 use super::store::{self, PairFiles, UnsavedFiles};
-use super::{Authority, CERTIFICATE_IDENTITIES, Error, Pair, PemFile, Subject, inspect};
+use super::{
+    Authority, CERTIFICATE_IDENTITIES, Error, Pair, PemFile, Subject, certificates, inspect,
+};
 
 /// The file of the key that signs service account tokens.
 const SIGNING_KEY: &str = "sa.key";
@@ -51,9 +53,9 @@ pub(super) fn client_file_stem(context: &str) -> String {
 }
 
 impl PkiDirectory {
-    pub(super) fn from_config(config: &Config) -> Self {
-        if config.keeps_pki {
-            Self::find(&config.cert_dir, &config.data_dir)
+    pub(super) fn from_settings(settings: &Settings) -> Self {
+        if settings.serving.keeps_pki {
+            Self::find(&settings.serving.cert_dir, &settings.storage.data_dir)
         } else {
             Self::default()
         }
@@ -75,7 +77,7 @@ impl PkiDirectory {
 
     /// Chooses `--cert-dir` if it is usable, then a directory in `--data-dir`, and otherwise
     /// memory.
-    fn find(cert_dir: &Path, data_dir: &Path) -> Self {
+    pub(super) fn find(cert_dir: &Path, data_dir: &Path) -> Self {
         let beside =
             data_dir.join(if data_dir.join("pki") == cert_dir { "pki-generated" } else { "pki" });
         for directory in [cert_dir.to_owned(), beside] {
@@ -114,6 +116,19 @@ impl PkiDirectory {
             }
         };
         Authority::from_pair(pair, files)
+    }
+
+    /// Uses the CA that replicas share. It is saved later, unless the directory is read-only or
+    /// saving would overwrite a user-provided file.
+    pub(super) fn shared_authority(&mut self, pair: Pair) -> Result<Authority, Error> {
+        if let Some(directory) = self.directory.as_ref().filter(|_| self.is_writable) {
+            let files = PairFiles::new(directory, AUTHORITY);
+            let saved = store::read_if_non_empty(&files.certificate)?.unwrap_or_default();
+            if certificates(&saved) != certificates(&pair.certificate) && is_replaceable(&files)? {
+                self.unsaved.add_pair(&files, pair.clone());
+            }
+        }
+        Authority::from_pair(pair, PairFiles::default())
     }
 
     /// Loads the certificate `name`, or issues it from the generated CA. A new certificate is saved

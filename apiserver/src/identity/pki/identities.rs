@@ -4,17 +4,17 @@
 /// The group of the context `developer`. It may do everything by RBAC: the server binds it to the
 /// ClusterRole `cluster-admin`. It is not `system:masters`, so its requests are classified, queued
 /// and limited like everyone else's.
-pub const ADMINISTRATORS: &str = "apiserver:administrators";
+pub(crate) const ADMINISTRATORS: &str = "apiserver:administrators";
 
 /// The group of the context `reader`, which the server binds to read-only roles.
-pub const READERS: &str = "apiserver:readers";
+pub(crate) const READERS: &str = "apiserver:readers";
 
 /// The name of the kubeconfig context that authenticates with a service account token.
-pub const SERVICE_ACCOUNT_CONTEXT: &str = "service-account";
+pub(crate) const SERVICE_ACCOUNT_CONTEXT: &str = "service-account";
 
 /// The identity in a client certificate.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct CertificateIdentity {
+pub(crate) struct CertificateIdentity {
     /// The name of the kubeconfig's context; the files are `client-<context>`.
     pub context: &'static str,
     /// The user's name: the certificate's common name.
@@ -24,7 +24,7 @@ pub struct CertificateIdentity {
 }
 
 /// The identities that get certificates. The first is the kubeconfig's current context.
-pub const CERTIFICATE_IDENTITIES: [CertificateIdentity; 4] = [
+pub(crate) const CERTIFICATE_IDENTITIES: [CertificateIdentity; 4] = [
     identity("admin", "admin", "system:masters"),
     identity("developer", "developer", ADMINISTRATORS),
     identity("reader", "reader", READERS),

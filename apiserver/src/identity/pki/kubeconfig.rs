@@ -1,21 +1,23 @@
 //! The generated kubeconfig: one cluster, and a context for each identity.
 //!
-//! Writing follows symbolic links, and works for `/dev/stdout`.
+//! The server owns only its own entries of the file. Writing follows symbolic links, and works for `/dev/stdout`.
 
 use std::path::Path;
 
+use api::json::Fields as _;
 use aws_lc_rs::encoding::{AsDer as _, EcPrivateKeyRfc5915Der};
 use aws_lc_rs::signature::{ECDSA_P256_SHA256_ASN1_SIGNING, EcdsaKeyPair};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use clusters::KubeconfigText;
 use serde_json::{Value, json};
 
-use super::existing_kubeconfig::{check_is_generated, find_other_cluster};
+use super::existing_kubeconfig::{self, NotOurs};
 use super::{Error, Pair, store};
 
 /// A user's credential.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Identity {
+pub(crate) enum Identity {
     /// A client certificate.
     Certificate(Pair),
     /// A bearer token.
@@ -24,7 +26,7 @@ pub enum Identity {
 
 /// The contents of a kubeconfig.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Kubeconfig {
+pub(crate) struct Kubeconfig {
     /// The server's address: `https://host:port`.
     pub server: String,
     /// The CA certificate with which clients verify the server, in PEM.
@@ -37,42 +39,62 @@ pub struct Kubeconfig {
 pub(super) const CLUSTER: &str = "apiserver";
 
 impl Kubeconfig {
-    /// Writes the file, readable by its owner only.
+    /// Writes the file, readable by its owner only. Entries that the user has added stay.
     ///
     /// # Errors
     ///
-    /// [`Error::File`], or [`Error::Content`] if the file is a kubeconfig with other clusters.
-    pub fn write(&self, path: &Path) -> Result<(), Error> {
-        Self::check_has_no_other_cluster(path)?;
-        store::write(path, self.to_yaml().as_bytes(), 0o600)
+    /// [`Error::File`], or [`Error::Content`] if the file is not ours or has another cluster.
+    pub(crate) fn write(&self, path: &Path) -> Result<(), Error> {
+        let text = self.text_for(path).map_err(|reason| refusal(path, &reason))?;
+        store::write(path, text.as_bytes(), 0o600)
     }
 
-    /// Checks that [`Self::write`] would succeed, without writing the file. Unless the user has
-    /// named the path, a file that is there must be a generated kubeconfig.
-    pub(crate) fn check(path: &Path, is_named: bool) -> Result<(), Error> {
-        Self::check_has_no_other_cluster(path)?;
-        if !is_named {
-            check_is_generated(path).map_err(|reason| {
-                let way_out = "move it away, or name another file with --kubeconfig-out";
-                let why = format!("{reason} and is not overwritten: {way_out}");
-                Error::Content { path: path.to_owned(), why }
-            })?;
-        }
+    /// Checks that [`Self::write`] would succeed, without writing the file.
+    pub(crate) fn check(path: &Path) -> Result<(), Error> {
+        existing_kubeconfig::read(path).map_err(|reason| refusal(path, &reason))?;
         store::check(path)
     }
 
-    fn check_has_no_other_cluster(path: &Path) -> Result<(), Error> {
-        if let Some(reason) = find_other_cluster(path) {
-            let why =
-                format!("{reason} and is not overwritten: name another file with --kubeconfig-out");
-            return Err(Error::Content { path: path.to_owned(), why });
+    fn text_for(&self, path: &Path) -> Result<String, NotOurs> {
+        let Some(mut file) = existing_kubeconfig::read(path)? else { return Ok(self.to_yaml()) };
+        self.put_into(&mut file);
+        Ok(file.into_text()?)
+    }
+
+    /// Replaces the generated entries. The namespaces of the generated contexts and the current
+    /// context stay only if the file is for the same CA, because they were chosen for that cluster.
+    fn put_into(&self, file: &mut KubeconfigText) {
+        let ours = self.document();
+        let has_same_ca = has_same_ca(file, &ours);
+
+        for key in ["apiVersion", "kind"] {
+            file.set(key, ours.text(key));
         }
-        Ok(())
+        for list in ["clusters", "users"] {
+            for entry in ours.items(list) {
+                file.put(list, entry);
+            }
+        }
+        for generated in ours.items("contexts") {
+            let mut entry = generated.clone();
+            if has_same_ca
+                && let Some(found) = file.named("contexts", generated.text("name")).first()
+                && let Some(mut fields) = found["context"].as_object().cloned()
+            {
+                fields.extend(generated["context"].as_object().cloned().unwrap_or_default());
+                entry["context"] = fields.into();
+            }
+            file.put("contexts", &entry);
+        }
+
+        if !has_same_ca || file.named("contexts", file.current()).is_empty() {
+            file.set("current-context", ours.text("current-context"));
+        }
     }
 
     /// The text of the file.
     #[must_use]
-    pub fn to_yaml(&self) -> String {
+    pub(crate) fn to_yaml(&self) -> String {
         String::from_utf8_lossy(&codec::yaml::to_vec(&self.document())).into_owned()
     }
 
@@ -106,6 +128,31 @@ impl Kubeconfig {
             "current-context": self.users.first().map_or("", |(name, _)| name),
         })
     }
+}
+
+fn refusal(path: &Path, reason: &NotOurs) -> Error {
+    let repair = match reason {
+        NotOurs::OtherCluster(_) => "move that cluster to another file",
+        _ => "move it away",
+    };
+    let why = format!(
+        "{reason} and is not overwritten: {repair}, or name another file with --kubeconfig-out"
+    );
+    Error::Content { path: path.to_owned(), why }
+}
+
+/// An unchanged client certificate shows the same CA too. The cluster's entry may hold the
+/// operator's serving certificate instead of the CA, and that one gets renewed.
+fn has_same_ca(file: &KubeconfigText, ours: &Value) -> bool {
+    let certificates = [
+        ("clusters", "/cluster/certificate-authority-data"),
+        ("users", "/user/client-certificate-data"),
+    ];
+    certificates.into_iter().any(|(list, field)| {
+        ours.items(list).iter().filter_map(|entry| entry.pointer(field)).any(|certificate| {
+            file.value().items(list).iter().any(|found| found.pointer(field) == Some(certificate))
+        })
+    })
 }
 
 /// Converts a generated EC key from PKCS#8 to SEC 1, because the Java client fabric8 assumes that
@@ -161,7 +208,6 @@ mod tests {
         assert_eq!(read["users"][1]["user"]["token"], "t");
         assert_eq!(read["clusters"][0]["cluster"]["certificate-authority-data"], "YQ==");
 
-        kubeconfig.write(&path).unwrap();
         let users_own = "clusters:\n- name: apiserver\n- name: production\n";
         std::fs::write(&path, users_own).unwrap();
         let error = kubeconfig.write(&path).unwrap_err().to_string();

@@ -21,23 +21,23 @@ mod store;
 
 use std::path::PathBuf;
 
-pub use authority::{Authority, Subject};
+pub(crate) use authority::{Authority, Subject};
 pub(crate) use cluster_keys::ClusterKeys;
 pub(crate) use expiry::RenewalDue;
 pub(crate) use https::x509::{CaBundle, Certificate, ChainError, Usage, certificates, signature};
-pub use identities::{
+pub(crate) use identities::{
     ADMINISTRATORS, CERTIFICATE_IDENTITIES, CertificateIdentity, READERS, SERVICE_ACCOUNT_CONTEXT,
 };
-pub use kubeconfig::{Identity, Kubeconfig};
-pub use names::{hostname, reachable};
-pub use prepare::Pki;
+pub(crate) use kubeconfig::{Identity, Kubeconfig};
+pub(crate) use names::{hostname, reachable};
+pub(crate) use prepare::Pki;
 pub(crate) use prepare::PkiFileGroup;
 pub(crate) use rsa::PendingRsaKey;
 pub(crate) use store::UnsavedFiles;
 
 /// A certificate or key cannot be read, generated or written.
 #[derive(Debug, thiserror::Error)]
-pub enum Error {
+pub(crate) enum Error {
     /// A file cannot be read or written.
     #[error("{}: {source}", path.display())]
     File {
@@ -67,7 +67,7 @@ pub enum Error {
 
 /// A certificate and its key, in PEM.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Pair {
+pub(crate) struct Pair {
     /// The certificate.
     pub certificate: String,
     /// The private key.
@@ -76,7 +76,7 @@ pub struct Pair {
 
 /// The contents of a PEM file, with its path for error messages.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct PemFile {
+pub(crate) struct PemFile {
     /// The path; empty if the contents were generated in memory.
     pub path: PathBuf,
     /// The contents.

@@ -2,7 +2,7 @@
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
-use settings::config::Config;
+use settings::config::Settings;
 
 use super::Subject;
 
@@ -16,13 +16,13 @@ const SERVICE_NAMES: [&str; 4] = [
 
 /// This machine's host name, if available.
 #[must_use]
-pub fn hostname() -> Option<String> {
+pub(crate) fn hostname() -> Option<String> {
     system::os::hostname()
 }
 
 /// The address for local clients: replaces a wildcard IP with loopback.
 #[must_use]
-pub fn reachable(mut listening: SocketAddr) -> SocketAddr {
+pub(crate) fn reachable(mut listening: SocketAddr) -> SocketAddr {
     match listening.ip() {
         IpAddr::V4(ip) if ip.is_unspecified() => listening.set_ip(Ipv4Addr::LOCALHOST.into()),
         IpAddr::V6(ip) if ip.is_unspecified() => listening.set_ip(Ipv6Addr::LOCALHOST.into()),
@@ -32,18 +32,22 @@ pub fn reachable(mut listening: SocketAddr) -> SocketAddr {
 }
 
 /// The subject alternative names of the generated serving certificate.
-pub(super) fn server(config: &Config, hosts: &[&str]) -> Subject<'static> {
+pub(super) fn server(settings: &Settings, hosts: &[&str]) -> Subject<'static> {
     let mut names = vec!["localhost".to_owned()];
     names.extend(SERVICE_NAMES.map(str::to_owned));
     let mut addresses = vec![IpAddr::V4(Ipv4Addr::LOCALHOST), IpAddr::V6(Ipv6Addr::LOCALHOST)];
-    let given = [config.service_address, config.advertise_address, Some(config.bind_address)];
+    let given = [
+        settings.generic.service_address(),
+        settings.generic.advertise_address,
+        Some(settings.serving.bind_address),
+    ];
     for address in given.into_iter().flatten().filter(|address| !address.is_unspecified()) {
         push_if_absent(&mut addresses, address);
     }
 
     // A machine's name can end in a dot. Clients expect none in a certificate.
     let hosts = hosts.iter().map(|host| host.trim_end_matches('.'));
-    let hosts = hosts.chain(config.external_hostname.as_deref());
+    let hosts = hosts.chain(settings.generic.external_hostname.as_deref());
     // A certificate cannot hold an empty or non-ASCII name. If the subject listed one, every start
     // would find that name missing and replace the certificate.
     for name in hosts.filter(|name| !name.is_empty() && name.is_ascii()) {

@@ -8,7 +8,7 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use auth::authenticate::Holder;
-use settings::config::Config;
+use settings::config::Settings;
 
 use super::authority::loopback_certificate;
 use super::home::{IssuedCertificate, PkiDirectory, client_file_stem};
@@ -23,7 +23,7 @@ const SERVING: &str = "apiserver";
 
 /// The server's certificates, keys and trusted CAs.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Pki {
+pub(crate) struct Pki {
     /// The serving certificate, with the chain that belongs to it.
     pub certificate: PemFile,
     /// The private key of the serving certificate.
@@ -59,52 +59,56 @@ impl PkiFileGroup {
 }
 
 impl Pki {
-    /// Reads the files named by flags, and loads or generates the rest in `--cert-dir`. `hostname`
-    /// is this machine's; `now` is in Unix seconds.
-    ///
-    /// # Errors
-    ///
-    /// See [`Error`]. The message is one line. If a file is at fault, it begins with that file.
-    pub fn prepare(config: &Config, hostname: Option<&str>, now: i64) -> Result<Self, Error> {
-        let (pki, _, unsaved) = Self::prepare_with(config, hostname.as_slice(), now, None)?;
+    /// The two steps of a start in one.
+    #[cfg(test)]
+    pub(crate) fn prepare_and_save(
+        settings: &Settings,
+        hosts: &[&str],
+        now: i64,
+    ) -> Result<Self, Error> {
+        let (pki, _, unsaved) = Self::prepare(settings, hosts, now, None, false)?;
         unsaved.save().map(|()| pki)
     }
 
-    /// Like [`Self::prepare`], but returns the generated files instead of writing them. If `shared`
-    /// is given, the replicas' shared CA issues the certificates, and they are kept only in memory.
-    pub(crate) fn prepare_with(
-        config: &Config,
+    /// Reads the files named by flags, and loads or generates the rest in `--cert-dir`. Generated
+    /// files are returned, not written. `now` is in Unix seconds.
+    ///
+    /// If `shared` is given, the replicas' shared CA issues the certificates, and they are kept
+    /// only in memory unless `saves_shared` is set.
+    pub(crate) fn prepare(
+        settings: &Settings,
         hosts: &[&str],
         now: i64,
         shared: Option<ClusterKeys>,
+        saves_shared: bool,
     ) -> Result<(Self, Authority, UnsavedFiles), Error> {
-        let mut home = if shared.is_some() {
+        let mut home = if shared.is_some() && !saves_shared {
             PkiDirectory::default()
         } else {
-            PkiDirectory::from_config(config)
+            PkiDirectory::from_settings(settings)
         };
 
-        let operators = user_provided_serving_certificate(config)?;
+        let operators = user_provided_serving_certificate(settings)?;
         let authority = match &shared {
-            Some(shared) => Authority::from_pair(shared.authority(), PairFiles::default())?,
+            Some(shared) => home.shared_authority(shared.authority())?,
             None => home.authority()?,
         };
 
         let (server_authority, IssuedCertificate { certificate, key }) = match operators {
             Some(issued) => (issued.certificate.public_text()?, issued),
             None => {
-                let subject = names::server(config, hosts);
+                let subject = names::server(settings, hosts);
                 let issued = home.certificate(&authority, SERVING, &subject, now)?;
                 (authority.certificate.clone(), issued)
             }
         };
-        let (signing_key, token_keys) = token_keys(config, &mut home, shared)?;
+        let (signing_key, token_keys) = token_keys(settings, &mut home, shared)?;
 
         let pki = Self {
             certificate,
             key,
-            client_authorities: client_authorities(&authority.certificate, config)?,
-            front_proxy_authorities: front_proxy_authorities(config)?,
+            client_authorities: client_authorities(&authority.certificate, settings)?,
+            front_proxy_authorities: front_proxy_authorities(settings)?,
             signing_key,
             token_keys,
             server_authority,
@@ -112,33 +116,33 @@ impl Pki {
             made_authority: authority.certificate.clone(),
         };
 
-        pki.check_front_proxies(config)?;
+        pki.check_front_proxies(settings)?;
         pki.warn_about_malformed_pem();
         Ok((pki, authority, home.unsaved))
     }
 
     /// Reads only the files given by flags. Generates neither a CA nor client certificates.
-    pub(crate) fn from_configured_files(config: &Config) -> Result<Self, Error> {
+    pub(crate) fn from_configured_files(settings: &Settings) -> Result<Self, Error> {
         let missing =
             |flag: &str| Error::Content { path: flag.into(), why: "is required".to_owned() };
-        let IssuedCertificate { certificate, key } =
-            user_provided_serving_certificate(config)?.ok_or_else(|| missing("--tls-cert-file"))?;
-        if config.service_account_signing_key_file.is_none() {
+        let IssuedCertificate { certificate, key } = user_provided_serving_certificate(settings)?
+            .ok_or_else(|| missing("--tls-cert-file"))?;
+        if settings.authentication.service_account_signing_key_file.is_none() {
             return Err(missing("--service-account-signing-key-file"));
         }
-        let (signing_key, token_keys) = token_keys(config, &mut PkiDirectory::default(), None)?;
+        let (signing_key, token_keys) = token_keys(settings, &mut PkiDirectory::default(), None)?;
         let pki = Self {
             server_authority: certificate.public_text()?,
             certificate,
             key,
-            client_authorities: client_authorities("", config)?,
-            front_proxy_authorities: front_proxy_authorities(config)?,
+            client_authorities: client_authorities("", settings)?,
+            front_proxy_authorities: front_proxy_authorities(settings)?,
             signing_key,
             token_keys,
             clients: Vec::new(),
             made_authority: String::new(),
         };
-        pki.check_front_proxies(config)?;
+        pki.check_front_proxies(settings)?;
         pki.warn_about_malformed_pem();
         Ok(pki)
     }
@@ -150,9 +154,12 @@ impl Pki {
 
     /// Fails if an ordinary client certificate would also pass as a front proxy's, because that
     /// client could then claim any user name in a header.
-    fn check_front_proxies(&self, config: &Config) -> Result<(), Error> {
-        let takes_any =
-            config.front_proxy.as_ref().is_some_and(|flags| flags.proxy.allowed_names.is_empty());
+    fn check_front_proxies(&self, settings: &Settings) -> Result<(), Error> {
+        let takes_any = settings
+            .authentication
+            .front_proxy
+            .as_ref()
+            .is_some_and(|flags| flags.proxy.allowed_names.is_empty());
         match self.client_cas().zip(self.front_proxy_authorities.as_ref()) {
             Some((clients, proxies)) if takes_any && clients.has_ca_trusted_by(proxies)? => {
                 let why = "--requestheader-client-ca-file and --client-ca-file contain overlapping \
@@ -178,10 +185,10 @@ impl Pki {
     /// # Errors
     ///
     /// See [`Error`].
-    pub fn reread(&self, config: &Config) -> Result<Self, Error> {
-        let all = |pki: Self, part| pki.reread_file_group(part, config);
+    pub(crate) fn reread(&self, settings: &Settings) -> Result<Self, Error> {
+        let all = |pki: Self, part| pki.reread_file_group(part, settings);
         let new = PkiFileGroup::ALL.into_iter().try_fold(self.clone(), all)?;
-        new.check_front_proxies(config)?;
+        new.check_front_proxies(settings)?;
         Ok(new)
     }
 
@@ -191,12 +198,13 @@ impl Pki {
     pub(crate) fn reload_skipping_unsupported_cas(
         mut self,
         part: PkiFileGroup,
-        config: &Config,
+        settings: &Settings,
     ) -> Result<Self, Error> {
         let clients = self.client_authorities.clone();
         let proxies = self.front_proxy_authorities.clone();
 
-        match (part, &config.client_ca_file, &config.front_proxy) {
+        match (part, &settings.authentication.client_ca_file, &settings.authentication.front_proxy)
+        {
             (PkiFileGroup::ClientCas, Some(path), _) => {
                 self.client_authorities = supported_cas(path)?;
                 self.client_authorities.text.push_str(&self.made_authority);
@@ -205,10 +213,10 @@ impl Pki {
                 let file = supported_cas(&proxy.client_ca_file)?;
                 self.front_proxy_authorities = Some(file).filter(|file| !file.text.is_empty());
             }
-            _ => return self.reread_file_group(part, config),
+            _ => return self.reread_file_group(part, settings),
         }
 
-        if self.check_front_proxies(config).is_err() {
+        if self.check_front_proxies(settings).is_err() {
             // The client CAs and front proxy CAs now overlap, so keep only CAs that were trusted
             // before. Otherwise a client could act as a front proxy, or a proxy's users could be
             // authenticated as the proxy itself.
@@ -223,8 +231,8 @@ impl Pki {
     }
 
     /// Returns the CAs in `--requestheader-client-ca-file` that a reload refused to trust.
-    pub(crate) fn refused_front_proxy_cas(&self, config: &Config) -> Result<CaBundle, Error> {
-        let named = match front_proxy_authorities(config) {
+    pub(crate) fn refused_front_proxy_cas(&self, settings: &Settings) -> Result<CaBundle, Error> {
+        let named = match front_proxy_authorities(settings) {
             Ok(None) => Vec::new(),
             Ok(Some(file)) => certificates(&file.supported_cas()?.text),
             // The file is too large to read, so assume that it lists all client CAs.
@@ -237,7 +245,7 @@ impl Pki {
     }
 
     /// Reloads one group of files, without checking it against the others.
-    fn reread_file_group(mut self, part: PkiFileGroup, config: &Config) -> Result<Self, Error> {
+    fn reread_file_group(mut self, part: PkiFileGroup, settings: &Settings) -> Result<Self, Error> {
         let reread = |file: PemFile| {
             if file.path.as_os_str().is_empty() { Ok(file) } else { store::read(&file.path) }
         };
@@ -246,10 +254,10 @@ impl Pki {
                 (self.certificate, self.key) = (reread(self.certificate)?, reread(self.key)?);
             }
             PkiFileGroup::ClientCas => {
-                self.client_authorities = client_authorities(&self.made_authority, config)?;
+                self.client_authorities = client_authorities(&self.made_authority, settings)?;
             }
             PkiFileGroup::FrontProxyCas => {
-                self.front_proxy_authorities = front_proxy_authorities(config)?;
+                self.front_proxy_authorities = front_proxy_authorities(settings)?;
             }
         }
         Ok(self)
@@ -267,7 +275,11 @@ impl Pki {
     /// The kubeconfig for a server at `https://host:port`, with a context for each generated client
     /// certificate and each of `tokens`.
     #[must_use]
-    pub fn kubeconfig(&self, server: String, tokens: Vec<(&'static str, String)>) -> Kubeconfig {
+    pub(crate) fn kubeconfig(
+        &self,
+        server: String,
+        tokens: Vec<(&'static str, String)>,
+    ) -> Kubeconfig {
         let certificates = self.clients.iter().cloned();
         let certificates =
             certificates.map(|(context, pair)| (context, Identity::Certificate(pair)));
@@ -281,23 +293,25 @@ impl Pki {
 }
 
 /// Loads the user-provided serving certificate, if any, from `--tls-cert-file` or `--cert-dir`.
-fn user_provided_serving_certificate(config: &Config) -> Result<Option<IssuedCertificate>, Error> {
-    if let Some((certificate, key)) = &config.tls {
+fn user_provided_serving_certificate(
+    settings: &Settings,
+) -> Result<Option<IssuedCertificate>, Error> {
+    if let Some((certificate, key)) = &settings.serving.tls {
         return Ok(Some(IssuedCertificate {
             certificate: store::read(certificate)?,
             key: store::read(key)?,
         }));
     }
-    let files = PairFiles::new(&config.cert_dir, SERVING);
-    let found = if config.keeps_pki { files.load()? } else { None };
+    let files = PairFiles::new(&settings.serving.cert_dir, SERVING);
+    let found = if settings.serving.keeps_pki { files.load()? } else { None };
     let found = found.filter(|pair| !inspect::is_generated(&pair.certificate));
     Ok(found.map(|pair| IssuedCertificate::new(pair, files)))
 }
 
 /// The client CAs. They include `made`, the generated CA if there is one, so that the kubeconfig
 /// keeps working.
-fn client_authorities(made: &str, config: &Config) -> Result<PemFile, Error> {
-    let Some(path) = &config.client_ca_file else {
+fn client_authorities(made: &str, settings: &Settings) -> Result<PemFile, Error> {
+    let Some(path) = &settings.authentication.client_ca_file else {
         return Ok(PemFile { path: PathBuf::new(), text: made.to_owned() });
     };
     let mut file = store::read(path)?;
@@ -322,8 +336,13 @@ fn is_too_large(error: &Error) -> bool {
     matches!(error, Error::File { source, .. } if source.kind() == ErrorKind::FileTooLarge)
 }
 
-fn front_proxy_authorities(config: &Config) -> Result<Option<PemFile>, Error> {
-    config.front_proxy.as_ref().map(|proxy| store::read(&proxy.client_ca_file)).transpose()
+fn front_proxy_authorities(settings: &Settings) -> Result<Option<PemFile>, Error> {
+    settings
+        .authentication
+        .front_proxy
+        .as_ref()
+        .map(|proxy| store::read(&proxy.client_ca_file))
+        .transpose()
 }
 
 fn issue_client_certificates(
@@ -342,13 +361,14 @@ fn issue_client_certificates(
 
 /// The token signing key, and the files of `--service-account-key-file`.
 fn token_keys(
-    config: &Config,
+    settings: &Settings,
     home: &mut PkiDirectory,
     shared: Option<ClusterKeys>,
 ) -> Result<(PemFile, Vec<PemFile>), Error> {
-    let named = config.service_account_key_files.iter().map(|path| store::read(path));
+    let named =
+        settings.authentication.service_account_key_files.iter().map(|path| store::read(path));
     let keys = named.collect::<Result<Vec<_>, _>>()?;
-    let signing_key = match (&config.service_account_signing_key_file, shared) {
+    let signing_key = match (&settings.authentication.service_account_signing_key_file, shared) {
         (Some(path), _) => store::read(path)?,
         (None, Some(shared)) => PemFile { path: PathBuf::new(), text: shared.token_key },
         (None, None) => home.signing_key()?,

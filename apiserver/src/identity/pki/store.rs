@@ -40,12 +40,6 @@ impl PairFiles {
         };
         Ok(Some(Pair { certificate, key }))
     }
-
-    pub(super) fn save(&self, pair: Pair) -> Result<Pair, Error> {
-        let mut unsaved = UnsavedFiles::default();
-        let pair = unsaved.add_pair(self, pair);
-        unsaved.save().map(|()| pair)
-    }
 }
 
 /// Generated files that have not been written yet. Writing is deferred so that no files are left
@@ -117,7 +111,7 @@ pub(super) fn read_if_non_empty(path: &Path) -> Result<Option<String>, Error> {
 }
 
 fn read_pem_text(path: &Path) -> io::Result<String> {
-    api::text::read_bytes(path).map(|bytes| auth::pem::text_of_file(&bytes))
+    Ok(auth::pem::text_of_file(&api::text::read_bytes(path)?)?)
 }
 
 fn file_error(path: &Path, source: io::Error) -> Error {
@@ -149,7 +143,9 @@ mod tests {
     fn private_keys_are_for_their_owner_only() {
         let directory = tempfile::tempdir().unwrap();
         let files = PairFiles::new(&directory.path().join("deep/er"), "x");
-        files.save(Pair { certificate: "c".to_owned(), key: "k".to_owned() }).unwrap();
+        let mut unsaved = UnsavedFiles::default();
+        unsaved.add_pair(&files, Pair { certificate: "c".to_owned(), key: "k".to_owned() });
+        unsaved.save().unwrap();
         assert_eq!((mode(&files.key), mode(&files.certificate)), (0o600, 0o644));
         assert_eq!(files.load().unwrap().unwrap().key, "k\n");
     }

@@ -1,7 +1,7 @@
 //! Shares CPU time fairly between requests. API Priority and Fairness decides which requests may
 //! run, and this module decides when they get time on a thread. A CPU-heavy poll of a request's
 //! future needs a `CpuPermit`, unless the request is committing a write or is a forwarded webhook
-//! call. [`registry::internal::work`] has the details; it calls a poll a *step*, and a permit a
+//! call. [`registry::work`] has the details; it calls a poll a *step*, and a permit a
 //! *turn*.
 //!
 //! A list, a `deletecollection` and a watch's initial events can release their permit between
@@ -28,8 +28,8 @@ use std::pin::Pin;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use https::internal::LogLimit;
-use registry::internal::work::{self, RunsOn, StepState};
+use https::log_limit::LogLimit;
+use registry::work::{self, RunsOn, StepState};
 use system::os::thread_cpu_time;
 use tuning::Tunable;
 

@@ -11,13 +11,14 @@ use codec::raw::RawTexts;
 use futures_util::FutureExt as _;
 use http::Request;
 use http_body_util::BodyExt as _;
-use registry::internal::work::{self, CpuCost};
 use registry::resources::Resource;
+use registry::work::{self, CpuCost};
 use serde_json::{Value, json};
+use system::shutdown::Shutdown;
 use tokio::time::{sleep, timeout};
 
 use super::{CpuPermitPool, STALL_MIN, UserLane, WorkProgress};
-use crate::connections::{IncomingBody, Shutdown};
+use crate::connections::IncomingBody;
 use crate::serving::testing::{request, send, start, succeed};
 use crate::start::Ready;
 

@@ -3,12 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use api::quote::go_quote;
 use api::status::Status;
 use auth::authenticate::{Authentication, AuthenticationError, Credentials, Outcome, bearer_token};
 use auth::user::UNAUTHENTICATED_GROUP;
 use features::Gate;
 use http::Version;
-use validation::text::go_quote;
 
 use super::PhaseTimer;
 use crate::identity::access::token_annotations;
@@ -28,7 +28,7 @@ pub(super) async fn authenticate(
     mut request: RequestWithDeadline,
     phases: &mut PhaseTimer,
 ) -> Result<AuthenticatedRequest, RequestFailure> {
-    let now = server.clock.timestamp().unix_seconds();
+    let now = server.registry.clock.timestamp().unix_seconds();
     let mut found = check_credentials(server, &request, now);
     if is_from_untrusted_front_proxy(server, &request.received, now) {
         let why = "the front proxy's CA is not trusted without --requestheader-allowed-names";
@@ -168,7 +168,7 @@ fn check_credentials(server: &Server, request: &RequestWithDeadline, now: i64) -
     }
     let mut certificate = connection.certificate.as_ref().map(|shown| shown.at(now));
     if let Some(certificate) = &mut certificate
-        && !server.catalog.features().on(Gate::AllowParsingUserUIDFromCertAuth)
+        && !server.registry.catalog.features().on(Gate::AllowParsingUserUIDFromCertAuth)
     {
         certificate.holder = certificate.holder.without_uid();
     }

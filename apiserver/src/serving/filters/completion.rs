@@ -1,16 +1,20 @@
 //! The last stage of a request: encodes the response, releases the flow control seats, and records
 //! the metrics and the audit event.
 
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use axum::body::Body;
 use bytes::Bytes;
+use http::header::CONTENT_LENGTH;
 use http::{Response, StatusCode};
 use http_body_util::BodyExt as _;
+use https::header_text;
 use hyper::body::Body as _;
 use tokio::time::Instant;
 
+use super::before_end::run_before_end;
 use super::cut_off::count_if_terminated;
 use crate::connections::in_chunks;
 use crate::serving::request::RequestContext;
@@ -28,7 +32,7 @@ const BUFFERED_BYTES: u64 = 256 * 1024;
 /// `outcome` is an `Err` if the handler panicked, and `trail` is `None` without an audit log.
 pub(super) async fn complete(
     server: &Server,
-    record: &RequestContext,
+    record: &Arc<RequestContext>,
     outcome: std::thread::Result<Response<Body>>,
     trail: Option<Trail>,
 ) -> Response<Body> {
@@ -50,10 +54,14 @@ pub(super) async fn complete(
     };
     record.audit.took(Part::SerializeResponseObject, begin.elapsed());
 
-    release_seats(record.take_seats(), record.received + server.request_timeout, &mut response);
+    release_seats(
+        record.take_seats(),
+        record.received + server.settings.generic.request_timeout,
+        &mut response,
+    );
     record_metrics(server, record, record.received, is_terminated, &mut response);
     if let Some((trail, ending)) = trail.zip(ending) {
-        Box::pin(audit_response(trail, ending, record, &mut response)).await;
+        Box::pin(audit_response(server, trail, ending, record, &mut response)).await;
     }
     response
 }
@@ -79,23 +87,51 @@ fn is_encoded_while_sent(response: &Response<Body>) -> bool {
     response.extensions().get::<UnfinishedBody>().is_some()
 }
 
-/// Records the response in the audit log. For a streaming response, this also arranges for the end
-/// of the stream to be logged.
+/// Records the response in the audit log, or arranges for that to happen when its body ends.
 async fn audit_response(
+    server: &Server,
     trail: Trail,
     ending: Ending,
-    record: &RequestContext,
+    record: &Arc<RequestContext>,
     response: &mut Response<Body>,
 ) {
     let code = response.status();
-    let Next::Streams(trail) = trail.answered(ending, code.as_u16()).await else { return };
-    if code == StatusCode::SWITCHING_PROTOCOLS {
+    match trail.answered(ending, code.as_u16()).await {
+        Next::Ended => {}
+        // The request holds its seats while a large body is sent, so its event covers that time.
+        // A forwarded webhook call holds none, and must not wait for a CPU time slice.
+        Next::Sends(trail) if sends_large_body(response) && !record.is_forwarded_webhook_call() => {
+            let cpu = Arc::clone(&server.cpu);
+            let record = Arc::clone(record);
+            let logging = async move { cpu.run_response(&*record, pin!(trail.complete())).await };
+            let length = body_length(response);
+            let body = std::mem::take(response.body_mut());
+            *response.body_mut() = run_before_end(body, length, logging);
+        }
+        Next::Sends(trail) => trail.complete().await,
         // The task that takes over the upgraded connection logs its end.
-        *record.trail.lock() = Some(trail);
-        return;
+        Next::Streams(trail) if code == StatusCode::SWITCHING_PROTOCOLS => {
+            *record.trail.lock() = Some(trail);
+        }
+        Next::Streams(trail) => {
+            let body = std::mem::take(response.body_mut());
+            *response.body_mut() = response::with_guard(body, trail);
+        }
     }
-    let body = std::mem::take(response.body_mut());
-    *response.body_mut() = response::with_guard(body, trail);
+}
+
+/// Like [`may_exceed_send_buffer`], but false if an aggregated server announces a small body or
+/// none. hyper never polls a body that it does not send.
+fn sends_large_body(response: &Response<Body>) -> bool {
+    may_exceed_send_buffer(response)
+        && !matches!(response.status(), StatusCode::NO_CONTENT | StatusCode::NOT_MODIFIED)
+        && body_length(response).is_none_or(|length| length > BUFFERED_BYTES)
+}
+
+/// The length of the body, if it is known before it is sent.
+fn body_length(response: &Response<Body>) -> Option<u64> {
+    let length = response.body().size_hint().exact();
+    length.or_else(|| header_text(response.headers(), &CONTENT_LENGTH).parse().ok())
 }
 
 /// Records the request as timed out if the client disconnects before the response is ready, as

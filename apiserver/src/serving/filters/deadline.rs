@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use api::quote::go_quote;
 use api::status::Status;
 use api::time::parse_go_duration;
 use auth::request_info::{RequestInfo, RequestInfoError};
@@ -10,7 +11,6 @@ use features::Gate;
 use http::header::USER_AGENT;
 use https::header_text;
 use tokio::time::Instant;
-use validation::text::go_quote;
 
 use crate::serving::draining::InFlightToken;
 use crate::serving::request::query::{PARAMETERS_MAX, has_too_many_parameters};
@@ -29,7 +29,7 @@ pub(super) fn set_deadline(
     clear_namespace_of_cluster_scoped_object(server, &received.connection, &mut info);
     // Without this gate, authorizers must not see the selectors. Lists and watches are still
     // filtered, because handlers parse the selectors from the query.
-    if !server.catalog.features().on(Gate::AuthorizeWithSelectors) {
+    if !server.registry.catalog.features().on(Gate::AuthorizeWithSelectors) {
         info.field_selector.clear();
         info.label_selector.clear();
     }
@@ -76,7 +76,7 @@ fn deadline_of(
     if info.is_long_running() {
         return Ok(None);
     }
-    match timeout(received.query.first("timeout"), server.request_timeout) {
+    match timeout(received.query.first("timeout"), server.settings.generic.request_timeout) {
         Ok(timeout) => Ok(Some(received.at + timeout)),
         Err(status) => {
             if let Some(audit) = &server.audit {

@@ -4,8 +4,8 @@ use std::pin::pin;
 use std::sync::Arc;
 
 use axum::response::{IntoResponse as _, Response};
-use registry::internal::in_context;
-use registry::internal::work::{self, CpuCost};
+use registry::context::in_context;
+use registry::work::{self, CpuCost};
 use tokio::time::Instant;
 
 use super::{commit, pauses};
@@ -26,7 +26,7 @@ pub(super) async fn dispatch(
     target: Target,
     endpoint: &Arc<Endpoint>,
 ) -> Response {
-    let cost = handlers::expected_cost(&server.catalog.peek(), &request, &target);
+    let cost = handlers::expected_cost(&server.registry.catalog.peek(), &request, &target);
     work::announce(cost).await;
     server.cpu.defer_if_busy(&*request.record).await;
     if changed_crd::may_be_custom_resource(&request.info, &target) {
@@ -49,7 +49,7 @@ async fn serve_under_latest_crd(
         }
         // A CRD or an APIService may have changed since the target was found.
         let target = Target::find(server, &request.connection, &request.info);
-        let cost = handlers::expected_cost(&server.catalog.peek(), &request, &target);
+        let cost = handlers::expected_cost(&server.registry.catalog.peek(), &request, &target);
         if cost.is_long() && !announced.is_long() {
             work::announce(cost).await;
         }
@@ -124,7 +124,7 @@ async fn serve_resource(
 ) -> Response {
     // A review, such as a TokenReview, is a POST that stores nothing.
     let is_write = !request.parts.method.is_safe() && !matches!(target, Target::Review(_));
-    let pause = server.settings.write_response_pause;
+    let pause = server.settings.storage.write_response_pause;
     pauses::sleep(pauses::before_handler(&request.info.verb, pause)).await;
 
     let context = request.record.audit.context();

@@ -1,8 +1,6 @@
 //! Injects the failures that Fault objects describe into requests, under `--enable-rehearsal`.
 //! Faults in a watch's event stream are injected by the watch handler.
 
-use std::sync::Arc;
-
 use axum::body::Body;
 use axum::response::{IntoResponse as _, Response};
 use http::StatusCode;
@@ -38,30 +36,29 @@ pub(super) async fn around_handler<Served: Future<Output = Response>>(
     request: AuthorizedRequest,
     serve: impl FnOnce(AuthorizedRequest) -> Served,
 ) -> Response {
-    let info = Arc::clone(&request.info);
-    let Some(verdict) =
-        faults.meet(Stage::Authorized, &caller(&request.parts, &info, &request.user)).await
-    else {
-        let served = serve(request).await;
-        // A request that writes a Fault object gets its response only after the change has taken
-        // effect.
-        if info.api_group == rehearsal::GROUP {
-            faults.settle().await;
+    let caller = caller(&request.parts, &request.info, &request.user);
+    if let Some(verdict) = faults.meet(Stage::Authorized, &caller).await {
+        request.record.annotate(FAULT_ANNOTATION, verdict.fault);
+        // If the Fault only adds a delay, the handler's normal response is used.
+        if let Some(injected) = response_for_effect(verdict.effect).transpose() {
+            if verdict.after_commit {
+                // The write takes effect, but the client gets the Fault's response instead.
+                drop(serve(request).await);
+            }
+            return injected.into_response();
         }
-        return served;
-    };
-
-    request.record.annotate(FAULT_ANNOTATION, verdict.fault);
-    // If the Fault only adds a delay, the handler's normal response is used.
-    let Some(injected) = response_for_effect(verdict.effect).transpose() else {
-        return serve(request).await;
-    };
-
-    if verdict.after_commit {
-        // The write takes effect, but the client gets the Fault's response instead.
-        drop(serve(request).await);
     }
-    injected.into_response()
+
+    let served = serve(request).await;
+    if caller.info.verb == "list" && served.status().is_success() {
+        faults.note_list(&caller);
+    }
+    // A request that writes a Fault object gets its response only after the change has taken
+    // effect.
+    if caller.info.api_group == rehearsal::GROUP {
+        faults.settle().await;
+    }
+    served
 }
 
 /// Returns the response that a Fault injects, or `None` if the request should be served normally.

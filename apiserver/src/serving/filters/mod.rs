@@ -4,6 +4,7 @@
 
 mod access_log;
 mod authentication;
+mod before_end;
 mod commit;
 mod completion;
 mod cut_off;
@@ -30,7 +31,7 @@ use futures_util::FutureExt as _;
 use http::header::{CONTENT_TYPE, STRICT_TRANSPORT_SECURITY};
 use http::{Method, Request, Response, Version};
 use https::header_text;
-use registry::internal::work::{self, CpuCost};
+use registry::work::{self, CpuCost};
 use tokio::time::Instant;
 use tower::{ServiceExt as _, service_fn};
 use tower_http::set_header::SetResponseHeader;
@@ -59,16 +60,12 @@ use crate::serving::target::Target;
 use crate::telemetry::audit::{AwaitedStep, Part, REASON, REASON_OF_FAILURE, Trail};
 use crate::telemetry::metrics::{Endpoint, Filter, LabelInputs};
 
-// An alias for the name that earlier versions of this crate exported.
-#[doc(hidden)]
-pub use self::FilterChain as Service;
-
 /// The audit annotation for the authorizer's decision.
 const DECISION: &str = "authorization.k8s.io/decision";
 
 /// Adapts the server to `RequestHandler`, so that connections can pass their requests to it.
 #[derive(Clone)]
-pub struct FilterChain(pub Arc<Server>);
+pub(crate) struct FilterChain(pub Arc<Server>);
 
 impl RequestHandler for FilterChain {
     fn serve(
@@ -153,7 +150,7 @@ async fn serve(server: &Arc<Server>, received: ReceivedRequest) -> Response<Body
 /// Implements `--goaway-chance`: randomly closes HTTP/2 connections, so that clients reconnect and
 /// spread over all servers.
 fn maybe_goaway(server: &Server, received: &ReceivedRequest) {
-    let chance = server.goaway_chance;
+    let chance = server.settings.generic.goaway_chance;
     if chance > 0.0 && received.parts.version == Version::HTTP_2 && fastrand::f64() < chance {
         received.connection.close();
     }
@@ -388,7 +385,6 @@ fn seat_request(authenticated: &AuthenticatedRequest, now: Instant) -> SeatReque
         query: request.received.parts.uri.query().unwrap_or_default(),
         user,
         record: &request.received.record,
-        last: &request.received.connection.last_request,
         received: request.received.at.into_std(),
         now: now.into_std(),
         deadline: request.deadline.map(Instant::into_std),

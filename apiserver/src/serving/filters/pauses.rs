@@ -31,10 +31,10 @@ pub(super) async fn sleep(pause: Duration) {
 #[cfg(test)]
 mod tests {
     use serde_json::{Value, json};
+    use system::shutdown::Shutdown;
     use tokio::time::Instant;
 
     use super::*;
-    use crate::connections::Shutdown;
     use crate::serving::testing::{request, send, start, succeed};
 
     const SHORT: Duration = Duration::from_micros(300);

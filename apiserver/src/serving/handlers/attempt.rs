@@ -1,7 +1,7 @@
 //! Records clients' writes for `--record-writes`.
 
-use records::writes::{Fact, Names, Outcome, Write, clipped};
 use registry::objects::{Object, ObjectEntry};
+use registry::records::writes::{Fact, Names, Outcome, Write, clipped};
 use registry::write::Written;
 
 use super::ResourceRequest;

@@ -8,8 +8,9 @@ use std::time::Duration;
 
 use api::status::Status;
 use auth::request_info::RequestInfo;
-use registry::internal::crd_changes::{CrdRequirement, wait_for_crd, was_overtaken};
-use registry::internal::{check_servable, work};
+use registry::crd_changes::{CrdRequirement, wait_for_crd, was_overtaken};
+use registry::resources::custom::check_servable;
+use registry::work;
 use tokio::time::Instant;
 
 use super::ResourceRequest;
@@ -51,7 +52,7 @@ pub(crate) async fn wait(
     } else {
         CrdRequirement::All
     };
-    wait_for_crd(&server.catalog, &info.api_group, &info.resource, needs, give_up).await
+    wait_for_crd(&server.registry.catalog, &info.api_group, &info.resource, needs, give_up).await
 }
 
 /// Waits for a CRD change that came while the request was queued or running. During a long wait,
@@ -83,7 +84,6 @@ async fn wait_and_queue_again(
         query: request.parts.uri.query().unwrap_or_default(),
         user,
         record,
-        last: &request.connection.last_request,
         received: now,
         now,
         deadline: request.deadline.map(Instant::into_std),
@@ -110,7 +110,7 @@ impl ResourceRequest {
     pub(super) async fn switch_to_latest_crd(&mut self) -> Result<(), RequestFailure> {
         wait_with_seats(&self.server, &self.request).await?;
         let info = &self.request.info;
-        let served = self.server.catalog.now();
+        let served = self.server.registry.catalog.now();
         let resource = served.resources.find(&info.api_group, &info.api_version, &info.resource);
         let resource = resource.ok_or_else(Status::unknown_resource)?;
         check_servable(resource)?;

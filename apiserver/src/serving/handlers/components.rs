@@ -7,7 +7,8 @@ use api::json::Fields as _;
 use api::status::{GroupResource, Status};
 use api::time::Timestamp;
 use features::Release;
-use kinds::table;
+use kinds::table_choice::TableChoice;
+use kinds::traits::Traits;
 use openapi::recorded;
 use openapi::resource::GroupVersion;
 use serde_json::{Value, json};
@@ -41,14 +42,15 @@ static RESOURCE: LazyLock<Option<Arc<Resource>>> = LazyLock::new(|| {
     let mut recorded = recorded::group_versions().iter();
     let core = recorded.find(|recorded| *recorded.group_version() == core)?;
     let described = core
-        .resources_in(Release::default())
+        .resources(Release::default())
         .into_iter()
         .find(|resource| resource.plural == PLURAL)?;
-    let table = table::in_release("", PLURAL, Release::LATEST);
+    let table = TableChoice::in_release("", PLURAL, Release::LATEST);
     Some(Arc::new(Resource::built_in(
         core.group_version(),
         described,
         table,
+        Traits::GENERIC,
         Box::new(ReadOnlyStrategy),
     )))
 });
@@ -61,7 +63,7 @@ impl Strategy for ReadOnlyStrategy {
         ErrorList::default()
     }
 
-    fn validate_update(&self, _: &Value, _: &Value, _: Context<'_>) -> ErrorList {
+    fn validate_update(&self, _: &str, _: &Value, _: &Value, _: Context<'_>) -> ErrorList {
         ErrorList::default()
     }
 }
@@ -78,7 +80,8 @@ pub(super) async fn serve(
     check_accept(request, if name.is_empty() { &LIST_TYPES } else { &OBJECT_TYPES })?;
     warn_if_deprecated(&request.record, resource);
     let accepted = request.negotiate(&accept::OBJECT)?;
-    let presenter = ObjectPresenter::of(request, resource, accepted, server.clock.timestamp())?;
+    let presenter =
+        ObjectPresenter::of(request, resource, accepted, server.registry.clock.timestamp())?;
 
     let mut components = conditions(server).into_iter().map(|(name, condition)| {
         let status = json!({ "metadata": { "name": name }, "conditions": [condition] });
@@ -124,9 +127,10 @@ fn storage_condition(failure: Option<&str>) -> Value {
 /// running without leader election.
 fn program_condition(server: &Server, name: &str) -> Value {
     let name = format!("kube-{name}");
-    let lease = server.catalog.now().object("coordination.k8s.io", "leases", "kube-system", &name);
-    if server.settings.config.controllers.simulates()
-        || lease.is_some_and(|lease| is_held(&lease, server.clock.timestamp()))
+    let lease =
+        server.registry.catalog.now().object("coordination.k8s.io", "leases", "kube-system", &name);
+    if server.settings.simulation.is_some()
+        || lease.is_some_and(|lease| is_held(&lease, server.registry.clock.timestamp()))
     {
         return healthy();
     }

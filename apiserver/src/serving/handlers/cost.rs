@@ -4,8 +4,8 @@
 
 use registry::Subresource;
 use registry::catalog::Served;
-use registry::internal::work::CpuCost;
 use registry::objects::ObjectStore;
+use registry::work::CpuCost;
 
 use crate::serving::request::AuthorizedRequest;
 use crate::serving::review_kind::ReviewKind;

@@ -13,12 +13,8 @@ use crate::serving::request::read_body;
 use crate::serving::response::{HandlerReply, RequestFailure};
 use codec::raw::RawTexts;
 use codec::{accept, body};
-use registry::internal::LabelSource;
 use registry::objects::metadata;
-use registry::write::Conversions;
-use registry::write::RawJson;
-use registry::write::WriteContext;
-use registry::write::WriteOptions;
+use registry::write::{Conversions, LabelSource, RawJson, WriteContext, WriteOptions};
 
 /// The decoded body of a POST or PUT.
 pub(super) struct SentObject {
@@ -48,7 +44,7 @@ pub(crate) async fn create(mut call: ResourceRequest) -> Result<HandlerReply, Re
     let write_recorder = call.write_recorder(metadata::text(&object, "name"), options.dry_run);
     // The name is empty here, because the URL of a POST does not contain one.
     let context = call.context(&options, "").with_raw_json(RawJson::sent(raw));
-    let written = context.create_with(object, labels).await?;
+    let written = context.create(object, labels).await?;
     if let Some(write_recorder) = write_recorder {
         write_recorder.record_write(201, &written);
     }

@@ -9,10 +9,10 @@ use api::status::{Details, Status};
 use codec::{accept, body};
 use openapi::resource::Verb;
 use registry::conversion;
-use registry::internal::work::{self, CpuCost};
 use registry::objects::ObjectEntry;
 use registry::options::DeleteOptions;
 use registry::resources::Resource;
+use registry::work::{self, CpuCost};
 use registry::write::{Deleted, Deleter, Deletion};
 use serde_json::{Value, json};
 use tokio::time::{Instant, timeout};
@@ -44,8 +44,7 @@ pub(crate) async fn delete(mut call: ResourceRequest) -> Result<HandlerReply, Re
     call.warn_of_orphans(&options);
     let key = call.resource.key(&call.namespace, &call.name);
     let write_recorder = call.write_recorder(&call.name, options.dry_run);
-    let deleted =
-        call.deletion().delete_for(&key, &call.name, &options, call.deleter(false)).await?;
+    let deleted = call.deletion().delete(&key, &call.name, &options, call.deleter(false)).await?;
     if let Some(write_recorder) = write_recorder {
         write_recorder.record_deletion();
     }
@@ -159,8 +158,7 @@ async fn delete_listed(
 
         let began = Instant::now();
         let write_recorder = call.write_recorder(&listed.name, options.dry_run);
-        let deleted =
-            call.deletion().delete_for(key, &listed.name, options, call.deleter(true)).await;
+        let deleted = call.deletion().delete(key, &listed.name, options, call.deleter(true)).await;
         match deleted {
             Ok(deleted) => {
                 uncollected::warn(call, &deleted, options);
@@ -239,7 +237,7 @@ impl ResourceRequest {
     /// policy.
     fn warn_of_orphans(&self, options: &DeleteOptions) {
         if options.propagation.is_none()
-            && let Some(warning) = self.resource.strategy.traits().deletion_warning
+            && let Some(warning) = self.resource.traits.deletion_warning
         {
             self.request.record.warn(warning.to_owned());
         }

@@ -67,7 +67,7 @@ pub(super) fn push_message(
     if framing == EventFraming::Stream {
         out.extend([0; 4]);
     }
-    codec::internal::push_watch_event(out, event_type, kind, message);
+    protobuf::push_watch_event(out, event_type, kind, message);
     if framing == EventFraming::Stream {
         // The cast cannot overflow, because a stored object is far smaller than 4 GiB.
         let length = (out.len() - start - 4) as u32;

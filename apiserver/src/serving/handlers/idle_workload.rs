@@ -3,8 +3,6 @@
 
 use std::sync::Once;
 
-use controllers::internal::has_any_controller;
-
 use super::ResourceRequest;
 
 static LOGGED: Once = Once::new();
@@ -24,12 +22,12 @@ pub(super) fn warn(call: &ResourceRequest) {
     }
 
     let settings = &call.server.settings;
-    let enabled = &settings.config.controllers;
-    let gets_pods = enabled.simulates()
+    let enabled = &settings.controllers;
+    let gets_pods = settings.simulation.is_some()
         || settings.cluster_mode.is_some()
         || call.server.has_controller_manager();
     // Do not warn if all controllers are disabled, as under envtest: nobody expects pods then.
-    if !gets_pods && has_any_controller(enabled) {
+    if !gets_pods && enabled.has_any() {
         LOGGED.call_once(|| {
             tracing::warn!(
                 "a {} gets no pods on this server: start it with --simulate-nodes=1",

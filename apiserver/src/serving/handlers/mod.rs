@@ -23,6 +23,7 @@ mod web_socket;
 
 use std::sync::Arc;
 
+use api::quote::go_quote;
 use api::status::{Reason, Status};
 use axum::Extension;
 use axum::extract::{FromRequest, Request};
@@ -32,7 +33,6 @@ use kinds::deprecation::Deprecation;
 use openapi::resource::Verb;
 use registry::Subresource;
 use validation::format::path_segment;
-use validation::text::go_quote;
 
 use crate::serving::request::{AuthorizedRequest, RequestContext};
 use crate::serving::response::{HandlerReply, RequestFailure};
@@ -74,7 +74,6 @@ const LIST_TYPES: [&str; 5] = [
     "application/vnd.kubernetes.protobuf;stream=watch",
 ];
 
-#[doc(hidden)]
 impl FromRequest<()> for AuthorizedRequest {
     type Rejection = RequestFailure;
 
@@ -96,9 +95,9 @@ impl FromRequest<()> for ResourceRequest {
         };
         let StoredObjects { resource, namespace, name, is_across_namespaces, .. } = stored;
 
-        let store = server.catalog.peek().stores.of(&resource).map(Arc::clone);
+        let store = server.registry.catalog.peek().stores.of(&resource).map(Arc::clone);
         let store = store.ok_or_else(Status::unknown_resource)?;
-        registry::internal::check_servable(&resource)?;
+        registry::resources::custom::check_servable(&resource)?;
         warn_if_deprecated(&request.record, &resource);
         if stored.is_unknown_subresource {
             return Err(Status::not_found(resource.group_resource(), &name).into());
@@ -122,7 +121,7 @@ impl FromRequest<()> for ResourceRequest {
 /// namespaces, kube-apiserver routes only GET, so other methods get the error for an unknown path.
 pub(super) async fn unsupported(call: ResourceRequest) -> Result<HandlerReply, RequestFailure> {
     if call.is_across_namespaces && !call.resource.is_typed() {
-        return Ok(HandlerReply::unknown_path(call.server.catalog.features()));
+        return Ok(HandlerReply::unknown_path(call.server.registry.catalog.features()));
     }
     Err(call.not_supported().into())
 }
@@ -162,7 +161,7 @@ impl ResourceRequest {
         accepted: codec::accept::Accepted,
     ) -> HandlerReply {
         let mut status = serde_json::json!(status);
-        if self.server.catalog.features().has(features::Change::StatusResourceVersion)
+        if self.server.registry.catalog.features().has(features::Change::StatusResourceVersion)
             && !resource_version.is_empty()
         {
             status["metadata"]["resourceVersion"] = resource_version.into();

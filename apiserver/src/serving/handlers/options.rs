@@ -1,16 +1,15 @@
 //! Parses and validates request options, from the query or the body.
 
-use api::internal::FieldSelector;
+use api::field_selector::FieldSelector;
 use api::meta;
+use api::query::Query;
 use api::status::Status;
 use codec::body::FieldValidation;
-use expressions::internal::ShardSelector;
+use expressions::cel::ShardSelector;
 use registry::options::{invalid, wrong_dry_run};
 use validation::field::{Error, ErrorList, Path};
 use validation::label_selector::LabelSelector;
 use validation::object_meta::validate_field_manager;
-
-use crate::serving::request::query::Query;
 
 /// The options of a create, update or patch.
 #[derive(Debug, Clone, PartialEq, Eq)]

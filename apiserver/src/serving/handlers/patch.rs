@@ -16,10 +16,9 @@ use crate::serving::response::{HandlerReply, RequestFailure};
 use codec::accept;
 use codec::body::FieldValidation;
 use codec::yaml::{self, RepeatedKeys};
-use registry::internal::LabelSource;
 use registry::objects::metadata;
 use registry::resources::Resource;
-use registry::write::RawJson;
+use registry::write::{LabelSource, RawJson};
 
 pub(super) use patcher::ObjectPatcher;
 
@@ -196,11 +195,10 @@ async fn apply(
             );
             return Err(Status::conflict(call.resource.group_resource(), &call.name, &why));
         }
-        context.create_applied_with(object, LabelSource::of(applied)).await
+        context.create_applied(object, LabelSource::of(applied)).await
     };
 
-    let may_create =
-        call.subresource.is_none() || call.resource.strategy.traits().is_created_by_status_apply;
+    let may_create = call.subresource.is_none() || call.resource.traits.is_created_by_status_apply;
     let create = may_create.then_some(create);
 
     let write_recorder = call.write_recorder(&call.name, options.dry_run);

@@ -7,8 +7,7 @@ use api::status::Status;
 use features::Change;
 use openapi::resource::Verb;
 use storage::Revision;
-use storage::cache::{Decoder, Filter, Freshness, List, ReadError};
-use storage::internal::{Outline, PastList, StoredList};
+use storage::cache::{Decoder, Filter, Freshness, List, Outline, PastList, ReadError, StoredList};
 use tuning::Tunable;
 
 use super::options::{ListOptions, ResourceVersionMatch};
@@ -16,15 +15,15 @@ use super::present::{ListMeta, ObjectPresenter};
 use super::selection::{depends_on_version, may_select, selects};
 use super::{LIST_TYPES, OBJECT_TYPES, ResourceRequest, watch};
 use crate::serving::response::{HandlerReply, RequestFailure};
+use api::quote::go_quote;
 use api::strconv::parse_uint;
 use codec::accept::{self, Accepted};
 use codec::continue_token::ContinueToken;
 use registry::conversion;
 use registry::errors;
-use registry::internal::work::{self, CpuCost};
 use registry::objects::{Object, ObjectEntry};
+use registry::work::{self, CpuCost};
 use validation::field::{Error, ErrorList};
-use validation::text::go_quote;
 
 /// The error message for an expired continue token.
 const EXPIRED: &str = "The provided continue parameter is too old to display a consistent list \
@@ -66,7 +65,7 @@ pub(crate) async fn read(call: ResourceRequest) -> Result<HandlerReply, RequestF
 
 fn malformed_version_error(call: &ResourceRequest, text: &str, why: &str) -> Status {
     let message = malformed_version_message(text, why);
-    if !call.server.catalog.features().has(Change::InvalidGetRevision) {
+    if !call.server.registry.catalog.features().has(Change::InvalidGetRevision) {
         return Status::other(message);
     }
     let errors = ErrorList::from_iter([Error::invalid(&"resourceVersion", text, why)]);
@@ -140,11 +139,16 @@ impl ResourceRequest {
         &self,
         entries: Vec<ObjectEntry>,
     ) -> Result<Vec<ObjectEntry>, Status> {
-        registry::internal::as_read(&self.server.registry, &self.resource, entries).await
+        conversion::as_read(&self.server.registry, &self.resource, entries).await
     }
 
     pub(super) fn presenter(&self, accepted: Accepted) -> Result<ObjectPresenter<'_>, Status> {
-        ObjectPresenter::of(&self.request, &self.resource, accepted, self.server.clock.timestamp())
+        ObjectPresenter::of(
+            &self.request,
+            &self.resource,
+            accepted,
+            self.server.registry.clock.timestamp(),
+        )
     }
 
     /// The response with the object that was read or updated.

@@ -6,14 +6,12 @@ use std::cell::OnceCell;
 use api::selector::Labels;
 use api::status::Status;
 use codec::accept::Transform;
-use expressions::internal::ShardSelector;
+use expressions::cel::ShardSelector;
 use features::{Change, Gate};
-use registry::internal::has_several_versions;
-use registry::internal::work::{self, CpuCost};
 use registry::objects::Object;
 use registry::resources::{Resource, field_text, needs_whole};
-use storage::cache::{Attribute, Filter};
-use storage::internal::Outline;
+use registry::work::{self, CpuCost};
+use storage::cache::{Attribute, Filter, Outline};
 use tuning::Tunable;
 
 use super::ResourceRequest;
@@ -31,7 +29,7 @@ impl ResourceRequest {
     ) -> Result<(), Status> {
         self.check_field_selector(options)?;
         let text = self.request.query.text("shardSelector");
-        let features = self.server.catalog.features();
+        let features = self.server.registry.catalog.features();
         // Without the gate, kube-apiserver ignores the parameter too.
         if text.is_empty() || !features.on(Gate::ShardedListAndWatch) {
             return Ok(());
@@ -55,7 +53,7 @@ impl ResourceRequest {
         let is_shown = match transform {
             Transform::Table(_) => false,
             Transform::None if self.resource.is_typed() => true,
-            _ => self.server.catalog.features().has(Change::RevisedShards),
+            _ => self.server.registry.catalog.features().has(Change::RevisedShards),
         };
         is_shown.then(|| shards.as_str().to_owned())
     }
@@ -134,7 +132,7 @@ pub(super) fn check_supported(options: &ListOptions, resource: &Resource) -> Res
 pub(super) fn depends_on_version(options: &ListOptions, resource: &Resource) -> bool {
     // If the CRD has a conversion webhook, cached objects are not defaulted. So their fields can
     // differ from the served fields even if the CRD has only one version.
-    let labels_may_differ = has_several_versions(resource) && !options.labels.is_empty();
+    let labels_may_differ = resource.has_several_versions() && !options.labels.is_empty();
     resource.reviewed.is_some() && (labels_may_differ || needs_whole(options.fields.fields()))
 }
 

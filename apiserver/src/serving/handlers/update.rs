@@ -12,7 +12,7 @@ use crate::serving::response::{HandlerReply, RequestFailure};
 use codec::accept;
 use registry::errors;
 use registry::objects::{ObjectEntry, metadata};
-use registry::write::{RawJson, UpdatedObject, WriteContext, Written};
+use registry::write::{LabelSource, RawJson, UpdatedObject, WriteContext, Written};
 
 /// The maximum number of attempts if other clients keep creating and deleting the object.
 const TRIES: u32 = 10;
@@ -71,11 +71,11 @@ async fn put(
         let mut new = object.clone();
         metadata::set(&mut new, "resourceVersion", Value::Null);
         if context.subresource.is_none() {
-            return context.create(new).await;
+            return context.create(new, LabelSource::Defaulted).await;
         }
-        context.create_applied(context.track_fields(None, new)).await
+        context.create_applied(context.track_fields(None, new), LabelSource::Defaulted).await
     };
-    let may_create = context.resource.strategy.traits().allows_create_on_update;
+    let may_create = context.resource.traits.allows_create_on_update;
     update_or_create(context, propose, may_create.then_some(create)).await
 }
 

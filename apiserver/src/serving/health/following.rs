@@ -270,9 +270,9 @@ impl StallDetector {
 mod tests {
     use http_body_util::BodyExt as _;
     use serde_json::{Value, json};
+    use system::shutdown::Shutdown;
 
     use super::*;
-    use crate::connections::Shutdown;
     use crate::serving::testing;
 
     #[tokio::test(start_paused = true)]

@@ -10,11 +10,7 @@ use self::indicators::HealthIndicators;
 use crate::serving::draining::ShutdownDrain;
 use crate::serving::request::AuthorizedRequest;
 use crate::serving::response::HandlerReply;
-use validation::text::go_quote;
-
-// An alias for the name that earlier versions of this crate exported.
-#[doc(hidden)]
-pub use self::HealthChecks as Health;
+use api::quote::go_quote;
 
 /// kube-apiserver's checks, in its order. Checks of components that this server lacks always pass.
 const CHECKS: &str = include_str!("health_checks.txt");
@@ -78,7 +74,7 @@ pub(crate) struct HealthSources<'a> {
 
 /// The state of the health checks.
 #[derive(Debug)]
-pub struct HealthChecks {
+pub(crate) struct HealthChecks {
     priority_and_fairness: bool,
     consumer_synced: AtomicBool,
     bootstrapped: AtomicBool,
@@ -90,7 +86,7 @@ pub struct HealthChecks {
 impl HealthChecks {
     /// The state before any post-start hook has finished.
     #[must_use]
-    pub fn new(priority_and_fairness: bool) -> Self {
+    pub(crate) fn new(priority_and_fairness: bool) -> Self {
         Self {
             priority_and_fairness,
             consumer_synced: AtomicBool::new(false),
@@ -110,12 +106,12 @@ impl HealthChecks {
     }
 
     /// Records that the first flow control configuration was applied.
-    pub fn set_consumer_synced(&self) {
+    pub(crate) fn set_consumer_synced(&self) {
         self.consumer_synced.store(true, Ordering::Relaxed);
     }
 
     /// Records that the bootstrap objects exist.
-    pub fn set_bootstrapped(&self) {
+    pub(crate) fn set_bootstrapped(&self) {
         self.bootstrapped.store(true, Ordering::Relaxed);
     }
 

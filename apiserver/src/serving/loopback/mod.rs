@@ -19,7 +19,8 @@ use http::header::USER_AGENT;
 use http::{HeaderValue, Request, Response, Uri};
 use http_body_util::{BodyExt as _, LengthLimitError, Limited};
 use https::client::Cause;
-use https::internal::{Loopback, WebhookThreads};
+use https::webhook::Loopback;
+use https::webhook_threads::WebhookThreads;
 
 use super::filters::FilterChain;
 use super::server::Server;
@@ -38,7 +39,7 @@ pub(crate) fn connect(server: &Arc<Server>) {
         user: Arc::new(user),
         _threads: WebhookThreads::shared(),
     };
-    registry::internal::set_loopback(&server.catalog, Arc::new(own));
+    server.registry.catalog.set_loopback(Arc::new(own));
 }
 
 #[derive(Debug)]
@@ -53,7 +54,7 @@ struct LoopbackServer {
 
 impl Loopback for LoopbackServer {
     fn routes_to_endpoints(&self) -> bool {
-        self.server.upgrade().is_some_and(|server| server.settings.routes_to_endpoints)
+        self.server.upgrade().is_some_and(|server| server.settings.aggregation.routes_to_endpoints)
     }
 
     fn serve(

@@ -9,10 +9,10 @@ use bytes::Bytes;
 use https::testing::{Mock, response};
 use https::webhook::{CallError, Webhook};
 use serde_json::{Value, json};
+use system::shutdown::Shutdown;
 use tokio::runtime::{Builder, Runtime};
 use tokio::time::{sleep, timeout};
 
-use crate::connections::Shutdown;
 use crate::serving::holds::HeldRequests;
 use crate::serving::testing::{request, send, start, succeed};
 use crate::start::Ready;
@@ -48,9 +48,14 @@ impl Servers {
 
     fn call_webhook(&self, path: &str) -> Result<Bytes, CallError> {
         let service = json!({"namespace": "default", "name": "kubernetes", "path": path});
-        let webhook = Webhook::new(&json!({ "service": service }), TIMEOUT).unwrap();
+        let webhook = Webhook::new(
+            &json!({ "service": service }),
+            TIMEOUT,
+            &https::webhook::CredentialsByHost::default(),
+        )
+        .unwrap();
         let large_review = json!({"text": "a".repeat(200_000)}).to_string();
-        let call = webhook.call(&*self.ready.server.catalog, large_review.into());
+        let call = webhook.call(&*self.ready.server.registry.catalog, large_review.into());
         self.runtime.block_on(call)
     }
 
@@ -119,7 +124,7 @@ fn the_availability_check_does_not_wait_for_a_busy_thread() {
     let remote = listing.remote(API_SERVICE).unwrap();
     servers.block_thread(|| {
         remote.forget();
-        assert_eq!(servers.runtime.block_on(remote.check(&*server.catalog)), Ok(()));
+        assert_eq!(servers.runtime.block_on(remote.check(&*server.registry.catalog)), Ok(()));
     });
 }
 

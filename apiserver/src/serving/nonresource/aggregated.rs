@@ -6,23 +6,24 @@ use std::slice::IterMut;
 use std::sync::Arc;
 use std::time::Duration;
 
-use api::internal::FieldSelector;
+use api::field_selector::FieldSelector;
 use api::json::Fields as _;
 use api::status::Status;
 use axum::body::Body;
 use bytes::Bytes;
+use crds::definition::version_order;
 use delegation::aggregation::{ForwardError, Listing, Remote, Sender};
 use features::Gate;
 use futures_util::{Stream, StreamExt as _, stream};
 use http::Request;
 use http_body_util::BodyDataStream;
-use https::client::Cause;
-use https::internal::{BodyError, CheckedBody, Loan, call_within, in_own_task};
+use https::checked_body::{BodyError, CheckedBody};
+use https::client::{Cause, Loan};
+use https::own_task::{call_within, in_own_task};
 use registry::documents::Aggregated;
-use registry::internal::serving;
-use registry::internal::work::{self, CpuCost};
-use registry::resources::custom::version_order;
-use relay::internal::has_dot_segment;
+use registry::serving;
+use registry::work::{self, CpuCost};
+use relay::target::has_dot_segment;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
@@ -122,7 +123,7 @@ fn stored_api_service(server: &Server, api_service: &str) -> Option<Value> {
 /// replaces any CRD's entry.
 fn is_aggregated_version(server: &Server, listing: &Listing, group: &str, version: &str) -> bool {
     !listing.is_empty()
-        && serving::api_service_of(&server.catalog.peek(), group, version)
+        && serving::api_service_of(&server.registry.catalog.peek(), group, version)
             .is_some_and(|name| listing.remote(&name).is_some())
 }
 
@@ -175,7 +176,7 @@ async fn send_to_aggregated_server(
     let remote = remote.ok_or_else(|| forwarding_failure(&ForwardError::Unavailable))?;
 
     let body = read_body(&mut request.body).await?;
-    if !server.catalog.features().on(Gate::RemoteRequestHeaderUID) {
+    if !server.registry.catalog.features().on(Gate::RemoteRequestHeaderUID) {
         Arc::make_mut(&mut request.user).uid.clear();
     }
 
@@ -196,7 +197,7 @@ async fn send_to_aggregated_server(
     let AuthorizedRequest { record, parts, user, connection, info, deadline, .. } = request;
     let is_discovery =
         !info.is_resource_request && info.path.trim_matches('/').split('/').count() == 3;
-    let catalog = Arc::clone(&server.catalog);
+    let catalog = Arc::clone(&server.registry.catalog);
     let audit_id = record.audit_id.clone();
     let peer = connection.peer.ip();
     let forwarding = Box::pin(async move {
@@ -252,7 +253,7 @@ async fn upgrade(
     let sender = Sender { user, peer: connection.peer.ip(), audit_id: &record.audit_id };
     let mut outgoing = Request::from_parts((**parts).clone(), ());
     let backend = remote
-        .prepare_upgrade(&*server.catalog, sender, &mut outgoing)
+        .prepare_upgrade(&*server.registry.catalog, sender, &mut outgoing)
         .map_err(|error| forwarding_failure(&error))?;
     let reply = slot.upgrade(&mut request, upgrading, &backend, outgoing).await;
     reply.map_err(|why| forwarding_failure(&ForwardError::Unreachable(why.to_string())))

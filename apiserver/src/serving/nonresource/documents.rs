@@ -7,9 +7,8 @@ use http::header::{
     CACHE_CONTROL, CONTENT_TYPE, ETAG, HeaderName, HeaderValue, IF_NONE_MATCH, VARY,
 };
 use http::{Response, StatusCode};
-use registry::documents::{Aggregated, Documents};
-use registry::internal::kept;
-use registry::internal::work::{self, CpuCost};
+use registry::documents::{Aggregated, Documents, kept};
+use registry::work::{self, CpuCost};
 use serde_json::{Value, json};
 
 use crate::serving::health::{HealthChecks, HealthEndpoint};

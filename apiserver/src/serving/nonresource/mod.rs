@@ -11,8 +11,8 @@ use std::sync::Arc;
 use api::status::Status;
 use axum::Extension;
 use http::HeaderName;
-use registry::internal::kept;
-use registry::internal::work::{self, CpuCost};
+use registry::documents::kept;
+use registry::work::{self, CpuCost};
 use serde_json::Value;
 
 use crate::serving::handlers::check_accept;
@@ -24,12 +24,9 @@ use crate::serving::target::Target;
 use codec::accept::{self, Accepted};
 use codec::json;
 
-#[doc(hidden)]
-pub use crate::serving::health::Health;
 pub(crate) use aggregated::forward;
 pub(crate) use documents::build_info;
-#[doc(hidden)]
-pub use registry::documents::{AboutServer, Documents};
+use registry::documents::Documents;
 
 const PROCESS_START_TIME: HeaderName = HeaderName::from_static("process-start-time-unix");
 
@@ -117,7 +114,7 @@ pub(super) async fn server_metrics(
     request: AuthorizedRequest,
 ) -> Result<HandlerReply, RequestFailure> {
     server.metrics.note_tasks(&server.runtimes);
-    Ok(metrics(&server, &request, server.metrics.text_with(&server.served())))
+    Ok(metrics(&server, &request, server.metrics.scrape(&server.served())))
 }
 
 pub(super) async fn health_metrics(
@@ -161,7 +158,7 @@ pub(super) fn unknown_path(
     let name = request.info.path.strip_prefix("/apis/").map(|name| name.trim_end_matches('/'));
     match name.filter(|name| !name.contains('/')).and_then(|name| aggregated::group(server, name)) {
         Some(group) => document_reply(request, Some(group)),
-        None => Ok(HandlerReply::unknown_path(server.catalog.features())),
+        None => Ok(HandlerReply::unknown_path(server.registry.catalog.features())),
     }
 }
 
@@ -261,7 +258,7 @@ pub(super) async fn version(
     check_accept(&request, &["application/json"])?;
     request.record.audit.hide_response();
     Ok(HandlerReply::document(
-        &documents::version(server.catalog.features().release()),
+        &documents::version(server.registry.catalog.features().release()),
         Accepted { pretty: true, ..Accepted::JSON },
     ))
 }

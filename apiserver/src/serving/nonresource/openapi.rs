@@ -8,8 +8,7 @@ use bytes::Bytes;
 use codec::{accept, json};
 use http::header::{CACHE_CONTROL, ETAG, HeaderValue, LOCATION, VARY};
 use http::{Response, StatusCode};
-use registry::documents::{Encoding, Rendered};
-use registry::internal::kept;
+use registry::documents::{Encoding, Rendered, kept};
 
 use super::documents::{insert, raw_response};
 use super::file::{StaticDocument, empty_response};
@@ -39,7 +38,7 @@ pub(crate) async fn v2(
 ) -> Result<HandlerReply, RequestFailure> {
     const VARIES_BY: [&str; 2] = ["Accept-Encoding", "Accept"];
     let documents = &server.served().documents;
-    let now = server.clock.timestamp();
+    let now = server.registry.clock.timestamp();
     let Some((content_type, encoding)) = negotiate(&request, V2_PROTOBUF) else {
         return Ok(reply_with_vary(empty_response(StatusCode::NOT_ACCEPTABLE), &VARIES_BY));
     };
@@ -68,7 +67,7 @@ pub(crate) async fn v3_index(
     Extension(server): Extension<Arc<Server>>,
     request: AuthorizedRequest,
 ) -> Result<HandlerReply, RequestFailure> {
-    let now = server.clock.timestamp();
+    let now = server.registry.clock.timestamp();
     let documents = &server.served().documents;
     let text = if server.aggregator.listing().is_empty() {
         kept::v3_index(documents, now).await?
@@ -90,7 +89,7 @@ pub(crate) async fn v3(
 ) -> Result<HandlerReply, RequestFailure> {
     let openapi = &server.served().documents.openapi;
     let key = path_after_segments(&request, 2);
-    let now = server.clock.timestamp();
+    let now = server.registry.clock.timestamp();
     let Some(document) = kept::find_v3(openapi, key).await else {
         return Ok(HandlerReply::Raw(Box::new(empty_response(StatusCode::NOT_FOUND))));
     };

@@ -8,23 +8,21 @@ use api::status::Status;
 use axum::BoxError;
 use axum::body::{Body, HttpBody};
 use bytes::{Bytes, BytesMut};
+use codec::body::{BODY_BYTES_MAX, too_large};
 use http::header::CONTENT_TYPE;
 use http::request::Parts;
 use http_body_util::BodyExt as _;
 use https::header_text;
-use registry::internal::work::{self, CpuCost};
+use registry::work::{self, CpuCost};
 use sync_wrapper::SyncWrapper;
 
 use super::RequestContext;
-
-/// The maximum size of a request body.
-pub const BODY_BYTES_MAX: usize = 3 * 1024 * 1024;
 
 /// The content of a body once it is read, shared by the attempts of a request.
 pub(super) type SharedContent = Arc<OnceLock<Bytes>>;
 
 /// A request body that has not been read yet.
-pub struct RequestBody {
+pub(crate) struct RequestBody {
     /// `Body` is not `Sync`. The wrapper is, so handlers can hold a reference to their request
     /// across an await.
     incoming: SyncWrapper<Body>,
@@ -103,7 +101,7 @@ impl RequestBody {
 /// # Errors
 ///
 /// 413 if it is too large, 400 if its chunks are malformed, 500 if its connection or stream broke.
-pub async fn read_body(body: &mut RequestBody) -> Result<Bytes, Status> {
+pub(crate) async fn read_body(body: &mut RequestBody) -> Result<Bytes, Status> {
     let whole = match body.buffered_content() {
         Some(whole) => whole,
         None => work::without_turns(receive(body)).await?,
@@ -119,7 +117,6 @@ pub async fn read_body(body: &mut RequestBody) -> Result<Bytes, Status> {
 
 /// Collects the frames of the body, and stops as soon as it exceeds the limit.
 async fn receive(body: &mut RequestBody) -> Result<Bytes, Status> {
-    let too_large = || Status::request_entity_too_large(&format!("limit is {BODY_BYTES_MAX}"));
     let mut whole = BytesMut::new();
     while let Some(frame) = body.incoming.get_mut().frame().await {
         let frame = frame.map_err(|error| body_read_error(error, &body.record))?;

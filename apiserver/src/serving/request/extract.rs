@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use api::query::Query;
 use auth::User;
 use auth::request_info::RequestInfo;
 use axum::extract::Request;
@@ -10,7 +11,6 @@ use http::Uri;
 use tokio::time::Instant;
 
 use super::body::SharedContent;
-use super::query::Query;
 use super::{AuthorizationProof, AuthorizedRequest, RequestBody, RequestContext};
 use crate::connections::ConnectionInfo;
 

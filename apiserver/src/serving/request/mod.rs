@@ -5,7 +5,7 @@
 mod authorization;
 mod body;
 mod extract;
-pub mod query;
+pub(crate) mod query;
 mod record;
 pub(crate) mod seats;
 mod spare;
@@ -18,36 +18,28 @@ use auth::request_info::RequestInfo;
 use axum::body::Body;
 use http::request::Parts;
 use http::{HeaderMap, Request, header};
-use https::internal::CheckedBody;
+use https::checked_body::CheckedBody;
 use patch::managed::manager_from_user_agent;
 use tokio::time::Instant;
 
 use self::seats::HeldSeats;
 use crate::connections::{ConnectionInfo, IncomingBody};
 use crate::telemetry::audit::AuditedRequest;
+use api::query::Query;
 use api::status::{Reason, Status};
 use codec::accept::{Accepted, Offer, negotiate};
-use query::Query;
 
 use authorization::AuthorizationProof;
 pub(crate) use authorization::NotAuthorized;
-pub use body::{BODY_BYTES_MAX, RequestBody, read_body};
-pub use record::RequestContext;
+pub(crate) use body::{RequestBody, read_body};
+pub(crate) use record::RequestContext;
 pub(crate) use spare::ReplayableRequest;
 
-pub use https::header_text;
-pub use seats::FlowControlOutcome;
-
-// Aliases for the names that earlier versions of this crate exported.
-#[doc(hidden)]
-pub use self::{
-    AuthenticatedRequest as Acting, AuthenticatedRequest as Authenticated,
-    AuthorizedRequest as Authorized, FlowControlOutcome as Turn, ReceivedRequest as Received,
-    RequestContext as Record, RequestWithDeadline as Bounded, RequestWithDeadline as WithDeadline,
-};
+use https::header_text;
+pub(crate) use seats::FlowControlOutcome;
 
 /// A newly received request, before any filter has run.
-pub struct ReceivedRequest {
+pub(crate) struct ReceivedRequest {
     /// The request context, for the response, logs and metrics.
     pub record: Arc<RequestContext>,
     /// The connection that it arrived on.
@@ -63,7 +55,7 @@ pub struct ReceivedRequest {
 impl ReceivedRequest {
     /// Wraps an incoming request and creates its context.
     #[must_use]
-    pub fn new(request: Request<IncomingBody>, connection: Arc<ConnectionInfo>) -> Self {
+    pub(crate) fn new(request: Request<IncomingBody>, connection: Arc<ConnectionInfo>) -> Self {
         let at = Instant::now();
         let (parts, body) = request.into_parts();
         // A query with too many parameters is left unparsed here. The first filter then rejects the
@@ -90,7 +82,7 @@ impl ReceivedRequest {
 }
 
 /// A request whose `RequestInfo` is resolved and whose deadline is set.
-pub struct RequestWithDeadline {
+pub(crate) struct RequestWithDeadline {
     pub(crate) received: ReceivedRequest,
     pub(crate) info: Arc<RequestInfo>,
     /// `None` for long-running requests.
@@ -98,7 +90,7 @@ pub struct RequestWithDeadline {
 }
 
 /// A request whose user is known. The impersonation filter may later replace that user.
-pub struct AuthenticatedRequest {
+pub(crate) struct AuthenticatedRequest {
     pub(crate) request: RequestWithDeadline,
     pub(crate) user: Arc<User>,
 }
@@ -115,7 +107,7 @@ impl SeatedRequest {
 
 /// A request that has passed flow control and authorization. The router is called only with this
 /// type, so no handler can run for an unauthorized request.
-pub struct AuthorizedRequest {
+pub(crate) struct AuthorizedRequest {
     /// The request context.
     pub record: Arc<RequestContext>,
     /// The method, URI and headers.
@@ -142,7 +134,7 @@ impl AuthorizedRequest {
 
     /// A header's value; empty if it is absent or not valid text.
     #[must_use]
-    pub fn header(&self, name: &header::HeaderName) -> &str {
+    pub(crate) fn header(&self, name: &header::HeaderName) -> &str {
         header_text(&self.parts.headers, name)
     }
 
@@ -151,14 +143,14 @@ impl AuthorizedRequest {
     /// # Errors
     ///
     /// 406 if the client accepts none of the offered representations.
-    pub fn negotiate(&self, offer: &Offer) -> Result<Accepted, Status> {
+    pub(crate) fn negotiate(&self, offer: &Offer) -> Result<Accepted, Status> {
         negotiate(&self.record.accept, offer)
             .map_err(|message| Status::media_type(406, Reason::NotAcceptable, message))
     }
 
     /// The field manager: `requested` if it is not empty, else derived from `User-Agent`.
     #[must_use]
-    pub fn field_manager(&self, requested: &str) -> String {
+    pub(crate) fn field_manager(&self, requested: &str) -> String {
         if !requested.is_empty() {
             return requested.to_owned();
         }
@@ -168,7 +160,7 @@ impl AuthorizedRequest {
 
     /// The time left until the request's deadline, or `None` if it has no deadline.
     #[must_use]
-    pub fn remaining(&self) -> Option<Duration> {
+    pub(crate) fn remaining(&self) -> Option<Duration> {
         self.deadline.map(|deadline| deadline.saturating_duration_since(Instant::now()))
     }
 }

@@ -1,8 +1,5 @@
 //! Limits the number of query parameters in a request URL.
 
-pub use api::internal::Query;
-pub use api::strconv::{parse_int, parse_uint};
-
 /// The maximum number of query parameters. It bounds memory use: a parameter of two bytes takes
 /// about 60 bytes once parsed.
 pub(crate) const PARAMETERS_MAX: usize = 1000;

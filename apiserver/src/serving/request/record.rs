@@ -3,18 +3,19 @@
 use std::sync::atomic::{AtomicBool, AtomicI32, Ordering};
 use std::sync::{Arc, OnceLock};
 
+use api::query::Query;
 use auth::User;
 use auth::request_info::RequestInfo;
 use http::request::Parts;
+use https::header_text;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
+use super::accept_header;
 use super::seats::{FlowControlOutcome, HeldSeats};
-use super::{accept_header, header_text};
 use crate::connections::classified_headers::AUDIT_ID;
-use crate::serving::request::query::Query;
 use crate::telemetry::audit::{Notes, Trail};
 use crate::telemetry::metrics::{Endpoint, Watching};
 use codec::accept::{self, Accepted};
@@ -28,7 +29,7 @@ const CUT_WARNING_BYTES: usize = 256;
 
 /// The context of one request.
 #[derive(Debug)]
-pub struct RequestContext {
+pub(crate) struct RequestContext {
     /// Identifies the request in logs and in the response.
     pub audit_id: String,
     /// The result of flow control, once the request is classified.
@@ -139,7 +140,7 @@ impl RequestContext {
 
     /// Adds a warning to the response, unless it is a duplicate or the size limit is reached. Empty
     /// warnings and those with control characters are dropped, as in kube-apiserver.
-    pub fn warn(&self, text: String) {
+    pub(crate) fn warn(&self, text: String) {
         if text.is_empty() || text.contains(char::is_control) {
             return;
         }
@@ -152,13 +153,13 @@ impl RequestContext {
 
     /// Adds an annotation to the request's audit events. An existing value for the key is not
     /// overwritten.
-    pub fn annotate(&self, key: impl Into<String>, value: impl Into<String>) {
+    pub(crate) fn annotate(&self, key: impl Into<String>, value: impl Into<String>) {
         self.audit.annotate(key, value);
     }
 
     /// The values of the `Warning` headers.
     #[must_use]
-    pub fn warnings(&self) -> Vec<String> {
+    pub(crate) fn warnings(&self) -> Vec<String> {
         let warnings = self.warnings.lock();
         let too_many = warnings.iter().map(String::len).sum::<usize>() > WARNINGS_BYTES_MAX;
         let bytes_max = if too_many { CUT_WARNING_BYTES } else { usize::MAX };
@@ -169,20 +170,20 @@ impl RequestContext {
     /// Returns the format for error responses. Falls back to indented JSON if the `Accept` header
     /// names no supported media type.
     #[must_use]
-    pub fn accepted_for_errors(&self) -> Accepted {
+    pub(crate) fn accepted_for_errors(&self) -> Accepted {
         let otherwise = Accepted { pretty: true, ..Accepted::JSON };
         accept::negotiate(&self.accept, &accept::DOCUMENT).unwrap_or(otherwise)
     }
 
     /// Whether the client wants indented JSON.
     #[must_use]
-    pub fn pretty(&self) -> bool {
+    pub(crate) fn pretty(&self) -> bool {
         self.pretty
     }
 
     /// Whether the client accepts gzip.
     #[must_use]
-    pub fn accepts_gzip(&self) -> bool {
+    pub(crate) fn accepts_gzip(&self) -> bool {
         self.accept_encoding.split(',').any(|coding| {
             let (name, quality) = coding.split_once(';').unwrap_or((coding, ""));
             let quality = quality.trim().strip_prefix("q=").and_then(|text| text.parse().ok());
@@ -224,7 +225,7 @@ mod tests {
 
     #[test]
     fn a_write_is_committing_until_its_outermost_guard_ends() {
-        use registry::internal::UncancellableWrite;
+        use registry::write::UncancellableWrite;
 
         let (parts, ()) = http::Request::new(()).into_parts();
         let record = RequestContext::new(&parts, &Query::default(), Instant::now());

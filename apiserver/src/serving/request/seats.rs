@@ -17,7 +17,7 @@ use crate::connections::classified_headers::ClassifiedHeaders;
 
 /// The result of flow control for a request, whether it got seats or was rejected.
 #[derive(Debug)]
-pub struct FlowControlOutcome {
+pub(crate) struct FlowControlOutcome {
     /// The request's FlowSchema and priority level.
     pub classification: Classification,
     /// Prebuilt response headers that identify the FlowSchema and the priority level.
@@ -30,7 +30,8 @@ pub struct FlowControlOutcome {
 
 /// The capacity that a request holds while it is served, released on drop.
 #[derive(Debug, Default)]
-pub enum HeldSeats {
+#[expect(dead_code, reason = "the guards are only held")]
+pub(crate) enum HeldSeats {
     /// Nothing: the request is not limited.
     #[default]
     Unlimited,

@@ -1,11 +1,12 @@
 //! Extracts the response data for the audit log from a handler's response.
 
 use api::status::Status;
+use audit::Level;
 use axum::response::Response;
 use bytes::Bytes;
 
-use super::{Content, HandlerReply, RequestFailure, failure_of};
-use crate::telemetry::audit::{Ending, Level, Notes};
+use super::{Content, RequestFailure, failure_of};
+use crate::telemetry::audit::{Ending, Notes};
 use codec::json;
 
 /// The prefix of a Status in JSON.
@@ -24,22 +25,6 @@ impl Ending {
                 Self::Given { status: None, object: audited.clone() }
             }
             _ => Self::OTHER,
-        }
-    }
-
-    /// The audit data of a handler's result. This function is kept for programs that were written
-    /// against earlier versions of this crate.
-    #[must_use]
-    pub fn of(outcome: &Result<HandlerReply, RequestFailure>, notes: &Notes) -> Self {
-        match outcome {
-            _ if !notes.tells(Level::Metadata) => Self::OTHER,
-            Err(failure) => Self::of_failure(failure, notes),
-            Ok(HandlerReply::Json { text, .. }) => Self::of_json(text, notes),
-            Ok(HandlerReply::Protobuf { audited, .. }) => {
-                Self::Given { status: None, object: audited.clone() }
-            }
-            Ok(HandlerReply::Status(status, _)) => Self::of_status(status, notes),
-            Ok(_) => Self::OTHER,
         }
     }
 
@@ -77,6 +62,7 @@ mod tests {
     use crate::telemetry::audit::begun_at;
     use axum::response::IntoResponse as _;
 
+    use super::super::HandlerReply;
     use super::*;
     use codec::accept::Accepted;
 
@@ -92,12 +78,9 @@ mod tests {
             let text = Bytes::from(b"{}".to_vec());
             let reply =
                 HandlerReply::Json { code: 200, text: text.clone(), accepted: Accepted::JSON };
-            let outcome = Ok(reply);
-            let of_result = Ending::of(&outcome, &notes);
-            for ending in [of_result, Ending::of_response(&outcome.into_response(), &notes)] {
-                let Ending::Given { object, .. } = ending else { panic!() };
-                assert_eq!(object, kept.then(|| text.clone()), "{level:?}");
-            }
+            let ending = Ending::of_response(&reply.into_response(), &notes);
+            let Ending::Given { object, .. } = ending else { panic!() };
+            assert_eq!(object, kept.then(|| text.clone()), "{level:?}");
         }
     }
 }

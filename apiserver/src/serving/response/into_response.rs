@@ -47,16 +47,11 @@ pub(super) struct Handshake;
 #[derive(Clone)]
 struct OwnLength;
 
-#[doc(hidden)]
 impl IntoResponse for HandlerReply {
     fn into_response(self) -> Response {
         match self {
             Self::Json { code, text, accepted } => {
                 with_content(code, MediaType::Json.name(), Content::Json(text, accepted))
-            }
-            Self::Status(status, accepted) => {
-                let text = json::to_vec(&status).into();
-                with_content(200, MediaType::Json.name(), Content::Json(text, accepted))
             }
             Self::Protobuf { code, body, audited } => {
                 with_content(code, MediaType::Protobuf.name(), Content::Protobuf { body, audited })
@@ -74,7 +69,6 @@ impl IntoResponse for HandlerReply {
     }
 }
 
-#[doc(hidden)]
 impl IntoResponse for RequestFailure {
     fn into_response(self) -> Response {
         let mut response = match &self {

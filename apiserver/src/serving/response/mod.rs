@@ -26,14 +26,9 @@ use crate::serving::request::RequestContext;
 use codec::accept::Accepted;
 use codec::{MediaType, json, protobuf, yaml};
 pub(crate) use into_response::{failure_of, remove_premature_length};
-use registry::documents::Documents;
-use registry::internal::kept;
-use registry::internal::work::CpuCost;
+use registry::documents::{Documents, kept};
+use registry::work::CpuCost;
 pub(crate) use streamed::{BodyDeadline, ChunkSource, UnfinishedBody, stream_if_large};
-
-// Aliases for the names that earlier versions of this crate exported.
-#[doc(hidden)]
-pub use self::{HandlerReply as Reply, RequestFailure as Failure};
 
 /// When a filter rejects a request, each string in the error that may echo client input is
 /// truncated to this length.
@@ -44,7 +39,7 @@ const PLAIN_TEXT: &str = "text/plain; charset=utf-8";
 
 /// A handler's response, before encoding.
 #[derive(Debug)]
-pub enum HandlerReply {
+pub(crate) enum HandlerReply {
     /// An object or document as JSON text, still to be converted to the negotiated media type.
     Json {
         /// The HTTP status code.
@@ -63,8 +58,6 @@ pub enum HandlerReply {
         /// The same object or list as JSON, if the audit log records response bodies.
         audited: Option<Bytes>,
     },
-    /// A success Status.
-    Status(Box<Status>, Accepted),
     /// Plain text.
     Text {
         /// The HTTP status code.
@@ -85,19 +78,19 @@ pub enum HandlerReply {
 impl HandlerReply {
     /// A `text/plain` response.
     #[must_use]
-    pub fn text(code: u16, text: impl Into<String>) -> Self {
+    pub(crate) fn text(code: u16, text: impl Into<String>) -> Self {
         Self::Text { code, text: text.into(), content_type: PLAIN_TEXT, nosniff: true }
     }
 
     /// A 200 response with `value` as its body.
     #[must_use]
-    pub fn document(value: &Value, accepted: Accepted) -> Self {
+    pub(crate) fn document(value: &Value, accepted: Accepted) -> Self {
         Self::Json { code: 200, text: json::to_vec(value).into(), accepted }
     }
 
     /// The plain text 404 for an unknown path.
     #[must_use]
-    pub fn not_found() -> Self {
+    pub(crate) fn not_found() -> Self {
         Self::text(404, "404 page not found\n")
     }
 
@@ -114,7 +107,7 @@ impl HandlerReply {
 
 /// A failed or rejected request.
 #[derive(Debug)]
-pub enum RequestFailure {
+pub(crate) enum RequestFailure {
     /// An error that is sent as a Status object.
     Status(Box<Status>),
     /// An error that is sent as a Status object, with `X-Content-Type-Options: nosniff`.
@@ -220,7 +213,7 @@ pub(crate) fn cost(record: &RequestContext, response: &Response<Body>) -> CpuCos
 
 /// Builds the response to a request.
 #[must_use]
-pub fn write(
+pub(crate) fn write(
     record: &RequestContext,
     outcome: Result<HandlerReply, RequestFailure>,
 ) -> Response<Body> {
@@ -229,7 +222,7 @@ pub fn write(
 
 /// The response to a request whose handler panicked.
 #[must_use]
-pub fn write_panic(record: &RequestContext) -> Response<Body> {
+pub(crate) fn write_panic(record: &RequestContext) -> Response<Body> {
     let text = "This request caused apiserver to panic. Look in the logs for details.\n";
     write(record, Ok(HandlerReply::text(500, text)))
 }
@@ -339,7 +332,7 @@ pub(crate) fn in_media_type(
 
 /// Builds a response, compressed if it is large and the client accepts gzip.
 #[must_use]
-pub fn compressed(
+pub(crate) fn compressed(
     record: &RequestContext,
     code: u16,
     content_type: &'static str,

@@ -9,7 +9,7 @@ use axum::body::Body;
 use bytes::Bytes;
 use codec::MediaType;
 use http::Version;
-use registry::internal::work::{self, CpuCost};
+use registry::work::{self, CpuCost};
 use tokio::time::Instant;
 use tuning::Tunable;
 

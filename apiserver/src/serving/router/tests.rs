@@ -9,8 +9,8 @@ use http::{HeaderValue, StatusCode};
 use http_body_util::BodyExt as _;
 use regex::Regex;
 use serde_json::{Value, json};
+use system::shutdown::Shutdown;
 
-use crate::connections::Shutdown;
 use crate::serving::testing::{request, send, start, succeed};
 use crate::start::Ready;
 

@@ -3,6 +3,8 @@
 use std::path::Path;
 use std::time::Duration;
 
+use http_body_util::BodyExt as _;
+use hyper::body::Body as _;
 use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
 
@@ -77,7 +79,7 @@ async fn a_rotation_removes_the_backups_beyond_either_limit_and_compresses_the_r
         let log = folder.path().join("audit.log");
         std::fs::write(&log, "\n".repeat((1 << 20) - 1)).unwrap();
         let server = start(&log, &[limit, "--audit-log-maxsize=1", "--audit-log-compress"]).await;
-        let now = Timestamp::try_from(server.ready.server.clock.now()).unwrap();
+        let now = Timestamp::try_from(server.ready.server.registry.clock.now()).unwrap();
         let backups = AGES_IN_HOURS.map(|hours| {
             let time = (now - SignedDuration::from_hours(hours)).strftime("%Y-%m-%dT%H-%M-%S.%3f");
             let path = folder.path().join(format!("audit-{time}.log"));
@@ -114,4 +116,51 @@ async fn a_list_that_is_sent_as_protobuf_is_logged_as_json() {
 
     let event: Value = serde_json::from_str(&std::fs::read_to_string(&log).unwrap()).unwrap();
     assert_eq!(event["responseObject"]["items"][0]["metadata"], created["metadata"], "{event}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_event_of_a_large_response_covers_its_sending_even_if_the_client_leaves() {
+    let one_object = format!("{CONFIG_MAPS}/large");
+    // At the level `RequestResponse`, a list is encoded whole instead of being streamed.
+    for (level, path, leaves) in [
+        ("Metadata", CONFIG_MAPS, false),
+        ("Metadata", CONFIG_MAPS, true),
+        ("RequestResponse", CONFIG_MAPS, false),
+        ("RequestResponse", CONFIG_MAPS, true),
+        ("Metadata", &one_object, false),
+    ] {
+        let rule = json!({"level": level, "verbs": ["get", "list"], "users": ["user"],
+            "omitStages": ["RequestReceived"]});
+        let policy = json!({"apiVersion": "audit.k8s.io/v1", "kind": "Policy", "rules": [rule]});
+        let policy = file(&policy.to_string());
+        let log = file("");
+        let flags = [flag("audit-policy-file", &policy), flag("audit-log-path", &log)];
+        let server = PausedServer::start(&[&flags[0], &flags[1]]).await;
+        let large = json!({"metadata": {"name": "large"}, "data": {"a": "a".repeat(300_000)}});
+        server.create(CONFIG_MAPS, &large).await;
+
+        let mut body = server.send("user", "GET", path, &Value::Null).await.into_body();
+        let length = body.size_hint().exact();
+        assert_eq!(length.is_none(), level == "Metadata" && path == CONFIG_MAPS);
+        sleep_seconds(4).await;
+        if leaves {
+            drop(body);
+            server.ready.server.audit.as_ref().unwrap().close().await;
+        } else {
+            // A client that knows the length does not wait for more.
+            let mut received = 0;
+            while Some(received) != length
+                && let Some(frame) = body.frame().await
+            {
+                received += frame.unwrap().into_data().unwrap().len() as u64;
+            }
+        }
+
+        let event: Value = serde_json::from_str(&std::fs::read_to_string(&log).unwrap()).unwrap();
+        let [received, completed] = ["requestReceivedTimestamp", "stageTimestamp"]
+            .map(|field| event[field].as_str().unwrap().parse::<Timestamp>().unwrap());
+        assert_eq!(completed.duration_since(received).as_secs(), 4, "{level} {path} {leaves}");
+        assert_eq!(event["stage"], "ResponseComplete");
+        assert_eq!(event["responseStatus"]["code"], 200);
+    }
 }

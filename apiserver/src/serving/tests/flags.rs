@@ -98,8 +98,8 @@ async fn the_compatibility_version_turns_on_a_gate_that_needs_it() {
 #[tokio::test(start_paused = true)]
 async fn the_server_listens_on_its_bind_address() {
     let server = PausedServer::start(&["--bind-address=127.0.0.2"]).await;
-    let port = server.ready.url.rsplit(':').next().unwrap();
+    let port = server.url.rsplit(':').next().unwrap();
     let taken = TcpListener::bind(format!("127.0.0.2:{port}")).unwrap_err();
     assert_eq!(taken.kind(), std::io::ErrorKind::AddrInUse);
-    assert_eq!(server.ready.url, format!("https://127.0.0.2:{port}"));
+    assert_eq!(server.url, format!("https://127.0.0.2:{port}"));
 }

@@ -5,6 +5,7 @@
 mod audit;
 mod flags;
 mod metrics;
+mod panics;
 mod refusals;
 mod simulated;
 mod tasks;
@@ -17,11 +18,11 @@ use axum::body::Body;
 use http::Response;
 use http_body_util::BodyExt as _;
 use serde_json::{Value, json};
+use system::shutdown::Shutdown;
 use tempfile::NamedTempFile;
 use tokio::time::Instant;
 
 use super::testing;
-use crate::connections::Shutdown;
 use crate::start::Ready;
 use crate::start::load::RETRIES_MAX;
 
@@ -59,6 +60,8 @@ impl Clock for PausedClock {
 struct PausedServer {
     ready: Ready,
     shutdown: Shutdown,
+    #[cfg_attr(not(target_os = "linux"), expect(dead_code, reason = "its test needs Linux"))]
+    url: String,
 }
 
 impl PausedServer {
@@ -68,7 +71,7 @@ impl PausedServer {
         let (ready, mut started) =
             testing::start_with_clock(&flags.join(" "), shutdown.clone(), clock).await;
         started.complete(RETRIES_MAX).await.unwrap();
-        Self { ready, shutdown }
+        Self { ready, shutdown, url: started.kubeconfig.server }
     }
 
     /// Returns the response without reading its body.

@@ -251,7 +251,7 @@ async fn a_shortened_grace_period_counts_from_the_first_delete_and_never_becomes
         let pod = server.delete(&format!("{PODS}/{name}?gracePeriodSeconds={seconds}")).await;
         let end = pod["metadata"]["deletionTimestamp"].as_str().unwrap();
         let end = end.parse::<jiff::Timestamp>().unwrap().as_second();
-        let remaining = end - server.ready.server.clock.timestamp().unix_seconds();
+        let remaining = end - server.ready.server.registry.clock.timestamp().unix_seconds();
         (pod["metadata"]["deletionGracePeriodSeconds"].clone(), remaining)
     };
 

@@ -25,11 +25,6 @@ pub(super) fn delay(
     let specificity = |resources: &Lagging| match resources {
         Lagging::All => Some(0),
         Lagging::BuiltIn => resource.is_typed().then_some(1),
-        // Earlier versions of this server treated `owned` as a resource name, so a resource with
-        // that name takes precedence over the keyword.
-        Lagging::Owned if served.iter().any(|other| is_name_of(Lagging::OWNED, other)) => {
-            named(Lagging::OWNED)
-        }
         Lagging::Owned => is_owned.then_some(2),
         Lagging::Named(name) => named(name),
     };
@@ -54,7 +49,6 @@ pub(super) fn is_name_of(name: &str, resource: &Resource) -> bool {
 }
 
 #[cfg(test)]
-#[expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 mod tests {
     use registry::RuntimeConfig;
     use settings::config::Lag;
@@ -63,7 +57,7 @@ mod tests {
 
     #[test]
     fn the_most_specific_lag_entry_applies_whichever_resource_alias_it_uses() {
-        let served = Resources::built_in(&RuntimeConfig::default());
+        let served = Resources::built_in(features::Features::default(), &RuntimeConfig::default());
         let pods = ("", "v1", "pods");
         let deployments = ("apps", "v1", "deployments");
         let events = ("", "v1", "events");

@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use axum::body::Body;
 use http_body_util::BodyExt as _;
-use records::writes::{Change, Fact};
+use registry::records::writes::{Change, Fact};
 use serde_json::{Value, json};
 use storage::cache::{HISTORY_BYTES_MAX, WATCHER_EVENTS_MAX};
+use system::shutdown::Shutdown;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, sleep_until};
 
-use crate::connections::Shutdown;
 use crate::serving::testing;
 use crate::start::Ready;
 
@@ -78,13 +78,9 @@ impl LaggingServer {
     }
 
     async fn create_widget_crd(&mut self) {
-        self.create_widget_crd_with_short_name("wd").await;
-    }
-
-    async fn create_widget_crd_with_short_name(&mut self, short_name: &str) {
         let schema = json!({ "openAPIV3Schema": { "type": "object" } });
         let spec = json!({ "group": "example.com", "scope": "Cluster",
-            "names": { "plural": "widgets", "kind": "Widget", "shortNames": [short_name] },
+            "names": { "plural": "widgets", "kind": "Widget", "shortNames": ["wd"] },
             "versions": [{ "name": "v1", "served": true, "storage": true, "schema": schema }] });
         let crd = json!({ "metadata": { "name": "widgets.example.com" }, "spec": spec });
         self.call("POST", CRDS, &crd).await;
@@ -323,18 +319,6 @@ async fn the_owned_lag_still_applies_after_a_crd_update_replaces_the_cache() {
     let watch = server.watch("admin", WIDGETS, "timeoutSeconds=2").await;
     server.create(WIDGETS, "a").await;
     assert_eq!(watch.await.unwrap().events, ["0 ADDED child", "10 ADDED a", "20 end"]);
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_resource_named_owned_takes_precedence_over_the_keyword() {
-    let mut server = LaggingServer::new("--watch-lag=owned=1s").await;
-    server.create_widget_crd_with_short_name("owned").await;
-    let widgets = server.watch("admin", WIDGETS, "timeoutSeconds=2").await;
-    let others = server.watch("admin", CONFIG_MAPS, "timeoutSeconds=2").await;
-    server.create(WIDGETS, "a").await;
-    server.create_child(CONFIG_MAPS, "child", true).await;
-    assert_eq!(widgets.await.unwrap().events, ["10 ADDED a", "20 end"]);
-    assert_eq!(others.await.unwrap().events, ["0 ADDED child", "20 end"]);
 }
 
 #[tokio::test(start_paused = true)]

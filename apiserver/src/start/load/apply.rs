@@ -3,8 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use admission::internal::Exemption;
+use admission::dynamic::Exemption;
 use api::json::Fields as _;
+use api::quote::go_quote;
 use bytes::Bytes;
 use futures_util::FutureExt as _;
 use http::header::{CONTENT_TYPE, USER_AGENT, WARNING};
@@ -13,19 +14,20 @@ use http_body_util::BodyExt as _;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::Value;
 use validation::format::path_segment;
-use validation::text::go_quote;
 
 use super::order::{API_SERVICE, CRD, NAMESPACE, POD, RBAC_GROUP, RESOURCE_QUOTA};
 use super::{Manifest, ManifestError, ManifestFault, dump};
 use crate::connections::{ConnectionInfo, IncomingBody, RequestHandler as _};
 use crate::serving::filters::FilterChain;
 use crate::serving::server::Server;
-use controllers::internal::{LOAD_FIELD_MANAGER, has_own_rules};
+use controllers::Simulation;
+use controllers::access::role_aggregation::has_own_rules;
+use controllers::leadership::observed_lease::LOAD_FIELD_MANAGER;
 use controllers::{Controller, Controllers};
 use registry::catalog::Catalog;
-use registry::internal::crd_changes::{CrdRequirement, wait_for_crd};
-use registry::internal::serving::{self, KindLocation};
+use registry::crd_changes::{CrdRequirement, wait_for_crd};
 use registry::objects::metadata;
+use registry::serving::{self, KindLocation};
 
 /// How long a controller may take to react to a loaded object.
 const CONTROLLER_WAIT_MAX: Duration = Duration::from_secs(30);
@@ -57,6 +59,7 @@ pub(crate) struct ManifestLoader<'a> {
     pub(crate) catalog: &'a Catalog,
     /// The enabled controllers. The loader never waits for a disabled controller.
     pub(crate) controllers: &'a Controllers,
+    pub(crate) simulation: Option<&'a Simulation>,
     /// Whether this server is still starting. Aggregated API servers cannot become ready until
     /// startup completes.
     pub(crate) is_starting: bool,
@@ -69,8 +72,9 @@ impl<'a> ManifestLoader<'a> {
         Self {
             service: FilterChain(Arc::clone(server)),
             connection,
-            catalog: &server.catalog,
-            controllers: &server.settings.config.controllers,
+            catalog: &server.registry.catalog,
+            controllers: &server.settings.controllers,
+            simulation: server.settings.simulation.as_ref(),
             is_starting: true,
         }
     }
@@ -209,7 +213,11 @@ impl<'a> ManifestLoader<'a> {
         let status = api::json::parse(&body).unwrap_or_default();
         let message =
             status["message"].as_str().map_or_else(|| String::from_utf8_lossy(&body), Into::into);
-        Err(ManifestFault::Rejected { code: code.as_u16(), message: message.into_owned() })
+        let message = match manifest.group_kind() {
+            ("", "Secret") => without_quoted_value(&message),
+            _ => &message,
+        };
+        Err(ManifestFault::Rejected { code: code.as_u16(), message: message.to_owned() })
     }
 
     /// Builds the HTTP request. A write is a server-side apply, or a create if the object has only
@@ -233,7 +241,7 @@ impl<'a> ManifestLoader<'a> {
         let mut path = format!("/{root}/{api_version}");
         let mut object = manifest.object.clone();
         if manifest.group_kind() == API_SERVICE {
-            controllers::internal::take_over_version(&mut object, &served);
+            controllers::crd::take_over_version(&mut object, &served);
         }
         if resource.described.namespaced {
             path +=
@@ -291,7 +299,7 @@ impl<'a> ManifestLoader<'a> {
                 };
                 let has_its_names = crd["status"]["acceptedNames"] == crd["spec"]["names"];
                 let is_usable =
-                    has("Established", "True") || kinds::internal::awaits_ca_bundle(&crd);
+                    has("Established", "True") || kinds::definition::awaits_ca_bundle(&crd);
                 has("NamesAccepted", "False") || (has_its_names && is_usable)
             })
         };
@@ -334,7 +342,7 @@ impl<'a> ManifestLoader<'a> {
             return Ok(());
         }
         // A missing `caBundle` is only a warning, because an operator may inject it later.
-        if kinds::internal::awaits_ca_bundle(&crd) && kinds::definition::is_served(&crd) {
+        if kinds::definition::awaits_ca_bundle(&crd) && kinds::definition::is_served(&crd) {
             tracing::warn!(name, "the CRD is not established until it has a valid caBundle");
             return Ok(());
         }
@@ -428,6 +436,12 @@ impl<'a> ManifestLoader<'a> {
         let entry = served.stores.peek(group, plural, namespace, name)?;
         Some(entry.object.value(&served.stores.find(group, plural)?.resource))
     }
+}
+
+/// Cuts off an apply's type error, such as `.data.a: expected string, got VALUE`, before its value.
+/// Any further errors go too, because a value can have several lines.
+fn without_quoted_value(message: &str) -> &str {
+    message.split_once(", got ").map_or(message, |(cause, _)| cause)
 }
 
 /// Polls until `is_done` holds, and returns whether it did within `limit`.

@@ -5,8 +5,8 @@ use std::pin::pin;
 use std::time::Duration;
 
 use controllers::Controller;
-use controllers::internal::may_be_unauthorized;
-use registry::internal::own_writes::write_needs_admission;
+use controllers::may_be_unauthorized;
+use registry::own_writes::write_needs_admission;
 use registry::write::WriteContext;
 use registry::{Registry, Subresource};
 use tokio::time::timeout;

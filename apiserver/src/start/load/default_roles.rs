@@ -4,7 +4,7 @@
 //! until after the manifest, and other replicas grant the restored permissions in between.
 
 use api::json::Fields as _;
-use controllers::internal::LOAD_FIELD_MANAGER;
+use controllers::leadership::observed_lease::LOAD_FIELD_MANAGER;
 
 use super::order::RBAC_GROUP;
 use super::{LoadPlan, Manifest, ManifestLoader};
@@ -23,7 +23,7 @@ pub(crate) fn leave_roles_to_manifests(
         .filter(|manifest| replaces_permissions(loader, manifest))
         .map(|manifest| loader.object_with_namespace(manifest))
         .collect();
-    controllers::internal::leave_to_manifests(client, &objects);
+    controllers::access::rbac::leave_to_manifests(client, &objects);
 }
 
 /// Whether applying a role or binding replaces its whole list of rules or subjects.

@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 
 use api::json::Fields as _;
 use controllers::Controller;
-use controllers::internal::simulates_node;
 use kinds::services::{addresses, node_ports};
 use registry::objects::metadata;
 use serde_json::Value;
@@ -108,11 +107,11 @@ fn remove_fields(manifest: &mut Manifest, parent: &str, fields: &[&str]) {
 fn unbind_from_missing_node_or_volume(loader: &ManifestLoader<'_>, manifest: &mut Manifest) {
     let Some((kind, field)) = bound_kind_and_field(manifest) else { return };
     let name = manifest.object["spec"].text(field);
-    if name.is_empty() || manifest.is_bound_to_loaded || !loader.controllers.simulates() {
+    if name.is_empty() || manifest.is_bound_to_loaded || loader.simulation.is_none() {
         return;
     }
     // A simulated node counts as existing, although it may not have been created yet.
-    let is_simulated = kind == "Node" && simulates_node(loader.controllers, name);
+    let is_simulated = kind == "Node" && loader.simulation.is_some_and(|it| it.has_node(name));
     if !is_simulated && loader.find("v1", kind, "", name).is_none() {
         let location = &manifest.location;
         tracing::warn!(
@@ -152,7 +151,7 @@ fn update_service_account_uid(loader: &ManifestLoader<'_>, secret: &mut Manifest
     replace_uid(secret, ANNOTATIONS, ACCOUNT_UID, account.as_ref());
     // Remove the dumped token, which contains the old uid and would overwrite a working token. The
     // simulation issues a new one.
-    if loader.controllers.simulates() && secret.object["metadata"]["annotations"].has(ACCOUNT_UID) {
+    if loader.simulation.is_some() && secret.object["metadata"]["annotations"].has(ACCOUNT_UID) {
         remove_fields(secret, "/data", &["token"]);
     }
 }
@@ -179,7 +178,7 @@ async fn drop_unusable_ips_and_ports(
     let is_taken = addresses(&service.object).iter().any(|address| {
         loader.find("networking.k8s.io/v1", "IPAddress", "", &address.to_string()).is_some()
     });
-    let range = loader.service.0.settings.config.service_node_ports;
+    let range = loader.service.0.settings.generic.service_node_ports;
     let is_out_of_range = node_ports(&service.object).iter().any(|port| !range.offers(*port));
 
     if (is_new && is_taken) || loader.validation_error(service).await.is_some() {

@@ -32,7 +32,7 @@ pub(super) struct AdmissionSnapshot {
 
 impl AdmissionSnapshot {
     pub(super) fn read(server: &Server) -> Self {
-        let served = server.catalog.now();
+        let served = server.registry.catalog.now();
         let plurals = admission::dynamic::PLURALS.iter();
         let rules = plurals
             .flat_map(|plural| served.objects(admission::dynamic::GROUP, plural, ""))

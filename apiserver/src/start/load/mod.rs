@@ -24,9 +24,9 @@ use std::fmt;
 use std::path::PathBuf;
 
 use api::json::Fields as _;
+use api::quote::go_quote;
 use serde_json::Value;
 use settings::config::ManifestSource;
-use validation::text::go_quote;
 
 pub(crate) use apply::ManifestLoader;
 pub(crate) use default_roles::leave_roles_to_manifests;

@@ -10,8 +10,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use admission::internal::Exemption;
-use controllers::internal::early_rules;
+use admission::dynamic::Exemption;
 use registry::objects::metadata;
 use serde_json::Value;
 use tokio::time::Instant;
@@ -118,7 +117,7 @@ impl PendingManifestLoader {
             self.start_controllers().await?;
             tokio::time::sleep(PAUSE).await;
         }
-        early_rules(&self.client).clear();
+        self.client.early_rules().clear();
         self.start_controllers().await
     }
 
@@ -244,7 +243,7 @@ impl PendingManifestLoader {
     /// Keeps a loaded webhook or policy that is applied ahead of a namespace or CRD from denying
     /// the controllers' writes for that namespace or CRD. Call this before the manifest is written.
     fn record_for_early_rules(&self, manifest: &Manifest, is_new: bool) {
-        let early = early_rules(&self.client);
+        let early = self.client.early_rules();
         if manifest.is_admission_rule() {
             // A rule that already exists still applies to the controllers' writes, because its
             // stored version may have denied them too. The exception is a rule that is applied
@@ -312,7 +311,7 @@ impl PendingManifestLoader {
             // that has already finished waiting for RBAC could be authorized by the outdated
             // policy.
             let _in_time = self.server.rules.rbac.wait(Instant::now() + CONTROLLER_TIMEOUT).await;
-            controllers::internal::set_pending_permissions(&self.client, &permissions);
+            controllers::access::rbac::set_pending_permissions(&self.client, &permissions);
             self.pending_permissions = Some(permissions);
         }
     }

@@ -7,7 +7,7 @@ use settings::config::{ManifestSource, Settings};
 use settings::flags;
 
 use super::{Error, TestServer};
-use crate::start::StartError;
+use crate::start::{KeptState, StartError};
 
 /// Configures a [`TestServer`].
 ///
@@ -109,7 +109,9 @@ impl TestServerBuilder {
     ///
     /// See [`Error`].
     pub fn start_blocking(self) -> Result<TestServer, Error> {
-        TestServer::start_blocking_with(self.prepare().map_err(Error::Flags)?)
+        let settings = self.prepare().map_err(Error::Flags)?;
+        TestServer::start_blocking_with(settings, KeptState::default())
+            .map_err(Error::from_start_error)
     }
 
     /// Like [`Self::start`], but returns a more detailed error. It distinguishes a storage failure,
@@ -128,7 +130,8 @@ impl TestServerBuilder {
     ///
     /// See [`StartError`].
     pub fn try_start_blocking(self) -> Result<TestServer, StartError> {
-        TestServer::try_start_blocking_with(self.prepare().map_err(StartError::Flags)?)
+        let settings = self.prepare().map_err(StartError::Flags)?;
+        TestServer::start_blocking_with(settings, KeptState::default())
     }
 
     /// Raises the limit on open files, and parses the flags. The error has a message for each
@@ -138,7 +141,7 @@ impl TestServerBuilder {
         system::os::raise_limit();
         self.flags.extend(flags::variable::of_stale_check().into_iter().map(Into::into));
         let mut settings = flags::parse_temporary(self.flags)?;
-        settings.config.load.extend(self.manifests);
+        settings.storage.load.extend(self.manifests);
         Ok(settings)
     }
 }

@@ -16,8 +16,8 @@ use thread::ServerThread;
 use users::TokenUsers;
 
 use crate::identity::pki::{Identity, Kubeconfig};
-use crate::start::StartError;
 use crate::start::load::ManifestError;
+use crate::start::{KeptState, StartError};
 
 /// An error from starting a [`TestServer`] or from creating a client for it.
 #[derive(Debug, thiserror::Error)]
@@ -92,21 +92,20 @@ impl TestServer {
 
     async fn start_with(settings: Settings) -> Result<Self, StartError> {
         let (sender, started) = tokio::sync::oneshot::channel();
-        let users = TokenUsers::new(settings.config.api_audiences.clone());
-        let thread =
-            ServerThread::spawn(settings, users.clone(), |result| drop(sender.send(result)))?;
+        let users = TokenUsers::new(settings.authentication.api_audiences.clone());
+        let report = |result| drop(sender.send(result));
+        let thread = ServerThread::spawn(settings, users.clone(), KeptState::default(), report)?;
         Self::new(started.await.ok(), users, thread)
     }
 
-    pub(crate) fn start_blocking_with(settings: Settings) -> Result<Self, Error> {
-        Self::try_start_blocking_with(settings).map_err(Error::from_start_error)
-    }
-
-    fn try_start_blocking_with(settings: Settings) -> Result<Self, StartError> {
+    pub(crate) fn start_blocking_with(
+        settings: Settings,
+        kept: KeptState,
+    ) -> Result<Self, StartError> {
         let (sender, started) = std::sync::mpsc::sync_channel(1);
-        let users = TokenUsers::new(settings.config.api_audiences.clone());
-        let thread =
-            ServerThread::spawn(settings, users.clone(), move |result| drop(sender.send(result)))?;
+        let users = TokenUsers::new(settings.authentication.api_audiences.clone());
+        let report = move |result| drop(sender.send(result));
+        let thread = ServerThread::spawn(settings, users.clone(), kept, report)?;
         Self::new(started.recv().ok(), users, thread)
     }
 

@@ -5,14 +5,15 @@ use std::thread::JoinHandle;
 
 use api::time::SystemClock;
 use settings::config::Settings;
+use system::shutdown::Shutdown;
 use tokio::runtime::Builder;
 use tokio_util::sync::CancellationToken;
 
 use super::users::TokenUsers;
-use crate::connections::{ConnectionThreads, Shutdown};
+use crate::connections::ConnectionThreads;
 use crate::identity::pki::Kubeconfig;
 use crate::start::load::RETRIES_MAX;
-use crate::start::{self, ServerSetup, StartError};
+use crate::start::{self, KeptState, ServerSetup, StartError};
 
 /// There are few worker threads, because a test process runs a server for each of its tests.
 const WORKER_THREADS: usize = 2;
@@ -32,6 +33,7 @@ impl ServerThread {
     pub(super) fn spawn(
         settings: Settings,
         users: TokenUsers,
+        kept: KeptState,
         report: impl FnOnce(Result<Kubeconfig, StartError>) + Send + 'static,
     ) -> Result<Self, StartError> {
         let stop = CancellationToken::new();
@@ -41,7 +43,7 @@ impl ServerThread {
             runtime.worker_threads(WORKER_THREADS).thread_name(THREAD_NAME).enable_all();
             match runtime.build() {
                 // Dropping the runtime joins its threads.
-                Ok(runtime) => runtime.block_on(serve(&settings, users, &stopped, report)),
+                Ok(runtime) => runtime.block_on(serve(&settings, users, kept, &stopped, report)),
                 Err(error) => report(Err(StartError::Threads(error))),
             }
         };
@@ -54,6 +56,7 @@ impl ServerThread {
 async fn serve(
     settings: &Settings,
     users: TokenUsers,
+    kept: KeptState,
     stop: &CancellationToken,
     report: impl FnOnce(Result<Kubeconfig, StartError>),
 ) {
@@ -61,9 +64,10 @@ async fn serve(
         clock: Arc::new(SystemClock),
         workers: ConnectionThreads::default(),
         tokens: Some(Box::new(users)),
+        kept,
     };
 
-    let starting = Box::pin(start::start_with(settings, Shutdown::default(), setup));
+    let starting = Box::pin(start::start(settings, Shutdown::default(), setup));
     match stop.run_until_cancelled(starting).await {
         Some(Ok((ready, mut started))) => {
             let stopped = async {

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use audit::{Event, line};
-use registry::internal::work::CpuCost;
+use registry::work::CpuCost;
 use settings::config::AuditFormat;
 
 use super::writer::failed;

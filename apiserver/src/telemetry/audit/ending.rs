@@ -7,7 +7,7 @@ use bytes::Bytes;
 
 /// How a request ended.
 #[derive(Debug)]
-pub enum Ending {
+pub(crate) enum Ending {
     /// A response was produced.
     Given {
         /// The response body, if it is a Status.
@@ -22,7 +22,7 @@ pub enum Ending {
 impl Ending {
     /// Extracts the message from a panic's payload.
     #[must_use]
-    pub fn of_panic(panic: &(dyn Any + Send)) -> Self {
+    pub(crate) fn of_panic(panic: &(dyn Any + Send)) -> Self {
         let text = panic.downcast_ref::<&str>().map(|text| (*text).to_owned());
         let text = text.or_else(|| panic.downcast_ref::<String>().cloned());
         Self::Panicked(text.unwrap_or_default())

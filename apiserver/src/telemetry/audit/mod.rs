@@ -34,22 +34,20 @@ use auth::request_info::RequestInfo;
 use features::Features;
 use http::request::Parts as Head;
 use http::{HeaderMap, HeaderName, header};
-use settings::config::{AuditFlags, AuditLogFlags, AuditWebhookFlags};
+use settings::config::{AuditFlags, AuditLogFlags};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use crate::telemetry::metrics::AuditMetrics;
 use https::header_text;
 
-pub use audit::Level;
-pub use ending::Ending;
+pub(crate) use ending::Ending;
 pub(crate) use interruption::AwaitedStep;
-pub use notes::Notes;
+pub(crate) use notes::Notes;
 pub(crate) use notes::{REASON, REASON_OF_FAILURE};
-pub use parts::{Part, Parts};
+pub(crate) use parts::Part;
 pub use policy_file::from_text as policy_from_text;
-pub use settings::config::Rotation;
-pub use trail::{Next, Trail};
+pub(crate) use trail::{Next, Trail};
 
 use log::LogBackend;
 use notes::AuditStages;
@@ -73,7 +71,7 @@ pub(crate) struct AuditedRequest<'a> {
 pub(crate) struct AuditEventNotStored;
 
 /// The audit policy and its backends.
-pub struct Audit {
+pub(crate) struct Audit {
     policy: Policy,
     sink: AuditSinks,
     metrics: AuditMetrics,
@@ -81,23 +79,9 @@ pub struct Audit {
 }
 
 impl Audit {
-    /// Opens the configured audit log; `None` if there is no log or no policy.
-    ///
-    /// # Errors
-    ///
-    /// A one-line message if the policy is invalid or the log cannot be opened.
-    pub fn open(
+    /// Starts the audit log and the webhook; `None` if there is neither, or no policy.
+    pub(crate) fn open(
         flags: &AuditFlags,
-        metrics: AuditMetrics,
-        clock: Arc<dyn Clock>,
-    ) -> Result<Option<Arc<Self>>, String> {
-        Self::open_with(flags, None, Features::default(), metrics, clock)
-    }
-
-    /// Like `open`, but also starts the webhook backend if `webhook` is given.
-    pub(crate) fn open_with(
-        flags: &AuditFlags,
-        webhook: Option<&AuditWebhookFlags>,
         features: Features,
         metrics: AuditMetrics,
         clock: Arc<dyn Clock>,
@@ -107,7 +91,7 @@ impl Audit {
         // Requests reserve queue slots in the order of `sinks`. Put the webhook first, so that a
         // request that waits for a slow webhook does not hold a slot in the log's queue.
         let mut sinks = Vec::new();
-        if let Some(flags) = webhook {
+        if let Some(flags) = &flags.webhook {
             let closing = CancellationToken::new();
             let webhook = WebhookBackend::new(flags, features, metrics.clone(), closing.clone())?;
             sinks.push(AuditSink::start(&flags.mode, webhook, metrics.clone(), closing));
@@ -203,7 +187,7 @@ impl Audit {
     }
 
     /// Flushes the queued events. Later events are dropped.
-    pub async fn close(&self) {
+    pub(crate) async fn close(&self) {
         self.sink.close().await;
     }
 }
@@ -247,7 +231,7 @@ fn header_text_lossy(headers: &HeaderMap, name: &HeaderName) -> String {
 
 /// Creates an audit context for tests, for a non-streaming request that is logged at `level`.
 #[cfg(test)]
-pub(crate) fn begun_at(level: Level) -> Notes {
+pub(crate) fn begun_at(level: audit::Level) -> Notes {
     notes::tests::test_audit_context(level, AuditStages::Usual { streams: false })
 }
 

@@ -10,7 +10,7 @@ use audit::{Event, Facts, Level, ObjectRef, Outcome, Plan, Stage};
 use auth::User;
 use bytes::Bytes;
 use parking_lot::Mutex;
-use registry::internal::{RequestContext, WriteDependency};
+use registry::context::{RequestContext, WriteDependency};
 use serde_json::Value;
 use tokio::time::Instant;
 
@@ -25,7 +25,7 @@ pub(crate) const REASON_OF_FAILURE: &str = "internal error";
 
 /// The audit context of one request.
 #[derive(Debug)]
-pub struct Notes {
+pub(crate) struct Notes {
     at: Instant,
     /// The latency of each phase of the request.
     pub parts: Parts,
@@ -68,7 +68,7 @@ struct CollectedAuditData {
 impl Notes {
     /// An empty context for a request that was received at `at`.
     #[must_use]
-    pub fn new(at: Instant) -> Self {
+    pub(crate) fn new(at: Instant) -> Self {
         Self {
             at,
             parts: Parts::default(),
@@ -102,17 +102,22 @@ impl Notes {
 
     /// Whether the request is logged at `level` or higher.
     #[must_use]
-    pub fn tells(&self, level: Level) -> bool {
+    pub(crate) fn tells(&self, level: Level) -> bool {
         self.begun.get().is_some_and(|begun| begun.plan.level >= level)
     }
 
     /// Adds an annotation to later events. The first value of a key wins.
-    pub fn annotate(&self, key: impl Into<String>, value: impl Into<String>) {
+    pub(crate) fn annotate(&self, key: impl Into<String>, value: impl Into<String>) {
         self.annotate_from(Level::Metadata, key, value);
     }
 
     /// Like [`Self::annotate`], but only if the request is logged at `level` or higher.
-    pub fn annotate_from(&self, level: Level, key: impl Into<String>, value: impl Into<String>) {
+    pub(crate) fn annotate_from(
+        &self,
+        level: Level,
+        key: impl Into<String>,
+        value: impl Into<String>,
+    ) {
         if self.tells(level) {
             let mut noted = self.noted.lock();
             noted.annotations.entry(key.into()).or_insert_with(|| value.into());
@@ -121,12 +126,12 @@ impl Notes {
 
     /// Records the impersonated user. With constrained impersonation, `constraint` is the
     /// authorization verb that allowed it.
-    pub fn impersonate(&self, user: &Arc<User>, constraint: Option<&'static str>) {
+    pub(crate) fn impersonate(&self, user: &Arc<User>, constraint: Option<&'static str>) {
         self.noted.lock().impersonated = Some((Arc::clone(user), constraint));
     }
 
     /// Fills `objectRef` from the request's object, and records `body` as the request body.
-    pub fn note_object(&self, object: &Value, body: impl FnOnce() -> Value) {
+    pub(crate) fn note_object(&self, object: &Value, body: impl FnOnce() -> Value) {
         if !self.tells(Level::Metadata) {
             return;
         }
@@ -137,12 +142,12 @@ impl Notes {
     }
 
     /// Records the request body. Unlike `note_object`, it does not update `objectRef`.
-    pub fn note_request(&self, body: impl FnOnce() -> Value) {
+    pub(crate) fn note_request(&self, body: impl FnOnce() -> Value) {
         self.note_request_text(|| json::to_vec(&body()).into());
     }
 
     /// Records the request body, in JSON.
-    pub fn note_request_text(&self, text: impl FnOnce() -> Bytes) {
+    pub(crate) fn note_request_text(&self, text: impl FnOnce() -> Bytes) {
         if self.tells(Level::Request) {
             let text = text();
             self.noted.lock().request_object = Some(text);
@@ -152,7 +157,7 @@ impl Notes {
     /// Records the response body as JSON text. A handler need not call this for a
     /// [`crate::serving::response::HandlerReply`] in JSON, because the audit trail records that
     /// body.
-    pub fn note_response_text(&self, text: impl FnOnce() -> Bytes) {
+    pub(crate) fn note_response_text(&self, text: impl FnOnce() -> Bytes) {
         if self.tells(Level::RequestResponse) {
             let text = text();
             let mut noted = self.noted.lock();
@@ -163,7 +168,7 @@ impl Notes {
     }
 
     /// Omits the response body, for responses that kube-apiserver does not log.
-    pub fn hide_response(&self) {
+    pub(crate) fn hide_response(&self) {
         self.noted.lock().hides_response = true;
     }
 
@@ -240,7 +245,7 @@ impl Notes {
     }
 
     /// Adds `duration` to the time spent in the request phase `part`.
-    pub fn took(&self, part: Part, duration: Duration) {
+    pub(crate) fn took(&self, part: Part, duration: Duration) {
         self.parts.took(part, duration);
     }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use api::time::go_duration;
 use parking_lot::Mutex;
-use registry::internal::WriteDependency;
+use registry::context::WriteDependency;
 
 /// Only requests that take longer than this get latency annotations.
 const SLOW_REQUEST: Duration = Duration::from_millis(500);
@@ -14,7 +14,7 @@ const PREFIX: &str = "apiserver.latency.k8s.io/";
 /// A phase of serving a request, named as in kube-apiserver.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[allow(missing_docs, reason = "the names are those that are written")]
-pub enum Part {
+pub(crate) enum Part {
     ApfQueueWait,
     Authentication,
     Authorization,
@@ -24,7 +24,7 @@ pub enum Part {
 
 impl Part {
     /// All phases, in the order of their declaration.
-    pub const ALL: [Self; 5] = [
+    pub(crate) const ALL: [Self; 5] = [
         Self::ApfQueueWait,
         Self::Authentication,
         Self::Authorization,
@@ -34,7 +34,7 @@ impl Part {
 
     /// The phase's name in annotation keys.
     #[must_use]
-    pub fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Authentication => "authentication",
             Self::Authorization => "authorization",
@@ -50,7 +50,7 @@ const DEPENDENCIES: [&str; 3] = ["mutating-webhook", "validating-webhook", "etcd
 
 /// The time that one request has spent in each phase, in webhooks and in storage.
 #[derive(Debug, Default)]
-pub struct Parts(Mutex<PhaseDurations>);
+pub(crate) struct Parts(Mutex<PhaseDurations>);
 
 #[derive(Debug, Default, Clone, Copy)]
 struct PhaseDurations {
@@ -60,7 +60,7 @@ struct PhaseDurations {
 
 impl Parts {
     /// Adds `duration` to the time spent in the request phase `part`.
-    pub fn took(&self, part: Part, duration: Duration) {
+    pub(crate) fn took(&self, part: Part, duration: Duration) {
         self.0.lock().parts[part as usize] += duration;
     }
 
@@ -85,7 +85,7 @@ impl Parts {
 
     /// The phases with a non-zero latency.
     #[must_use]
-    pub fn taken(&self) -> Vec<(Part, Duration)> {
+    pub(crate) fn taken(&self) -> Vec<(Part, Duration)> {
         let taken = self.0.lock().parts;
         Part::ALL.into_iter().zip(taken).filter(|(_, took)| !took.is_zero()).collect()
     }

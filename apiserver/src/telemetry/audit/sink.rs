@@ -5,7 +5,7 @@ use std::sync::Arc;
 use audit::Event;
 use futures_util::future::join_all;
 use registry::blocking;
-use registry::internal::work::{self, CpuCost};
+use registry::work::{self, CpuCost};
 use settings::config::AuditMode;
 use tokio::runtime::Handle;
 use tokio::sync::mpsc::{self, OwnedPermit};

@@ -10,15 +10,17 @@ use super::notes::{AuditStages, Notes};
 
 /// Emits a request's events. Dropping it emits the final event, so a request whose client has
 /// disconnected is logged too.
-pub struct Trail {
+pub(crate) struct Trail {
     audit: Arc<Audit>,
     notes: Arc<Notes>,
 }
 
 /// The state of a [`Trail`] once the response headers are ready.
-pub enum Next {
+pub(crate) enum Next {
     /// All events are emitted.
     Ended,
+    /// The final event is still to come. Call [`Trail::complete`] before the response ends.
+    Sends(Trail),
     /// The response streams. Drop the trail when its body ends, to emit the final event.
     Streams(Trail),
 }
@@ -26,12 +28,13 @@ pub enum Next {
 impl Trail {
     /// Creates the audit trail for a new request. Returns `None` if auditing is disabled.
     #[must_use]
-    pub fn begin(audit: Option<&Arc<Audit>>, notes: &Arc<Notes>) -> Option<Self> {
+    pub(crate) fn begin(audit: Option<&Arc<Audit>>, notes: &Arc<Notes>) -> Option<Self> {
         audit.map(|audit| Self { audit: Arc::clone(audit), notes: Arc::clone(notes) })
     }
 
-    /// Emits the event for a response with this HTTP status code.
-    pub async fn answered(self, answer: Ending, code: u16) -> Next {
+    /// Records a response with this HTTP status code, and emits the event that is due before its
+    /// body, if there is one.
+    pub(crate) async fn answered(self, answer: Ending, code: u16) -> Next {
         let Some(begun) = self.notes.begun() else { return Next::Ended };
         let course = begun.course;
         if self.notes.has_timed_out() {
@@ -44,16 +47,19 @@ impl Trail {
         match (answer, course) {
             (Ending::Panicked(_), _) => self.emit_last(Stage::Panic).await,
             (_, AuditStages::Refused) => self.emit_last(Stage::ResponseStarted).await,
-            (_, AuditStages::Usual { streams: false }) => {
-                self.notes.add_latency_annotations();
-                self.emit_last(Stage::ResponseComplete).await;
-            }
+            (_, AuditStages::Usual { streams: false }) => return Next::Sends(self),
             (_, AuditStages::Usual { streams: true }) => {
                 self.emit(Stage::ResponseStarted).await;
                 return Next::Streams(self);
             }
         }
         Next::Ended
+    }
+
+    /// Emits the final event of an ordinary request.
+    pub(crate) async fn complete(self) {
+        self.notes.add_latency_annotations();
+        self.emit_last(Stage::ResponseComplete).await;
     }
 
     async fn emit(&self, stage: Stage) {
@@ -182,7 +188,9 @@ mod tests {
     #[tokio::test]
     async fn a_response_emits_the_final_event_of_an_ordinary_request() {
         let log = log();
-        assert!(matches!(log.trail(USUAL).answered(GIVEN, 201).await, Next::Ended));
+        let Next::Sends(trail) = log.trail(USUAL).answered(GIVEN, 201).await else { panic!() };
+        trail.complete().await;
+        assert_eq!(log.lines.lock().len(), 1);
         let (stages, status) = log.logged().await;
         assert_eq!(stages, ["ResponseComplete"]);
         assert_eq!(status, json!({ "metadata": {}, "code": 201 }));

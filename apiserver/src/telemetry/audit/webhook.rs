@@ -9,7 +9,6 @@ use std::sync::Arc;
 use audit::line;
 use bytes::Bytes;
 use delegation::AuditWebhook;
-use delegation::internal::read_audit_webhook;
 use features::{Features, Gate};
 use registry::blocking;
 use settings::config::{AuditFormat, AuditMode, AuditWebhookFlags};
@@ -51,7 +50,7 @@ impl WebhookBackend {
         metrics: AuditMetrics,
         closing: CancellationToken,
     ) -> Result<Self, String> {
-        let receiver = read_audit_webhook(&flags.file, features.on(Gate::ClientsAllowCARotation))
+        let receiver = AuditWebhook::read(&flags.file, features.on(Gate::ClientsAllowCARotation))
             .map_err(|error| format!("--audit-webhook-config-file {error}"))?;
         let large_calls = Semaphore::new(LARGE_CALLS_MAX);
         let sender =

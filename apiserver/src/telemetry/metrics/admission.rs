@@ -4,13 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use admission::internal::{CallEnding, Observer, PodSecurityCounter, PolicyCheck, WebhookCall};
+use admission::observer::{CallEnding, Observer, PodSecurityCounter, PolicyCheck, WebhookCall};
 use apf::metrics::Kind::{self, Counter as Count};
 use apf::metrics::Metric;
 use apf::metrics::Stability::{Alpha, Beta, Stable};
 use parking_lot::Mutex;
-use registry::admission::Operation;
-use registry::internal::{AdmissionStep, AdmissionTimer};
+use registry::admission::{AdmissionStep, AdmissionTimer, Operation};
 
 use super::Metrics;
 use super::families::{MetricFamilies, MetricFamily, MetricLabels, labels};

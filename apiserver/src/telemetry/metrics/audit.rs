@@ -9,7 +9,7 @@ use super::instruments::Counter;
 
 /// The audit counters. Clones share their values.
 #[derive(Debug, Clone)]
-pub struct AuditMetrics {
+pub(crate) struct AuditMetrics {
     families: Arc<MetricFamilies>,
     events: Arc<LazySeries<Counter>>,
     rejected: Arc<LazySeries<Counter>>,
@@ -37,22 +37,22 @@ impl AuditMetrics {
     }
 
     /// Counts an event.
-    pub fn event(&self) {
+    pub(crate) fn event(&self) {
         self.events.get().inc();
     }
 
     /// Counts a request that was rejected because its audit event could not be written.
-    pub fn rejected(&self) {
+    pub(crate) fn rejected(&self) {
         self.rejected.get().inc();
     }
 
     /// Counts a request at its audit level.
-    pub fn level(&self, level: Level) {
+    pub(crate) fn level(&self, level: Level) {
         self.levels[level as usize].get().inc();
     }
 
     /// Counts events that were lost.
-    pub fn failed(&self, plugin: &'static str, events: u64) {
+    pub(crate) fn failed(&self, plugin: &'static str, events: u64) {
         let labels = labels([("plugin", plugin)]);
         self.families.counter("apiserver_audit_error_total", labels).get().inc_by(events);
     }

@@ -73,7 +73,7 @@ struct VerbAndScope {
 /// The metric labels of a request. Unknown resource names and paths are left out of this struct,
 /// which bounds the cardinality.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Endpoint {
+pub(crate) struct Endpoint {
     resource: String,
     by_route: VerbAndScope,
     by_info: VerbAndScope,
@@ -185,7 +185,7 @@ impl Endpoint {
 
     /// Whether it is a watch.
     #[must_use]
-    pub fn is_watch(&self) -> bool {
+    pub(crate) fn is_watch(&self) -> bool {
         self.is_watch
     }
 

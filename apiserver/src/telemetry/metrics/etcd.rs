@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use apf::metrics::{Kind, Metric, Stability};
-use storage::internal::EtcdCall;
+use storage::etcd::EtcdCall;
 
 use super::Counting;
 use super::families::labels;

@@ -21,7 +21,7 @@ fn full_metric_name(name: &str) -> String {
 }
 
 /// Records flow control events as metrics.
-pub struct FlowControlObserver {
+pub(crate) struct FlowControlObserver {
     families: Arc<MetricFamilies>,
     flows: Arc<AllFlowSeries>,
     seat_fair_frac: LazySeries<Gauge>,

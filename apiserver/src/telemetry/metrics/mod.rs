@@ -47,25 +47,25 @@ use self::families::{MetricFamilies, labels};
 use self::flows::AllFlowSeries;
 use self::ratios::RatioHistograms;
 
-pub use audit::AuditMetrics;
-pub use endpoint::Endpoint;
+pub(crate) use audit::AuditMetrics;
+pub(crate) use endpoint::Endpoint;
 pub(crate) use endpoint::{LabelInputs, RouteKind, selection_scope};
-pub use flow_control::FlowControlObserver;
+pub(crate) use flow_control::FlowControlObserver;
 pub(crate) use reloads::{ReloadMetricNames, ReloadMetrics};
-pub use requests::{Answer, Filter, RequestMetrics, Watching};
+pub(crate) use requests::{Answer, Filter, RequestMetrics, Watching};
 pub(crate) use stalls::StallCounter;
 pub(crate) use stored::StoreFiles;
 pub(crate) use streams::StreamMetrics;
 pub(crate) use tokens::{TokenKind, TokenMetrics};
-pub use validation::ValidationObserver;
-pub use watches::WatchMetrics;
+pub(crate) use validation::ValidationObserver;
+pub(crate) use watches::WatchMetrics;
 
 const OBJECTS: &str = "apiserver_resource_objects";
 const OBJECTS_BYTES: &str = "apiserver_resource_size_estimate_bytes";
 
 /// Constant information about the server, exposed as metrics.
 #[derive(Debug, Clone, Default)]
-pub struct About {
+pub(crate) struct About {
     /// The server's start time, in Unix seconds.
     pub start_seconds: i64,
     /// The labels of `kubernetes_build_info` by their names.
@@ -78,7 +78,7 @@ pub struct About {
 
 /// All metrics.
 #[derive(Debug)]
-pub struct Metrics {
+pub(crate) struct Metrics {
     /// Request and response metrics.
     pub requests: Arc<RequestMetrics>,
     families: Arc<MetricFamilies>,
@@ -88,7 +88,7 @@ pub struct Metrics {
 
 /// Metric storage for use during startup, before [`Metrics`] can be built.
 #[derive(Debug)]
-pub struct Counting {
+pub(crate) struct Counting {
     families: Arc<MetricFamilies>,
     flows: Arc<AllFlowSeries>,
 }
@@ -96,13 +96,13 @@ pub struct Counting {
 impl Counting {
     /// Creates empty storage for the metrics of a Kubernetes version.
     #[must_use]
-    pub fn of(release: Release) -> Self {
+    pub(crate) fn of(release: Release) -> Self {
         Self { families: Arc::new(MetricFamilies::of(release)), flows: Arc::default() }
     }
 
     /// An observer that records flow control metrics.
     #[must_use]
-    pub fn observer(&self) -> FlowControlObserver {
+    pub(crate) fn observer(&self) -> FlowControlObserver {
         FlowControlObserver::new(Arc::clone(&self.families), Arc::clone(&self.flows))
     }
 
@@ -114,7 +114,7 @@ impl Counting {
     /// Builds the final [`Metrics`], which also exposes the APF utilization histograms of
     /// `in_flight` and `controller`.
     #[must_use]
-    pub fn into_metrics(
+    pub(crate) fn into_metrics(
         self,
         about: About,
         in_flight: Arc<InFlight>,
@@ -153,27 +153,20 @@ impl Metrics {
         Self { start_seconds: (since.as_secs_f64() * 1e3).floor() / 1e3, ..self }
     }
 
-    /// The audit counters.
-    #[must_use]
-    pub fn audit(&self) -> AuditMetrics {
-        AuditMetrics::new(Arc::clone(&self.families))
-    }
-
     /// An observer that records validation metrics.
     #[must_use]
-    pub fn validation_observer(&self) -> ValidationObserver {
+    pub(crate) fn validation_observer(&self) -> ValidationObserver {
         ValidationObserver::new(Arc::clone(&self.families))
     }
 
-    /// The metrics in the Prometheus text format, except those that are read from the stores: the
-    /// watch cache counters and the APIServices' current availability.
-    #[must_use]
-    pub fn text(&self) -> String {
+    /// The metrics that are not read from the stores, for tests without a server.
+    #[cfg(test)]
+    pub(crate) fn text(&self) -> String {
         self.exposition.text(process::read(self.start_seconds))
     }
 
-    /// Like [`Self::text`], and adds the metrics that are read from the stores of `served`.
-    pub(crate) fn text_with(&self, served: &Served) -> String {
+    /// All metrics in the Prometheus text format. Some are read from the stores of `served`.
+    pub(crate) fn scrape(&self, served: &Served) -> String {
         let mut readings = process::read(self.start_seconds);
         readings.extend(stored::read(served));
         self.exposition.text(readings)
@@ -181,12 +174,12 @@ impl Metrics {
 
     /// The server's start time, in Unix seconds.
     #[must_use]
-    pub const fn start_seconds(&self) -> f64 {
+    pub(crate) const fn start_seconds(&self) -> f64 {
         self.start_seconds
     }
 
     /// Records the recent peak of executing or queued requests.
-    pub fn note_watermark(&self, phase: Phase, kind: RequestKind, requests: u64) {
+    pub(crate) fn note_watermark(&self, phase: Phase, kind: RequestKind, requests: u64) {
         let name = match phase {
             Phase::Executing => "apiserver_current_inflight_requests",
             Phase::Waiting => "apiserver_current_inqueue_requests",
@@ -196,20 +189,15 @@ impl Metrics {
     }
 
     /// Records the number of Tokio tasks as `go_goroutines`.
-    pub fn note_tasks(&self, runtimes: &[tokio::runtime::Handle]) {
+    pub(crate) fn note_tasks(&self, runtimes: &[tokio::runtime::Handle]) {
         let tasks = runtimes.iter().map(|runtime| runtime.metrics().num_alive_tasks() as u64);
-        let webhook_tasks = https::internal::WebhookThreads::shared().task_count() as u64;
+        let webhook_tasks = https::webhook_threads::WebhookThreads::shared().task_count() as u64;
         let total = tasks.sum::<u64>() + webhook_tasks;
         self.families.gauge("go_goroutines", Vec::new()).get().set(float(total));
     }
 
-    /// Records the number and total size of a resource's stored objects.
-    pub fn note_objects(&self, group: &str, resource: &str, count: u64, bytes: u64) {
-        self.note_counted(group, resource, count, Some(bytes));
-    }
-
-    /// Like [`Self::note_objects`], but the size may be unknown, which is shown as -1.
-    pub(crate) fn note_counted(&self, group: &str, resource: &str, count: u64, bytes: Option<u64>) {
+    /// Records the number and total size of a resource's stored objects. An unknown size is -1.
+    pub(crate) fn note_objects(&self, group: &str, resource: &str, count: u64, bytes: Option<u64>) {
         let labels = || labels([("group", group), ("resource", resource)]);
         self.families.gauge(OBJECTS, labels()).get().set(float(count));
         self.families.gauge(table::LEGACY_OBJECTS, labels()).get().set(float(count));
@@ -217,7 +205,7 @@ impl Metrics {
     }
 
     /// Removes the object gauges of a resource that is no longer served.
-    pub fn forget_objects(&self, group: &str, resource: &str) {
+    pub(crate) fn forget_objects(&self, group: &str, resource: &str) {
         for name in [OBJECTS, OBJECTS_BYTES, table::LEGACY_OBJECTS] {
             self.families
                 .remove_gauge_series(name, labels([("group", group), ("resource", resource)]));
@@ -225,18 +213,12 @@ impl Metrics {
     }
 
     /// Counts a failed TLS handshake.
-    pub fn handshake_failed(&self) {
+    pub(crate) fn handshake_failed(&self) {
         self.families.counter("apiserver_tls_handshake_errors_total", Vec::new()).get().inc();
     }
 
     /// The metrics for a watch of this resource.
-    #[must_use]
-    pub fn watch(&self, group: &str, version: &str, resource: &str) -> WatchMetrics {
-        WatchMetrics::new(&self.families, group, version, resource, "")
-    }
-
-    /// Like [`Self::watch`], and also sets the `kind` label that Kubernetes 1.33 uses.
-    pub(crate) fn watch_of(&self, watched: &Resource) -> WatchMetrics {
+    pub(crate) fn watch(&self, watched: &Resource) -> WatchMetrics {
         let kind = &watched.kind;
         let plural = &watched.described.plural;
         WatchMetrics::new(&self.families, &kind.group, &kind.version, plural, &kind.kind)

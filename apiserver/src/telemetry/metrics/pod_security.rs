@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use admission::internal::{PodSecurityCounter, PodSecurityEvent, PodSecurityRequest};
+use admission::observer::{PodSecurityCounter, PodSecurityEvent, PodSecurityRequest};
 use apf::metrics::Kind::Counter as Count;
 use apf::metrics::Metric;
 use apf::metrics::Stability::Alpha;

@@ -4,7 +4,7 @@
 use std::any::Any;
 use std::sync::LazyLock;
 
-use registry::internal::{RuleWork, time_rules_with};
+use crds::rules::{RuleWork, time_rules_with};
 use system::os;
 use tokio::time::Instant;
 
@@ -44,7 +44,7 @@ pub(super) fn start_timing_cel_rules(families: &MetricFamilies) {
 /// Reads the process-wide metrics. Values that the OS does not provide are left out.
 pub(super) fn read(start_seconds: f64) -> Vec<SeriesSnapshot> {
     let usage = os::process_usage();
-    let calls = https::internal::webhook_calls();
+    let calls = https::webhook::webhook_calls();
     let unlabelled = [
         ("process_cpu_seconds_total", usage.cpu_seconds.map(SeriesValue::Seconds)),
         ("process_max_fds", os::open_files_limit().map(float).map(SeriesValue::Measure)),

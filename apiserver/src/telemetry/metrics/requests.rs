@@ -41,7 +41,7 @@ const KNOWN_USERS: [&str; 5] =
 
 /// The measurements of a completed request.
 #[derive(Debug, Clone, Copy)]
-pub struct Answer {
+pub(crate) struct Answer {
     /// The HTTP status code.
     pub code: u16,
     /// Whether the request ended early: it was rejected for overload, it timed out, or it is not
@@ -60,7 +60,7 @@ pub struct Answer {
 
 /// A request filter whose latency is recorded.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Filter {
+pub(crate) enum Filter {
     /// Authentication.
     Authentication,
     /// Impersonation.
@@ -73,7 +73,7 @@ pub enum Filter {
 
 /// Counts requests. It caches the series of each endpoint, so most requests need not look them up.
 #[derive(Debug)]
-pub struct RequestMetrics {
+pub(crate) struct RequestMetrics {
     families: Arc<MetricFamilies>,
     endpoints: PerThread<Mutex<BTreeMap<Endpoint, EndpointSeries>>>,
     /// How many unauthorized requests have had a label set that was not in `endpoints`.
@@ -228,7 +228,7 @@ impl RequestMetrics {
     }
 
     /// Records a completed request.
-    pub fn answered(&self, endpoint: &Endpoint, answer: &Answer) {
+    pub(crate) fn answered(&self, endpoint: &Endpoint, answer: &Answer) {
         let ended = answer.is_terminated;
         if ended && answer.code == REJECTED {
             return self.rejected(endpoint);
@@ -344,12 +344,12 @@ impl RequestMetrics {
     }
 
     /// Records a filter's latency.
-    pub fn passed(&self, filter: Filter, took: Duration) {
+    pub(crate) fn passed(&self, filter: Filter, took: Duration) {
         self.filters[filter as usize].get().observe(took.as_secs_f64());
     }
 
     /// Records an authentication attempt; `user_name` is `None` if it failed.
-    pub fn authenticated(&self, user_name: Option<&str>, took: Duration) {
+    pub(crate) fn authenticated(&self, user_name: Option<&str>, took: Duration) {
         self.authentication[usize::from(user_name.is_some())].record(took);
         if let Some(name) = user_name {
             let known = KNOWN_USERS.iter().position(|known| *known == name);
@@ -376,12 +376,7 @@ impl RequestMetrics {
         self.certificates.get().observe(if seconds_left < 0 { -seconds } else { seconds });
     }
 
-    /// Records an authorization decision.
-    pub fn authorized(&self, allowed: bool, took: Duration) {
-        self.authorization[usize::from(allowed)].record(took);
-    }
-
-    /// Like [`Self::authorized`], but records denials, errors and "no opinion" as separate results.
+    /// Records an authorization decision. Denials, errors and "no opinion" are separate results.
     pub(crate) fn decided(&self, verdict: &Verdict, took: Duration) {
         let index = match verdict.authorization.decision {
             Decision::Allow => 1,
@@ -395,7 +390,7 @@ impl RequestMetrics {
 
 /// A guard that counts a watch or other long-running request as active until it is dropped.
 #[derive(Debug)]
-pub struct Watching {
+pub(crate) struct Watching {
     metrics: Arc<RequestMetrics>,
     endpoint: Endpoint,
     since: Instant,

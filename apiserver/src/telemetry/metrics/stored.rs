@@ -12,7 +12,7 @@ use registry::objects::{Object, ObjectStore, metadata};
 use serde_json::Value as Json;
 use storage::EventKind;
 use storage::cache::Entry;
-use storage::internal::{etcd_bytes, events_received};
+use storage::etcd::database_bytes;
 
 use super::families::labels;
 use super::reading::{SeriesSnapshot, SeriesValue};
@@ -31,7 +31,7 @@ pub(super) fn read(served: &Served) -> Vec<SeriesSnapshot> {
         let group = &store.resource.kind.group;
         let plural = &store.resource.described.plural;
         let counts = [
-            ("apiserver_storage_events_received_total", events_received(&store.cache)),
+            ("apiserver_storage_events_received_total", store.cache.events_received()),
             ("apiserver_terminated_watchers_total", store.cache.slow_watchers()),
         ];
         counts.into_iter().filter(|(_, count)| *count > 0).map(move |(metric, count)| {
@@ -94,7 +94,7 @@ impl StoreFiles {
                 let path = path.clone();
                 tokio::task::spawn_blocking(move || disk_usage(&path)).await?
             }
-            Self::Etcd(settings) => etcd_bytes(settings).await.map_err(io::Error::other),
+            Self::Etcd(settings) => database_bytes(settings).await.map_err(io::Error::other),
         }
     }
 }

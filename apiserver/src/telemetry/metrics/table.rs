@@ -466,7 +466,6 @@ const SERVER: &[Metric] = &[
 ];
 
 #[cfg(test)]
-#[expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 mod tests {
     use serde_json::Value;
 
@@ -493,7 +492,12 @@ mod tests {
 
         for metric in SERVER.iter().filter(|metric| !later.contains(&metric.name)) {
             let expected = &recorded[metric.name];
-            assert_eq!(metric.exposed_type(), expected["type"], "{}", metric.name);
+            let exposed_type = match metric.kind {
+                Counter => "counter",
+                Gauge => "gauge",
+                Histogram(_) | Kind::TimingHistogram(_) => "histogram",
+            };
+            assert_eq!(exposed_type, expected["type"], "{}", metric.name);
             assert_eq!(serde_json::json!(metric.labels), expected["labels"], "{}", metric.name);
             if let Histogram(bounds) = metric.kind {
                 let texts = expected["buckets"].as_array().unwrap();

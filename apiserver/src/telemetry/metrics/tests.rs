@@ -1,15 +1,13 @@
-#![expect(deprecated, reason = "tests may assume the default Kubernetes version")]
-
 use std::time::Duration;
 
 use apf::moment::Moment;
 use apf::observe::Observer as _;
 use apf::queueset::RejectReason;
+use api::query::Query;
 use auth::request_info::RequestInfo;
 use tokio::time::Instant;
 
 use super::*;
-use crate::serving::request::query::Query;
 use crate::serving::target::Target;
 use registry::resources::Resources;
 
@@ -28,7 +26,7 @@ pub(crate) fn metrics() -> Metrics {
         impersonation: "impersonation",
         ..About::default()
     };
-    Counting::new().into_metrics(about, in_flight(), None)
+    Counting::of(Release::default()).into_metrics(about, in_flight(), None)
 }
 
 fn endpoint(path: &str, query: &str) -> Endpoint {
@@ -37,8 +35,10 @@ fn endpoint(path: &str, query: &str) -> Endpoint {
 
 pub(super) fn endpoint_of(method: &str, path: &str, query: &str) -> Endpoint {
     let info = RequestInfo::resolve(method, path, Some(query)).unwrap();
-    let target =
-        Target::in_catalog(&Resources::built_in(&registry::RuntimeConfig::default()), &info);
+    let target = Target::in_catalog(
+        &Resources::built_in(features::Features::default(), &registry::RuntimeConfig::default()),
+        &info,
+    );
     let method = &method.parse().unwrap();
     let query = Query::parse(query);
     let sent = LabelInputs {
@@ -74,7 +74,7 @@ const SCHEMAS: &str = "/apis/flowcontrol.apiserver.k8s.io/v1/flowschemas";
 
 #[test]
 fn series_appear_on_first_use_with_kube_apiserver_s_names() {
-    let counting = Counting::new();
+    let counting = Counting::of(Release::default());
     let flow = counting.observer().flow("level", "schema");
     let metrics = counting.into_metrics(About::default(), in_flight(), None);
     assert!(!metrics.text().contains("priority_level"));

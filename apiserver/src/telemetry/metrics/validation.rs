@@ -17,7 +17,7 @@ const DUPLICATES: &str = "apiserver_validation_duplicate_validation_error_total"
 const IDENTIFIER: &str = "validation_identifier";
 
 /// Counts and logs validation mismatches, panics and duplicate errors.
-pub struct ValidationObserver {
+pub(crate) struct ValidationObserver {
     families: Arc<MetricFamilies>,
     mismatches: LazySeries<Counter>,
     panics: LazySeries<Counter>,
@@ -64,10 +64,12 @@ impl Observer for ValidationObserver {
 mod tests {
     use std::io;
 
+    use api::flowcontrol::v1::PriorityLevelConfiguration;
+    use api::schema::Described as _;
     use parking_lot::Mutex;
     use serde_json::json;
     use tracing::subscriber::with_default;
-    use validation::flowcontrol::{Context, Gates, validate_create_observed};
+    use validation::flowcontrol::{Context, FlowControlKind, Gates};
 
     use super::super::Metrics;
     use super::super::tests::metrics;
@@ -125,7 +127,8 @@ mod tests {
 
         let log = logged(&metrics, |observer| {
             let context = Context { gates: Gates::default(), observer };
-            let errors = validate_create_observed("PriorityLevelConfiguration", &level, context);
+            let kind = FlowControlKind::new(PriorityLevelConfiguration::type_def().unwrap());
+            let errors = kind.create(&level, context);
             assert!(errors.iter().any(|error| error.field == "spec.limited"), "{errors:?}");
         });
 

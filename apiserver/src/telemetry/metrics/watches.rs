@@ -5,7 +5,7 @@ use super::instruments::{Counter, Histogram};
 
 /// Counts the events of one watch.
 #[derive(Debug, Clone)]
-pub struct WatchMetrics {
+pub(crate) struct WatchMetrics {
     initial: Counter,
     events: Counter,
     sizes: Histogram,
@@ -37,12 +37,12 @@ impl WatchMetrics {
     }
 
     /// Counts the watch's initial events.
-    pub fn begins_with(&self, events: usize) {
+    pub(crate) fn begins_with(&self, events: usize) {
         self.initial.inc_by(events as u64);
     }
 
     /// Records a sent event and its size.
-    pub fn sent(&self, bytes: usize) {
+    pub(crate) fn sent(&self, bytes: usize) {
         self.events.inc();
         self.sizes.observe(super::float(bytes as u64));
     }

@@ -10,8 +10,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use records::writes::{Change, EXTENSION, Fact, Held, Millis, Names};
 use registry::objects::Object;
+use registry::records::writes::{Change, EXTENSION, Fact, Held, Millis, Names};
 use registry::resources::Resource;
 use storage::cache::{Event, HISTORY_EVENTS_MAX};
 use storage::{EventKind, Revision};

@@ -74,7 +74,9 @@ async fn a_service_lists_the_pod_addresses_of_its_own_families() {
     }
 
     // A webhook behind such an address is skipped.
-    assert!(simulation::is_simulated_address(v6.as_str().unwrap().parse().unwrap()));
+    assert!(kinds::simulated_addresses::is_simulated_address(
+        v6.as_str().unwrap().parse().unwrap()
+    ));
 }
 
 fn by_family(slices: &Value) -> Value {

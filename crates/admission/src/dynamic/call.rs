@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use api::decode::{Tree, parse_json};
 use codec::json as text;
-use registry::internal::{RequestContext, current_context};
+use registry::context::{RequestContext, current_context};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
@@ -34,6 +34,8 @@ pub(super) struct RecordedCall<'a> {
     /// Stays `None` if the API request times out or is cancelled before the call ends.
     pub(super) ending: Option<CallEnding>,
     pub(super) has_mutated: bool,
+    /// Whether a failure of the call rejects the request.
+    pub(super) fails_closed: bool,
 }
 
 impl<'a> RecordedCall<'a> {
@@ -44,7 +46,16 @@ impl<'a> RecordedCall<'a> {
     ) -> Self {
         let context = current_context();
         let since = Instant::now();
-        Self { webhook, request, context, since, position, ending: None, has_mutated: false }
+        Self {
+            webhook,
+            request,
+            context,
+            since,
+            position,
+            ending: None,
+            has_mutated: false,
+            fails_closed: webhook.fails_closed,
+        }
     }
 
     fn key(&self, prefix: &str) -> String {
@@ -89,7 +100,7 @@ impl Drop for RecordedCall<'_> {
             if has_timed_out { CallEnding::Failed(UNAVAILABLE) } else { CallEnding::Cancelled }
         });
 
-        if matches!(ending, CallEnding::Failed(_)) && webhook.fails_closed {
+        if matches!(ending, CallEnding::Failed(_)) && self.fails_closed {
             super::exemption::note_missing_answer(webhook);
         }
 
@@ -97,7 +108,7 @@ impl Drop for RecordedCall<'_> {
             let value = self.described([("mutated", json!(self.has_mutated))]);
             request.annotate(self.key("mutation"), value);
         }
-        if matches!(ending, CallEnding::Failed(_)) && !webhook.fails_closed {
+        if matches!(ending, CallEnding::Failed(_)) && !self.fails_closed {
             let prefix =
                 if is_mutating { "failed-open.mutation" } else { "failed-open.validating" };
             request.annotate(self.key(prefix), webhook.name.clone());
@@ -107,7 +118,7 @@ impl Drop for RecordedCall<'_> {
             observer.webhook_called(&WebhookCall {
                 name: &webhook.name,
                 is_mutating,
-                fails_closed: webhook.fails_closed,
+                fails_closed: self.fails_closed,
                 operation: request.operation,
                 ending,
                 took: self.since.elapsed(),

@@ -7,6 +7,7 @@ use serde_json::Value;
 use super::request::{Objects, Request};
 use super::sender::Sender;
 use super::webhook::VersionedObjects;
+use registry::objects::metadata;
 use registry::resources::Resource;
 
 /// A request and its objects, converted to the matched version.
@@ -29,8 +30,8 @@ impl<'r> CelInputs<'r> {
             sender: &request.sender,
             request_resource: request.request_resource(),
             versioned,
-            described: Value::Object(request.described(resource)),
-            namespace: request.namespace_object(objects),
+            described: request_variable(request, resource),
+            namespace: request.namespace_object(objects).map(namespace_variable),
         })
     }
 
@@ -43,4 +44,25 @@ impl<'r> CelInputs<'r> {
         let subject = subject.map_err(|error| error.to_string())?;
         Ok(subject.with_authority(self.sender, self.request_resource.clone()))
     }
+}
+
+/// The variable `request`. As in kube-apiserver, it has the keys of the uid and the objects, but
+/// not their values.
+fn request_variable(request: &Request<'_>, resource: &Resource) -> Value {
+    let mut described = Value::Object(request.described(resource));
+    described["uid"] = "".into();
+    described["object"] = Value::Null;
+    described["oldObject"] = Value::Null;
+    described
+}
+
+/// The variable `namespaceObject`, without the fields that kube-apiserver leaves out.
+fn namespace_variable(mut namespace: Value) -> Value {
+    if let Value::Object(fields) = &mut namespace {
+        fields.retain(|name, _| name != "apiVersion" && name != "kind");
+    }
+    for name in ["managedFields", "ownerReferences", "selfLink"] {
+        metadata::set(&mut namespace, name, Value::Null);
+    }
+    namespace
 }

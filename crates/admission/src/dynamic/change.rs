@@ -22,11 +22,14 @@ pub(super) fn read(
 
 /// Decodes and defaults a document; also returns its strict decoding errors.
 fn decoded(resource: &Resource, document: Value) -> Result<(Value, Vec<String>), String> {
-    let decoded = resource.decode(Tree::from(document))?;
+    let decoded = resource.decode(Tree::from(document)).map_err(|error| error.to_string())?;
     let mut object = decoded.value;
-    resource.apply_defaults(&mut object);
     if resource.is_typed() {
+        resource.apply_defaults(&mut object);
         resource.set_type_meta(&mut object);
+    } else {
+        // Unlike a `null` in a request, one that a mutation adds is kept, and fails validation.
+        resource.strategy.fill_defaults(&mut object);
     }
     Ok((object, decoded.problems))
 }

@@ -10,9 +10,8 @@ use serde_json::Value;
 
 use super::request::{Objects, Request};
 use super::rules::{Rule, RuleTarget};
-use registry::internal::own_writes::ControllerUser;
-use registry::internal::{has_simulated_converter, missing_versions_of};
-use registry::resources::Resource;
+use registry::own_writes::ControllerUser;
+use registry::resources::{Resource, missing_versions_of};
 
 /// The version in which a rule matches.
 pub(super) enum MatchedVersion {
@@ -171,7 +170,7 @@ impl MatchCriteria {
 /// rule with `matchPolicy: Exact`.
 fn avoids_conversion(request: &Request<'_>) -> bool {
     ControllerUser::current().is_some()
-        && has_simulated_converter(&request.registry.catalog, request.resource)
+        && request.registry.catalog.has_simulated_converter(request.resource)
 }
 
 fn labels(object: &Value) -> &Value {

@@ -43,6 +43,8 @@ use self::validating_policies::ValidatingPolicies;
 use self::webhook::AdmissionWebhook;
 use crate::observer::Observer;
 
+pub use self::exemption::Exemption;
+
 /// The API group of webhook configurations and policies.
 pub const GROUP: &str = "admissionregistration.k8s.io";
 /// The resources that [`DynamicAdmission::reload`] reads.
@@ -93,7 +95,7 @@ impl SnapshotSources {
             }),
             policies: self
                 .policies
-                .reloaded(policies, dropped, |it| PolicyDefinition::new(it, Policy::compile_as)),
+                .reloaded(policies, dropped, |it| PolicyDefinition::new(it, Policy::compile)),
             bindings: self.bindings.reloaded(bindings, dropped, PolicyBinding::new),
             mutations: self.mutations.reloaded(mutations, dropped, |it| {
                 PolicyDefinition::new(it, mutating_policies::Policy::compile)
@@ -168,21 +170,13 @@ enum WriteMode {
 }
 
 impl DynamicAdmission {
-    /// Like the default, but webhooks are called with credentials.
-    #[must_use]
-    pub fn with_credentials(credentials: WebhookCredentials) -> Self {
-        Self::new(Arc::new(credentials), None)
-    }
-
-    /// Like [`DynamicAdmission::with_credentials`], with an `observer` for the metrics of webhooks,
-    /// policies and every plugin chain that is built from this value.
-    #[doc(hidden)]
+    /// Webhooks are called with `credentials`. The `observer` gets the metrics of webhooks, policies
+    /// and every plugin chain that is built from this value.
     pub fn new(credentials: Arc<WebhookCredentials>, observer: Option<Arc<dyn Observer>>) -> Self {
         Self(Arc::default(), credentials, observer, WriteMode::Real)
     }
 
     /// Creates the admission for the trial of `--load` on a copy of the store. It calls no webhook.
-    #[doc(hidden)]
     pub fn for_trial(credentials: Arc<WebhookCredentials>) -> Self {
         Self(Arc::default(), credentials, None, WriteMode::Trial)
     }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use api::status::{Cause, Reason, Status};
 use expressions::admission::{Mutations, Subject};
-use expressions::internal::is_own_limit;
+use expressions::own_limit::is_own_limit;
 use serde_json::Value;
 use tokio::time::Instant;
 
@@ -39,7 +39,7 @@ pub(super) struct Policy {
 impl Policy {
     pub(super) fn compile(spec: &Value, release: features::Release) -> Self {
         Self {
-            mutations: Mutations::compile_as(spec, release),
+            mutations: Mutations::compile(spec, release),
             reinvoked: spec["reinvocationPolicy"] == "IfNeeded",
         }
     }

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use api::meta::GroupVersionKind;
 use api::status::{GroupResource, Status};
 use expressions::admission::ResourceAccess;
 use features::Release;
@@ -16,11 +17,11 @@ use auth::User;
 use registry::Registry;
 use registry::admission::{Attributes, Operation, Recorder};
 use registry::catalog::REVIEW_GROUPS;
-use registry::internal::own_writes::ControllerUser;
 use registry::objects::Object;
 use registry::objects::metadata;
 use registry::options::DeleteOptions;
-use registry::resources::{GroupVersionKind, Resource};
+use registry::own_writes::ControllerUser;
+use registry::resources::Resource;
 
 const NAMESPACES: GroupResource<'static> = GroupResource { group: "", resource: "namespaces" };
 
@@ -241,7 +242,8 @@ impl Request<'_> {
         fields
     }
 
-    /// Converts an object from version `from` to `to`, in the form that clients get.
+    /// Converts an object from version `from` to `to`, in the form that clients get. As in
+    /// kube-apiserver, a custom resource is not pruned, and keeps its nulls.
     pub(super) async fn converted(
         &self,
         object: &Value,
@@ -255,13 +257,16 @@ impl Request<'_> {
         let mut object = object.clone();
         // kube-apiserver converts even within one version, which changes the object if the
         // conversion is lossy.
-        if from.kind != to.kind || to.strategy.traits().has_lossy_conversion {
+        if from.kind != to.kind || to.traits.has_lossy_conversion {
             object = match &to.reviewed {
                 Some(webhook) => {
-                    let converted = webhook.to_served(&*self.registry.catalog, vec![object]).await;
-                    converted.map_err(|error| error.to_string())?.pop().unwrap_or_default()
+                    let converted = webhook
+                        .to_version(&*self.registry.catalog, object, &to.kind.group_version())
+                        .await;
+                    converted.map_err(|error| error.to_string())?
                 }
-                None => to.to_served(from.to_stored(object)),
+                None if to.is_typed() => to.to_served(from.to_stored(object)),
+                None => object,
             };
         }
 

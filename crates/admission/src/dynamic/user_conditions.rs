@@ -24,7 +24,7 @@ impl UserConditions {
     pub(super) fn of(owner: &Value) -> Self {
         let all = owner.items("matchConditions").iter();
         let list = all.filter(|it| reads_only_user(it.text("expression"))).cloned().collect();
-        Self(LazyCompiled::new(list, |list, release| Conditions::compile_as(list, false, release)))
+        Self(LazyCompiled::new(list, |list, release| Conditions::compile(list, false, release)))
     }
 
     /// Whether any of the conditions is false. The webhook or policy is then skipped, whatever its

@@ -8,7 +8,6 @@ use std::time::Duration;
 
 use api::status::{Cause, Reason, Status};
 use expressions::admission::{Decision, Outcome, Policy, Subject};
-use expressions::internal::decide_with_ignored;
 use tokio::time::Instant;
 
 use self::audit::{AuditAnnotations, AuditedFailure};
@@ -151,7 +150,7 @@ impl BoundPolicy<Policy> {
     ) -> Result<Vec<PolicyEvaluation>, ParamError> {
         let evaluate = |subject: &Subject<'_>| {
             let since = Instant::now();
-            let (outcome, ignored) = decide_with_ignored(policy, subject);
+            let (outcome, ignored) = policy.decide(subject);
             PolicyEvaluation { outcome, ignored, took: since.elapsed() }
         };
         let Params::Found(found) = params.map_err(Clone::clone)? else {

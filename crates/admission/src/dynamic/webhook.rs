@@ -17,10 +17,10 @@ use super::review::{self, Answer, Version};
 use super::user_conditions::UserConditions;
 use crate::observer::CallEnding;
 use codec::json as text;
-use https::internal::LogLimit;
+use https::log_limit::LogLimit;
 use https::webhook::{ConfigError, CredentialsByHost, Webhook};
-use registry::internal::own_writes::ControllerUser;
-use registry::internal::{DependencyWait, WriteDependency};
+use registry::context::{DependencyWait, WriteDependency};
+use registry::own_writes::ControllerUser;
 use registry::resources::Resource;
 
 /// The default of `timeoutSeconds`.
@@ -68,12 +68,12 @@ impl AdmissionWebhook {
             conditions: Some(&webhook["matchConditions"]).filter(|list| !list[0].is_null()).map(
                 |list| {
                     LazyCompiled::new(list.clone(), |list, release| {
-                        Conditions::compile_as(list, false, release)
+                        Conditions::compile(list, false, release)
                     })
                 },
             ),
             user_conditions: UserConditions::of(webhook),
-            webhook: Webhook::with_credentials(
+            webhook: Webhook::new(
                 &webhook["clientConfig"],
                 Duration::from_secs(seconds),
                 credentials,
@@ -118,7 +118,7 @@ impl AdmissionWebhook {
         match request.sender.evaluate(|| conditions.hold(&inputs.subject()?)).await {
             Ok(true) => Ok(Some(resource)),
             Ok(false) => Ok(None),
-            Err(why) if !self.fails_closed && !expressions::internal::is_own_limit(&why) => {
+            Err(why) if !self.fails_closed && !expressions::own_limit::is_own_limit(&why) => {
                 Ok(None)
             }
             Err(why) => {
@@ -132,7 +132,7 @@ impl AdmissionWebhook {
     /// audit annotation to the request.
     pub(super) fn skip_if_simulated(&self, request: &Request<'_>) -> bool {
         let is_simulated = self.allows_call_for(request)
-            && request.registry.catalog.modes.simulates_webhooks
+            && request.registry.catalog.options.simulates_webhooks
             && self
                 .webhook
                 .as_ref()
@@ -174,10 +174,11 @@ impl AdmissionWebhook {
         let response = match self.call(request, resource, objects, call.position.is_mutating).await
         {
             Ok(response) => response,
-            Err(CallFailure { code, why, is_unreachable }) => {
+            Err(CallFailure { code, why, is_unreachable, is_certificate_restriction }) => {
                 call.ending = Some(CallEnding::Failed(code));
-                self.log_failure(&why, self.fails_closed);
-                if self.fails_closed {
+                call.fails_closed |= is_certificate_restriction;
+                self.log_failure(&why, call.fails_closed);
+                if call.fails_closed {
                     return Err(self.failure(&why));
                 }
                 if !is_unreachable {
@@ -212,7 +213,7 @@ impl AdmissionWebhook {
     }
 
     /// Logs a failed call, with a rate limit. The line has both the `failurePolicy` and the
-    /// outcome, because a patch that cannot be applied rejects the request even under `Ignore`.
+    /// outcome, because some failures reject the request even under `Ignore`.
     pub(super) fn log_failure(&self, why: &str, request_rejected: bool) {
         let Some(skipped) = FAILURES.admit(&self.name) else { return };
         let failure_policy = if self.fails_closed { "Fail" } else { "Ignore" };
@@ -259,6 +260,7 @@ impl AdmissionWebhook {
                 code,
                 why: failed(error.to_string()),
                 is_unreachable: error.is_unreachable(),
+                is_certificate_restriction: error.is_certificate_restriction(),
             }
         })?;
 
@@ -291,11 +293,14 @@ struct CallFailure {
     /// Whether the TCP connect failed, which excludes a failed DNS lookup. Under `Ignore`, the
     /// client then gets no warning, as with kube-apiserver.
     is_unreachable: bool,
+    /// Whether only this server rejects the webhook's certificate. kube-apiserver might have got a
+    /// denial, so `Ignore` does not apply.
+    is_certificate_restriction: bool,
 }
 
 impl CallFailure {
     fn new(code: u16, why: String) -> Self {
-        Self { code, why, is_unreachable: false }
+        Self { code, why, is_unreachable: false, is_certificate_restriction: false }
     }
 }
 

@@ -1,13 +1,13 @@
 //! CertificateApproval, CertificateSigning, ClusterTrustBundleAttest and
 //! CertificateSubjectRestriction: who may act in the name of a signer.
 
+use api::quote::go_quote;
 use api::status::Status;
 use auth::authenticate::requested_subject;
 use auth::authorize::{Authorizer as _, Deferred, ResourceTarget};
 use registry::admission::{Admitting, Attributes, Phase, Plugin};
 use registry::hooks::allows_signer;
 use serde_json::Value;
-use validation::text::go_quote;
 
 const GROUP: &str = "certificates.k8s.io";
 const REQUEST: &str = "CertificateSigningRequest";

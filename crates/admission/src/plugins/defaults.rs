@@ -96,7 +96,7 @@ pub(crate) fn priority() -> Box<dyn Plugin> {
             // If the built-in PodGroup is not served, a CRD can define a kind of the same name.
             (POD_GROUP, None) if request.resource.is_typed() => {
                 let features = request.registry.features();
-                kinds::internal::set_group_priority(object, find, classes, features)
+                admission::set_group_priority(object, find, classes, features)
             }
             (POD_GROUP, _) => Ok(()),
             _ => admission::second_default(object, &classes()),

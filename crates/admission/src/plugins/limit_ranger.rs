@@ -3,8 +3,7 @@
 //! Upstream: `LimitRanger.Admit` and `LimitRanger.Validate` in `plugin/pkg/admission/limitranger`.
 
 use features::Change;
-use kinds::admission::fill_limits;
-use kinds::internal::check_changed_limits;
+use kinds::admission::{check_limits, fill_limits};
 use registry::admission::{Admitting, Attributes, Mutated, Operation, Pass, Phase, Plugin};
 use registry::objects::metadata;
 use serde_json::Value;
@@ -47,9 +46,8 @@ impl Plugin for LimitRanger {
         let (_, kind) = request.group_kind();
         let old =
             request.old.filter(|_| request.registry.features().has(Change::UnchangedLimitsPass));
-        let checked = ranges(request)
-            .iter()
-            .try_for_each(|range| check_changed_limits(kind, object, old, range));
+        let checked =
+            ranges(request).iter().try_for_each(|range| check_limits(kind, object, old, range));
         Box::pin(std::future::ready(checked.map_err(|why| request.forbidden(object, &why.0))))
     }
 }

@@ -4,6 +4,7 @@
 //! Upstream: `Lifecycle.Admit` in `k8s.io/apiserver/pkg/admission/plugin/namespace/lifecycle`.
 
 use api::status::{Cause, GroupResource, Status};
+use auth::authorize::Authorizer;
 use registry::admission::{
     Admitting, Attributes, Mutated, Operation, Pass, Phase, Plugin, Reservation,
 };
@@ -45,8 +46,13 @@ impl Plugin for NamespaceLifecycle {
         })
     }
 
-    fn restrict(&self, request: &Attributes<'_>, _: &Value) -> Result<(), Status> {
-        match kinds::internal::namespace_refusal(request.name) {
+    fn restrict(
+        &self,
+        request: &Attributes<'_>,
+        _: &Value,
+        _: &dyn Authorizer,
+    ) -> Result<(), Status> {
+        match kinds::admission::namespace_refusal(request.name) {
             Some(why) => Err(request.forbidden(&Value::Null, why)),
             None => Ok(()),
         }

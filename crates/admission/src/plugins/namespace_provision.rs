@@ -5,8 +5,8 @@
 use api::status::Status;
 use registry::Subresource;
 use registry::admission::{Admitting, Attributes, Mutated, Operation, Pass, Phase, Plugin};
-use registry::internal::own_writes::SERVER;
-use registry::write::WriteContext;
+use registry::own_writes::SERVER;
+use registry::write::{LabelSource, WriteContext};
 use serde_json::{Value, json};
 
 use super::namespace_lifecycle::is_terminating;
@@ -61,5 +61,5 @@ async fn create_namespace(request: &Attributes<'_>) -> Result<(), Status> {
     let namespace =
         json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": request.namespace}});
     let (namespace, _) = write.decode(namespace).map_err(Status::other)?;
-    SERVER.writes(write.create(namespace)).await.map(drop)
+    SERVER.writes(write.create(namespace, LabelSource::Defaulted)).await.map(drop)
 }

@@ -17,7 +17,7 @@ impl Plugin for NodeRestriction {
         phase == Phase::Restrict && request.user.is_some_and(|user| user.is_in("system:nodes"))
     }
 
-    fn restrict_with(
+    fn restrict(
         &self,
         request: &Attributes<'_>,
         object: &Value,

@@ -6,12 +6,12 @@
 use std::collections::BTreeMap;
 
 use api::json::Fields as _;
+use api::quote::go_quote;
 use auth::User;
 use auth::authorize::{self, Deferred, ResourceTarget, Target, Verdict};
 use registry::admission::{Admitting, Attributes, Operation, Phase, Plugin};
-use registry::internal::serving::{self, KindMapping};
+use registry::serving::{self, KindMapping};
 use serde_json::Value;
-use validation::text::go_quote;
 
 const FINALIZERS: &str = "finalizers";
 

@@ -2,12 +2,12 @@
 
 use api::json::Fields;
 use api::quantity::Quantity;
+use api::quote::go_quote;
 use api::status::{Cause, Status};
 use features::{Change, Gate};
 use kinds::admission::quota::Counted;
 use registry::admission::{Admitting, Attributes, Phase, Plugin};
 use serde_json::Value;
-use validation::text::go_quote;
 
 /// A check that receives the resized pod and the stored pod.
 type ResizeCheck = fn(&Attributes<'_>, &Value, &Value) -> Result<(), Status>;

@@ -5,6 +5,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use api::quote::go_quote;
 use api::status::Status;
 use kinds::admission::pod_security::{
     ANNOTATION_PREFIX, NamespaceVerdict, Place, PodSecurity, Policy, Standard, Verdict,
@@ -15,7 +16,6 @@ use registry::errors;
 use registry::objects::{ObjectEntry, metadata};
 use serde_json::{Value, json};
 use tokio::time::Instant;
-use validation::text::go_quote;
 
 use crate::observer::{PodSecurityCounter, PodSecurityEvent, PodSecurityRequest};
 
@@ -74,8 +74,8 @@ impl Enforcer {
         let place = Place { user: &user.name, namespace, labels: &labels };
         let release = request.registry.features().release();
         let verdict = match kind {
-            "Pod" => self.config.pod_in(release, place, object, request.old),
-            workload => self.config.template_in(release, place, workload, object),
+            "Pod" => self.config.pod(release, place, object, request.old),
+            workload => self.config.template(release, place, workload, object),
         };
 
         let (policy, _) = Policy::of_labels(&labels, self.config.defaults);
@@ -131,7 +131,7 @@ impl Enforcer {
         let pods = first_of_each(store.peek_in(namespace), controller);
         let deadline = Instant::now() + EXISTING_PODS_TIME_MAX;
         let pods = pods.iter().map(|pod| pod.object.value(&store.resource));
-        self.config.existing_in(
+        self.config.existing(
             request.registry.features().release(),
             namespace,
             standard,

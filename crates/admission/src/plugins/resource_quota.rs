@@ -20,14 +20,13 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use api::status::Status;
-use api::time::Timestamp;
 use futures_util::future::BoxFuture;
+use kinds::admission::quota::charge_status;
 use kinds::admission::quota::{Amounts, Counted, added, charge, concerns};
-use kinds::internal::charge_status;
 use registry::admission::{Admitting, Attributes, Operation, Phase, Plugin, Reservation};
-use registry::internal::own_writes::{SERVER, without_admission};
-use registry::internal::{try_again_later, undo};
-use registry::objects::{ObjectEntry, ObjectStore, metadata};
+use registry::errors::try_again_later;
+use registry::objects::{ObjectEntry, ObjectStore, metadata, undo};
+use registry::own_writes::{SERVER, without_admission};
 use registry::write::{UpdatedObject, WriteContext, Written};
 use registry::{Registry, Subresource, errors};
 use serde_json::{Value, json};
@@ -101,7 +100,6 @@ impl QuotaLocks {
 
     /// Records the resourceVersions of a namespace's quotas whose status cannot be written, so that
     /// writes do not wait for them.
-    #[doc(hidden)]
     pub fn set_uncountable(&self, namespace: &str, versions: BTreeSet<String>) {
         let uncountable = &mut self.namespaces.lock().uncountable;
         match versions.is_empty() {
@@ -112,13 +110,11 @@ impl QuotaLocks {
 
     /// Records whether a kube-controller-manager has taken over from the built-in controller. If
     /// so, writes do not wait for recounts.
-    #[doc(hidden)]
     pub fn leave_to_others(&self, is_left: bool) {
         self.namespaces.lock().is_left_to_others = is_left;
     }
 
     /// Whether a kube-controller-manager has taken over.
-    #[doc(hidden)]
     #[must_use]
     pub fn is_left_to_others(&self) -> bool {
         self.namespaces.lock().is_left_to_others
@@ -150,17 +146,10 @@ fn counted<'a>(request: &Attributes<'a>) -> Counted<'a> {
     Counted { group: &request.resource.kind.group, plural: &request.resource.described.plural }
 }
 
-/// Whether the stored object is a pod that is still there one grace period after its
-/// `deletionTimestamp`. Updates of such a pod are not charged.
-fn is_overdue_pod(request: &Attributes<'_>) -> bool {
-    let Some(pod) = request.old.filter(|_| request.group_kind() == ("", "Pod")) else {
-        return false;
-    };
-    let grace = pod["metadata"]["deletionGracePeriodSeconds"].as_i64().unwrap_or(0);
-    let now = request.registry.clock.timestamp().unix_seconds();
-    metadata::text(pod, "deletionTimestamp")
-        .parse::<Timestamp>()
-        .is_ok_and(|due| due.unix_seconds().saturating_add(grace) <= now)
+/// Whether the request updates an overdue pod, which is not charged.
+fn updates_overdue_pod(request: &Attributes<'_>) -> bool {
+    let now = request.registry.clock.timestamp();
+    request.old.is_some_and(|old| counted(request).is_overdue_pod(old, now))
 }
 
 /// Whether an update through this subresource can change what the object uses.
@@ -208,8 +197,9 @@ impl Plugin for ResourceQuota {
         if phase == Phase::Validate {
             return request.operation == Operation::Update && may_change_usage(request);
         }
-        let may_grow =
-            || request.old.is_none() || (may_change_usage(request) && !is_overdue_pod(request));
+        let may_grow = || {
+            request.old.is_none() || (may_change_usage(request) && !updates_overdue_pod(request))
+        };
         phase == Phase::Reserve
             && request.resource.described.namespaced
             && !counted(request).is_exempt()

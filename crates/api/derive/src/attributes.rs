@@ -4,8 +4,8 @@ use proc_macro2::{Span, TokenStream};
 use quote::quote;
 use syn::ext::IdentExt;
 use syn::{Attribute, Expr, Ident, Lit, LitInt, LitStr, Type, meta::ParseNestedMeta};
-use validation_tags::internal::Note;
 
+use crate::declaration::{Declaration, Serialization, option};
 use crate::serde::{self, camel_case, pascal_case};
 use crate::validate::{self, SpannedTag, TaggedField, ValueType};
 
@@ -17,8 +17,6 @@ pub(crate) struct StructAttributes {
     pub(crate) atomic: bool,
     pub(crate) unions: Vec<TokenStream>,
     pub(crate) tags: Vec<SpannedTag>,
-    /// Another struct, whose fields are appended to this struct's `TypeDef`.
-    pub(crate) added_fields: Option<syn::Path>,
     camel_case: bool,
     /// The serde attribute that writes the struct as another type.
     converted_by: Option<String>,
@@ -32,7 +30,6 @@ impl StructAttributes {
         let mut atomic = false;
         let mut unions = Vec::new();
         let mut tags = Vec::new();
-        let mut added_fields = None;
         for attribute in attributes.iter().filter(|attribute| attribute.path().is_ident("k8s")) {
             attribute.parse_nested_meta(|meta| {
                 if meta.path.is_ident("package") {
@@ -45,12 +42,9 @@ impl StructAttributes {
                     unions.push(union(&meta)?);
                 } else if meta.path.is_ident("validate") {
                     tags.extend(validate::parse_tags(&meta)?);
-                } else if meta.path.is_ident("added_fields") {
-                    added_fields = Some(meta.value()?.parse()?);
                 } else {
-                    return Err(meta.error(
-                        "a struct takes package, name, atomic, added_fields, union(…) and validate(…)",
-                    ));
+                    return Err(meta
+                        .error("a struct takes package, name, atomic, union(…) and validate(…)"));
                 }
                 Ok(())
             })?;
@@ -67,7 +61,6 @@ impl StructAttributes {
             atomic,
             unions,
             tags,
-            added_fields,
             camel_case: is_camel_case(ident, attributes)?,
             converted_by: serde::find(attributes, &["transparent", "into"])?,
             allow: allow_attributes(attributes),
@@ -135,7 +128,7 @@ pub(crate) struct FieldAttributes {
     openapi: Option<String>,
     tags: Vec<SpannedTag>,
     value_type: Option<ValueType>,
-    notes: Vec<Note>,
+    declaration: Declaration,
     /// The `allow` attributes of the field and of its struct.
     allow: Vec<Attribute>,
 }
@@ -146,15 +139,9 @@ impl FieldAttributes {
             return Err(syn::Error::new_spanned(field, "a field needs a name"));
         };
         let rust_name = ident.unraw().to_string();
-        let mut notes = Vec::new();
         let name = match serde::value(&field.attrs, "rename")? {
             Some(name) => name,
-            None if container.camel_case => {
-                if rust_name.starts_with(|first: char| first == '_' || first.is_ascii_uppercase()) {
-                    notes.push(Note::FormerName(pascal_case(&rust_name)));
-                }
-                camel_case(&rust_name)
-            }
+            None if container.camel_case => camel_case(&rust_name),
             None => rust_name.clone(),
         };
         let mut parsed = Self {
@@ -172,7 +159,7 @@ impl FieldAttributes {
             openapi: None,
             tags: Vec::new(),
             value_type: None,
-            notes,
+            declaration: Declaration::default(),
             allow: [container.allow.clone(), allow_attributes(&field.attrs)].concat(),
         };
 
@@ -193,28 +180,28 @@ impl FieldAttributes {
         let is_collection = validate::is_collection(&self.field_type);
         let skipped_by = serde::find(attributes, &["skip", "skip_serializing"])?;
         let converted_by = serde::find(attributes, &["with", "serialize_with"])?;
-        if let Some(attribute) = container.converted_by.clone().or(converted_by) {
-            self.notes.push(Note::Converted(attribute));
+        let converted_by = container.converted_by.clone().or(converted_by);
+        self.declaration.serialization = if let Some(attribute) = converted_by {
+            Serialization::Converted(attribute)
         } else if let Some(attribute) = skipped_by {
-            self.notes.push(Note::Skipped(attribute));
+            Serialization::Skipped(attribute)
         } else if serde::find(attributes, &["flatten"])?.is_some() {
-            self.notes.push(Note::Flattened(self.name.clone()));
+            Serialization::Flattened(self.name.clone())
         } else if is_collection && !self.values.is_empty() {
             // `values` gives every field the shape of a string.
-            self.notes.push(Note::Converted("#[k8s(values)]".to_owned()));
-        }
+            Serialization::Converted("#[k8s(values)]".to_owned())
+        } else {
+            Serialization::Plain
+        };
 
         let is_nullable = self.presence.as_ref().is_some_and(|it| it.to_string() == "Nullable");
         let is_validated = self.tags.iter().any(|spanned| !spanned.tag.is_apf());
         // A mode discriminator cannot be a pointer, so its null counts as the empty string.
         let mut tags = self.tags.iter().flat_map(|spanned| spanned.tag.chain());
         let is_mode = tags.any(|tag| tag.name == "modeDiscriminator");
-        if is_nullable && is_validated && !is_mode && validate::is_pointer(&self.field_type) {
-            self.notes.push(Note::Pointer);
-        }
-        if validate::is_list_of_pointers(&self.field_type) {
-            self.notes.push(Note::PointerItems);
-        }
+        self.declaration.is_pointer =
+            is_nullable && is_validated && !is_mode && validate::is_pointer(&self.field_type);
+        self.declaration.has_pointer_items = validate::is_list_of_pointers(&self.field_type);
         Ok(())
     }
 
@@ -223,23 +210,25 @@ impl FieldAttributes {
         let mut tags = self.tags.iter().flat_map(|spanned| spanned.tag.chain());
         if tags.any(|tag| tag.name == "unionMember") && !suggested.eq_ignore_ascii_case(&self.name)
         {
-            self.notes.push(Note::SuggestedMemberName(suggested));
+            self.declaration.suggested_member_name = Some(suggested);
         }
     }
 
     pub(crate) fn is_flattened(&self) -> bool {
-        self.notes.iter().any(|note| matches!(note, Note::Flattened(_)))
+        matches!(self.declaration.serialization, Serialization::Flattened(_))
     }
 
     /// A compiler warning, if the field has tags that may not see its value.
     pub(crate) fn warning(&self) -> Option<TokenStream> {
-        let attribute = self.notes.iter().find_map(|note| match note {
-            Note::Skipped(attribute) | Note::Converted(attribute) => Some(attribute.as_str()),
-            Note::Flattened(_) if validate::is_collection(&self.field_type) => {
-                Some("#[serde(flatten)]")
+        let attribute = match &self.declaration.serialization {
+            Serialization::Skipped(attribute) | Serialization::Converted(attribute) => {
+                attribute.as_str()
             }
-            _ => None,
-        })?;
+            Serialization::Flattened(_) if validate::is_collection(&self.field_type) => {
+                "#[serde(flatten)]"
+            }
+            Serialization::Flattened(_) | Serialization::Plain => return None,
+        };
         let can_reject = |spanned: &SpannedTag| {
             !spanned.tag.chain().any(|tag| matches!(tag.name.as_str(), "optional" | "opaqueType"))
         };
@@ -264,10 +253,14 @@ impl FieldAttributes {
             "nullable" => self.presence = Some(quote!(Nullable)),
             "validate" => self.tags.extend(validate::parse_tags(meta)?),
             "value_type" => {
-                let replaced = self.value_type.replace(ValueType::parse(meta, &mut self.notes)?);
-                self.notes.extend(replaced.into_iter().flat_map(ValueType::into_ignored));
+                let ignored = &mut self.declaration.ignored_tags;
+                let replaced = self.value_type.replace(ValueType::parse(meta, ignored)?);
+                ignored.extend(replaced.into_iter().flat_map(ValueType::into_ignored));
             }
-            "openapi" => self.openapi = Some(string(meta)?),
+            "openapi" => {
+                self.openapi = Some(string(meta)?);
+                self.declaration.replaced_type = Some(self.field_type.clone());
+            }
             "patch_merge" => self.patch_merge = Some(quote!(Primitives)),
             "patch_merge_key" => {
                 let merge_key = string(meta)?;
@@ -303,23 +296,15 @@ impl FieldAttributes {
 
     pub(crate) fn tokens(&self) -> TokenStream {
         let Self { name, description, field_type, number, required, .. } = self;
-        let rules = validate::tokens(&self.tags, &self.notes);
-        let value_type = match &self.value_type {
-            Some(value_type) => {
-                let value_type = value_type.tokens();
-                quote!(::std::option::Option::Some(#value_type))
-            }
-            None => quote!(::std::option::Option::None),
-        };
+        let rules = validate::tokens(&self.tags);
+        let value_type = option(self.value_type.as_ref().map(ValueType::tokens));
+        let declaration = self.declaration.tokens();
         let shape = self.shape();
         let presence = match &self.presence {
             Some(presence) => quote!(::api::schema::Presence::#presence),
             None => quote!(<#field_type as ::api::schema::Described>::presence()),
         };
-        let default = match &self.default {
-            Some(literal) => quote!(::std::option::Option::Some(::api::schema::literal(#literal))),
-            None => quote!(::std::option::Option::None),
-        };
+        let default = option(self.default.as_ref().map(|it| quote!(::api::schema::literal(#it))));
 
         quote! {
             ::api::schema::Field::described(::api::schema::FieldParts {
@@ -332,6 +317,7 @@ impl FieldAttributes {
                 default: #default,
             })
             .with_rules(#rules, #value_type)
+            .with_declaration(#declaration)
         }
     }
 
@@ -344,16 +330,6 @@ impl FieldAttributes {
             tags: &self.tags,
             value_type: self.value_type.as_ref(),
         }
-    }
-
-    /// The field without tags, under a name by which the tags of its siblings may still refer to it.
-    pub(crate) fn under_former_name(&self) -> Option<TaggedField<'_>> {
-        self.notes.iter().find_map(|note| match note {
-            Note::FormerName(name) => {
-                Some(TaggedField { name, tags: &[], value_type: None, ..self.tagged() })
-            }
-            _ => None,
-        })
     }
 
     fn shape(&self) -> TokenStream {

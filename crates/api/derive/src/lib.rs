@@ -4,6 +4,7 @@
 //! that a field is named once; descriptions come from doc comments.
 
 mod attributes;
+mod declaration;
 mod serde;
 #[cfg(test)]
 mod tests;
@@ -18,10 +19,8 @@ use attributes::{FieldAttributes, StructAttributes};
 /// Derives the struct's `TypeDef`, which decoding, validation, patches and OpenAPI read. See
 /// `api::schema`.
 ///
-/// On the struct: `package = "io.k8s.api.x.v1"` (required), `name = "X"`, `atomic`,
-/// `union(discriminator = "type", member = "Value", …)`, and `added_fields = Other`, which appends
-/// the fields of another `Schema` struct to the `TypeDef`. With `added_fields`, a type gains a
-/// field on the wire without a breaking change to its Rust struct.
+/// On the struct: `package = "io.k8s.api.x.v1"` (required), `name = "X"`, `atomic`, and
+/// `union(discriminator = "type", member = "Value", …)`.
 ///
 /// On a field: `number = N` (the protobuf field number), `required`, `default = LITERAL`, one of
 /// `optional`, `omit_zero`, `always` and `nullable` to override the `Presence` of the field's type,
@@ -34,7 +33,8 @@ use attributes::{FieldAttributes, StructAttributes};
 /// `value_type(tag, …, constants("A", "B"))` with the tags and constants of that type.
 ///
 /// If a serde attribute such as `skip`, `with` or `transparent` hides a tagged field from
-/// validation, the derive warns. `#[allow(deprecated)]` on the field or struct silences that.
+/// validation, the derive warns, and `Validator::new` fails for the type. `#[allow(deprecated)]` on
+/// the field or struct silences the warning.
 #[proc_macro_derive(Schema, attributes(k8s))]
 pub fn derive_schema(input: proc_macro::TokenStream) -> proc_macro::TokenStream {
     let input = parse_macro_input!(input as DeriveInput);
@@ -56,19 +56,14 @@ fn expand(input: &DeriveInput) -> syn::Result<TokenStream> {
         .map(|field| FieldAttributes::parse(field, &container))
         .collect::<syn::Result<Vec<_>>>()?;
 
-    let mut tagged: Vec<_> = fields.iter().map(FieldAttributes::tagged).collect();
-    tagged.extend(fields.iter().filter_map(FieldAttributes::under_former_name));
+    let tagged: Vec<_> = fields.iter().map(FieldAttributes::tagged).collect();
     validate::check(&container.openapi_name, input.ident.span(), &container.tags, &tagged)?;
 
     let warnings = fields.iter().filter_map(FieldAttributes::warning);
     let has_flattened = fields.iter().any(FieldAttributes::is_flattened);
     let flatten = has_flattened.then(|| quote!(.with_flattened_fields()));
-    let add_fields = container
-        .added_fields
-        .as_ref()
-        .map(|other| quote!(.with_added_fields(<#other as ::api::schema::Described>::type_def())));
     let fields = fields.iter().map(FieldAttributes::tokens);
-    let rules = validate::tokens(&container.tags, &[]);
+    let rules = validate::tokens(&container.tags);
 
     let ident = &input.ident;
     let StructAttributes { name, openapi_name, description, atomic, unions, .. } = &container;
@@ -89,7 +84,7 @@ fn expand(input: &DeriveInput) -> syn::Result<TokenStream> {
                                 open: false,
                                 unions: ::std::vec![#(#unions),*],
                                 rules: #rules,
-                            } #flatten #add_fields)
+                            } #flatten)
                         });
                     &TYPE
                 }))

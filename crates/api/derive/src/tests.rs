@@ -81,7 +81,6 @@ fn only_the_types_that_the_server_validates_have_tags() {
         "api/src/meta/mod.rs",
         "api/src/meta/options.rs",
         "rehearsal/src/fault.rs",
-        "rehearsal/src/names.rs",
     ];
     found.retain(|(path, _)| !validated.iter().any(|file| path.ends_with(file)));
     assert!(

@@ -9,9 +9,10 @@ use quote::quote;
 use syn::ext::IdentExt;
 use syn::parse::{Parse, ParseStream};
 use syn::{GenericArgument, Ident, Lit, PathArguments, Token, Type, meta::ParseNestedMeta};
-use validation_tags::internal::Note;
 use validation_tags::model::{self, Definition, Model, NamedType, TypeId};
 use validation_tags::{Argument, Literal, PackageLevel, Payload, PayloadKind, Tag, info};
+
+use crate::declaration::IgnoredTag;
 
 /// A tag with its source span.
 pub(crate) struct SpannedTag {
@@ -33,8 +34,11 @@ pub(crate) struct ValueType {
 }
 
 impl ValueType {
-    /// Reads `value_type(tag, …, constants("A", "B"))`, and notes the parts that have no effect.
-    pub(crate) fn parse(meta: &ParseNestedMeta<'_>, notes: &mut Vec<Note>) -> syn::Result<Self> {
+    /// Reads `value_type(tag, …, constants("A", "B"))`, and collects the parts without effect.
+    pub(crate) fn parse(
+        meta: &ParseNestedMeta<'_>,
+        ignored: &mut Vec<IgnoredTag>,
+    ) -> syn::Result<Self> {
         let (constants, tags): (Vec<_>, Vec<_>) =
             parse_tags(meta)?.into_iter().partition(|spanned| spanned.tag.name == "constants");
         let is_enum = tags.iter().flat_map(|it| it.tag.chain()).any(|tag| tag.name == "enum");
@@ -44,7 +48,7 @@ impl ValueType {
                 Payload::None => "constants restrict a value only together with `enum`",
                 Payload::Literal(_) | Payload::Tag(_) => "constants cannot have tags in Rust",
             };
-            notes.push(Note::Ignored(reason.to_owned(), tag.clone()));
+            ignored.push(IgnoredTag { tag: tag.clone(), reason });
         }
 
         let arguments = constants.into_iter().flat_map(|spanned| spanned.tag.arguments);
@@ -55,14 +59,14 @@ impl ValueType {
         Ok(Self { tags, constants: constants.collect::<syn::Result<_>>()? })
     }
 
-    pub(crate) fn into_ignored(self) -> impl Iterator<Item = Note> {
+    pub(crate) fn into_ignored(self) -> impl Iterator<Item = IgnoredTag> {
         let reason = "a later `value_type` of the field replaces it";
-        self.tags.into_iter().map(|spanned| Note::Ignored(reason.to_owned(), spanned.tag))
+        self.tags.into_iter().map(move |spanned| IgnoredTag { tag: spanned.tag, reason })
     }
 
     pub(crate) fn tokens(&self) -> TokenStream {
         let Self { tags, constants } = self;
-        let rules = tokens(tags, &[]);
+        let rules = tokens(tags);
         quote! {
             ::api::schema::ValueType {
                 rules: #rules,
@@ -133,15 +137,13 @@ fn parse_literal(input: ParseStream<'_>) -> syn::Result<Literal> {
     }
 }
 
-/// The tags and notes as an expression of type `Vec<Tag>`.
-pub(crate) fn tokens(tags: &[SpannedTag], notes: &[Note]) -> TokenStream {
+/// The tags as an expression of type `Vec<Tag>`.
+pub(crate) fn tokens(tags: &[SpannedTag]) -> TokenStream {
     let tags = tags.iter().map(|spanned| tag_tokens(&spanned.tag));
-    let notes = notes.iter().map(|note| tag_tokens(&note.clone().into_tag()));
-    let all = tags.chain(notes);
-    quote!(::std::vec![#(#all),*])
+    quote!(::std::vec![#(#tags),*])
 }
 
-fn tag_tokens(tag: &Tag) -> TokenStream {
+pub(crate) fn tag_tokens(tag: &Tag) -> TokenStream {
     let name = &tag.name;
     let arguments = tag.arguments.iter().map(|argument| {
         let value = literal_tokens(&argument.value);
@@ -216,7 +218,9 @@ pub(crate) fn check(
 
     let field_named = |name: &str| fields.iter().find(|field| field.name == name);
     // Accept any custom function name: only the validation engine knows which ones exist.
-    if let Err(error) = validation_tags::check(&model, &|_| true) {
+    if let Err(error) =
+        validation_tags::check(&model, &|_| true, validation_tags::Strictness::Strict)
+    {
         let field = error.field.as_deref().and_then(field_named);
         let tags = field.map_or(type_tags, |field| field.tags);
         let tag_span = error.tag.and_then(|index| tags.get(index)).map(|tag| tag.span);

@@ -29,7 +29,7 @@ const LENIENT: GeneralPurpose = GeneralPurpose::new(
 /// # Errors
 ///
 /// The byte offset at which the input is invalid.
-pub fn canonical(text: &str) -> Result<String, usize> {
+pub fn canonical_base64(text: &str) -> Result<String, usize> {
     into_canonical(text.to_owned())
 }
 
@@ -112,8 +112,8 @@ mod tests {
             ("Y===", 1),
         ];
         for (text, at) in cases {
-            assert_eq!(canonical(text), Err(at), "{text:?}");
-            assert_eq!(canonical(&format!("YWJjYWJjYWJj{text}")), Err(12 + at), "{text:?}");
+            assert_eq!(canonical_base64(text), Err(at), "{text:?}");
+            assert_eq!(canonical_base64(&format!("YWJjYWJjYWJj{text}")), Err(12 + at), "{text:?}");
         }
     }
 
@@ -121,8 +121,11 @@ mod tests {
     fn bytes_are_written_in_one_form() {
         let cases = [("", ""), ("YQ==", "YQ=="), ("Y\nQ=\r\n=\n", "YQ=="), ("YR==", "YQ==")];
         for (text, canonical_text) in cases {
-            assert_eq!(canonical(text).as_deref(), Ok(canonical_text), "{text:?}");
-            assert_eq!(canonical(&format!("YWJj{text}")), Ok(format!("YWJj{canonical_text}")));
+            assert_eq!(canonical_base64(text).as_deref(), Ok(canonical_text), "{text:?}");
+            assert_eq!(
+                canonical_base64(&format!("YWJj{text}")),
+                Ok(format!("YWJj{canonical_text}"))
+            );
         }
     }
 }

@@ -337,7 +337,7 @@ impl<'s> Decoder<'s> {
             match step {
                 PathStep::Field(struct_type, name) => {
                     owner = Some(*struct_type);
-                    declared = go_names::declared(struct_type, name);
+                    declared = go_names::declared_name(struct_type, name);
                     place.extend(
                         go_names::within(struct_type, name).into_iter().flat_map(|w| [".", w]),
                     );

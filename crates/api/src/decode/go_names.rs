@@ -36,7 +36,7 @@ pub(super) fn within(owner: &TypeDef, field: &str) -> Option<&'static str> {
 }
 
 /// The Go type of a field, if its shape does not determine it.
-pub fn declared(owner: &TypeDef, field: &str) -> Option<&'static str> {
+pub fn declared_name(owner: &TypeDef, field: &str) -> Option<&'static str> {
     names(owner)?.types.get(field).copied()
 }
 

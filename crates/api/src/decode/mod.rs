@@ -9,10 +9,12 @@ mod tree;
 
 use serde::{Deserialize, Deserializer};
 
-pub use bytes::canonical as canonical_base64;
+pub use bytes::canonical_base64;
+pub use canonical::in_place::decode_in_place;
 pub(crate) use canonical::is_empty;
+pub use canonical::zero_time::ZERO_TIME;
 pub use canonical::{Decoded, Mismatch, decode, decode_value};
-pub use go_names::declared as declared_name;
+pub use go_names::declared_name;
 pub use tree::{SyntaxError, Tree, kind_of, parse_json};
 
 /// Deserializes `null` as an empty list, because Go writes a nil slice as `null`.

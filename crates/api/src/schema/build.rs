@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use super::tag::Tag;
-use super::{Field, ListType, PatchMerge, Presence, Shape, ValueType};
+use super::{Declaration, Field, ListType, PatchMerge, Presence, Shape, ValueType};
 
 /// The declared parts of a [`Field`]. `Field::described` fills in the rest.
 #[derive(Debug)]
@@ -43,6 +43,7 @@ impl Field {
             atomic: false,
             rules: Vec::new(),
             value_type: None,
+            declaration: None,
         }
     }
 
@@ -51,6 +52,13 @@ impl Field {
     pub fn with_rules(mut self, rules: Vec<Tag>, value_type: Option<ValueType>) -> Self {
         self.rules = rules;
         self.value_type = value_type;
+        self
+    }
+
+    /// The same field with the facts about its Rust declaration.
+    #[must_use]
+    pub fn with_declaration(mut self, declaration: Declaration) -> Self {
+        self.declaration = Some(Box::new(declaration));
         self
     }
 }

@@ -1,35 +1,17 @@
-//! Adds the fields of other structs to a `TypeDef`, for `#[serde(flatten)]` and `added_fields`.
+//! Adds the fields of other structs to a `TypeDef`, for `#[serde(flatten)]`.
 
-use std::sync::Arc;
-
-use validation_tags::internal::Note;
-
-use super::{Field, Presence, Shape, TypeDef};
+use super::{Declaration, Field, Presence, Serialization, Shape, TypeDef};
 
 impl TypeDef {
-    /// Appends the fields of `other`.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn with_added_fields(mut self, other: Option<&Arc<Self>>) -> Self {
-        let Some(other) = other else { return self };
-        self.fields.extend(other.fields.iter().cloned());
-        for tag in &other.rules {
-            let reason = format!("`added_fields` takes only the fields of {}", other.name);
-            self.rules.push(Note::Ignored(reason, tag.clone()).into_tag());
-        }
-        self
-    }
-
     /// Puts the fields of each flattened struct where serde writes them.
     ///
     /// The flattened field itself stays, without a name, because validation treats its struct as a
     /// unit: it has its own unions and functions, and may be absent as a whole.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_flattened_fields(mut self) -> Self {
         for mut field in std::mem::take(&mut self.fields) {
-            let mut notes = field.rules.iter().filter_map(Note::of);
-            let is_flattened = notes.any(|note| matches!(note, Note::Flattened(_)));
+            let declaration = field.declaration.get_or_insert_default();
+            let is_flattened = matches!(declaration.serialization, Serialization::Flattened(_));
             match &field.shape {
                 _ if !is_flattened => {}
                 Shape::Struct(inner) => {
@@ -38,13 +20,13 @@ impl TypeDef {
                     self.fields.extend(named.map(|field| promoted(field, is_optional)));
                     self.open |= inner.open;
 
-                    field.rules.extend(is_optional.then(|| Note::Pointer.into_tag()));
+                    declaration.is_pointer |= is_optional;
                     field.name.clear();
                     field.presence = Presence::Optional;
                     field.required = false;
                 }
                 _ => {
-                    field.rules.push(Note::Converted("#[serde(flatten)]".to_owned()).into_tag());
+                    declaration.serialization = Serialization::Converted("#[serde(flatten)]");
                     self.open = true;
                 }
             }
@@ -55,7 +37,8 @@ impl TypeDef {
 }
 
 fn promoted(field: &Field, is_optional: bool) -> Field {
-    let field = field.clone().with_rules(vec![Note::Promoted.into_tag()], None);
+    let declaration = Declaration { serialization: Serialization::Promoted, ..Default::default() };
+    let field = field.clone().with_rules(Vec::new(), None).with_declaration(declaration);
     if !is_optional {
         return field;
     }

@@ -1,6 +1,7 @@
 //! `TypeDef`: the table of a type's fields, used for decoding, encoding, patches and OpenAPI.
 
 mod build;
+mod declaration;
 mod described;
 mod flatten;
 mod walk;
@@ -10,11 +11,12 @@ use std::sync::Arc;
 use serde_json::Value;
 
 pub use build::{FieldParts, literal};
+pub use declaration::{Declaration, IgnoredTag, Serialization};
 pub use described::{Described, IntOrString, Json, Quantity};
 
 /// The syntax of validation tags. The `validation` crate interprets and applies them.
 pub mod tag {
-    pub use validation_tags::{Argument, Literal, Payload, Tag};
+    pub use validation_tags::{Argument, Format, Literal, Payload, Tag, info};
 }
 
 use tag::Tag;
@@ -77,6 +79,8 @@ pub struct Field {
     pub rules: Vec<Tag>,
     /// The tags and constants declared for the named string type of the field or of its list items.
     pub value_type: Option<ValueType>,
+    /// How the field is declared, if its type derives `Schema`.
+    pub declaration: Option<Box<Declaration>>,
 }
 
 /// The tags and constants of a named string type, such as Go's `type Protocol string`. Validation

@@ -16,7 +16,7 @@ pub struct GoDuration {
 /// # Errors
 ///
 /// Go's error message for an invalid duration.
-pub fn parse(text: &str) -> Result<GoDuration, String> {
+pub fn parse_duration(text: &str) -> Result<GoDuration, String> {
     let nanos = super::parse_go_duration(text).map_err(|error| error.to_string())?;
     Ok(GoDuration { negative: nanos < 0, length: Duration::from_nanos(nanos.unsigned_abs()) })
 }
@@ -30,21 +30,24 @@ mod tests {
         for (text, milliseconds) in
             [("1m0s", 60_000), ("1h30m", 5_400_000), ("1.5s", 1500), ("0", 0)]
         {
-            let parsed = parse(text).unwrap();
+            let parsed = parse_duration(text).unwrap();
             assert_eq!(
                 (parsed.negative, parsed.length.as_millis()),
                 (false, milliseconds),
                 "{text}"
             );
         }
-        assert!(parse("-1s").unwrap().negative);
+        assert!(parse_duration("-1s").unwrap().negative);
     }
 
     #[test]
     fn invalid_durations_are_quoted_in_errors() {
-        assert_eq!(parse("abc").unwrap_err(), "time: invalid duration \"abc\"");
-        assert_eq!(parse("").unwrap_err(), "time: invalid duration \"\"");
-        assert_eq!(parse("5").unwrap_err(), "time: missing unit in duration \"5\"");
-        assert_eq!(parse("5x").unwrap_err(), "time: unknown unit \"x\" in duration \"5x\"");
+        assert_eq!(parse_duration("abc").unwrap_err(), "time: invalid duration \"abc\"");
+        assert_eq!(parse_duration("").unwrap_err(), "time: invalid duration \"\"");
+        assert_eq!(parse_duration("5").unwrap_err(), "time: missing unit in duration \"5\"");
+        assert_eq!(
+            parse_duration("5x").unwrap_err(),
+            "time: unknown unit \"x\" in duration \"5x\""
+        );
     }
 }

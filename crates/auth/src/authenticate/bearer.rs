@@ -6,7 +6,7 @@ use http::header::AUTHORIZATION;
 use http::{HeaderMap, HeaderValue};
 
 /// The warning for a bearer token that is ignored because more than one space precedes it.
-pub const EXTRA_SPACE_WARNING: &str = "the provided Authorization header contains extra space \
+pub(crate) const EXTRA_SPACE_WARNING: &str = "the provided Authorization header contains extra space \
                                        before the bearer token, and is ignored";
 
 /// The parsed `Authorization` header.

@@ -29,7 +29,6 @@ use std::sync::Arc;
 use http::HeaderMap;
 
 pub use anonymous::Anonymous;
-pub use bearer::EXTRA_SPACE_WARNING;
 pub use bootstrap::{
     BootstrapTokens, NAMESPACE as BOOTSTRAP_TOKEN_NAMESPACE, SecretLookup, StoredSecret,
 };
@@ -39,7 +38,7 @@ pub use jws::RSA_BITS_MIN;
 pub use token::{Known, TokenAuthenticator, TokenUser};
 pub use token_cache::TokenCache;
 pub use token_file::{TokenFile, TokenFileError};
-pub use web_socket::{WebSocketTokenError, is_web_socket};
+pub use web_socket::is_web_socket;
 pub use x509::{CertificateError, Holder, requested_subject};
 pub(crate) use x509::{credential_id, sha256_hex};
 
@@ -48,7 +47,7 @@ use bearer::Bearer;
 use jwt::ExternalTokens;
 
 /// The error for a token that no authenticator recognizes.
-pub const INVALID_BEARER_TOKEN: &str = "invalid bearer token";
+pub(crate) const INVALID_BEARER_TOKEN: &str = "invalid bearer token";
 const UNKNOWN_AUTHORITY: &str = "x509: certificate signed by unknown authority";
 
 /// The parts of a request that authentication reads.

@@ -50,7 +50,10 @@ impl<T: Clone> RecentValues<T> {
         None
     }
 
-    #[expect(clippy::disallowed_methods, reason = "the released callers pass only the wall time")]
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "callers pass the wall time, which can step back"
+    )]
     pub(super) fn put(&self, key: Key, value: T, now: i64) {
         let mut entries = self.0.lock();
         if entries.len() >= ENTRIES_MAX {

@@ -78,7 +78,7 @@ fn requests_without_a_credential_are_anonymous() {
 fn tokens_after_extra_space_are_ignored_with_a_warning() {
     let found = authenticate(&authenticator(), &bearer("Bearer  alicetoken"), None);
     assert_eq!(found.outcome, Outcome::Anonymous);
-    assert_eq!(found.warnings, [EXTRA_SPACE_WARNING]);
+    assert_eq!(found.warnings, [bearer::EXTRA_SPACE_WARNING]);
 }
 
 #[test]

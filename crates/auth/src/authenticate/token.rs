@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use validation::text::go_quote;
+use api::quote::go_quote;
 
 use crate::user::User;
 

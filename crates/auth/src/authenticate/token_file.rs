@@ -45,7 +45,6 @@ pub struct TokenFile {
     users: BTreeMap<Vec<u8>, User>,
     api_audiences: Vec<String>,
     /// Warnings about lines of the token file that are valid, but probably a mistake.
-    #[doc(hidden)]
     pub warnings: Vec<String>,
 }
 

@@ -12,7 +12,7 @@ const TOKEN_PREFIX: &str = "base64url.bearer.authorization.k8s.io.";
 
 /// An invalid token in the WebSocket protocols.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub enum WebSocketTokenError {
+pub(crate) enum WebSocketTokenError {
     /// More than one protocol carries a token.
     #[error("multiple base64.bearer.authorization tokens specified")]
     Several,

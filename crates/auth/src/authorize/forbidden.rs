@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use validation::text::go_quote;
+use api::quote::go_quote;
 
 use super::attributes::{Attributes, Target};
 

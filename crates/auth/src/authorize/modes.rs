@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::str::FromStr;
 use std::sync::Arc;
 
-use validation::text::go_quote;
+use api::quote::go_quote;
 
 use super::{Attributes, Authorization, Authorizer, Decision, UserRules, node, rbac};
 use crate::user::{MASTERS_GROUP, User};

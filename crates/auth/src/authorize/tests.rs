@@ -1,5 +1,3 @@
-#![expect(deprecated, reason = "tests may assume the default Kubernetes version")]
-
 use super::*;
 use crate::authorize::node::NodeAuthorizer;
 use crate::authorize::rbac::{RbacAuthorizer, RbacIndex};
@@ -8,7 +6,11 @@ use std::sync::Arc;
 fn modes(list: &str) -> Union {
     let rbac = Arc::new(RbacAuthorizer::new(RbacIndex::default()));
     let modes: Vec<AuthorizationMode> = list.split(',').map(|mode| mode.parse().unwrap()).collect();
-    Union::of_modes(&modes, &rbac, &Arc::new(NodeAuthorizer::try_new().unwrap()))
+    Union::of_modes(
+        &modes,
+        &rbac,
+        &Arc::new(NodeAuthorizer::new(&features::Features::default()).unwrap()),
+    )
 }
 
 fn get_metrics(user: &User) -> Attributes<'_> {

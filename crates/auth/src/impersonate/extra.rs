@@ -3,8 +3,8 @@
 
 use std::collections::BTreeMap;
 
+use api::quote::go_quote;
 use validation::format::{Unit, dns_subdomain};
-use validation::text::go_quote;
 
 /// The pattern for a key's path, as the error message shows it.
 const PATH_PATTERN: &str = r"[A-Za-z0-9/\-._~%!$&'()*+,;=:]+";

@@ -98,7 +98,7 @@ impl<'a> Key<'a> {
     ///
     /// # Errors
     /// [`Malformed`]
-    pub fn parse_rsa(der: &'a [u8]) -> Result<Self, Malformed> {
+    pub(crate) fn parse_rsa(der: &'a [u8]) -> Result<Self, Malformed> {
         let read = || {
             Element::only(der, SEQUENCE)?.fields(|fields| {
                 let modulus = fields.any()?.magnitude()?;

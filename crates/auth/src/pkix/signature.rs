@@ -80,6 +80,8 @@ impl<'a> Signed<'a> {
         match self.algorithm {
             Algorithm::Rsa(Hash::Sha1) => Err(SignatureError::Insecure("SHA1-RSA")),
             Algorithm::Ecdsa(Hash::Sha1) => Err(SignatureError::Insecure("ECDSA-SHA1")),
+            // The signature may well be right.
+            algorithm if is_too_short_for(algorithm, key) => Err(SignatureError::Unimplemented),
             _ => self.verify_allowing_sha1(key),
         }
     }
@@ -125,6 +127,13 @@ impl<'a> Signed<'a> {
             .and_then(|signature| key.verify_prehash(hash.as_ref(), &signature))
             .map_err(|_| SignatureError::Wrong(ECDSA_FAILURE))
     }
+}
+
+/// Whether `key` is an RSA key that the crypto provider does not accept for this algorithm.
+fn is_too_short_for(algorithm: Algorithm, key: Key<'_>) -> bool {
+    let (Ok(parameters), Key::Rsa { modulus, .. }) = (rsa(algorithm), key) else { return false };
+    let bytes = modulus.strip_prefix(&[0]).unwrap_or(modulus).len();
+    8 * bytes < parameters.min_modulus_len() as usize
 }
 
 /// Returns the parameters for verifying an RSA signature. All of them reject keys above 8,192 bits

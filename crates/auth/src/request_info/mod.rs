@@ -4,6 +4,7 @@ mod query;
 #[cfg(test)]
 mod tests;
 
+use apf::digest::{ResourceTarget, Target};
 use api::query::{BadEscape, decode_path, first};
 use query::ListQuery;
 
@@ -37,16 +38,6 @@ pub struct RequestInfo {
     /// Label selector of a list, watch or deletecollection, decoded but not parsed. Empty for the
     /// deprecated paths such as `/api/v1/watch/pods`.
     pub label_selector: String,
-}
-
-/// Whether a request counts against `--max-requests-inflight` or
-/// `--max-mutating-requests-inflight`. Long-running requests count against neither.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum MutatingKind {
-    /// `get`, `list` and `watch`.
-    ReadOnly,
-    /// Everything else.
-    Mutating,
 }
 
 /// A request whose target cannot be resolved.
@@ -110,6 +101,24 @@ impl RequestInfo {
         matches!(self.verb.as_str(), "watch" | "proxy")
             || LONG_RUNNING_SUBRESOURCES.contains(&self.subresource.as_str())
             || (!self.is_resource_request && self.path.starts_with("/debug/pprof/"))
+    }
+
+    /// The attributes that FlowSchemas match on: the verb, and the resource or path.
+    #[must_use]
+    #[inline]
+    pub fn flow_control_target(&self) -> Target<'_> {
+        if self.is_resource_request {
+            Target::Resource(ResourceTarget {
+                verb: &self.verb,
+                api_group: &self.api_group,
+                resource: &self.resource,
+                subresource: &self.subresource,
+                namespace: &self.namespace,
+                name: &self.name,
+            })
+        } else {
+            Target::NonResource { verb: &self.verb, path: &self.path }
+        }
     }
 
     /// Whether API Priority and Fairness classifies the request.

@@ -1,5 +1,4 @@
-#![expect(deprecated, reason = "tests may assume the default Kubernetes version")]
-
+use apf::digest::RequestKind;
 use proptest::prelude::*;
 use serde::Deserialize;
 
@@ -46,7 +45,7 @@ fn observed(info: RequestInfo) -> Expected {
     Expected {
         is_resource_request: info.is_resource_request,
         long_running: info.is_long_running(),
-        mutating_kind: info.mutating_kind() == MutatingKind::Mutating,
+        mutating_kind: RequestKind::of_verb(&info.verb) == RequestKind::Mutating,
         subject_to_apf: info.is_subject_to_flow_control(),
         path: info.path,
         verb: info.verb,

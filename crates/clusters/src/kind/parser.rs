@@ -75,7 +75,7 @@ pub(super) enum Create {
         #[arg(long)]
         image: Option<String>,
         /// No effect: the command always waits
-        #[arg(long, value_parser = |text: &str| api::internal::parse_duration(text).map(drop))]
+        #[arg(long, value_parser = |text: &str| api::time::parse_duration(text).map(drop))]
         wait: Option<()>,
         /// No effect: a failed start prints its log
         #[arg(long, num_args = 0..=1, require_equals = true, default_missing_value = "true")]

@@ -147,16 +147,13 @@ impl Entries {
         for list in LISTS {
             let ours = &ours[list][0];
             let body = body(list);
-            let found = document.named(list, &self.name).first().copied().cloned();
-            let mut entry = found.clone().unwrap_or_else(|| ours.clone());
+            let found = document.named(list, &self.name).first().copied();
+            let mut entry = found.unwrap_or(ours).clone();
             if let Some((fields, own)) = entry[body].as_object_mut().zip(ours[body].as_object()) {
                 fields.retain(|key, _| !CONFLICTING.contains(&key.as_str()));
                 fields.extend(own.clone());
             }
-            if found.as_ref() != Some(&entry) {
-                document.remove(list, &self.name);
-                document.push(list, &entry);
-            }
+            document.put(list, &entry);
         }
         document.set(CURRENT, &self.name);
     }

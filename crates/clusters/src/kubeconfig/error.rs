@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use super::text::TextError;
+use super::text::KubeconfigTextError;
 use crate::disk::FileError;
 
 #[derive(Debug, thiserror::Error)]
@@ -10,7 +10,7 @@ pub enum Error {
     #[error(transparent)]
     File(#[from] FileError),
     #[error("kubeconfig {path} is left as it is: {source}")]
-    Text { path: PathBuf, source: TextError },
+    Text { path: PathBuf, source: KubeconfigTextError },
     #[error("kubeconfig {0} is read-only or no regular file, and is left as it is")]
     Unwritable(PathBuf),
     #[error("kubeconfig {0} is a mount point and cannot be replaced: mount its directory")]

@@ -21,6 +21,7 @@ use self::file::Locked;
 pub(super) use self::paths::Files;
 use self::source::KubeconfigFile;
 use self::text::CURRENT;
+pub use self::text::{KubeconfigText, KubeconfigTextError};
 use self::view::{Destination, MergedKubeconfigs};
 use super::notes::{self, Note};
 

@@ -3,13 +3,13 @@
 use std::path::{Path, PathBuf};
 
 use super::error::Error;
-use super::text::Document;
+use super::text::KubeconfigText;
 use crate::disk::{FileError, if_found};
 
 #[derive(Clone)]
 pub(super) struct KubeconfigFile {
     pub(super) path: PathBuf,
-    pub(super) document: Document,
+    pub(super) document: KubeconfigText,
 }
 
 impl KubeconfigFile {
@@ -17,7 +17,8 @@ impl KubeconfigFile {
     pub(super) fn read(path: &Path) -> Result<Self, Error> {
         let file = if_found(path.metadata(), path)?.filter(|found| found.is_file());
         let bytes = file.map(|_| api::text::read_bytes(path)).transpose();
-        let document = Document::parse(&bytes.map_err(FileError::at(path))?.unwrap_or_default());
+        let document =
+            KubeconfigText::parse(&bytes.map_err(FileError::at(path))?.unwrap_or_default());
         let document = document.map_err(|source| Error::Text { path: path.to_owned(), source })?;
         Ok(Self { path: path.to_owned(), document })
     }

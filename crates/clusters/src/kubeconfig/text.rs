@@ -19,8 +19,10 @@ pub(super) const CURRENT: &str = "current-context";
 
 const BYTE_ORDER_MARK: &str = "\u{feff}";
 
+/// Why a kubeconfig cannot be read or changed.
 #[derive(Debug, thiserror::Error)]
-pub enum TextError {
+#[expect(missing_docs, reason = "the messages describe the variants")]
+pub enum KubeconfigTextError {
     #[error(transparent)]
     Encoding(#[from] api::text::EncodingError),
     #[error("line {0}: {1}")]
@@ -35,8 +37,9 @@ pub enum TextError {
     Lossy,
 }
 
+/// A kubeconfig that is being changed.
 #[derive(Clone)]
-pub(super) struct Document {
+pub struct KubeconfigText {
     value: Value,
     /// The lines of the file, each with its line ending.
     lines: Vec<String>,
@@ -46,8 +49,9 @@ pub(super) struct Document {
     is_json: bool,
 }
 
-impl Document {
-    pub(super) fn parse(bytes: &[u8]) -> Result<Self, TextError> {
+impl KubeconfigText {
+    /// Parses the content of a file.
+    pub fn parse(bytes: &[u8]) -> Result<Self, KubeconfigTextError> {
         let text = api::text::decode(bytes)?;
         let (text, suffix) = split_suffix(&text);
         let mut lines: Vec<_> = text.split_inclusive('\n').map(str::to_owned).collect();
@@ -70,24 +74,42 @@ impl Document {
         })
     }
 
-    pub(super) fn is_empty(&self) -> bool {
+    /// The parsed kubeconfig, with all changes so far.
+    pub fn value(&self) -> &Value {
+        &self.value
+    }
+
+    /// Whether the kubeconfig has no keys.
+    pub fn is_empty(&self) -> bool {
         self.value == json!({})
     }
 
-    pub(super) fn current(&self) -> &str {
+    /// The name of the current context.
+    pub fn current(&self) -> &str {
         self.value.text(CURRENT)
     }
 
-    pub(super) fn named(&self, list: &str, name: &str) -> Vec<&Value> {
+    /// The entries with this name in `clusters`, `contexts` or `users`.
+    pub fn named(&self, list: &str, name: &str) -> Vec<&Value> {
         self.value.items(list).iter().filter(|entry| entry["name"] == name).collect()
     }
 
-    pub(super) fn set(&mut self, key: &str, text: &str) {
+    /// Sets a top-level key.
+    pub fn set(&mut self, key: &str, text: &str) {
         self.value[key] = text.into();
         self.set_line(key, yaml(&text.into()).trim_end());
     }
 
-    pub(super) fn push(&mut self, list: &str, entry: &Value) {
+    /// Adds an entry to a list, and removes a different one of the same name.
+    pub fn put(&mut self, list: &str, entry: &Value) {
+        let name = entry.text("name");
+        if self.named(list, name).first() != Some(&entry) {
+            self.remove(list, name);
+            self.push(list, entry);
+        }
+    }
+
+    fn push(&mut self, list: &str, entry: &Value) {
         let (end, indent) = match self.block_items(list).last() {
             Some(last) => (last.end, indent_of(&self.lines[last.start])),
             None => (self.set_line(list, "") + 1, 0),
@@ -115,14 +137,17 @@ impl Document {
         }
     }
 
-    pub(super) fn into_text(self) -> Result<String, TextError> {
+    /// The new content of the file.
+    pub fn into_text(self) -> Result<String, KubeconfigTextError> {
         let anew = if self.is_json { format!("{:#}\n", self.value) } else { yaml(&self.value) };
         let lines = self.lines.iter().flat_map(|line| line.split(['\r', '\n']));
         let comments = lines.map(str::trim).filter(|line| line.starts_with('#'));
         let anew = comments.chain([anew.as_str()]).collect::<Vec<_>>().join("\n");
         let texts = [self.lines.concat(), anew.replace('\n', self.line_end)];
         let right = texts.iter().find(|text| value_of(text).is_ok_and(|read| read == self.value));
-        right.map(|text| [self.prefix, text, &self.suffix].concat()).ok_or(TextError::Lossy)
+        right
+            .map(|text| [self.prefix, text, &self.suffix].concat())
+            .ok_or(KubeconfigTextError::Lossy)
     }
 
     fn line_of(&self, key: &str) -> Option<usize> {
@@ -215,24 +240,27 @@ fn split_suffix(text: &str) -> (&str, &str) {
 }
 
 /// Rejects a second document and a repeated key, which writing the value would lose.
-fn value_of(text: &str) -> Result<Value, TextError> {
+fn value_of(text: &str) -> Result<Value, KubeconfigTextError> {
     let (tree, repeated) = codec::yaml::read_manifest(text).map_err(|error| {
-        let why = codec::internal::describe_yaml_error(&error, text, 1);
+        let why = codec::yaml::describe_yaml_error(&error, text, 1);
         // The advice to add `---` applies only to manifests.
-        TextError::Syntax(error.line + 1, why.trim_end_matches(": put --- before it").to_owned())
+        KubeconfigTextError::Syntax(
+            error.line + 1,
+            why.trim_end_matches(": put --- before it").to_owned(),
+        )
     })?;
     if let Some(first) = repeated.iter().find(|key| !key.is_merged) {
-        return Err(TextError::RepeatedKey(first.line + 1, first.key.clone()));
+        return Err(KubeconfigTextError::RepeatedKey(first.line + 1, first.key.clone()));
     }
     let value = Some(tree.into_value()).filter(|value| !value.is_null()).unwrap_or(json!({}));
     if !value.is_object() || !matches!(value.text("kind"), "" | "Config") {
-        return Err(TextError::OtherKind);
+        return Err(KubeconfigTextError::OtherKind);
     }
     let is_list = |list: &Value| {
         list.as_array().map_or(list.is_null(), |entries| entries.iter().all(Value::is_object))
     };
     match LISTS.into_iter().find(|list| !is_list(&value[list])) {
-        Some(list) => Err(TextError::List(list)),
+        Some(list) => Err(KubeconfigTextError::List(list)),
         None => Ok(value),
     }
 }

@@ -120,7 +120,7 @@ impl<'de> Visitor<'de> for ProjectionWriter<'_> {
                 fields.next_value::<IgnoredAny>()?;
                 continue;
             };
-            api::internal::push_string(out, &name);
+            api::json::push_string(out, &name);
             out.push(':');
             fields.next_value_seed(ProjectionWriter { projection, out })?;
             out.push(',');

@@ -72,7 +72,9 @@ pub(super) fn put(out: &mut Vec<u8>, openapi_name: &str, value: &Value) {
 }
 
 fn put_schema(out: &mut Vec<u8>, number: u32, value: &Value) {
-    if let (Value::Object(_), Some(type_def)) = (value, openapi::recorded::type_def(SCHEMA)) {
+    if let (Value::Object(_), Some(type_def)) =
+        (value, openapi::recorded::type_of_any_release(SCHEMA))
+    {
         put_message(out, number, |out| message(out, type_def, value));
     }
 }
@@ -149,7 +151,7 @@ fn read_schema_union(
 }
 
 fn read_schema(reader: &mut Reader<'_>, bytes: &[u8]) -> Result<Tree, DecodeError> {
-    match openapi::recorded::type_def(SCHEMA) {
+    match openapi::recorded::type_of_any_release(SCHEMA) {
         Some(type_def) => reader.message(type_def, bytes),
         None => Ok(Tree::Null),
     }

@@ -1,6 +1,6 @@
 //! The `runtime.Unknown` envelope that carries an object's kind, and the framing of watch events.
 
-use validation::text::go_quote as quote;
+use api::quote::go_quote as quote;
 
 use super::wire::{BYTES, Cursor, put_bytes, put_length, put_message};
 use super::{DecodeError, PREFIX};
@@ -8,7 +8,7 @@ use api::meta::GroupVersionKind;
 
 /// An object's `apiVersion` and `kind`, with its message still encoded.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Envelope {
+pub(crate) struct Envelope {
     /// The API version, such as `v1`; empty if the body has none.
     pub api_version: String,
     /// The kind; empty if the body has none.
@@ -23,7 +23,7 @@ impl Envelope {
     /// # Errors
     ///
     /// If the prefix is missing or the bytes are not in the wire format.
-    pub fn open(bytes: &[u8]) -> Result<Self, DecodeError> {
+    pub(crate) fn open(bytes: &[u8]) -> Result<Self, DecodeError> {
         if bytes.is_empty() {
             return Err(DecodeError::Empty);
         }
@@ -82,7 +82,7 @@ impl Envelope {
     /// # Errors
     ///
     /// If there is no kind or no version.
-    pub fn kind(
+    pub(crate) fn kind(
         &self,
         default: Option<&GroupVersionKind>,
     ) -> Result<GroupVersionKind, DecodeError> {

@@ -31,14 +31,13 @@ static TYPES: PerRelease<Types> = PerRelease::new(|release| load(release, Arc::c
 
 /// The types with the fields of all releases. Fields that the server's release lacks are dropped
 /// from a protobuf body in a later step, as they are from a JSON body.
-static WIRE_TYPES: LazyLock<Types> =
-    LazyLock::new(|| load(Release::LATEST, openapi::internal::wire_type));
+static WIRE_TYPES: LazyLock<Types> = LazyLock::new(|| load(Release::LATEST, recorded::wire_type));
 
 fn load(release: Release, adapt: fn(&Arc<TypeDef>) -> Arc<TypeDef>) -> Types {
     let mut types = BTreeMap::new();
     for recorded in recorded::group_versions() {
         let key = recorded.group_version();
-        for mut resource in recorded.resources_in(release) {
+        for mut resource in recorded.resources(release) {
             resource.type_def = adapt(&resource.type_def);
             for (key, alias) in older_versions::aliases(key, &resource) {
                 types.insert((key.group, key.version, alias.kind), alias.type_def);
@@ -68,20 +67,12 @@ pub fn kinds() -> impl Iterator<Item = (GroupVersionKind, Arc<TypeDef>)> {
     })
 }
 
-/// The type of a kind in the default release.
-#[must_use]
-pub fn type_of(kind: &GroupVersionKind) -> Option<Arc<TypeDef>> {
-    type_in(Release::default(), kind)
-}
-
 /// The type of a built-in kind in a release.
-#[doc(hidden)]
-pub fn type_in(release: Release, kind: &GroupVersionKind) -> Option<Arc<TypeDef>> {
+pub fn type_of(release: Release, kind: &GroupVersionKind) -> Option<Arc<TypeDef>> {
     find(TYPES.get(release), kind)
 }
 
 /// The type of a built-in kind for protobuf, with the fields of all releases.
-#[doc(hidden)]
 pub fn wire_type(kind: &GroupVersionKind) -> Option<Arc<TypeDef>> {
     find(&WIRE_TYPES, kind)
 }
@@ -89,7 +80,7 @@ pub fn wire_type(kind: &GroupVersionKind) -> Option<Arc<TypeDef>> {
 fn find(types: &Types, kind: &GroupVersionKind) -> Option<Arc<TypeDef>> {
     if kind.kind == "DeleteOptions" {
         // Every group version accepts DeleteOptions.
-        return recorded::type_def(DELETE_OPTIONS).map(Arc::clone);
+        return recorded::type_of_any_release(DELETE_OPTIONS).map(Arc::clone);
     }
     let key = (kind.group.clone(), kind.version.clone(), kind.kind.clone());
     types.get(&key).map(Arc::clone)

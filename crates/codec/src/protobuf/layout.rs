@@ -4,7 +4,7 @@ use std::cell::LazyCell;
 use std::fmt;
 
 use api::schema::{Field, Presence, Shape, TypeDef};
-use openapi::internal::wire_paths;
+use openapi::recorded::wire_paths;
 
 const META: &str = "io.k8s.apimachinery.pkg.apis.meta.v1.";
 

@@ -22,18 +22,23 @@ mod wire;
 mod write;
 
 use api::decode::Tree;
-use api::internal::RawMember;
-use api::schema::{Described, TypeDef};
-use api::status::Status;
+use api::raw::RawMember;
+use api::schema::TypeDef;
 use serde_json::Value;
 
 use super::raw::RawTexts;
 use api::meta::GroupVersionKind;
 
-pub use envelope::{Envelope, watch_event, with_length};
-use list::ListEnvelope;
+pub(crate) use envelope::Envelope;
+pub use envelope::{watch_event, with_length};
+
+pub use envelope::push_watch_event;
+pub use list::ListEnvelope;
+pub use metadata::MetadataMessage;
+pub use partial::leading_metadata;
 pub use partial::partial_object_metadata;
 pub use read::Lookup;
+pub use transcode::message_of_text;
 pub use wire::WireError;
 
 /// The prefix of every object: `k8s` and a zero byte.
@@ -90,7 +95,7 @@ pub fn encode(type_def: &TypeDef, kind: &GroupVersionKind, object: &Value) -> Ve
 
 /// Encodes a list in its envelope; `kind` is the list's kind, `item` the type of its items.
 #[must_use]
-pub fn encode_list<'v>(
+pub(crate) fn encode_list<'v>(
     item: &TypeDef,
     kind: &GroupVersionKind,
     metadata: &Value,
@@ -119,7 +124,7 @@ pub fn seal(kind: &GroupVersionKind, message: &[u8]) -> Vec<u8> {
 
 /// Encodes a list of [`message`]s in its envelope; `kind` is the list's kind.
 #[must_use]
-pub fn seal_list(
+pub(crate) fn seal_list(
     kind: &GroupVersionKind,
     metadata: &Value,
     messages: impl IntoIterator<Item = impl AsRef<[u8]>>,
@@ -130,19 +135,6 @@ pub fn seal_list(
     }
     let ListEnvelope { head, tail } = ListEnvelope::new(kind, metadata, items.len());
     [head, items, tail].concat()
-}
-
-/// Encodes a Status in its envelope.
-#[must_use]
-#[deprecated(since = "0.1.5", note = "use `codec::protobuf::known::write`")]
-pub fn encode_status(status: &Status) -> Vec<u8> {
-    let mut raw = Vec::new();
-    // A Status holds only strings and numbers, so serializing it cannot fail.
-    let value = serde_json::to_value(status).unwrap_or_default();
-    if let Some(type_def) = api::meta::status::Status::type_def() {
-        write::message(&mut raw, type_def, &value);
-    }
-    envelope::seal("v1", "Status", &raw)
 }
 
 /// Decodes an object in its envelope, without applying field defaults or normalizing quantities.

@@ -3,7 +3,7 @@
 //! Encoding and decoding go through JSON values, which lose the original text. For the few kinds
 //! that have raw JSON fields (`kinds::raw`), a second pass walks only the paths to these fields.
 
-use api::internal::{EACH, RawMember};
+use api::raw::{EACH, RawMember};
 use api::schema::{Shape, TypeDef};
 
 use super::layout::Layout;

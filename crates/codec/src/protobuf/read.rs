@@ -224,7 +224,7 @@ impl<'l> Reader<'l> {
             Some(FieldData::Value(Tree::Null))
                 if matches!(&*field.name, "completionTime" | "deletionTimestamp") =>
             {
-                Some(Tree::String(api::internal::ZERO_TIME.to_owned()))
+                Some(Tree::String(api::decode::ZERO_TIME.to_owned()))
             }
             Some(FieldData::Value(value)) => Some(value),
             Some(FieldData::Items(items)) => Some(Tree::List(items)),

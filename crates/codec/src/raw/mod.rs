@@ -11,7 +11,7 @@ mod text;
 
 use std::collections::BTreeMap;
 
-use api::internal::{EACH, RawMember};
+use api::raw::{EACH, RawMember};
 use serde::ser::{Serialize, SerializeMap as _, SerializeSeq as _, Serializer};
 use serde_json::Value;
 use serde_json::value::RawValue;

@@ -1,5 +1,3 @@
-#![expect(deprecated, reason = "tests may assume the default Kubernetes version")]
-
 use serde_json::json;
 
 use super::*;
@@ -152,7 +150,7 @@ fn the_list_of_kinds_names_all_raw_json_of_their_types() {
     let mut total = 0;
     for recorded in openapi::recorded::group_versions() {
         let group = &recorded.group_version().group;
-        for resource in recorded.resources() {
+        for resource in recorded.resources(features::Release::default()) {
             let mut found = Vec::new();
             walk(&resource.type_def, &mut Vec::new(), &mut Vec::new(), &mut found);
             let listed = kinds::raw::members(group, &resource.kind);

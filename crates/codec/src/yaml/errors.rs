@@ -49,6 +49,22 @@ pub enum Problem {
 }
 
 impl Problem {
+    /// Removes the text that the message would quote from the document.
+    pub(super) fn redacted(mut self) -> Self {
+        let quoted = match &mut self {
+            Self::UnknownAnchor(text)
+            | Self::Recursive(text)
+            | Self::WrongTag { text, .. }
+            | Self::CollectionAsKey(text) => vec![text],
+            Self::UnsupportedKey { key, value, .. } => vec![key, value],
+            _ => Vec::new(),
+        };
+        for text in quoted {
+            "<redacted>".clone_into(text);
+        }
+        self
+    }
+
     pub(super) fn at(self, line: usize) -> Error {
         Error { line, problem: self }
     }

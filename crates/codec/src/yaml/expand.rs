@@ -197,7 +197,7 @@ fn unsupported_key(key: &TypedScalar, value: &Tree) -> Problem {
 /// Formats a value as Go's `%#v` does. Users usually see this output when an unrendered template
 /// such as `{{ name }}` is parsed as a mapping key.
 fn go_syntax(tree: &Tree) -> String {
-    let quote = validation::text::go_quote;
+    let quote = api::quote::go_quote;
     match tree {
         Tree::Null => "interface {}(nil)".to_owned(),
         Tree::Bool(value) => value.to_string(),

@@ -18,9 +18,11 @@ mod write;
 use std::borrow::Cow;
 
 use api::decode::Tree;
+use api::text::EncodingError;
 
 use errors::{Error, Problem};
 use expand::RepeatedKey;
+pub use hints::{describe_yaml_error, parse_yaml_file};
 pub use outline::Outline;
 pub use write::to_vec;
 
@@ -75,7 +77,6 @@ fn first_document(text: &[u8]) -> Result<(Tree, Vec<RepeatedKey>), Error> {
 }
 
 /// Whether a YAML body is rejected for a limit that is lower than go-yaml's.
-#[doc(hidden)]
 pub fn exceeds_yaml_limit(text: &[u8]) -> bool {
     first_document(text)
         .is_err_and(|error| matches!(error.problem, Problem::TooDeep | Problem::AliasesTooLarge))
@@ -83,24 +84,27 @@ pub fn exceeds_yaml_limit(text: &[u8]) -> bool {
 
 /// Like [`exceeds_yaml_limit`], for a document that is decoded strictly into a shallow type. Deep
 /// nesting usually does not count, because Go would reject such a value too.
-#[doc(hidden)]
 pub fn exceeds_strict_yaml_limit(text: &[u8]) -> bool {
     first_document(text).is_err_and(|error| match error.problem {
         // Only with merge keys can deeply nested text result in a shallow value.
-        Problem::TooDeep => api::text::decode_lossy(text).contains("<<"),
+        Problem::TooDeep => api::text::decode_lossy(text).is_ok_and(|it| it.contains("<<")),
         Problem::AliasesTooLarge => true,
         _ => false,
     })
 }
 
-/// Decodes UTF-8, or UTF-16 after a byte order mark.
+/// Decodes a body, with the errors of go-yaml.
 fn decode(bytes: &[u8]) -> Result<Cow<'_, str>, Error> {
-    if let [0xff, 0xfe, ..] | [0xfe, 0xff, ..] = bytes {
-        return api::text::decode(bytes)
-            .map_err(|_| Problem::Encoding("incomplete UTF-16 character").at(0));
-    }
-    let text = std::str::from_utf8(bytes).map_err(|error| errors::invalid_utf8(bytes, &error))?;
-    Ok(text.strip_prefix('\u{feff}').unwrap_or(text).into())
+    api::text::decode(bytes).map_err(|error| match (error, std::str::from_utf8(bytes)) {
+        // go-yaml stops at the first zero byte.
+        (EncodingError::Unsupported(_), _) => {
+            Problem::Encoding("control characters are not allowed").at(0)
+        }
+        (EncodingError::Invalid { encoding: "UTF-8", .. }, Err(error)) => {
+            errors::invalid_utf8(bytes, &error)
+        }
+        _ => Problem::Encoding("incomplete UTF-16 character").at(0),
+    })
 }
 
 /// Reads one document of a manifest file. Text after the document is an error, whereas it is
@@ -223,6 +227,16 @@ mod tests {
         let bytes: Vec<_> =
             "\u{feff}a: \u{e4}\r\n".encode_utf16().flat_map(u16::to_le_bytes).collect();
         assert_eq!(parse(&bytes).unwrap().into_value(), json!({ "a": "\u{e4}" }));
+    }
+
+    #[test]
+    fn utf_32_and_unmarked_utf_16_have_the_error_of_go_yaml() {
+        let utf_32 = "\u{feff}a: b".chars().map(u32::from).flat_map(u32::to_le_bytes).collect();
+        let utf_16: Vec<_> = "a: b".encode_utf16().flat_map(u16::to_le_bytes).collect();
+        for bytes in [utf_32, utf_16] {
+            let error = parse(&bytes).unwrap_err();
+            assert_eq!(error.to_string(), "yaml: control characters are not allowed");
+        }
     }
 
     #[test]

@@ -1,13 +1,13 @@
 //! Resolves the type of a scalar by the rules of YAML 1.1, as go-yaml implements them.
 
 use api::decode::{Tree, canonical_base64};
+use api::quote::go_quote;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use serde_json::Number;
-use validation::text::go_quote;
 
 use super::errors::Problem;
 use super::node::Scalar;
+use crate::json::round_trip;
 
 /// What the tags that begin with `!!` expand to.
 const TAG_PREFIX: &str = "tag:yaml.org,2002:";
@@ -153,17 +153,13 @@ impl TypedScalar {
             Self::Bool(value) => Tree::Bool(value),
             Self::Int(number) => Tree::Number(number.into()),
             Self::Uint(number) => Tree::Number(number.into()),
-            Self::Float(number) => {
-                let digits = number.to_string();
-                let whole = digits.parse::<i64>().map(Number::from);
-                let whole = whole.or_else(|_| digits.parse::<u64>().map(Number::from)).ok();
-                let finite = whole.or_else(|| Number::from_f64(number));
-                Tree::Number(finite.ok_or(Problem::NotFinite(match digits.as_str() {
+            Self::Float(number) => Tree::Number(round_trip(number).ok_or_else(|| {
+                Problem::NotFinite(match number.to_string().as_str() {
                     "inf" => "+Inf",
                     "-inf" => "-Inf",
                     _ => "NaN",
-                }))?)
-            }
+                })
+            })?),
             Self::Text(text) => Tree::String(text),
         })
     }

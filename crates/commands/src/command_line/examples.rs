@@ -3,12 +3,13 @@
 use clap::Command;
 
 /// The commands that have an example, each with the example's arguments.
-const EXAMPLES: [(&str, &str); 13] = [
+const EXAMPLES: [(&str, &str); 14] = [
     ("run", "--load config/crd -- go test ./..."),
     ("stale-check", "-- make test"),
     ("cluster create", "dev --emulated-version=1.34"),
     ("apf explain", "--context prod --as bot GET /api/v1/pods"),
     ("apf lint", "--context prod -f jail.yaml"),
+    ("apf diff", "-R main/apf apf --fail-on exempt,leader-election"),
     ("apf simulate", "--context prod -f jail.yaml --audit audit.log"),
     ("apf top", "--context prod --audit audit.log"),
     ("apf suggest", "--context prod --audit audit.log --jail bot"),

@@ -16,25 +16,14 @@ use clap::{Arg, ArgMatches, ValueHint, value_parser};
 use clusters::command_line::{self as cluster, ClusterCommand};
 use clusters::kind::real::command_line as kind_config;
 use features::Release;
-use settings::config::{Config, Settings, VERSION};
+use settings::config::{Settings, VERSION};
+use settings::flags::persona::Persona;
 use settings::flags::{self, Mode, variable};
 use system::exit::Exit;
 
-use crate::envtest::{Etcd, Persona, stub_client};
-use crate::launcher;
+use crate::envtest::Etcd;
 use crate::subcommands::apf::{self, Apf};
 use crate::subcommands::{Subcommand, kind_assets, stray};
-
-/// What the program was asked to do.
-#[derive(Debug, Clone, PartialEq)]
-pub enum Command {
-    /// Run the server.
-    Serve(Box<Config>),
-    /// Run a subcommand.
-    Run(Subcommand),
-    /// Run the etcd stub for envtest.
-    StandIn(Etcd),
-}
 
 /// `apiserver run`: a temporary server, and the command to run against it.
 #[derive(Debug, Clone, PartialEq)]
@@ -46,12 +35,14 @@ pub(crate) struct Run {
     pub(crate) context: Option<String>,
 }
 
-/// A parsed command line. Newer commands cannot be variants of [`Command`], because users of the
-/// released API match that enum exhaustively.
+/// What the program was asked to do.
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) enum Invocation {
+pub(crate) enum Command {
     Serve(Box<Settings>),
-    Command(Command),
+    /// The etcd stub for envtest.
+    StandIn(Etcd),
+    /// A command that reads files and prints its findings.
+    Offline(Subcommand),
     Run(Run),
     StaleCheck(stale_check::Arguments),
     Apf(Apf),
@@ -62,54 +53,17 @@ pub(crate) enum Invocation {
     HealthCheck(Duration),
 }
 
-/// Reads the command line; the first argument is the program's name, which decides how it runs.
-///
-/// # Errors
-///
-/// Returns [`Exit`] for help, the version and usage errors, and for the commands that only
-/// `apiserver::cli::main` runs: `run`, `stale-check`, `apf`, `cluster`, `kind-assets`,
-/// `kind-config` and `--health-check`.
-pub fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<Command, Exit> {
-    let arguments: Vec<_> = arguments.into_iter().collect();
-    let arguments = launcher::original(&arguments).unwrap_or(&arguments).to_vec();
-    // A `Config` cannot hold cluster mode, so pass no `is_stub`: that mode is then never chosen.
-    let name = match invocation_with(arguments, None, None)? {
-        Invocation::Serve(settings) => {
-            let config = flags::into_config(*settings);
-            return Ok(Command::Serve(Box::new(config)));
-        }
-        Invocation::Command(command) => return Ok(command),
-        Invocation::Run(_) => parser::RUN,
-        Invocation::StaleCheck(_) => stale_check::NAME,
-        Invocation::Apf(_) => apf::NAME,
-        Invocation::Cluster(_) => cluster::NAME,
-        Invocation::KindAssets(_) => kind_assets::NAME,
-        Invocation::KindConfig(_) => kind_config::NAME,
-        Invocation::HealthCheck(_) => parser::HEALTH_CHECK,
-    };
-    Err(Exit::failure([format!("this program has no command {name:?}")]))
-}
-
-/// `added` is the value of `APISERVER_FLAGS`.
-pub(crate) fn invocation(
+/// Reads the command line. The first argument is the program's name, which decides how it runs.
+/// `added` is the value of `APISERVER_FLAGS`, and `is_stub` says whether an item of
+/// `--etcd-servers` is the etcd stub. Help, the version and usage errors are an [`Exit`].
+pub(crate) fn parse(
     arguments: Vec<OsString>,
     added: Option<&OsStr>,
-) -> Result<Invocation, Exit> {
-    invocation_with(arguments, added, Some(stub_client::is_stub))
-}
-
-/// `is_stub` says whether an item of `--etcd-servers` is the etcd stub. If it is `None`, cluster
-/// mode is never chosen, and `APISERVER_DEFAULT_FLAGS` is not read.
-pub(crate) fn invocation_with(
-    arguments: Vec<OsString>,
-    added: Option<&OsStr>,
-    is_stub: Option<fn(&str) -> bool>,
-) -> Result<Invocation, Exit> {
+    is_stub: fn(&str) -> bool,
+) -> Result<Command, Exit> {
     let persona = arguments.first().map_or(Persona::Own, |program| Persona::of(program));
     if persona == Persona::Etcd {
-        return Etcd::parse(arguments.into_iter().skip(1))
-            .map(Command::StandIn)
-            .map(Invocation::Command);
+        return Etcd::parse(arguments.into_iter().skip(1)).map(Command::StandIn);
     }
 
     let mut arguments = flags::canonical(arguments);
@@ -134,25 +88,23 @@ pub(crate) fn invocation_with(
     })?;
 
     if let Some(subcommand) = Subcommand::from_matches(&matches)? {
-        return Ok(Invocation::Command(Command::Run(subcommand)));
+        return Ok(Command::Offline(subcommand));
     }
     match matches.subcommand() {
-        Some((parser::RUN, of_run)) => run(&matches, of_run, added).map(Invocation::Run),
+        Some((parser::RUN, of_run)) => run(&matches, of_run, added).map(Command::Run),
         Some((stale_check::NAME, of_check)) => {
             check_no_flags(&matches, stale_check::NAME)?;
-            stale_check::read(of_check, added).map(Invocation::StaleCheck)
+            stale_check::read(of_check, added).map(Command::StaleCheck)
         }
-        Some((apf::NAME, matches)) => Apf::read(matches).map(Invocation::Apf),
+        Some((apf::NAME, matches)) => Apf::read(matches).map(Command::Apf),
         Some((cluster::NAME, of_cluster)) => {
             check_no_flags(&matches, "cluster create")?;
-            cluster::read(of_cluster).map(Invocation::Cluster)
+            cluster::read(of_cluster).map(Command::Cluster)
         }
-        Some((kind_assets::NAME, matches)) => {
-            kind_assets::read(matches).map(Invocation::KindAssets)
-        }
+        Some((kind_assets::NAME, matches)) => kind_assets::read(matches).map(Command::KindAssets),
         Some((kind_config::NAME, of_command)) => {
             check_no_flags(&matches, kind_config::NAME)?;
-            kind_config::read(of_command).map(Invocation::KindConfig)
+            kind_config::read(of_command).map(Command::KindConfig)
         }
         Some((parser::COMPLETIONS, matches)) => Err(match matches.get_one("shell") {
             Some(shell) => Exit::Success(parser::completion_script(*shell)),
@@ -165,19 +117,17 @@ pub(crate) fn invocation_with(
         _ if matches.get_flag(parser::VERSION) => Err(version(persona, &matches)),
         _ if matches.contains_id(parser::HEALTH_CHECK) => {
             let timeout = matches.get_one(parser::HEALTH_CHECK).copied();
-            Ok(Invocation::HealthCheck(timeout.unwrap_or_default()))
+            Ok(Command::HealthCheck(timeout.unwrap_or_default()))
         }
-        _ if persona == Persona::Own && is_stub.is_some() => {
+        _ if persona == Persona::Own => {
             let defaults = std::env::var_os(variable::DEFAULTS).unwrap_or_default();
             let settings = variable::interpret_over(&defaults, &matches).map_err(Exit::failure)?;
-            Ok(Invocation::Serve(Box::new(settings)))
+            Ok(Command::Serve(Box::new(settings)))
         }
         _ => {
-            let mode = is_stub.map_or(Mode::Program(persona), |is_stub| {
-                flags::mode_of_program(persona, &matches, is_stub)
-            });
+            let mode = flags::mode_of_program(persona, &matches, is_stub);
             let settings = variable::interpret(&matches, added, mode).map_err(Exit::failure)?;
-            Ok(Invocation::Serve(Box::new(settings)))
+            Ok(Command::Serve(Box::new(settings)))
         }
     }
 }

@@ -42,7 +42,7 @@ pub(crate) fn program() -> Command {
 
 fn health_check() -> Arg {
     let timeout = |text: &str| -> Result<Duration, String> {
-        let parsed = api::internal::parse_duration(text)?;
+        let parsed = api::time::parse_duration(text)?;
         Ok(if parsed.negative { Duration::ZERO } else { parsed.length })
     };
     Arg::new(HEALTH_CHECK)

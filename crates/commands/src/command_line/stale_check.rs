@@ -79,7 +79,7 @@ pub(crate) fn read(matches: &ArgMatches, added: Option<&OsStr>) -> Result<Argume
 
     let added = added.unwrap_or_default();
     let settings = flags::parse_added(added).map_err(Exit::failure)?;
-    if !settings.watch_lag.0.is_empty() || settings.write_record.is_some() {
+    if !settings.storage.watch_lag.0.is_empty() || settings.output.write_record.is_some() {
         let why =
             "must not have --watch-lag or --record-writes, which stale-check sets for each run";
         return Err(Exit::failure([format!("{} {why}", variable::NAME)]));

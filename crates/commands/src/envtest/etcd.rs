@@ -53,7 +53,7 @@ If a test needs the etcd API, set TEST_ASSET_ETCD to the path of a real etcd.
 
 /// The settings of the etcd stub.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Etcd {
+pub(crate) struct Etcd {
     /// The `host:port` addresses to listen on. There is at least one.
     listen: Vec<String>,
     /// Empty if the flag was not given.
@@ -68,7 +68,7 @@ impl Etcd {
     /// # Errors
     ///
     /// [`Exit`] for `--help`, `--version`, and a client URL that lacks a host or a port.
-    pub fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<Self, Exit> {
+    pub(crate) fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<Self, Exit> {
         let mut urls = CLIENT_URL.to_owned();
         let mut data_dir = PathBuf::new();
         let mut max_request_bytes = String::new();
@@ -107,13 +107,13 @@ fn authority(url: &str) -> Result<String, Exit> {
     let uri = url.trim().parse::<http::Uri>().ok();
     let authority = uri.as_ref().and_then(http::Uri::authority).filter(|at| at.port().is_some());
     authority.map(ToString::to_string).ok_or_else(|| {
-        let quoted = validation::text::go_quote(url);
+        let quoted = api::quote::go_quote(url);
         Exit::failure([format!("--listen-client-urls: {quoted} is not http://host:port")])
     })
 }
 
 /// An etcd stub whose listeners are bound.
-pub struct Bound {
+pub(crate) struct Bound {
     listeners: Vec<TcpListener>,
     flags: Etcd,
 }
@@ -124,7 +124,7 @@ impl Etcd {
     /// # Errors
     ///
     /// A one-line message if an address cannot be bound.
-    pub async fn bind(&self) -> Result<Bound, String> {
+    pub(crate) async fn bind(&self) -> Result<Bound, String> {
         let mut listeners = Vec::new();
         for address in &self.listen {
             // If the host resolves to several addresses, the first free one is used.
@@ -138,13 +138,13 @@ impl Etcd {
 impl Bound {
     /// The listening URLs, with port 0 replaced by the assigned port.
     #[must_use]
-    pub fn urls(&self) -> Vec<String> {
+    pub(crate) fn urls(&self) -> Vec<String> {
         let addresses = self.listeners.iter().filter_map(|listener| listener.local_addr().ok());
         addresses.map(|address| format!("http://{address}")).collect()
     }
 
     /// Serves until shutdown.
-    pub async fn run(self, shutdown: Shutdown) {
+    pub(crate) async fn run(self, shutdown: Shutdown) {
         let Etcd { data_dir, max_request_bytes, .. } = self.flags;
         let router = Router::new()
             .route("/health", get(|| async { ([(CONTENT_TYPE, "application/json")], HEALTHY) }))

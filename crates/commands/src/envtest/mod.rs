@@ -9,6 +9,5 @@ mod grpc;
 mod parent;
 pub(crate) mod stub_client;
 
-pub use etcd::{Bound, Etcd};
+pub(crate) use etcd::Etcd;
 pub use parent::Parent;
-pub(crate) use settings::flags::persona::Persona;

@@ -34,7 +34,7 @@ pub enum StubDirectoryError {
 }
 
 /// Whether an etcd stub answers at an item of `--etcd-servers`.
-pub(crate) fn is_stub(server: &str) -> bool {
+pub fn is_stub(server: &str) -> bool {
     // The stub answers `/version` with an empty 404. etcd serves it, and its proxy's 404 has a
     // body.
     request(server, "GET", "/version") == Some((StatusCode::NOT_FOUND, Vec::new()))
@@ -60,17 +60,13 @@ pub fn stub_directory(server: &str) -> Result<Option<PathBuf>, StubDirectoryErro
     }
 }
 
-/// The `--max-request-bytes` of the etcd stub at an item of `--etcd-servers`, or etcd's default if
-/// the stub was not given that flag. `None` if no stub answers there, or if the value is not
-/// decimal. Connects only once, so as not to delay startup.
+/// The `--max-request-bytes` of the etcd stub at an item of `--etcd-servers`. `None` if no stub
+/// answers there, or if it was not given that flag. Connects only once, so as not to delay startup.
 pub fn stub_request_limit(server: &str) -> Option<usize> {
     let (StatusCode::OK, limit) = request_with_tries(server, "GET", LIMIT_ROUTE, 1)? else {
         return None;
     };
-    if limit.is_empty() {
-        return Some(storage::internal::ETCD_REQUEST_BYTES_MAX);
-    }
-    str::from_utf8(&limit).ok()?.parse().ok()
+    settings::flags::integer(str::from_utf8(&limit).ok()?).ok()?.try_into().ok()
 }
 
 fn request(server: &str, method: &str, path: &str) -> Option<(StatusCode, Vec<u8>)> {

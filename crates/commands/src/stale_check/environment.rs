@@ -79,9 +79,10 @@ fn replace_setup_envtest(
         .map_err(Error::at(&setup))?;
     prepend(environment, "PATH", programs.as_os_str(), ":");
 
-    // make cannot handle a path that needs quoting. The Makefile's own setup-envtest then runs, but
-    // the `TEST_ASSET_` variables override its result.
-    if let Some(plain) = setup.to_str().filter(|path| *path == shell::quoted(&setup)) {
+    // make cannot handle a path that needs quoting or has a colon. The Makefile's own setup-envtest
+    // then runs, but the `TEST_ASSET_` variables override its result.
+    let is_plain = |path: &&str| *path == shell::quoted(&setup) && !path.contains(':');
+    if let Some(plain) = setup.to_str().filter(is_plain) {
         let file = directory.join("envtest.mk");
         fs::write(&file, MAKEFILE.replace("@SETUP@", plain)).map_err(Error::at(&file))?;
         prepend(environment, "MAKEFILES", file.as_os_str(), " ");

@@ -5,7 +5,7 @@ use std::fs::{self, File, TryLockError};
 use std::io::{self, BufRead as _, BufReader};
 use std::path::{Path, PathBuf};
 
-use records::writes::{EXTENSION, Fact};
+use registry::records::writes::{EXTENSION, Fact};
 use serde::{Deserialize, Serialize};
 
 use super::Error;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use records::writes::Fact;
+use registry::records::writes::Fact;
 
 use super::folder::Run;
 use super::patterns;

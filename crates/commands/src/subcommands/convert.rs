@@ -3,6 +3,7 @@
 use std::io::Read;
 
 use api::decode::{Decoded, decode};
+use api::quote::go_quote;
 use api::text::printable;
 use clap::{Arg, ArgAction, ArgMatches, Command};
 use codec::body::set_type_meta;
@@ -14,7 +15,6 @@ use serde_json::{Value, json};
 use system::exit::Exit;
 use system::manifests::documents::{Document, Text};
 use system::manifests::objects::{self, Object};
-use validation::text::go_quote;
 
 use super::inputs::{self, Inputs};
 use super::validate::object::with_successor;
@@ -24,7 +24,7 @@ pub(super) const NAME: &str = "convert";
 
 /// The arguments of `apiserver convert`.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Arguments {
+pub(crate) struct Arguments {
     inputs: Inputs,
     /// Group and version, as in `apiVersion`.
     version: String,
@@ -77,7 +77,7 @@ impl Arguments {
 /// The resources between which objects can be converted.
 pub(super) fn every_version(release: Release) -> Resources {
     let every = RuntimeConfig::parse(["api/all=true"]).unwrap_or_default();
-    Resources::for_features(Features::of(release), &every)
+    Resources::built_in(Features::of(release), &every)
 }
 
 /// Converts all files.

@@ -9,12 +9,12 @@ use std::path::{Path, PathBuf};
 
 use clap::{Arg, ArgAction, ArgMatches, Command};
 use features::Release;
+use settings::flags::persona::Persona;
 use settings::flags::release;
 use system::exit::Exit;
 use system::shell;
 
 use super::{Findings, setup_envtest};
-use crate::envtest::Persona;
 use crate::launcher::{self, SIGNATURE};
 
 pub(super) const NAME: &str = "envtest-assets";
@@ -24,7 +24,7 @@ const NAMES: [&str; 4] = ["kube-apiserver", "etcd", setup_envtest::NAME, "kind"]
 
 /// The arguments of `apiserver envtest-assets`.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Arguments {
+pub(crate) struct Arguments {
     folder: PathBuf,
     copy: bool,
     release: Option<Release>,

@@ -19,9 +19,16 @@ pub(super) struct Inputs {
 pub(super) struct Input {
     /// The path as given; `-` is standard input.
     pub(super) name: String,
-    /// Whether the file was named on the command line, instead of being found in a directory.
-    pub(super) is_named: bool,
+    /// The directory on the command line in which the file was found.
+    pub(super) directory: Option<String>,
     pub(super) bytes: Result<Vec<u8>, InputError>,
+}
+
+impl Input {
+    /// Whether the file itself was named on the command line.
+    pub(super) fn is_named(&self) -> bool {
+        self.directory.is_none()
+    }
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -76,6 +83,16 @@ impl Inputs {
         Ok(Self { paths, recursive: matches.get_flag("recursive") })
     }
 
+    /// The subdirectories that only `-R` would read.
+    pub(super) fn skipped_directories(&self) -> Vec<String> {
+        if self.recursive {
+            return Vec::new();
+        }
+        let subdirectories = self.paths.iter().flat_map(|path| files::subdirectories(path));
+        let skipped = subdirectories.filter(|directory| !self.paths.contains(directory));
+        skipped.map(|directory| directory.display().to_string()).collect()
+    }
+
     /// Reads all files.
     pub(super) fn read(&self, stdin: &mut dyn Read) -> Vec<Input> {
         self.read_except(&|_| false, stdin)
@@ -102,7 +119,7 @@ impl Inputs {
 
             let input = |file: &Path, bytes| Input {
                 name: file.display().to_string(),
-                is_named: file == path,
+                directory: (file != path).then(|| path.display().to_string()),
                 bytes,
             };
             match self.files(path, is_excluded) {

@@ -6,6 +6,7 @@ pub(crate) mod apf;
 mod convert;
 pub(crate) mod envtest_assets;
 mod explain;
+mod formats;
 mod inputs;
 pub(crate) mod kind_assets;
 mod release;
@@ -19,17 +20,17 @@ mod validate;
 use std::io::Read;
 use std::sync::Arc;
 
+use api::quote::go_quote;
 use clap::{ArgMatches, Command};
 use features::Features;
 use registry::RuntimeConfig;
 use registry::resources::Resources;
 use settings::flags::help::with_help;
 use system::exit::Exit;
-use validation::text::go_quote;
 
 /// A parsed subcommand.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Subcommand {
+pub(crate) enum Subcommand {
     /// `validate`: check manifests.
     Validate(validate::Arguments),
     /// `convert`: convert manifests to another API version.
@@ -44,7 +45,7 @@ pub enum Subcommand {
 
 /// The result of a subcommand.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Findings {
+pub(crate) struct Findings {
     /// The text for standard output.
     pub text: String,
     /// Whether it succeeded; otherwise the exit code is 1.
@@ -65,7 +66,7 @@ pub(crate) fn parsers() -> [Command; 5] {
 
 /// The built-in resources and Faults.
 fn known_resources(features: Features, config: &RuntimeConfig) -> Resources {
-    Resources::for_features(features, config).with([Arc::new(rehearsal::resource())].iter())
+    Resources::built_in(features, config).with([Arc::new(rehearsal::resource())].iter())
 }
 
 /// Hides all flags except the `common` ones from `-h`, so that it fits a screen.
@@ -121,7 +122,7 @@ impl Subcommand {
     /// # Errors
     ///
     /// [`Exit`] if the subcommand fails.
-    pub fn run(&self, stdin: &mut dyn Read) -> Result<Findings, Exit> {
+    pub(crate) fn run(&self, stdin: &mut dyn Read) -> Result<Findings, Exit> {
         match self {
             Self::Validate(arguments) => Ok(validate::run(arguments, stdin)),
             Self::Convert(arguments) => convert::run(arguments, stdin),

@@ -4,11 +4,11 @@
 use std::ffi::OsString;
 use std::path::Path;
 
+use api::quote::go_quote;
 use clap::Command;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use settings::flags::{describe_error, equivalent_flag};
 use system::exit::Exit;
-use validation::text::go_quote;
 
 /// What other programs call the command that starts a server.
 const SERVING: [&str; 5] = ["serve", "server", "start", "up", "daemon"];
@@ -81,7 +81,7 @@ fn did_you_mean(text: &str) -> String {
 
 /// Suggests `--health-check=60s` for `--health-check 60s`, because an optional value needs an `=`.
 fn duration_hint(command: &Command, arguments: &[OsString], word: &str) -> Option<String> {
-    api::internal::parse_duration(word).ok()?;
+    api::time::parse_duration(word).ok()?;
     let before = arguments.windows(2).find(|pair| pair[1] == word)?[0].to_str()?;
     let name = before.strip_prefix("--")?;
     let flag = command.get_arguments().find(|flag| flag.get_long() == Some(name))?;
@@ -127,11 +127,11 @@ fn flag_for(command: &Command, path: &str) -> Option<&'static str> {
 
 #[cfg(test)]
 mod tests {
-    use crate::command_line::invocation;
+    use crate::command_line::parse;
     use system::exit::Exit;
 
     fn error(line: &str) -> String {
-        match invocation(line.split(' ').map(Into::into).collect(), None) {
+        match parse(line.split(' ').map(Into::into).collect(), None, |_| false) {
             Err(Exit::Failure(text)) => text,
             other => panic!("{line}: {other:?}"),
         }

@@ -10,8 +10,8 @@ use crate::command_line;
 
 fn run(arguments: &[&str], stdin: &str) -> Result<Findings, Exit> {
     let arguments = ["apiserver"].into_iter().chain(arguments.iter().copied());
-    let command_line::Command::Run(subcommand) =
-        command_line::parse(arguments.map(OsString::from))?
+    let command_line::Command::Offline(subcommand) =
+        command_line::parse(arguments.map(OsString::from).collect(), None, |_| false)?
     else {
         panic!("no subcommand")
     };

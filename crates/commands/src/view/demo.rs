@@ -48,7 +48,7 @@ impl Demo {
     pub(super) fn start(server: &dyn Server, directory: &Path) -> Result<Self, ServerError> {
         let flags = FLAGS.into_iter().map(Into::into).collect();
         let mut settings = parse_temporary(flags).map_err(|errors| errors.join("; "))?;
-        settings.config.load.push(ManifestSource::Text(include_str!("demo.yaml").to_owned()));
+        settings.storage.load.push(ManifestSource::Text(include_str!("demo.yaml").to_owned()));
         let server = server.start_temporary(settings)?;
         let kubeconfig = directory.join("kubeconfig");
         server.write_kubeconfig(&kubeconfig)?;

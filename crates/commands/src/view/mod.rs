@@ -65,14 +65,14 @@ pub(crate) async fn serve(
     let cluster = format!("{} at {}", context.name, context.server);
     let paths = poll::PATHS.into_iter().chain(demo.is_some().then_some(demo::PATH));
     let mut proxy = Proxy::start(&kubectl, directory.path(), paths).await?;
-    let upstream = proxy.upstream();
+    let upstream = Arc::new(proxy.upstream());
 
-    let monitor = Arc::new(Mutex::new(Monitor::default()));
+    let monitor = Arc::new(Mutex::new(Monitor::new(now())));
     let token = web::token().ok_or(Error::Token)?;
     announce(&format!("http://{address}/#token={token}"));
     let page = web::router(web::Page {
         monitor: Arc::clone(&monitor),
-        login: Arc::clone(&upstream.login),
+        upstream: Arc::clone(&upstream),
         cluster,
         token,
     });

@@ -3,8 +3,8 @@
 use std::convert::Infallible;
 use std::time::Duration;
 
-use insight::Metrics;
 use insight::live::{Linted, Monitor, Sample, Source};
+use insight::{Metrics, Objects};
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};
 
@@ -29,7 +29,7 @@ const SLOW_INTERVAL: Duration = Duration::from_secs(10);
 /// server.
 const PAUSE_PER_SCRAPE: u32 = 20;
 
-type Failure = Box<dyn std::error::Error>;
+type Failure = Box<dyn std::error::Error + Send + Sync>;
 
 pub(super) async fn run(upstream: &Upstream, monitor: &Mutex<Monitor>) -> Infallible {
     // Scrape first, because this is the baseline from which 429s are counted.
@@ -106,6 +106,13 @@ async fn scrape(upstream: &Upstream, monitor: &Mutex<Monitor>) -> Duration {
     took
 }
 
+/// Fetches the FlowSchemas and priority levels.
+pub(super) async fn read_objects(upstream: &Upstream) -> Result<Objects, Failure> {
+    let schemas = upstream.get(SCHEMAS, &[]).await?;
+    let levels = upstream.get(LEVELS, &[]).await?;
+    Ok(remote::objects(&schemas, &levels)?)
+}
+
 /// The server's number of seats, and the resourceVersions of all flow control objects.
 type Fingerprint = (Option<u64>, Vec<String>);
 
@@ -115,8 +122,7 @@ async fn lint(
     seats: Option<u64>,
     last: &mut Option<Fingerprint>,
 ) -> Result<Option<Linted>, Failure> {
-    let objects =
-        remote::objects(&upstream.get(SCHEMAS, &[]).await?, &upstream.get(LEVELS, &[]).await?)?;
+    let objects = read_objects(upstream).await?;
     let schemas = objects.schemas.values().map(|entry| &entry.object.metadata);
     let all = schemas.chain(objects.levels.values().map(|entry| &entry.object.metadata));
     let fingerprint =

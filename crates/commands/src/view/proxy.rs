@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
+use super::login::Login;
 use super::upstream::Upstream;
 use crate::remote::{Kubectl, KubectlError};
 
@@ -61,7 +62,7 @@ impl Proxy {
     }
 
     pub(super) fn upstream(&self) -> Upstream {
-        Upstream { socket: self.socket.clone(), login: Arc::default() }
+        Upstream { socket: self.socket.clone(), login: Login::default() }
     }
 
     pub(super) async fn ended(&mut self) -> KubectlError {

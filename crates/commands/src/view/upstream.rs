@@ -1,7 +1,6 @@
 //! GET requests to the cluster, through the proxy's socket.
 
 use std::path::PathBuf;
-use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -38,7 +37,7 @@ pub(super) enum FetchError {
 
 pub(super) struct Upstream {
     pub(super) socket: PathBuf,
-    pub(super) login: Arc<Login>,
+    pub(super) login: Login,
 }
 
 impl Upstream {

@@ -13,8 +13,8 @@ use insight::live::Monitor;
 use insight::page::live;
 use parking_lot::Mutex;
 
-use super::login::Login;
-use super::now;
+use super::upstream::Upstream;
+use super::{now, poll};
 
 /// The accepted `Host` names. The port is ignored, so that the page works through an SSH tunnel.
 const HOSTS: [&str; 3] = ["127.0.0.1", "localhost", "[::1]"];
@@ -32,7 +32,7 @@ const HEADERS: [(HeaderName, &str); 4] = [
 
 pub(super) struct Page {
     pub(super) monitor: Arc<Mutex<Monitor>>,
-    pub(super) login: Arc<Login>,
+    pub(super) upstream: Arc<Upstream>,
     pub(super) cluster: String,
     pub(super) token: String,
 }
@@ -50,7 +50,7 @@ pub(super) fn router(page: Page) -> Router {
     Router::new()
         .route("/content", get(content))
         .route("/explain", get(explain))
-        .route("/login", get(async |State(page): State<Arc<Page>>| page.login.ask_again()))
+        .route("/login", get(async |State(page): State<Arc<Page>>| page.upstream.login.ask_again()))
         .route_layer(from_fn_with_state(Arc::clone(&page), require_token))
         .route("/", asset("text/html; charset=utf-8", live::SHELL))
         .route("/view.css", asset("text/css; charset=utf-8", live::STYLE))
@@ -103,9 +103,15 @@ async fn explain(State(page): State<Arc<Page>>, RawQuery(query): RawQuery) -> (S
         Ok(request) => request,
         Err(why) => return (StatusCode::BAD_REQUEST, why.to_string()),
     };
-    match page.monitor.lock().explain(&request) {
-        Some(explanation) => (StatusCode::OK, explanation.to_string()),
-        None => (StatusCode::SERVICE_UNAVAILABLE, "The FlowSchemas have not been read.".to_owned()),
+
+    match poll::read_objects(&page.upstream).await {
+        Ok(objects) => {
+            let explanation = page.monitor.lock().explain(objects, &request);
+            (StatusCode::OK, live::explanation(&explanation, now()))
+        }
+        Err(why) => {
+            (StatusCode::SERVICE_UNAVAILABLE, format!("The FlowSchemas cannot be read. {why}"))
+        }
     }
 }
 
@@ -115,12 +121,15 @@ mod tests {
     use tower::ServiceExt as _;
 
     use super::*;
+    use crate::view::login::Login;
 
     #[tokio::test]
     async fn only_get_requests_to_loopback_with_the_token_read_the_cluster() {
+        let empty = tempfile::tempdir().unwrap();
+        let upstream = Upstream { socket: empty.path().join("none"), login: Login::default() };
         let page = router(Page {
             monitor: Arc::default(),
-            login: Arc::default(),
+            upstream: Arc::new(upstream),
             cluster: String::new(),
             token: "right".to_owned(),
         });
@@ -133,6 +142,7 @@ mod tests {
             ("GET", "/login", "localhost:1", "", 401),
             ("GET", "/explain", "localhost:1", "righ", 401),
             ("GET", "/explain?user=a&request=pods", "localhost:1", "right", 400),
+            ("GET", "/explain?user=a&request=GET+/api/v1/pods+HTTP/1.1", "localhost", "right", 400),
             ("GET", "/explain?user=a&request=/api", "localhost:1", "right", 503),
             ("GET", "/content", "localhost.example.com:1", "right", 403),
             ("GET", "/", "example.com", "", 403),

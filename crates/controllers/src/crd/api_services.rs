@@ -6,20 +6,19 @@ use std::sync::Arc;
 
 use registry::Subresource;
 use registry::catalog::{REVIEW_GROUPS, Served};
-use registry::internal::is_group_disabled;
-use registry::internal::serving::AUTOMANAGED;
 use registry::objects::ObjectEntry;
-use registry::resources::Resources;
+use registry::resources::{Resources, is_group_disabled};
+use registry::serving::AUTOMANAGED;
 use serde_json::{Value, json};
 
 use super::FIELD_MANAGER;
 use crate::Client;
 use crate::client::ResourceClient;
-use crate::hot_loops::HotLoops;
+use crate::client::write::Write;
 use crate::informer::{InformerEvent, holds};
+use crate::runtime::hot_loops::HotLoops;
 use crate::runtime::{self, Attempt, Options, Outcome, Queue, Reconciler, Reconciling, Scanning};
 use crate::system_objects::api_services::has_inherited_edit;
-use crate::write::Write;
 
 const GROUP: &str = "apiregistration.k8s.io";
 const PLURAL: &str = "apiservices";
@@ -184,7 +183,7 @@ fn api_service(name: &str) -> Value {
             "group": group,
             "version": version,
             "groupPriorityMinimum": 1_000,
-            "versionPriority": crate::preferred::CRD_PRIORITY,
+            "versionPriority": crate::client::preferred::CRD_PRIORITY,
         },
     })
 }
@@ -197,7 +196,7 @@ mod tests {
 
     #[tokio::test]
     async fn an_upgrade_keeps_an_api_service_that_was_given_a_service() {
-        let client = Client::new(TestCluster::start().await.registry.into(), Default::default());
+        let client = Client::for_test(TestCluster::start().await.registry.into());
         let api_services = ResourceClient::find(&client, GROUP, PLURAL).unwrap();
         let store = &api_services.store;
         let remote = json!({"service": {"namespace": "a", "name": "a"}});
@@ -211,7 +210,7 @@ mod tests {
             store.create(&store.resource.key("", name), &object, Default::default()).await.unwrap();
         }
         store.cache.wait_until(storage::cache::Freshness::Consistent).await.unwrap();
-        registry::internal::set_upgrade_time(&client.catalog, NOW.to_owned());
+        client.catalog.set_upgrade_time(NOW.to_owned());
         let doomed = find_unserved(&api_services);
         let names: Vec<_> = doomed.iter().map(|it| it.object.metadata.name.as_str()).collect();
         assert_eq!(names, ["v1.later", "v1.local"]);

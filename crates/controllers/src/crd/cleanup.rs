@@ -14,15 +14,14 @@ use tokio::sync::Semaphore;
 use super::known::CachedCrd;
 use super::{FIELD_MANAGER, PLURAL, write_status};
 use crate::client::ResourceClient;
+use crate::client::write::{self, Write, unless_gone, unless_outdated};
 use crate::error::Error;
-use crate::isolation::unless_rejected;
+use crate::runtime::isolation::unless_rejected;
 use crate::runtime::work_queue::back_off;
-use crate::write::{self, Write, unless_gone, unless_outdated};
 use registry::Subresource;
-use registry::internal::own_writes::without_admission;
-use registry::internal::wait_for_writes_of_crd;
 use registry::objects::{Object, ObjectEntry, ObjectStore, metadata};
 use registry::options::DeleteOptions;
+use registry::own_writes::without_admission;
 use registry::write::Deletion;
 use registry::write::UpdatedObject;
 use tuning::Tunable;
@@ -96,10 +95,11 @@ impl Cleanup {
 
     async fn try_run(&self) -> Result<(), Error> {
         self.write_condition(Progress::Running).await?;
+        self.crds.client.hooks.before_removal(&self.crds.store.resource).await;
         let Some(store) = &self.store else {
             return self.write_condition(self.state_without_store).await;
         };
-        wait_for_writes_of_crd(&self.crds.client.catalog, &self.name).await;
+        self.crds.client.catalog.wait_for_writes_of_crd(&self.name).await;
         while !self.delete_all(&self.current_store(store)).await? {
             tokio::time::sleep(RETRY).await;
         }
@@ -169,7 +169,8 @@ impl Cleanup {
         let uid = Some(entry.object.metadata.uid.clone());
         let options = DeleteOptions { uid, ..DeleteOptions::default() };
         // kube-apiserver deletes these objects in its storage layer, which bypasses admission.
-        let deleted = without_admission(deletion.delete(entry.key.as_str(), name, &options)).await;
+        let deleted =
+            without_admission(deletion.delete(entry.key.as_str(), name, &options, None)).await;
         Ok(unless_outdated(deleted.map(drop))?)
     }
 }
@@ -204,7 +205,6 @@ pub(super) async fn remove_finalizer(
 mod tests {
     use registry::testing::TestCluster;
     use serde_json::json;
-    use tokio_util::sync::CancellationToken;
 
     use super::*;
     use crate::client::Client;
@@ -225,7 +225,7 @@ mod tests {
         let test = TestCluster::start().await;
         let created = test.create(&crd).await.unwrap();
         test.delete(&crd, &DeleteOptions::default()).await.unwrap();
-        let client = Client::new(Arc::new(test.registry), CancellationToken::new());
+        let client = Client::for_test(Arc::new(test.registry));
         let crds =
             ResourceClient::find(&client, "apiextensions.k8s.io", "customresourcedefinitions")
                 .unwrap();

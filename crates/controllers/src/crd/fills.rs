@@ -8,15 +8,14 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
 use registry::catalog::{Catalog, CustomResource};
-use registry::internal::crd_changes::{crd_name, retire};
-use registry::internal::wait_for_writes_of_crd;
+use registry::crd_changes::{crd_name, retire};
 use registry::objects::ObjectStore;
 use registry::resources::Resource;
 use tokio::sync::Notify;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::RETRY;
-use crate::running::RunningTasks;
+use crate::client::running::RunningTasks;
 
 #[derive(Default)]
 pub(super) struct Fills {
@@ -104,7 +103,7 @@ impl Fills {
         }
 
         self.has_started = true;
-        catalog.serve_with(&resources, &stores).await
+        catalog.serve(&resources, &stores).await
     }
 
     /// Checks on a running fill. Starts a new fill if that one has ended without a store for the
@@ -148,7 +147,7 @@ impl Fills {
             self.tasks.count(async move {
                 // Wait for running writes, or the new cache could miss an object that is about to
                 // be stored under the CRD's old definition.
-                wait_for_writes_of_crd(&catalog, &crd_name(&stored)).await;
+                catalog.wait_for_writes_of_crd(&crd_name(&stored)).await;
                 let opened = open_with_retries(&catalog, &stored).await;
                 store.get_or_init(|| opened);
                 ended.notify_one();
@@ -172,9 +171,9 @@ async fn open_with_retries(catalog: &Catalog, stored: &Arc<Resource>) -> Arc<Obj
 }
 
 #[cfg(test)]
-#[expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 mod tests {
     use registry::RuntimeConfig;
+    use registry::catalog::CatalogOptions;
     use registry::documents::AboutServer;
     use registry::resources::Resources;
     use registry::resources::custom::{Compiled, testing::definition};
@@ -187,14 +186,18 @@ mod tests {
     fn compiled(group: &str) -> CustomResource {
         let mut crd = definition();
         crd["spec"]["group"] = json!(group);
-        Compiled::new(&crd).unwrap().serve(false)
+        Compiled::new(&crd, features::Release::default()).unwrap().serve(false)
     }
 
     #[tokio::test]
     async fn another_crd_is_served_while_a_cache_is_filled() {
-        let backend: Arc<dyn Backend> = Arc::new(Memory::new());
-        let built_in = Resources::built_in(&RuntimeConfig::default());
-        let catalog = Catalog::open(&backend, built_in, AboutServer::default()).await.unwrap();
+        let backend: Arc<dyn Backend> = Arc::new(Memory::default());
+        let built_in =
+            Resources::built_in(features::Features::default(), &RuntimeConfig::default());
+        let catalog =
+            Catalog::open(&backend, built_in, AboutServer::default(), CatalogOptions::default())
+                .await
+                .unwrap();
         let catalog = Arc::new(catalog);
         let store_of = |resource: &CustomResource| {
             let store = catalog.peek().stores.of(&resource.stored).map(Arc::clone)?;

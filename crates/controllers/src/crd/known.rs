@@ -3,9 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use kinds::definition::{self, TakenNames};
+use kinds::definition::{self, TakenNames, awaits_ca_bundle};
 use kinds::deletion::CLEANUP;
-use kinds::internal::awaits_ca_bundle;
 use openapi::digest::sha512_hex;
 use serde_json::{Value, json};
 use storage::Revision;
@@ -13,7 +12,7 @@ use storage::Revision;
 use super::fills::Fills;
 use super::names::NameIndex;
 use registry::catalog::{Catalog, CustomResource};
-use registry::internal::crd_changes::CrdState;
+use registry::crd_changes::CrdState;
 use registry::objects::{ObjectEntry, metadata};
 use registry::resources::Resource;
 use registry::resources::custom::Compiled;
@@ -341,7 +340,7 @@ impl CrdCache {
 /// Compiles a CRD on a blocking thread; `None` if it cannot be served.
 async fn compile(name: &str, value: Value, catalog: &Catalog) -> Option<Arc<Compiled>> {
     let release = catalog.features().release();
-    let compiled = tokio::task::spawn_blocking(move || Compiled::in_release(&value, release)).await;
+    let compiled = tokio::task::spawn_blocking(move || Compiled::new(&value, release)).await;
     let compiled = match compiled {
         Ok(Ok(compiled)) => compiled,
         Ok(Err(error)) => {
@@ -362,8 +361,8 @@ async fn compile(name: &str, value: Value, catalog: &Catalog) -> Option<Arc<Comp
 }
 
 #[cfg(test)]
-#[expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 mod tests {
+    use registry::catalog::CatalogOptions;
     use storage::Backend;
     use storage::memory::Memory;
 
@@ -374,9 +373,12 @@ mod tests {
     use registry::resources::custom::testing::definition;
 
     async fn catalog() -> Catalog {
-        let backend: Arc<dyn Backend> = Arc::new(Memory::new());
-        let built_in = Resources::built_in(&RuntimeConfig::default());
-        Catalog::open(&backend, built_in, AboutServer::default()).await.unwrap()
+        let backend: Arc<dyn Backend> = Arc::new(Memory::default());
+        let built_in =
+            Resources::built_in(features::Features::default(), &RuntimeConfig::default());
+        Catalog::open(&backend, built_in, AboutServer::default(), CatalogOptions::default())
+            .await
+            .unwrap()
     }
 
     /// A cache that has just read these CRDs.

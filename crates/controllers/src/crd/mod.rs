@@ -26,20 +26,23 @@ use storage::cache::Freshness;
 use tokio::task::JoinSet;
 
 use crate::Client;
+use crate::Starting;
 use crate::client::ResourceClient;
 use crate::error::Error;
-use crate::hot_loops::HotLoops;
 use crate::informer::watch::Watch;
-use crate::isolation::unless_rejected;
 use crate::runtime::Queue;
+use crate::runtime::hot_loops::HotLoops;
+use crate::runtime::isolation::unless_rejected;
 use fills::Fills;
 use known::{CachedCrd, CrdCache};
-use registry::Subresource;
-use registry::internal::work::run_controller;
-use registry::internal::{crd_changes, try_again_later};
+use registry::errors::try_again_later;
 use registry::objects::metadata;
+use registry::work::run_controller;
 use registry::write::UpdatedObject;
+use registry::{Subresource, crd_changes};
 use status_writes::{StatusWrite, StatusWrites};
+
+pub use api_services::take_over_version;
 
 const GROUP: &str = "apiextensions.k8s.io";
 const PLURAL: &str = "customresourcedefinitions";
@@ -49,33 +52,31 @@ const FIELD_MANAGER: &str = "kube-apiserver";
 const RETRY: Duration = Duration::from_secs(1);
 
 /// Serves the stored CRDs, then watches for changes.
-pub async fn start(client: &Client) -> Result<(), String> {
-    try_start(client).await.map_err(|error| error.to_string())
-}
+pub fn start(client: &Client) -> Starting<'_> {
+    Box::pin(async move {
+        let Ok(crds) = ResourceClient::find(client, GROUP, PLURAL) else { return Ok(()) };
+        let mut watch = Watch::new(&crds.store);
+        // Discard the watch's initial list, because the first pass lists the CRDs itself.
+        watch.next_ready();
 
-pub(crate) async fn try_start(client: &Client) -> Result<(), Error> {
-    let Ok(crds) = ResourceClient::find(client, GROUP, PLURAL) else { return Ok(()) };
-    let mut watch = Watch::new(&crds.store);
-    // Discard the watch's initial list, because the first pass lists the CRDs itself.
-    watch.next_ready();
+        let mut controller = Controller::new(crds);
+        controller.pass().await?;
 
-    let mut controller = Controller::new(crds);
-    controller.pass().await?;
+        let mut held = client.clone();
+        held.held_until = client.rules.pending_start(client);
+        controller.api_services = api_services::start(&held);
 
-    let mut held = client.clone();
-    held.held_until = client.rules.pending_start(client);
-    controller.api_services = api_services::start(&held);
-
-    client.spawn(async move {
-        loop {
-            controller.next(&mut watch).await;
-            tasks::delay_in_tests().await;
-            if let Err(error) = controller.pass().await {
-                controller.fail(&error);
+        client.spawn(async move {
+            loop {
+                controller.next(&mut watch).await;
+                tasks::delay_in_tests().await;
+                if let Err(error) = controller.pass().await {
+                    controller.fail(&error);
+                }
             }
-        }
-    });
-    Ok(())
+        });
+        Ok(())
+    })
 }
 
 struct Controller {

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use api::status::Status;
 use futures_util::future::BoxFuture;
-use registry::internal::work::run_controller;
+use registry::work::run_controller;
 use serde_json::Value;
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;

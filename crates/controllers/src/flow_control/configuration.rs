@@ -8,8 +8,7 @@ use std::pin::pin;
 use std::sync::Arc;
 
 use apf::config::ConditionUpdate;
-use apf::controller::FlowController;
-use apf::internal::IncrementalConfig;
+use apf::controller::{FlowController, IncrementalConfig};
 use api::flowcontrol::v1::{FlowSchema, FlowSchemaSpec, FlowSchemaStatus};
 use api::meta::ObjectMeta;
 use registry::blocking;

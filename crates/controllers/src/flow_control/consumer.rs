@@ -12,16 +12,18 @@ use apf::controller::FlowController;
 use apf::status_writes::{FIELD_MANAGER, JITTER_SECONDS, StatusWriteLimiter};
 use futures_util::future::join_all;
 use serde_json::json;
+use tasks::Backoff;
 use tokio::time::Instant;
 
 use super::CountWatch;
 use super::configuration::Configuration;
 use crate::Client;
+use crate::Starting;
 use crate::client::ResourceClient;
+use crate::client::write::{Write, unless_gone};
 use crate::error::Error;
 use crate::informer::in_force::InForce;
 use crate::runtime::sleep_until;
-use crate::write::{Write, unless_gone};
 use registry::Subresource;
 use tuning::Tunable;
 
@@ -33,51 +35,43 @@ const BACKOFF_MAX: Duration = Duration::from_secs(8 * 3600);
 const WRITES_AT_A_TIME: Tunable = Tunable::new(16);
 
 /// Applies the configuration, now and after every change.
-pub async fn start(
-    client: &Client,
+pub fn start<'a>(
+    client: &'a Client,
     controller: Arc<FlowController>,
-    count: CountWatch<'_>,
-) -> Result<(), String> {
-    try_start(client, controller, count, &InForce::default())
-        .await
-        .map_err(|error| error.to_string())
-}
+    count: CountWatch<'a>,
+    in_force: &'a InForce,
+) -> Starting<'a> {
+    Box::pin(async move {
+        let mut consumer = Consumer {
+            configuration: Configuration::new(client, controller, count, in_force).await?,
+            schemas: ResourceClient::of(client, "flowschemas")?,
+            status_writes: StatusWriteLimiter::default(),
+            failures: 0,
+        };
 
-pub(crate) async fn try_start(
-    client: &Client,
-    controller: Arc<FlowController>,
-    count: CountWatch<'_>,
-    in_force: &InForce,
-) -> Result<(), Error> {
-    let mut consumer = Consumer {
-        configuration: Configuration::new(client, controller, count, in_force).await?,
-        schemas: ResourceClient::of(client, "flowschemas")?,
-        status_writes: StatusWriteLimiter::default(),
-        failures: 0,
-    };
+        let mut retry = if client.postpones_writes() {
+            // The stored webhooks and policies must see these writes, so leave them to the task below,
+            // which waits until they are loaded.
+            Some(Duration::ZERO)
+        } else {
+            consumer.run().await
+        };
 
-    let mut retry = if client.rules.postponed.is_some() {
-        // The stored webhooks and policies must see these writes, so leave them to the task below,
-        // which waits until they are loaded.
-        Some(Duration::ZERO)
-    } else {
-        consumer.run().await
-    };
-
-    let rules = Arc::clone(&client.rules);
-    let user = client.acting_as;
-    tokio::spawn(client.until_stopped(async move {
-        rules.wait_for_start().await;
-        loop {
-            let again = retry.map(|after| Instant::now() + after);
-            tokio::select! {
-                () = consumer.configuration.changed() => {}
-                () = sleep_until(again) => {}
+        let rules = Arc::clone(&client.rules);
+        let user = client.acting_as;
+        tokio::spawn(client.until_stopped(async move {
+            rules.wait_for_start().await;
+            loop {
+                let again = retry.map(|after| Instant::now() + after);
+                tokio::select! {
+                    () = consumer.configuration.changed() => {}
+                    () = sleep_until(again) => {}
+                }
+                retry = user.writes(consumer.run()).await;
             }
-            retry = user.writes(consumer.run()).await;
-        }
-    }));
-    Ok(())
+        }));
+        Ok(())
+    })
 }
 
 struct Consumer {
@@ -99,9 +93,9 @@ impl Consumer {
             Ok(again) => again,
             Err(error) => {
                 tracing::error!(%error, "the flow control configuration could not be handled");
-                let backoff = BACKOFF_MIN.saturating_mul(2u32.saturating_pow(self.failures));
+                let pause = Backoff { first: BACKOFF_MIN, max: BACKOFF_MAX }.pause(self.failures);
                 self.failures = self.failures.saturating_add(1);
-                Some(backoff.min(BACKOFF_MAX))
+                Some(pause)
             }
         }
     }
@@ -114,7 +108,7 @@ impl Consumer {
             let updates = self.configuration.condition_updates(names);
             let writes = self.status_writes.plan(Instant::now().into_std(), updates, jitter);
             if writes.again_after.is_some() {
-                crate::hot_loops::warn_of_flow_schemas();
+                crate::runtime::hot_loops::warn_of_flow_schemas();
             }
             again_after = again_after.or(writes.again_after);
 

@@ -15,11 +15,12 @@ use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 use crate::Client;
+use crate::Starting;
 use crate::client::ResourceClient;
+use crate::client::write::{Write, unless_outdated};
+use crate::dynamic_admission::postponed::Postponed;
 use crate::error::Error;
-use crate::isolation::unless_rejected;
-use crate::postponed::Postponed;
-use crate::write::{Write, unless_outdated};
+use crate::runtime::isolation::unless_rejected;
 use registry::Subresource;
 use registry::objects::metadata;
 use registry::write::UpdatedObject;
@@ -53,7 +54,7 @@ impl Bootstrapped for FlowSchema {
     }
 
     fn is_obsolete(metadata: &ObjectMeta, release: Release) -> bool {
-        bootstrap::is_obsolete_flow_schema_in(release, metadata)
+        bootstrap::is_obsolete_flow_schema(release, metadata)
     }
 }
 
@@ -78,11 +79,14 @@ impl Bootstrapped for PriorityLevelConfiguration {
 }
 
 /// Syncs now, and then once a minute.
-pub async fn start(client: &Client) -> Result<(), String> {
-    try_start(client).await.map_err(|error| error.to_string())
+pub fn start(client: &Client) -> Starting<'_> {
+    // The server spawns this future, and does not join the task if another step of the start fails.
+    // So the future must end on the signal to stop, and the shutdown must wait for it.
+    let starting = client.until_stopped(Box::pin(sync_and_spawn(client)));
+    Box::pin(async move { starting.await.unwrap_or(Ok(())) })
 }
 
-pub(crate) async fn try_start(client: &Client) -> Result<(), Error> {
+async fn sync_and_spawn(client: &Client) -> Result<(), Error> {
     let first = async {
         while let Err(error) = pass(client).await {
             tracing::warn!(%error, "the flow control objects are not all there yet");
@@ -110,7 +114,7 @@ async fn pass(client: &Client) -> Result<(), Error> {
     let schemas = ResourceClient::of(client, "flowschemas")?;
     for mandatory in [false, true] {
         let wanted_levels = bootstrap::priority_levels().filter(|o| o.mandatory == mandatory);
-        let wanted_schemas = bootstrap::flow_schemas_in(client.features().release())
+        let wanted_schemas = bootstrap::flow_schemas(client.features().release())
             .filter(|o| o.mandatory == mandatory);
         tokio::try_join!(
             ensure::<PriorityLevelConfiguration>(&levels, wanted_levels.collect()),

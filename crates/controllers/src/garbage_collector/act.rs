@@ -18,17 +18,16 @@ use super::remote_owners::RemoteOwners;
 use super::remote_pass::PassResult;
 use super::verdict::{Candidate, CollectionDecision, OwnerState, judge};
 use crate::Client;
-use crate::authorization;
 use crate::client::ResourceClient;
-use crate::preferred::{PreferredClient, check_convertible, written_version};
-use crate::write::{Write, may_deletion_wait, remove_finalizer};
+use crate::client::authorization;
+use crate::client::preferred::{PreferredClient, check_convertible, written_version};
+use crate::client::write::{Write, may_deletion_wait, remove_finalizer};
 use registry::Subresource;
-use registry::internal::is_damaged;
-use registry::internal::own_writes::write_needs_admission;
-use registry::internal::serving::{self, KindLocation};
 use registry::objects::{ObjectEntry, ObjectStore, metadata};
 use registry::options::DeleteOptions;
 use registry::options::Propagation;
+use registry::own_writes::write_needs_admission;
+use registry::serving::{self, KindLocation};
 use registry::write::Deletion;
 use registry::write::UpdatedObject;
 use tuning::Tunable;
@@ -228,7 +227,7 @@ impl Actor {
 
         let key = store.resource.key(namespace, &owner.name);
         let found = read(store, &key).await?;
-        if found.as_ref().is_some_and(|found| is_damaged(&found.object)) {
+        if found.as_ref().is_some_and(|found| found.object.is_damaged()) {
             return Ok(OwnerState::Unknown);
         }
 
@@ -290,7 +289,7 @@ impl Actor {
         self.client.rules.catch_up().await?;
         let resource = written_version(&self.client, resource, store);
         let deletion = Deletion { registry: &self.client, resource, store };
-        match deletion.delete(judged.key.as_str(), &found.name, &options).await {
+        match deletion.delete(judged.key.as_str(), &found.name, &options, None).await {
             Ok(_) => Ok(()),
             Err(Status { code: 404, .. }) if is_gone(store, judged.key.as_str(), &found.uid) => {
                 Ok(())
@@ -411,7 +410,7 @@ fn event(found: &MissingOwners, owner: &MissingOwner, now: &str, nanos: u128) ->
         "[{}/{}, namespace: {}, name: {}, uid: {}]",
         owner.api_version, owner.kind, found.namespace, owner.name, owner.uid
     );
-    let quoted = validation::text::go_quote(&found.namespace);
+    let quoted = api::quote::go_quote(&found.namespace);
 
     json!({
         "metadata": { "name": format!("{name}.{nanos:x}"), "namespace": namespace },

@@ -1,9 +1,8 @@
 //! What the collector remembers of a deleted owner. Deleting a CRD deletes its objects, whose
 //! dependents must be collected even though their owner's kind can no longer be looked up.
 
-use api::meta::OwnerReference;
-use registry::internal::serving;
-use registry::resources::GroupVersionKind;
+use api::meta::{GroupVersionKind, OwnerReference};
+use registry::serving;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct DeletedOwner {

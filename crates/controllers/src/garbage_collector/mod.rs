@@ -38,8 +38,8 @@ use crate::Client;
 use crate::informer::{Informer, InformerEvent};
 use crate::runtime::IN_FLIGHT_MAX;
 use crate::runtime::work_queue::{BACK_OFF_MAX, WorkQueue};
-use registry::internal::serving;
 use registry::resources::Resources;
+use registry::serving;
 use tuning::Tunable;
 
 /// The most jobs in flight, besides those in [`Lanes`].

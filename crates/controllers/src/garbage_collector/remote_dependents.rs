@@ -7,10 +7,10 @@ use api::json::Fields as _;
 use api::meta::OwnerReference;
 use api::status::Status;
 use auth::authorize::ResourceTarget;
-use delegation::internal::ContentError;
-use registry::internal::serving::{self, KindLocation};
+use delegation::aggregation::ContentError;
 use registry::objects::metadata;
 use registry::options::Propagation;
+use registry::serving::{self, KindLocation};
 use serde_json::{Value, json};
 
 use super::act::{Actor, propagation_of};
@@ -18,7 +18,8 @@ use super::events::{FOREGROUND, ORPHAN};
 use super::graph::{DeletionPhase, Dependents, Graph, Uid};
 use super::remote_lists::RemoteObject;
 use super::verdict::{Candidate, CollectionDecision, OwnerState, judge};
-use crate::{Client, authorization};
+use crate::Client;
+use crate::client::authorization;
 
 /// What to do with one dependent.
 pub(super) struct DependentStep {

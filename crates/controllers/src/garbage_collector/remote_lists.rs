@@ -16,19 +16,20 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use api::json::Fields as _;
-use delegation::aggregation::Remote;
-use delegation::internal::{ContentError, RemoteNamespace};
+use delegation::aggregation::{ContentError, Remote, RemoteNamespace};
 use futures_util::future::{BoxFuture, join_all};
-use https::internal::LogLimit;
+use https::log_limit::LogLimit;
 use parking_lot::Mutex;
 use registry::objects::metadata;
 use serde_json::Value;
+use tasks::Backoff;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::task::AbortOnDropHandle;
 
 use super::{RECHECK, RETRY};
-use crate::{Client, preferred};
+use crate::Client;
+use crate::client::preferred;
 
 /// How long a deletion's first attempt to list a resource waits for all pages.
 const DELETION_TIMEOUT: Duration = Duration::from_secs(10);
@@ -148,7 +149,7 @@ impl RemoteLists {
     fn discover(&self, namespace: &str) -> Discovered {
         let client = &self.client;
         let mut found = Discovered::default();
-        let Some(aggregator) = &client.aggregator else { return found };
+        let aggregator = &client.aggregator;
 
         let served = client.served();
         let listing = aggregator.listing();
@@ -189,7 +190,7 @@ impl RemoteLists {
         let mut watches: BoxFuture<'_, Infallible> = Box::pin(pending());
         loop {
             let Err(_elapsed) = timeout(RETRY, &mut watches).await;
-            if self.client.aggregator.as_ref().is_none_or(|it| it.listing().is_empty()) {
+            if self.client.aggregator.listing().is_empty() {
                 self.known.lock().clear();
                 self.histories.lock().clear();
                 watches = Box::pin(pending());
@@ -253,13 +254,14 @@ impl RemoteLists {
 
     /// Records the dependents that appear between two lists, in case the second list fails.
     async fn watch(&self, source: &Arc<RemoteResource>) -> Infallible {
-        let mut pause = RETRY;
+        let backoff = Backoff { first: RETRY, max: RECHECK };
+        let mut pause = backoff.first;
         loop {
             if let Err(error) = self.watch_once(source).await {
                 tracing::debug!(%error, resource = source.plural, "an aggregated watch has failed");
             }
             sleep(pause).await;
-            pause = RECHECK.min(2 * pause);
+            pause = backoff.after(pause);
         }
     }
 

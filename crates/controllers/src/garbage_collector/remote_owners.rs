@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use api::meta::OwnerReference;
-use delegation::internal::{RemoteNamespace, resource_of_kind};
+use delegation::aggregation::RemoteNamespace;
 use futures_util::{StreamExt as _, stream};
 use parking_lot::Mutex;
 use registry::objects::metadata;
@@ -141,9 +141,9 @@ impl RemoteOwners {
     }
 
     async fn read(&self, api_service: &str, owner: &OwnerKey) -> Option<OwnerState> {
-        let aggregator = self.client.aggregator.as_ref()?;
+        let aggregator = &self.client.aggregator;
         let (plural, is_namespaced) =
-            resource_of_kind(aggregator, api_service, &|kind| kind == owner.kind)?;
+            aggregator.resource_of_kind(api_service, &|kind| kind == owner.kind)?;
         if is_namespaced && owner.namespace.is_empty() {
             return Some(OwnerState::Unresolvable);
         }

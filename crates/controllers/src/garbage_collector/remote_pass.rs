@@ -18,7 +18,7 @@ use super::act::Outcome;
 use super::graph::{Dependents, Job, Task, Uid};
 use super::remote_dependents::{owners_of, perform, plan};
 use super::remote_lists::RemoteObject;
-use crate::preferred::aggregated_versions;
+use crate::client::preferred::aggregated_versions;
 use crate::runtime::IN_FLIGHT_MAX;
 
 /// The result of a task's survey or last pass.

@@ -11,8 +11,8 @@ use std::sync::Arc;
 
 use futures_util::future::select_all;
 use registry::blocking;
-use registry::internal::work::CpuCost;
 use registry::objects::{ObjectEntry, ObjectStore};
+use registry::work::CpuCost;
 use storage::{EventKind, Key, Revision};
 use tasks::delay_in_tests;
 use tuning::Tunable;
@@ -202,7 +202,7 @@ mod tests {
 
     async fn followed() -> (Client, Arc<ObjectStore>, InForce, Follower) {
         let registry = registry::testing::TestCluster::start().await.registry;
-        let client = Client::new(registry.into(), Default::default());
+        let client = Client::for_test(registry.into());
         let store = ResourceClient::find(&client, "", "nodes").unwrap().store;
         let in_force = InForce::default();
         let stores = vec![Arc::clone(&store)];

@@ -9,9 +9,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use api::status::Status;
-use registry::internal::try_again_later;
+use registry::errors::try_again_later;
 use registry::objects::ObjectStore;
-use storage::internal::events_received;
 use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, timeout_at};
 
@@ -24,7 +23,7 @@ fn not_in_force(rules: &str) -> Status {
 /// Counts the events and reloads of a watch cache. The count includes every change that a reader
 /// may already have seen.
 fn changes(store: &ObjectStore) -> u64 {
-    events_received(&store.cache) + store.cache.resets()
+    store.cache.events_received() + store.cache.resets()
 }
 
 /// Tracks which changes one controller has applied. Until that controller starts, no request waits.

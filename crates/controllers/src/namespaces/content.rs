@@ -6,27 +6,26 @@ use std::sync::Arc;
 use api::json::Fields as _;
 use api::status::Status;
 use auth::authorize::ResourceTarget;
-use delegation::internal::RemoteNamespace;
+use delegation::aggregation::RemoteNamespace;
 use futures_util::future::join_all;
 use parking_lot::Mutex;
 use registry::catalog::Served;
-use registry::internal::own_writes::deletion_needs_admission;
-use registry::internal::{is_damaged, parts};
-use registry::objects::{Object, ObjectEntry, ObjectStore, metadata};
+use registry::objects::{Object, ObjectEntry, ObjectStore, metadata, parts};
 use registry::options::{DeleteOptions, Propagation};
+use registry::own_writes::deletion_needs_admission;
 use registry::resources::Resource;
 use registry::write::{Deleted, Deletion};
 use storage::cache::Freshness;
 
 use super::remains::Remains;
 use super::terminating_uid;
-use crate::authorization;
 use crate::client::ResourceClient;
+use crate::client::authorization;
+use crate::client::preferred;
+use crate::client::users;
+use crate::client::write::may_deletion_wait;
 use crate::error::Error;
-use crate::preferred;
 use crate::runtime::Slot;
-use crate::users;
-use crate::write::may_deletion_wait;
 
 /// Deletes a namespace's content, and returns what remains. Pods are deleted first, because they
 /// may need the other objects to shut down cleanly. `slot` is released before waiting for a
@@ -193,17 +192,17 @@ impl ContentDeleter<'_> {
         client.rules.catch_up().await?;
         // Overrides kinds that orphan their dependents by default.
         let propagation = Some(Propagation::Background);
-        let uid = (!is_damaged(&entry.object)).then(|| entry.object.metadata.uid.clone());
+        let uid = (!entry.object.is_damaged()).then(|| entry.object.metadata.uid.clone());
         let options = DeleteOptions { propagation, uid, ..DeleteOptions::default() };
         let resource = preferred::written_version(client, resource, store);
         let deletion = Deletion { registry: client, resource, store };
-        deletion.delete(entry.key.as_str(), &entry.object.metadata.name, &options).await
+        deletion.delete(entry.key.as_str(), &entry.object.metadata.name, &options, None).await
     }
 
     /// Empties each aggregated resource in its preferred version.
     async fn delete_aggregated(&self, served: &Served) -> Result<(), Error> {
         let client = &self.namespaces.client;
-        let Some(aggregator) = &client.aggregator else { return Ok(()) };
+        let aggregator = &client.aggregator;
 
         let listing = aggregator.listing();
         let mut emptied = BTreeSet::new();

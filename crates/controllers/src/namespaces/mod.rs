@@ -1,6 +1,7 @@
 //! The namespace controller: empties terminating namespaces and finalizes them.
 
 mod content;
+pub(crate) mod defaults;
 mod remains;
 
 use std::sync::Arc;
@@ -9,6 +10,7 @@ use std::time::Duration;
 use serde_json::Value;
 use storage::EventKind;
 use storage::cache::Freshness;
+use tasks::Backoff;
 use tokio::time::Instant;
 use tuning::Tunable;
 
@@ -16,13 +18,12 @@ use self::content::empty;
 use self::remains::Remains;
 use crate::Client;
 use crate::client::ResourceClient;
+use crate::client::write::Write;
 use crate::error::Error;
 use crate::informer::{InformerEvent, holds};
-use crate::pause::pause_after;
+use crate::runtime::pause::pause_after;
 use crate::runtime::{self, Attempt, Failure, Options, Outcome, Queue, Reconciler, Reconciling};
-use crate::write::Write;
 use registry::Subresource;
-use registry::internal::wait_for_creates;
 use registry::objects::metadata;
 
 const FIELD_MANAGER: &str = "kube-controller-manager";
@@ -86,8 +87,7 @@ impl Reconciler for Controller {
 /// The wait before the next pass. It doubles with each pass, and is longer after a slow pass,
 /// because each pass reads all pods that are still terminating.
 fn delay(earlier_passes: u32, pass: Duration) -> Duration {
-    let doubled = DELAY_FIRST.saturating_mul(2_u32.saturating_pow(earlier_passes));
-    doubled.min(DELAY_MAX).max(pause_after(pass))
+    Backoff { first: DELAY_FIRST, max: DELAY_MAX }.pause(earlier_passes).max(pause_after(pass))
 }
 
 /// The uid of the namespace, if it is being deleted.
@@ -107,7 +107,7 @@ async fn empty_and_finalize(
     // The name may belong to a new namespace by now.
     let Some(uid) = terminating_uid(namespaces, name).await? else { return Ok(Outcome::Done) };
 
-    wait_for_creates(&namespaces.client, name).await;
+    namespaces.client.catalog.wait_for_creates(name).await;
     namespaces.client.rules.catch_up().await?;
     let remains = empty(namespaces, name, &attempt.slot).await?;
 
@@ -181,7 +181,6 @@ async fn finalize(namespaces: &ResourceClient, name: &str, uid: &str) -> Result<
 mod tests {
     use registry::testing::TestCluster;
     use serde_json::json;
-    use tokio_util::sync::CancellationToken;
 
     use super::*;
 
@@ -201,7 +200,7 @@ mod tests {
         let content = json!({ "apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata });
         let created = test.create(&namespace).await.unwrap();
         test.create(&content).await.unwrap();
-        let client = Client::new(Arc::new(test.registry), CancellationToken::new());
+        let client = Client::for_test(Arc::new(test.registry));
         let namespaces = ResourceClient::find(&client, "", "namespaces").unwrap();
 
         empty(&namespaces, "again", &Default::default()).await.unwrap();

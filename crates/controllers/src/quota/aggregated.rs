@@ -2,8 +2,8 @@
 //! server or is not listed in discovery.
 
 use registry::catalog::Served;
-use registry::internal::serving;
 use registry::objects::metadata;
+use registry::serving;
 use serde_json::Value;
 
 /// Logs a warning for each unenforced limit of a quota, unless its usage is already recorded as

@@ -4,15 +4,20 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use api::time::Timestamp;
 use kinds::admission::quota::{Amounts, count};
 use registry::objects::{ObjectEntry, ObjectStore};
 use serde_json::Value;
 
 use super::counted;
 
-/// The last sums of one namespace, by the key prefix of their resource.
-#[derive(Default)]
-pub(super) struct Tallies(BTreeMap<String, Tally>);
+/// The last sums of one namespace.
+pub(super) struct Tallies {
+    by_key_prefix: BTreeMap<String, Tally>,
+    /// The time at which pods are judged as overdue. It is fixed, so that a removed pod is
+    /// subtracted with the usage that it was added with.
+    now: Timestamp,
+}
 
 #[derive(Default)]
 struct Tally {
@@ -23,6 +28,10 @@ struct Tally {
 }
 
 impl Tallies {
+    pub(super) fn new(now: Timestamp) -> Self {
+        Self { by_key_prefix: BTreeMap::new(), now }
+    }
+
     /// Returns how much one resource's objects use of each quota.
     pub(super) fn usages(
         &mut self,
@@ -30,15 +39,15 @@ impl Tallies {
         quotas: &[&Value],
         objects: Vec<ObjectEntry>,
     ) -> &[Amounts] {
-        let tally = self.0.entry(store.resource.key_prefix().to_owned()).or_default();
+        let tally = self.by_key_prefix.entry(store.resource.key_prefix().to_owned()).or_default();
         let specs: Vec<_> = quotas.iter().map(|quota| quota["spec"].clone()).collect();
         if tally.specs != specs {
             *tally =
                 Tally { specs, objects: Vec::new(), usages: vec![Amounts::new(); quotas.len()] };
         }
 
-        let added = usages(store, quotas, only_in(&objects, &tally.objects));
-        let removed = usages(store, quotas, only_in(&tally.objects, &objects));
+        let added = usages(store, quotas, only_in(&objects, &tally.objects), self.now);
+        let removed = usages(store, quotas, only_in(&tally.objects, &objects), self.now);
         for ((usage, added), removed) in tally.usages.iter_mut().zip(&added).zip(&removed) {
             for (name, sum) in &mut *usage {
                 *sum = removed.get(name).map_or(*sum, |quantity| sum.less(*quantity));
@@ -69,11 +78,12 @@ fn usages<'a>(
     store: &ObjectStore,
     quotas: &[&Value],
     objects: impl Iterator<Item = &'a ObjectEntry>,
+    now: Timestamp,
 ) -> Vec<Amounts> {
     let mut usages = vec![Amounts::new(); quotas.len()];
     for object in objects.map(|entry| entry.object.value(&store.resource)) {
         for (quota, usage) in quotas.iter().zip(&mut usages) {
-            count(quota, counted(store), &object, usage);
+            count(quota, counted(store), &object, now, usage);
         }
     }
     usages
@@ -98,7 +108,7 @@ mod tests {
             claims.push(store.create(&key, &claim, Default::default()).await.unwrap());
         }
         let quota = json!({ "spec": { "hard": { "requests.storage": "9Gi" } } });
-        let mut tallies = Tallies::default();
+        let mut tallies = Tallies::new(Timestamp::default());
         for (present, expected) in [(&claims[..2], "3Gi"), (&claims[1..], "6Gi"), (&[], "0")] {
             let usages = tallies.usages(store, &[&quota], present.to_vec());
             assert_eq!(usages[0]["requests.storage"].to_string(), expected);

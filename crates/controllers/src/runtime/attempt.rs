@@ -11,10 +11,10 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
 
 use super::Runtime;
+use crate::client::write::Write;
 use crate::error::Error;
-use crate::hot_loops::fingerprint;
-use crate::isolation::{is_namespace_terminating, is_rejection};
-use crate::write::Write;
+use crate::runtime::hot_loops::fingerprint;
+use crate::runtime::isolation::{is_namespace_terminating, is_rejection};
 
 /// The result of an attempt that has not failed.
 pub(crate) enum Outcome {

@@ -7,6 +7,9 @@
 //! garbage collector, the CRD controller and the simulation, for example, order their own work.
 
 mod attempt;
+pub(crate) mod hot_loops;
+pub(crate) mod isolation;
+pub(crate) mod pause;
 #[cfg(test)]
 mod tests;
 pub(crate) mod work_queue;
@@ -23,12 +26,12 @@ use tokio::sync::{Notify, Semaphore};
 use tokio::time::{Instant, sleep, timeout};
 
 pub(crate) use self::attempt::{Attempt, Failure, Outcome, Slot};
+use self::hot_loops::HotLoops;
+use self::pause::pause_after;
 use self::work_queue::{BACK_OFF_MAX, WorkQueue};
 use crate::Client;
 use crate::error::Error;
-use crate::hot_loops::HotLoops;
 use crate::informer::{Informer, InformerEvent};
-use crate::pause::pause_after;
 
 /// The default limit on the writes of one controller that wait for admission at a time. In the
 /// garbage collector, the limit applies to each resource.
@@ -240,7 +243,7 @@ impl Runtime {
             Ok(Outcome::Done) | Err(Failure::Outdated) => return keys.lock().done(&key),
             Ok(Outcome::Unfinished { retry_at }) => return keys.lock().pause(&key, retry_at),
             Err(Failure::Rejected(status)) => {
-                crate::isolation::log_rejection(self.options.name, &key, &status);
+                isolation::log_rejection(self.options.name, &key, &status);
                 return keys.lock().done(&key);
             }
             Err(Failure::Blocked(error)) => (error, BACK_OFF_MAX),

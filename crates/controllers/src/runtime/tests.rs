@@ -6,8 +6,8 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::client::ResourceClient;
+use crate::client::write::Write;
 use crate::informer::holds;
-use crate::write::Write;
 
 const TICK: Duration = Duration::from_millis(100);
 
@@ -26,7 +26,7 @@ impl ScriptedController {
     async fn start_with(admission: Chain) -> (Arc<Self>, Arc<Queue>) {
         let mut registry = TestCluster::start().await.registry;
         registry.admission = admission;
-        let client = Client::new(registry.into(), Default::default());
+        let client = Client::for_test(registry.into());
         let nodes = ResourceClient::find(&client, "", "nodes").unwrap();
         let script = Arc::new(Self { nodes, begun: Instant::now(), calls: Mutex::default() });
         let options = Options::new("test", |store| holds(store, "", "nodes"));

@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use tasks::Backoff;
 use tokio::time::Instant;
 
 const BACK_OFF_FIRST: Duration = Duration::from_millis(100);
@@ -11,7 +12,7 @@ pub(crate) const BACK_OFF_MAX: Duration = Duration::from_secs(10);
 
 /// The exponential back-off after a failure, given the number of failures in a row before it.
 pub(crate) fn back_off(earlier_failures: u32) -> Duration {
-    BACK_OFF_FIRST.saturating_mul(2_u32.saturating_pow(earlier_failures)).min(BACK_OFF_MAX)
+    Backoff { first: BACK_OFF_FIRST, max: BACK_OFF_MAX }.pause(earlier_failures)
 }
 
 /// Holds each key once, and does not hand it out again while it is being worked on.

@@ -2,7 +2,7 @@
 //! they are served.
 
 use registry::objects::{ObjectEntry, ObjectStore};
-use simulation::internal::{ClaimKind, DeviceClaims};
+use simulation::scheduler::{ClaimKind, DeviceClaims};
 use storage::EventKind;
 
 use crate::informer::InformerEvent;

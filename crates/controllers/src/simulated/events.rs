@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 use registry::objects::{ObjectStore, metadata};
 use serde_json::Value;
 use simulation::Millis;
-use simulation::internal::event_identity;
+use simulation::reconcile::event_identity;
 
 const CONTENT_DIGITS: usize = 3;
 /// A tick is the unit of time in a name: the nanoseconds without their last `CONTENT_DIGITS`

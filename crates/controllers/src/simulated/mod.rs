@@ -21,88 +21,88 @@ use api::status::Status;
 use registry::Subresource;
 use registry::objects::metadata;
 use serde_json::Value;
-use simulation::internal::{self, Signer};
-use simulation::{CONTROLLERS, Cluster, Millis, Resource};
+use simulation::credentials::Signer;
+use simulation::{CONTROLLERS, Cluster, ClusterOptions, Millis, Resource};
 
 use self::runner::Runner;
-use self::writer::Rescale;
+
+use crate::Client;
+use crate::Starting;
 use crate::client::ResourceClient;
+use crate::client::write::Write;
+use crate::dynamic_admission::postponed::Batch;
+use crate::enabled::Simulation;
 use crate::error::Error;
-use crate::postponed::Batch;
-use crate::write::Write;
-use crate::{Client, Controllers};
+
+pub use self::writer::{Rescale, Rescaled};
 
 /// Creates the missing nodes and StorageClass and starts the controllers, if nodes are simulated.
-pub async fn start(client: &Client, enabled: &Controllers) -> Result<(), String> {
-    start_with(client, enabled, None, None, false).await.map_err(|error| error.to_string())
-}
-
-pub(crate) async fn start_with(
-    client: &Client,
-    enabled: &Controllers,
+/// With a signer they also issue tokens and certificates. `has_ipv6` says whether Services can be
+/// IPv6.
+pub fn start<'a>(
+    client: &'a Client,
+    settings: &'a Simulation,
     signer: Option<Arc<dyn Signer>>,
-    rescale: Option<Rescale>,
+    rescale: Rescale,
     has_ipv6: bool,
-) -> Result<(), Error> {
-    let Some(settings) = &enabled.simulation else { return Ok(()) };
+) -> Starting<'a> {
+    Box::pin(async move {
+        let rules = settings.rules.parse().map_err(Error::SimulationRules)?;
+        let has_all_pod_events = settings.has_pod_events;
+        let options = ClusterOptions { rules, signer, has_all_pod_events, has_ipv6 };
+        let cluster = Cluster::new(*client.features(), options);
 
-    let rules = settings.options.rules.parse().map_err(Error::SimulationRules)?;
-    let mut cluster = Cluster::new(*client.features());
-    internal::configure(&mut cluster, rules, signer);
-    internal::set_pod_events(&mut cluster, settings.options.has_pod_events);
-    internal::set_ipv6(&mut cluster, has_ipv6);
+        for resource in Resource::all().filter(|resource| !resource.is_optional()) {
+            client_for(client, resource)?;
+        }
 
-    for resource in Resource::all().filter(|resource| !internal::is_optional(*resource)) {
-        client_for(client, resource)?;
-    }
+        let failed = |status: Status| Error::SimulatedObject(Box::new(status));
+        let nodes = client_for(client, Resource::Node)?;
+        let version = client.features().release().git_version();
+        let postponed = Batch::default();
+        for index in 0..settings.nodes {
+            let given = settings.node_names.get(index as usize).cloned();
+            let name = given.unwrap_or_else(|| format!("node-{index}"));
+            let node = simulation::new_node(&name, index, &version, now(client));
+            let kept = nodes.clone();
+            let is_new = Arc::new(AtomicBool::new(false));
+            let write = move || async move { add_node(&kept, node, &is_new).await };
+            write_or_postpone(&nodes, &name, &postponed, write).await.map_err(failed)?;
+        }
 
-    let failed = |status: Status| Error::SimulatedObject(Box::new(status));
-    let nodes = client_for(client, Resource::Node)?;
-    let version = client.features().release().git_version();
-    let postponed = Batch::default();
-    for index in 0..settings.nodes {
-        let node = match settings.options.node_names.get(index as usize) {
-            Some(name) => internal::named_node(name, index, &version, now(client)),
-            None => simulation::new_node(index, &version, now(client)),
+        let new_class = if settings.has_local_paths {
+            simulation::volumes::new_local_path_class
+        } else {
+            simulation::new_storage_class
         };
-        let name = metadata::text(&node, "name").to_owned();
-        let kept = nodes.clone();
-        let is_new = Arc::new(AtomicBool::new(false));
-        let write = move || async move { add_node(&kept, node, &is_new).await };
-        write_or_postpone(&nodes, &name, &postponed, write).await.map_err(failed)?;
-    }
+        if let Some(class) =
+            new_class(&client.served().objects("storage.k8s.io", "storageclasses", ""))
+        {
+            let classes = client_for(client, Resource::StorageClass)?;
+            let kept = classes.clone();
+            let name = metadata::text(&class, "name").to_owned();
+            let write = move || async move {
+                let context = kept.context("kube-apiserver", "", "", Subresource::NONE);
+                // A client may have made another class the default since the first attempt.
+                let stored = kept.client.served().objects("storage.k8s.io", "storageclasses", "");
+                let Some(class) = new_class(&stored) else { return Ok(()) };
+                kept.create_missing(&context, &class).await
+            };
+            write_or_postpone(&classes, &name, &postponed, write).await.map_err(failed)?;
+        }
 
-    let new_class = if settings.options.has_local_paths {
-        internal::new_local_path_class
-    } else {
-        simulation::new_storage_class
-    };
-    if let Some(class) = new_class(&client.served().objects("storage.k8s.io", "storageclasses", ""))
-    {
-        let classes = client_for(client, Resource::StorageClass)?;
-        let kept = classes.clone();
-        let name = metadata::text(&class, "name").to_owned();
-        let write = move || async move {
-            let context = kept.context("kube-apiserver", "", "", Subresource::NONE);
-            // A client may have made another class the default since the first attempt.
-            let stored = kept.client.served().objects("storage.k8s.io", "storageclasses", "");
-            let Some(class) = new_class(&stored) else { return Ok(()) };
-            kept.create_missing(&context, &class).await
-        };
-        write_or_postpone(&classes, &name, &postponed, write).await.map_err(failed)?;
-    }
+        postponed.run().await;
 
-    postponed.run().await;
+        let mut enabled = settings.controllers.clone();
+        // Without ServiceAccounts, the token controller would delete token Secrets as orphaned.
+        if client_for(client, Resource::ServiceAccount).is_err() {
+            enabled.retain(|index| CONTROLLERS[*index].resource != Resource::Secret);
+        }
 
-    let mut enabled = settings.controllers.clone();
-    // Without ServiceAccounts, the token controller would delete token Secrets as orphaned.
-    if client_for(client, Resource::ServiceAccount).is_err() {
-        enabled.retain(|index| CONTROLLERS[*index].resource != Resource::Secret);
-    }
-
-    let has_heartbeats = settings.options.has_heartbeats;
-    client.spawn(Runner::new(client, cluster, enabled, has_heartbeats, rescale).run());
-    Ok(())
+        let has_heartbeats = settings.has_heartbeats;
+        client.spawn(Runner::new(client, cluster, enabled, has_heartbeats, rescale).run());
+        Ok(())
+    })
 }
 
 /// Runs a write now, or adds it to `postponed` if a stored webhook or policy may match it.

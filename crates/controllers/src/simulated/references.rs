@@ -1,9 +1,9 @@
 //! Gives the simulation the objects that it reads but never writes, such as CSIDrivers, in
 //! whichever version they are served.
 
-use registry::internal::parts::without_managed_fields;
+use registry::objects::parts::without_managed_fields;
 use registry::objects::{ObjectEntry, ObjectStore};
-use simulation::internal::{ReferenceKind, References};
+use simulation::{ReferenceKind, References};
 use storage::EventKind;
 
 use crate::informer::InformerEvent;

@@ -3,11 +3,11 @@
 
 use std::time::Duration;
 
-use simulation::internal::{Offer, Round, unscheduled_count};
+use simulation::scheduler::{Offer, Round};
 use simulation::{Cluster, Id};
 use tokio::time::Instant;
 
-use crate::pause::pause_after;
+use crate::runtime::pause::pause_after;
 
 /// The longest pause after a round, per unscheduled pod. Without a pause, every pod that ends would
 /// cause work for every pending pod. The limit keeps the pause short if there are few pods and the
@@ -47,7 +47,7 @@ impl Rounds {
         }
 
         if self.round.is_over() {
-            let pods = u32::try_from(unscheduled_count(cluster)).unwrap_or(u32::MAX);
+            let pods = u32::try_from(cluster.unscheduled_count()).unwrap_or(u32::MAX);
             *self = Self {
                 round: Round::new(cluster),
                 pause_max: PAUSE_PER_POD_MAX * pods,

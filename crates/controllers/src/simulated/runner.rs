@@ -6,9 +6,11 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use registry::internal::parts::without_managed_fields;
+use registry::objects::parts::without_managed_fields;
 use registry::objects::{ObjectEntry, ObjectStore};
-use simulation::internal::{self, Memory, Offer, Run, Source};
+use simulation::Source;
+use simulation::reconcile::{Memory, Run};
+use simulation::scheduler::Offer;
 use simulation::{CONTROLLERS, Cluster, Id, Program, Resource};
 use storage::EventKind;
 use tokio::sync::RwLock;
@@ -24,10 +26,11 @@ use super::users::UserCache;
 use super::waves::{Waves, is_owner};
 use super::writer::{Rescale, Writer};
 use super::{client_for, devices, now, references};
+use crate::Client;
 use crate::informer::{Informer, InformerEvent};
-use crate::observed_lease::{self, ObservedLease};
-use crate::pause::{let_watchers_catch_up, pause_after};
-use crate::{Client, hot_loops};
+use crate::leadership::observed_lease::{self, ObservedLease};
+use crate::runtime::hot_loops;
+use crate::runtime::pause::{let_watchers_catch_up, pause_after};
 
 /// How many plans may wait for the store or for a webhook at a time.
 const TASKS_MAX: usize = 512;
@@ -45,7 +48,7 @@ const WRITES_IN_A_ROW: usize = 8;
 
 pub(super) struct Runner {
     client: Client,
-    rescale: Option<Rescale>,
+    rescale: Rescale,
     events: Arc<Events>,
     users: UserCache,
     informer: Informer,
@@ -87,7 +90,7 @@ impl Runner {
         cluster: Cluster,
         enabled: Vec<usize>,
         has_heartbeats: bool,
-        rescale: Option<Rescale>,
+        rescale: Rescale,
     ) -> Self {
         Self {
             client: client.clone(),
@@ -180,11 +183,10 @@ impl Runner {
     }
 
     fn observe(&mut self, event: InformerEvent) {
-        self.rounds.is_wanted |=
-            devices::observe(internal::device_claims(&mut self.cluster), &event);
+        self.rounds.is_wanted |= devices::observe(&mut self.cluster.device_claims, &event);
 
-        if let Some(kind) = references::observe(internal::references(&mut self.cluster), &event) {
-            let affected = internal::readers_of(&self.cluster, kind);
+        if let Some(kind) = references::observe(&mut self.cluster.references, &event) {
+            let affected = simulation::readers_of(&self.cluster, kind);
             self.rounds.is_wanted |= affected.may_fit;
             self.enqueue(affected.ids, None);
         }
@@ -215,12 +217,7 @@ impl Runner {
             let metadata = &entry.object.metadata;
             missing.remove(&id);
             if was_reset
-                || !internal::has_version(
-                    &self.cluster,
-                    &id,
-                    &metadata.uid,
-                    &metadata.resource_version,
-                )
+                || !self.cluster.has_version(&id, &metadata.uid, &metadata.resource_version)
             {
                 self.replace(&id, source_of(store, entry));
             }
@@ -232,7 +229,7 @@ impl Runner {
     }
 
     fn replace(&mut self, id: &Id, source: Option<Source>) {
-        let affected = internal::set(&mut self.cluster, id, source);
+        let affected = self.cluster.set(id, source);
         self.rounds.is_wanted |= affected.may_fit;
         self.enqueue(affected.ids, affected.workload.as_ref());
     }
@@ -269,7 +266,7 @@ impl Runner {
     }
 
     fn keys_of(&self, id: &Id) -> Vec<Key> {
-        let is_concerned = internal::concerned(&self.cluster, id);
+        let is_concerned = self.cluster.concerned(id);
         let controllers = self.active.iter().filter(|it| CONTROLLERS[**it].resource == id.resource);
         // A deleted object needs one last run, which clears its retry state and its timer.
         let must_run = |key: &Key| {
@@ -295,7 +292,7 @@ impl Runner {
     }
 
     fn join_wave(&mut self, key: &Key) {
-        self.waves.join(key, || internal::workload_of(&self.cluster, &key.0));
+        self.waves.join(key, || self.cluster.workload_id(&key.0));
     }
 
     /// A pod stays in its wave while it has more work.
@@ -443,7 +440,7 @@ impl Runner {
     }
 
     fn finish(&mut self, key: Key, run: Run) {
-        self.rounds.is_wanted |= internal::release(&mut self.cluster, &key.0, &run.plan);
+        self.rounds.is_wanted |= self.cluster.release(&key.0, &run.plan);
 
         let now = now(&self.client);
         let (memory, again) = run.finish(now);
@@ -454,7 +451,7 @@ impl Runner {
 
         let wait = again.map(|time| Duration::from_millis((time - now).try_into().unwrap_or(0)));
         if wait == Some(Duration::ZERO) {
-            let workload = internal::workload_of(&self.cluster, &key.0);
+            let workload = self.cluster.workload_id(&key.0);
             self.add(key.clone(), workload.as_ref());
         }
 
@@ -477,7 +474,10 @@ fn id_of(resource: Resource, entry: &ObjectEntry) -> Id {
 /// account token, such as a Helm release, because the simulation does not need it.
 fn source_of(store: &ObjectStore, entry: &ObjectEntry) -> Option<Source> {
     if store.resource.kind.kind == "Secret"
-        && entry.object.field("type").is_some_and(|kind| kind != internal::TOKEN_TYPE)
+        && entry
+            .object
+            .field("type")
+            .is_some_and(|kind| kind != simulation::credentials::TOKEN_TYPE)
     {
         return None;
     }

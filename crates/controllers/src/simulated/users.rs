@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use auth::User;
-use auth::internal::{certificate_user, controller_user};
+use auth::component_users::{certificate_user, controller_user};
 use auth::user::NODES_GROUP;
 use simulation::{Controller, Program, Resource};
 

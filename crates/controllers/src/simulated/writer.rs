@@ -6,19 +6,18 @@ use std::sync::Arc;
 use api::json::Fields;
 use api::status::{Reason, Status};
 use auth::User;
-use https::internal::LogLimit;
+use https::log_limit::LogLimit;
 use parking_lot::Mutex;
 use registry::Subresource;
 use registry::admission::Recorder;
 use registry::errors::MODIFIED;
-use registry::internal::LabelSource;
-use registry::internal::own_writes::write_needs_admission;
-use registry::internal::parts::without_managed_fields;
 use registry::objects::metadata;
+use registry::objects::parts::without_managed_fields;
 use registry::options::{DeleteOptions, Propagation};
-use registry::write::{Deleter, Deletion, UpdatedObject, WriteContext, Written};
+use registry::own_writes::write_needs_admission;
+use registry::write::{Deleter, Deletion, LabelSource, UpdatedObject, WriteContext, Written};
 use serde_json::Value;
-use simulation::internal::{Recorded, Refusal, Run, Step};
+use simulation::reconcile::{Recorded, Refusal, Run, Step};
 use simulation::{Program, Resource, Verb, Write};
 use tokio::sync::RwLock;
 
@@ -26,9 +25,9 @@ use super::events::{Events, stored_name};
 use super::pace::Pace;
 use super::{client_for, now};
 use crate::Client;
-use crate::authorization;
 use crate::client::ResourceClient;
-use crate::isolation::is_namespace_terminating;
+use crate::client::authorization;
+use crate::runtime::isolation::is_namespace_terminating;
 
 /// This many failures in a row are not logged. Most are brief races, such as a new namespace that
 /// has no service account yet.
@@ -46,7 +45,7 @@ pub(super) struct Writer {
     user: Arc<User>,
     manager: &'static str,
     /// Writes the `scale` subresource. If `None`, the whole object is updated instead.
-    rescale: Option<Rescale>,
+    rescale: Rescale,
     events: Arc<Events>,
 }
 
@@ -66,7 +65,7 @@ impl Writer {
         client: &Client,
         program: Program,
         user: Arc<User>,
-        rescale: Option<Rescale>,
+        rescale: Rescale,
         events: Arc<Events>,
     ) -> Self {
         let manager = match program {
@@ -169,8 +168,8 @@ impl Writer {
         context.options.recorder = Some(Arc::new(Unrecorded));
 
         self.authorize(request_of(step), &context).await?;
-        if let Some(rescale) = self.rescale.filter(|_| step.is_scale) {
-            return rescale(context, object).await.map(|()| Value::Null);
+        if step.is_scale {
+            return (self.rescale)(context, object).await.map(|()| Value::Null);
         }
 
         let decode =
@@ -178,7 +177,7 @@ impl Writer {
         match verb {
             Verb::Create => {
                 let labels = LabelSource::of(&object);
-                return Ok(match context.create_with(decode(object)?, labels).await? {
+                return Ok(match context.create(decode(object)?, labels).await? {
                     Written::Stored(entry) => {
                         without_managed_fields(&entry.object, context.resource)
                     }
@@ -214,7 +213,7 @@ impl Writer {
                 let deleter =
                     Deleter { user: &self.user, recorder: &Unrecorded, of_collection: false };
                 deletion
-                    .delete_for(
+                    .delete(
                         &context.resource.key(&namespace, &name),
                         &name,
                         &options,

@@ -3,8 +3,8 @@
 use api::json::Fields as _;
 use futures_util::future::join_all;
 use registry::Subresource;
-use registry::internal::predates_upgrade;
-use registry::internal::serving::AUTOMANAGED;
+use registry::serving::AUTOMANAGED;
+use registry::write::LabelSource;
 use serde_json::{Value, json};
 
 use super::FIELD_MANAGER;
@@ -76,7 +76,7 @@ pub(crate) fn has_inherited_edit(client: &Client, stored: &Value) -> bool {
     let spec = &stored["spec"];
     let is_edited = spec["service"].is_object()
         || local(spec.text("group"), spec.text("version")).is_some_and(|it| it["spec"] != *spec);
-    is_edited && predates_upgrade(&client.catalog, stored)
+    is_edited && client.catalog.predates_upgrade(stored)
 }
 
 /// Marks the APIServices that were edited before this start, so that each pass resets their spec
@@ -116,7 +116,10 @@ pub(super) async fn create_in_new_store(client: &Client, required: &[SystemObjec
     services.store.cache.peek_list().entries.is_empty().then_some(())?;
 
     let context = services.context(FIELD_MANAGER, "", &first.name, Subresource::NONE);
-    let model = context.create(services.canonical(&first.object).ok()?).await.ok()?;
+    let model = context
+        .create(services.canonical(&first.object).ok()?, LabelSource::Defaulted)
+        .await
+        .ok()?;
 
     let status = model.item_value()["status"].to_string();
     let copy = async |it: &SystemObject| {
@@ -128,7 +131,6 @@ pub(super) async fn create_in_new_store(client: &Client, required: &[SystemObjec
 }
 
 #[cfg(test)]
-#[expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 mod tests {
     use std::sync::Arc;
 
@@ -142,8 +144,7 @@ mod tests {
         let required: Vec<_> = services.map(|it| SystemObject::new(GROUP, PLURAL, it)).collect();
         let mut stores = Vec::new();
         for copies in [true, false] {
-            let client =
-                Client::new(Arc::new(TestCluster::start().await.registry), Default::default());
+            let client = Client::for_test(Arc::new(TestCluster::start().await.registry));
             let services = ResourceClient::find(&client, GROUP, PLURAL).unwrap();
             if copies {
                 create_in_new_store(&client, &required).await.unwrap();
@@ -166,7 +167,10 @@ mod tests {
 
     #[test]
     fn default_versions_have_a_priority() {
-        let resources = registry::resources::Resources::built_in(&Default::default());
+        let resources = registry::resources::Resources::built_in(
+            features::Features::default(),
+            &Default::default(),
+        );
         for resource in resources.iter().filter(|resource| resource.kind.version != "v1") {
             let kind = &resource.kind;
             assert!(local(&kind.group, &kind.version).is_some(), "{kind}");

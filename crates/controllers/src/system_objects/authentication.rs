@@ -14,6 +14,7 @@ use auth::pem::{self, Block};
 use auth::pkix::Certificate;
 use registry::Subresource;
 use serde_json::{Map, Value, json};
+use tasks::Backoff;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
@@ -21,7 +22,7 @@ use super::start::PERIOD;
 use super::{FIELD_MANAGER, write};
 use crate::Client;
 use crate::client::ResourceClient;
-use crate::postponed::Postponed;
+use crate::dynamic_admission::postponed::Postponed;
 
 const NAME: &str = "extension-apiserver-authentication";
 const CLIENT_CA: &str = "client-ca-file";
@@ -67,16 +68,17 @@ pub(super) async fn start(
     client.spawn(async move {
         config_maps.client.rules.wait_for_start().await;
         let mut tried = Some(tried);
-        let mut retry = RETRY;
+        let backoff = Backoff { first: RETRY, max: PERIOD };
+        let mut retry = backoff.first;
         loop {
             let current = cas.borrow_and_update().clone();
             let now = clock.timestamp().unix_seconds();
             let pause;
             (pause, retry) = match publish(&config_maps, &proxy, &current, now).await {
-                Ok(()) => (PERIOD, RETRY),
+                Ok(()) => (PERIOD, backoff.first),
                 Err(status) => {
                     tracing::error!(error = status.message, "cannot write the ConfigMap {NAME}");
-                    (retry, PERIOD.min(2 * retry))
+                    (retry, backoff.after(retry))
                 }
             };
             drop(tried.take());

@@ -17,7 +17,7 @@ use super::server_leases::ServerLeases;
 use super::{FIELD_MANAGER, delete, ensure, has_other_family, reconcile, write};
 use crate::client::ResourceClient;
 use crate::error::Error;
-use crate::hot_loops::HotLoops;
+use crate::runtime::hot_loops::HotLoops;
 use crate::{Client, leadership};
 
 const PERIOD: Duration = Duration::from_secs(2);
@@ -56,7 +56,7 @@ impl EndpointReconciler {
         {
             object.kept = &[];
         }
-        let backend = registry::internal::backend_of(&services.store);
+        let backend = services.store.backend();
         Some(Self {
             client: client.clone(),
             leases: ServerLeases::new(backend, cluster.endpoint()),
@@ -281,9 +281,9 @@ mod tests {
     async fn the_lease_is_renewed_while_admission_hangs() {
         let mut registry = TestCluster::start().await.registry;
         registry.admission = [Box::new(Hanging) as Box<dyn Plugin>].into_iter().collect();
-        let backend: Arc<dyn Backend> = Arc::new(Memory::new());
+        let backend: Arc<dyn Backend> = Arc::new(Memory::default());
         let reconciler = EndpointReconciler {
-            client: Client::new(registry.into(), CancellationToken::new()),
+            client: Client::for_test(registry.into()),
             leases: ServerLeases::new(Arc::clone(&backend), Some(([192, 0, 2, 1], 1).into())),
             service_address: [10, 0, 0, 1].into(),
             own_address: None,

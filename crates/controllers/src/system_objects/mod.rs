@@ -3,6 +3,7 @@
 pub(crate) mod api_services;
 mod authentication;
 pub(crate) mod endpoints;
+pub mod identity;
 pub(crate) mod objects;
 mod server_leases;
 pub(crate) mod start;
@@ -10,47 +11,25 @@ pub(crate) mod start;
 use api::json::Fields;
 use api::status::Status;
 use serde_json::Value;
-use tokio::sync::watch;
 
 pub use self::authentication::TrustedCas;
+pub use self::endpoints::EndpointReconciler;
 use self::objects::SystemObject;
+pub use self::objects::may_be_endpoint;
 pub use self::objects::{ClusterInfo, advertised_address};
-use self::start::{OptionalObjects, start_system_objects};
+pub use self::start::{OptionalObjects, start};
 use crate::Client;
 use crate::client::ResourceClient;
+use crate::client::write::{Write, unless_gone, unless_outdated};
+use crate::dynamic_admission::postponed::Postponed;
 use crate::error::Error;
-use crate::isolation::unless_rejected;
-use crate::postponed::Postponed;
-use crate::write::{Write, unless_gone, unless_outdated};
+use crate::runtime::isolation::unless_rejected;
 use registry::Subresource;
 use registry::hooks::services::ServiceNetwork;
-use registry::internal::own_writes::write_needs_admission;
+use registry::own_writes::write_needs_admission;
 use registry::write::WriteContext;
 
 const FIELD_MANAGER: &str = "kube-apiserver";
-
-/// Creates and reconciles the objects now. Afterwards it reconciles them once a minute, while this
-/// replica is the leader.
-pub async fn start(client: &Client, info: &ClusterInfo<'_>) -> Result<(), String> {
-    let cas = TrustedCas::new(info.client_ca, info.front_proxy.map_or("", |(_, cas)| cas));
-    start_with(client, info, true, watch::channel(cas).1).await
-}
-
-/// Like [`start`]. If `keeps_endpoints` is false, the endpoints of the Service `kubernetes` are not
-/// maintained. `cas` is published instead of the CAs in `info`, and again whenever it changes.
-pub async fn start_with(
-    client: &Client,
-    info: &ClusterInfo<'_>,
-    keeps_endpoints: bool,
-    cas: watch::Receiver<TrustedCas>,
-) -> Result<(), String> {
-    let optional = OptionalObjects { keeps_endpoints, keeps_account: true };
-    let started = start_system_objects(client, info, optional, cas).await;
-    if let Some(endpoints) = started.map_err(|error| error.to_string())? {
-        client.spawn(endpoints.run_until(client.stop.clone()));
-    }
-    Ok(())
-}
 
 async fn repair_addresses(client: &Client, services: &ServiceNetwork) {
     if let Some(batch) = Postponed::batch(client, "") {

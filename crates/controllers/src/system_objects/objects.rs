@@ -11,7 +11,7 @@ use crate::Client;
 use auth::authenticate::FrontProxy;
 use registry::catalog::REVIEW_GROUPS;
 use registry::hooks::services::ServiceNetwork;
-use registry::internal::is_group_disabled;
+use registry::resources::is_group_disabled;
 
 /// The first address of the default Service CIDR.
 const DEFAULT_ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 0, 0, 1));

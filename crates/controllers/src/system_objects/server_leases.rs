@@ -119,7 +119,7 @@ impl ServerLeases {
     }
 
     async fn commit(&self, change: Change) -> Result<(), Error> {
-        match self.backend.commit(change).await {
+        match self.backend.commit(change.into()).await {
             // Another server was faster. The next pass sees what it wrote.
             Err(Error::Conflict(_) | Error::KeyExists(_) | Error::KeyNotFound) => Ok(()),
             committed => committed.map(drop),
@@ -139,7 +139,7 @@ mod tests {
     use super::*;
 
     fn servers() -> [ServerLeases; 2] {
-        let backend: Arc<dyn Backend> = Arc::new(Memory::new());
+        let backend: Arc<dyn Backend> = Arc::new(Memory::default());
         [1, 2].map(|port| {
             ServerLeases::new(Arc::clone(&backend), Some(([192, 0, 2, 1], port).into()))
         })

@@ -9,8 +9,7 @@ use tokio::time::Instant;
 use super::endpoints::EndpointReconciler;
 use super::objects::{ClusterSettings, SystemObject, required};
 use super::{ClusterInfo, TrustedCas, api_services, authentication, pass, repair_addresses};
-use crate::Client;
-use crate::error::Error;
+use crate::{Client, Starting};
 
 pub(super) const PERIOD: Duration = Duration::from_secs(60);
 /// How long a replica retries the first pass. Replicas that start together compete for the
@@ -28,66 +27,71 @@ pub struct OptionalObjects {
     pub keeps_account: bool,
 }
 
-/// Like [`super::start_with`], with a choice of objects. Among replicas, the caller must run the
+/// Creates and reconciles the objects now, and then once a minute while this replica is the leader.
+/// `cas` is published again whenever it changes. Among replicas, the caller must run the returned
 /// reconciler once the server takes requests.
-pub(crate) async fn start_system_objects(
-    client: &Client,
-    info: &ClusterInfo<'_>,
+pub fn start<'a>(
+    client: &'a Client,
+    info: &'a ClusterInfo<'_>,
     OptionalObjects { keeps_endpoints, keeps_account }: OptionalObjects,
     cas: watch::Receiver<TrustedCas>,
-) -> Result<Option<EndpointReconciler>, Error> {
-    let cluster = ClusterSettings::new(client, info);
-    let mut required = required(&cluster);
-    let services = info.services.clone();
-    let mut endpoints = None;
-    required.retain(|it| keeps_endpoints || !["endpoints", "endpointslices"].contains(&it.plural));
-    required.retain(|it| keeps_account || it.plural != "serviceaccounts");
+) -> Starting<'a, Option<EndpointReconciler>> {
+    Box::pin(async move {
+        let cluster = ClusterSettings::new(client, info);
+        let mut required = required(&cluster);
+        let services = info.services.clone();
+        let mut endpoints = None;
+        required
+            .retain(|it| keeps_endpoints || !["endpoints", "endpointslices"].contains(&it.plural));
+        required.retain(|it| keeps_account || it.plural != "serviceaccounts");
 
-    if client.has_replicas() {
-        // A replica is not the leader until it has acquired the Lease.
-        client.leads.store(false, Ordering::Relaxed);
-        if keeps_endpoints {
-            endpoints = EndpointReconciler::take_over(client, &cluster, &mut required);
+        if client.has_replicas() {
+            // A replica is not the leader until it has acquired the Lease.
+            client.leads.store(false, Ordering::Relaxed);
+            if keeps_endpoints {
+                endpoints = EndpointReconciler::take_over(client, &cluster, &mut required);
+            }
         }
-    }
 
-    api_services::undo_edits(client, &mut required);
-    let is_postponed = client.rules.postponed.is_some();
-    if !is_postponed {
-        api_services::create_in_new_store(client, &required).await;
-    }
-
-    // Repair first: a crash may have leaked the ClusterIP of a Service that is created below.
-    let end = Instant::now() + if client.has_replicas() { FIRST_PASS_MAX } else { Duration::ZERO };
-    loop {
-        repair_addresses(client, &services).await;
-        let passed = pass(client, &required).await;
-        let is_stored = |it: &SystemObject| {
-            client.served().object(it.group, it.plural, it.namespace, &it.name).is_some()
-        };
-        let has_service = required.iter().filter(|it| it.plural == "services").all(is_stored);
-        if is_postponed || (passed.is_ok() && has_service) || Instant::now() >= end {
-            break passed?;
+        api_services::undo_edits(client, &mut required);
+        let is_postponed = client.postpones_writes();
+        if !is_postponed {
+            api_services::create_in_new_store(client, &required).await;
         }
-        tokio::time::sleep(RETRY).await;
-    }
 
-    api_services::keep_edits(&mut required);
-    let proxy = info.front_proxy.map(|(proxy, _)| proxy.clone()).unwrap_or_default();
-    authentication::start(client, proxy, cas).await;
-
-    let kept = client.clone();
-    client.spawn(async move {
+        // Repair first: a crash may have leaked the ClusterIP of a Service that is created below.
+        let end =
+            Instant::now() + if client.has_replicas() { FIRST_PASS_MAX } else { Duration::ZERO };
         loop {
-            tokio::time::sleep(PERIOD).await;
-            if !kept.leads.load(Ordering::Relaxed) {
-                continue;
+            repair_addresses(client, &services).await;
+            let passed = pass(client, &required).await;
+            let is_stored = |it: &SystemObject| {
+                client.served().object(it.group, it.plural, it.namespace, &it.name).is_some()
+            };
+            let has_service = required.iter().filter(|it| it.plural == "services").all(is_stored);
+            if is_postponed || (passed.is_ok() && has_service) || Instant::now() >= end {
+                break passed?;
             }
-            repair_addresses(&kept, &services).await;
-            if let Err(error) = pass(&kept, &required).await {
-                tracing::error!(%error, "the system's objects could not be kept");
-            }
+            tokio::time::sleep(RETRY).await;
         }
-    });
-    Ok(endpoints)
+
+        api_services::keep_edits(&mut required);
+        let proxy = info.front_proxy.map(|(proxy, _)| proxy.clone()).unwrap_or_default();
+        authentication::start(client, proxy, cas).await;
+
+        let kept = client.clone();
+        client.spawn(async move {
+            loop {
+                tokio::time::sleep(PERIOD).await;
+                if !kept.leads.load(Ordering::Relaxed) {
+                    continue;
+                }
+                repair_addresses(&kept, &services).await;
+                if let Err(error) = pass(&kept, &required).await {
+                    tracing::error!(%error, "the system's objects could not be kept");
+                }
+            }
+        });
+        Ok(endpoints)
+    })
 }

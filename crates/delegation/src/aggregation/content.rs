@@ -11,7 +11,6 @@ use futures_util::future::BoxFuture;
 use http::header::{ACCEPT, CONTENT_TYPE};
 use http::{HeaderValue, Method, Request, Response};
 use https::client::Cause;
-use https::internal::{stream_to_any, with_response_limit};
 use https::webhook::Services;
 use hyper::body::{Body as _, Incoming};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
@@ -221,7 +220,7 @@ impl RemoteNamespace<'_> {
         let request = self.request(Method::GET, &path, METADATA_EVENTS, Bytes::new())?;
         let client = self.remote.available_client().ok_or(ForwardError::Unavailable)?;
         let addresses = self.remote.addresses(self.services).map_err(ForwardError::Unreachable)?;
-        let response = Box::pin(stream_to_any(client, &addresses, |_| request.clone())).await;
+        let response = Box::pin(client.stream_to_any(&addresses, |_| request.clone())).await;
         let response = response.map_err(|cause| ForwardError::Unreachable(cause.to_string()))?;
 
         if response.status().as_u16() != 200 {
@@ -331,7 +330,7 @@ impl RemoteNamespace<'_> {
     ) -> Result<Response<Bytes>, ForwardError> {
         let request = self.request(method, path, accept, body)?;
         let client = self.remote.client.as_ref().map_err(|_| ForwardError::Unavailable)?;
-        let client = &with_response_limit(client, RESPONSE_BYTES_MAX);
+        let client = &client.with_response_limit(RESPONSE_BYTES_MAX);
         let addresses = self.remote.addresses(self.services).map_err(ForwardError::Unreachable)?;
 
         let mut failure = ForwardError::Unavailable;

@@ -9,11 +9,13 @@ use bytes::Bytes;
 use http::header::{HOST, InvalidHeaderValue, LOCATION, UPGRADE};
 use http::{HeaderMap, HeaderName, HeaderValue, Request, Response, Uri, Version};
 use https::client::Address;
-use https::internal::{LogLimit, stream_to_any};
+use https::escapes::RESERVED;
+use https::log_limit::LogLimit;
 use https::webhook::Services;
 use hyper::body::Incoming;
 use percent_encoding::utf8_percent_encode;
-use relay::internal::{Backend, RESERVED, Reach, Tls, remove_from_request, remove_from_response};
+use relay::backend::{Backend, Reach, Tls};
+use relay::headers::{remove_from_request, remove_from_response};
 
 use super::Remote;
 use super::target::path_and_query;
@@ -73,7 +75,6 @@ impl Remote {
     }
 
     /// Like [`Self::forward`], but the server need not have passed an availability check.
-    #[doc(hidden)]
     pub async fn forward_unchecked(
         &self,
         services: &dyn Services,
@@ -93,7 +94,7 @@ impl Remote {
             set_forwarded_host(request.headers_mut(), address);
             request
         };
-        let mut response = stream_to_any(client, &addresses, request_for).await.map_err(|why| {
+        let mut response = client.stream_to_any(&addresses, request_for).await.map_err(|why| {
             let api = self.root();
             if let Some(skipped) = FAILURES.admit(&api) {
                 tracing::warn!(api, %why, skipped, "an aggregated API server failed");
@@ -113,7 +114,6 @@ impl Remote {
 
     /// Rewrites an upgrade request, such as a WebSocket handshake, for the aggregated server, and
     /// returns the backend to connect to.
-    #[doc(hidden)]
     pub fn prepare_upgrade(
         &self,
         services: &dyn Services,

@@ -14,6 +14,7 @@ use https::client::Identity;
 use parking_lot::RwLock;
 use serde_json::Value;
 
+pub use self::content::{ContentError, RemoteNamespace};
 pub use self::discovery::Listing;
 pub use self::forwarding::{ForwardError, Sender};
 pub use self::remote::Remote;
@@ -63,7 +64,6 @@ impl Aggregator {
     /// check, and can retry. A webhook with `failurePolicy: Ignore` would be skipped instead. So
     /// until that check, webhook calls rely on the stored `Available` condition, as in
     /// kube-apiserver.
-    #[doc(hidden)]
     #[must_use]
     pub fn remote_for_webhook(&self, api_service: &Value) -> Option<Arc<Remote>> {
         let name = api_service.member("metadata").text("name");
@@ -82,6 +82,16 @@ impl Aggregator {
     #[must_use]
     pub fn listing(&self) -> Arc<Listing> {
         Arc::clone(&self.listing.read())
+    }
+
+    /// The plural of a kind on an available aggregated API server, and whether it is namespaced.
+    #[must_use]
+    pub fn resource_of_kind(
+        &self,
+        api_service: &str,
+        is_kind: &dyn Fn(&str) -> bool,
+    ) -> Option<(String, bool)> {
+        self.listing().remote(api_service)?.resource_of_kind(is_kind)
     }
 }
 

@@ -11,9 +11,12 @@ use auth::User;
 use bytes::Bytes;
 use futures_util::future::select_ok;
 use http::{Request, Uri};
-use https::client::{Address, Cause, Client, Identity, Roots, client_config};
-use https::internal::{ProxyTarget, WebhookThreads, addresses_of, offering_http2};
+use https::client::{
+    Address, Cause, Client, Identity, ProxyTarget, Roots, client_config, offering_http2,
+};
+use https::webhook::addresses_of;
 use https::webhook::{self, Services};
+use https::webhook_threads::WebhookThreads;
 use parking_lot::Mutex;
 use rustls::ClientConfig;
 use rustls_pki_types::ServerName;
@@ -125,7 +128,7 @@ impl Remote {
 
     /// Whether the last availability check found an OpenAPI v3 document for the group version.
     #[must_use]
-    pub fn has_openapi(&self) -> bool {
+    pub(crate) fn has_openapi(&self) -> bool {
         self.checked.lock().as_ref().is_some_and(|checked| checked.has_openapi)
     }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use api::query::{BadEscape, decode_path, pairs};
 use http::Uri;
-use relay::internal::with_query;
+use relay::target::with_query;
 
 /// Only the first value of these parameters is forwarded. Authorization reads the first value, but
 /// some servers read the last.

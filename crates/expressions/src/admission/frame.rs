@@ -20,7 +20,7 @@ impl PolicyFrame {
         let has_params = spec["paramKind"].is_object();
         Self {
             fails: spec["failurePolicy"] != "Ignore",
-            conditions: Conditions::compile_as(&spec["matchConditions"], has_params, release),
+            conditions: Conditions::compile(&spec["matchConditions"], has_params, release),
             variables: Variables::compile(spec, release),
         }
     }

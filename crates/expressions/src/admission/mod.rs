@@ -2,7 +2,7 @@
 
 mod frame;
 mod mutations;
-pub(crate) mod policy;
+mod policy;
 mod subject;
 mod type_check;
 mod variables;
@@ -11,7 +11,7 @@ use api::json::Fields;
 use features::Release;
 use serde_json::Value as Json;
 
-use crate::cel::value::Value;
+use crate::cel::Value;
 pub use crate::cel::{Access, Authority, Principal, ResourceAccess, Verdict};
 use crate::cel::{Dialect, EvalError, JSON_PATCH, OBJECT, Program, Type, is_reserved};
 use crate::own_limit::{is_about_pattern, marked_if};
@@ -113,7 +113,7 @@ impl CostBudget {
 
 impl Expression {
     fn compile(text: &str, scope: &VariableScope, wanted: ExpectedType, dialect: Dialect) -> Self {
-        let program = Program::compile_as(text, scope.variables(), dialect, scope.release);
+        let program = Program::compile(text, scope.variables(), dialect, scope.release);
         let program = program.map_err(|error| error.to_string()).and_then(|program| {
             let ty = &program.result_type;
             if wanted.accepts(ty) {
@@ -160,13 +160,7 @@ impl Conditions {
     /// Compiles a list of conditions, which may be absent. `params` says whether the variable
     /// `params` is declared.
     #[must_use]
-    pub fn compile(list: &Json, params: bool) -> Self {
-        Self::compile_as(list, params, Release::default())
-    }
-
-    /// Like [`Self::compile`], with the behaviour of the given Kubernetes release.
-    #[doc(hidden)]
-    pub fn compile_as(list: &Json, params: bool, release: Release) -> Self {
+    pub fn compile(list: &Json, params: bool, release: Release) -> Self {
         let scope = VariableScope::new(params, release);
         let compile = |condition: &Json| {
             let text = condition.text("expression").trim();
@@ -229,7 +223,7 @@ mod tests {
     fn conditions(expressions: &[&str]) -> Conditions {
         let list: Vec<Json> =
             expressions.iter().map(|text| json!({ "name": "c", "expression": text })).collect();
-        Conditions::compile(&Json::from(list), false)
+        Conditions::compile(&Json::from(list), false, Release::default())
     }
 
     fn hold(expressions: &[&str]) -> Result<bool, String> {

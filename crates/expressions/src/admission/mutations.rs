@@ -6,7 +6,7 @@ use serde_json::{Map, Value as Json};
 
 use super::frame::PolicyFrame;
 use super::{CostBudget, ExpectedType, Expression, POLICY_COST_MAX, Part, Subject};
-use crate::cel::value::Value;
+use crate::cel::Value;
 use crate::cel::{Dialect, misplaced};
 
 /// The compiled `spec` of a MutatingAdmissionPolicy.
@@ -41,13 +41,7 @@ pub enum Change {
 impl Mutations {
     /// Compiles a policy. Compile errors are kept, and reported on evaluation.
     #[must_use]
-    pub fn compile(spec: &Json) -> Self {
-        Self::compile_as(spec, Release::default())
-    }
-
-    /// Like [`Self::compile`], with the behaviour of the given Kubernetes release.
-    #[doc(hidden)]
-    pub fn compile_as(spec: &Json, release: Release) -> Self {
+    pub fn compile(spec: &Json, release: Release) -> Self {
         let frame = PolicyFrame::compile(spec, release);
         let scope = frame.variables.scope();
         let compile = |mutation: &Json| {
@@ -194,7 +188,7 @@ mod tests {
                 { "name": "n", "expression": "size(object.data)" },
                 { "name": "twice", "expression": "variables.n * 2" },
             ] });
-        let mutations = Mutations::compile(&spec);
+        let mutations = Mutations::compile(&spec, Release::default());
         assert_eq!(mutations.problems(), []);
         let object = json!({ "metadata": { "name": "a" }, "data": { "k": "v" } });
         let request = json!({ "operation": "CREATE" });
@@ -261,14 +255,17 @@ mod tests {
 
     #[test]
     fn mutations_must_have_the_expected_result_type() {
-        let mutations = Mutations::compile(&json!({ "mutations": [
+        let mutations = Mutations::compile(
+            &json!({ "mutations": [
             { "patchType": "ApplyConfiguration", "applyConfiguration": { "expression": "object" } },
             { "patchType": "JSONPatch", "jsonPatch": { "expression": "[]" } },
             { "patchType": "JSONPatch", "jsonPatch": { "expression": "[JSONPatch{op: 1}]" } },
             { "patchType": "JSONPatch", "jsonPatch": { "expression": "[JSONPatch{?op: ''}]" } },
             { "patchType": "ApplyConfiguration",
                 "applyConfiguration": { "expression": "true ? Object{} : Object.spec{}" } },
-        ] }));
+        ] }),
+            Release::default(),
+        );
 
         let problems: Vec<_> = mutations.problems().iter().map(|(_, _, why)| *why).collect();
         let starts = [

@@ -9,7 +9,7 @@ use super::subject::VariableScope;
 use super::variables::VariableValues;
 use super::{CostBudget, ExpectedType, Expression, POLICY_COST_MAX, Subject};
 use crate::cel::Dialect;
-use crate::cel::value::Value;
+use crate::cel::Value;
 use crate::own_limit::is_own_limit;
 
 /// The size limit on the result of a `messageExpression`.
@@ -88,13 +88,7 @@ pub struct Annotation {
 impl Policy {
     /// Compiles a policy. Compile errors are kept, and reported on evaluation.
     #[must_use]
-    pub fn compile(spec: &Json) -> Self {
-        Self::compile_as(spec, Release::default())
-    }
-
-    /// Like [`Self::compile`], with the behaviour of the given Kubernetes release.
-    #[doc(hidden)]
-    pub fn compile_as(spec: &Json, release: Release) -> Self {
+    pub fn compile(spec: &Json, release: Release) -> Self {
         let frame = PolicyFrame::compile(spec, release);
         let scope = frame.variables.scope_unless_empty();
         let annotation = |annotation: &Json| AuditAnnotation {
@@ -138,10 +132,12 @@ impl Policy {
         problems
     }
 
-    /// Evaluates the policy for a request. `params` is `null` unless the subject binds it.
+    /// Evaluates the policy for a request. `params` is `null` unless the subject binds it. Also
+    /// returns the errors of validations that were ignored because of `failurePolicy: Ignore`.
     #[must_use]
-    pub fn decide(&self, subject: &Subject<'_>) -> Outcome {
-        self.evaluate(subject, &mut Vec::new())
+    pub fn decide(&self, subject: &Subject<'_>) -> (Outcome, Vec<String>) {
+        let mut ignored = Vec::new();
+        (self.evaluate(subject, &mut ignored), ignored)
     }
 
     fn evaluate(&self, subject: &Subject<'_>, ignored: &mut Vec<String>) -> Outcome {
@@ -211,14 +207,6 @@ impl Policy {
     }
 }
 
-/// Like [`Policy::decide`], but also returns the errors of validations that were ignored because
-/// of `failurePolicy: Ignore`.
-#[must_use]
-pub fn decide_with_ignored(policy: &Policy, subject: &Subject<'_>) -> (Outcome, Vec<String>) {
-    let mut ignored = Vec::new();
-    (policy.evaluate(subject, &mut ignored), ignored)
-}
-
 impl Validation {
     fn compile(validation: &Json, scope: &VariableScope) -> Self {
         let message_expression = validation.text("messageExpression");
@@ -266,14 +254,14 @@ mod tests {
     use super::*;
 
     fn decide(spec: &Json, object: &Json, params: Option<&Json>) -> Vec<String> {
-        let policy = Policy::compile(spec);
+        let policy = Policy::compile(spec, Release::default());
         assert_eq!(policy.problems(), []);
         let request = json!({ "operation": "CREATE" });
         let mut subject = Subject::new(Some(object), None, &request, None).unwrap();
         if spec["paramKind"].is_object() {
             subject = subject.with_params(params).unwrap();
         }
-        policy.decide(&subject).decisions.into_iter().map(|decision| decision.message).collect()
+        policy.decide(&subject).0.decisions.into_iter().map(|decision| decision.message).collect()
     }
 
     #[test]
@@ -341,13 +329,16 @@ mod tests {
 
     #[test]
     fn compile_errors_name_their_list_and_index() {
-        let policy = Policy::compile(&json!({
-            "variables": [{ "name": "a", "expression": "1 +" }],
-            "validations": [
-                { "expression": "variables.a == 1 && variables.b == 2" },
-                { "expression": "'text'", "messageExpression": "1" },
-            ],
-        }));
+        let policy = Policy::compile(
+            &json!({
+                "variables": [{ "name": "a", "expression": "1 +" }],
+                "validations": [
+                    { "expression": "variables.a == 1 && variables.b == 2" },
+                    { "expression": "'text'", "messageExpression": "1" },
+                ],
+            }),
+            Release::default(),
+        );
         let problems = policy.problems();
         let places: Vec<_> = problems.iter().map(|(part, index, _)| (*part, *index)).collect();
         assert_eq!(
@@ -442,7 +433,7 @@ mod tests {
                 json!({ "variables": list, "validations": reader }),
             ] {
                 spec["failurePolicy"] = json!("Ignore");
-                let outcome = Policy::compile(&spec).decide(&subject);
+                let outcome = Policy::compile(&spec, Release::default()).decide(&subject).0;
                 assert_eq!(outcome.decisions.len(), denials, "{spec}");
             }
         }

@@ -5,7 +5,7 @@ use std::sync::{Arc, LazyLock};
 use features::Release;
 use serde_json::Value as Json;
 
-use crate::cel::value::Value;
+use crate::cel::Value;
 use crate::cel::{
     AUTHORIZER, Asked, Authority, EvalError, ObjectType, Question, RESOURCE_CHECK, ResourceAccess,
     Type, UNKNOWN, Variable,
@@ -44,8 +44,8 @@ impl VariableScope {
     }
 
     /// A scope with concrete types for `object`, `oldObject` and `params`, for type checking.
-    pub(super) fn typed(object: &Type, params: Option<&Type>) -> Self {
-        let mut scope = Self::new(params.is_some(), Release::default());
+    pub(super) fn typed(object: &Type, params: Option<&Type>, release: Release) -> Self {
+        let mut scope = Self::new(params.is_some(), release);
         for variable in &mut scope.variables {
             match (variable.name.as_str(), params) {
                 ("object" | "oldObject", _) => variable.value_type = object.clone(),
@@ -85,26 +85,24 @@ impl VariableScope {
 pub struct Subject<'v>(Vec<Value<'v>>);
 
 impl<'v> Subject<'v> {
-    /// Binds `object` (`None` on delete), `oldObject` (`None` on create), `request` (without the
-    /// two objects) and `namespaceObject`.
+    /// Binds `object` (`None` on delete), `oldObject` (`None` on create), `request` and
+    /// `namespaceObject`. As in kube-apiserver, all are plain maps: the declared types of the last
+    /// two serve only to compile expressions.
     ///
     /// # Errors
     ///
-    /// [`EvalError`] if a value does not match its declared type.
+    /// [`EvalError`] if a value cannot be converted.
     pub fn new(
         object: Option<&'v Json>,
         old: Option<&'v Json>,
         request: &'v Json,
         namespace: Option<&'v Json>,
     ) -> Result<Self, EvalError> {
-        let of = |json: Option<&'v Json>, value_type: &'v Type| {
-            json.map_or(Ok(Value::Null), |json| Value::of_json(json, value_type))
-        };
         Ok(Self(vec![
-            of(object, &ANYTHING)?,
-            of(old, &ANYTHING)?,
-            of(Some(request), &REQUEST)?,
-            of(namespace, &NAMESPACE)?,
+            untyped(object)?,
+            untyped(old)?,
+            untyped(Some(request))?,
+            untyped(namespace)?,
             Value::Null,
             Value::Null,
             Value::Null,
@@ -132,9 +130,8 @@ impl<'v> Subject<'v> {
     ///
     /// [`EvalError`] if the parameter object cannot be converted.
     pub fn with_params(&self, params: Option<&'v Json>) -> Result<Self, EvalError> {
-        let params = params.map_or(Ok(Value::Null), |json| Value::of_json(json, &ANYTHING))?;
         let mut subject = self.clone();
-        subject.put(AUTHORIZER_AT + 2, params);
+        subject.put(AUTHORIZER_AT + 2, untyped(params)?);
         Ok(subject)
     }
 
@@ -154,6 +151,10 @@ impl<'v> Subject<'v> {
     pub(super) fn values(&self) -> Vec<Value<'v>> {
         self.0.clone()
     }
+}
+
+fn untyped(json: Option<&Json>) -> Result<Value<'_>, EvalError> {
+    json.map_or(Ok(Value::Null), |json| Value::of_json(json, &ANYTHING))
 }
 
 fn texts(type_name: &'static str, names: &[&'static str]) -> Type {

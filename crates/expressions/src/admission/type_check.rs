@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use api::json::Fields;
 use api::schema::{Shape, TypeDef};
+use features::Release;
 use serde_json::Value as Json;
 
 use super::subject::VariableScope;
@@ -37,13 +38,14 @@ pub fn type_warnings(
     spec: &Json,
     kinds: &[CheckedKind],
     params: Option<&TypeDef>,
+    release: Release,
 ) -> Vec<TypeWarning> {
     let has_params = spec["paramKind"].is_object();
     let params = has_params.then(|| params.map_or_else(Type::anything, type_of));
     let scopes: Vec<(&str, VariableScope)> = kinds
         .iter()
         .map(|kind| {
-            let base = VariableScope::typed(&type_of(&kind.type_def), params.as_ref());
+            let base = VariableScope::typed(&type_of(&kind.type_def), params.as_ref(), release);
             (kind.name.as_str(), Variables::compile_over(spec, base).scope())
         })
         .collect();
@@ -68,7 +70,8 @@ pub fn type_warnings(
 
 /// The type errors of an expression for one kind.
 fn check(expression: &str, kind: &str, scope: &VariableScope) -> Option<String> {
-    let error = Program::compile_in(expression, scope.variables(), Dialect::Plain).err()?;
+    let error =
+        Program::compile(expression, scope.variables(), Dialect::Plain, scope.release).err()?;
     let CompileFailure::Check(problems) = error.0 else { return None };
     Some(format!("{kind}: {problems}\n"))
 }
@@ -127,7 +130,7 @@ mod tests {
     fn warnings(spec: &Json) -> Vec<TypeWarning> {
         let type_def = Arc::clone(FlowSchema::type_def().unwrap());
         let name = "flowcontrol.apiserver.k8s.io/v1, Kind=FlowSchema".to_owned();
-        type_warnings(spec, &[CheckedKind { name, type_def }], None)
+        type_warnings(spec, &[CheckedKind { name, type_def }], None, Release::default())
     }
 
     #[test]

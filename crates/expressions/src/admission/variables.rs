@@ -9,7 +9,7 @@ use serde_json::Value as Json;
 
 use super::subject::VariableScope;
 use super::{CostBudget, ExpectedType, Expression, Subject};
-use crate::cel::value::Value;
+use crate::cel::Value;
 use crate::cel::{Computed, Dialect, FieldType, ObjectType, Type};
 use crate::own_limit::is_about_pattern;
 

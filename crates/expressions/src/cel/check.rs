@@ -13,6 +13,7 @@ use std::sync::Arc;
 
 use features::{Change, Release};
 
+use super::Variable;
 use super::cost::{self, UNKNOWN};
 use super::expr::{Access, Checked, Expr, both, conditional, constant};
 use super::functions::{
@@ -28,7 +29,6 @@ use super::sizes::sized;
 use super::source;
 use super::types::{self, ObjectType, Type};
 use super::value::Value;
-use super::{Language, Variable};
 
 /// The compile stage that finds an error. Only the earliest stage with errors is reported.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -69,7 +69,6 @@ pub(super) struct Checker<'p> {
     pub(super) broken: Option<String>,
     pub(super) dialect: Dialect,
     pub(super) release: Release,
-    pub(super) has_bind: bool,
 }
 
 impl<'p> Checker<'p> {
@@ -77,7 +76,8 @@ impl<'p> Checker<'p> {
         text: &'p str,
         places: &'p SourceInfo,
         variables: &[Variable],
-        Language { dialect, release, has_bind }: Language,
+        dialect: Dialect,
+        release: Release,
     ) -> Self {
         let scope = variables.iter().map(|each| (each.name.clone(), each.value_type.clone()));
         let used = vec![Usage::default(); variables.len()];
@@ -96,7 +96,6 @@ impl<'p> Checker<'p> {
             broken: None,
             dialect,
             release,
-            has_bind,
         }
     }
 

@@ -123,7 +123,7 @@ impl Checker<'_> {
                 each.and_then(|each| self.gather_map(id, &each, filter.first(), body, whole))
             }
             ("bind", [name, value, body])
-                if self.has_bind
+                if self.dialect == super::Dialect::DeviceSelector
                     && matches!(&target.expr, Parsed::Ident(space) if space == "cel") =>
             {
                 self.with_variable(name, value, body)

@@ -18,13 +18,15 @@ pub(crate) const OBJECT: &str = "Object";
 /// The type of one operation of a JSON patch.
 pub(crate) const JSON_PATCH: &str = "JSONPatch";
 
-/// The object literals that an expression may use.
+/// What an expression may use beyond the common language.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Dialect {
-    /// No object literals.
+    /// Nothing.
     Plain,
-    /// `Object` and `JSONPatch`, for mutating admission policies.
+    /// The literals `Object` and `JSONPatch`, for mutating admission policies.
     Mutations,
+    /// The macro `cel.bind`, for DRA device selectors.
+    DeviceSelector,
 }
 
 /// The value of an object literal.

@@ -10,8 +10,6 @@ mod authorization;
 pub(crate) mod bytes;
 mod check;
 mod compare;
-#[doc(hidden)]
-pub mod compat;
 mod cost;
 mod depth;
 mod effort;
@@ -29,7 +27,6 @@ mod names;
 mod origin;
 mod quantity;
 pub(crate) mod release;
-mod released;
 pub(crate) mod shards;
 mod signature;
 mod sizes;
@@ -39,7 +36,7 @@ mod template;
 mod tests;
 mod token;
 mod types;
-pub(crate) mod value;
+mod value;
 mod wording;
 
 use std::collections::BTreeSet;
@@ -48,29 +45,22 @@ use features::Release;
 
 pub use authorization::{Access, Authority, Principal, ResourceAccess, Verdict};
 pub(crate) use authorization::{Asked, Question};
+pub use bytes::with_url_alphabet;
 use check::Checker;
 pub use cost::UNKNOWN;
 pub use eval::EvalError;
 pub use made::Dialect;
 pub(crate) use made::{JSON_PATCH, OBJECT, misplaced};
 pub use moment::Moment;
-pub use release::check_release;
-pub use released::Value;
+pub use release::{check_features, check_release};
+pub use shards::{ShardError, ShardSelector};
 pub(crate) use types::{ANY, AUTHORIZER, RESOURCE_CHECK, is_reserved};
 pub use types::{FieldType, ListType, MapType, ObjectType, Type, escaped};
 pub(crate) use value::Computed;
+pub use value::Value;
 
 /// The length limit of an expression, in code points.
 const CHARACTERS_MAX: usize = 100_000;
-
-/// The language features that an expression may use.
-#[derive(Clone, Copy)]
-pub(crate) struct Language {
-    pub(crate) dialect: Dialect,
-    pub(crate) release: Release,
-    /// Whether the macro `cel.bind` exists, as it does in DRA device selectors.
-    pub(crate) has_bind: bool,
-}
 
 /// A variable declaration.
 #[derive(Debug, Clone)]
@@ -110,44 +100,16 @@ pub struct Program {
 }
 
 impl Program {
-    /// Parses and type-checks an expression.
+    /// Parses and type-checks an expression, with the cost estimates and functions of `release`.
     ///
     /// # Errors
     ///
     /// [`CompileError`] listing the problems.
-    pub fn compile(text: &str, variables: &[Variable]) -> Result<Self, CompileError> {
-        Self::compile_in(text, variables, Dialect::Plain)
-    }
-
-    /// Like [`Self::compile`], in the given dialect.
-    ///
-    /// # Errors
-    ///
-    /// [`CompileError`] listing the problems.
-    pub fn compile_in(
-        text: &str,
-        variables: &[Variable],
-        dialect: Dialect,
-    ) -> Result<Self, CompileError> {
-        Self::compile_as(text, variables, dialect, Release::default())
-    }
-
-    /// Like [`Self::compile`], with the cost estimates and function behaviour of the given
-    /// Kubernetes release.
-    #[doc(hidden)]
-    pub fn compile_as(
+    pub fn compile(
         text: &str,
         variables: &[Variable],
         dialect: Dialect,
         release: Release,
-    ) -> Result<Self, CompileError> {
-        Self::compile_for(text, variables, Language { dialect, release, has_bind: false })
-    }
-
-    pub(crate) fn compile_for(
-        text: &str,
-        variables: &[Variable],
-        language: Language,
     ) -> Result<Self, CompileError> {
         let characters = text.chars().count();
         if characters > CHARACTERS_MAX {
@@ -157,23 +119,23 @@ impl Program {
             );
             return Err(CompileError(CompileFailure::Check(source::located(text, 0, &problem))));
         }
-        source::on_own_thread(|| Self::compile_here(text, variables, language)).unwrap_or_else(
-            || {
+        source::on_own_thread(|| Self::compile_here(text, variables, dialect, release))
+            .unwrap_or_else(|| {
                 let problem = source::located(text, 0, "Syntax error: unreadable expression");
                 Err(CompileError(CompileFailure::Check(problem)))
-            },
-        )
+            })
     }
 
     fn compile_here(
         text: &str,
         variables: &[Variable],
-        language: Language,
+        dialect: Dialect,
+        release: Release,
     ) -> Result<Self, CompileError> {
         let (parsed, places) = source::parse(text)
             .map_err(|problems| CompileError(CompileFailure::Check(problems)))?;
 
-        let mut checker = Checker::new(text, &places, variables, language);
+        let mut checker = Checker::new(text, &places, variables, dialect, release);
         let checked = checker.check(&parsed);
         let problems = checker.problems().map(CompileFailure::Check);
         let broken = checker.broken().map(CompileFailure::Instantiation);
@@ -207,7 +169,7 @@ impl Program {
 
     /// Whether the expression selects that field of the variable, with `.` or `.?`.
     #[must_use]
-    pub fn uses_member(&self, variable: usize, member: &str) -> bool {
+    pub(crate) fn uses_member(&self, variable: usize, member: &str) -> bool {
         self.members_of(variable).any(|name| name == member)
     }
 
@@ -217,37 +179,29 @@ impl Program {
         of.map(|(_, name)| name.as_str())
     }
 
-    /// Like [`Self::evaluate`], but with the evaluator's internal `Value` type.
-    pub(crate) fn run<'v>(
+    /// Evaluates the expression, and returns the result with its cost: the actual CEL cost, or the
+    /// real work in the same units if that is larger. `variables` are in declaration order, and
+    /// reading the one at index `unbound` is an error. So is a cost above `cost_max`.
+    pub fn evaluate<'v>(
         &'v self,
-        variables: Vec<value::Value<'v>>,
-        cost_max: u64,
-    ) -> (Result<value::Value<'v>, EvalError>, u64) {
-        self.evaluate_without(variables, None, cost_max)
-    }
-
-    /// Like [`Self::run`], but reading the variable at index `unbound` is an error.
-    #[doc(hidden)]
-    pub fn evaluate_without<'v>(
-        &'v self,
-        variables: Vec<value::Value<'v>>,
+        variables: Vec<Value<'v>>,
         unbound: Option<usize>,
         cost_max: u64,
-    ) -> (Result<value::Value<'v>, EvalError>, u64) {
+    ) -> (Result<Value<'v>, EvalError>, u64) {
         let (value, spent) = self.measure(variables, unbound, cost_max);
         (value, spent.charged)
     }
 
-    /// Like [`Self::evaluate_without`], but returns the CEL cost separately from the charged cost,
+    /// Like [`Self::evaluate`], but returns the CEL cost separately from the charged cost,
     /// which also covers the real work.
     pub(crate) fn measure<'v>(
         &'v self,
-        mut variables: Vec<value::Value<'v>>,
+        mut variables: Vec<Value<'v>>,
         unbound: Option<usize>,
         cost_max: u64,
-    ) -> (Result<value::Value<'v>, EvalError>, eval::SpentCost) {
+    ) -> (Result<Value<'v>, EvalError>, eval::SpentCost) {
         // Loop variables are indexed after the declared ones, however many values were passed.
-        variables.resize(self.used.len(), value::Value::Null);
+        variables.resize(self.used.len(), Value::Null);
         eval::evaluate(&self.expression, variables, unbound, cost_max)
     }
 }

@@ -8,8 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
 
-use api::internal::{quantity_as_integer, quantity_digits};
-use api::quantity::Quantity;
+use api::quantity::{Quantity, quantity_as_integer, quantity_digits};
 
 use super::eval::EvalError;
 

@@ -50,20 +50,21 @@ fn value() -> Json {
 
 fn compile(text: &str) -> Result<Program, String> {
     let variable = Variable { name: "self".to_owned(), value_type: widget() };
-    Program::compile(text, &[variable]).map_err(|error| error.to_string())
+    Program::compile(text, &[variable], Dialect::Plain, Release::default())
+        .map_err(|error| error.to_string())
 }
 
 /// The result of an expression, as `string` or `format` would print it.
 fn evaluated(text: &str) -> String {
     let value_type = widget();
     let variable = Variable { name: "self".to_owned(), value_type: value_type.clone() };
-    let program = match Program::compile(text, &[variable]) {
+    let program = match Program::compile(text, &[variable], Dialect::Plain, Release::default()) {
         Ok(program) => program,
         Err(error) => return error.to_string(),
     };
     let json = value();
     let this = Value::of_json(&json, &value_type).unwrap();
-    let (value, _) = program.run(vec![this], 1_000_000);
+    let (value, _) = program.evaluate(vec![this], None, 1_000_000);
     match value {
         Ok(value) => functions::shown(&value),
         Err(error) => format!("error: {error}"),
@@ -292,7 +293,13 @@ fn only_a_crd_rule_may_not_list_the_types_of_different_objects() {
     assert!(compile(text).is_err_and(|error| error.contains("expected type")));
 
     let object = Variable { name: "object".to_owned(), value_type: widget() };
-    Program::compile(&text.replace("self", "object"), &[object]).unwrap();
+    Program::compile(
+        &text.replace("self", "object"),
+        &[object],
+        Dialect::Plain,
+        Release::default(),
+    )
+    .unwrap();
 }
 
 #[test]
@@ -364,9 +371,9 @@ fn evaluation_stops_at_the_cost_limit() {
     let json = value();
     let value_type = widget();
     let this = || vec![Value::of_json(&json, &value_type).unwrap()];
-    let (value, cost) = program.run(this(), 1000);
+    let (value, cost) = program.evaluate(this(), None, 1000);
     assert!(matches!(value, Err(EvalError::TooCostly)) && cost > 1000);
-    let (value, cost) = program.run(this(), 1_000_000);
+    let (value, cost) = program.evaluate(this(), None, 1_000_000);
     assert!(matches!(value, Ok(Value::Bool(true))));
     assert!(cost <= program.cost_max, "{cost} {}", program.cost_max);
 }
@@ -390,12 +397,22 @@ fn no_expression_exhausts_the_stack() {
         ("[1].all(x, ", "true", ")", false),
     ] {
         let repeated = |times| before.repeat(times) + middle + &after.repeat(times);
-        let deep = Program::compile(&repeated(240), std::slice::from_ref(&variable));
-        let (_, cost) = deep.unwrap().run(vec![Value::Int(1)], 1_000_000);
+        let deep = Program::compile(
+            &repeated(240),
+            std::slice::from_ref(&variable),
+            Dialect::Plain,
+            Release::default(),
+        );
+        let (_, cost) = deep.unwrap().evaluate(vec![Value::Int(1)], None, 1_000_000);
         assert!(cost < 10_000, "{before}{middle}{after} costs {cost}");
 
         let longest = (CHARACTERS_MAX - middle.len()) / (before.len() + after.len());
-        let long = Program::compile(&repeated(longest), std::slice::from_ref(&variable));
+        let long = Program::compile(
+            &repeated(longest),
+            std::slice::from_ref(&variable),
+            Dialect::Plain,
+            Release::default(),
+        );
         assert_eq!(long.is_ok(), may_be_long, "{before}{middle}{after}");
     }
 }
@@ -430,7 +447,7 @@ fn the_step_limit_stops_work_that_has_a_low_cel_cost() {
         format!("lists.range(500).all(n, [n{}].size() > 0)", ", 1".repeat(1000)),
     ] {
         let program = compile(&text).unwrap();
-        let (value, cost) = program.run(vec![Value::Null], 10_000);
+        let (value, cost) = program.evaluate(vec![Value::Null], None, 10_000);
         assert_eq!((value.err(), cost), (Some(EvalError::TooCostly), 10_001), "{text}");
     }
 }

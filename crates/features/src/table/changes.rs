@@ -44,6 +44,7 @@ changes! {
     35 DeviceTaintEffectNone "Device taints have the effect None.";
     35 DeviceValidationTags "The validation of devices is aligned with its tags.";
     35 DriverNameRequired "An empty driver name gets only the error Required.";
+    35 FailureOverCompleted "The Table of pods shows a failed container instead of a completed one.";
     35 InitRestartRules "An init container needs a restartPolicy for restart rules.";
     35 LabelKeyWording "Errors say label key for qualified name, and count its length in bytes.";
     35 LegacyWatchesCostAsLists "APF charges a watch from no resourceVersion, or from 0, as a list.";
@@ -100,7 +101,6 @@ changes! {
     // The release that changed this is unknown too, so 1.35 and 1.36 get the stricter validation.
     35 ResizeOfAbsentResources "A resize adds only CPU and memory to absent requests or limits.";
 
-    // New rows go last, so that the released variants keep their discriminants.
     34 EscapedClaimNames "The expressions of JWT authenticators find claims by their escaped names.";
     34 JsonErrorValues "Errors show lists and objects as JSON, not in Go's syntax, and no longer repeat the field's name.";
     37 CelStrictOptionals "CEL's `or` and `orValue` fail on a value that is not optional.";

@@ -352,7 +352,6 @@ gates! {
     WorkloadAwarePreemption: Missing, 36 ALPHA, 37 REMOVED;
     WorkloadWithJob: Acts, 36 ALPHA;
 
-    // New gates go last, so that the released ones keep their discriminants.
     AllocatorPoolBufferCap: Other, 38 BETA;
     CSIControllerGetNodeInfo: Acts, 38 ALPHA;
     CertificateSigningRequestMLDSA: Missing, 38 BETA_OFF;

@@ -24,7 +24,7 @@ use tower::{ServiceExt as _, service_fn};
 use super::destination::{Destination, with_authority};
 use super::fallback::Http1Fallback;
 use super::stream::EofTolerantStream;
-use super::{Cause, Failure, Proxies};
+use super::{Cause, Proxies};
 use crate::names::SERVICES;
 
 /// The connect timeout. The pool may keep connecting after the request has ended.
@@ -38,7 +38,7 @@ const KEEPALIVE: Duration = Duration::from_secs(30);
 type Transport = MaybeHttpsStream<TokioIo<TcpStream>>;
 
 pub(super) type Dialer =
-    BoxCloneSyncService<Uri, EofTolerantStream<MaybeHttpsStream<Transport>>, Failure>;
+    BoxCloneSyncService<Uri, EofTolerantStream<MaybeHttpsStream<Transport>>, Cause>;
 
 #[derive(Clone)]
 pub(super) struct Connector {
@@ -90,7 +90,7 @@ impl Connector {
             let connecting = tokio::time::timeout(CONNECT_MAX, https.clone().oneshot(url));
             async {
                 let connected = connecting.await.map_err(|_| Cause::Deadline)?;
-                connected.map(EofTolerantStream).map_err(|error| Failure::of_connect(&*error))
+                connected.map(EofTolerantStream).map_err(|error| Cause::of_connect(&*error))
             }
         }))
     }
@@ -108,7 +108,7 @@ async fn route(
     destination: Destination,
     url: Uri,
     tls: Arc<ClientConfig>,
-) -> Result<Transport, Failure> {
+) -> Result<Transport, Cause> {
     let Destination::Service { address, target } = destination else {
         return Box::pin(transport(proxies.for_url(&url), url, tls)).await;
     };
@@ -121,7 +121,7 @@ async fn route(
     let (mut failure, is_slow) = match tokio::time::timeout(PROXY_AFTER, &mut direct).await {
         Ok(Ok(connected)) => return Ok(connected),
         Ok(Err(cause)) => (cause, false),
-        Err(_) => (Cause::Deadline.into(), true),
+        Err(_) => (Cause::Deadline, true),
     };
 
     let tunnel = Box::pin(transport(Some(proxy), target, tls));
@@ -137,13 +137,10 @@ async fn transport(
     proxy: Option<Intercept>,
     url: Uri,
     tls: Arc<ClientConfig>,
-) -> Result<Transport, Failure> {
+) -> Result<Transport, Cause> {
     let Some(proxy) = proxy else { return dial(url).await.map(MaybeHttpsStream::Http) };
 
-    let failed = |error: &(dyn std::error::Error + 'static)| {
-        let Failure { cause, kind } = Failure::of(error);
-        Failure { cause: Cause::Proxy(cause.into()), kind }
-    };
+    let failed = |error: &(dyn std::error::Error + 'static)| Cause::Proxy(Cause::of(error).into());
     let target = format!("https://{}:{}", url.host().unwrap_or_default(), port(&url));
     let target: Uri = target.parse().map_err(|error| failed(&error))?;
 
@@ -163,7 +160,7 @@ async fn transport(
     tunnel.oneshot(target).await.map_err(|error| failed(&error))
 }
 
-async fn dial(url: Uri) -> Result<TokioIo<TcpStream>, Failure> {
+async fn dial(url: Uri) -> Result<TokioIo<TcpStream>, Cause> {
     let resolver = service_fn(|name: Name| async move {
         Ok::<_, Infallible>(SERVICES.lookup(name.as_str(), 0).await.into_iter())
     });
@@ -172,5 +169,5 @@ async fn dial(url: Uri) -> Result<TokioIo<TcpStream>, Failure> {
     tcp.set_nodelay(true);
     tcp.set_keepalive(Some(KEEPALIVE));
     let connected = tcp.oneshot(url.clone()).await;
-    connected.map_err(|error| Failure::of_dial(&error, url.host().unwrap_or_default(), port(&url)))
+    connected.map_err(|error| Cause::of_dial(&error, url.host().unwrap_or_default(), port(&url)))
 }

@@ -1,9 +1,8 @@
 //! Client errors, with Go's messages because users search for those.
 
+use api::quote::go_quote;
 use http::Method;
-use validation::text::go_quote;
 
-use super::failure::{Failure, FailureKind};
 use crate::x509::ChainError;
 
 /// A request that got no response, or whose response could not be read or followed.
@@ -14,18 +13,13 @@ pub struct Error {
     url: String,
     /// Why the request failed.
     pub cause: Cause,
-    pub(crate) kind: FailureKind,
 }
 
 impl Error {
     /// The failure of a request to `url`.
     pub fn new(method: &Method, url: &str, cause: Cause) -> Self {
-        Self::of(method, url, cause.into())
-    }
-
-    pub(super) fn of(method: &Method, url: &str, Failure { cause, kind }: Failure) -> Self {
         let operation = if method == Method::POST { "Post" } else { "Get" };
-        Self { operation, url: without_password(url), cause, kind }
+        Self { operation, url: without_password(url), cause }
     }
 }
 
@@ -49,7 +43,7 @@ pub enum Cause {
     #[error("dial tcp: lookup {0}: no such host")]
     NoSuchHost(String),
     #[error("dial tcp {address}: connect: {why}")]
-    Unreachable { address: String, why: String },
+    Unreachable { address: String, why: String, is_reset: bool },
     #[error("proxyconnect tcp: {0}")]
     Proxy(Box<Self>),
     #[error("tls: failed to verify certificate: {0}")]
@@ -58,8 +52,34 @@ pub enum Cause {
     NoTls,
     #[error("EOF")]
     Closed,
+    /// The server closed the connection during the TLS handshake.
+    #[error("EOF")]
+    HandshakeClosed,
+    /// The server reset the connection during the TLS handshake.
+    #[error("{0}")]
+    HandshakeReset(String),
+    /// TLS failed for a reason that has no variant of its own.
+    #[error("{0}")]
+    Tls(String),
+    /// The connection was reset, or has not answered an HTTP/2 ping.
+    #[error("{0}")]
+    ConnectionLost(String),
+    /// The server did not process the request: it sent a graceful `GOAWAY` or `REFUSED_STREAM`.
+    #[error("{0}")]
+    NotProcessed(String),
+    /// The TLS handshake, the headers or the number of empty frames exceed a limit of rustls, hyper
+    /// or h2.
+    #[error("{0}")]
+    OverLimit(String),
+    /// h2 has rejected the response, as it does for a header such as `Keep-Alive`.
+    #[error("{0}")]
+    MalformedHttp2(String),
+    /// The server ended the body early.
     #[error("unexpected EOF")]
     BodyCutOff,
+    /// A library has rejected the body.
+    #[error("unexpected EOF")]
+    MalformedBody,
     #[error("the response is larger than the limit of {0} bytes")]
     TooLarge(usize),
     #[error("failed to parse Location header {}", go_quote(&without_password(.0)))]
@@ -68,6 +88,22 @@ pub enum Cause {
     TooManyRedirects,
     #[error("context deadline exceeded")]
     Deadline,
+    /// Any library error that is not listed here, such as a header that cannot be parsed.
+    #[error("{0}")]
+    Unrecognized(String),
+    /// A recognized failure that needs no special treatment.
     #[error("{0}")]
     Other(String),
+}
+
+impl Cause {
+    /// Whether the connection to the server or its proxy was reset or lost.
+    pub(crate) fn is_connection_lost(&self) -> bool {
+        match self {
+            Self::ConnectionLost(_) | Self::HandshakeReset(_) => true,
+            Self::Unreachable { is_reset, .. } => *is_reset,
+            Self::Proxy(cause) => cause.is_connection_lost(),
+            _ => false,
+        }
+    }
 }

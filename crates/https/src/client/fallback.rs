@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use bytes::Bytes;
 use http::{Request, Response, StatusCode};
 
-use super::{Cause, Failure, FailureKind, http2};
+use super::{Cause, http2};
 
 /// A request extension that marks a request as safe to send twice, such as a webhook review.
 #[derive(Debug, Clone, Copy)]
@@ -34,11 +34,11 @@ pub(super) struct Http1Fallback(AtomicBool);
 impl Http1Fallback {
     /// Sends a request. If the outcome calls for another protocol, remembers that for later calls,
     /// and sends the request again if it is repeatable.
-    pub(super) async fn send<B, F: Future<Output = Result<Response<B>, Failure>>>(
+    pub(super) async fn send<B, F: Future<Output = Result<Response<B>, Cause>>>(
         &self,
         send: impl Fn(ProtocolChoice) -> F,
         is_repeatable: impl Fn() -> bool,
-    ) -> Result<Response<B>, Failure> {
+    ) -> Result<Response<B>, Cause> {
         let began_with_http1 = self.0.load(Ordering::Relaxed);
         let mut protocol =
             if began_with_http1 { ProtocolChoice::Http1 } else { ProtocolChoice::Negotiated };
@@ -72,11 +72,10 @@ impl Http1Fallback {
 /// The protocol to try next, or `None` if the outcome is unrelated to the protocol.
 fn next_protocol<B>(
     protocol: ProtocolChoice,
-    outcome: &Result<Response<B>, Failure>,
+    outcome: &Result<Response<B>, Cause>,
 ) -> Option<ProtocolChoice> {
     if protocol == ProtocolChoice::Negotiated {
-        let is_malformed =
-            matches!(outcome, Err(Failure { kind: FailureKind::MalformedHttp2, .. }));
+        let is_malformed = matches!(outcome, Err(Cause::MalformedHttp2(_)));
         return is_malformed.then_some(ProtocolChoice::Http1);
     }
 
@@ -85,12 +84,10 @@ fn next_protocol<B>(
             let refusals = [StatusCode::HTTP_VERSION_NOT_SUPPORTED, StatusCode::UPGRADE_REQUIRED];
             refusals.contains(&response.status()).then_some(ProtocolChoice::Negotiated)
         }
-        Err(Failure { cause: Cause::Unreachable { .. } | Cause::NoSuchHost(_), .. }) => None,
+        Err(Cause::Unreachable { .. } | Cause::NoSuchHost(_)) => None,
         // TLS failed, as it does when the server sends an alert because ALPN finds no common
         // protocol.
-        Err(Failure { cause: Cause::Other(_), kind: FailureKind::Tls }) => {
-            Some(ProtocolChoice::Negotiated)
-        }
+        Err(Cause::Tls(_)) => Some(ProtocolChoice::Negotiated),
         // The server may just have closed an idle connection. Over HTTP/2 it would have announced
         // that, and Go would have repeated the request.
         Err(_) if protocol == ProtocolChoice::Http1 => Some(ProtocolChoice::Http1OnNewConnection),

@@ -8,8 +8,8 @@ use http::Request;
 use http::uri::Authority;
 use rustls::ClientConfig;
 
+use super::Cause;
 use super::destination::with_authority;
-use super::{Cause, Failure, FailureKind};
 
 /// The pauses before a request that was not processed is sent again.
 const RETRY_PAUSES_MS: [u64; 7] = [0, 10, 100, 1000, 2000, 4000, 8000];
@@ -23,15 +23,13 @@ pub fn offering_http2(mut tls: ClientConfig) -> ClientConfig {
 
 /// Sends a request, and retries it after each of `RETRY_PAUSES_MS` while the server reports that it
 /// did not process the request.
-pub(super) async fn until_processed<T, F: Future<Output = Result<T, Failure>>>(
+pub(super) async fn until_processed<T, F: Future<Output = Result<T, Cause>>>(
     send: impl Fn() -> F,
-) -> Result<T, Failure> {
+) -> Result<T, Cause> {
     let mut pauses = RETRY_PAUSES_MS.into_iter();
     loop {
         let pause = match send().await {
-            Err(failure) if failure.kind == FailureKind::NotProcessed => {
-                pauses.next().ok_or(failure)?
-            }
+            Err(failure @ Cause::NotProcessed(_)) => pauses.next().ok_or(failure)?,
             outcome => return outcome,
         };
         tokio::time::sleep(Duration::from_millis(pause)).await;
@@ -124,7 +122,12 @@ mod tests {
     }
 
     async fn webhook(connections: [Vec<&'static [u8]>; 2]) -> Webhook {
-        Webhook::new(&server(connections).await, Duration::from_secs(30)).unwrap()
+        Webhook::new(
+            &server(connections).await,
+            Duration::from_secs(30),
+            &crate::webhook::CredentialsByHost::default(),
+        )
+        .unwrap()
     }
 
     #[tokio::test]
@@ -181,7 +184,12 @@ mod tests {
     async fn a_webhook_that_sends_keep_alive_is_called_over_http1_from_then_on() {
         let replies = vec![vec![KEEP_ALIVE], vec![OK_IN_HTTP1], vec![OK_IN_HTTP1]];
         let config = server_speaking(&["h2", "http/1.1"], replies).await;
-        let webhook = Webhook::new(&config, Duration::from_secs(30)).unwrap();
+        let webhook = Webhook::new(
+            &config,
+            Duration::from_secs(30),
+            &crate::webhook::CredentialsByHost::default(),
+        )
+        .unwrap();
         for _ in 0..2 {
             assert_eq!(webhook.call(&NoServices, Bytes::new()).await.unwrap(), "{}");
         }
@@ -219,7 +227,12 @@ mod tests {
     async fn a_server_without_http1_is_still_called_after_a_rejected_response() {
         let replies = vec![vec![KEEP_ALIVE], vec![], vec![OK_ON_STREAM_1]];
         let config = server_speaking(&["h2"], replies).await;
-        let webhook = Webhook::new(&config, Duration::from_secs(30)).unwrap();
+        let webhook = Webhook::new(
+            &config,
+            Duration::from_secs(30),
+            &crate::webhook::CredentialsByHost::default(),
+        )
+        .unwrap();
         webhook.call(&NoServices, Bytes::new()).await.unwrap_err();
         assert_eq!(webhook.call(&NoServices, Bytes::new()).await.unwrap(), "{}");
     }

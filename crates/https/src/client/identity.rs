@@ -26,7 +26,6 @@ impl Identity {
 
     /// A client certificate that is reloaded when its files change. While the files are unusable,
     /// the last good certificate and key are presented.
-    #[doc(hidden)]
     pub fn from_files(chain: WatchedFile, key: WatchedFile) -> Result<Self, Error> {
         let last_good = parse_files(&chain, &key)?;
         let files = CertificateFiles { chain, key, last_good, read_at: Instant::now() };
@@ -80,9 +79,10 @@ impl ResolvesClientCert for ReloadingCertificate {
 }
 
 fn parse_files(chain: &WatchedFile, key: &WatchedFile) -> Result<Arc<CertifiedKey>, Error> {
-    let text = |file: &WatchedFile| match file.content() {
-        Ok(bytes) => Ok(pem::text_of_file(bytes)),
-        Err(why) => Err(Error::General(format!("{}: {why}", file.path().display()))),
+    let text = |file: &WatchedFile| {
+        let failed = |why: String| Error::General(format!("{}: {why}", file.path().display()));
+        let bytes = file.content().map_err(|why| failed(why.to_string()))?;
+        pem::text_of_file(bytes).map_err(|why| failed(why.to_string()))
     };
     parse(&text(chain)?, &text(key)?)
 }

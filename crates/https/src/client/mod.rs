@@ -35,11 +35,12 @@ use rustls_pki_types::ServerName;
 use tokio::time::Instant;
 
 use destination::Destination;
+pub use destination::ProxyTarget;
 pub use error::{Cause, Error, without_password};
-use failure::Failure;
-pub(crate) use failure::FailureKind;
+pub use http2::offering_http2;
 pub use identity::Identity;
-use pool::{Loan, Pool, Pools};
+pub use pool::Loan;
+use pool::{Pool, Pools};
 use proxy::Proxies;
 pub(crate) use proxy::is_loopback;
 pub(crate) use replicas::Addresses;
@@ -61,7 +62,7 @@ const REPLICA_TIMEOUT: Duration = Duration::from_secs(30);
 #[derive(Clone)]
 pub struct Client {
     pools: Arc<Pools>,
-    pub(crate) response_bytes_max: usize,
+    response_bytes_max: usize,
     rotation: Arc<ReplicaRotation>,
     /// The caller's deadline. It is set only on a clone that was made for a single call.
     deadline: Option<Instant>,
@@ -86,16 +87,6 @@ impl Client {
         Self::build(tls, name, Proxies::from_environment(), response_bytes_max)
     }
 
-    /// A client for a Service, which is called at an [`Address`] and whose certificate must be
-    /// valid for `name`. It uses no proxy, because a proxy would not know that address.
-    pub fn for_service(
-        tls: ClientConfig,
-        name: ServerName<'static>,
-        response_bytes_max: usize,
-    ) -> Self {
-        Self::build(tls, Some(name), Proxies::default(), response_bytes_max)
-    }
-
     fn build(
         tls: ClientConfig,
         name: Option<ServerName<'static>>,
@@ -106,6 +97,12 @@ impl Client {
         let pools = Arc::new(Pools::new(connector.clone()));
         let rotation = Arc::new(ReplicaRotation::new(connector));
         Self { pools, response_bytes_max, rotation, deadline: None }
+    }
+
+    /// Returns a client that shares the connections, but reads responses of up to `bytes_max` bytes.
+    #[must_use]
+    pub fn with_response_limit(&self, bytes_max: usize) -> Self {
+        Self { response_bytes_max: bytes_max, ..self.clone() }
     }
 
     /// Returns a clone for a single call that starts now. If its request is dropped well before
@@ -140,7 +137,7 @@ impl Client {
                 }
             };
             let response = async { self.read_whole(response?).await }.await;
-            let response = response.map_err(|it| Error::of(request.method(), &url, it))?;
+            let response = response.map_err(|it| Error::new(request.method(), &url, it))?;
 
             let Some(location) = location(&response) else { return Ok(response) };
             let Some(target) = resolve(next.uri(), &location) else {
@@ -161,19 +158,19 @@ impl Client {
         address: Option<&Address>,
     ) -> Result<Response<Incoming>, Cause> {
         let destination = Destination::of(&request, address);
-        self.stream_by(request, destination).await.map_err(|failure| failure.cause)
+        self.stream_by(request, destination).await
     }
 
     async fn stream_by(
         &self,
         mut request: Request<Bytes>,
         destination: Destination,
-    ) -> Result<Response<Incoming>, Failure> {
+    ) -> Result<Response<Incoming>, Cause> {
         http2::remove_user(&mut request)?;
         let pool = self.pools.take(&destination);
         let send = |protocol| {
             let sending = pool.request(request.clone(), protocol);
-            async move { sending.await.map_err(|error| Failure::of(&error)) }
+            async move { sending.await.map_err(|error| Cause::of(&error)) }
         };
         let fallback = &self.pools.connector.fallback;
         let mut response = fallback.send(send, || fallback::is_repeatable(&request)).await?;
@@ -187,19 +184,19 @@ impl Client {
         request: Request<Bytes>,
         address: Option<&Address>,
     ) -> Result<Response<Bytes>, Cause> {
-        self.read_whole(self.stream(request, address).await?).await.map_err(|failure| failure.cause)
+        self.read_whole(self.stream(request, address).await?).await
     }
 
-    async fn read_whole(&self, response: Response<Incoming>) -> Result<Response<Bytes>, Failure> {
+    async fn read_whole(&self, response: Response<Incoming>) -> Result<Response<Bytes>, Cause> {
         let (mut head, body) = response.into_parts();
         let _loan = head.extensions.remove::<Arc<Loan>>();
         let body = CheckedBody::new(body, head.version);
         match Limited::new(body, self.response_bytes_max).collect().await {
             Ok(body) => Ok(Response::from_parts(head, body.to_bytes())),
             Err(error) if error.is::<LengthLimitError>() => {
-                Err(Cause::TooLarge(self.response_bytes_max).into())
+                Err(Cause::TooLarge(self.response_bytes_max))
             }
-            Err(error) => Err(Failure::of_body(&*error)),
+            Err(error) => Err(Cause::of_body(&*error)),
         }
     }
 }

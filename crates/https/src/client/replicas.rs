@@ -19,7 +19,7 @@ use tokio::time::sleep;
 
 use super::fallback::ProtocolChoice;
 use super::rotation::ReplicaCall;
-use super::{Address, Cause, Client, Destination, Failure, Pool, Pools, fallback};
+use super::{Address, Cause, Client, Destination, Pool, Pools, fallback};
 
 /// How long a connection attempt may take before the next replica is dialled in parallel. A lost
 /// node does not refuse connections, but drops them silently.
@@ -48,17 +48,17 @@ enum AttemptEvent {
 
 impl Client {
     /// The replicas that the next request should try, best first.
-    #[doc(hidden)]
     pub fn order<'a>(&self, addresses: &'a [Address]) -> Vec<&'a Address> {
         self.rotation.order(addresses)
     }
 
-    /// Like [`Self::stream`], but sends to the first replica that accepts a connection.
-    pub(crate) async fn stream_to_any(
+    /// Like [`Self::stream`], but sends to the first replica that accepts a connection. Another
+    /// replica gets the request only if the first has not processed it, or if it is safe to repeat.
+    pub async fn stream_to_any(
         &self,
         addresses: &[Address],
         request_for: impl Fn(&Address) -> Request<Bytes>,
-    ) -> Result<Response<Incoming>, Failure> {
+    ) -> Result<Response<Incoming>, Cause> {
         let send = |protocol| self.stream_once(addresses, &request_for, protocol);
         let is_repeatable = || addresses.iter().all(|it| fallback::is_repeatable(&request_for(it)));
         self.pools.connector.fallback.send(send, is_repeatable).await
@@ -69,10 +69,10 @@ impl Client {
         addresses: &[Address],
         request_for: &impl Fn(&Address) -> Request<Bytes>,
         protocol: ProtocolChoice,
-    ) -> Result<Response<Incoming>, Failure> {
+    ) -> Result<Response<Incoming>, Cause> {
         let mut untried = self.order(addresses).into_iter();
         let mut attempts = Vec::new();
-        let mut failure = Cause::Other("no endpoints available".to_owned()).into();
+        let mut failure = Cause::Other("no endpoints available".to_owned());
 
         loop {
             if let Some(address) = untried.next() {
@@ -111,7 +111,7 @@ impl Client {
             };
 
             call.failed();
-            failure = Failure::of(&error);
+            failure = Cause::of(&error);
             if !error.is_connect() {
                 // The replica may have received the request.
                 return Err(failure);
@@ -165,7 +165,7 @@ mod tests {
 
     fn client() -> Client {
         let tls = client_config(Roots::Unverified, None).unwrap();
-        Client::for_service(tls, "hook.default.svc".try_into().unwrap(), 99)
+        Client::build(tls, "hook.default.svc".try_into().ok(), Default::default(), 99)
     }
 
     fn at(port: u16) -> Address {

@@ -109,9 +109,10 @@ async fn a_service_is_called_at_its_address_under_its_own_name_also_after_a_redi
     for (name, expected) in
         [("hook.default.svc", "hook.default.svc"), ("other.default.svc", other_name)]
     {
-        let client = Client::for_service(
+        let client = Client::build(
             client_config(roots(&mock), None).unwrap(),
-            name.try_into().unwrap(),
+            name.try_into().ok(),
+            Proxies::default(),
             BYTES_MAX,
         );
         assert_eq!(outcome(&client, &request).await, expected);

@@ -16,18 +16,22 @@ use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, USER_AGENT};
 use http::{Method, Request, Response};
 use serde_json::Value;
 
-use self::loopback::{Loopback, LoopbackCall};
+use self::loopback::LoopbackCall;
 use crate::client::destination::{Destination, ProxyTarget};
 use crate::client::fallback::Repeatable;
 use crate::client::http2::offering_http2;
 use crate::client::{self, Cause, Roots, Token};
+use crate::restriction::is_client_restriction;
 use crate::webhook_threads::WebhookThreads;
 use crate::x509::CaBundle;
 
+pub use calls::{WebhookCalls, webhook_calls};
 pub use credentials::{Credentials, CredentialsByHost};
+pub use loopback::Loopback;
 pub(crate) use response::is_json;
 pub use response::{decode, retry_after, successful_body};
-pub use target::{ConfigError, Target, roots};
+pub use retries::{is_transient, send_obeying_retry_after};
+pub use target::{ConfigError, Target, addresses_of, roots};
 
 /// How large a response may be.
 const RESPONSE_BYTES_MAX: usize = 64 * 1024 * 1024;
@@ -36,23 +40,16 @@ const RETRIES_MAX: usize = 10;
 
 /// Resolves Services to addresses.
 pub trait Services: Send + Sync {
-    /// Host and port by which a port of a service can be reached.
+    /// Host and port of every ready replica of a Service. For a Service without one, it may return
+    /// the ClusterIP or the external name. The list is never empty.
     ///
     /// # Errors
     ///
     /// A message, if the Service cannot be resolved.
-    fn address(&self, namespace: &str, name: &str, port: u16) -> Result<String, String>;
-
-    /// Like [`Self::address`], but returns every ready replica. For a Service without one, it may
-    /// return the ClusterIP or the external name. The list is never empty.
-    #[doc(hidden)]
-    fn addresses(&self, namespace: &str, name: &str, port: u16) -> Result<Vec<String>, String> {
-        Ok(vec![self.address(namespace, name, port)?])
-    }
+    fn addresses(&self, namespace: &str, name: &str, port: u16) -> Result<Vec<String>, String>;
 
     /// The target that kube-apiserver would request from an HTTP proxy to call this Service, for a
     /// webhook or an aggregated API server.
-    #[doc(hidden)]
     fn proxy_target(
         &self,
         _namespace: &str,
@@ -64,7 +61,6 @@ pub trait Services: Send + Sync {
     }
 
     /// The server itself, for the Service `default/kubernetes`.
-    #[doc(hidden)]
     fn loopback(&self) -> Option<Arc<dyn Loopback>> {
         None
     }
@@ -82,7 +78,6 @@ pub struct CallError(CallFailure);
 
 impl CallError {
     /// The status code with which a webhook responded, if that is why its call failed.
-    #[doc(hidden)]
     pub fn code(&self) -> Option<u16> {
         match self.0 {
             CallFailure::Response(_, code) => code,
@@ -92,9 +87,14 @@ impl CallError {
 
     /// Whether the operating system failed to make the TCP connection, for example because it was
     /// refused. A failed DNS lookup and the call's own timeout do not count.
-    #[doc(hidden)]
     pub fn is_unreachable(&self) -> bool {
         matches!(&self.0, CallFailure::Call(error) if matches!(error.cause, Cause::Unreachable { .. }))
+    }
+
+    /// Whether the webhook's certificate was rejected, although kube-apiserver may accept it.
+    pub fn is_certificate_restriction(&self) -> bool {
+        matches!(&self.0, CallFailure::Call(error)
+            if matches!(error.cause, Cause::Certificate(_)) && is_client_restriction(error))
     }
 }
 
@@ -124,21 +124,13 @@ impl Webhook {
         self.target.is_simulated(services)
     }
 
-    /// The webhook of a `clientConfig`. `timeout` covers a call with all its retries.
+    /// The webhook of a `clientConfig`, which is called with the credentials for its host.
+    /// `timeout` covers a call with all its retries.
     ///
     /// # Errors
     ///
     /// If the configuration cannot be used.
-    pub fn new(client_config: &Value, timeout: Duration) -> Result<Self, ConfigError> {
-        Self::with_credentials(client_config, timeout, &CredentialsByHost::default())
-    }
-
-    /// [`Self::new`] for a webhook that is called with the credentials for its host.
-    ///
-    /// # Errors
-    ///
-    /// If the configuration cannot be used.
-    pub fn with_credentials(
+    pub fn new(
         client_config: &Value,
         timeout: Duration,
         credentials: &CredentialsByHost,
@@ -168,7 +160,7 @@ impl Webhook {
         let result = response.as_ref().map(|it| it.status().as_u16()).map_err(|it| &it.cause);
         calls::count(self.target.authority(), result);
         let response = response.map_err(|error| match error.cause {
-            Cause::BodyCutOff => CallError(CallFailure::Body(error.cause)),
+            Cause::BodyCutOff | Cause::MalformedBody => CallError(CallFailure::Body(error.cause)),
             _ => CallError(CallFailure::Call(error)),
         })?;
         let code = response::error_code(&response);
@@ -292,7 +284,9 @@ mod tests {
     #[tokio::test]
     async fn a_webhook_is_called_over_tls() {
         let answering = Answering::start(|asked| json!({ "got": asked })).await;
-        let webhook = Webhook::new(&answering.client_config(), TIMEOUT).unwrap();
+        let webhook =
+            Webhook::new(&answering.client_config(), TIMEOUT, &CredentialsByHost::default())
+                .unwrap();
         let answer = webhook.call(&NoServices, Bytes::from_static(b"{\"a\":1}")).await.unwrap();
         assert_eq!(answer.as_ref(), br#"{"got":{"a":1}}"#);
     }
@@ -304,7 +298,9 @@ mod tests {
         let ours = builder.build().unwrap();
         let theirs = builder.build().unwrap();
         let answering = theirs.block_on(Answering::start(|asked| asked));
-        let webhook = Webhook::new(&answering.client_config(), TIMEOUT).unwrap();
+        let webhook =
+            Webhook::new(&answering.client_config(), TIMEOUT, &CredentialsByHost::default())
+                .unwrap();
 
         let (started, is_started) = std::sync::mpsc::channel();
         let (release, released) = std::sync::mpsc::channel();
@@ -328,7 +324,9 @@ mod tests {
             asked
         })
         .await;
-        let webhook = Webhook::new(&answering.client_config(), 6 * TIMEOUT).unwrap();
+        let webhook =
+            Webhook::new(&answering.client_config(), 6 * TIMEOUT, &CredentialsByHost::default())
+                .unwrap();
         let mut call = Box::pin(webhook.call(&NoServices, Bytes::from_static(b"{}")));
         let mut context = std::task::Context::from_waker(std::task::Waker::noop());
         assert!(call.as_mut().poll(&mut context).is_pending());
@@ -342,7 +340,7 @@ mod tests {
         let other = Answering::start(|asked| asked).await;
         let mut config = answering.client_config();
         config["caBundle"] = other.client_config()["caBundle"].clone();
-        let webhook = Webhook::new(&config, TIMEOUT).unwrap();
+        let webhook = Webhook::new(&config, TIMEOUT, &CredentialsByHost::default()).unwrap();
         let error = webhook.call(&NoServices, Bytes::from_static(b"{}")).await.unwrap_err();
         let why =
             "tls: failed to verify certificate: x509: certificate signed by unknown authority";
@@ -353,7 +351,9 @@ mod tests {
     async fn outcome(responses: &[String]) -> (String, usize) {
         let responses = parking_lot::Mutex::new(Vec::from(responses).into_iter().cycle());
         let answering = Answering(Mock::start(move |_| responses.lock().next().unwrap()).await);
-        let webhook = Webhook::new(&answering.client_config(), TIMEOUT).unwrap();
+        let webhook =
+            Webhook::new(&answering.client_config(), TIMEOUT, &CredentialsByHost::default())
+                .unwrap();
         let called = webhook.call(&NoServices, Bytes::new()).await;
         let text =
             called.map_or_else(|it| it.to_string(), |it| String::from_utf8(it.into()).unwrap());
@@ -398,7 +398,7 @@ mod tests {
     #[tokio::test]
     async fn an_unreachable_webhook_is_named_with_its_url() {
         let config = json!({ "url": "https://127.0.0.1:1/convert" });
-        let webhook = Webhook::new(&config, TIMEOUT).unwrap();
+        let webhook = Webhook::new(&config, TIMEOUT, &CredentialsByHost::default()).unwrap();
         let error = webhook.call(&NoServices, Bytes::new()).await.unwrap_err().to_string();
         assert_eq!(
             error,

@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use api::decode::{Tree, parse_json};
+use api::quote::go_quote;
 use bytes::Bytes;
 use http::Response;
 use http::header::{CONTENT_TYPE, RETRY_AFTER};
 use serde_json::Value;
-use validation::text::go_quote;
 
 use super::content_type;
 use crate::header_text;

@@ -12,7 +12,7 @@ use http::{Request, Response};
 use serde_json::Value;
 
 use super::{CallRoute, content_type, decode, send_with_retries};
-use crate::client::{Client, Error, FailureKind};
+use crate::client::{Client, Error};
 use crate::header_text;
 
 /// A Status with one of these reasons is not retried merely because its code is 500 or 504.
@@ -52,9 +52,7 @@ pub async fn send_obeying_retry_after(
 pub fn is_transient(sent: &Result<Response<Bytes>, Error>) -> bool {
     let response = match sent {
         Ok(response) => response,
-        Err(error) => {
-            return matches!(error.kind, FailureKind::ConnectionLost | FailureKind::HandshakeReset);
-        }
+        Err(error) => return error.cause.is_connection_lost(),
     };
 
     let media_type = response.headers().get(CONTENT_TYPE).filter(|value| !value.is_empty());

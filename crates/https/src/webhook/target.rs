@@ -8,9 +8,9 @@ use rustls_pki_types::ServerName;
 use serde_json::Value;
 
 use super::{Credentials, CredentialsByHost, Services};
-use crate::client::{Addresses, Roots, is_loopback};
+use crate::client::{Address, Addresses, ProxyTarget, Roots, is_loopback};
 use crate::escapes::ESCAPED_IN_PATH;
-use crate::internal::{ProxyTarget, addresses_of};
+use crate::restriction::is_certificate_restriction;
 use crate::x509::{self, CaBundle};
 
 const HTTPS_PORT: u16 = 443;
@@ -151,7 +151,10 @@ pub fn roots(client_config: &Value) -> Result<Roots, ConfigError> {
         true => "unable to parse bytes as PEM block",
         false => "no valid certificate authority data seen",
     };
-    let bundle = Some(CaBundle::of_parsable(certificates)).filter(|bundle| !bundle.is_empty());
+    // With a CA that only Go can read, the call must fail as a restriction of this client.
+    let has_unreadable_ca = certificates.iter().any(|der| is_certificate_restriction(der));
+    let bundle = Some(CaBundle::of_parsable(certificates))
+        .filter(|bundle| has_unreadable_ca || !bundle.is_empty());
     bundle.map(Roots::Only).ok_or_else(|| ConfigError::Authorities(why.to_owned()))
 }
 
@@ -177,6 +180,21 @@ fn requested_path(path: &[u8]) -> String {
     format!("/{}", segments.join("/"))
 }
 
+/// The addresses at which a Service can be called, normally those of its ready replicas.
+///
+/// # Errors
+///
+/// A message, if the Service cannot be resolved.
+pub fn addresses_of(
+    services: &dyn Services,
+    namespace: &str,
+    name: &str,
+    port: u16,
+) -> Result<Vec<Address>, String> {
+    let parse = |text: String| text.parse().map(Address).map_err(|why| format!("{text}: {why}"));
+    services.addresses(namespace, name, port)?.into_iter().map(parse).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use serde_json::json;
@@ -187,9 +205,9 @@ mod tests {
     struct OneService;
 
     impl Services for OneService {
-        fn address(&self, namespace: &str, name: &str, port: u16) -> Result<String, String> {
+        fn addresses(&self, namespace: &str, name: &str, port: u16) -> Result<Vec<String>, String> {
             match (namespace, name) {
-                ("ns", "hooks") => Ok(format!("10.0.0.7:{port}")),
+                ("ns", "hooks") => Ok(vec![format!("10.0.0.7:{port}")]),
                 _ => Err("no such service".to_owned()),
             }
         }

@@ -13,7 +13,7 @@ use crate::testing::{Mock, response};
 pub struct NoServices;
 
 impl Services for NoServices {
-    fn address(&self, _: &str, name: &str, _: u16) -> Result<String, String> {
+    fn addresses(&self, _: &str, name: &str, _: u16) -> Result<Vec<String>, String> {
         Err(format!("service {name:?} not found"))
     }
 }

@@ -39,8 +39,8 @@ impl<'a> Certificate<'a> {
             == (other.subject(), other.public_key(), &other.extensions().names)
     }
 
-    /// Checks the critical extensions, the validity period and the key size. This applies to every
-    /// certificate of a chain, including the root.
+    /// Checks the critical extensions and the validity period. This applies to every certificate
+    /// of a chain, including the root.
     pub(super) fn check(&self, now: i64) -> Result<(), ChainError> {
         if self.extensions().has_unhandled_critical {
             return Err(ChainError::UnhandledCriticalExtension);
@@ -56,7 +56,7 @@ impl<'a> Certificate<'a> {
         if now > self.0.not_after {
             return expired("after", self.0.not_after);
         }
-        self.check_key()
+        Ok(())
     }
 
     /// Whether the certificate's extended key usages allow `usage`.
@@ -67,7 +67,8 @@ impl<'a> Certificate<'a> {
         })
     }
 
-    /// Rejects an RSA key that is too short for the crypto provider.
+    /// Rejects an RSA key that is too short for the crypto provider. A chain's keys are checked
+    /// last, so that this error means that nothing else is wrong.
     pub fn check_key(&self) -> Result<(), ChainError> {
         match self.0.key_info.key {
             Key::Rsa { modulus, .. } => signature::check_modulus(modulus),
@@ -88,10 +89,11 @@ impl<'a> Certificate<'a> {
     }
 
     pub(super) fn check_signed_by(&self, issuer: &Certificate<'_>) -> Result<(), ChainError> {
-        issuer.check_key()?;
         self.0.signed.verify(issuer.0.key_info.key).map_err(|error| match error {
             SignatureError::Insecure(algorithm) => ChainError::InsecureAlgorithm(algorithm),
-            SignatureError::Unimplemented => ChainError::UnknownAlgorithm,
+            SignatureError::Unimplemented => {
+                issuer.check_key().err().unwrap_or(ChainError::UnknownAlgorithm)
+            }
             // A CA with the issuer's name but another key.
             _ => ChainError::UnknownAuthority,
         })

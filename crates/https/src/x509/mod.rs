@@ -131,11 +131,11 @@ impl CaBundle {
             });
         }
 
-        if parsed.allows(usage) {
-            Ok(parsed.0.not_after)
-        } else {
-            Err(ChainError::IncompatibleUsage)
+        if !parsed.allows(usage) {
+            return Err(ChainError::IncompatibleUsage);
         }
+        parsed.check_key()?;
+        Ok(parsed.0.not_after)
     }
 }
 

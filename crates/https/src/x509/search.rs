@@ -125,6 +125,8 @@ impl<'a> ChainSearch<'a, '_> {
             }
             match self.extend(chain, issuer) {
                 Ok(end) => return Ok(end),
+                // Go may accept the chain with the short key, whatever is wrong with the others.
+                Err(_) if matches!(error, ChainError::ShortRsaKey(_)) => {}
                 Err(ChainError::UnknownAuthority) => {}
                 Err(why) => error = why,
             }
@@ -159,6 +161,7 @@ impl<'a> ChainSearch<'a, '_> {
         for (position, ca) in chain.iter().enumerate() {
             constraints::check(ca, &chain[..position], &mut self.budget)?;
         }
+        chain.iter().try_for_each(|link| link.check_key())?;
         Ok(chain.iter().map(|link| link.0.not_after).fold(i64::MAX, i64::min))
     }
 }

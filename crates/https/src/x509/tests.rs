@@ -266,6 +266,29 @@ fn a_chain_that_only_go_accepts_is_rejected_as_a_restriction() {
     }
 }
 
+/// `short_keys.pem` has two CAs of the same name with keys of 1,024 bits, and two leaves of the
+/// first, signed with SHA-256 and SHA-384. All are for the host `a`, and the leaves expire in 2032.
+#[test]
+fn a_short_key_is_reported_only_if_nothing_else_is_wrong() {
+    let all = certificates(include_str!("short_keys.pem"));
+    let [ca, namesake, leaf, sha384_leaf] = &all[..] else { panic!("{all:?}") };
+    let error_of = |root: &CertificateDer<'static>, leaf, host, now| {
+        let host = ServerName::try_from(host).unwrap();
+        let now = UnixTime::since_unix_epoch(Duration::from_secs(now));
+        let bundle = CaBundle::of_parsable([root.clone()]);
+        bundle.verify(leaf, &[], Usage::ServerAuth(&host), now).unwrap_err()
+    };
+
+    for served in [ca, leaf, sha384_leaf] {
+        assert_eq!(error_of(ca, served, "a", NOW), ChainError::ShortRsaKey(1024));
+        assert!(matches!(error_of(ca, served, "b", NOW), ChainError::OtherHost { .. }));
+        assert!(matches!(error_of(ca, served, "a", 2 * NOW), ChainError::Expired(_)));
+    }
+    for served in [ca, leaf] {
+        assert_eq!(error_of(namesake, served, "a", NOW), ChainError::UnknownAuthority);
+    }
+}
+
 #[test]
 fn odd_requests_get_the_verdict_and_the_subject_that_go_gives_them() {
     let mut wrong = Vec::new();

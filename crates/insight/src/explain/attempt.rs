@@ -46,6 +46,19 @@ pub enum Verdict {
     OtherSubjects,
 }
 
+impl Attempt {
+    pub(crate) fn describe_verdict(&self) -> String {
+        let Self { level, rule, detail, .. } = self;
+        match self.verdict {
+            Verdict::Match => format!("MATCH: {detail}"),
+            Verdict::Later => "would match, comes later".to_owned(),
+            Verdict::Dangling => format!("would match, but its level {level} does not exist"),
+            Verdict::NoMatch => format!("no: {rule} {detail}"),
+            Verdict::OtherSubjects => format!("no: {detail}"),
+        }
+    }
+}
+
 /// The name of a rule's field that does not match the request, and the value that the field would
 /// have to contain in order to match.
 type FieldMismatch = (&'static str, String);

@@ -151,17 +151,10 @@ impl fmt::Display for Explanation {
             return write_line(out, "bypasses flow control: it is long-running, and not a watch");
         };
         let shown = |it: &&Attempt| out.alternate() || it.verdict != Verdict::OtherSubjects;
-        let rows = self.attempts.iter().filter(shown).map(|attempt| {
-            let Attempt { precedence, schema, level, rule, detail, .. } = attempt;
-            let verdict = match attempt.verdict {
-                Verdict::Match => format!("MATCH: {detail}"),
-                Verdict::Later => "would match, comes later".to_owned(),
-                Verdict::Dangling => format!("would match, but its level {level} does not exist"),
-                Verdict::NoMatch => format!("no: {rule} {detail}"),
-                Verdict::OtherSubjects => format!("no: {detail}"),
-            };
-            row![precedence, schema, verdict]
-        });
+        let rows =
+            self.attempts.iter().filter(shown).map(|attempt| {
+                row![attempt.precedence, attempt.schema, attempt.describe_verdict()]
+            });
         let rows: Vec<_> = rows.collect();
         write_table(out, "><<", &rows)?;
         placement.fmt(out)

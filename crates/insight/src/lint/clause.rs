@@ -4,12 +4,12 @@
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 
-use apf::classify::{ALL, is_all, non_resource_rule_matches, resource_rule_matches};
+use apf::classify::{ALL, ResourceField, is_all, non_resource_rule_matches, resource_rule_matches};
 use apf::digest::Target;
 use api::flowcontrol::v1::{NonResourcePolicyRule, PolicyRulesWithSubjects, ResourcePolicyRule};
 
-use super::values::{is_possible_group, is_possible_resource};
 use crate::request::http_method_for_verb;
+use kinds::flow_rules::{is_possible_group, is_possible_resource};
 
 const RESOURCE_VERBS: [&str; 8] =
     ["list", "get", "watch", "create", "update", "patch", "delete", "deletecollection"];
@@ -18,16 +18,16 @@ const RESOURCE_VERBS: [&str; 8] =
 const PATH_VERBS: [&str; 2] = ["get", "post"];
 
 #[derive(Debug, Clone)]
-pub(super) enum RuleClause<'a> {
+pub(crate) enum RuleClause<'a> {
     Resource(Cow<'a, ResourcePolicyRule>),
     Path(Cow<'a, NonResourcePolicyRule>),
 }
 
 /// A sample request to classify, as (HTTP method, URI).
-pub(super) type SampleRequest<'a> = (&'a str, String);
+pub(crate) type SampleRequest<'a> = (&'a str, String);
 
 /// The clauses of a rule, each with its field path relative to the rule.
-pub(super) fn clauses_of_rule(
+pub(crate) fn clauses_of_rule(
     rule: &PolicyRulesWithSubjects,
 ) -> impl Iterator<Item = (String, RuleClause<'_>)> {
     let resources = rule.resource_rules.iter().enumerate().map(|(number, rule)| {
@@ -45,7 +45,7 @@ impl From<ResourcePolicyRule> for RuleClause<'_> {
 }
 
 impl RuleClause<'_> {
-    pub(super) fn matches(&self, target: &Target<'_>) -> bool {
+    pub(crate) fn matches(&self, target: &Target<'_>) -> bool {
         match (self, target) {
             (Self::Resource(rule), Target::Resource(target)) => resource_rule_matches(rule, target),
             (Self::Path(rule), Target::NonResource { verb, path }) => {
@@ -59,7 +59,7 @@ impl RuleClause<'_> {
     /// the verbs, expands to two kinds of value: a familiar value such as `pods`, which gives a
     /// readable example, and `unnamed`, a name that no rule mentions. Callers must check that a
     /// request still matches the clause after its URI is parsed.
-    pub(super) fn sample_requests<'s>(
+    pub(crate) fn sample_requests<'s>(
         &'s self,
         unnamed: &'s str,
     ) -> Box<dyn Iterator<Item = SampleRequest<'s>> + 's> {
@@ -74,16 +74,16 @@ impl RuleClause<'_> {
                 }))
             }
             Self::Resource(rule) => {
-                let groups = expand_wildcard(&rule.api_groups, &["", unnamed])
+                let groups = sample_values(rule, ResourceField::ApiGroups, unnamed)
                     .filter(|it| is_possible_group(it));
                 let resources = groups.flat_map(move |group| {
-                    let resources = expand_wildcard(&rule.resources, &["pods", unnamed]);
+                    let resources = sample_values(rule, ResourceField::Resources, unnamed);
                     resources.filter(|it| is_possible_resource(it)).map(move |it| (group, it))
                 });
                 Box::new(resources.flat_map(move |(group, resource)| {
-                    let namespaces = expand_wildcard(&rule.namespaces, &["default", unnamed]);
+                    let namespaces = sample_values(rule, ResourceField::Scope, unnamed);
                     namespaces.chain(rule.cluster_scope.then_some("")).flat_map(move |namespace| {
-                        let verbs = expand_wildcard(&rule.verbs, &RESOURCE_VERBS);
+                        let verbs = sample_values(rule, ResourceField::Verbs, unnamed);
                         verbs.map(move |verb| resource_request(verb, group, resource, namespace))
                     })
                 }))
@@ -106,7 +106,7 @@ impl RuleClause<'_> {
     /// Builds a clause whose sample requests cover the overlap of two clauses. Returns `None` if
     /// they obviously do not overlap. For non-resource rules the result keeps the URLs of both
     /// clauses, so it can be wider than the true intersection.
-    pub(super) fn intersection(&self, other: &Self) -> Option<RuleClause<'static>> {
+    pub(crate) fn intersection(&self, other: &Self) -> Option<RuleClause<'static>> {
         let some = |values: Vec<String>| (!values.is_empty()).then_some(values);
         match (self, other) {
             (Self::Resource(a), Self::Resource(b)) => Some(RuleClause::from(ResourcePolicyRule {
@@ -135,6 +135,21 @@ fn common_values(a: &[String], b: &[String]) -> Vec<String> {
             let b = BTreeSet::from_iter(b);
             a.iter().filter(|value| b.contains(value)).cloned().collect()
         }
+    }
+}
+
+/// The values to try for one field of a resource rule.
+pub(crate) fn sample_values<'a>(
+    rule: &'a ResourcePolicyRule,
+    field: ResourceField,
+    unnamed: &'a str,
+) -> std::vec::IntoIter<&'a str> {
+    let values = field.values(rule);
+    match field {
+        ResourceField::Scope => expand_wildcard(values, &["default", unnamed]),
+        ResourceField::Verbs => expand_wildcard(values, &RESOURCE_VERBS),
+        ResourceField::ApiGroups => expand_wildcard(values, &["", unnamed]),
+        ResourceField::Resources => expand_wildcard(values, &["pods", unnamed]),
     }
 }
 

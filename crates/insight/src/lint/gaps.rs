@@ -13,9 +13,7 @@ use auth::user::ServiceAccountName;
 use super::clause::{self, RuleClause};
 use super::prober::{ActiveSchema, Probe, Prober};
 use super::{Finding, Rule, Witness, identity};
-use crate::request::target;
-
-const LEADER_ELECTION: &str = "leader-election";
+use crate::configuration::LEADER_ELECTION;
 
 /// A resource rule to check, with sample users for the subjects that it applies to.
 struct ResourceRuleCheck<'a> {
@@ -155,8 +153,9 @@ impl ResourceRuleCheck<'_> {
                 account.namespace,
             );
             let renewal = self.prober.classify_sample(user, renewal)?;
-            (self.schema.is_first_match_for(&renewal) && clause.matches(&target(&renewal.info)))
-                .then_some(renewal)
+            (self.schema.is_first_match_for(&renewal)
+                && clause.matches(&renewal.info.flow_control_target()))
+            .then_some(renewal)
         })?;
         all_rules.find(|rule| rule.resources.iter().any(|resource| resource != "leases"))?;
         let what = "puts lease renewals with all other work: under load the leader loses its lease";

@@ -11,43 +11,52 @@ use auth::user::{
     UNAUTHENTICATED_GROUP,
 };
 
-use super::subjects;
 use crate::Objects;
 use crate::request::user_with_implied_groups;
 
+/// Whether the subject's kind is vendor-specific, and not `User`, `Group` or `ServiceAccount`. That
+/// is the only case in which a valid subject converts to `SubjectMatcher::Nobody`.
+pub(super) fn has_unknown_kind(subject: &Subject) -> bool {
+    matches!(SubjectMatcher::new(subject), SubjectMatcher::Nobody)
+}
+
 /// The sample users for all subjects of a rule.
 pub(super) fn sample_users_for_rule(rule: &PolicyRulesWithSubjects, unnamed: &str) -> Vec<User> {
-    let subjects = rule.subjects.iter().filter(|subject| subjects::can_match(subject));
+    let subjects = rule.subjects.iter().filter(|subject| kinds::flow_rules::can_match(subject));
     subjects.flat_map(|subject| sample_users_for_subject(subject, unnamed)).collect()
 }
 
-fn sample_users_for_subject(subject: &Subject, unnamed: &str) -> Vec<User> {
-    let account = |namespace| ServiceAccountName { namespace, name: unnamed }.user_name();
+pub(crate) fn sample_users_for_subject(subject: &Subject, unnamed: &str) -> Vec<User> {
     let user = |name: &str| vec![user_with_implied_groups(name, &[])];
     match SubjectMatcher::new(subject) {
         SubjectMatcher::Nobody => Vec::new(),
         SubjectMatcher::Everybody => [user(unnamed), user(ANONYMOUS)].concat(),
         SubjectMatcher::User(name) => user(&name),
         SubjectMatcher::UserNamePrefix(prefix) => user(&(prefix + unnamed)),
-        SubjectMatcher::Group(group) => {
-            let name = match group.as_str() {
-                AUTHENTICATED_GROUP => unnamed.to_owned(),
-                UNAUTHENTICATED_GROUP => ANONYMOUS.to_owned(),
-                NODES_GROUP => format!("system:node:{unnamed}"),
-                SERVICE_ACCOUNTS_GROUP => account(unnamed),
-                _ => group.strip_prefix("system:serviceaccounts:").map_or(unnamed.into(), account),
-            };
-            vec![user_with_implied_groups(&name, std::slice::from_ref(&group))]
-        }
+        SubjectMatcher::Group(group) => vec![sample_member(&group, unnamed)],
     }
+}
+
+/// A member of `group`, with a name such as its real members have.
+pub(crate) fn sample_member(group: &str, unnamed: &str) -> User {
+    let account = |namespace| ServiceAccountName { namespace, name: unnamed }.user_name();
+    let name = match group {
+        AUTHENTICATED_GROUP => unnamed.to_owned(),
+        UNAUTHENTICATED_GROUP => ANONYMOUS.to_owned(),
+        NODES_GROUP => format!("system:node:{unnamed}"),
+        SERVICE_ACCOUNTS_GROUP => account(unnamed),
+        _ => group.strip_prefix("system:serviceaccounts:").map_or(unnamed.into(), account),
+    };
+    user_with_implied_groups(&name, &[group.to_owned()])
 }
 
 /// Returns a name that appears in no rule as a user, namespace, group, resource or path segment.
 /// Only wildcards match it.
-pub(super) fn name_unused_by_rules(objects: &Objects) -> String {
+pub(crate) fn name_unused_by_rules<'o>(sets: impl IntoIterator<Item = &'o Objects>) -> String {
     const STEM: &str = "other";
     let mut named = BTreeSet::new();
-    for rule in objects.schemas.values().flat_map(|entry| &entry.object.spec.rules) {
+    let schemas = sets.into_iter().flat_map(|objects| objects.schemas.values());
+    for rule in schemas.flat_map(|entry| &entry.object.spec.rules) {
         let subjects = rule.subjects.iter().flat_map(|subject| {
             let account = subject.service_account.iter().flat_map(|it| [&it.namespace, &it.name]);
             let user = subject.user.iter().map(|user| &user.name);

@@ -8,9 +8,11 @@ use apf::seating::Allotment;
 use super::report::{LEVEL, LintedObject};
 use super::{Finding, LevelSeats, Rule};
 use crate::Configuration;
+use crate::configuration::{LEADER_ELECTION, NODE_HIGH};
 use crate::text::count_with_noun;
 
 const SHARES: &str = "spec.limited.nominalConcurrencyShares";
+const LENDABLE: &str = "spec.limited.lendablePercent";
 
 pub(super) fn seats_per_level(
     configuration: &Configuration,
@@ -49,7 +51,10 @@ pub(super) fn check_levels(
             unused,
         ]
     });
-    each.chain([check_built_in_levels_lose_seats(configuration, before, &own)]).flatten().collect()
+    let diluted = check_built_in_levels_lose_seats(configuration, before, &own);
+    let halved =
+        [LEADER_ELECTION, NODE_HIGH].map(|name| check_halved(name, configuration, before, &own));
+    each.chain([diluted]).chain(halved).flatten().collect()
 }
 
 fn check_missing_borrowing_limit(about: LintedObject<'_>, level: &Allotment) -> Option<Finding> {
@@ -74,7 +79,7 @@ fn check_can_fall_to_zero_seats(about: LintedObject<'_>, level: &Allotment) -> O
             }
             0 => (SHARES, "it can borrow", "give it at least one share".to_owned()),
             seats => (
-                "spec.limited.lendablePercent",
+                LENDABLE,
                 "the next adjustment, up to 10s",
                 format!("set lendablePercent to {} or less", (100 * seats - 51) / seats),
             ),
@@ -128,15 +133,51 @@ fn check_built_in_levels_lose_seats(
         (is * 10 < was * 9).then(|| (was - is, name, was, is))
     });
     let (_, name, was, is) = losses.max()?;
-    let shares = |level: &Allotment| i64::from(level.spec.nominal_concurrency_shares);
-    let added = |(about, level): &(LintedObject<'_>, &Allotment)| {
-        shares(level) - before.seating.levels().get(about.name).map_or(0, shares)
-    };
-    let (about, _) = own.iter().max_by_key(|level| added(level))?;
-    let sum: i64 = own.iter().map(added).sum();
+    let (about, _) = own.iter().max_by_key(|level| added_shares(level, before))?;
+    let sum: i64 = own.iter().map(|level| added_shares(level, before)).sum();
     let message = format!(
         "{sum} more shares take over a tenth of the built-in levels' seats: {name} falls from {was} to {is}"
     );
     let fix = "add fewer shares and let the levels borrow, or raise --max-requests-inflight";
     Some(about.finding(Rule::Dilution, SHARES, message, fix))
+}
+
+fn added_shares((about, level): &(LintedObject<'_>, &Allotment), before: &Configuration) -> i64 {
+    let was = before.seating.levels().get(about.name);
+    i64::from(level.spec.nominal_concurrency_shares)
+        - was.map_or(0, |was| i64::from(was.spec.nominal_concurrency_shares))
+}
+
+/// Reports that the level `name` has under half of the seats that it had, or keeps under half of
+/// them when it lends. The finding is attached to that level if its spec was changed, and otherwise
+/// to the level that adds the most shares.
+fn check_halved(
+    name: &str,
+    configuration: &Configuration,
+    before: &Configuration,
+    own: &[(LintedObject<'_>, &Allotment)],
+) -> Option<Finding> {
+    let was = before.seating.levels().get(name)?;
+    let is = configuration.seating.levels().get(name)?;
+    let (loss, field, fix) = if 2 * is.limits.nominal < was.limits.nominal {
+        let loss = format!("falls from {} seats to {}", was.limits.nominal, is.limits.nominal);
+        (loss, SHARES, "give it more shares")
+    } else if 2 * is.limits.min < was.limits.min {
+        let kept = count_with_noun(is.limits.min, "seat");
+        let loss = format!("keeps {kept} when it lends, instead of {}", was.limits.min);
+        (loss, LENDABLE, "lower its lendablePercent, or give it more shares")
+    } else {
+        return None;
+    };
+
+    let work = if name == LEADER_ELECTION { "leaders' renewals" } else { "nodes' heartbeats" };
+    let message = format!("level {name} {loss}: under load, {work} can be late");
+    if let Some((about, _)) =
+        own.iter().find(|(about, _)| about.name == name && is.spec != was.spec)
+    {
+        return Some(about.finding(Rule::HalvedLevel, field, message, fix));
+    }
+    let (about, _) = own.iter().max_by_key(|level| added_shares(level, before))?;
+    let fix = format!("add fewer shares, or raise those of {name} too");
+    Some(about.finding(Rule::HalvedLevel, SHARES, message, &fix))
 }

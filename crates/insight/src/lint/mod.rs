@@ -4,27 +4,25 @@
 //! is enough to try the values in the rules plus one other value. Lint sends these requests through
 //! the server's own classifier, as a sample user of each subject.
 
-mod built_in;
-mod clause;
+pub(crate) mod clause;
+mod expectation;
 mod gaps;
-mod identity;
+pub(crate) mod identity;
 mod levels;
 mod objects;
 mod prober;
+mod protection;
 mod reach;
 mod report;
 mod rule;
-pub(crate) mod run;
-mod subjects;
+mod run;
 mod ties;
 mod values;
 
-pub use self::run::lint_in;
-#[expect(deprecated, reason = "released paths")]
-pub use crate::compat::lint;
+pub use self::run::lint;
+pub use expectation::{Checked, Expectation};
 pub use report::{Finding, LevelSeats, Report, Witness};
 pub use rule::{Policy, Rule, Severity, UnknownRule};
-pub use values::{Impossible, impossible_values};
 
 /// Linting the configuration would need more trial requests than the limit allows.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

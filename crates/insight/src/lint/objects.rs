@@ -1,4 +1,4 @@
-//! Finds objects that the server would reject, ignore or revert, and subjects of an unknown kind.
+//! Finds objects that the server would reject, ignore or revert, duplicates, and subjects of an unknown kind.
 
 use apf::bootstrap::{self, AUTOUPDATE_ANNOTATION, BootstrapObject, BootstrapSpec};
 use api::flowcontrol::v1::{FlowSchema, VERSION};
@@ -7,7 +7,7 @@ use features::Release;
 
 use super::prober::Prober;
 use super::report::{LEVEL, LintedObject, SCHEMA};
-use super::{Finding, Rule, clause, identity, subjects};
+use super::{Finding, Rule, clause, identity};
 use crate::Entry;
 use crate::configuration::level_name;
 use crate::objects::autoupdate_annotation;
@@ -19,9 +19,10 @@ pub(super) fn check_objects(prober: &Prober<'_>, release: Release) -> Vec<Findin
     for (name, entry) in &objects.schemas {
         let about = LintedObject { kind: SCHEMA, name, origin: entry.origin.as_ref() };
         let FlowSchema { metadata, spec, .. } = &*entry.object;
+        findings.push(check_duplicate(about));
         findings.push(check_removed_api_version(about));
         findings.push(check_unknown_subject_kind(about, &entry.object));
-        let originals = bootstrap::flow_schemas_in(release);
+        let originals = bootstrap::flow_schemas(release);
         findings.push(check_reverted_by_autoupdate(about, entry, (metadata, spec), originals));
         findings
             .push(check_missing_level(prober, about, &entry.object).filter(|_| !entry.is_built_in));
@@ -30,6 +31,7 @@ pub(super) fn check_objects(prober: &Prober<'_>, release: Release) -> Vec<Findin
     for (name, entry) in &objects.levels {
         let about = LintedObject { kind: LEVEL, name, origin: entry.origin.as_ref() };
         let object = (&entry.object.metadata, &entry.object.spec);
+        findings.push(check_duplicate(about));
         findings.push(check_removed_api_version(about));
         findings.push(check_reverted_by_autoupdate(
             about,
@@ -40,6 +42,14 @@ pub(super) fn check_objects(prober: &Prober<'_>, release: Release) -> Vec<Findin
     }
 
     findings.into_iter().flatten().collect()
+}
+
+fn check_duplicate(about: LintedObject<'_>) -> Option<Finding> {
+    let earlier = about.origin?.duplicate_of.as_ref()?;
+    let LintedObject { kind, name, .. } = about;
+    let message = format!("{kind} {name} replaces a different one of this name in {earlier}");
+    let fix = "rename or remove one of them; to override on purpose, give it a later -f";
+    Some(about.finding(Rule::Duplicate, "metadata.name", message, fix))
 }
 
 fn check_removed_api_version(about: LintedObject<'_>) -> Option<Finding> {
@@ -58,7 +68,7 @@ fn check_removed_api_version(about: LintedObject<'_>) -> Option<Finding> {
 
 fn check_unknown_subject_kind(about: LintedObject<'_>, schema: &FlowSchema) -> Option<Finding> {
     schema.spec.rules.iter().enumerate().find_map(|(number, rule)| {
-        let index = rule.subjects.iter().position(subjects::has_unknown_kind)?;
+        let index = rule.subjects.iter().position(identity::has_unknown_kind)?;
         let name = about.name;
         let kind = &rule.subjects[index].kind;
         let level = level_name(schema);
@@ -149,7 +159,7 @@ mod tests {
     fn autoupdate_findings_depend_on_the_kubernetes_version() {
         let [old, new] = ["1.33", "1.34"].map(|it| Release::containing(it).unwrap());
         let messages = |release, schema: &FlowSchema| -> Vec<String> {
-            let mut objects = Objects::bootstrap_in(release);
+            let mut objects = Objects::bootstrap(release);
             objects.add_schema(schema.clone(), None);
             let configuration = Configuration::new(objects, Server::default());
             check_objects(&Prober::new(&configuration), release)
@@ -162,7 +172,7 @@ mod tests {
                 "{SCHEMA} endpoint-controller has autoupdate on: kube-apiserver {fate} within a minute"
             )]
         };
-        let mut originals = bootstrap::flow_schemas_in(old);
+        let mut originals = bootstrap::flow_schemas(old);
         let mut schema = originals.find(|it| it.name == "endpoint-controller").unwrap().build();
         assert_eq!(messages(old, &schema), [""; 0]);
         assert_eq!(messages(new, &schema), reverted("deletes it as obsolete"));

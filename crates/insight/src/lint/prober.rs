@@ -11,7 +11,7 @@ use super::clause::{RuleClause, SampleRequest};
 use super::report::{LintedObject, SCHEMA};
 use super::{Witness, identity};
 use crate::configuration::{Classification, level_name};
-use crate::request::{digest, parse_request, target};
+use crate::request::{digest, parse_request};
 use crate::{Configuration, Entry};
 
 /// The budget of sample requests for one configuration. Lint fails if it is exceeded.
@@ -47,7 +47,7 @@ pub(super) struct Probe<'p> {
 
 impl<'c> Prober<'c> {
     pub(super) fn new(configuration: &'c Configuration) -> Self {
-        let unnamed = identity::name_unused_by_rules(&configuration.objects);
+        let unnamed = identity::name_unused_by_rules([&configuration.objects]);
         Self { configuration, unnamed, probes: Cell::new(0) }
     }
 
@@ -101,7 +101,10 @@ impl<'c> Prober<'c> {
         });
         let probes = candidates.take_while(move |_| self.spend_probe_budget(tries));
         probes.filter_map(|(user, candidate)| self.classify_sample(user, candidate)).filter(
-            |probe| probe.info.is_subject_to_flow_control() && clause.matches(&target(&probe.info)),
+            |probe| {
+                probe.info.is_subject_to_flow_control()
+                    && clause.matches(&probe.info.flow_control_target())
+            },
         )
     }
 }

@@ -7,7 +7,7 @@ use apf::classify::DistinguisherMethod;
 use api::flowcontrol::v1::FlowSchema;
 
 use super::prober::{ActiveSchema, Prober};
-use super::{Finding, Rule, Severity, Witness, clause, identity, subjects};
+use super::{Finding, Rule, Severity, Witness, clause, identity};
 use crate::configuration::level_name;
 
 /// A finding's message lists at most this many shadowing FlowSchemas.
@@ -31,7 +31,7 @@ pub(super) fn check_reachable(
     let mut is_reached = false;
     let mut shadowed = Vec::new();
     'rules: for (number, rule) in schema.object.spec.rules.iter().enumerate() {
-        if rule.subjects.iter().any(subjects::has_unknown_kind) {
+        if rule.subjects.iter().any(identity::has_unknown_kind) {
             is_reached = true;
             continue;
         }

@@ -2,10 +2,11 @@
 
 use std::fmt;
 
+use api::text::shell_quote;
 use serde::Serialize;
 
-use super::{Rule, Severity};
-use crate::text::{count_with_noun, row, shell_quote, write_line, write_table};
+use super::{Checked, Rule, Severity};
+use crate::text::{count_with_noun, row, write_line, write_table};
 use crate::{Origin, Request};
 
 /// The result of linting: the findings, and the seats of each priority level.
@@ -15,6 +16,9 @@ pub struct Report {
     pub findings: Vec<Finding>,
     /// Sorted by name.
     pub levels: Vec<LevelSeats>,
+    /// The result of each expectation of the [`Policy`](super::Policy).
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub expectations: Vec<Checked>,
 }
 
 /// Something that is wrong with an object.
@@ -43,6 +47,9 @@ pub struct Finding {
     /// A request that shows the problem, for findings about matching.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub witness: Option<Witness>,
+    /// Lines that explain why an expectation does not hold.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub reason: Vec<String>,
 }
 
 /// An example request that demonstrates a finding, and how it is classified.
@@ -106,6 +113,7 @@ impl LintedObject<'_> {
             message,
             fix: fix.to_owned(),
             witness: None,
+            reason: Vec::new(),
         }
     }
 }
@@ -113,6 +121,21 @@ impl LintedObject<'_> {
 impl Finding {
     pub(super) fn with_witness(self, witness: impl Into<Option<Witness>>) -> Self {
         Self { witness: witness.into(), ..self }
+    }
+
+    /// The lines that follow the message: the witness or the reason, and the fix.
+    #[must_use]
+    pub fn details(&self) -> Vec<String> {
+        let mut lines = self.reason.clone();
+        if let Some(witness) = &self.witness {
+            lines.push(format!("witness: {}", witness.explain_command_arguments()));
+            lines.push(match witness.schema.as_ref().zip(witness.level.as_ref()) {
+                Some((schema, level)) => format!("goes to: {schema}, level {level}"),
+                None => "goes to: no schema; it bypasses flow control".to_owned(),
+            });
+        }
+        lines.push(format!("fix: {}", self.fix));
+        lines
     }
 }
 
@@ -122,11 +145,29 @@ impl Report {
     pub fn passes(&self) -> bool {
         self.findings.iter().all(|finding| finding.severity == Severity::Note)
     }
+
+    /// Counts the findings and the expectations, as in `1 error, 0 warnings, 2 notes`.
+    #[must_use]
+    pub fn summary(&self) -> String {
+        let nouns =
+            [(Severity::Error, "error"), (Severity::Warning, "warning"), (Severity::Note, "note")];
+        let counts = nouns.map(|(severity, noun)| {
+            let count = self.findings.iter().filter(|it| it.severity == severity).count();
+            count_with_noun(count as u64, noun)
+        });
+        let mut summary = counts.join(", ");
+        if !self.expectations.is_empty() {
+            let met = self.expectations.iter().filter(|checked| checked.met).count();
+            let all = count_with_noun(self.expectations.len() as u64, "expectation");
+            summary += &format!("; {met} of {all} met");
+        }
+        summary
+    }
 }
 
 impl Witness {
     /// Returns the command-line arguments that make `apf explain` classify this request.
-    fn explain_command_arguments(&self) -> String {
+    pub(crate) fn explain_command_arguments(&self) -> String {
         let implied = Request::new(&self.user, &[], "GET", "/").map(|request| request.user.groups);
         let needs_groups = implied.is_ok_and(|implied| implied != self.groups);
         let groups = self.groups.iter().filter(|_| needs_groups);
@@ -148,16 +189,7 @@ impl fmt::Display for Finding {
         let place = place.unwrap_or_default();
         let id = self.rule.id();
         write_line(out, &format!("{place}{severity} {id}: {}", self.message))?;
-        if let Some(witness) = &self.witness {
-            write_line(out, &format!("  witness: {}", witness.explain_command_arguments()))?;
-            match witness.schema.as_ref().zip(witness.level.as_ref()) {
-                Some((schema, level)) => {
-                    write_line(out, &format!("  goes to: {schema}, level {level}"))?;
-                }
-                None => write_line(out, "  goes to: no schema; it bypasses flow control")?,
-            }
-        }
-        write_line(out, &format!("  fix: {}", self.fix))
+        self.details().iter().try_for_each(|line| write_line(out, &format!("  {line}")))
     }
 }
 
@@ -174,14 +206,6 @@ impl fmt::Display for Report {
             row![level.name, level.shares, level.least, level.idle, level.nominal, change]
         }));
         write_table(out, "<>>>><", &rows)?;
-        let count = |severity, noun| {
-            count_with_noun(
-                self.findings.iter().filter(|it| it.severity == severity).count() as u64,
-                noun,
-            )
-        };
-        let errors = count(Severity::Error, "error");
-        let warnings = count(Severity::Warning, "warning");
-        writeln!(out, "\n{errors}, {warnings}, {}", count(Severity::Note, "note"))
+        writeln!(out, "\n{}", self.summary())
     }
 }

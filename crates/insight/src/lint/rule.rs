@@ -4,6 +4,8 @@ use std::str::FromStr;
 
 use serde::{Serialize, Serializer};
 
+use super::Expectation;
+
 /// How much a finding matters. Errors and warnings fail a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "lowercase")]
@@ -54,6 +56,13 @@ rules! {
     NeverMatches "never-matches" Error "A value that no request has."
     Reverted "reverted" Error "kube-apiserver will undo the object."
     RemovedVersion "removed-version" Error "It is written in v1beta3 or older."
+    Duplicate "duplicate" Error "One path has two different objects of one name."
+    UnmetExpectation "unmet-expectation" Error "An expectation of the user does not hold."
+    MovedLeaderElection "moved-leader-election" Warning "Built-in leader election leaves its level."
+    MovedHeartbeats "moved-heartbeats" Warning "The heartbeats of nodes leave their level."
+    CrowdedLeaderElection "crowded-leader-election" Warning "Other requests reach `leader-election`."
+    HalvedLevel "halved-level" Warning "`leader-election` or `node-high` loses over half its seats."
+    OpenExempt "open-exempt" Warning "Resources are exempt for everyone, or for anonymous users."
     ScopeGap "scope-gap" Warning "Lists and watches over all namespaces escape."
     ListWithoutWatch "list-without-watch" Warning "Streaming lists escape."
     Tie "tie" Warning "Names decide between two FlowSchemas."
@@ -93,13 +102,15 @@ impl Serialize for Rule {
     }
 }
 
-/// Overrides the default severities of rules.
+/// What the user asks of a run: other severities for rules, and checks of their own.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Policy {
     /// Rules that are not reported.
     pub allowed: Vec<Rule>,
     /// Rules that are reported as errors, even if they are also in `allowed`.
     pub denied: Vec<Rule>,
+    /// What must hold in the configuration.
+    pub expectations: Vec<Expectation>,
 }
 
 impl Policy {

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use features::Release;
 
 use super::prober::Prober;
-use super::{Policy, Report, TooLarge, gaps, levels, objects, reach, ties, values};
+use super::{Policy, Report, TooLarge, gaps, levels, objects, protection, reach, ties, values};
 use crate::Configuration;
 
 /// Lints `configuration` for the Kubernetes version `release`. `before` is the configuration before
@@ -14,7 +14,7 @@ use crate::Configuration;
 /// # Errors
 ///
 /// [`TooLarge`]
-pub fn lint_in(
+pub fn lint(
     release: Release,
     configuration: &Configuration,
     before: &Configuration,
@@ -22,6 +22,7 @@ pub fn lint_in(
 ) -> Result<Report, TooLarge> {
     let prober = Prober::new(configuration);
     let mut findings = objects::check_objects(&prober, release);
+    findings.extend(protection::check_vital_traffic(&prober, release));
     let mut ties = ties::PrecedenceTieFinder::new(&prober);
     let mut used_levels = BTreeSet::new();
 
@@ -34,6 +35,7 @@ pub fn lint_in(
         if !schema.is_built_in() {
             values::check_unmatchable_values(&prober, schema, &mut findings);
             gaps::check_coverage(&prober, schema, &mut findings);
+            findings.extend(protection::check_schema(&prober, schema));
         }
         findings.extend(ties.check(schema));
         if prober.is_over_budget() {
@@ -42,6 +44,9 @@ pub fn lint_in(
     }
 
     findings.extend(levels::check_levels(configuration, before, &used_levels));
+    let expectations = policy.expectations.iter();
+    let expectations = expectations.map(|it| it.check(configuration, &mut findings)).collect();
+
     findings.retain_mut(|finding| {
         let Some(severity) = policy.severity(finding.rule, finding.severity) else { return false };
         finding.severity = severity;
@@ -49,5 +54,5 @@ pub fn lint_in(
     });
     findings.sort_by(|a, b| (&a.file, a.line, a.rule).cmp(&(&b.file, b.line, b.rule)));
 
-    Ok(Report { findings, levels: levels::seats_per_level(configuration, before) })
+    Ok(Report { findings, expectations, levels: levels::seats_per_level(configuration, before) })
 }

@@ -13,7 +13,6 @@ use auth::user::ServiceAccountName;
 use super::clause::{self, RuleClause};
 use super::prober::{ActiveSchema, Prober};
 use super::{Finding, Rule, identity};
-use crate::request::target;
 
 pub(super) struct PrecedenceTieFinder<'c> {
     prober: &'c Prober<'c>,
@@ -89,7 +88,7 @@ impl<'c> PrecedenceTieFinder<'c> {
             let both = clause.intersection(other_clause)?;
             let probe =
                 self.prober.probe_clause(std::slice::from_ref(user), &both).find(|probe| {
-                    let target = target(&probe.info);
+                    let target = probe.info.flow_control_target();
                     winner.is_first_match_for(probe)
                         && clause.matches(&target)
                         && other_clause.matches(&target)

@@ -52,7 +52,7 @@ impl FlowSamples {
         loads.sort_by_key(|(_, load)| Reverse(load.seats + load.waiting));
         loads.truncate(FLOWS_PER_SAMPLE_MAX);
         loads.shrink_to_fit();
-        self.samples.retain(|(time, _)| *time < now && time + WINDOW as u64 > now);
+        self.samples.retain(|(time, _)| *time < now && time + WINDOW > now);
         self.samples.push_back((now, loads));
     }
 

@@ -1,59 +1,53 @@
 //! Keeps the last five minutes of a priority level's load, with one data point per second.
 
 use super::WINDOW;
-use super::servers::ScrapeDelta;
-use crate::simulate::Point;
+
+/// A level's load during one second.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub(crate) struct LevelLoad {
+    pub(crate) seats: u64,
+    pub(crate) waiting: u64,
+    pub(crate) limit: Option<f64>,
+    pub(crate) mean_wait: Option<f64>,
+    /// Whether the source of the 429 counts could be read.
+    pub(crate) are_rejections_known: bool,
+}
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct LevelHistory {
-    pub(crate) points: Vec<Point>,
+    /// Oldest first. A second in which the server could not be read is `None`.
+    pub(crate) points: Vec<Option<LevelLoad>>,
     /// How many points were added since `/metrics` was last scraped.
     points_since_scrape: usize,
+    /// The mean wait between the last two scrapes.
+    pub(super) mean_wait: Option<f64>,
 }
 
 impl LevelHistory {
-    /// Adds a sample taken `elapsed` seconds after the previous sample, and spreads its 429s over
-    /// those seconds. The seconds in between get copies of the sample, or zeros if the server was
-    /// unreachable (`was_unreachable`).
-    pub(super) fn add(&mut self, elapsed: u64, was_unreachable: bool, mut point: Point) {
-        point.mean_wait = self.points.last().map_or(0.0, |last| last.mean_wait);
+    /// Adds a sample taken `elapsed` seconds after the previous sample. The seconds in between get
+    /// copies of the sample, or stay empty if `has_gap`.
+    pub(super) fn add(&mut self, elapsed: u64, has_gap: bool, load: LevelLoad) {
         if elapsed == 0 {
-            point.rejected += self.points.pop().map_or(0, |replaced| replaced.rejected);
+            self.points.pop();
         }
-        let seconds = elapsed.max(1);
-        let each = point.rejected / seconds;
-        let rest = point.rejected % seconds;
-        let between =
-            Point { rejected: each, ..if was_unreachable { Point::default() } else { point } };
-        let added = seconds.min(WINDOW as u64) as usize;
-        self.points.extend(std::iter::repeat_n(between, added - 1));
-        self.points.push(Point { rejected: each + rest, ..point });
-        self.points.drain(..self.points.len().saturating_sub(WINDOW));
+        let added = if self.points.is_empty() { 1 } else { elapsed.clamp(1, WINDOW) as usize };
+        self.points.extend(std::iter::repeat_n((!has_gap).then_some(load), added - 1));
+        self.points.push(Some(load));
+        self.points.drain(..self.points.len().saturating_sub(WINDOW as usize));
         self.points_since_scrape += added;
     }
 
-    /// Adds the data from a scrape of `/metrics` to the history. The newest point gets the seat
-    /// limit, and all points added since the previous scrape get the mean wait. The new 429s are
-    /// spread evenly over the `seconds` since the same server was last scraped.
-    pub(super) fn record_scrape(
-        &mut self,
-        limit: f64,
-        ScrapeDelta { seconds, rejected, mean_wait }: ScrapeDelta,
-    ) {
-        let seconds = seconds.max(1).min(self.points.len() as u64);
-        for (age, point) in (0..seconds).zip(self.points.iter_mut().rev()) {
-            point.rejected += rejected / seconds + u64::from(age < rejected % seconds);
-        }
+    /// Adds the data from a scrape of `/metrics`. The newest point gets the seat limit, and all
+    /// points since the previous scrape get the mean wait, which is `None` at a server's first.
+    pub(super) fn record_scrape(&mut self, limit: f64, mean_wait: Option<f64>) {
         let since = std::mem::take(&mut self.points_since_scrape);
-        self.points.iter_mut().rev().take(since).for_each(|point| point.mean_wait = mean_wait);
-        self.points.last_mut().into_iter().for_each(|point| point.limit = limit);
-    }
-
-    pub(super) fn clear_rejection_counts(&mut self) {
-        self.points.iter_mut().for_each(|point| point.rejected = 0);
-    }
-
-    pub(crate) fn rejected(&self) -> u64 {
-        self.points.iter().map(|point| point.rejected).sum()
+        for load in self.points.iter_mut().rev().take(since).flatten() {
+            load.mean_wait = mean_wait;
+            load.are_rejections_known |= mean_wait.is_some();
+        }
+        if let Some(Some(newest)) = self.points.last_mut() {
+            newest.limit = Some(limit);
+        }
+        self.mean_wait = mean_wait;
     }
 }

@@ -3,6 +3,7 @@
 
 mod flows;
 mod history;
+mod rejections;
 mod servers;
 #[cfg(test)]
 mod tests;
@@ -17,16 +18,21 @@ use serde_json::Value;
 
 use self::flows::FlowSamples;
 pub(crate) use self::flows::FlowUsage;
-use self::history::LevelHistory;
+use self::history::{LevelHistory, LevelLoad};
+use self::rejections::Rejections;
 use self::servers::ScrapedServers;
-use crate::lint::run::lint_in;
+use crate::lint::lint;
 use crate::lint::{Finding, Policy};
-use crate::metrics::LevelMetrics;
-use crate::simulate::Point;
+use crate::metrics::{LevelMetrics, RejectionLabels};
 use crate::{Configuration, Metrics, Objects, Request, Server, explain};
 
 /// How many seconds of history are kept.
-const WINDOW: usize = 300;
+const WINDOW: u64 = 300;
+/// For how many seconds a sample of the dumps is current. After that the page is stale, and the
+/// charts have a gap.
+const DUMPS_FRESH_SECONDS: u64 = 3;
+/// The same for a sample from the metrics, which may be scraped only every ten seconds.
+const METRICS_FRESH_SECONDS: u64 = 14;
 
 /// The path prefix of the debug dumps. The live page's own request appears in every dump, so the
 /// table of users leaves out requests with this prefix.
@@ -73,16 +79,15 @@ impl Linted {
     /// seats, or `None` for the default. The call can block for about a second.
     #[must_use]
     pub fn new(objects: Objects, seats: Option<u64>) -> Self {
-        let server = Server::default();
-        let server = Server { seats: seats.unwrap_or(server.seats), ..server };
-        let configuration = Configuration::new(objects.into_cluster(), server);
+        let configuration = cluster_configuration(objects, seats);
+        let server = configuration.server;
         // The Kubernetes version does not matter here: all versions have the same built-in levels,
         // and a cluster's built-in objects are recognised by their annotation.
         let release = Release::default();
-        let report = lint_in(
+        let report = lint(
             release,
             &configuration,
-            &Configuration::new(Objects::bootstrap_in(release), server),
+            &Configuration::new(Objects::bootstrap(release), server),
             &Policy::default(),
         );
         Self {
@@ -90,6 +95,12 @@ impl Linted {
             findings: report.map(|it| it.findings).map_err(|why| why.to_string()),
         }
     }
+}
+
+fn cluster_configuration(objects: Objects, seats: Option<u64>) -> Configuration {
+    let server = Server::default();
+    let server = Server { seats: seats.unwrap_or(server.seats), ..server };
+    Configuration::new(objects.into_cluster(), server)
 }
 
 /// The inputs from a server. Each is fetched separately, and can fail separately.
@@ -125,67 +136,69 @@ pub(crate) struct LevelState {
 /// The state of the live page.
 #[derive(Default)]
 pub struct Monitor {
+    /// When the monitor was created. All times here are seconds since 1970.
+    watching_since: u64,
     pub(crate) levels: BTreeMap<String, LevelState>,
+    pub(crate) rejections: Rejections,
     flows: FlowSamples,
     users: FlowSamples,
     pub(crate) servers: ScrapedServers,
-    /// Whether a 429 counter in the debug dumps has changed since `/metrics` was last scraped.
+    /// Whether the debug dumps have shown a new level or a changed 429 counter since `/metrics` was
+    /// last scraped.
     are_metrics_stale: bool,
     metrics: Metrics,
     pub(crate) linted: Option<Linted>,
     pub(crate) faults: Vec<FaultCounters>,
     /// The error message of each source whose last fetch failed.
     pub(crate) problems: BTreeMap<Source, String>,
-    /// When the last sample was taken. All times here are seconds since 1970.
+    /// When the last sample was taken.
     pub(crate) sampled: Option<u64>,
+    /// Whether the last sample comes from the metrics, because the dumps cannot be read. Such a
+    /// sample has no queues, users or flows.
+    pub(crate) is_sampled_from_metrics: bool,
+    /// Whether the source of the last sample has failed since.
+    is_interrupted: bool,
     /// When a response last came from a different API server process, as after a restart or behind
     /// a load balancer.
     pub(crate) server_changed: Option<u64>,
 }
 
 impl Monitor {
+    /// A monitor that counts 429s from `now` on.
+    #[must_use]
+    pub fn new(now: u64) -> Self {
+        Self { watching_since: now, ..Self::default() }
+    }
+
     /// Records why a source cannot be read. Its earlier data is kept.
     pub fn fail(&mut self, source: Source, why: String) {
+        let sampled = if self.is_sampled_from_metrics { Source::Metrics } else { Source::Dumps };
+        self.is_interrupted |= source == sampled;
         self.problems.insert(source, why);
+    }
+
+    /// Whether the last sample still describes the server at `now`.
+    pub(crate) fn is_live(&self, now: u64) -> bool {
+        let fresh_seconds = match self.is_sampled_from_metrics {
+            true => METRICS_FRESH_SECONDS,
+            false => DUMPS_FRESH_SECONDS,
+        };
+        !self.is_interrupted && self.sampled.is_some_and(|sampled| now <= sampled + fresh_seconds)
     }
 
     /// Records the dumps that were read at `now`.
     pub fn sample(&mut self, now: u64, Sample { levels, queues, requests, senders }: Sample) {
-        let was_unreachable = self.problems.remove(&Source::Dumps).is_some();
-        let elapsed = self.sampled.replace(now).map_or(1, |before| now.saturating_sub(before));
-
-        let mut before = std::mem::take(&mut self.levels);
-        let mut rejections = Vec::new();
-        for row in levels {
-            let (known, history) =
-                before.remove(&row.level).map(|it| (it.row.rejected, it.history)).unzip();
-            self.are_metrics_stale |= known.unwrap_or(0) != row.rejected;
-            let known = known.filter(|_| !self.can_identify_servers()).unwrap_or(row.rejected);
-            if known > row.rejected {
-                self.server_changed = Some(now);
-            }
-            rejections.push((row.level.clone(), row.rejected.saturating_sub(known)));
-            let level =
-                LevelState { row, history: history.unwrap_or_default(), ..LevelState::default() };
-            self.levels.insert(level.row.level.clone(), level);
+        if let Some(why) = self.problems.remove(&Source::Dumps) {
+            // A lost connection or login gave every source this error, and is over for all.
+            self.problems.retain(|_, other| *other != why);
+            self.are_metrics_stale = true;
         }
 
+        self.compare_rejection_counters(now, &levels);
+        self.replace_levels(levels.into_iter().map(|row| LevelState { row, ..Default::default() }));
         self.record_seats_and_waits(queues, &requests);
-        for (name, rejected) in rejections {
-            let limit = self.limits(&name).map_or(0.0, |limits| limits.current);
-            let Some(level) = self.levels.get_mut(&name) else { continue };
-            let seats = level.seats as f64;
-            let waiting = level.row.waiting as f64;
-            level.history.add(
-                elapsed,
-                was_unreachable,
-                Point { limit, seats, waiting, rejected, mean_wait: 0.0 },
-            );
-        }
-
-        if !self.has_reliable_rejection_counts(now) {
-            self.clear_rejection_counts();
-        }
+        self.extend_histories(now);
+        self.is_sampled_from_metrics = false;
 
         let flow = |it: &RequestRow| [&it.level, &it.schema, &it.distinguisher].map(String::clone);
         self.flows.add(now, requests.iter().map(|request| (flow(request), request)));
@@ -206,6 +219,57 @@ impl Monitor {
         );
     }
 
+    /// Notes whether the 429 counters in the dumps have changed. Without metrics, their rise is
+    /// also the count of 429s.
+    fn compare_rejection_counters(&mut self, now: u64, rows: &[LevelRow]) {
+        let counts_dumps = !self.can_identify_servers() && !self.is_sampled_from_metrics;
+        let elapsed = self.sampled.map(|sampled| now.saturating_sub(sampled));
+        for row in rows {
+            let known = self.levels.get(&row.level).map(|level| level.row.rejected);
+            self.are_metrics_stale |= known != Some(row.rejected);
+
+            let Some(elapsed) = elapsed.filter(|_| counts_dumps) else { continue };
+            match row.rejected.checked_sub(known.unwrap_or(0)) {
+                Some(count) => {
+                    let labels = RejectionLabels { level: row.level.clone(), ..Default::default() };
+                    self.rejections.add(labels, count, now, elapsed);
+                }
+                None => self.server_changed = Some(now),
+            }
+        }
+        self.rejections.expire(now);
+    }
+
+    /// Replaces the levels by those of a new sample, which inherit their histories.
+    fn replace_levels(&mut self, levels: impl IntoIterator<Item = LevelState>) {
+        let mut before = std::mem::take(&mut self.levels);
+        for level in levels {
+            let history = before.remove(&level.row.level).unwrap_or_default().history;
+            self.levels.insert(level.row.level.clone(), LevelState { history, ..level });
+        }
+    }
+
+    /// Adds the current load of each level to its history.
+    fn extend_histories(&mut self, now: u64) {
+        let has_gap = !self.is_live(now);
+        let elapsed = self.sampled.replace(now).map_or(1, |before| now.saturating_sub(before));
+        self.is_interrupted = false;
+
+        let has_metrics = !self.problems.contains_key(&Source::Metrics);
+        let are_rejections_known = has_metrics || !self.can_identify_servers();
+        for (name, level) in &mut self.levels {
+            let limits = self.metrics.levels.get(name).filter(|_| has_metrics);
+            let load = LevelLoad {
+                seats: level.seats,
+                waiting: level.row.waiting,
+                limit: limits.map(|limits| limits.current),
+                mean_wait: level.history.mean_wait.filter(|_| has_metrics),
+                are_rejections_known,
+            };
+            level.history.add(elapsed, has_gap, load);
+        }
+    }
+
     /// Whether 429s can be counted separately for each API server. That needs the process start
     /// time from `/metrics`.
     pub(crate) fn can_identify_servers(&self) -> bool {
@@ -215,21 +279,18 @@ impl Monitor {
     /// Whether the count of 429s is reliable. Without metrics it comes from the debug dumps. If a
     /// counter there decreases, another server has responded, and the count is unknown for the next
     /// `WINDOW` seconds.
-    pub(crate) fn has_reliable_rejection_counts(&self, now: u64) -> bool {
+    pub(crate) fn has_reliable_rejection_counts(&self) -> bool {
         self.can_identify_servers()
-            || self.server_changed.is_none_or(|time| time + WINDOW as u64 <= now)
+            || self.server_changed.is_none_or(|time| Some(time + WINDOW) <= self.sampled)
     }
 
-    fn clear_rejection_counts(&mut self) {
-        self.levels.values_mut().for_each(|level| level.history.clear_rejection_counts());
-    }
-
-    /// Whether the caller should scrape `/metrics` now, because a 429 counter in the debug dumps
-    /// has changed. Either there were new 429s or a different server responded, and only the
-    /// metrics can tell these cases apart.
+    /// Whether the caller should scrape `/metrics` now, because they stand in for the debug dumps,
+    /// or the dumps have changed. A changed 429 counter means new 429s or a different server, and
+    /// only the metrics can tell these cases apart.
     #[must_use]
     pub fn wants_scrape(&self) -> bool {
-        self.are_metrics_stale && !self.problems.contains_key(&Source::Metrics)
+        (self.are_metrics_stale || self.problems.contains_key(&Source::Dumps))
+            && !self.problems.contains_key(&Source::Metrics)
     }
 
     fn record_seats_and_waits(&mut self, queues: Vec<QueueRow>, requests: &[RequestRow]) {
@@ -258,21 +319,56 @@ impl Monitor {
         self.problems.remove(&Source::Metrics);
         self.are_metrics_stale = false;
         match (self.metrics.started, metrics.started) {
-            (None, Some(_)) => self.clear_rejection_counts(),
+            (None, Some(_)) => self.rejections = Rejections::default(),
             (before, after) if before != after => self.server_changed = Some(now),
             _ => {}
         }
-        let changes = self.servers.record_scrape(now, &metrics);
-        for (name, level) in &mut self.levels {
-            let Some(limits) = metrics.levels.get(name) else { continue };
-            let mut change = changes.get(name).copied().unwrap_or_default();
-            if metrics.started.is_none() {
-                // These 429s were already counted from the dumps.
-                change.rejected = 0;
-            }
-            level.history.record_scrape(limits.current, change);
-        }
+        let delta = self.servers.record_scrape(self.watching_since, now, &metrics);
         self.metrics = metrics;
+
+        // One failed request for a dump is no reason to take the queues and users off the page.
+        let has_dumps = !self.is_sampled_from_metrics
+            && self.sampled.is_some_and(|sampled| now <= sampled + DUMPS_FRESH_SECONDS);
+        if !has_dumps && self.problems.contains_key(&Source::Dumps) {
+            self.sample_metrics(now);
+        }
+
+        // Otherwise these 429s were already counted from the dumps.
+        if self.can_identify_servers() || self.is_sampled_from_metrics {
+            for (labels, count) in delta.rejections {
+                self.rejections.add(labels, count, now, delta.seconds);
+            }
+        }
+        self.rejections.expire(now);
+
+        for (name, level) in &mut self.levels {
+            if let Some(limits) = self.metrics.levels.get(name) {
+                level.history.record_scrape(limits.current, delta.mean_waits.get(name).copied());
+            }
+        }
+    }
+
+    /// Takes the load of each level from the metrics instead of the dumps.
+    fn sample_metrics(&mut self, now: u64) {
+        // The metrics of a deleted level stay until the server restarts.
+        let knows_levels = self.linted.is_some() && !self.problems.contains_key(&Source::Objects);
+        let existing = (self.metrics.levels.iter())
+            .filter(|(name, _)| !knows_levels || self.level_kind(name).is_some());
+        let levels = existing.map(|(name, level)| LevelState {
+            row: LevelRow {
+                level: name.clone(),
+                // Capped at `u32::MAX`, so that no sum overflows.
+                waiting: u64::from(level.waiting as u32),
+                ..LevelRow::default()
+            },
+            seats: u64::from(level.seats_in_use as u32),
+            ..LevelState::default()
+        });
+        let levels: Vec<_> = levels.collect();
+
+        self.replace_levels(levels);
+        self.extend_histories(now);
+        self.is_sampled_from_metrics = true;
     }
 
     /// Records the cluster's linted FlowSchemas and levels. Pass `None` if they have not changed.
@@ -297,11 +393,11 @@ impl Monitor {
         self.metrics.seats()
     }
 
-    /// Explains how the cluster would classify a request. Returns `None` until its FlowSchemas and
-    /// levels have been read.
+    /// Explains how a cluster with these FlowSchemas and levels would classify a request. The
+    /// caller reads them anew, because the linted ones can be seconds old.
     #[must_use]
-    pub fn explain(&self, request: &Request) -> Option<explain::Explanation> {
-        Some(explain::request(&self.linted.as_ref()?.configuration, &self.metrics, request))
+    pub fn explain(&self, objects: Objects, request: &Request) -> explain::Explanation {
+        explain::request(&cluster_configuration(objects, self.seats()), &self.metrics, request)
     }
 
     pub(crate) fn limits(&self, level: &str) -> Option<&LevelMetrics> {

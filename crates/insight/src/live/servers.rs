@@ -6,28 +6,30 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use super::WINDOW;
 use crate::Metrics;
-use crate::metrics::LevelMetrics;
+use crate::metrics::{LevelMetrics, RejectionLabels};
 
 /// How many servers are remembered. The server that has been silent longest is dropped first.
 const SERVERS_MAX: usize = 64;
 
 /// One API server process.
+#[derive(Default)]
 pub(crate) struct ScrapedServer {
     pub(crate) started: Option<f64>,
     pub(crate) scraped: u64,
-    /// The 429s since the server was first scraped.
+    /// The 429s that were counted for this server, also those before the window.
     pub(crate) rejected: u64,
     levels: BTreeMap<String, LevelMetrics>,
+    rejections: BTreeMap<RejectionLabels, f64>,
 }
 
-/// The 429s and the mean wait of one level on one server, between two scrapes of `/metrics`.
-#[derive(Debug, Clone, Copy, Default)]
+/// What happened on one server between two scrapes of `/metrics`.
+#[derive(Debug, Default)]
 pub(super) struct ScrapeDelta {
     pub(super) seconds: u64,
-    pub(super) rejected: u64,
-    pub(super) mean_wait: f64,
+    pub(super) rejections: Vec<(RejectionLabels, u64)>,
+    /// By level.
+    pub(super) mean_waits: BTreeMap<String, f64>,
 }
 
 #[derive(Default)]
@@ -38,50 +40,62 @@ pub(crate) struct ScrapedServers {
 }
 
 impl ScrapedServers {
-    /// Records a scrape, and returns each level's change since that server's previous scrape.
-    /// Returns no changes if the previous scrape is older than the window.
+    /// Records a scrape, and returns the change since that server's previous scrape. The first
+    /// scrape of a server is only a baseline, unless the server started after `watching_since`.
     pub(super) fn record_scrape(
         &mut self,
+        watching_since: u64,
         now: u64,
         metrics: &Metrics,
-    ) -> BTreeMap<String, ScrapeDelta> {
+    ) -> ScrapeDelta {
         let position = self.known.iter().position(|server| server.started == metrics.started);
         let before = position.and_then(|position| self.known.remove(position));
         self.seen += u64::from(before.is_none());
 
-        let mut rejected = before.as_ref().map_or(0, |server| server.rejected);
-        let mut changes = BTreeMap::new();
-        if let Some(server) = before {
-            let seconds = now.saturating_sub(server.scraped);
-            for (name, after) in &metrics.levels {
-                let before = server.levels.get(name).copied().unwrap_or_default();
-                let change = ScrapeDelta::between(&before, after, seconds);
-                rejected = rejected.saturating_add(change.rejected);
-                if seconds < WINDOW as u64 {
-                    changes.insert(name.clone(), change);
-                }
-            }
-        }
+        let before = before.or_else(|| {
+            let started = metrics.started? as u64;
+            let at_start = ScrapedServer { scraped: started, ..ScrapedServer::default() };
+            (started > watching_since).then_some(at_start)
+        });
+        let delta =
+            before.as_ref().map(|server| server.change_to(now, metrics)).unwrap_or_default();
+        let counted = before.map_or(0, |server| server.rejected);
+        let added = delta.rejections.iter().map(|(_, count)| *count);
 
         if self.known.len() == SERVERS_MAX {
             self.known.pop_front();
         }
-        let started = metrics.started;
-        let levels = metrics.levels.clone();
-        self.known.push_back(ScrapedServer { started, scraped: now, rejected, levels });
-        changes
+        self.known.push_back(ScrapedServer {
+            started: metrics.started,
+            scraped: now,
+            rejected: added.fold(counted, u64::saturating_add),
+            levels: metrics.levels.clone(),
+            rejections: metrics.rejections.clone(),
+        });
+        delta
     }
 }
 
-impl ScrapeDelta {
-    fn between(before: &LevelMetrics, after: &LevelMetrics, seconds: u64) -> Self {
-        let waited = after.waited_seconds - before.waited_seconds;
-        let waits = after.waits - before.waits;
-        Self {
-            seconds,
+impl ScrapedServer {
+    fn change_to(&self, now: u64, metrics: &Metrics) -> ScrapeDelta {
+        let rejections = metrics.rejections.iter().map(|(labels, after)| {
+            let before = self.rejections.get(labels).unwrap_or(&0.0);
             // Capped at `u32::MAX`, so that no sum overflows.
-            rejected: u64::from((after.rejected - before.rejected) as u32),
-            mean_wait: if waits > 0.0 { waited.max(0.0) / waits } else { 0.0 },
+            (labels.clone(), u64::from((after - before) as u32))
+        });
+
+        let mean_waits = metrics.levels.iter().map(|(name, after)| {
+            let before = self.levels.get(name).copied().unwrap_or_default();
+            let waited = after.waited_seconds - before.waited_seconds;
+            let waits = after.waits - before.waits;
+            (name.clone(), if waits > 0.0 { waited.max(0.0) / waits } else { 0.0 })
+        });
+
+        ScrapeDelta {
+            // A start time is by the server's clock, which may be ahead.
+            seconds: now.abs_diff(self.scraped),
+            rejections: rejections.collect(),
+            mean_waits: mean_waits.collect(),
         }
     }
 }

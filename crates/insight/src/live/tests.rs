@@ -32,6 +32,47 @@ fn metrics_with_waits(started: u64, waited: u64, waits: u64) -> Metrics {
     .unwrap()
 }
 
+/// The metrics of a level `tight` with 2 of 3 seats in use and 4 requests waiting. Each rejection
+/// is a level, a FlowSchema, a reason and a count.
+fn metrics_with_rejections(started: f64, rejections: &[(&str, &str, &str, u64)]) -> Metrics {
+    let mut text = format!("process_start_time_seconds {started}\n");
+    for sample in [
+        r#"current_limit_seats{priority_level="tight"} 3"#,
+        r#"current_executing_seats{flow_schema="a",priority_level="tight"} 1"#,
+        r#"current_executing_seats{flow_schema="b",priority_level="tight"} 1"#,
+        r#"current_inqueue_requests{flow_schema="a",priority_level="tight"} 4"#,
+    ] {
+        text += &format!("apiserver_flowcontrol_{sample}\n");
+    }
+    for (level, schema, reason, count) in rejections {
+        text += &format!(
+            "apiserver_flowcontrol_rejected_requests_total\
+             {{flow_schema={schema:?},priority_level={level:?},reason={reason:?}}} {count}\n"
+        );
+    }
+    Metrics::parse(&text).unwrap()
+}
+
+/// The words of the page, with the level `tight` chosen.
+fn page_text(monitor: &Monitor, now: u64) -> String {
+    let page = content(monitor, "", "tight", now);
+    let texts = page.split('<').filter_map(|piece| Some(piece.split_once('>')?.1));
+    texts.flat_map(str::split_whitespace).collect::<Vec<_>>().join(" ")
+}
+
+#[track_caller]
+fn assert_shows(monitor: &Monitor, now: u64, expected: &str) {
+    let text = page_text(monitor, now);
+    assert!(text.contains(expected), "{expected}: {text}");
+}
+
+/// Into how many pieces the line of each chart is broken.
+fn line_pieces(monitor: &Monitor, now: u64) -> Vec<usize> {
+    let page = content(monitor, "", "tight", now);
+    let lines = page.split("class=\"line\" d=\"").skip(1);
+    lines.map(|rest| rest.split('"').next().unwrap().matches('M').count()).collect()
+}
+
 #[test]
 fn seats_in_use_are_summed_from_requests_if_a_level_has_no_queues() {
     let mut monitor = Monitor::default();
@@ -47,8 +88,7 @@ fn rejections_are_counted_since_the_first_sample_and_expire_after_five_minutes()
     let mut monitor = Monitor::default();
     let mut rejected_after = |now, total| {
         monitor.sample(now, dumps_with_rejections(total));
-        let history = &monitor.levels["tight"].history;
-        (history.rejected(), history.points.len())
+        (monitor.rejections.total_of_level("tight"), monitor.levels["tight"].history.points.len())
     };
     assert_eq!(rejected_after(100, 1000), (0, 1));
     assert_eq!(rejected_after(103, 1007), (7, 4));
@@ -60,15 +100,16 @@ fn rejections_are_counted_since_the_first_sample_and_expire_after_five_minutes()
 
 #[test]
 fn mean_wait_is_computed_between_two_scrapes_of_the_same_process() {
-    let mut monitor = Monitor::default();
+    let mut monitor = Monitor::new(100);
     let mut mean_after = |now, metrics| {
         monitor.sample(now, dumps_with_rejections(0));
         monitor.scrape(now, metrics);
-        (monitor.levels["tight"].history.points.last().unwrap().mean_wait, monitor.server_changed)
+        let newest = monitor.levels["tight"].history.points.last().unwrap().unwrap();
+        (newest.mean_wait, monitor.server_changed)
     };
-    assert_eq!(mean_after(100, metrics_with_waits(1, 50, 10)), (0.0, None));
-    assert_eq!(mean_after(110, metrics_with_waits(1, 56, 14)), (1.5, None));
-    assert_eq!(mean_after(120, metrics_with_waits(2, 90, 20)), (0.0, Some(120)));
+    assert_eq!(mean_after(100, metrics_with_waits(1, 50, 10)), (None, None));
+    assert_eq!(mean_after(110, metrics_with_waits(1, 56, 14)), (Some(1.5), None));
+    assert_eq!(mean_after(120, metrics_with_waits(2, 90, 20)), (None, Some(120)));
 }
 
 #[test]
@@ -87,7 +128,7 @@ fn the_page_escapes_html_and_shows_fetch_errors() {
 
 #[test]
 fn rejections_are_counted_per_server_behind_a_load_balancer() {
-    let mut monitor = Monitor::default();
+    let mut monitor = Monitor::new(100);
     let mut rejected_after = |now, started: f64, total: u64| {
         let name = "apiserver_flowcontrol_rejected_requests_total";
         let text = format!(
@@ -99,7 +140,7 @@ fn rejections_are_counted_per_server_behind_a_load_balancer() {
         );
         monitor.sample(now, dumps_with_rejections(total));
         monitor.scrape(now, Metrics::parse(&text).unwrap());
-        monitor.levels["tight"].history.rejected()
+        monitor.rejections.total_of_level("tight")
     };
 
     for now in [100, 102, 104] {
@@ -123,8 +164,9 @@ fn without_metrics_the_429s_of_several_servers_are_unknown() {
     for (now, total) in (100..).zip([0, 140, 0, 140]) {
         monitor.sample(now, dumps_with_rejections(total));
     }
-    assert_eq!(monitor.levels["tight"].history.rejected(), 0);
-    assert!(content(&monitor, "", "", 103).contains(">unknown</dd>"));
+    let page = content(&monitor, "", "tight", 103);
+    assert!(page.contains(">unknown</dd>"));
+    assert!(!page.contains("280") && !page.contains("429s per second"), "{page}");
 }
 
 #[test]
@@ -149,4 +191,150 @@ fn heaviest_users_are_listed_even_if_flows_are_by_namespace() {
     );
     let page = content(&monitor, "", "", 100);
     assert!(page.contains("list pods") && !page.contains("<img"));
+}
+
+#[test]
+fn rejections_are_listed_by_flow_schema_with_their_reason() {
+    let mut monitor = Monitor::new(100);
+    monitor.sample(100, dumps_with_rejections(0));
+    monitor.scrape(100, metrics_with_rejections(1.0, &[("tight", "old", "time-out", 9)]));
+    assert!(!page_text(&monitor, 100).contains("Why requests got a 429"));
+
+    let rejections = [
+        ("tight", "old", "time-out", 9),
+        ("tight", "few", "time-out", 1),
+        ("tight", "many", "queue-full", 7),
+        ("jail", "<jailed>", "concurrency-limit", 2),
+    ];
+    monitor.sample(101, dumps_with_rejections(8));
+    monitor.scrape(101, metrics_with_rejections(1.0, &rejections));
+    assert_shows(
+        &monitor,
+        101,
+        "429s in 2 s \
+         many tight The level's seats were taken, and the flow's queues were full. queue-full 7 \
+         &lt;jailed&gt; jail The level's seats were taken, and it has no queues. concurrency-limit 2 \
+         few tight The requests waited too long for a seat, or their clients gave up. time-out 1 \
+         Priority levels",
+    );
+}
+
+#[test]
+fn the_charts_have_a_gap_where_the_server_failed_or_was_silent() {
+    for (has_failed, resumed, pieces) in
+        [(true, 117, 2), (false, 117, 2), (true, 103, 2), (false, 103, 1)]
+    {
+        let mut monitor = Monitor::new(100);
+        monitor.sample(100, dumps_with_rejections(0));
+        monitor.sample(101, dumps_with_rejections(5));
+        if has_failed {
+            monitor.fail(Source::Dumps, "refused".to_owned());
+        }
+        monitor.sample(resumed, dumps_with_rejections(5));
+
+        assert_eq!(line_pieces(&monitor, resumed), [pieces; 3], "{has_failed} {resumed}");
+        assert_shows(&monitor, resumed, if pieces == 2 { "01:42: unknown" } else { "01:42: 3" });
+    }
+}
+
+#[test]
+fn the_chart_of_429s_has_a_gap_while_the_metrics_fail() {
+    let mut monitor = Monitor::new(100);
+    for (now, count) in [(100, 0), (101, 5)] {
+        monitor.sample(now, dumps_with_rejections(count));
+        monitor.scrape(now, metrics_with_rejections(1.0, &[("tight", "a", "time-out", count)]));
+    }
+    monitor.fail(Source::Metrics, "forbidden".to_owned());
+    monitor.sample(102, dumps_with_rejections(9));
+    assert_shows(&monitor, 102, "00:01:41: 5 00:01:42: unknown");
+}
+
+#[test]
+fn the_total_keeps_the_429s_of_a_deleted_level() {
+    let mut monitor = Monitor::new(100);
+    monitor.sample(100, dumps_with_rejections(0));
+    monitor.scrape(100, metrics_with_rejections(1.0, &[]));
+    monitor.scrape(100, metrics_with_rejections(1.0, &[("tight", "a", "time-out", 5)]));
+
+    let mut without_tight = dumps_with_rejections(0);
+    without_tight.levels.retain(|row| row.level != "tight");
+    monitor.sample(101, without_tight);
+    assert_shows(&monitor, 101, "429s in 2 s 5 Why");
+
+    // These were rejected between the last scrape and the deletion.
+    monitor.scrape(101, metrics_with_rejections(1.0, &[("tight", "a", "time-out", 8)]));
+    assert_shows(&monitor, 101, "429s in 2 s 8 Why");
+}
+
+#[test]
+fn without_metrics_the_first_429s_of_a_new_level_are_counted() {
+    let mut monitor = Monitor::new(100);
+    monitor.sample(100, Sample::default());
+    monitor.sample(101, dumps_with_rejections(4));
+    assert_shows(&monitor, 101, "unknown tight The reason is only in the metrics. 4");
+}
+
+#[test]
+fn all_429s_of_a_server_count_if_it_started_after_the_page() {
+    // The last server's clock is an hour ahead, so it may have started long ago.
+    for (started, expected) in [(105.5, 7), (111.0, 7), (100.2, 0), (50.0, 0), (3650.0, 0)] {
+        let mut monitor = Monitor::new(100);
+        monitor.scrape(100, metrics_with_rejections(1.0, &[("tight", "a", "time-out", 30)]));
+        monitor.scrape(110, metrics_with_rejections(started, &[("tight", "a", "time-out", 7)]));
+        assert_eq!(monitor.rejections.total(), expected, "{started}");
+    }
+}
+
+#[test]
+fn the_metrics_stand_in_for_dumps_that_cannot_be_read() {
+    let mut monitor = Monitor::new(100);
+    for (now, count) in [(100, 1), (110, 6)] {
+        monitor.fail(Source::Dumps, "forbidden".to_owned());
+        assert!(monitor.wants_scrape());
+        monitor.scrape(now, metrics_with_rejections(1.0, &[("tight", "a", "time-out", count)]));
+    }
+    monitor.fail(Source::Dumps, "forbidden".to_owned());
+    for expected in [
+        "live, 00:01:50",
+        "Queues, users and flows cannot be read. forbidden",
+        "Waiting 4 Longest wait now unknown 429s in 11 s 5",
+        "tight 2 of 3",
+    ] {
+        assert_shows(&monitor, 115, expected);
+    }
+    assert_eq!(line_pieces(&monitor, 115), [1; 3]);
+    assert!(!page_text(&monitor, 115).contains("Heaviest"));
+
+    monitor.fail(Source::Metrics, "refused".to_owned());
+    assert_shows(&monitor, 115, "last read at 00:01:50");
+
+    monitor.sample(116, dumps_with_rejections(6));
+    assert_shows(&monitor, 116, "Heaviest flows");
+}
+
+#[test]
+fn the_metrics_do_not_bring_back_a_deleted_level() {
+    let mut monitor = Monitor::new(100);
+    monitor.configure(Some(Linted::new(Objects::default(), None)));
+    monitor.fail(Source::Dumps, "forbidden".to_owned());
+    monitor.scrape(100, metrics_with_rejections(1.0, &[]));
+    assert!(monitor.sampled.is_some() && !monitor.levels.contains_key("tight"));
+}
+
+#[test]
+fn findings_look_outdated_until_a_lost_connection_is_back() {
+    let mut monitor = Monitor::new(100);
+    monitor.configure(Some(Linted::new(Objects::default(), None)));
+    monitor.sample(100, dumps_with_rejections(0));
+    assert!(!content(&monitor, "", "", 100).contains("outdated"));
+
+    for source in [Source::Dumps, Source::Metrics, Source::Objects] {
+        monitor.fail(source, "refused".to_owned());
+        assert!(content(&monitor, "", "", 101).contains("\"outdated\"><h2>Lint"));
+    }
+
+    monitor.sample(102, dumps_with_rejections(0));
+    let page = content(&monitor, "", "", 102);
+    assert!(!page.contains("outdated") && !page.contains("refused"), "{page}");
+    assert!(monitor.wants_scrape());
 }

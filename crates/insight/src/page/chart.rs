@@ -1,7 +1,7 @@
 //! A level's seats, queues and rejections over time.
 
 use super::escape;
-use crate::simulate::{LevelTimeline, Point};
+use crate::simulate::LevelTimeline;
 
 const WIDTH: f64 = 520.0;
 const HEIGHT: f64 = 118.0;
@@ -17,19 +17,49 @@ const TICKS: [u64; 16] =
 
 /// Maps the points of a timeline to times.
 #[derive(Debug, Clone, Copy, PartialEq)]
-pub struct TimeAxis {
+pub(super) struct TimeAxis {
     /// The time between two points of the timeline.
-    pub step_seconds: f64,
+    pub(super) step_seconds: f64,
     /// The time of the first point, in seconds since midnight UTC. If `None`, labels show the
     /// elapsed time.
-    pub start: Option<u64>,
+    pub(super) start: Option<u64>,
+}
+
+/// A level's values during one step. A value that is unknown leaves a gap in its chart.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct ChartPoint {
+    pub(super) limit: Option<f64>,
+    pub(super) seats: Option<f64>,
+    pub(super) waiting: Option<f64>,
+    pub(super) rejected: Option<f64>,
+    pub(super) mean_wait: Option<f64>,
+}
+
+/// The timeline of one level.
+pub(super) struct ChartSeries<'a> {
+    pub(super) level: &'a str,
+    pub(super) has_limit: bool,
+    pub(super) points: Vec<ChartPoint>,
+}
+
+impl<'a> From<&'a LevelTimeline> for ChartSeries<'a> {
+    fn from(timeline: &'a LevelTimeline) -> Self {
+        let points = timeline.points.iter().map(|point| ChartPoint {
+            limit: Some(point.limit),
+            seats: Some(point.seats),
+            waiting: Some(point.waiting),
+            rejected: Some(point.rejected as f64),
+            mean_wait: None,
+        });
+        Self { level: &timeline.level, has_limit: !timeline.exempt, points: points.collect() }
+    }
 }
 
 /// What one chart shows.
 struct ChartMetric {
     class: &'static str,
     title: &'static str,
-    value: fn(&Point, TimeAxis) -> f64,
+    value: fn(&ChartPoint, TimeAxis) -> Option<f64>,
     has_limit: bool,
 }
 
@@ -44,7 +74,7 @@ const MEASURES: [ChartMetric; 4] = [
     ChartMetric {
         class: "rejected",
         title: "429s per second",
-        value: |point, time| point.rejected as f64 / time.step_seconds,
+        value: |point, time| Some(point.rejected? / time.step_seconds),
         has_limit: false,
     },
     ChartMetric {
@@ -57,14 +87,14 @@ const MEASURES: [ChartMetric; 4] = [
 
 /// Renders the charts of each timeline as HTML, all with the same scales. The seats chart is always
 /// drawn; the others are omitted if all timelines have only zeros.
-#[must_use]
-pub fn level_charts(timelines: &[&LevelTimeline], time: TimeAxis) -> Vec<String> {
+pub(super) fn level_charts(timelines: &[ChartSeries<'_>], time: TimeAxis) -> Vec<String> {
     let mut charts = vec![String::new(); timelines.len()];
     for measure in &MEASURES {
         let values = timelines.iter().flat_map(|timeline| {
-            let limit =
-                |point: &Point| if measure.shows_limit(timeline) { point.limit } else { 0.0 };
-            timeline.points.iter().map(move |point| (measure.value)(point, time).max(limit(point)))
+            timeline.points.iter().flat_map(move |point| {
+                let limit = point.limit.filter(|_| measure.shows_limit(timeline));
+                (measure.value)(point, time).into_iter().chain(limit)
+            })
         });
         let most = values.fold(0.0, f64::max);
         for (html, timeline) in charts.iter_mut().zip(timelines) {
@@ -78,8 +108,8 @@ pub fn level_charts(timelines: &[&LevelTimeline], time: TimeAxis) -> Vec<String>
 }
 
 impl ChartMetric {
-    fn shows_limit(&self, timeline: &LevelTimeline) -> bool {
-        self.has_limit && !timeline.exempt
+    fn shows_limit(&self, timeline: &ChartSeries<'_>) -> bool {
+        self.has_limit && timeline.has_limit
     }
 }
 
@@ -100,7 +130,7 @@ fn format_number(value: f64) -> String {
 
 struct Chart<'a> {
     measure: &'a ChartMetric,
-    timeline: &'a LevelTimeline,
+    timeline: &'a ChartSeries<'a>,
     time: TimeAxis,
     /// The value at the top of the plot.
     top: f64,
@@ -109,13 +139,10 @@ struct Chart<'a> {
 impl Chart<'_> {
     fn render_figure(&self) -> String {
         let ChartMetric { class, title, value, .. } = self.measure;
-        let steps = self.step_line_path(|point| value(point, self.time));
+        let (line, area) = self.step_paths(|point| value(point, self.time));
         let (limit, legend) = match self.measure.shows_limit(self.timeline) {
             true => (
-                format!(
-                    "<path class=\"limit\" d=\"M{LEFT} {}\"/>",
-                    self.step_line_path(|point| point.limit)
-                ),
+                format!("<path class=\"limit\" d=\"{}\"/>", self.step_paths(|it| it.limit).0),
                 "<span class=\"key\">current limit</span>",
             ),
             false => (String::new(), ""),
@@ -123,9 +150,9 @@ impl Chart<'_> {
         format!(
             "<figure class=\"{class}\"><figcaption>{title}{legend}</figcaption>\
              <svg viewBox=\"0 0 {WIDTH} {HEIGHT}\" role=\"img\" aria-label=\"{title}, level {}\">{}\
-             <path class=\"area\" d=\"M{LEFT} {steps}V{BOTTOM}H{LEFT}z\"/>\
-             <path class=\"line\" d=\"M{LEFT} {steps}\"/>{limit}{}</svg></figure>\n",
-            escape(&self.timeline.level),
+             <path class=\"area\" d=\"{area}\"/>\
+             <path class=\"line\" d=\"{line}\"/>{limit}{}</svg></figure>\n",
+            escape(self.timeline.level),
             self.render_axes(),
             self.render_tooltips(),
         )
@@ -139,14 +166,25 @@ impl Chart<'_> {
         BOTTOM - (BOTTOM - TOP) * value / self.top
     }
 
-    /// SVG path data for a step line. The caller puts `M` and the first x before it.
-    fn step_line_path(&self, value: impl Fn(&Point) -> f64) -> String {
-        let steps = self.timeline.points.iter().enumerate().map(|(step, point)| {
-            let y = self.y_coordinate(value(point));
-            let x = self.x_coordinate(step as f64 + 1.0);
-            format!("{}{y:.1}H{x:.1}", if step == 0 { "" } else { "V" })
-        });
-        steps.collect()
+    /// SVG path data for a step line, and for the area below it. Both break at unknown values.
+    fn step_paths(&self, value: impl Fn(&ChartPoint) -> Option<f64>) -> (String, String) {
+        let points = self.timeline.points.iter().enumerate();
+        let known: Vec<_> =
+            points.filter_map(|(step, point)| Some((step, value(point)?))).collect();
+
+        let mut line = String::new();
+        let mut area = String::new();
+        for run in known.chunk_by(|before, after| before.0 + 1 == after.0) {
+            let left = self.x_coordinate(run[0].0 as f64);
+            let steps = run.iter().map(|(step, value)| {
+                let right = self.x_coordinate(*step as f64 + 1.0);
+                format!("{:.1}H{right:.1}", self.y_coordinate(*value))
+            });
+            let path = format!("M{left:.1} {}", steps.collect::<Vec<_>>().join("V"));
+            area += &format!("{path}V{BOTTOM}H{left:.1}z");
+            line += &path;
+        }
+        (line, area)
     }
 
     fn render_axes(&self) -> String {
@@ -175,9 +213,10 @@ impl Chart<'_> {
         let width = self.x_coordinate(1.0) - LEFT;
         let columns = self.timeline.points.iter().enumerate().map(|(step, point)| {
             let time = self.time.label((step as f64 * self.time.step_seconds) as u64, 1);
-            let mut value = format_number((self.measure.value)(point, self.time));
-            if self.measure.shows_limit(self.timeline) {
-                value += &format!(" of {}", format_number(point.limit));
+            let value = (self.measure.value)(point, self.time);
+            let mut value = value.map_or_else(|| "unknown".to_owned(), format_number);
+            if let Some(limit) = point.limit.filter(|_| self.measure.shows_limit(self.timeline)) {
+                value += &format!(" of {}", format_number(limit));
             }
             format!(
                 "<rect x=\"{:.1}\" width=\"{width:.1}\" height=\"{BOTTOM}\"><title>{time}: {value}</title></rect>",

@@ -1,8 +1,7 @@
 //! Renders HTML with inline SVG: the report of a simulation, which is one file without scripts, and
 //! the [`live`] page.
 //!
-//! [`document`], [`STYLE`] and [`level_charts`] know nothing of simulations, so that any page about
-//! levels over time can use them.
+//! Both pages share the style sheet and the charts.
 
 mod chart;
 pub mod live;
@@ -10,7 +9,6 @@ mod simulation;
 
 use api::text::printable;
 
-pub use chart::{TimeAxis, level_charts};
 pub use simulation::{forecast, simulation};
 
 /// The style sheet of all pages, light and dark.

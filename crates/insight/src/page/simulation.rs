@@ -3,10 +3,9 @@
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
 
-use super::{TimeAxis, document, escape, level_charts};
-use crate::simulate::{
-    Change, FlowRow, Forecast, LevelRow, LevelTimeline, Outcomes, PoolRow, Report, Verdict,
-};
+use super::chart::{ChartSeries, TimeAxis, level_charts};
+use super::{document, escape};
+use crate::simulate::{Change, FlowRow, Forecast, LevelRow, Outcomes, PoolRow, Report, Verdict};
 use crate::text::{count_with_noun, format_seconds};
 use crate::top::Top;
 
@@ -216,8 +215,9 @@ fn render_level(report: &Report, row: &LevelRow) -> String {
     let new = timelines.new.as_ref().map(|timelines| ("new", row.new, timelines));
     let sides: Vec<_> = [("base", row.base, &timelines.base)].into_iter().chain(new).collect();
     let drawn = sides.iter().filter(|(_, outcomes, _)| outcomes.is_some());
-    let drawn: Vec<&LevelTimeline> = drawn
+    let drawn: Vec<ChartSeries<'_>> = drawn
         .filter_map(|(.., all)| all.iter().find(|timeline| timeline.level == row.level))
+        .map(ChartSeries::from)
         .collect();
 
     let time = TimeAxis { step_seconds: timelines.step_seconds, start };

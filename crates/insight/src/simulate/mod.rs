@@ -37,15 +37,16 @@ use crate::{Configuration, Metrics};
 pub(crate) use caveats::seat_usage_caveats;
 pub(crate) use doubt::Doubt;
 pub use expectation::{Expectation, Judged};
+pub use forecast::Intent;
+pub(crate) use forecast::PoolRow;
 pub use forecast::{Change, Forecast, Range, Slowed, Verdict};
-pub(crate) use forecast::{Intent, PoolRow};
 pub(crate) use plan::RoutingPlan;
 pub(crate) use replayer::LogReplayer;
 pub use report::{FlowRow, LevelRow, Outcomes, Report, Sensitivity, ServiceTimes};
 pub use selector::{Scale, SyntaxError};
 pub(crate) use service::execution_times;
 pub use timeline::{LevelTimeline, Point, Timelines};
-pub use workload::{Workload, WorkloadError};
+pub use workload::Workload;
 
 /// To measure [`Sensitivity`], the simulation is repeated with all service times multiplied by each
 /// of these factors.

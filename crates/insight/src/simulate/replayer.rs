@@ -12,6 +12,7 @@ use super::tally::RunResults;
 use super::{
     Doubt, Error, Outcomes, Report, Simulation, caveats, engine, run_base_and_new, selector,
 };
+use crate::Subject;
 use crate::trace::{REQUESTS_MAX, Trace, WHOLE_LOG};
 
 /// Limits the size of a run, because workers with very short pauses could send an enormous number
@@ -89,11 +90,15 @@ impl<'t> LogReplayer<'t> {
     }
 
     /// Simulates with the longest service times that are consistent with the log. Returns the
-    /// outcomes of `user`, then of all other users.
-    pub(crate) fn worst_case_outcomes(&self, plan: &RoutingPlan<'_>, user: &str) -> [Outcomes; 2] {
+    /// outcomes of `subject`, then of all other users.
+    pub(crate) fn worst_case_outcomes(
+        &self,
+        plan: &RoutingPlan<'_>,
+        subject: &Subject,
+    ) -> [Outcomes; 2] {
         let run = self.run(plan, ServiceTimeEstimate::Long);
         let (own, others): (Vec<_>, Vec<_>) =
-            (0..plan.classes.len()).partition(|class| plan.classes[*class].user.name == user);
+            (0..plan.classes.len()).partition(|class| subject.includes(&plan.classes[*class].user));
         [run.outcomes(&own), run.outcomes(&others)]
     }
 

@@ -53,9 +53,6 @@ pub struct Point {
     pub waiting: f64,
     /// How many requests the level rejected during the step.
     pub rejected: u64,
-    /// The mean wait in seconds. Set only for a live server.
-    #[serde(skip)]
-    pub mean_wait: f64,
 }
 
 pub(super) struct TimelineRecorder {

@@ -1,12 +1,13 @@
 //! Puts a suggestion together: its place among the FlowSchemas, its size, its notes and its effect.
 
 use features::Release;
+use kinds::flow_rules::is_known_user_name;
 
 use super::{Error, Goal, Suggestion, place, size};
-use crate::Configuration;
 use crate::lint::{self, Policy};
 use crate::simulate::{Forecast, Intent, Simulation};
 use crate::trace::Trace;
+use crate::{Configuration, Subject};
 
 /// The simulation starts from an idle server, so it does not see that the user's old level still
 /// has the seats that the new level would borrow.
@@ -22,28 +23,35 @@ pub struct GivenSize {
     pub queue_length: Option<u32>,
 }
 
-/// Like [`super::suggest`], for a level whose size is partly or wholly given.
+/// Suggests a priority level and FlowSchemas for `subject`, to be added to `simulation.new`, or to
+/// `simulation.base` if that is `None`. With a log, shares that are not given are chosen by
+/// simulation.
 ///
 /// # Errors
 ///
 /// [`Error`]
-pub fn suggest_with_size(
+pub fn suggest(
     goal: Goal,
-    user: &str,
+    subject: &Subject,
     given: GivenSize,
     simulation: &Simulation<'_>,
     trace: Option<&Trace>,
 ) -> Result<Suggestion, Error> {
-    if user.trim().is_empty() || user.contains('*') {
-        return Err(Error::Name(user.to_owned()));
+    let name = subject.name();
+    if name.trim().is_empty() || name.contains('*') {
+        return Err(Error::Name(name.to_owned()));
     }
+    if subject.is_group() && is_known_user_name(name) {
+        return Err(Error::NotAGroup(name.to_owned()));
+    }
+
     let before = simulation.new.unwrap_or(simulation.base);
     let mut notes = Vec::new();
     if goal == Goal::Protect {
         notes.push(BORROWED_SEATS_STAY.to_owned());
     }
 
-    let mut draft = place::choose_name_and_precedences(goal, user, before, trace, &mut notes)?;
+    let mut draft = place::choose_name_and_precedences(goal, subject, before, trace, &mut notes)?;
     draft.queue_length = given.queue_length;
     let shares = match (given.shares, trace) {
         (Some(shares), _) => shares,
@@ -60,13 +68,13 @@ pub fn suggest_with_size(
 
     let simulation = Simulation { new: Some(&new), ..*simulation };
     let intent = match goal {
-        Goal::Jail => Intent::Jail(user),
-        Goal::Protect => Intent::Protect(user),
+        Goal::Jail => Intent::Jail(subject),
+        Goal::Protect => Intent::Protect(subject),
     };
-    let forecast = trace.map(|trace| Forecast::of_log_with_intent(&simulation, trace, intent));
+    let forecast = trace.map(|trace| Forecast::of_log(&simulation, trace, intent));
     Ok(Suggestion {
         goal,
-        user: user.to_owned(),
+        subject: subject.clone(),
         objects: draft.manifests(shares),
         seats: draft.seats(&new),
         notes,
@@ -81,7 +89,7 @@ fn new_lint_findings(
     new: &Configuration,
 ) -> Result<Vec<String>, Error> {
     let findings = |configuration| {
-        lint::run::lint_in(release, configuration, before, &Policy::default()).map(|it| it.findings)
+        lint::lint(release, configuration, before, &Policy::default()).map(|it| it.findings)
     };
     let key = |finding: &lint::Finding| (finding.rule, finding.name.clone());
     let known: std::collections::BTreeSet<_> = findings(before)?.iter().map(key).collect();

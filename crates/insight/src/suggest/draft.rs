@@ -4,20 +4,24 @@ use auth::user::ServiceAccountName;
 use serde_json::{Value, json};
 
 use super::{Error, Goal};
-use crate::{Configuration, Objects};
+use crate::configuration::{LEADER_ELECTION, LEASE_VERBS};
+use crate::{Configuration, Objects, Subject};
 
-pub(super) const LEADER_ELECTION: &str = "leader-election";
-pub(super) const LEASE_VERBS: [&str; 3] = ["get", "create", "update"];
 /// The queue length for a throttled user, which is Kubernetes' default. The level has one queue: a
 /// single user is a single flow, so more queues would only act like a longer queue.
 const JAIL_QUEUE_LENGTH: u32 = 50;
 /// The queue length for a protected user. It equals the number of requests that one flow can have
 /// queued in the built-in level `workload-low`.
 const PROTECTED_QUEUE_LENGTH: u32 = 300;
+/// Each member of a group is a flow, and gets a few of the queues, so that one member cannot starve
+/// the others.
+const GROUP_QUEUES: u32 = 16;
+const GROUP_HAND_SIZE: u32 = 4;
+const GROUP_QUEUE_LENGTH: u32 = 50;
 
 pub(super) struct SuggestionDraft<'a> {
     pub(super) goal: Goal,
-    pub(super) user: &'a str,
+    pub(super) subject: &'a Subject,
     /// The configuration that the objects are added to.
     pub(super) before: &'a Configuration,
     /// The name of both the level and its FlowSchema.
@@ -25,7 +29,7 @@ pub(super) struct SuggestionDraft<'a> {
     pub(super) precedence: i32,
     /// The precedence of the separate FlowSchema for Leases, if there is one.
     pub(super) lease_precedence: Option<i32>,
-    /// `None` means `JAIL_QUEUE_LENGTH` or `PROTECTED_QUEUE_LENGTH`, depending on the goal.
+    /// `None` means the default for the subject and the goal.
     pub(super) queue_length: Option<u32>,
 }
 
@@ -36,6 +40,17 @@ fn build_manifest(kind: &str, name: &str, spec: &Value) -> Value {
         "metadata": { "name": name },
         "spec": spec,
     })
+}
+
+fn subject_manifest(subject: &Subject) -> Value {
+    match (subject, ServiceAccountName::from_user_name(subject.name())) {
+        (Subject::Group(name), _) => json!({ "kind": "Group", "group": { "name": name } }),
+        (Subject::User(name), None) => json!({ "kind": "User", "user": { "name": name } }),
+        (Subject::User(_), Some(account)) => json!({
+            "kind": "ServiceAccount",
+            "serviceAccount": { "namespace": account.namespace, "name": account.name },
+        }),
+    }
 }
 
 pub(super) fn lease_schema_name(name: &str) -> String {
@@ -67,28 +82,24 @@ impl SuggestionDraft<'_> {
 
     fn level_manifest(&self, shares: u32) -> Value {
         let mut limited = json!({ "nominalConcurrencyShares": shares, "lendablePercent": 0 });
-        let length = match self.goal {
-            Goal::Jail => {
-                limited["borrowingLimitPercent"] = 0.into();
-                JAIL_QUEUE_LENGTH
-            }
-            Goal::Protect => PROTECTED_QUEUE_LENGTH,
+        if self.goal == Goal::Jail {
+            limited["borrowingLimitPercent"] = 0.into();
+        }
+        let (queues, hand_size, length) = match (self.subject, self.goal) {
+            (Subject::Group(_), _) => (GROUP_QUEUES, GROUP_HAND_SIZE, GROUP_QUEUE_LENGTH),
+            (Subject::User(_), Goal::Jail) => (1, 1, JAIL_QUEUE_LENGTH),
+            (Subject::User(_), Goal::Protect) => (1, 1, PROTECTED_QUEUE_LENGTH),
         };
         let length = self.queue_length.unwrap_or(length);
-        let queuing = json!({ "queues": 1, "handSize": 1, "queueLengthLimit": length });
+        let queuing =
+            json!({ "queues": queues, "handSize": hand_size, "queueLengthLimit": length });
         limited["limitResponse"] = json!({ "type": "Queue", "queuing": queuing });
         let spec = json!({ "type": "Limited", "limited": limited });
         build_manifest("PriorityLevelConfiguration", &self.name, &spec)
     }
 
     fn schema_manifest(&self, name: &str, level: &str, precedence: i32, mut rule: Value) -> Value {
-        rule["subjects"] = match ServiceAccountName::from_user_name(self.user) {
-            Some(account) => json!([{
-                "kind": "ServiceAccount",
-                "serviceAccount": { "namespace": account.namespace, "name": account.name },
-            }]),
-            None => json!([{ "kind": "User", "user": { "name": self.user } }]),
-        };
+        rule["subjects"] = json!([subject_manifest(self.subject)]);
         let spec = json!({
             "matchingPrecedence": precedence,
             "priorityLevelConfiguration": { "name": level },

@@ -1,5 +1,5 @@
-//! Generates a dedicated priority level and FlowSchemas for one user, to throttle ("jail") or to
-//! protect that user.
+//! Generates a dedicated priority level and FlowSchemas for a user or a group, to throttle
+//! ("jail") or to protect it.
 
 pub(crate) mod build;
 mod draft;
@@ -11,14 +11,14 @@ use std::fmt;
 use serde::Serialize;
 use serde_json::Value;
 
-use self::build::{GivenSize, suggest_with_size};
 use self::draft::SuggestionDraft;
-use crate::lint;
-use crate::simulate::{self, Forecast, Simulation};
+use crate::simulate::{self, Forecast};
 use crate::text::{count_with_noun, write_line, write_paragraph};
-use crate::trace::Trace;
+use crate::{Subject, lint};
 
-/// The purpose of giving a user a dedicated priority level.
+pub use self::build::{GivenSize, suggest};
+
+/// The purpose of giving a user or a group a dedicated priority level.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
@@ -36,8 +36,9 @@ pub enum Goal {
 pub struct Suggestion {
     /// Whether the objects throttle or protect the user.
     pub goal: Goal,
-    /// The user's name.
-    pub user: String,
+    /// Whom the objects are for; `user` or `group` in JSON.
+    #[serde(flatten)]
+    pub subject: Subject,
     /// The manifests: the level, then the FlowSchemas.
     pub objects: Vec<Value>,
     /// The level's nominal seats on each server.
@@ -53,14 +54,20 @@ pub struct Suggestion {
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum Error {
-    /// The user name is blank or contains `*`.
-    #[error("{0:?} is not the name of one user, such as system:serviceaccount:ci:bot")]
+    /// The name is blank or contains `*`.
+    #[error("{0:?} is not the name of one user or group, such as system:serviceaccount:ci:bot")]
     Name(String),
+    /// The name of a user was given as a group.
+    #[error("{0:?} is a user, not a group")]
+    NotAGroup(String),
+    /// The log has no request from a member of this group.
+    #[error("the log has no request of a member of group {0:?}")]
+    GroupNotInLog(String),
     /// The log has no request from this user. The second field is a similar user name from the log,
     /// if any.
     #[error("the log has no request of {0:?}: {hint}", hint = similar_user_hint(.1.as_deref()))]
     NotInLog(String, Option<String>),
-    /// The user is in `system:masters`.
+    /// The user, or each member of the group, is in `system:masters`.
     #[error("{0:?} is in system:masters, which flow control never limits")]
     Exempt(String),
     /// The suggested FlowSchemas need a lower `matchingPrecedence` than the named FlowSchema, but
@@ -86,28 +93,13 @@ fn similar_user_hint(similar: Option<&str>) -> String {
     })
 }
 
-/// Suggests a priority level and FlowSchemas for `user`, to be added to `simulation.new`, or to
-/// `simulation.base` if that is `None`. With a log, the level's size is chosen by simulation.
-///
-/// # Errors
-///
-/// [`Error`]
-pub fn suggest(
-    goal: Goal,
-    user: &str,
-    simulation: &Simulation<'_>,
-    trace: Option<&Trace>,
-) -> Result<Suggestion, Error> {
-    suggest_with_size(goal, user, GivenSize::default(), simulation, trace)
-}
-
 impl fmt::Display for Suggestion {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let user = &self.user;
+        let subject = &self.subject;
         let seats = count_with_noun(self.seats, "seat");
         let title = match self.goal {
-            Goal::Jail => format!("Limits {user} to {seats} on each server."),
-            Goal::Protect => format!("Keeps {seats} on each server for {user}."),
+            Goal::Jail => format!("Limits {subject} to {seats} on each server."),
+            Goal::Protect => format!("Keeps {seats} on each server for {subject}."),
         };
         let Some(forecast) = &self.forecast else {
             return [&title].into_iter().chain(&self.notes).try_for_each(|it| write_line(out, it));

@@ -1,29 +1,32 @@
 //! Chooses a name and unused `matchingPrecedence` values for the suggested objects.
 //!
-//! Without a log that records groups, the groups of a user other than a service account are
-//! unknown, so any group outside `system:` is assumed to match.
+//! Without a log that records groups, only those of service accounts, nodes and Kubernetes' own
+//! groups are known. For anybody else, any group outside `system:` is assumed to match.
 
 use std::collections::BTreeSet;
 
 use apf::classify::SubjectMatcher;
 use apf::config::EXEMPT;
 use api::flowcontrol::v1::FlowSchema;
-use auth::user::ServiceAccountName;
+use auth::User;
+use auth::user::{MASTERS_GROUP, ServiceAccountName, node_name};
 
-use super::draft::{LEADER_ELECTION, LEASE_VERBS, lease_schema_name};
+use super::draft::lease_schema_name;
 use super::{Error, Goal, SuggestionDraft};
-use crate::Configuration;
-use crate::configuration::level_name;
+use crate::configuration::{LEADER_ELECTION, LEASE_VERBS, NODE_HIGH, level_name};
+use crate::lint::identity;
 use crate::request::user_with_implied_groups;
 use crate::trace::{RequestClass, Trace};
+use crate::{Configuration, Subject};
 
 /// The default `matchingPrecedence`. Suggested values are lower, so that they also win over
 /// FlowSchemas that are added later with the default.
 const PRECEDENCE_LIMIT: i32 = 1000;
 /// The priority levels for health probes, leader election and node heartbeats. These requests
 /// should stay where they are, so the suggested FlowSchema need not precede the built-in
-/// FlowSchemas for these levels. To protect a user, it need not precede the custom ones either.
-const VITAL_LEVELS: [&str; 3] = [EXEMPT, LEADER_ELECTION, "node-high"];
+/// FlowSchemas for these levels. To protect a user, it need not precede the custom ones either. A
+/// group gets no FlowSchema for Leases, so it need not precede those that its members have.
+const VITAL_LEVELS: [&str; 3] = [EXEMPT, LEADER_ELECTION, NODE_HIGH];
 const NAME_CHARACTERS: usize = 48;
 /// Above this many Lease requests per second, a user is doing more than leader election, which
 /// needs one request every two seconds.
@@ -31,37 +34,42 @@ const LEASE_RATE_MAX: u64 = 10;
 
 pub(super) fn choose_name_and_precedences<'a>(
     goal: Goal,
-    user: &'a str,
+    subject: &'a Subject,
     before: &'a Configuration,
     trace: Option<&Trace>,
     notes: &mut Vec<String>,
 ) -> Result<SuggestionDraft<'a>, Error> {
-    let groups = match trace {
-        Some(trace) => logged_groups(user, trace)?,
-        None => user_with_implied_groups(user, &[]).groups,
+    let user = match subject {
+        Subject::User(name) => user_with_groups(name, trace)?,
+        Subject::Group(name) => typical_member(name, before, trace)?,
     };
     let knows_groups = trace.is_some_and(|trace| trace.reading.without_groups == 0)
-        || ServiceAccountName::from_user_name(user).is_some();
-    let may_match = |subject: SubjectMatcher| match &subject {
+        || ServiceAccountName::from_user_name(&user.name).is_some()
+        || node_name(&user.name).is_some()
+        || (subject.is_group() && subject.name().starts_with("system:"));
+    let may_match = |matcher: SubjectMatcher| match &matcher {
         SubjectMatcher::Group(group) if !knows_groups && !group.starts_with("system:") => true,
-        _ => subject.matches(user, &groups),
+        _ => matcher.matches(&user.name, &user.groups),
     };
 
-    let name = choose_object_name(goal, user, before);
+    let name = choose_object_name(goal, subject, before);
     let own = [name.clone(), lease_schema_name(&name)];
     let others =
         || before.objects.schemas.values().filter(|it| !own.contains(&it.object.metadata.name));
 
     let first = others()
         .filter(|it| {
-            let keeps_requests = it.is_built_in || goal == Goal::Protect;
-            !(keeps_requests && VITAL_LEVELS.contains(&level_name(&it.object)))
+            let level = level_name(&it.object);
+            let keeps_requests =
+                it.is_built_in || goal == Goal::Protect || (subject.is_group() && level != EXEMPT);
+            !(keeps_requests && VITAL_LEVELS.contains(&level))
         })
         .map(|entry| &*entry.object)
         .filter(|schema| subjects(schema).any(may_match))
         .min_by_key(|schema| schema.spec.matching_precedence);
-    let limit =
-        first.map_or(PRECEDENCE_LIMIT, |it| it.spec.matching_precedence.min(PRECEDENCE_LIMIT));
+    let limit = first.map_or(PRECEDENCE_LIMIT, |it| it.spec.matching_precedence);
+    // A group's FlowSchema comes as late as it can, so that those for single members still win.
+    let limit = if subject.is_group() { limit } else { limit.min(PRECEDENCE_LIMIT) };
 
     let taken: BTreeSet<_> = others().map(|it| it.object.spec.matching_precedence).collect();
     let mut free = (2..limit).rev().filter(|precedence| !taken.contains(precedence));
@@ -71,13 +79,18 @@ pub(super) fn choose_name_and_precedences<'a>(
     };
     let precedence = next()?;
 
-    let lease_precedence = if !before.objects.levels.contains_key(LEADER_ELECTION) {
+    let lease_precedence = if subject.is_group() {
+        notes.push(format!(
+            "Leases are not kept apart: a whole group could crowd {LEADER_ELECTION}."
+        ));
+        None
+    } else if !before.objects.levels.contains_key(LEADER_ELECTION) {
         notes.push(format!("Leases are not kept apart: there is no level {LEADER_ELECTION}."));
         None
-    } else if trace.is_some_and(|trace| exceeds_lease_rate(user, trace)) {
+    } else if trace.is_some_and(|trace| exceeds_lease_rate(&user.name, trace)) {
         notes.push(format!("Leases are not kept apart: so many would crowd {LEADER_ELECTION}."));
         None
-    } else if has_lease_schema(user, &groups, before, precedence, &own) {
+    } else if has_lease_schema(&user, before, precedence, &own) {
         None
     } else {
         Some(next()?)
@@ -85,7 +98,7 @@ pub(super) fn choose_name_and_precedences<'a>(
 
     Ok(SuggestionDraft {
         goal,
-        user,
+        subject,
         before,
         name,
         precedence,
@@ -98,18 +111,42 @@ fn subjects(schema: &FlowSchema) -> impl Iterator<Item = SubjectMatcher> {
     schema.spec.rules.iter().flat_map(|rule| &rule.subjects).map(SubjectMatcher::new)
 }
 
-fn logged_groups(user: &str, trace: &Trace) -> Result<Vec<String>, Error> {
+/// The user, in every group that the log shows for it.
+fn user_with_groups(name: &str, trace: Option<&Trace>) -> Result<User, Error> {
+    let Some(trace) = trace else { return Ok(user_with_implied_groups(name, &[])) };
     let users = || trace.classes.iter().map(|class| &*class.user);
-    let own = || users().filter(|it| it.name == user);
+    let own = || users().filter(|it| it.name == name);
     if own().next().is_none() {
-        let part = user.to_lowercase().replace('/', ":");
+        let part = name.to_lowercase().replace('/', ":");
         let similar = users().find(|it| it.name.to_lowercase().contains(&part));
-        return Err(Error::NotInLog(user.to_owned(), similar.map(|it| it.name.clone())));
+        return Err(Error::NotInLog(name.to_owned(), similar.map(|it| it.name.clone())));
     }
-    if own().all(|it| it.is_in("system:masters")) {
-        return Err(Error::Exempt(user.to_owned()));
+    if own().all(|it| it.is_in(MASTERS_GROUP)) {
+        return Err(Error::Exempt(name.to_owned()));
     }
-    Ok(own().flat_map(|it| &it.groups).collect::<BTreeSet<_>>().into_iter().cloned().collect())
+    Ok(User::new(name).with_groups(BTreeSet::from_iter(own().flat_map(|it| &it.groups))))
+}
+
+/// A member that no FlowSchema singles out, in the groups that all logged members share.
+fn typical_member(
+    group: &str,
+    before: &Configuration,
+    trace: Option<&Trace>,
+) -> Result<User, Error> {
+    let mut member =
+        identity::sample_member(group, &identity::name_unused_by_rules([&before.objects]));
+    if let Some(trace) = trace {
+        let users = trace.classes.iter().map(|class| &*class.user);
+        let logged = Vec::from_iter(users.filter(|user| user.is_in(group)));
+        let first = logged.first().ok_or_else(|| Error::GroupNotInLog(group.to_owned()))?;
+        for shared in first.groups.iter().filter(|it| logged.iter().all(|user| user.is_in(it))) {
+            member.ensure_group(shared);
+        }
+    }
+    if member.is_in(MASTERS_GROUP) {
+        return Err(Error::Exempt(group.to_owned()));
+    }
+    Ok(member)
 }
 
 fn exceeds_lease_rate(user: &str, trace: &Trace) -> bool {
@@ -123,32 +160,29 @@ fn exceeds_lease_rate(user: &str, trace: &Trace) -> bool {
 
 /// Whether an earlier FlowSchema already matches the user's Lease renewals in every namespace. It
 /// would shadow a suggested FlowSchema for Leases.
-fn has_lease_schema(
-    user: &str,
-    groups: &[String],
-    before: &Configuration,
-    precedence: i32,
-    own: &[String],
-) -> bool {
+fn has_lease_schema(user: &User, before: &Configuration, precedence: i32, own: &[String]) -> bool {
     let uri = "/apis/coordination.k8s.io/v1/namespaces/-/leases/-";
-    crate::Request::new(user, groups, "PUT", uri).is_ok_and(|renewal| {
+    crate::Request::new(&user.name, &user.groups, "PUT", uri).is_ok_and(|renewal| {
         let schema = before.classify(&renewal.digest()).schema;
         schema.spec.matching_precedence < precedence && !own.contains(&schema.metadata.name)
     })
 }
 
-/// Chooses a name such as `jail-ci-bot`. An earlier suggestion for the same user and goal gets
-/// overwritten, because it has the same name. If the name is taken by a FlowSchema for other
+/// Chooses a name such as `jail-ci-bot`. An earlier suggestion for the same subject and goal
+/// gets overwritten, because it has the same name. If the name is taken by a FlowSchema for other
 /// subjects, or by that FlowSchema's level, a number is appended.
-fn choose_object_name(goal: Goal, user: &str, before: &Configuration) -> String {
+fn choose_object_name(goal: Goal, subject: &Subject, before: &Configuration) -> String {
     let prefix = if goal == Goal::Jail { "jail" } else { "protect" };
-    let short = user.trim_start_matches("system:").trim_start_matches("serviceaccount:");
+    let short = subject.name().trim_start_matches("system:").trim_start_matches("serviceaccount:");
     let short: String = short.to_ascii_lowercase().chars().take(NAME_CHARACTERS).collect();
     let words = short.split(|it: char| !it.is_ascii_alphanumeric()).filter(|it| !it.is_empty());
     let stem = [prefix].into_iter().chain(words).collect::<Vec<_>>().join("-");
-    let only_user = SubjectMatcher::User(user.to_owned());
+    let own = match subject.clone() {
+        Subject::User(name) => SubjectMatcher::User(name),
+        Subject::Group(name) => SubjectMatcher::Group(name),
+    };
     let of_others = before.objects.schemas.values().map(|entry| &*entry.object);
-    let of_others = of_others.filter(|schema| subjects(schema).any(|subject| subject != only_user));
+    let of_others = of_others.filter(|schema| subjects(schema).any(|matcher| matcher != own));
     let taken: BTreeSet<&str> =
         of_others.flat_map(|it| [it.metadata.name.as_str(), level_name(it)]).collect();
     let mut name = stem.clone();

@@ -62,7 +62,7 @@ pub(super) fn best_shares_by_simulation(
     let mut tried = Vec::new();
     for (shares, applied) in candidate_shares(draft)? {
         let plan = RoutingPlan::new(&applied, metrics, &trace.classes);
-        let [own, others] = replayer.worst_case_outcomes(&plan, draft.user);
+        let [own, others] = replayer.worst_case_outcomes(&plan, draft.subject);
         tried.push((shares, if draft.goal == Goal::Jail { [others, own] } else { [own, others] }));
     }
     let mut keep_best = |measure: fn(&[Outcomes; 2]) -> f64, slack: f64| {

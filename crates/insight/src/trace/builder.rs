@@ -4,8 +4,8 @@ use std::hash::{DefaultHasher, Hash, Hasher as _};
 use std::io::{self, Read};
 use std::sync::Arc;
 
+use crate::audit_log::{Position, Record, RecordError, Sink};
 use audit::Stage;
-use audit::read::{Position, Record, RecordError, Sink};
 use auth::User;
 use foldhash::fast::RandomState;
 use indexmap::{IndexMap, IndexSet};
@@ -22,7 +22,7 @@ use crate::request::{http_method_for_verb, parse_request, user_with_implied_grou
 /// The maximum number of requests in a trace, or in the traffic that a simulation is given.
 pub const REQUESTS_MAX: usize = 20_000_000;
 /// The maximum length of a trace or a simulation, in days.
-pub const SPAN_DAYS_MAX: u64 = 31;
+pub(crate) const SPAN_DAYS_MAX: u64 = 31;
 /// How many characters of an unreadable record are shown.
 const EXCERPT: usize = 80;
 
@@ -39,7 +39,7 @@ pub enum TraceError {
     /// are merged.
     #[error("the log has more than the limit of {REQUESTS_MAX} requests: take a shorter time")]
     TooMany,
-    /// The logs span more than [`SPAN_DAYS_MAX`] days.
+    /// The logs span more than `SPAN_DAYS_MAX` days.
     #[error("the log spans {0} days, more than the limit of {SPAN_DAYS_MAX}")]
     TooLong(u64),
     /// `--servers` conflicts with the number of servers that the log identifies. Holds the log's
@@ -91,7 +91,7 @@ impl Builder {
     ///
     /// [`TraceError::Unreadable`], [`TraceError::TooMany`]
     pub fn read(&mut self, file: &str, input: impl Read) -> Result<(), TraceError> {
-        let read = audit::read::files(input, |member, input| match member {
+        let read = crate::audit_log::files(input, |member, input| match member {
             None => self.read_file(file, input),
             Some(member) => self.read_archive_member(file, member, input),
         });
@@ -107,7 +107,7 @@ impl Builder {
 
     fn read_file(&mut self, file: &str, input: &mut dyn Read) -> io::Result<()> {
         (self.file, self.server_of_file) = (file.to_owned(), servers::server_name_from_path(file));
-        audit::read::read(input, self)
+        crate::audit_log::read(input, self)
     }
 
     /// Reads one file of an archive. Skips unrelated files, such as other API servers' logs in
@@ -231,15 +231,11 @@ impl Builder {
 }
 
 impl Sink for Builder {
-    fn record(&mut self, record: &Record<'_>) -> Result<(), RecordError> {
-        self.record_with_agent(record, "")
-    }
-
     fn foreign(&mut self) {
         self.reading.bypassed += 1;
     }
 
-    fn record_with_agent(&mut self, record: &Record<'_>, agent: &str) -> Result<(), RecordError> {
+    fn record(&mut self, record: &Record<'_>) -> Result<(), RecordError> {
         // Skip `RequestReceived`: it lacks the impersonated user, and a later stage repeats
         // everything else.
         if record.stage == Stage::RequestReceived {
@@ -275,7 +271,7 @@ impl Sink for Builder {
         let request = LoggedRequest {
             arrival,
             id: stable_hash(record.id),
-            class: self.intern_class(record, shape, agent),
+            class: self.intern_class(record, shape, record.agent),
             duration,
             service: service.unwrap_or_default(),
             basis: if service.is_some() {

@@ -11,7 +11,8 @@ use std::ops::Range;
 
 use serde::Serialize;
 
-pub use builder::{Builder, REQUESTS_MAX, SPAN_DAYS_MAX, TraceError};
+pub(crate) use builder::SPAN_DAYS_MAX;
+pub use builder::{Builder, REQUESTS_MAX, TraceError};
 pub(crate) use class::{RequestClass, RequestShape};
 
 use crate::text::count_with_noun;

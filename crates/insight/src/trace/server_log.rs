@@ -3,7 +3,7 @@
 
 use std::io::{self, BufRead as _, Read};
 
-use audit::read::{LINE_BYTES_MAX, plain_text};
+use crate::audit_log::{LINE_BYTES_MAX, plain_text};
 use foldhash::fast::RandomState;
 use indexmap::IndexSet;
 

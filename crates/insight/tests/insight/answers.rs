@@ -1,14 +1,16 @@
 //! What a report tells a user in trouble, on made-up logs whose truth is known.
 
-use std::collections::BTreeSet;
+use std::cmp::Reverse;
+use std::collections::{BTreeSet, BinaryHeap};
 
 use fastrand::Rng;
+use insight::simulate::Intent;
 use insight::simulate::{Forecast, Simulation, Verdict};
-use insight::suggest::{Goal, Suggestion, suggest};
+use insight::suggest::{Goal, Suggestion};
 use insight::{Configuration, Metrics, Server, page};
 use serde_json::{Value, json};
 
-use crate::support::{event, level, lines, objects, rejected, schema, simulation, trace};
+use crate::support::{event, level, lines, objects, rejected, schema, simulation, suggest, trace};
 
 /// Gives the group `dev` a level without a queue. With `catch-all` there are 600 shares, so that
 /// one share is one seat.
@@ -63,7 +65,8 @@ fn after_slow_webhook(seats: u32) -> Forecast {
     let metrics = Metrics::default();
     let expectations = &["rejected<5".parse().unwrap()];
     let simulation = Simulation { expectations, ..simulation(&base, Some(&new), &metrics) };
-    Forecast::of_log(&simulation, &trace(lines(slow_webhook(4)), &metrics)).unwrap()
+    Forecast::of_log(&simulation, &trace(lines(slow_webhook(4)), &metrics), Intent::Unknown)
+        .unwrap()
 }
 
 fn suggested(goal: Goal, user: &str, seats: u32, events: &[Value]) -> Suggestion {
@@ -184,4 +187,48 @@ fn a_jail_is_trusted_by_the_others_range_and_names_one_size() {
     assert!(text.contains("The 429s inside the jail cannot be predicted."), "{text}");
     assert!(!text.contains("a level of its own"), "{text}");
     assert_eq!(json!(forecast)["fix"]["user"], "hog", "the JSON keeps the field");
+}
+
+/// Predicts more seats for 24 workers that share three, and sleep for a second after a 429.
+fn busy_workers_with(seats: u32) -> Forecast {
+    let mut random = Rng::with_seed(1);
+    let mut due = BinaryHeap::from_iter((0..24).map(Reverse));
+    let mut ends = Vec::new();
+    let events = (0..1500).map(|number| {
+        let Reverse(now): Reverse<u32> = due.pop().unwrap();
+        ends.retain(|end| *end > now);
+        let start = f64::from(now) / 1e3;
+        let mut event = if ends.len() < 3 {
+            let millis = random.u32(100..300);
+            ends.push(now + millis);
+            due.push(Reverse(now + millis + 2));
+            event("ann", start, f64::from(millis) / 1e3)
+        } else {
+            due.push(Reverse(now + 1002));
+            rejected("ann", start)
+        };
+        event["auditID"] = number.to_string().into();
+        event["requestURI"] = format!("/api/v1/namespaces/shop/pods/p{number}").into();
+        event["verb"] = "get".into();
+        event
+    });
+
+    let base = with_seats(3);
+    let new = with_seats(seats);
+    let metrics = Metrics::default();
+    let expectations = &["rejected<5".parse().unwrap()];
+    let simulation = Simulation { expectations, ..simulation(&base, Some(&new), &metrics) };
+    Forecast::of_log(&simulation, &trace(lines(events), &metrics), Intent::Unknown).unwrap()
+}
+
+#[test]
+fn a_throughput_far_beyond_the_logged_concurrency_is_not_trusted() {
+    let forecast = busy_workers_with(30);
+    let doubt = "CANNOT BE TRUSTED: the range of the throughput of ann";
+    assert!(forecast.to_string().starts_with(doubt), "{forecast}");
+    assert_eq!(forecast.report.distrust.len(), 1);
+    // The 429s end whatever the throughput is.
+    assert!(forecast.passes(), "{forecast}");
+
+    assert!(!busy_workers_with(4).report.distrust.concat().contains("throughput"));
 }

@@ -4,6 +4,7 @@
 
 use insight::Metrics;
 use insight::simulate::Forecast;
+use insight::simulate::Intent;
 use serde_json::{Value, json};
 
 use crate::support::{SMALL, cluster, level, on_bootstrap, recording, schema, simulation, trace};
@@ -35,7 +36,8 @@ fn predict(loads: &str) -> Shortfalls {
 
         for ((new, _), log, name) in runs {
             let forecast =
-                Forecast::of_log(&simulation(&base, Some(&new), &metrics), &trace).unwrap();
+                Forecast::of_log(&simulation(&base, Some(&new), &metrics), &trace, Intent::Unknown)
+                    .unwrap();
 
             let requests = log.lines().filter(|line| line.contains("ResponseComplete"));
             let (rejected, served): (Vec<_>, Vec<_>) =
@@ -149,7 +151,7 @@ fn from_three_seats(name: &str, shares: u32, response: Value) -> Forecast {
         });
     let metrics = Metrics::default();
     let trace = trace(recording(&format!("clients/{name}.audit.jsonl")), &metrics);
-    Forecast::of_log(&simulation(&base, Some(&new), &metrics), &trace).unwrap()
+    Forecast::of_log(&simulation(&base, Some(&new), &metrics), &trace, Intent::Unknown).unwrap()
 }
 
 #[test]

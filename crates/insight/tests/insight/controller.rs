@@ -7,6 +7,7 @@ use apf::controller::{ADJUSTMENT_PERIOD, FlowController, Options, Request};
 use apf::digest::{RequestDigest, ResourceTarget, Target};
 use apf::gate::RequestDescription;
 use apf::queue_wait_limit::QueueWaitLimit;
+use features::Release;
 use insight::{Metrics, simulate};
 use serde_json::json;
 use tokio::time::{Instant, sleep, sleep_until};
@@ -66,7 +67,7 @@ async fn rejections_and_waits_equal_the_servers() {
         })
         .collect();
     let items = [level("tight", 20, 100), schema("tight", "tight", "*")];
-    let all = insight::Objects::bootstrap().with(&objects(&items));
+    let all = insight::Objects::bootstrap(Release::default()).with(&objects(&items));
     let options = Options { server_concurrency_limit: 30, ..Options::default() };
     let controller = Arc::new(FlowController::new(options, &api::time::SystemClock));
     let schemas = all.schemas.into_values().map(|entry| entry.object).collect();

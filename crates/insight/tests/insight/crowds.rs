@@ -2,10 +2,11 @@
 //! compete for processors.
 
 use insight::simulate::Forecast;
-use insight::suggest::{Goal, suggest};
+use insight::simulate::Intent;
+use insight::suggest::Goal;
 use serde_json::Value;
 
-use crate::support::{cluster, json_lines, recording, simulation, trace};
+use crate::support::{cluster, json_lines, recording, simulation, suggest, trace};
 
 const NOISY: &str = "system:serviceaccount:shop:reporter";
 
@@ -54,8 +55,12 @@ fn a_suggested_jail_ends_the_others_429s_as_predicted() {
 fn a_range_that_misses_the_recording_is_not_trusted() {
     let ((log, state), (new_log, new_state)) = (load("selectors", "a"), load("selectors", "b"));
     let ((base, metrics), (new, _)) = (cluster(&state), cluster(&new_state));
-    let forecast =
-        Forecast::of_log(&simulation(&base, Some(&new), &metrics), &trace(log, &metrics)).unwrap();
+    let forecast = Forecast::of_log(
+        &simulation(&base, Some(&new), &metrics),
+        &trace(log, &metrics),
+        Intent::Unknown,
+    )
+    .unwrap();
     let ((noisy, others), range) = (rejections(&new_log), forecast.range.unwrap());
     println!("{forecast}recorded: {}\n", noisy + others);
     assert_eq!(

@@ -95,3 +95,18 @@ fn a_log_is_counted_by_schema_and_user_and_says_who_moves() {
     let moves: Vec<_> = moves.iter().map(|it| (&*it.from.user, &*it.new_level)).collect();
     assert_eq!(moves, [("alice", "global-default"), ("bob", "global-default")]);
 }
+
+#[test]
+fn words_after_the_path_are_an_error_but_a_label_selector_may_have_spaces() {
+    for uri in [
+        "/api/v1/pods HTTP/1.1",
+        "/api/v1/pods -A",
+        "/api/v1/pods\t-A",
+        "/api/v1/pods?watch=false HTTP/1.1",
+        "https://h:1/api/v1/pods 200 OK",
+    ] {
+        let refused = Request::new("ann", &[], "GET", uri);
+        assert_eq!(refused, Err(insight::RequestError::Space(uri.to_owned())));
+    }
+    Request::new("ann", &[], "GET", "/api/v1/pods?limit=5&labelSelector=a in (b, c)").unwrap();
+}

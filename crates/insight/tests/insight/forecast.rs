@@ -1,5 +1,6 @@
 //! Slowdowns, ranges, and who gains, on logs whose truth is known.
 
+use insight::simulate::Intent;
 use insight::simulate::{Forecast, Simulation, Verdict, Workload};
 use insight::{Metrics, Server, page};
 use serde_json::{Value, json};
@@ -19,7 +20,7 @@ fn at_one_seat(events: impl IntoIterator<Item = Value>, expectation: &str) -> Fo
     let new = on_bootstrap(&[jail, schema("dev", "jail", "*")], server);
     let expectations = &[expectation.parse().unwrap()];
     let simulation = Simulation { expectations, ..simulation(&base, Some(&new), &metrics) };
-    Forecast::of_log(&simulation, &trace(lines(events), &metrics)).unwrap()
+    Forecast::of_log(&simulation, &trace(lines(events), &metrics), Intent::Unknown).unwrap()
 }
 
 /// Every 3 s, a burst of 20 requests of 1 s. `alone` is the duration of a single request between

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use features::Release;
 use insight::lint::{Policy, Report, Rule, Severity, lint};
 use insight::{Configuration, Server};
 use serde_json::{Value, json};
@@ -9,7 +10,13 @@ use serde_json::{Value, json};
 use crate::support::{cluster, json_lines, level, on_bootstrap, recording, schema};
 
 fn report(configuration: &Configuration) -> Report {
-    lint(configuration, &on_bootstrap(&[], Server::default()), &Policy::default()).unwrap()
+    lint(
+        Release::default(),
+        configuration,
+        &on_bootstrap(&[], Server::default()),
+        &Policy::default(),
+    )
+    .unwrap()
 }
 
 fn recorded() -> impl Iterator<Item = (Value, Report)> {
@@ -27,7 +34,14 @@ fn each_witness_goes_where_lint_says() {
         for witness in &mut sent {
             witness.as_object_mut().unwrap().remove("seats");
         }
-        for (rule, witness) in witnesses {
+        // These rules are newer than the recording; `protection.rs` checks their witnesses.
+        let unrecorded = [
+            Rule::MovedLeaderElection,
+            Rule::MovedHeartbeats,
+            Rule::CrowdedLeaderElection,
+            Rule::OpenExempt,
+        ];
+        for (rule, witness) in witnesses.filter(|(rule, _)| !unrecorded.contains(rule)) {
             assert!(sent.contains(&json!(witness)), "{}: {witness:?}", state["name"]);
             rules.insert(rule.id());
         }
@@ -141,7 +155,8 @@ fn a_rule_of_too_many_combinations_is_refused() {
     }
     let configuration =
         on_bootstrap(&[schema("first", "workload-low", "*"), large], Server::default());
-    let refused = lint(&configuration, &configuration, &Policy::default()).unwrap_err();
+    let refused =
+        lint(Release::default(), &configuration, &configuration, &Policy::default()).unwrap_err();
     assert_eq!(refused.0, "large");
 }
 

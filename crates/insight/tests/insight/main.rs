@@ -1,13 +1,13 @@
 //! The reports against kube-apiserver's recordings (`../data`), and against the server's own
 //! flow control.
 
-#![expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 #![expect(clippy::unwrap_used, reason = "all of this is tests")]
 
 mod answers;
 mod clients;
 mod controller;
 mod crowds;
+mod diff;
 mod envelopes;
 mod explain;
 mod exports;
@@ -15,6 +15,7 @@ mod forecast;
 mod lint;
 mod pools;
 mod predictions;
+mod protection;
 mod readings;
 mod simulate;
 mod suggest;

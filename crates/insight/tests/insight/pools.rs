@@ -6,6 +6,7 @@ use std::collections::BinaryHeap;
 
 use fastrand::Rng;
 use insight::Metrics;
+use insight::simulate::Intent;
 use insight::simulate::{Forecast, Simulation};
 use serde_json::json;
 
@@ -47,7 +48,7 @@ fn with_a_queue(senders: u32, scale: &str, next: impl Fn(u32, &mut Rng) -> u32) 
     let metrics = Metrics::default();
     let scales = &[scale.parse().unwrap()];
     let simulation = Simulation { scales, ..simulation(&base, Some(&new), &metrics) };
-    Forecast::of_log(&simulation, &trace(lines(events), &metrics)).unwrap()
+    Forecast::of_log(&simulation, &trace(lines(events), &metrics), Intent::Unknown).unwrap()
 }
 
 #[test]

@@ -1,13 +1,14 @@
 //! Logs of kube-apiserver that leave open how much work a client has, whether it retries, and how
 //! long it waits.
 
+use insight::simulate::Intent;
 use insight::simulate::{Forecast, Simulation};
-use insight::suggest::{Goal, suggest};
+use insight::suggest::Goal;
 use insight::trace::Trace;
 use insight::{Configuration, Metrics, Server, page, top};
 use serde_json::{Value, json};
 
-use crate::support::{cluster, objects, recording, simulation, trace};
+use crate::support::{cluster, objects, recording, simulation, suggest, trace};
 
 const CLIENT: &str = "system:serviceaccount:shop:a";
 
@@ -49,7 +50,8 @@ impl RecordedLoad {
             before.with(&objects(std::slice::from_ref(&change["level"]))),
             server,
         );
-        Forecast::of_log(&Simulation { new: Some(&new), ..unchanged }, &self.trace).unwrap()
+        Forecast::of_log(&Simulation { new: Some(&new), ..unchanged }, &self.trace, Intent::Unknown)
+            .unwrap()
     }
 }
 
@@ -113,8 +115,12 @@ fn an_expectation_must_hold_in_every_reading() {
 #[test]
 fn the_named_fix_is_the_queue_that_ended_the_429s() {
     let load = RecordedLoad::read("kubectl");
-    let forecast =
-        Forecast::of_log(&simulation(&load.base, None, &load.metrics), &load.trace).unwrap();
+    let forecast = Forecast::of_log(
+        &simulation(&load.base, None, &load.metrics),
+        &load.trace,
+        Intent::Unknown,
+    )
+    .unwrap();
     let fix = json!({ "user": CLIENT, "seats": 2, "shares": 2, "queueLength": 50 });
     assert_eq!(json!(forecast)["fix"], fix, "{forecast}");
     for text in [forecast.to_string(), page::forecast(&forecast)] {
@@ -152,7 +158,9 @@ fn slow_readers_of_streaming_lists_are_blamed_only_with_metrics() {
     assert_eq!(users.rows[0].names, [CLIENT], "{users}");
     let metrics = Metrics::default();
     let untimed = trace(recording("controllers/stream.audit.jsonl"), &metrics);
-    let forecast = Forecast::of_log(&simulation(&load.base, None, &metrics), &untimed).unwrap();
+    let forecast =
+        Forecast::of_log(&simulation(&load.base, None, &metrics), &untimed, Intent::Unknown)
+            .unwrap();
     let names_readers = |doubt: &String| doubt.contains("streaming list") && doubt.contains(CLIENT);
     assert!(forecast.report.distrust.iter().any(names_readers), "{forecast}");
 }
@@ -162,7 +170,7 @@ fn a_replay_without_a_change_does_not_doubt_the_clients() {
     for name in ["backoff", "kubectl"] {
         let load = RecordedLoad::read(name);
         let unchanged = simulation(&load.base, None, &load.metrics);
-        let forecast = Forecast::of_log(&unchanged, &load.trace).unwrap();
+        let forecast = Forecast::of_log(&unchanged, &load.trace, Intent::Unknown).unwrap();
         assert!(forecast.report.distrust.is_empty(), "{forecast}");
     }
 }

@@ -1,11 +1,12 @@
 //! Suggested objects take their user's requests, and no other's.
 
-use insight::lint::{Policy, lint};
-use insight::suggest::{Error, Goal, suggest};
-use insight::{Metrics, Request, Server, explain};
-use serde_json::Value;
+use features::Release;
+use insight::lint::{Policy, Rule, lint};
+use insight::suggest::{Error, GivenSize, Goal};
+use insight::{Metrics, Request, Server, Subject, explain};
+use serde_json::{Value, json};
 
-use crate::support::{event, level, lines, on_bootstrap, schema, simulation, trace};
+use crate::support::{event, level, lines, on_bootstrap, schema, simulation, suggest, trace};
 
 fn suggested(goal: Goal, user: &str, existing: &[Value]) -> Result<Vec<Value>, Error> {
     let base = on_bootstrap(existing, Server::default());
@@ -26,7 +27,11 @@ fn all_but_leases_goes_to_the_new_level_and_lint_finds_nothing() {
     for (user, goal) in users.into_iter().flat_map(|it| [(it, Goal::Jail), (it, Goal::Protect)]) {
         let objects = suggested(goal, user, &[]).unwrap();
         let [base, new] = [&[][..], &objects].map(|it| on_bootstrap(it, Server::default()));
-        assert_eq!(lint(&new, &base, &Policy::default()).unwrap().findings, [], "{user}");
+        assert_eq!(
+            lint(Release::default(), &new, &base, &Policy::default()).unwrap().findings,
+            [],
+            "{user}"
+        );
 
         let level = |user, method, uri| {
             let request = Request::new(user, &[], method, uri).unwrap();
@@ -74,4 +79,78 @@ fn a_log_sizes_the_level_and_must_have_the_user() {
     assert!(seats("bot", &log(1.0)).unwrap_err().ends_with("did you mean \"team:bot\"?"));
     let exempt = log(1.0).replace("\"dev\"", "\"system:masters\"");
     assert!(seats("team:bot", &exempt).unwrap_err().contains("never limits"));
+}
+
+#[test]
+fn a_group_gets_one_flow_schema_that_takes_its_members_but_not_vital_requests() {
+    // Without a log, an ordinary user may be in this group.
+    let mut early = schema("early", "workload-high", "*");
+    early["spec"]["matchingPrecedence"] = 20.into();
+    let existing = [early];
+    let base = on_bootstrap(&existing, Server::default());
+    let metrics = Metrics::default();
+
+    for (group, member) in [
+        ("system:serviceaccounts:team-a", "system:serviceaccount:team-a:bot"),
+        ("system:serviceaccounts:kube-system", "system:serviceaccount:kube-system:bot"),
+        ("system:serviceaccounts", "system:serviceaccount:team-a:bot"),
+        ("system:nodes", "system:node:a"),
+        ("system:authenticated", "ann"),
+        ("system:unauthenticated", "system:anonymous"),
+        ("tenants", "ann"),
+    ] {
+        let subject = Subject::Group(group.to_owned());
+        assert_eq!(Subject::from_name(group, None) == subject, group != "tenants");
+
+        for goal in [Goal::Jail, Goal::Protect] {
+            let simulation = simulation(&base, None, &metrics);
+            let suggestion =
+                insight::suggest::suggest(goal, &subject, GivenSize::default(), &simulation, None)
+                    .unwrap();
+            assert_eq!(json!(suggestion)["group"], group);
+            let [level, _schema] = &suggestion.objects[..] else { panic!("{suggestion}") };
+
+            let new =
+                on_bootstrap(&[&existing[..], &suggestion.objects].concat(), Server::default());
+            let request = Request::new(member, &[group.to_owned()], "GET", "/api/v1/pods").unwrap();
+            let placement = explain::request(&new, &metrics, &request).placement.unwrap();
+            assert_eq!(level["metadata"]["name"], placement.level, "{group}");
+            assert_eq!((placement.flow.as_str(), placement.queues.len()), (member, 4));
+
+            let report = lint(Release::default(), &new, &base, &Policy::default()).unwrap();
+            let mut own = report.findings.iter().filter(|finding| finding.name != "early");
+            assert!(own.all(|finding| finding.rule == Rule::LeasesInBulk), "{report}");
+        }
+    }
+}
+
+#[test]
+fn a_log_tells_a_group_from_a_user_and_all_members_count_as_jailed() {
+    let base = on_bootstrap(&[], Server::default());
+    let metrics = Metrics::default();
+    let simulation = simulation(&base, None, &metrics);
+    let events = (0..600).map(|it| event(["ann", "bob"][it % 2], it as f64 / 40.0, 1.0));
+    let trace = trace(lines(events), &metrics);
+
+    let suggestion = suggest(Goal::Jail, "dev", &simulation, Some(&trace)).unwrap();
+    assert!(suggestion.to_string().starts_with("Limits group dev to "), "{suggestion}");
+    let changes = suggestion.forecast.unwrap().changes;
+    let verdicts = Vec::from_iter(changes.iter().map(|change| change.verdict));
+    assert_eq!(verdicts, [insight::simulate::Verdict::Jailed; 2]);
+
+    for (group, trace, cause) in [
+        ("ops", Some(&trace), "no request of a member"),
+        ("system:masters", None, "never limits"),
+        ("system:serviceaccount:ci:bot", None, "is a user, not a group"),
+    ] {
+        let subject = Subject::Group(group.to_owned());
+        let refused = insight::suggest::suggest(
+            Goal::Jail,
+            &subject,
+            GivenSize::default(),
+            &simulation,
+            trace,
+        );
+        assert!(refused.unwrap_err().to_string().contains(cause), "{group}");
+    }
 }

@@ -3,9 +3,11 @@
 use std::io::Read as _;
 use std::time::Duration;
 
+use features::Release;
 use insight::simulate::{self, Report, Simulation};
+use insight::suggest::{self, GivenSize, Goal, Suggestion};
 use insight::trace::{Builder, Trace};
-use insight::{Configuration, Metrics, Objects, Request, Server};
+use insight::{Configuration, Metrics, Objects, Request, Server, Subject};
 use serde_json::{Value, json};
 
 pub(crate) fn recording(name: &str) -> String {
@@ -75,7 +77,7 @@ pub(crate) fn schema(name: &str, level: &str, namespace: &str) -> Value {
 pub(crate) const SMALL: Server = Server { seats: 30, request_timeout: Duration::from_secs(20) };
 
 pub(crate) fn on_bootstrap(items: &[Value], server: Server) -> Configuration {
-    Configuration::new(Objects::bootstrap().with(&objects(items)), server)
+    Configuration::new(Objects::bootstrap(Release::default()).with(&objects(items)), server)
 }
 
 /// The configuration of the `one-level` logs at 2, 3 or 4 seats.
@@ -129,4 +131,20 @@ pub(crate) fn rejected(user: &str, start: f64) -> Value {
     let mut event = event(user, start, 0.0);
     (event["responseStatus"]["code"], event["annotations"]) = (429.into(), Value::Null);
     event
+}
+
+/// A suggestion of the default size. As for `--jail`, `name` may turn out to be a group.
+pub(crate) fn suggest(
+    goal: Goal,
+    name: &str,
+    simulation: &Simulation<'_>,
+    trace: Option<&Trace>,
+) -> Result<Suggestion, suggest::Error> {
+    suggest::suggest(
+        goal,
+        &Subject::from_name(name, trace),
+        GivenSize::default(),
+        simulation,
+        trace,
+    )
 }

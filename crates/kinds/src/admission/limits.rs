@@ -15,7 +15,6 @@ const ANNOTATION: &str = "kubernetes.io/limit-ranger";
 
 /// Whether LimitRanges apply to a kind.
 #[must_use]
-#[doc(hidden)]
 pub fn is_limited(group: &str, kind: &str) -> bool {
     group.is_empty() && matches!(kind, "Pod" | "PersistentVolumeClaim")
 }
@@ -70,21 +69,13 @@ fn items<'a>(range: &'a Value, kind: &'a str) -> impl Iterator<Item = &'a Value>
     range.member("spec").items("limits").iter().filter(move |item| item.text("type") == kind)
 }
 
-/// Checks a pod or claim against a LimitRange.
+/// Checks a pod or claim against a LimitRange, but not the requests and limits that are unchanged
+/// from `old`.
 ///
 /// # Errors
 ///
 /// Every minimum, maximum and ratio that the object violates, in one message.
-pub fn check_limits(kind: &str, object: &Value, range: &Value) -> Result<(), Refusal> {
-    check_changed_limits(kind, object, None, range)
-}
-
-/// Like [`check_limits`], but skips the requests and limits that are unchanged from `old`.
-///
-/// # Errors
-///
-/// As [`check_limits`].
-pub fn check_changed_limits(
+pub fn check_limits(
     kind: &str,
     object: &Value,
     old: Option<&Value>,
@@ -318,12 +309,13 @@ mod tests {
                  request is 0",
             ),
         ] {
-            let rejection = check_limits("Pod", &pod(&requests, &limits), &range).unwrap_err();
+            let rejection =
+                check_limits("Pod", &pod(&requests, &limits), None, &range).unwrap_err();
             assert_eq!(rejection.0, message);
         }
 
         let fine = pod(&json!({"cpu": "1"}), &json!({"cpu": "1"}));
-        assert!(check_limits("Pod", &fine, &container("max", "1")).is_ok());
+        assert!(check_limits("Pod", &fine, None, &container("max", "1")).is_ok());
     }
 
     #[test]
@@ -332,7 +324,7 @@ mod tests {
         let pod = json!({"spec": {"containers": [container, container]}});
         let range = range(&json!({"type": "Pod", "max": {"cpu": "1", "memory": "1Gi"}}));
         assert_eq!(
-            check_limits("Pod", &pod, &range).unwrap_err().0,
+            check_limits("Pod", &pod, None, &range).unwrap_err().0,
             "[maximum cpu usage per Pod is 1, but limit is 2, maximum memory usage per Pod is \
              1Gi, but limit is 2Gi]"
         );
@@ -344,7 +336,7 @@ mod tests {
         let kind = "PersistentVolumeClaim";
         let range = range(&json!({"type": kind, "max": {"storage": "1Gi"}}));
         assert_eq!(
-            check_limits(kind, &claim, &range).unwrap_err().0,
+            check_limits(kind, &claim, None, &range).unwrap_err().0,
             "maximum storage usage per PersistentVolumeClaim is 1Gi, but request is 2Gi"
         );
     }

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use api::json::Fields;
 use api::quantity::Quantity;
+use api::time::Timestamp;
 use serde_json::{Map, Value};
 
 use super::Refusal;
@@ -47,8 +48,22 @@ pub fn charge(
     add_usage(quota, counted, object, delta, false)
 }
 
-/// Like [`charge`], but the usage may exceed the limits if `may_exceed` is set.
-pub(crate) fn add_usage(
+/// Like [`charge`], for a status update. A status reports resources that are already in use, so the
+/// charge may exceed the quota's limits.
+///
+/// # Errors
+///
+/// The quota's usage is unknown, or a container omits a limited resource.
+pub fn charge_status(
+    quota: &Value,
+    counted: Counted<'_>,
+    object: &Value,
+    delta: &Amounts,
+) -> Result<Option<Value>, Refusal> {
+    add_usage(quota, counted, object, delta, true)
+}
+
+fn add_usage(
     quota: &Value,
     counted: Counted<'_>,
     object: &Value,
@@ -168,11 +183,17 @@ pub fn counted_status(quota: &Value, counted: &Amounts) -> Option<Value> {
 }
 
 /// Adds an object's usage to `sums` if it matches the quota's scopes.
-pub fn count(quota: &Value, counted: Counted<'_>, object: &Value, sums: &mut Amounts) {
+pub fn count(
+    quota: &Value,
+    counted: Counted<'_>,
+    object: &Value,
+    now: Timestamp,
+    sums: &mut Amounts,
+) {
     if !scopes::matches(quota, counted, object) {
         return;
     }
-    for (name, quantity) in counted.usage(object) {
+    for (name, quantity) in counted.usage_at(object, now) {
         let sum = sums.get(&name).map_or(quantity, |sum| sum.plus(quantity));
         sums.insert(name, sum);
     }
@@ -269,11 +290,26 @@ mod tests {
     }
 
     #[test]
+    fn an_overdue_pod_counts_only_as_a_stored_object() {
+        let quota = quota(&json!({"count/pods": "5", "pods": "5", "cpu": "5"}), &json!({}));
+        let mut pod = pod(&json!({"cpu": "1"}));
+        pod["metadata"] =
+            json!({"deletionTimestamp": "2026-01-01T00:00:30Z", "deletionGracePeriodSeconds": 30});
+
+        for (now, used) in [("2026-01-01T00:00:59Z", "1"), ("2026-01-01T00:01:00Z", "0")] {
+            let mut sums = Amounts::new();
+            count(&quota, PODS, &pod, now.parse().unwrap(), &mut sums);
+            let status = counted_status(&quota, &sums).unwrap();
+            assert_eq!(status["used"], json!({"count/pods": "1", "cpu": used, "pods": used}));
+        }
+    }
+
+    #[test]
     fn the_status_has_the_usage_of_the_limited_resources() {
         let quota = quota(&json!({"pods": "5", "memory": "2Gi"}), &json!({}));
         let mut sums = Amounts::new();
         for _ in 0..2 {
-            count(&quota, PODS, &pod(&json!({"memory": "512Mi"})), &mut sums);
+            count(&quota, PODS, &pod(&json!({"memory": "512Mi"})), Timestamp::default(), &mut sums);
         }
         let status = counted_status(&quota, &sums).unwrap();
         assert_eq!(status["used"], json!({"memory": "1Gi", "pods": "2"}));

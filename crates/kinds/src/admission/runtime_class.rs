@@ -1,8 +1,8 @@
 //! The RuntimeClass plugin, which applies a class's overhead and scheduling constraints to a pod.
 
 use api::json::Fields;
+use api::quote::go_quote;
 use serde_json::Value;
-use validation::text::go_quote;
 
 use super::Refusal;
 use super::redundant_tolerations::without_covered;

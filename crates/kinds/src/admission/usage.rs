@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use api::json::Fields;
 use api::quantity::Quantity;
+use api::time::Timestamp;
 use serde_json::Value;
 
 use super::limits::pod_total;
@@ -90,10 +91,31 @@ impl Counted<'_> {
                 && (name == "requests.storage" || name.contains(".storageclass.storage.k8s.io/")))
     }
 
+    /// Whether the object is a pod that is still there one grace period after its
+    /// `deletionTimestamp`, as on a node that is lost.
+    #[must_use]
+    pub fn is_overdue_pod(self, object: &Value, now: Timestamp) -> bool {
+        let metadata = object.member("metadata");
+        let grace = metadata.int("deletionGracePeriodSeconds").unwrap_or(0);
+        let due = metadata.text("deletionTimestamp").parse::<Timestamp>();
+        self.is_core("pods")
+            && due.is_ok_and(|due| due.unix_seconds().saturating_add(grace) <= now.unix_seconds())
+    }
+
+    /// Like [`Self::usage`], but an overdue pod uses no more than one that has ended.
+    pub(super) fn usage_at(self, object: &Value, now: Timestamp) -> Amounts {
+        if self.is_overdue_pod(object, now) { self.bare_usage() } else { self.usage(object) }
+    }
+
+    /// What every object uses, just by being stored.
+    fn bare_usage(self) -> Amounts {
+        Amounts::from([(self.count_name(), Quantity::ONE)])
+    }
+
     /// The quota usage of one object.
     #[must_use]
     pub fn usage(self, object: &Value) -> Amounts {
-        let mut usage = Amounts::from([(self.count_name(), Quantity::ONE)]);
+        let mut usage = self.bare_usage();
         let spec = object.member("spec");
         if self.is_core("pods") && scopes::is_terminal(object) {
             return usage;

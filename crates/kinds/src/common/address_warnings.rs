@@ -2,9 +2,9 @@
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
+use api::quote::go_quote;
 use features::Change;
 use validation::field::Path;
-use validation::text::go_quote;
 
 use super::cidr;
 use crate::kind::Warnings;

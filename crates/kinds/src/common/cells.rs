@@ -10,7 +10,6 @@ use super::fields::{list, string};
 use crate::kind::{Column, Table};
 
 /// The Table of kinds that show only name and age.
-#[doc(hidden)]
 pub static PLAIN: Table = Table::new(&[Column::NAME, Column::AGE], |object, now| {
     vec![fields::name(object), age_of(object, now)]
 });
@@ -21,7 +20,6 @@ pub static GENERIC: Table = Table::new(&[Column::NAME, Column::CREATED_AT], |obj
 });
 
 /// The cell for a missing value.
-#[doc(hidden)]
 pub const NONE: &str = "<none>";
 
 /// The value at a JSON pointer, or `<none>`.

@@ -6,6 +6,7 @@ use std::net::IpAddr;
 
 use api::json::Fields;
 use api::quantity::Quantity;
+use features::Release;
 use features::{Change, Gate};
 use serde_json::Value;
 use validation::field::{Error, ErrorList, ErrorType, Path, Shown};
@@ -13,9 +14,9 @@ use validation::format;
 
 use super::Errors;
 use super::cidr;
-use crate::common::internal;
+use crate::common::go_types;
 
-pub(crate) use validation::internal::{label, subdomain};
+pub(crate) use validation::value_checks::{label, subdomain};
 
 pub(crate) const NOT_NEGATIVE: &str = "must be greater than or equal to 0";
 pub(crate) const IMMUTABLE: &str = "field is immutable";
@@ -129,8 +130,8 @@ pub(crate) fn at_most(
 
 /// Formats a value for an error message with the field names of kube-apiserver's internal Go type
 /// `type_name`.
-pub(crate) fn shown_as(type_name: &str, value: &Value) -> Shown {
-    Shown::json(&internal::kept(type_name, value))
+pub(crate) fn shown_as(release: Release, type_name: &str, value: &Value) -> Shown {
+    Shown::json(&go_types::kept(release, type_name, value))
 }
 
 /// Compares two values semantically: quantities are equal if their amounts are (`1` and `1000m`).
@@ -203,7 +204,7 @@ pub(crate) fn immutable_of_type(
     (field, type_name): (&str, &str),
 ) {
     if !is_same(object.member(field), old.member(field)) {
-        let shown = internal::kept_in(errors.features.release(), type_name, object.member(field));
+        let shown = go_types::kept(errors.release(), type_name, object.member(field));
         let error = Error::invalid(&path.child(field), Shown::json(&shown), IMMUTABLE);
         errors.push(error.with_origin("immutable"));
     }

@@ -2,7 +2,7 @@
 
 use std::net::{IpAddr, Ipv6Addr};
 
-use validation::text::go_quote;
+use api::quote::go_quote;
 
 const INVALID_IP: &str = "must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)";
 pub(crate) const MAPPED: &str = "must not be an IPv4-mapped IPv6 address";

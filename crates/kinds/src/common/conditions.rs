@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use api::json::Fields;
 use serde_json::Value;
 use validation::field::{Error, ErrorList, Path, Shown};
-use validation::internal::condition_reason;
+use validation::format::condition_reason;
 
 use super::Errors;
 use super::checks;

@@ -2,11 +2,12 @@
 
 use std::ops::{Deref, DerefMut};
 
-use features::Features;
+use features::{Features, Release};
 use validation::field::ErrorList;
 
 /// The errors found so far, and the features that decide which rules apply.
-#[derive(Debug, Default)]
+#[derive(Debug)]
+#[cfg_attr(test, derive(Default))]
 pub(crate) struct Errors {
     pub(crate) list: ErrorList,
     pub(crate) features: Features,
@@ -17,10 +18,14 @@ impl Errors {
         Self { list: ErrorList::default(), features }
     }
 
+    pub(crate) fn release(&self) -> Release {
+        self.features.release()
+    }
+
     /// Whether `field` has validation tags in this release. If so, the handwritten rules for the
     /// field must report the same error types and paths as the tags.
     pub(crate) fn follows_tags_of(&self, field: &str) -> bool {
-        openapi::internal::is_tagged(field, self.features.release())
+        openapi::recorded::is_tagged(field, self.features.release())
     }
 }
 

@@ -10,7 +10,7 @@ pub(crate) mod claim;
 pub(crate) mod conditions;
 mod errors;
 pub(crate) mod fields;
-pub(crate) mod internal;
+pub(crate) mod go_types;
 pub(crate) mod metadata;
 pub(crate) mod node_label;
 pub(crate) mod objects;
@@ -19,5 +19,7 @@ pub(crate) mod selector;
 pub(crate) mod selector_cell;
 #[cfg(test)]
 pub(crate) mod testing;
+
+pub use selector_cell::{InvalidSelector, format_requirement, format_selector};
 
 pub(crate) use errors::Errors;

@@ -29,7 +29,7 @@ pub(crate) fn keep_status(object: &mut Value, old: &Value) {
 /// Drops a `deletionTimestamp` that is Go's zero time from an immutable template. Use it only on
 /// create: in an update, such a timestamp counts as a change to the template.
 pub(crate) fn drop_zero_deletion_time(template: &mut Value) {
-    if template.member("metadata").text("deletionTimestamp") == api::internal::ZERO_TIME {
+    if template.member("metadata").text("deletionTimestamp") == api::decode::ZERO_TIME {
         template.ensure("metadata").take_member("deletionTimestamp");
     }
 }

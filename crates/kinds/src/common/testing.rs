@@ -1,13 +1,50 @@
 //! Helpers for unit tests.
 
 use api::time::Timestamp;
+use features::{Features, Release};
+use openapi::recorded;
 use serde_json::Value;
+use validation::field::ErrorList;
+use validation::flowcontrol::{Context, Gates};
+use validation::lifecycle::Silent;
 
+use crate::BuiltInKind;
 use crate::common::Errors;
 use crate::kind::Table;
 
 /// The current time in Table tests.
 pub(crate) const NOW: &str = "2026-11-30T12:00:00Z";
+
+/// The preferred version of a kind, in the default release or else the latest. An unknown kind gets
+/// the type of a ConfigMap.
+pub(crate) fn built_in(group: &str, kind: &str) -> BuiltInKind {
+    for release in [Release::default(), Release::LATEST] {
+        let versions = recorded::group_versions().iter();
+        let versions = versions.filter(|version| version.group_version().group == group);
+        let mut resources = versions.flat_map(|version| version.resources(release));
+        if let Some(resource) = resources.find(|resource| resource.kind == kind) {
+            return BuiltInKind::new(group, resource.type_def, Features::of(release));
+        }
+    }
+    BuiltInKind::new(group, built_in("", "ConfigMap").type_def, Features::default())
+}
+
+/// Prepares a new object, and adjusts it as a read from storage does.
+pub(crate) fn prepare_and_read(group: &str, kind: &str, object: &mut Value) {
+    let kind = built_in(group, kind);
+    kind.prepare_create(object);
+    kind.read_stored(object);
+}
+
+/// Validates a write with the default gates.
+pub(crate) fn validate(
+    kind: &BuiltInKind,
+    subresource: &str,
+    object: &Value,
+    old: Option<&Value>,
+) -> ErrorList {
+    kind.validate(subresource, object, old, Context { gates: Gates::default(), observer: &Silent })
+}
 
 /// The cells of an object. Asserts that there is one for each column.
 pub(crate) fn cells(table: &Table, object: &Value) -> Value {

@@ -1,7 +1,7 @@
 //! The status conditions of CRDs.
 
 use api::json::Fields;
-use custom::internal::{ApprovalState, approval_state};
+use crds::definition::{ApprovalState, approval_state};
 use serde_json::{Value, json};
 
 /// A condition in a CRD's status.

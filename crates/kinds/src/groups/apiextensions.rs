@@ -1,11 +1,12 @@
 //! API group `apiextensions.k8s.io`.
 
 use api::json::Fields;
-use custom::definition::{unrecognized_formats_in, validate_create_in, validate_update_in};
-use custom::internal::composite_set_items;
+use api::quote::go_quote;
+use crds::definition::{
+    composite_set_items, unrecognized_formats, validate_create, validate_update,
+};
 use features::Change;
 use serde_json::{Value, json};
-use validation::text::go_quote;
 
 use crate::common::fields::{holds, list, name, string, strings, text};
 use crate::common::metadata::STATUS_METADATA;
@@ -21,9 +22,9 @@ pub(super) const KINDS: &[Kind] =
         .table_before(Change::CrdColumns, TableChoice::Generic)
         .warnings(crd_warnings)
         .names(Names::PathSegment)
-        .rules(|errors, new| validate_create_in(&mut errors.list, new, errors.features.release()))
+        .rules(|errors, new| validate_create(&mut errors.list, new, errors.features.release()))
         .update_rules(|errors, new, old| {
-            validate_update_in(&mut errors.list, new, old, errors.features.release());
+            validate_update(&mut errors.list, new, old, errors.features.release());
             errors.list.extend(ca_bundle::update_error(new, old));
         })
         .fill(fill)
@@ -44,7 +45,7 @@ pub(super) const KINDS: &[Kind] =
         .prune(schemas_need_pruning, prune_schemas)
         .deletion(Deletion { begin: crate::definition::begin_deletion, ..Deletion::PLAIN })
         .lenient_generate_name()
-        .status_rules(|errors, new, _| custom::validate_status_update(new, errors))];
+        .status_rules(|errors, new, _| crds::definition::validate_status_update(new, errors))];
 
 /// The finalizer that keeps a CRD until its custom resources are deleted.
 pub const CLEANUP: &str = "customresourcecleanup.apiextensions.k8s.io";
@@ -53,19 +54,19 @@ const SCHEMA_TYPE: &str =
     "io.k8s.apiextensions-apiserver.pkg.apis.apiextensions.v1.JSONSchemaProps";
 
 fn decode_schemas(crd: &mut Value) -> Result<(), String> {
-    let Some(props) = openapi::recorded::type_def(SCHEMA_TYPE) else { return Ok(()) };
-    custom::definition::decode_nested_schemas(crd, props)
+    let Some(props) = openapi::recorded::type_of_any_release(SCHEMA_TYPE) else { return Ok(()) };
+    crds::definition::decode_nested_schemas(crd, props)
 }
 
 fn prune_schemas(crd: &mut Value) {
-    if let Some(props) = openapi::recorded::type_def(SCHEMA_TYPE) {
-        custom::definition::prune_nested_schemas(crd, props);
+    if let Some(props) = openapi::recorded::type_of_any_release(SCHEMA_TYPE) {
+        crds::definition::prune_nested_schemas(crd, props);
     }
 }
 
 fn schemas_need_pruning(crd: &Value) -> bool {
-    openapi::recorded::type_def(SCHEMA_TYPE)
-        .is_some_and(|props| custom::definition::nested_schemas_need_pruning(crd, props))
+    openapi::recorded::type_of_any_release(SCHEMA_TYPE)
+        .is_some_and(|props| crds::definition::nested_schemas_need_pruning(crd, props))
 }
 
 /// Upstream: `SetDefaults_CustomResourceDefinitionSpec`.
@@ -130,8 +131,8 @@ fn crd_warnings(object: &Value, old: Option<&Value>, warnings: &mut Warnings) {
     if !release.has(Change::FormatWarnings) {
         return;
     }
-    let before = old.map(|old| unrecognized_formats_in(old, release)).unwrap_or_default();
-    for format in unrecognized_formats_in(object, release).difference(&before) {
+    let before = old.map(|old| unrecognized_formats(old, release)).unwrap_or_default();
+    for format in unrecognized_formats(object, release).difference(&before) {
         warnings.say(format!("unrecognized format {}", go_quote(format)));
     }
     if release.has(Change::SetItemWarnings) {

@@ -1,7 +1,7 @@
 //! API group `apiregistration.k8s.io`.
 
 use api::json::Fields;
-use custom::internal::validate_service_port;
+use crds::definition::validate_service_port;
 use serde_json::{Value, json};
 use validation::field::{Error, Path};
 use validation::format::path_segment;

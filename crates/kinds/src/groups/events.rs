@@ -1,6 +1,6 @@
 //! API group `events.k8s.io`.
 
-use api::internal::ZERO_TIME;
+use api::decode::ZERO_TIME;
 use api::json::Fields;
 use serde_json::Value;
 

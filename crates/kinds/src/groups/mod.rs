@@ -25,6 +25,8 @@ mod storagemigration;
 
 use crate::kind::Kind;
 
+pub use batch::schedule::{CronField, Schedule};
+
 /// Looks up a kind's row by group and kind name.
 pub(crate) fn find(group: &str, kind: &str) -> Option<&'static Kind> {
     KINDS.iter().copied().flatten().find(|each| each.group == group && each.kind == kind)
@@ -80,7 +82,6 @@ static KINDS: &[&[Kind]] = &[
 ];
 
 #[cfg(test)]
-#[expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 mod tests {
     use std::collections::BTreeSet;
 
@@ -103,7 +104,7 @@ mod tests {
         let mut served = BTreeSet::new();
         for version in openapi::recorded::group_versions() {
             let group = &version.group_version().group;
-            let resources = version.resources_in(features::Release::LATEST).into_iter();
+            let resources = version.resources(features::Release::LATEST).into_iter();
             served.extend(resources.map(|resource| (group.clone(), resource.kind)));
         }
         for kind in kinds() {
@@ -116,7 +117,7 @@ mod tests {
     fn exactly_the_kinds_with_a_status_subresource_have_status_rules() {
         for version in openapi::recorded::group_versions() {
             let group = &version.group_version().group;
-            for resource in version.resources() {
+            for resource in version.resources(features::Release::default()) {
                 let has_status = resource.subresources.iter().any(|each| each.name == "status");
                 let rules = find(group, &resource.kind).and_then(|kind| kind.validate_status);
                 assert_eq!(rules.is_some(), has_status, "{group} {}", resource.kind);

@@ -49,10 +49,8 @@ fn validate_runtime_class(errors: &mut Errors, class: &Value) {
     for (index, toleration) in scheduling.items("tolerations").iter().enumerate() {
         if !seen.insert(["key", "operator", "value", "effect"].map(|field| toleration.text(field)))
         {
-            errors.push(Error::duplicate(
-                &path.index(index),
-                checks::shown_as("Toleration", toleration),
-            ));
+            let shown = checks::shown_as(errors.release(), "Toleration", toleration);
+            errors.push(Error::duplicate(&path.index(index), shown));
         }
     }
 

@@ -3,9 +3,9 @@
 
 use api::schema::tag::{Literal, Tag};
 use serde_json::Value;
-use validation::field::{Error, ErrorList, Trail};
-use validation::internal::{at_least, one_of};
+use validation::field::{Error, ErrorList, PathRef};
 use validation::rules::{CustomRules, CustomTag};
+use validation::value_checks::{at_least, one_of};
 
 use crate::common::checks;
 
@@ -13,7 +13,7 @@ use crate::common::checks;
 struct OwnTag {
     name: &'static str,
     meaning: &'static str,
-    check: fn(&mut ErrorList, &Trail<'_>, &Value, &Tag),
+    check: fn(&mut ErrorList, &PathRef<'_>, &Value, &Tag),
 }
 
 const TAGS: &[OwnTag] = &[
@@ -89,7 +89,7 @@ impl CustomTag for OwnTag {
         self.name
     }
 
-    fn check(&self, tag: &Tag, path: &Trail<'_>, new: &Value, _old: Option<&Value>) -> ErrorList {
+    fn check(&self, tag: &Tag, path: &PathRef<'_>, new: &Value, _old: Option<&Value>) -> ErrorList {
         let mut errors = ErrorList::default();
         (self.check)(&mut errors, path, new, tag);
         errors

@@ -5,8 +5,7 @@ use std::sync::OnceLock;
 
 use api::json::Fields;
 use features::{Features, PerRelease};
-use openapi::internal::type_in;
-use openapi::recorded::tag_options_for;
+use openapi::recorded::{tag_options, type_in};
 use serde_json::Value;
 use validation::field::{Error, ErrorList};
 use validation::flowcontrol::Context;
@@ -60,7 +59,7 @@ impl TaggedPart {
             object: object.member(field),
             old: old.map(|old| old.member(field)),
             subresource: "",
-            options: &tag_options_for(&features),
+            options: &tag_options(&features),
         };
         let from_top = |error: Error| match error.field.as_str() {
             "<nil>" => Error { field: field.to_owned(), ..error },

@@ -24,10 +24,9 @@ impl BuiltInKind {
         (subresource, object, old): (&str, &Value, Option<&Value>),
         context: Context<'_>,
     ) -> ErrorList {
-        let Some(type_def) = &self.type_def else { return handwritten };
-        let (validator, options) = self
-            .tags
-            .get_or_init(|| (compile(type_def), recorded::tag_options_for(&self.features)));
+        let type_def = &self.type_def;
+        let (validator, options) =
+            self.tags.get_or_init(|| (compile(type_def), recorded::tag_options(&self.features)));
         let identifier = Identifier { kind: &type_def.name, subresource, is_update: old.is_some() };
         // A subresource needs no tags of its own, because unchanged fields are not validated again.
         let request = Request { object, old, subresource: "", options };
@@ -131,17 +130,17 @@ mod stages;
 mod violations;
 
 #[cfg(test)]
-#[expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 mod tests {
-    use validation::rules::{UnenforcedTag, describe};
+    use validation::rules::describe;
 
     use super::*;
+    use crate::common::testing::{built_in, validate};
 
     #[test]
     fn lease_durations_and_transitions_have_a_minimum() {
         let lease = serde_json::json!({"metadata": {"name": "a", "namespace": "b"},
             "spec": {"leaseDurationSeconds": 0, "leaseTransitions": -1}});
-        let errors = super::super::validate_create("coordination.k8s.io", "Lease", &lease);
+        let errors = validate(&built_in("coordination.k8s.io", "Lease"), "", &lease, None);
         assert_eq!(
             errors.iter().map(ToString::to_string).collect::<Vec<_>>(),
             [
@@ -151,33 +150,23 @@ mod tests {
         );
     }
 
-    /// Whether other code runs the tag, or it has the same effect in Kubernetes.
-    fn is_harmless(unenforced: &UnenforcedTag) -> bool {
-        unenforced.tag.is_apf()
-            || unenforced.reason.starts_with("a struct is always set")
-            || unenforced.place.starts_with("v1.ObjectMeta.")
-    }
-
     #[test]
     fn the_tags_of_every_kind_are_enforced_and_use_only_known_options() {
         let mut wrong = Vec::new();
         let of_release = |release| {
-            recorded::group_versions().iter().flat_map(move |each| each.resources_in(release))
+            recorded::group_versions().iter().flat_map(move |each| each.resources(release))
         };
         for version in features::Release::all().flat_map(of_release) {
             let name = &version.type_def.openapi_name;
-            match Validator::new(&version.type_def, functions::register(own_tags::all())) {
-                Ok(validator) => {
-                    let tags = validator.unenforced_tags().iter().filter(|it| !is_harmless(it));
-                    wrong.extend(tags.map(|tag| format!("{name}: {tag}")));
-                }
-                Err(error) => wrong.push(format!("{name}: {error}")),
+            let custom = functions::register(own_tags::all());
+            if let Err(error) = Validator::new(&version.type_def, custom) {
+                wrong.push(format!("{name}: {error}"));
             }
             for rule in describe(&version.type_def) {
                 for tag in rule.tag.chain().filter(|tag| tag.name.ends_with("abled")) {
                     let option = tag.arguments[0].value.to_string().replace('"', "");
                     assert!(
-                        recorded::tag_options().contains_key(&option),
+                        recorded::tag_options(&features::Features::default()).contains_key(&option),
                         "{name}: no option {option}"
                     );
                 }

@@ -3,12 +3,11 @@
 
 use api::json::Fields as _;
 use api::quote::go_quote;
-use custom::internal::EMBEDDED_METADATA;
+use crds::schema::EMBEDDED_METADATA;
 use features::{Change, Release};
 use patch::go_text;
 use serde_json::Value;
 use validation::field::{Error, ErrorList, ErrorType, Shown};
-use validation::internal::shown_text;
 
 /// Reworded error details, as (change, prefix with the change, prefix in earlier releases).
 #[rustfmt::skip]
@@ -125,7 +124,7 @@ fn add_plural(error: &mut Error) {
 
 /// The error's invalid value, if it is a JSON object, an array or `null`.
 fn composite_value(error: &Error) -> Option<Value> {
-    let text = shown_text(&error.value);
+    let text = error.value.text();
     text.starts_with(['{', '[', 'n']).then(|| api::json::parse(text.as_bytes()))?
 }
 

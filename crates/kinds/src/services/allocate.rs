@@ -14,6 +14,8 @@ use crate::groups::core::service::validation::is_headless;
 const OUT_OF_RANGE: &str = "the provided network does not match the current range";
 const TAKEN_ADDRESS: &str = "provided IP is already allocated";
 const TAKEN_PORT: &str = "provided port is already allocated";
+/// The first port that a dry run gets if the range is full.
+const FIRST_PLACEHOLDER_PORT: i64 = 32_769;
 
 /// The addresses and ports that are available for allocation.
 pub struct Free<'a> {
@@ -74,11 +76,11 @@ pub fn allocate(service: &mut Value, old: Option<&Value>, free: &Free<'_>) -> Re
 }
 
 /// Like [`allocate`], for a dry run. As in kube-apiserver, a dry run accepts a node port outside
-/// the range, and a cluster IP that is already taken.
+/// the range and a cluster IP that is already taken, and gets placeholders if a range is full.
 ///
 /// # Errors
 ///
-/// A requested cluster IP is out of range, a requested node port is taken, or a range is full.
+/// A requested cluster IP is out of range, or a requested node port is taken.
 pub fn allocate_dry_run(
     service: &mut Value,
     old: Option<&Value>,
@@ -111,7 +113,7 @@ fn assign(
         let had_none = previous_spec.is_blank("clusterIPs")
             && matches!(previous_spec.text("type"), "ClusterIP" | "NodePort" | "LoadBalancer");
         if !had_none {
-            allocate_addresses(spec, free)?;
+            allocate_addresses(spec, free, is_dry_run)?;
         }
     }
 
@@ -135,18 +137,17 @@ fn assign(
 }
 
 /// Appends a cluster IP for each of the Service's IP families that has none yet.
-fn allocate_addresses(spec: &mut Value, free: &Free<'_>) -> Result<(), Refused> {
+fn allocate_addresses(spec: &mut Value, free: &Free<'_>, is_dry_run: bool) -> Result<(), Refused> {
     let mut addresses = spec.items("clusterIPs").to_vec();
     let known = addresses.len();
     let families = spec.items("ipFamilies").iter().filter_map(Value::as_str);
     for family in families.skip(known) {
         let networks = free.networks.iter().filter(|network| network.family() == family);
         let mut networks = networks.peekable();
-        if networks.peek().is_none() {
-            continue;
-        }
+        let Some(first_network) = networks.peek() else { continue };
+        let placeholder = is_dry_run.then(|| first_network.base());
         let found = networks.find_map(|network| network.choose(free.random, free.address_is_taken));
-        let address = found.ok_or_else(|| {
+        let address = found.or(placeholder).ok_or_else(|| {
             Refused::Exhausted("failed to allocate a serviceIP: range is full".to_owned())
         })?;
         addresses.push(address.to_string().into());
@@ -278,12 +279,20 @@ impl NodePortAllocator<'_> {
     }
 
     fn next(&mut self) -> Option<i64> {
-        loop {
-            let port = self.untried.next()?;
-            if !self.is_taken(port) && self.requested_health_check != Some(port) {
+        while let Some(port) = self.untried.next() {
+            if self.is_available(port) {
                 return Some(port);
             }
         }
+        if self.is_dry_run {
+            (FIRST_PLACEHOLDER_PORT..i64::MAX).find(|port| self.is_available(*port))
+        } else {
+            None
+        }
+    }
+
+    fn is_available(&self, port: i64) -> bool {
+        !self.is_taken(port) && self.requested_health_check != Some(port)
     }
 
     fn allocate_health_check(&mut self, spec: &mut Value) -> Result<(), Refused> {

@@ -166,9 +166,9 @@ pub(crate) fn family_of(address: &str) -> Option<&'static str> {
 }
 
 #[cfg(test)]
-#[expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 mod tests {
     use super::*;
+    use crate::common::testing;
 
     fn settled(spec: &Value, old: Option<&Value>, families: &[&str]) -> String {
         let mut service = json!({ "spec": spec });
@@ -194,8 +194,8 @@ mod tests {
             let case: Value = serde_json::from_str(line).unwrap();
             let mut service = json!({ "spec": case["spec"] });
             service["spec"]["ports"] = json!([{ "port": 80 }]);
-            crate::defaults::fill("", "Service", &mut service);
-            crate::defaults::prepare_create("", "Service", &mut service);
+            testing::built_in("", "Service").fill(&mut service);
+            testing::prepare_and_read("", "Service", &mut service);
             let result = settle(&mut service, None, &["IPv4", "IPv6"]);
             if let Some(error) = case["error"].as_str() {
                 let message = result.err().and_then(|errors| errors.aggregate());

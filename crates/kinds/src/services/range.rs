@@ -77,6 +77,11 @@ impl Network {
         self.contains(address) && (low..=high).contains(&number_of(address))
     }
 
+    /// The network's own address, which no Service gets.
+    pub(super) fn base(self) -> IpAddr {
+        self.base
+    }
+
     /// Finds a free address. `random` picks where the search starts.
     pub fn choose(self, random: u64, is_taken: impl Fn(IpAddr) -> bool) -> Option<IpAddr> {
         let (low, high) = self.bounds();

@@ -7,15 +7,13 @@
 use openapi::resource::Resource;
 use serde_json::{Value, json};
 
-use crate::recorded::{defaulted, resource_of};
+use crate::recorded::{defaulted, kind_of, prepare, resource_of, validate};
 
 const UID: &str = "11111111-2222-3333-4444-555555555555";
 const CREATED: &str = "2020-01-02T03:04:05Z";
 
 struct RecordedCreate {
     name: String,
-    group: String,
-    kind: String,
     resource: Resource,
     body: Value,
     status: u64,
@@ -31,13 +29,9 @@ fn cases() -> Vec<RecordedCreate> {
 
 fn case(line: &Value) -> RecordedCreate {
     let body = line["body"].clone();
-    let (group, kind, resource) = resource_of(&body);
-    let group = group.to_owned();
-    let kind = kind.to_owned();
+    let resource = resource_of(&body);
     RecordedCreate {
         name: line["name"].as_str().unwrap().to_owned(),
-        group,
-        kind,
         resource,
         body,
         status: line["status"].as_u64().unwrap(),
@@ -55,9 +49,9 @@ impl RecordedCreate {
         if self.resource.namespaced {
             object["metadata"]["namespace"] = "default".into();
         }
-        admit(&self.kind, &mut object);
-        kinds::defaults::prepare_create(&self.group, &self.kind, &mut object);
-        if self.kind == "Service" {
+        admit(&self.resource.kind, &mut object);
+        prepare(&self.resource, &mut object, None);
+        if self.resource.kind == "Service" {
             kinds::services::settle(&mut object, None, &["IPv4"]).unwrap();
         }
         self.resource.type_def.prune(&mut object);
@@ -121,7 +115,7 @@ fn objects_are_defaulted_as_recorded() {
     let mut wrong = Vec::new();
     for case in accepted {
         let object = case.created();
-        let errors = kinds::rules::validate_create(&case.group, &case.kind, &object);
+        let errors = validate(&case.resource, "", &object, None);
         let expected = without_times(case.response.clone(), &object);
         if object != expected || !errors.is_empty() {
             wrong.push(format!("{}\n  {object}\n  {expected}\n  {errors:?}", case.name));
@@ -136,7 +130,7 @@ fn objects_are_rejected_as_recorded() {
         cases().into_iter().filter(|case| case.status == 422).collect();
     assert!(rejected.len() > 6, "{}", rejected.len());
     for case in rejected {
-        let errors = kinds::rules::validate_create(&case.group, &case.kind, &case.created());
+        let errors = validate(&case.resource, "", &case.created(), None);
         let causes: Vec<Value> = errors
             .without_repetitions()
             .causes()
@@ -158,9 +152,9 @@ fn label_updates_match_the_recording() {
         let old = case.created();
         let mut new = old.clone();
         new["metadata"]["labels"]["x"] = "y".into();
-        kinds::defaults::fill(&case.group, &case.kind, &mut new);
-        kinds::defaults::prepare_update(&case.group, &case.kind, &mut new, &old);
-        let errors = kinds::rules::validate_update(&case.group, &case.kind, &new, &old);
+        kind_of(&case.resource).fill(&mut new);
+        prepare(&case.resource, &mut new, Some(&old));
+        let errors = validate(&case.resource, "", &new, Some(&old));
         assert!(errors.is_empty(), "{}: {errors:?}", case.name);
         let metadata = &new["metadata"];
         let generation = metadata.get("generation").unwrap_or(&Value::Null);
@@ -174,7 +168,7 @@ fn defaulting_is_idempotent() {
     for case in cases() {
         let object = case.created();
         let mut again = object.clone();
-        kinds::defaults::fill(&case.group, &case.kind, &mut again);
+        kind_of(&case.resource).fill(&mut again);
         assert_eq!(again, object, "{}", case.name);
     }
 }

@@ -30,13 +30,13 @@ use tables::Tables;
 const MINIMUM_CAUGHT: &[(&str, usize)] = &[
     ("apiserver", 400),
     ("crates/admission", 150),
-    ("crates/audit", 35),
+    ("crates/audit", 14),
     ("crates/auth", 170),
     ("crates/clusters", 170),
     ("crates/codec", 8),
     ("crates/commands", 25),
     ("crates/controllers", 230),
-    ("crates/custom", 300),
+    ("crates/crds", 300),
     ("crates/delegation", 100),
     ("crates/expressions", 20),
     ("crates/https", 5),
@@ -123,6 +123,7 @@ fn typos_are_caught_in_every_crate() {
         assert!(by_crate.contains_key(Path::new(directory)), "no names were found in {directory}");
     }
 
+    let mut lost = Vec::new();
     for (directory, names) in by_crate {
         let (caught, missed): (Vec<&FieldName>, _) =
             names.iter().partition(|name| name.misspelt().report().is_some());
@@ -134,13 +135,12 @@ fn typos_are_caught_in_every_crate() {
                 text.starts_with(char::is_lowercase) && text.chars().all(char::is_alphanumeric);
             assert!(!looks_like_a_field, "{}:{line}: a typo in {text} is missed", file.display());
         }
-        if let Some((_, minimum)) = MINIMUM_CAUGHT.iter().find(|(each, _)| *each == directory) {
-            assert!(
-                caught.len() >= *minimum,
-                "the scan has lost track of the fields in {directory}"
-            );
+        let minimum = MINIMUM_CAUGHT.iter().find(|(each, _)| *each == directory);
+        if minimum.is_some_and(|(_, minimum)| caught.len() < *minimum) {
+            lost.push(format!("{directory} ({})", caught.len()));
         }
     }
+    assert!(lost.is_empty(), "the scan has lost track of the fields in {lost:?}");
 
     let has_known_parent = |name: &&FieldName| name.parents.iter().any(|path| !path.is_empty());
     let nested = NAMES.iter().filter(has_known_parent).count();

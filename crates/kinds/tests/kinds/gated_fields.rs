@@ -44,7 +44,7 @@ fn a_gated_field_is_dropped_unless_its_gate_is_on_or_the_old_object_has_it() {
         let all_on =
             Gate::ALL.iter().fold(Features::of(release), |all, gate| all.with(*gate, true));
         for version in recorded::group_versions() {
-            let types = version.resources_in(release).into_iter().flat_map(|resource| {
+            let types = version.resources(release).into_iter().flat_map(|resource| {
                 let of_subresources =
                     resource.subresources.into_iter().filter_map(|each| match each.serves {
                         openapi::resource::Serves::Object(type_def) => Some(type_def),

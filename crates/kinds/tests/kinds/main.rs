@@ -1,7 +1,6 @@
 //! Tests the built-in kinds against their type tables and kube-apiserver's recorded responses.
 
 #![expect(clippy::unwrap_used, clippy::panic, reason = "all of this is tests")]
-#![expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 
 mod creates;
 mod field_names;

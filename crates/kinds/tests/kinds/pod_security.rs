@@ -1,24 +1,21 @@
 //! Replays kube-apiserver's PodSecurity results for pods at both levels and every version.
 
 use kinds::admission::pod_security::{Pod, Standard, Version, check, details};
-use openapi::recorded;
 use serde_json::{Value, json};
+
+use crate::recorded::{defaulted, prepare, resource_of};
 
 /// The highest minor version in the recording.
 const LAST_MINOR: u64 = 38;
 
 /// A pod after decoding, defaulting and preparation.
 fn pod(body: &Value) -> Value {
-    let core = recorded::group_versions().iter().find(|recorded| {
-        let known = recorded.group_version();
-        known.group.is_empty() && known.version == "v1"
-    });
-    let pods = core.unwrap().resources().into_iter().find(|resource| resource.kind == "Pod");
-    let type_def = pods.unwrap().type_def;
-    let mut object = api::decode::decode_value(&type_def, body.clone()).unwrap();
-    type_def.apply_defaults(&mut object);
-    kinds::defaults::fill("", "Pod", &mut object);
-    kinds::defaults::prepare_create("", "Pod", &mut object);
+    let mut object = body.clone();
+    object["apiVersion"] = "v1".into();
+    object["kind"] = "Pod".into();
+    let resource = resource_of(&object);
+    let mut object = defaulted(&object);
+    prepare(&resource, &mut object, None);
     object
 }
 
@@ -29,7 +26,7 @@ fn results(level: &str, pod: &Value) -> Value {
     let mut runs: Vec<(String, Value)> = Vec::new();
     for version in minors.chain([Version::Latest]) {
         let standard = Standard { level: level.parse().unwrap(), version };
-        let findings = check(standard, Pod::of("Pod", pod).unwrap());
+        let findings = check(features::Release::default(), standard, Pod::of("Pod", pod).unwrap());
         let message = if findings.is_empty() { Value::Null } else { json!(details(&findings)) };
         if runs.last().is_none_or(|(_, last)| *last != message) {
             runs.push((version.to_string(), message));

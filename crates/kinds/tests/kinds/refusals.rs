@@ -5,24 +5,24 @@
 
 use serde_json::Value;
 
-use crate::recorded::{defaulted, resource_of};
+use crate::recorded::{defaulted, prepare, resource_of, validate};
 
 const UID: &str = "11111111-2222-3333-4444-555555555555";
 const CREATED: &str = "2020-01-02T03:04:05Z";
 
 /// The validation errors for creating the object, as `field: message`, deduplicated.
 fn validation_errors(body: &Value) -> Vec<String> {
-    let (group, kind, resource) = resource_of(body);
+    let resource = resource_of(body);
     let mut object = defaulted(body);
     object["metadata"]["uid"] = UID.into();
     object["metadata"]["creationTimestamp"] = CREATED.into();
     if resource.namespaced {
         object["metadata"]["namespace"] = "default".into();
     }
-    kinds::defaults::prepare_create(group, kind, &mut object);
+    prepare(&resource, &mut object, None);
     resource.type_def.prune(&mut object);
     let mut messages = Vec::new();
-    for error in kinds::rules::validate_create(group, kind, &object) {
+    for error in validate(&resource, "", &object, None) {
         let text = error.to_string();
         if !messages.contains(&text) {
             messages.push(text);

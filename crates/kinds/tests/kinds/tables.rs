@@ -4,7 +4,9 @@
 use std::collections::BTreeMap;
 
 use api::time::Timestamp;
-use kinds::table::{self, Table};
+use features::Release;
+use kinds::table::Table;
+use kinds::table_choice::TableChoice;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -67,13 +69,17 @@ fn cells(table: &Table, object: &Value) -> Vec<Value> {
     (table.cells)(object, now)
 }
 
+fn table_of(group: &str, plural: &str) -> &'static Table {
+    TableChoice::in_release(group, plural, Release::default()).table()
+}
+
 #[test]
 fn every_resource_has_the_columns_of_kube_apiserver() {
     let all = recorded_columns();
     assert_eq!(all.len(), 65);
     for (path, expected) in all {
         let (group, plural) = resource(&path);
-        assert_eq!(columns(table::of(group, plural)), expected, "{path}");
+        assert_eq!(columns(table_of(group, plural)), expected, "{path}");
     }
 }
 
@@ -82,7 +88,7 @@ fn short_descriptions_are_those_that_were_recorded() {
     let mut compared = 0;
     for (path, descriptions) in recorded_descriptions() {
         let (group, plural) = resource(&path);
-        let ours = table::of(group, plural).columns.iter();
+        let ours = table_of(group, plural).columns.iter();
         let ours: BTreeMap<_, _> = ours.map(|column| (column.name, column.description)).collect();
         for (name, description) in descriptions.iter().filter(|(_, text)| *text != LONG) {
             assert_eq!(ours.get(name.as_str()), Some(&description.as_str()), "{path} {name}");
@@ -97,7 +103,7 @@ fn all_other_descriptions_are_one_line_and_too_long_to_be_compared() {
     let recorded = recorded_descriptions();
     for path in recorded_columns().keys() {
         let (group, plural) = resource(path);
-        for column in table::of(group, plural).columns {
+        for column in table_of(group, plural).columns {
             let description = recorded.get(path).and_then(|columns| columns.get(column.name));
             if description.is_some_and(|text| text != LONG) {
                 continue;
@@ -112,8 +118,8 @@ fn all_other_descriptions_are_one_line_and_too_long_to_be_compared() {
 #[test]
 fn unknown_resources_show_name_and_creation_time() {
     let object = json!({"metadata": {"name": "x", "creationTimestamp": TIME}});
-    assert_eq!(cells(table::of("example.com", "things"), &object), [json!("x"), json!(TIME)]);
-    assert_eq!(columns(table::of("", "things")), columns(table::of("", "limitranges")));
+    assert_eq!(cells(table_of("example.com", "things"), &object), [json!("x"), json!(TIME)]);
+    assert_eq!(columns(table_of("", "things")), columns(table_of("", "limitranges")));
 }
 
 #[test]
@@ -121,7 +127,7 @@ fn objects_have_the_cells_that_were_recorded() {
     let all = recorded();
     assert_eq!(all.len(), 47);
     for case in all {
-        let table = table::of(&case.group, &case.plural);
+        let table = table_of(&case.group, &case.plural);
         assert_eq!(columns(table), case.columns, "{}", case.name);
         assert_eq!(Value::Array(cells(table, &case.object)), case.cells, "{}", case.name);
     }
@@ -131,7 +137,7 @@ fn objects_have_the_cells_that_were_recorded() {
 fn only_flow_schemas_are_sorted() {
     for path in recorded_columns().keys() {
         let (group, plural) = resource(path);
-        let is_sorted = table::of(group, plural).sort_key.is_some();
+        let is_sorted = table_of(group, plural).sort_key.is_some();
         assert_eq!(is_sorted, plural == "flowschemas", "{path}");
     }
 }
@@ -167,7 +173,7 @@ fn replacements(object: &Value, other: &Value) -> Vec<Value> {
 fn values_that_are_missing_or_of_another_type_only_change_cells() {
     let others = [json!(null), json!({}), json!([]), json!(""), json!(i64::MIN), json!([null, {}])];
     for case in recorded() {
-        let table = table::of(&case.group, &case.plural);
+        let table = table_of(&case.group, &case.plural);
         for object in others.iter().flat_map(|other| replacements(&case.object, other)) {
             assert_eq!(cells(table, &object).len(), table.columns.len(), "{object}");
         }
@@ -178,7 +184,7 @@ fn values_that_are_missing_or_of_another_type_only_change_cells() {
 fn an_empty_object_has_a_row() {
     for path in recorded_columns().keys() {
         let (group, plural) = resource(path);
-        let table = table::of(group, plural);
+        let table = table_of(group, plural);
         let more = usize::from(plural == MORE_CELLS_THAN_COLUMNS);
         for object in [json!(null), json!({}), json!({"metadata": null, "spec": null})] {
             assert_eq!(cells(table, &object).len(), table.columns.len() + more, "{path}");

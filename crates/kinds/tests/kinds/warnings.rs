@@ -3,11 +3,9 @@
 //! Each line of `data/warnings.jsonl` has a body to create and its warnings. Some also have an
 //! update and its warnings.
 
-use kinds::{defaults, warnings};
-
 use serde_json::{Value, json};
 
-use crate::recorded::{defaulted, resource_of};
+use crate::recorded::{defaulted, kind_of, prepare, resource_of};
 
 #[test]
 fn warnings_match_kube_apiservers() {
@@ -15,16 +13,16 @@ fn warnings_match_kube_apiservers() {
     for line in include_str!("../data/warnings.jsonl").lines() {
         let case: Value = serde_json::from_str(line).unwrap();
         let name = &case["name"];
-        let (group, kind, _) = resource_of(&case["body"]);
+        let resource = resource_of(&case["body"]);
         let mut new = defaulted(&case["body"]);
-        let mut lines = warnings::before_creation(group, kind, &new);
-        defaults::prepare_create(group, kind, &mut new);
-        lines.extend(warnings::of(group, kind, &new, None));
+        let mut lines = kind_of(&resource).early_warnings(&new);
+        prepare(&resource, &mut new, None);
+        lines.extend(kind_of(&resource).warnings(&new, None));
         assert_eq!(json!(lines), case["warnings"], "{name}");
         if case["update"].is_object() {
             let mut changed = defaulted(&case["update"]);
-            defaults::prepare_update(group, kind, &mut changed, &new);
-            let lines = warnings::of(group, kind, &changed, Some(&new));
+            prepare(&resource, &mut changed, Some(&new));
+            let lines = kind_of(&resource).warnings(&changed, Some(&new));
             assert_eq!(json!(lines), case["update_warnings"], "update of {name}");
         }
         count += 1;
@@ -42,18 +40,19 @@ fn malformed_objects_do_not_panic() {
         "containers": [null, 1, {"env": {}, "ports": [[]]}], "volumes": [1, {"projected": {"sources": [0]}}],
         "hostAliases": [{"ip": 5}], "template": [], "loadBalancerSourceRanges": ["x/y", 1]}}),
     ];
-    for (group, kind) in [
-        ("", "Pod"),
-        ("", "Service"),
-        ("", "PersistentVolume"),
-        ("", "PersistentVolumeClaim"),
-        ("apps", "StatefulSet"),
-        ("batch", "CronJob"),
+    for (api_version, kind) in [
+        ("v1", "Pod"),
+        ("v1", "Service"),
+        ("v1", "PersistentVolume"),
+        ("v1", "PersistentVolumeClaim"),
+        ("apps/v1", "StatefulSet"),
+        ("batch/v1", "CronJob"),
     ] {
+        let resource = resource_of(&json!({"apiVersion": api_version, "kind": kind}));
         for object in &malformed {
-            drop(warnings::before_creation(group, kind, object));
-            drop(warnings::of(group, kind, object, Some(object)));
-            drop(warnings::of(group, kind, object, None));
+            drop(kind_of(&resource).early_warnings(object));
+            drop(kind_of(&resource).warnings(object, Some(object)));
+            drop(kind_of(&resource).warnings(object, None));
         }
     }
 }

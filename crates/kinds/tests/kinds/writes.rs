@@ -7,11 +7,10 @@
 use std::collections::BTreeSet;
 
 use api::json::Fields;
-use kinds::{defaults, rules};
 use serde_json::Value;
 use validation::field::ErrorList;
 
-use crate::recorded::{defaulted, resource_of};
+use crate::recorded::{defaulted, kind_of, prepare, resource_of, validate};
 
 const NOW: &str = "2020-01-02T03:04:05Z";
 
@@ -26,7 +25,7 @@ fn merge(target: &mut Value, patch: &Value) {
 }
 
 fn replay(case: &Value) -> (Value, ErrorList) {
-    let (group, kind, resource) = resource_of(&case["body"]);
+    let resource = resource_of(&case["body"]);
     let mut object = defaulted(&case["body"]);
     object["metadata"]["uid"] = "11111111-2222-3333-4444-555555555555".into();
     object["metadata"]["creationTimestamp"] = NOW.into();
@@ -34,9 +33,9 @@ fn replay(case: &Value) -> (Value, ErrorList) {
         object["metadata"]["namespace"] = "default".into();
     }
 
-    defaults::prepare_create(group, kind, &mut object);
+    prepare(&resource, &mut object, None);
     resource.type_def.prune(&mut object);
-    let mut errors = rules::validate_create(group, kind, &object);
+    let mut errors = validate(&resource, "", &object, None);
 
     for step in case.items("patches") {
         if !errors.is_empty() {
@@ -49,12 +48,15 @@ fn replay(case: &Value) -> (Value, ErrorList) {
         object = defaulted(&object);
 
         if subresource.is_empty() {
-            defaults::prepare_update(group, kind, &mut object, &old);
+            prepare(&resource, &mut object, Some(&old));
         } else {
-            defaults::prepare_part_update((group, kind, subresource), &mut object, &old, NOW);
+            let kind = kind_of(&resource);
+            kind.drop_disabled(&mut object, &old);
+            kind.prepare_subresource(subresource, &mut object, &old, NOW);
+            kind.read_stored(&mut object);
         }
         resource.type_def.prune(&mut object);
-        errors = rules::validate_part_update((group, kind, subresource), &object, &old);
+        errors = validate(&resource, subresource, &object, Some(&old));
     }
 
     (object, errors)

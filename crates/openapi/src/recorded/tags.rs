@@ -89,7 +89,7 @@ pub fn is_tagged(name: &str, release: Release) -> bool {
 
 /// Returns the value of each feature gate that is named in an `ifEnabled` or `ifDisabled` tag.
 #[must_use]
-pub fn tag_options_for(features: &Features) -> BTreeMap<String, bool> {
+pub fn tag_options(features: &Features) -> BTreeMap<String, bool> {
     static GATES: LazyLock<BTreeMap<&str, Gate>> = LazyLock::new(|| {
         let arguments = [RECORDED, OWN].into_iter().flat_map(|file| file.split("abled(").skip(1));
         let names = arguments.filter_map(|text| Some(text.split_once(')')?.0.trim_matches('"')));
@@ -109,6 +109,7 @@ pub(super) fn attach_tags(type_def: &mut TypeDef, release: Release) {
     for field in &mut type_def.fields {
         let attributes = std::mem::take(&mut field.rules);
         field.value_type = None;
+        field.declaration = None;
         for tag in tags.of(&[name, ".", &field.name].concat()) {
             attach_tag_to_field(field, tag);
         }
@@ -174,8 +175,6 @@ fn attach_tag_to_field(field: &mut Field, mut tag: Tag) {
 
 #[cfg(test)]
 mod tests {
-    use api::internal::Note;
-
     use super::*;
     use crate::recorded::types;
 
@@ -232,11 +231,9 @@ mod tests {
 
         for placed in placed_tags(type_def) {
             let (name, tag, _) = &placed;
-            let (tag, is_kept) = match Note::of(tag) {
-                Some(Note::Ignored(_, tag)) => (tag, false),
-                Some(_) => continue,
-                None if tag.is_apf() => (tag.clone(), name.starts_with("flowcontrol.")),
-                None => (tag.clone(), of_releases.contains(&placed)),
+            let is_kept = match tag.is_apf() {
+                true => name.starts_with("flowcontrol."),
+                false => of_releases.contains(&placed),
             };
             // The derive asks for `optional` beside other tags, and it rejects nothing.
             let is_optional =
@@ -247,6 +244,9 @@ mod tests {
         }
 
         for field in &type_def.fields {
+            for ignored in field.declaration.iter().flat_map(|it| &it.ignored_tags) {
+                discarded.push(format!("{}.{} {}", type_def.name, field.name, ignored.tag));
+            }
             let shape = match &field.shape {
                 Shape::List(list) => &list.item,
                 Shape::Map(value) => value,

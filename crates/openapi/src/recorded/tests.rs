@@ -1,5 +1,3 @@
-#![expect(deprecated, reason = "tests may assume the default Kubernetes version")]
-
 use std::collections::{BTreeMap, BTreeSet};
 
 use api::flowcontrol::v1::{FlowSchema, PriorityLevelConfiguration};
@@ -15,14 +13,18 @@ use crate::resource::Group;
 use crate::testing;
 use crate::{discovery, v3};
 
+fn wire_path(openapi_name: &str, field: &str) -> Option<&'static [u32]> {
+    wire_paths(openapi_name)?.get(field).map(Vec::as_slice)
+}
+
 #[test]
 fn every_document_matches_the_recording_except_for_descriptions() {
-    let groups = groups();
+    let groups = groups(&Features::default());
     let mut mismatches = Vec::new();
     let keys = v3::keys(&groups);
     assert_eq!(keys.len(), 49);
     for key in keys {
-        let mut ours = v3::document(&groups, &key).expect("a document");
+        let mut ours = v3::document(&groups, &key, Release::default()).expect("a document");
         testing::strip_descriptions(&mut ours);
         let file = key.to_string().replace('/', "__");
         let theirs = testing::recorded(&format!("openapi-v3/{file}.json"));
@@ -34,7 +36,7 @@ fn every_document_matches_the_recording_except_for_descriptions() {
 
 #[test]
 fn legacy_discovery_is_the_recorded_one() {
-    let groups = groups();
+    let groups = groups(&Features::default());
     let recorded = testing::recorded("discovery-legacy.json");
     let recorded = recorded.as_object().expect("an object");
     let served: Vec<_> = groups.iter().flat_map(Group::group_versions).collect();
@@ -49,7 +51,7 @@ fn legacy_discovery_is_the_recorded_one() {
 
 #[test]
 fn aggregated_discovery_is_the_recorded_one() {
-    let groups = groups();
+    let groups = groups(&Features::default());
     let recorded = testing::recorded("discovery-aggregated.json");
     for (part, ours) in [
         ("api", discovery::aggregated_core(&groups)),
@@ -88,7 +90,7 @@ fn field_names_and_protobuf_numbers_are_unique_in_every_type() {
 #[test]
 fn fields_missing_from_the_default_release_are_omitted_when_unset() {
     for any in types::of_any_release() {
-        let Some(default) = type_def(&any.openapi_name) else { continue };
+        let Some(default) = type_in(&any.openapi_name, Release::default()) else { continue };
         for field in &any.fields {
             let is_omitted = match field.shape {
                 Shape::List(_) | Shape::Map(_) => true,
@@ -110,7 +112,7 @@ fn fields_missing_from_the_default_release_are_omitted_when_unset() {
 #[test]
 fn fields_have_their_recorded_presence() {
     let presence = |type_name: &str, field: &str| {
-        let type_def = type_def(type_name).expect("a table");
+        let type_def = type_in(type_name, Release::default()).expect("a table");
         type_def.field(field).expect("a field").presence
     };
     assert_eq!(presence("io.k8s.api.apps.v1.DeploymentSpec", "replicas"), Presence::Optional);
@@ -133,7 +135,7 @@ fn fields_of_inlined_structs_have_a_protobuf_path() {
 #[test]
 fn a_type_may_contain_itself() {
     let schema = "io.k8s.apiextensions-apiserver.pkg.apis.apiextensions.v1.JSONSchemaProps";
-    let type_def = type_def(schema).expect("a table");
+    let type_def = type_in(schema, Release::default()).expect("a table");
     let Shape::List(list) = &type_def.field("allOf").expect("a field").shape else {
         panic!("not a list");
     };
@@ -143,7 +145,11 @@ fn a_type_may_contain_itself() {
 
 #[test]
 fn marked_patch_strategies_are_published() {
-    let document = v3::document(&groups(), &v3::Key::GroupVersion(GroupVersion::new("apps", "v1")));
+    let document = v3::document(
+        &groups(&Features::default()),
+        &v3::Key::GroupVersion(GroupVersion::new("apps", "v1")),
+        Release::default(),
+    );
     let document = document.expect("a document");
     let strategy = document.pointer(
         "/components/schemas/io.k8s.api.apps.v1.DeploymentSpec/properties/strategy/x-kubernetes-patch-strategy",
@@ -153,7 +159,7 @@ fn marked_patch_strategies_are_published() {
 
 #[test]
 fn unknown_types_are_not_found() {
-    assert!(type_def("io.k8s.api.core.v1.Nothing").is_none());
+    assert!(type_in("io.k8s.api.core.v1.Nothing", Release::default()).is_none());
 }
 
 /// Adds a struct and all structs reachable from it to `found`.

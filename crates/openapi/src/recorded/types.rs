@@ -305,6 +305,7 @@ impl FieldLine {
             atomic: map_type == Some(MapType::Atomic),
             rules: Vec::new(),
             value_type: None,
+            declaration: None,
         }
     }
 

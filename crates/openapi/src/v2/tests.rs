@@ -5,7 +5,7 @@ use crate::testing::{self, FLOWCONTROL};
 use crate::v3;
 
 fn ours() -> Value {
-    document(&[testing::flowcontrol()])
+    document(&[testing::flowcontrol()], Release::default())
 }
 
 fn recorded() -> Value {
@@ -124,7 +124,7 @@ fn shared_parameters_keep_the_document_small() {
     let groups = [group];
     let v3: usize = v3::keys(&groups)
         .iter()
-        .filter_map(|key| v3::document(&groups, key))
+        .filter_map(|key| v3::document(&groups, key, Release::default()))
         .map(|document| document.to_string().len())
         .sum();
     let v2 = ours().to_string().len();
@@ -133,7 +133,7 @@ fn shared_parameters_keep_the_document_small() {
 
 #[test]
 fn a_custom_resource_is_published_with_its_crd_schema() {
-    let document = document(&[testing::custom()]);
+    let document = document(&[testing::custom()], Release::default());
     let definitions = &document["definitions"];
     assert_eq!(definitions["com.example.v1.Widget"], json!({ "type": "object", "x-v2": true }));
     assert!(encode(&document).windows(21).any(|bytes| bytes == b"com.example.v1.Widget"));

@@ -3,7 +3,7 @@
 //!
 //! Upstream: `Set.ToJSON` and `Set.FromJSON`.
 
-use api::internal::{Order, push_object, push_string, push_value};
+use api::json::{Order, push_object, push_string, push_value};
 use serde_json::{Map, Value};
 
 use super::{FieldSet, FieldSetBuilder, Literal, PathElement};

@@ -4,8 +4,8 @@ use std::cmp::Ordering;
 use std::fmt;
 
 use api::json::find;
+use api::quote::go_quote;
 use serde_json::{Map, Number, Value};
-use validation::text::go_quote;
 
 use crate::go_text;
 

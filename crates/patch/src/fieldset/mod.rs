@@ -9,6 +9,7 @@ mod set;
 
 pub use element::{Path, PathElement};
 pub use fields_v1::FieldsError;
+pub use fields_v1::fields_v1_text;
 pub use literal::Literal;
 pub(crate) use literal::{all_equal, equal};
 pub use set::FieldSet;

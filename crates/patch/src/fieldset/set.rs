@@ -155,7 +155,7 @@ impl FieldSet {
     }
 
     /// Removes the paths of `other` and all their descendants.
-    pub(crate) fn remove_recursively(&mut self, other: &Self) {
+    pub fn remove_recursively(&mut self, other: &Self) {
         self.nodes.retain_mut(|(element, node)| {
             let Some(theirs) = other.node(element) else { return true };
             node.below.remove_recursively(&theirs.below);
@@ -246,7 +246,6 @@ impl FromIterator<Path> for FieldSet {
 }
 
 #[cfg(test)]
-#[expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 mod tests {
     use super::*;
 
@@ -267,9 +266,13 @@ mod tests {
 
     #[test]
     fn a_recursive_difference_takes_away_what_is_below() {
-        let left = set(&["a", "a.b", "a.c.d", "e"]);
-        assert_eq!(left.recursive_difference(&set(&["a"])), set(&["e"]));
-        assert_eq!(left.recursive_difference(&set(&["a.c"])), set(&["a", "a.b", "e"]));
+        let without = |path| {
+            let mut left = set(&["a", "a.b", "a.c.d", "e"]);
+            left.remove_recursively(&set(&[path]));
+            left
+        };
+        assert_eq!(without("a"), set(&["e"]));
+        assert_eq!(without("a.c"), set(&["a", "a.b", "e"]));
     }
 
     #[test]

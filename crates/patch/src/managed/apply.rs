@@ -5,7 +5,7 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-use api::internal::decode_in_place;
+use api::decode::decode_in_place;
 use api::schema::TypeDef;
 use serde_json::Value;
 
@@ -34,6 +34,16 @@ pub enum ApplyError {
     Internal(String),
 }
 
+/// The result of an apply.
+#[derive(Debug)]
+pub struct Merged {
+    /// The new object.
+    pub object: Value,
+    /// Whether the merge result equalled the live object. This is checked before decoding and
+    /// defaulting, so `object` can equal the live object even if this is false.
+    pub is_same: bool,
+}
+
 /// Performs a server-side apply. Returns the new object with its `managedFields`, decoded and
 /// defaulted if its kind is typed.
 ///
@@ -47,31 +57,6 @@ pub enum ApplyError {
 ///
 /// See [`ApplyError`].
 pub fn apply(
-    endpoint: &Endpoint<'_>,
-    live: Option<&Value>,
-    applied: &Value,
-    writer: Writer<'_>,
-    force: bool,
-) -> Result<Value, ApplyError> {
-    apply_and_compare(endpoint, live, applied, writer, force).map(|merged| merged.object)
-}
-
-/// The result of an apply.
-#[derive(Debug)]
-pub struct Merged {
-    /// The new object.
-    pub object: Value,
-    /// Whether the merge result equalled the live object. This is checked before decoding and
-    /// defaulting, so `object` can equal the live object even if this is false.
-    pub is_same: bool,
-}
-
-/// Like [`apply`], and also says whether the merge changed anything.
-///
-/// # Errors
-///
-/// See [`ApplyError`].
-pub fn apply_and_compare(
     endpoint: &Endpoint<'_>,
     live: Option<&Value>,
     applied: &Value,

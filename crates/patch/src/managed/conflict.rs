@@ -7,7 +7,7 @@ use std::fmt;
 
 use super::entries::{EntryIdentity, Operation};
 use crate::fieldset::{FieldSet, Path};
-use validation::text::go_quote as quoted;
+use api::quote::go_quote as quoted;
 
 /// A field that the apply would change and another manager owns.
 #[derive(Debug, Clone, PartialEq, Eq)]

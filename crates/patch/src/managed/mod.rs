@@ -17,12 +17,13 @@ mod times;
 pub(crate) mod update;
 mod versions;
 
+use api::quote::is_printable;
 use api::time::Timestamp;
-use validation::text::is_printable;
 
-pub use apply::{ApplyError, apply};
+pub use apply::{ApplyError, Merged, apply};
 pub use conflict::{Cause, Conflicts};
 pub use entries::decoding_error;
+pub use entries::join_updates;
 pub use metadata::copy_without_managed_fields;
 pub use scale::ScaleParent;
 pub use times::keep_times_if_unchanged;

@@ -25,24 +25,14 @@ pub fn update(
     new: Value,
     writer: Writer<'_>,
 ) -> Value {
-    let entries = updated_entries(endpoint, live, &new, writer);
+    let entries = updated_entries(endpoint, live, &new, writer, FieldSet::to_fields_v1);
     with_managed_fields(new, entries)
 }
 
-/// The managedFields that [`update`] gives the new object.
+/// The managedFields that [`update`] gives the new object, with the result of `encode` as the
+/// `fieldsV1` of each tracked entry.
 #[must_use]
 pub fn updated_entries(
-    endpoint: &Endpoint<'_>,
-    live: Option<&Value>,
-    new: &Value,
-    writer: Writer<'_>,
-) -> Vec<Value> {
-    updated_entries_with(endpoint, live, new, writer, FieldSet::to_fields_v1)
-}
-
-/// Like [`updated_entries`], with the result of `encode` as the `fieldsV1` of each tracked entry.
-#[must_use]
-pub fn updated_entries_with(
     endpoint: &Endpoint<'_>,
     live: Option<&Value>,
     new: &Value,

@@ -17,6 +17,7 @@ use api::schema::TypeDef;
 use serde_json::{Map, Value};
 
 pub use restore::restore;
+pub use shown::{remainder_after_merge, unknown_fields};
 
 use crate::duplicates::note_duplicates;
 use crate::{PatchError, Patched};

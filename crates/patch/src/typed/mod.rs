@@ -21,10 +21,8 @@ pub(crate) use compare::compare_objects;
 pub use compare::{Comparison, compare};
 pub use fields::field_set;
 pub use merge::merge;
-pub use named::{with_named_fields, with_whole_atomics};
+pub(crate) use named::{with_named_fields, with_whole_atomics};
 pub(crate) use node::TraversalScope;
-#[expect(deprecated, reason = "released paths")]
-pub use prune::extract;
 pub use prune::remove;
 pub use spelling::with_sent_quantities;
 pub(crate) use validate::are_valid;

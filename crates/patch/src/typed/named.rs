@@ -8,7 +8,7 @@ use crate::fieldset::{FieldSet, FieldSetBuilder, PathElement};
 /// Adds every ancestor that is a declared struct field. `.spec.limited.type` adds `.spec` and
 /// `.spec.limited`, but `.metadata.labels.a.b` does not add the map key `a`.
 #[must_use]
-pub fn with_named_fields(type_def: &TypeDef, fields: &FieldSet) -> FieldSet {
+pub(crate) fn with_named_fields(type_def: &TypeDef, fields: &FieldSet) -> FieldSet {
     named(SchemaNode::Struct(type_def), fields)
 }
 
@@ -24,7 +24,7 @@ fn named(node: SchemaNode<'_>, fields: &FieldSet) -> FieldSet {
 
 /// Replaces the paths inside each atomic value with the path of that value.
 #[must_use]
-pub fn with_whole_atomics(type_def: &TypeDef, fields: &FieldSet) -> FieldSet {
+pub(crate) fn with_whole_atomics(type_def: &TypeDef, fields: &FieldSet) -> FieldSet {
     collapse_atomics(SchemaNode::Struct(type_def), fields)
 }
 

@@ -1,12 +1,11 @@
 //! Property tests over random objects and writes.
 
-#![expect(deprecated, reason = "tests may assume the default Kubernetes version")]
-
 use super::server::{GROUP_VERSION, Kind, Server, Target, Write};
 use api::decode::{Tree, decode_value};
 use patch::fieldset::{FieldSet, Path, PathElement};
-use patch::typed::{compare, extract, field_set, merge, remove};
-use patch::{json_patch, merge_patch, strategic};
+use patch::strategic::strategic;
+use patch::typed::{compare, field_set, merge, remove};
+use patch::{json_patch, merge_patch};
 use proptest::collection::{btree_map, vec};
 use proptest::prelude::*;
 use proptest::sample::{select, subsequence};
@@ -223,7 +222,8 @@ fn check_apply(step: &WriteStep, before: Option<&Value>, after: &Value) {
     } else {
         patch::managed::reset_on_status()
     };
-    let applied = field_set(KIND.type_def(), &step.body).recursive_difference(&reset);
+    let mut applied = field_set(KIND.type_def(), &step.body);
+    applied.remove_recursively(&reset);
     let own = entries(after)
         .iter()
         .find(|entry| {
@@ -292,15 +292,6 @@ proptest! {
         prop_assert!(compare(type_def, &object, &object).is_same());
         let patched = strategic(type_def, object.clone(), Tree::from(object.clone())).unwrap();
         prop_assert_eq!(patched.value, object);
-    }
-
-    #[test]
-    fn what_is_extracted_is_applied_back_without_a_change(object in body(), other in body()) {
-        let type_def = KIND.type_def();
-        let fields = field_set(type_def, &object);
-        let part = extract(type_def, &object, &fields.intersection(&field_set(type_def, &other)));
-        let merged = merge(type_def, &object, &part);
-        prop_assert!(compare(type_def, &object, &merged).is_same(), "{} {}", part, merged);
     }
 
     #[test]

@@ -148,7 +148,9 @@ impl Server {
         let writer = Writer { manager: target.manager, now };
 
         let mut new = match write {
-            Write::Apply { body, force } => managed::apply(&endpoint, live, &body, writer, force)?,
+            Write::Apply { body, force } => {
+                managed::apply(&endpoint, live, &body, writer, force)?.object
+            }
             other => managed::update(&endpoint, live, requested(type_def, live, other)?, writer),
         };
 
@@ -230,7 +232,7 @@ fn requested(type_def: &TypeDef, live: Option<&Value>, write: Write) -> Result<V
         Write::Create(body) | Write::Update(body) => Patched { value: body, problems: Vec::new() },
         Write::Json(patch) => patch::json_patch(live, patch)?,
         Write::Merge(patch) => patch::merge_patch(live, patch)?,
-        Write::Strategic(patch) => patch::strategic(type_def, live, patch)?,
+        Write::Strategic(patch) => patch::strategic::strategic(type_def, live, patch)?,
         Write::Apply { .. } => panic!("applies are not requested objects"),
     };
 

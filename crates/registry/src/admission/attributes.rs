@@ -54,7 +54,6 @@ pub trait Recorder: std::fmt::Debug + Send + Sync {
         false
     }
     /// Whether the request is the server's own call to a webhook, through a `proxy` subresource.
-    #[doc(hidden)]
     fn is_forwarded_webhook_call(&self) -> bool {
         false
     }

@@ -50,7 +50,6 @@ impl FromIterator<Box<dyn Plugin>> for Chain {
 
 impl Chain {
     /// Adds a plugin that runs before all others, and has no metrics of its own.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_first(mut self, plugin: Box<dyn Plugin>) -> Self {
         self.plugins.insert(0, TimedPlugin { plugin, timer: None });
@@ -109,17 +108,13 @@ impl Chain {
     }
 
     /// Runs [`Phase::Restrict`].
-    pub async fn restrict_async(
-        &self,
-        request: &Attributes<'_>,
-        object: &Value,
-    ) -> Result<(), Status> {
+    pub async fn restrict(&self, request: &Attributes<'_>, object: &Value) -> Result<(), Status> {
         let step = self.start_timer(AdmissionStep::Admit, request);
         let authorizer = request.registry.deferred_authorizer();
         for each in self.plugins_for(Phase::Restrict, request) {
             let run = each.start_timer(AdmissionStep::Admit, request);
-            let checked = authorizer
-                .settle(|authorizer| each.plugin.restrict_with(request, object, authorizer));
+            let checked =
+                authorizer.settle(|authorizer| each.plugin.restrict(request, object, authorizer));
             run.end(checked.await)?;
         }
         if request.operation == Operation::Delete && !self.mutates_or_validates(request) {
@@ -128,14 +123,6 @@ impl Chain {
             return step.end(self.start_timer(AdmissionStep::Validate, request).end(Ok(())));
         }
         step.record_only_if_rejected(Ok(()))
-    }
-
-    /// Like [`Self::restrict_async`], but it cannot wait for an authorization webhook.
-    #[doc(hidden)]
-    pub fn restrict(&self, request: &Attributes<'_>, object: &Value) -> Result<(), Status> {
-        let authorizer = &*request.registry.authorizer;
-        let mut plugins = self.plugins_for(Phase::Restrict, request).into_iter();
-        plugins.try_for_each(|each| each.plugin.restrict_with(request, object, authorizer))
     }
 
     /// Runs [`Phase::Validate`].
@@ -241,7 +228,9 @@ async fn run_mutating_pass(
 /// Decodes a document as `kind` after a webhook or policy has patched it, since the patch may have
 /// added unknown fields or values of the wrong type.
 fn decode_as(kind: &GroupVersionKind, document: Value) -> Result<Value, Status> {
-    let Some(type_def) = known::type_of(kind) else { return Ok(document) };
+    let Some(type_def) = known::type_of(features::Release::default(), kind) else {
+        return Ok(document);
+    };
     let decoded = decode(&type_def, Tree::from(document));
     let mut object = decoded.map_err(|why| Status::internal_error(&why.to_string()))?.value;
     type_def.prune(&mut object);

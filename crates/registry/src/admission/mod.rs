@@ -3,7 +3,7 @@
 mod attributes;
 pub(crate) mod chain;
 pub(crate) mod timing;
-pub(crate) mod unstored;
+pub mod unstored;
 
 use std::any::Any;
 
@@ -14,6 +14,8 @@ use serde_json::Value;
 
 pub use self::attributes::{Attributes, Operation, Recorder};
 pub use self::chain::Chain;
+pub use self::chain::{TimedPlugin, timed_chain};
+pub use self::timing::{AdmissionStep, AdmissionTimer};
 use crate::Registry;
 
 /// The future that a plugin or hook returns. An error rejects the request.
@@ -58,28 +60,19 @@ pub trait Plugin: Send + Sync {
     }
 
     /// Checks the request before validation. It therefore also runs if the object is invalid, or if
-    /// the object to delete does not exist.
+    /// the object to delete does not exist. It may be called several times for one request, while
+    /// `authorizer` waits for a webhook.
     ///
     /// # Errors
     ///
     /// The rejection.
-    fn restrict(&self, _request: &Attributes<'_>, _object: &Value) -> Result<(), Status> {
-        Ok(())
-    }
-
-    /// Like [`Self::restrict`], for a plugin that checks the user's permissions. It may be called
-    /// several times for one request.
-    ///
-    /// # Errors
-    ///
-    /// The rejection.
-    fn restrict_with(
+    fn restrict(
         &self,
-        request: &Attributes<'_>,
-        object: &Value,
+        _request: &Attributes<'_>,
+        _object: &Value,
         _authorizer: &dyn Authorizer,
     ) -> Result<(), Status> {
-        self.restrict(request, object)
+        Ok(())
     }
 
     /// Checks an object that has passed validation.

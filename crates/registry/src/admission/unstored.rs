@@ -62,6 +62,6 @@ pub async fn mutate(
         let writer = Writer { manager, now: clock.timestamp() };
         object = track_fields_of_unstored(request.kind, request.subresource, object, writer);
     }
-    admission.restrict_async(request, &object).await?;
+    admission.restrict(request, &object).await?;
     Ok(admission.mutate_unstored(request, &object).await?.unwrap_or(object))
 }

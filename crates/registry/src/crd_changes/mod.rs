@@ -18,7 +18,7 @@ use tokio::time::{Instant, timeout_at};
 
 pub(crate) use self::write_rules::WriteRules;
 use crate::catalog::Catalog;
-use crate::internal::try_again_later;
+use crate::errors::try_again_later;
 use crate::objects::{ObjectEntry, ObjectStore, metadata};
 use crate::resources::Resource;
 

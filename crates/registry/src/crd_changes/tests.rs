@@ -9,11 +9,10 @@ use serde_json::json;
 
 use super::*;
 use crate::Subresource;
-use crate::internal::wait_for_writes_of_crd;
 use crate::options::DeleteOptions;
 use crate::resources::custom::{Compiled, testing::definition};
 use crate::testing::TestCluster;
-use crate::write::{Deletion, UpdatedObject, WriteContext};
+use crate::write::{Deletion, LabelSource, UpdatedObject, WriteContext};
 
 const NAME: &str = "widgets.example.com";
 const PATIENCE: Duration = Duration::from_secs(15);
@@ -86,18 +85,18 @@ async fn a_request_that_cannot_wait_any_longer_is_asked_to_retry() {
 #[tokio::test(start_paused = true)]
 async fn a_write_that_began_before_its_crd_changed_is_not_committed() {
     let TestCluster { registry, .. } = TestCluster::start().await;
-    let compile = || Compiled::in_release(&definition(), Release::LATEST).unwrap().serve(false);
+    let compile = || Compiled::new(&definition(), Release::LATEST).unwrap().serve(false);
     let widget = |name: &str| {
         json!({ "apiVersion": "example.com/v1", "kind": "Widget",
             "metadata": { "name": name, "namespace": "n" } })
     };
     let old = compile();
-    registry.catalog.serve(std::slice::from_ref(&old)).await.unwrap();
+    registry.catalog.serve(std::slice::from_ref(&old), &[]).await.unwrap();
     let store = || Arc::clone(registry.served().stores.of(&old.stored).unwrap());
     let old_store = store();
     let key = old.stored.key("n", "a");
     old_store.create(&key, &widget("a"), RawTexts::default()).await.unwrap();
-    registry.catalog.serve(&[compile()]).await.unwrap();
+    registry.catalog.serve(&[compile()], &[]).await.unwrap();
 
     // A request looks up its resource and its store at different times, so test the old resource
     // with both the old and the new store.
@@ -114,9 +113,9 @@ async fn a_write_that_began_before_its_crd_changed_is_not_committed() {
         };
         let deletion = Deletion { registry: &registry, resource, store: &store };
         let codes = [
-            write("").create(widget("b")).await.err(),
+            write("").create(widget("b"), LabelSource::Defaulted).await.err(),
             Box::pin(write("a").update(resize)).await.err(),
-            deletion.delete(&key, "a", &DeleteOptions::default()).await.err(),
+            deletion.delete(&key, "a", &DeleteOptions::default(), None).await.err(),
         ];
         assert_eq!(codes.map(|status| status.map(|status| status.code)), [Some(429); 3]);
     }
@@ -125,20 +124,23 @@ async fn a_write_that_began_before_its_crd_changed_is_not_committed() {
 #[tokio::test]
 async fn a_create_that_began_before_its_crd_was_deleted_is_not_committed() {
     let TestCluster { registry, .. } = TestCluster::start().await;
-    let compiled = Compiled::in_release(&definition(), Release::LATEST).unwrap();
-    registry.catalog.serve(&[compiled.serve(true)]).await.unwrap();
+    let compiled = Compiled::new(&definition(), Release::LATEST).unwrap();
+    registry.catalog.serve(&[compiled.serve(true)], &[]).await.unwrap();
     let store = Arc::clone(registry.served().stores.of(compiled.stored()).unwrap());
     let write = WriteContext::internal(&registry, &store, "test", ("n", ""), Subresource::NONE);
     let widget =
         json!({ "apiVersion": "example.com/v1", "kind": "Widget", "metadata": { "name": "a" } });
-    assert_eq!(write.create(widget).await.err().map(|status| status.code), Some(429));
+    assert_eq!(
+        write.create(widget, LabelSource::Defaulted).await.err().map(|status| status.code),
+        Some(429)
+    );
 }
 
 #[tokio::test]
 async fn the_crd_controller_can_wait_for_each_kind_of_running_write() {
     let TestCluster { registry, .. } = TestCluster::start().await;
-    let compiled = Compiled::in_release(&definition(), Release::LATEST).unwrap();
-    registry.catalog.serve(&[compiled.serve(false)]).await.unwrap();
+    let compiled = Compiled::new(&definition(), Release::LATEST).unwrap();
+    registry.catalog.serve(&[compiled.serve(false)], &[]).await.unwrap();
     let store = Arc::clone(registry.served().stores.of(compiled.stored()).unwrap());
     let write = WriteContext::internal(&registry, &store, "test", ("n", ""), Subresource::NONE);
     let widget = json!({ "apiVersion": "example.com/v1", "kind": "Widget",
@@ -152,13 +154,18 @@ async fn the_crd_controller_can_wait_for_each_kind_of_running_write() {
     let deletion = Deletion { registry: &registry, resource: &store.resource, store: &store };
     let key = store.resource.key("n", "a");
     let options = DeleteOptions::default();
-    let is_awaited =
-        |name| wait_for_writes_of_crd(&registry.catalog, name).now_or_never().is_none();
+    let is_awaited = |name| registry.catalog.wait_for_writes_of_crd(name).now_or_never().is_none();
 
     for (verb, mut running) in [
-        ("create", async { write.create(widget).await.map(drop) }.boxed_local()),
+        (
+            "create",
+            async { write.create(widget, LabelSource::Defaulted).await.map(drop) }.boxed_local(),
+        ),
         ("update", async { Box::pin(update.update(resize)).await.map(drop) }.boxed_local()),
-        ("delete", async { deletion.delete(&key, "a", &options).await.map(drop) }.boxed_local()),
+        (
+            "delete",
+            async { deletion.delete(&key, "a", &options, None).await.map(drop) }.boxed_local(),
+        ),
     ] {
         // After one poll the write is still committing: it waits for the watch cache, whose task
         // runs only when this test next awaits.
@@ -182,8 +189,8 @@ async fn a_crd_that_is_being_deleted_has_no_rules_that_a_late_write_could_match(
 #[tokio::test]
 async fn a_watch_that_starts_just_after_its_store_was_retired_ends() {
     let TestCluster { registry, .. } = TestCluster::start().await;
-    let compiled = Compiled::in_release(&definition(), Release::LATEST).unwrap();
-    registry.catalog.serve(&[compiled.serve(false)]).await.unwrap();
+    let compiled = Compiled::new(&definition(), Release::LATEST).unwrap();
+    registry.catalog.serve(&[compiled.serve(false)], &[]).await.unwrap();
     let store = Arc::clone(registry.served().stores.of(compiled.stored()).unwrap());
     let ends_at_once = || {
         let mut watch = store.cache.subscribe_with_state();

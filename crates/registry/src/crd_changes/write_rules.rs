@@ -3,8 +3,7 @@
 //! The singular name, short names, categories, printer columns, selectable fields, deprecation and
 //! a schema's documentation affect no write.
 
-use kinds::definition::accepted_names;
-use kinds::internal::awaits_ca_bundle;
+use kinds::definition::{accepted_names, awaits_ca_bundle};
 use openapi::digest::sha512_hex;
 use serde_json::Value;
 

@@ -3,14 +3,15 @@
 use std::collections::BTreeMap;
 use std::sync::{LazyLock, OnceLock};
 
+use api::meta::GroupVersionKind;
+use crds::definition::version_order;
 use features::{PerRelease, Release};
 use openapi::recorded;
 use openapi::resource::{Group, GroupVersion, Resource as Described, Version};
 
 use crate::catalog::REVIEW_GROUPS;
-use crate::resources::custom::version_order;
+use crate::resources::Resources;
 use crate::resources::disabled::{is_disabled, is_group_disabled};
-use crate::resources::{GroupVersionKind, Resources};
 
 /// The API groups of a set of resources. They are computed when the first document needs them, so
 /// that a change of one CRD does not rebuild the description of all others.
@@ -81,7 +82,7 @@ fn add_unstored_core_resources(groups: &mut GroupsByName) {
     static UNSTORED: LazyLock<Vec<Described>> = LazyLock::new(|| {
         let core = GroupVersion::new("", "v1");
         let core = recorded::group_versions().iter().filter(|each| *each.group_version() == core);
-        let resources = core.flat_map(|version| version.resources_in(Release::default()));
+        let resources = core.flat_map(|version| version.resources(Release::default()));
         resources.filter(|each| matches!(&*each.plural, "bindings" | "componentstatuses")).collect()
     });
     for described in &*UNSTORED {
@@ -110,10 +111,7 @@ fn review_resources(release: Release) -> &'static [(GroupVersion, Described)] {
             .filter(|recorded| REVIEW_GROUPS.contains(&recorded.group_version().group.as_str()));
         let of_version = |recorded: &recorded::RecordedVersion| {
             let key = recorded.group_version().clone();
-            recorded
-                .resources_in(release)
-                .into_iter()
-                .map(move |described| (key.clone(), described))
+            recorded.resources(release).into_iter().map(move |described| (key.clone(), described))
         };
         recorded.flat_map(of_version).collect()
     });

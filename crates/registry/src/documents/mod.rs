@@ -1,7 +1,7 @@
 //! The discovery and OpenAPI documents of the served resources, each built on first request.
 
 mod groups;
-pub(crate) mod kept;
+pub mod kept;
 mod open_api;
 mod releases;
 
@@ -168,7 +168,6 @@ fn to_json_value(document: &impl serde::Serialize) -> Value {
 }
 
 #[cfg(test)]
-#[expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 mod tests {
     use super::*;
     use crate::RuntimeConfig;
@@ -179,13 +178,16 @@ mod tests {
     const WIDGETS: &str = "apis/example.com/v1";
 
     fn documents(custom: &CustomResource, before: Option<&Documents>) -> Documents {
-        let resources = Resources::built_in(&RuntimeConfig::default()).with(custom.served.iter());
+        let resources =
+            Resources::built_in(features::Features::default(), &RuntimeConfig::default())
+                .with(custom.served.iter());
         Documents::new(&resources, &Arc::default(), before)
     }
 
     #[test]
     fn a_catalog_change_builds_documents_lazily_and_reuses_unchanged_ones() {
-        let compile = || Compiled::new(&definition()).unwrap().serve(false);
+        let compile =
+            || Compiled::new(&definition(), features::Release::default()).unwrap().serve(false);
         let widgets = compile();
         let first = documents(&widgets, None);
         let same = |later: &Documents, key| {

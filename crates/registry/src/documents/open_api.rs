@@ -99,7 +99,7 @@ impl OpenApi {
     pub async fn v2(&self, encoding: Encoding, now: Timestamp) -> Result<&Rendered, Status> {
         let release = self.groups.release();
         let write = move |groups: &[Group]| {
-            let document = adapt_to_kubernetes_version(v2::document(groups), release);
+            let document = adapt_to_kubernetes_version(v2::document(groups, release), release);
             match encoding {
                 Encoding::Json => json::to_vec(&document),
                 Encoding::Protobuf => v2::encode(&document),
@@ -157,8 +157,10 @@ impl OpenApi {
     fn render_v3(&self, key: &v3::Key, encoding: Encoding, now: Timestamp) -> Rendered {
         let release = self.groups.release();
         let write = |groups: &[Group]| {
-            let document =
-                adapt_to_kubernetes_version(v3::document(groups, key).unwrap_or_default(), release);
+            let document = adapt_to_kubernetes_version(
+                v3::document(groups, key, release).unwrap_or_default(),
+                release,
+            );
             match encoding {
                 Encoding::Json => json::to_vec(&document),
                 Encoding::Protobuf => v3::encode(&document),

@@ -79,9 +79,6 @@ const FORMERLY_ATOMIC: [(&str, &str, &str); 3] = [
 ];
 
 pub(super) fn adapt_to_kubernetes_version(mut document: Value, release: Release) -> Value {
-    if let Some(version) = document.pointer_mut("/info/version") {
-        *version = release.to_string().into();
-    }
     if let Some(types) = document.get_mut("definitions") {
         undo_newer_schema_changes(types, release);
     }
@@ -203,7 +200,6 @@ fn drop_shard_selector(document: &mut Value) {
 }
 
 #[cfg(test)]
-#[expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 mod tests {
     use openapi::{recorded, v2};
 
@@ -211,7 +207,8 @@ mod tests {
 
     #[test]
     fn required_fields_match_the_openapi_of_each_kubernetes_version() {
-        let latest = v2::document(&recorded::groups());
+        let latest =
+            v2::document(&recorded::groups(&features::Features::default()), Release::default());
         let required = |name: &str| {
             let of = |release| {
                 let document = adapt_to_kubernetes_version(latest.clone(), release);

@@ -1,7 +1,7 @@
-//! Adds a delay between setting a pod's deletionTimestamp and removing the pod.
+//! Adds a delay between setting the deletionTimestamp of a pod or CRD and removing it.
 //!
-//! In kube-apiserver these are two separate etcd writes, so there is a natural delay. Operators'
-//! tests rely on it: their controller must see the terminating pod in its cache.
+//! In kube-apiserver these are separate etcd writes, so there is a natural delay. Operators' tests
+//! rely on it: they or their controller must see the terminating object.
 
 use std::time::Duration;
 
@@ -20,10 +20,16 @@ impl ResourceHook for DeletionPause {
 impl Hooks {
     /// Adds `pause` between marking a pod and removing it, when one client request does both.
     /// A `deletecollection` does not pause, nor does the delete of a pod in its grace period.
+    /// The cleanup of a deleted CRD pauses as long.
     #[must_use]
     pub fn with_pod_deletion_pause(mut self, pause: Duration) -> Self {
         if !pause.is_zero() {
             self.0.push(("", &["pods"], Box::new(DeletionPause(pause))));
+            self.0.push((
+                "apiextensions.k8s.io",
+                &["customresourcedefinitions"],
+                Box::new(DeletionPause(pause)),
+            ));
         }
         self
     }

@@ -31,6 +31,7 @@ use crate::admission::{Admitting, Reservation};
 use crate::resources::Resource;
 use crate::write::WriteContext;
 
+pub use rbac::is_binding_adopted;
 pub use signers::allows_signer;
 
 /// Extra steps that run when an object of a specific resource is created, updated through its main
@@ -96,7 +97,7 @@ pub(crate) trait ResourceHook: Send + Sync {
 
     /// Runs when a client deletes a single object of a kind that has grace periods, and the period
     /// is 0: after the deletionTimestamp is stored, and before the object is removed. It does not
-    /// run if the object was already in a grace period.
+    /// run if the object was already in a grace period. It also runs in the cleanup of a CRD.
     fn before_removal(&self) -> BoxFuture<'_, ()> {
         Box::pin(async {})
     }
@@ -216,7 +217,8 @@ impl Hooks {
         hook.allocate(write, object, old).await
     }
 
-    pub(crate) async fn before_removal(&self, resource: &Resource) {
+    /// Runs the resource's hook between marking an object as deleted and removing it.
+    pub async fn before_removal(&self, resource: &Resource) {
         if let Some(hook) = self.of(resource) {
             hook.before_removal().await;
         }

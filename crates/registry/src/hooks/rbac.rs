@@ -113,7 +113,7 @@ fn aggregated_rules(write: &WriteContext<'_>, name: &str) -> Result<Vec<PolicyRu
     let store = served.stores.find(GROUP, "clusterroles").ok_or_else(Status::unknown_resource)?;
     let list = store.cache.peek_list();
     let roles = list.entries.iter().map(read_role).collect::<Result<Vec<_>, _>>()?;
-    Ok(auth::internal::effective_rules(&roles, name))
+    Ok(auth::authorize::rbac::effective_rules(&roles, name))
 }
 
 fn is_allowed(
@@ -147,11 +147,10 @@ fn check_user_holds_rules(
     if missing.is_empty() {
         return Ok(());
     }
-    let groups: Vec<String> =
-        user.groups.iter().map(|group| validation::text::go_quote(group)).collect();
+    let groups: Vec<String> = user.groups.iter().map(|group| api::quote::go_quote(group)).collect();
     let why = format!(
         "user {} (groups=[{}]) is attempting to grant RBAC permissions not currently held:\n{}",
-        validation::text::go_quote(&user.name),
+        api::quote::go_quote(&user.name),
         groups.join(" "),
         missing.join("\n")
     );

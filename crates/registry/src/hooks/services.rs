@@ -36,7 +36,7 @@ use crate::catalog::Served;
 use crate::objects::{ObjectStore, metadata, undo};
 use crate::options::DeleteOptions;
 use crate::own_writes::{SERVER, deletion_needs_admission, write_needs_admission};
-use crate::write::WriteContext;
+use crate::write::{LabelSource, WriteContext};
 use crate::{Registry, Subresource, errors};
 
 const FIELD_MANAGER: &str = "kube-apiserver";
@@ -117,7 +117,7 @@ impl ResourceHook for ServiceNetwork {
             check_repeated_node_ports(object, self.ports)?;
         }
         if !write.options.dry_run
-            && let Some(why) = kinds::internal::health_check_out_of_range(object, old, self.ports)
+            && let Some(why) = kinds::services::health_check_out_of_range(object, old, self.ports)
         {
             return Err(Status::internal_error(&why));
         }
@@ -510,7 +510,7 @@ async fn create_ip_address(
         },
     });
     let (object, _) = write.decode(object).map_err(Status::other)?;
-    SERVER.writes(Box::pin(write.create(object))).await.map(drop)
+    SERVER.writes(Box::pin(write.create(object, LabelSource::Defaulted))).await.map(drop)
 }
 
 /// Deletes the IPAddress of each address, if it belongs to this Service. A deletion that fails in

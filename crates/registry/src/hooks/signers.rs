@@ -2,12 +2,12 @@
 //! signer, and `notBefore` must be close to the current time.
 
 use api::json::Fields as _;
+use api::quote::go_quote;
 use api::status::Status;
 use api::time::Timestamp;
 use auth::authorize::{Authorizer, ResourceTarget};
 use serde_json::Value;
 use validation::field::Error;
-use validation::text::go_quote;
 
 use super::ResourceHook;
 use crate::errors;

@@ -47,7 +47,7 @@ impl ObjectStore {
             Some(raised) => Change::Update { key, value, expected: raised.modified },
             None => Change::Create { key, value },
         };
-        let revision = self.backend.commit(change).await?.revision;
+        let revision = self.backend.commit(change.into()).await?.revision;
         self.cache.wait_for(revision).await?;
         Ok(revision)
     }
@@ -61,7 +61,7 @@ impl ObjectStore {
         match self.backend.get(&key, At::Latest).await?.value {
             Some(raised) if raised.modified <= seen => {
                 let change = Change::Delete { key, expected: raised.modified };
-                self.backend.commit(change).await.map(drop)
+                self.backend.commit(change.into()).await.map(drop)
             }
             _ => Ok(()),
         }

@@ -40,7 +40,7 @@ pub const SERVER_OWNED: [&str; 6] = [
 ];
 
 /// The metadata fields. Inserts empty metadata if there is none.
-pub fn members_mut(object: &mut Value) -> &mut Map<String, Value> {
+pub(crate) fn members_mut(object: &mut Value) -> &mut Map<String, Value> {
     if !object.member("metadata").is_object() {
         object["metadata"] = Value::Object(Map::new());
     }
@@ -91,7 +91,7 @@ pub fn extend(object: &mut Value, field: &str, added: Map<String, Value>) {
 }
 
 /// Sets the resource version.
-pub fn set_resource_version(object: &mut Value, revision: u64) {
+pub(crate) fn set_resource_version(object: &mut Value, revision: u64) {
     let fields = members_mut(object);
     fields.shift_remove("resourceVersion");
     let at =

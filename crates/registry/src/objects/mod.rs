@@ -6,23 +6,23 @@ mod field_values;
 mod in_flight;
 pub mod metadata;
 mod outline;
-pub(crate) mod parts;
-pub(crate) mod rows;
+pub mod parts;
+pub mod rows;
 mod shapes;
 mod store;
 mod stored;
 mod summary;
-pub(crate) mod undo;
+pub mod undo;
 
 use std::borrow::Cow;
 use std::sync::{Arc, OnceLock, Weak};
 
 use bytes::Bytes;
-use codec::internal::message_of_text;
 use codec::json::{self, Members};
 use codec::protobuf;
+use codec::protobuf::message_of_text;
 use codec::raw::RawTexts;
-use custom::schema::Schema;
+use crds::schema::Schema;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use storage::cache::{Attribute, Attributes};
@@ -63,8 +63,6 @@ pub struct Object {
     raw: Option<Arc<RawTexts>>,
     /// Its protobuf in the storage version, encoded on first use.
     pub(crate) message: OnceLock<Option<Box<[u8]>>>,
-    /// The cached result of [`Self::item_json`].
-    item: OnceLock<Bytes>,
     /// Cached data for the object's Table row. The first Table request sets it, if the data is
     /// small.
     row: OnceLock<Box<CachedRow>>,
@@ -84,7 +82,6 @@ impl Clone for Object {
             fields: self.fields.clone(),
             raw: self.raw.clone(),
             message: self.message.clone(),
-            item: self.item.clone(),
             row: self.row.clone(),
             unchanged_in: self.unchanged_in.clone(),
             outdated: self.outdated.clone(),
@@ -104,7 +101,12 @@ impl Object {
     /// Wraps a value together with the exact text of its `RawExtension` fields. `revision`, if
     /// given, becomes its resourceVersion.
     #[must_use]
-    pub fn with_raw(value: Value, revision: Option<u64>, layout: Layout, raw: RawTexts) -> Self {
+    pub(crate) fn with_raw(
+        value: Value,
+        revision: Option<u64>,
+        layout: Layout,
+        raw: RawTexts,
+    ) -> Self {
         Self::from_value(value, revision, layout, raw, None)
     }
 
@@ -160,7 +162,6 @@ impl Object {
             fields: None,
             raw: None,
             message: OnceLock::new(),
-            item: OnceLock::new(),
             row: OnceLock::new(),
             unchanged_in: OnceLock::new(),
             outdated: None,
@@ -261,7 +262,7 @@ impl Object {
     #[must_use]
     pub fn message(&self, resource: &Resource) -> Option<Cow<'_, [u8]>> {
         let write = || {
-            let type_def = codec::internal::wire_type(&resource.kind)?;
+            let type_def = protobuf::known::wire_type(&resource.kind)?;
             let of_value =
                 || protobuf::message(&type_def, &self.value(resource), self.raw.as_deref());
             let text = (resource.is_stored_as_served() && self.raw.is_none())
@@ -275,35 +276,38 @@ impl Object {
         }
     }
 
-    /// Returns the object's JSON as a list item in the storage version. Built-in kinds omit `kind`
-    /// and `apiVersion` there. This caches a second copy of the JSON in the object, which
-    /// [`Self::push_item_json`] and [`Self::parse`] avoid.
-    #[must_use]
-    #[deprecated(since = "0.1.5", note = "use `registry::objects::Object::push_item_json`")]
-    pub fn item_json(&self) -> &Bytes {
-        self.item.get_or_init(|| self.json_with_prefix("{").into())
-    }
-
-    /// The length of [`Self::item_json`].
+    /// The length of the object's JSON as a list item in the storage version. Built-in kinds omit
+    /// `kind` and `apiVersion` there.
     #[must_use]
     pub fn item_len(&self) -> usize {
         let version = VERSION_START.len() + self.metadata.resource_version.len() + 1;
         self.json.len() + self.resource_version_offset.map_or(0, |_| version)
     }
 
+    /// The length of the cached protobuf encoding (see [`Self::message`]), or `None` if no encoding
+    /// is cached yet.
+    #[must_use]
+    pub fn kept_message_len(&self) -> Option<usize> {
+        Some(self.message.get()?.as_ref()?.len())
+    }
+
+    /// Whether the stored value could not be read. Such an object is cached without content.
+    #[must_use]
+    pub fn is_damaged(&self) -> bool {
+        self.metadata.uid.is_empty()
+    }
+
     /// Whether a text occurs in the object's JSON. The search is cheaper than parsing the object.
-    #[doc(hidden)]
     pub fn mentions(&self, text: &str) -> bool {
         std::str::from_utf8(&self.json).is_ok_and(|json| json.contains(text))
     }
 
-    /// Parses [`Self::item_json`] into a JSON value.
-    #[doc(hidden)]
+    /// Parses the object as a list item in the storage version.
     pub fn item_value(&self) -> Value {
         parse(&self.json_with_prefix("{")).unwrap_or_default()
     }
 
-    /// Deserializes [`Self::item_json`] into a struct. To get a [`Value`], use [`Self::value`]
+    /// Deserializes the list item into a struct. To get a [`Value`], use [`Self::value`]
     /// instead, because `serde_json` misparses a JSON object that starts with one of its internal
     /// marker keys.
     ///

@@ -2,7 +2,7 @@
 
 use codec::json::Members;
 use storage::KeyValue;
-use storage::internal::Outline;
+use storage::cache::Outline;
 
 use super::field_values::FieldValues;
 use super::{CachedMetadata, Object};

@@ -3,12 +3,13 @@
 
 use std::borrow::Cow;
 
-use api::internal::{Order, push_object, push_value};
+use api::json::{Order, push_object, push_value};
 use api::meta::ObjectMeta;
 use api::schema::{Described as _, Shape, TypeDef};
-use codec::internal::{MetadataMessage, leading_metadata, message_of_text};
 use codec::json::Members;
-use codec::protobuf::partial_object_metadata;
+use codec::protobuf::{
+    MetadataMessage, leading_metadata, message_of_text, partial_object_metadata,
+};
 use serde_json::Value;
 
 use super::{Object, VERSION_START};

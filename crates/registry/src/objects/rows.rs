@@ -4,8 +4,8 @@
 use std::sync::{Arc, Weak};
 
 use api::time::Timestamp;
-use codec::internal::Projection;
-use custom::definition::Cell;
+use codec::json::Projection;
+use crds::definition::Cell;
 use parking_lot::Mutex;
 use serde_json::Value;
 use tuning::Tunable;

@@ -8,7 +8,7 @@ use std::sync::{Arc, OnceLock};
 use bytes::Bytes;
 use serde_json::Value;
 use storage::cache::{Cache, CacheSet, Caches, Decoder as _, Entry, Freshness};
-use storage::{Backend, Change, Error, Fence, Guard, Key, KeyValue, Revision};
+use storage::{Backend, Change, Commit, Error, Fence, Guard, Key, KeyValue, Revision, SpaceClass};
 use tokio::sync::mpsc;
 
 use super::in_flight::{PreparedCacheEntry, UncachedWriteGuard, UncachedWrites};
@@ -36,7 +36,7 @@ pub struct ObjectStore {
     pub(super) in_flight: Arc<UncachedWrites>,
     pub(super) undoing: undo::PendingUndoCount,
     /// Receives the key and revision of each create and update, unless the channel is full. See
-    /// [`crate::internal::report_writes`].
+    /// [`Self::report_writes`].
     pub(crate) written: OnceLock<mpsc::Sender<(Key, Revision)>>,
 }
 
@@ -136,7 +136,7 @@ impl ObjectStore {
     pub async fn delete(&self, key: &str, expected: Revision) -> Result<Revision, Error> {
         let _wait = DependencyWait::on(WriteDependency::Storage);
         let change = Change::Delete { key: Key::new(key), expected };
-        let committed = self.backend.commit(change).await?;
+        let committed = self.backend.commit(change.into()).await?;
         self.cache.wait_for(committed.revision).await?;
         Ok(committed.revision)
     }
@@ -144,7 +144,6 @@ impl ObjectStore {
     /// Stores a new built-in object with the metadata of `model`, except for its name and uid.
     /// Admission and validation are skipped. So `content` must be the JSON that a normal create
     /// would store after the metadata, and must result in the same managedFields as `model` has.
-    #[doc(hidden)]
     pub async fn create_copy(
         &self,
         model: &Object,
@@ -175,7 +174,7 @@ impl ObjectStore {
             Err(Error::TooLarge { .. }) if self.is_shared() => {}
             result => return result,
         }
-        let compressed = storage::internal::compress(&value)?;
+        let compressed = storage::compressed::compress(&value)?;
         self.put_encoded(key, &value, &compressed, expected, conditions).await
     }
 
@@ -197,17 +196,13 @@ impl ObjectStore {
         };
 
         let guard = guard.or_else(|| Some(self.guard.as_ref()?.0.clone()));
-        let committed = match (guard, fence) {
-            (Some(guard), _) => Box::pin(self.commit_guarded(change(), fence, guard)).await,
-            (None, Some(fence)) => self.backend.commit_fenced(change(), fence).await,
-            (None, None) => self.backend.commit(change()).await,
-        };
+        let committed = self.commit(Commit { fence, guard, ..change().into() }).await;
         let committed = match committed {
             // Updates of an object that is being deleted may use the reserved space. Otherwise a
             // full store could not be emptied, because setting a deletionTimestamp and removing
             // finalizers are writes too.
             Err(Error::NoSpace) if !self.is_shared() && self.is_being_deleted(&key, value) => {
-                self.backend.commit_fenced(change(), storage::internal::RESERVE).await
+                self.backend.commit(Commit { space: SpaceClass::Reserve, ..change().into() }).await
             }
             committed => committed,
         }?;
@@ -239,19 +234,15 @@ impl ObjectStore {
         ObjectDecoder::new(&self.resource).decode(&stored)
     }
 
-    async fn commit_guarded(
-        &self,
-        change: Change,
-        fence: Option<Fence>,
-        guard: Guard,
-    ) -> Result<storage::Committed, Error> {
-        let barrier = guard.key.clone();
-        let committed = self.backend.commit_guarded(change, fence, guard).await;
-        if matches!(&committed, Err(Error::Conflict(with)) if with.key == barrier) {
+    /// Commits, and notes whether the guard has failed.
+    async fn commit(&self, commit: Commit) -> Result<storage::Committed, Error> {
+        let barrier = commit.guard.as_ref().map(|guard| guard.key.clone());
+        let committed = self.backend.commit(commit).await;
+        if matches!(&committed, Err(Error::Conflict(with)) if Some(&with.key) == barrier.as_ref()) {
             self.guard.iter().for_each(|(_, is_barred)| is_barred.store(true, Ordering::Relaxed));
             // Wait for the cache to catch up, so that a retry sees the write that raised the
             // barrier.
-            drop(self.cache.wait_until(Freshness::Consistent).await);
+            drop(Box::pin(self.cache.wait_until(Freshness::Consistent)).await);
         }
         committed
     }
@@ -303,6 +294,19 @@ impl ObjectStore {
     #[must_use]
     pub fn peek_in(&self, namespace: &str) -> Vec<ObjectEntry> {
         self.cache.peek_below(&self.resource.key_prefix_in(namespace))
+    }
+
+    /// Registers the channel `to`, which then receives the key and revision of every create and
+    /// update that this replica makes here. A message is sent once the watch cache has the write,
+    /// and is dropped if the channel is full. Only the first call has an effect.
+    pub fn report_writes(&self, to: mpsc::Sender<(Key, Revision)>) {
+        drop(self.written.set(to));
+    }
+
+    /// The backend, for access to keys that do not hold Kubernetes objects.
+    #[must_use]
+    pub fn backend(&self) -> Arc<dyn Backend> {
+        Arc::clone(&self.backend)
     }
 }
 

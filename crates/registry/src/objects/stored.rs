@@ -5,13 +5,13 @@
 
 use std::sync::Arc;
 
-use api::internal::{Order, push_object, push_value};
+use api::json::{Order, push_object, push_value};
 use bytes::Bytes;
 use codec::raw::RawTexts;
 use serde_json::Value;
 use storage::KeyValue;
-use storage::cache::Decoder;
-use storage::internal::{Outline, decompress, is_compressed};
+use storage::cache::{Decoder, Outline};
+use storage::compressed::{decompress, is_compressed};
 
 use super::field_values::FieldValues;
 use super::in_flight::{PreparedCacheEntry, UncachedWrites};
@@ -84,13 +84,13 @@ pub(super) fn encode_and_summarize(
     let is_same = |read: Value| encode(&read, resource.layout, raw) == encoded;
     let is_read_as_stored = !may_change_on_read(resource)
         || (object["apiVersion"] == resource.api_version()
-            && resource.read_stored_if_changed(object).is_none_or(is_same));
+            && resource.strategy.read_stored_if_changed(object).is_none_or(is_same));
     let summary = if is_read_as_stored { summary.map(Box::new) } else { None };
     (stored, summary)
 }
 
 fn may_change_on_read(resource: &Resource) -> bool {
-    !resource.is_typed() || resource.strategy.traits().changes_on_read
+    !resource.is_typed() || resource.traits.changes_on_read
 }
 
 /// Decodes stored objects.

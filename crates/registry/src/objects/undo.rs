@@ -47,7 +47,7 @@ where
     let undoing = async move {
         loop {
             let attempt = undo();
-            if !matches!(attempt.await, Err(Error::ReadOnly(_))) {
+            if !matches!(attempt.await, Err(Error::ReadOnly(_) | Error::NotMade(_))) {
                 break;
             }
             tokio::time::sleep(POLL).await;

@@ -3,17 +3,18 @@
 
 use std::sync::Arc;
 
-use api::decode::{Decoded, Mismatch, Tree, decode};
+use api::decode::{Decoded, Tree, decode, decode_in_place};
 use api::schema::TypeDef;
 use features::{Features, Gate, ResourceHistory};
-use kinds::internal::{TableChoice, Traits};
+use kinds::table_choice::TableChoice;
+use kinds::traits::Traits;
 use kinds::{BuiltInKind, convert, defaults, deletion, deprecation};
 use openapi::resource::{GroupVersion, Resource as Described};
 use serde_json::Value;
 use validation::field::ErrorList;
 use validation::flowcontrol::Context;
 
-use super::{KnownStrategy, Resource, Strategy};
+use super::{DecodeError, Resource, Strategy};
 use crate::catalog::REVIEW_GROUPS;
 
 /// The resource of a built-in kind.
@@ -31,21 +32,21 @@ pub(super) fn resource(
     );
 
     let rules = BuiltInKind::new(group, Arc::clone(&described.type_def), features);
+    let traits = Traits::of(&rules);
     let strategy = BuiltInStrategy {
         group: group.to_owned(),
         kind: described.kind.clone(),
         type_def: Arc::clone(&described.type_def),
-        traits: Traits::of(&rules),
         rules,
     };
 
     let alias = ResourceHistory::of(group, &group_version.version, &described.plural);
     let deprecated =
         alias.and_then(|row| deprecation::of_alias(row, &described.kind, features.release()));
-    let mut resource = Resource::new_built_in(group_version, described, table, Box::new(strategy))
-        .with_table_projection();
+    let mut resource =
+        Resource::built_in(group_version, described, table, traits, Box::new(strategy))
+            .with_table_projection();
     resource.deprecation = resource.deprecation.or(deprecated);
-    resource.known_strategy = Some(KnownStrategy::BuiltIn);
     resource
 }
 
@@ -55,7 +56,7 @@ pub(crate) fn unstored(features: Features) -> Vec<Arc<Resource>> {
     for recorded in openapi::recorded::group_versions() {
         let key = recorded.group_version();
         if key.group.is_empty() || REVIEW_GROUPS.contains(&key.group.as_str()) {
-            let all = recorded.resources_in(features.release()).into_iter();
+            let all = recorded.resources(features.release()).into_iter();
             let unstored = all.filter(|described| described.storage.is_none());
             resources
                 .extend(unstored.map(|described| Arc::new(resource(key, described, features))));
@@ -64,26 +65,21 @@ pub(crate) fn unstored(features: Features) -> Vec<Arc<Resource>> {
     resources
 }
 
-pub(super) fn finish_decoding(
-    group: &str,
-    kind: &str,
-    decoded: Result<Decoded, Mismatch>,
-) -> Result<Decoded, String> {
-    let mut decoded = decoded.map_err(|mismatch| mismatch.to_string())?;
-    defaults::finish_decoding(group, kind, &mut decoded.value)?;
-    Ok(decoded)
-}
-
 /// The `Strategy` of a built-in kind, which delegates to crate [`kinds`].
 struct BuiltInStrategy {
     group: String,
     kind: String,
     type_def: Arc<TypeDef>,
-    traits: Traits,
     rules: BuiltInKind,
 }
 
 impl BuiltInStrategy {
+    fn finish_decoding(&self, mut decoded: Decoded) -> Result<Decoded, DecodeError> {
+        defaults::finish_decoding(&self.group, &self.kind, &mut decoded.value)
+            .map_err(DecodeError::Untyped)?;
+        Ok(decoded)
+    }
+
     fn validate(
         &self,
         subresource: &str,
@@ -101,43 +97,13 @@ impl BuiltInStrategy {
     }
 }
 
-/// Implements the `Strategy` methods that each return one field of [`Traits`]. They exist because
-/// they are public API.
-macro_rules! from_traits {
-    ($($method:ident => $field:ident: $type:ty;)*) => {$(
-        fn $method(&self) -> $type {
-            self.traits.$field
-        }
-    )*};
-}
-
 impl Strategy for BuiltInStrategy {
-    fn traits(&self) -> Traits {
-        self.traits
+    fn decode(&self, type_def: &TypeDef, tree: Tree) -> Result<Decoded, DecodeError> {
+        self.finish_decoding(decode(type_def, tree)?)
     }
 
-    from_traits! {
-        allows_unconditional_update => allows_unconditional_update: bool;
-        allows_create_on_update => allows_create_on_update: bool;
-        is_created_by_status_apply => is_created_by_status_apply: bool;
-        keeps_status_on_create => keeps_status_on_create: bool;
-        main_writes_status => main_writes_status: bool;
-        tells_empty_from_absent => tells_empty_from_absent: bool;
-        has_lossy_conversion => has_lossy_conversion: bool;
-        changes_on_read => changes_on_read: bool;
-        metadata_with_status => metadata_with_status: &'static [&'static str];
-        subresources_read_metadata => subresources_read_metadata: bool;
-        marks_first => marks_first: bool;
-        finalizer => finalizer: Option<&'static str>;
-        ignores_propagation => ignores_propagation: bool;
-        orphans_by_default => orphans_by_default: bool;
-        deletion_warning => deletion_warning: Option<&'static str>;
-        names_the_nameless => generates_name: bool;
-        has_generation => counts_every_change: bool;
-    }
-
-    fn decode(&self, type_def: &TypeDef, tree: Tree) -> Result<Decoded, String> {
-        finish_decoding(&self.group, &self.kind, decode(type_def, tree))
+    fn decode_in_place(&self, type_def: &TypeDef, value: Value) -> Result<Decoded, DecodeError> {
+        self.finish_decoding(decode_in_place(type_def, value)?)
     }
 
     fn has_empty(&self, type_def: &TypeDef, object: &Value) -> bool {
@@ -199,12 +165,11 @@ impl Strategy for BuiltInStrategy {
     }
 
     fn deletion_refusal(&self, name: &str) -> Option<&'static str> {
-        kinds::internal::deletion_refusal(&self.group, &self.kind, name)
+        deletion::refusal(&self.group, &self.kind, name)
     }
 
     fn read_stored(&self, mut object: Value) -> Value {
-        if let Some(on_read) = self.rules.on_read() {
-            on_read(&mut object);
+        if self.rules.read_stored(&mut object) {
             self.put_in_order(&mut object);
         }
         object
@@ -230,20 +195,7 @@ impl Strategy for BuiltInStrategy {
         self.validate("", object, None, context)
     }
 
-    fn validate_update(&self, object: &Value, old: &Value, context: Context<'_>) -> ErrorList {
-        self.validate("", object, Some(old), context)
-    }
-
-    fn validate_status_update(
-        &self,
-        object: &Value,
-        old: &Value,
-        context: Context<'_>,
-    ) -> ErrorList {
-        self.validate("status", object, Some(old), context)
-    }
-
-    fn validate_part_update(
+    fn validate_update(
         &self,
         subresource: &str,
         object: &Value,

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use api::decode::decode_value;
+use api::meta::GroupVersionKind;
 use api::schema::TypeDef;
 use kinds::convert::Conversion;
 use serde_json::Value;
 
-use super::GroupVersionKind;
 use codec::body::set_type_meta;
 
 /// Converts objects to the storage version and back.

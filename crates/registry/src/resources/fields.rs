@@ -4,8 +4,8 @@ use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use api::quote::go_quote;
 use serde_json::Value;
-use validation::text::go_quote;
 
 use super::Layout;
 use crate::objects::Object;

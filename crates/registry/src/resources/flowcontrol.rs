@@ -5,15 +5,16 @@ use std::sync::{Arc, OnceLock};
 
 use api::schema::TypeDef;
 use features::Release;
-use openapi::internal::{is_tagged, type_in};
+use openapi::recorded::{is_tagged, type_in};
 use openapi::resource::{GroupVersion, Resource as Described};
 use serde_json::Value;
 use validation::field::{Error, ErrorList, ErrorType};
 use validation::flowcontrol::Context;
-use validation::internal::FlowControlKind;
+use validation::flowcontrol::FlowControlKind;
 
 use kinds::convert::{self, Conversion, Shares, shares};
-use kinds::internal::TableChoice;
+use kinds::table_choice::TableChoice;
+use kinds::traits::Traits;
 
 use super::{Resource, Strategy};
 
@@ -43,7 +44,10 @@ pub(super) fn resource(
         conversion,
         release,
     });
-    Some(Resource::new_built_in(group_version, described, table, strategy).with_table_projection())
+    Some(
+        Resource::built_in(group_version, described, table, Traits::GENERIC, strategy)
+            .with_table_projection(),
+    )
 }
 
 /// The strategy of FlowSchemas and PriorityLevelConfigurations. The two kinds differ only in
@@ -121,21 +125,16 @@ impl Strategy for FlowControlStrategy {
         self.reword_errors_for_version(self.rules().create(&self.to_hub_version(object), context))
     }
 
-    fn validate_update(&self, object: &Value, old: &Value, context: Context<'_>) -> ErrorList {
-        let object = self.to_hub_version(object);
-        let old = self.to_hub_version(old);
-        self.reword_errors_for_version(self.rules().update(&object, &old, "", context))
-    }
-
-    fn validate_status_update(
+    fn validate_update(
         &self,
+        subresource: &str,
         object: &Value,
         old: &Value,
         context: Context<'_>,
     ) -> ErrorList {
         let object = self.to_hub_version(object);
         let old = self.to_hub_version(old);
-        self.reword_errors_for_version(self.rules().update(&object, &old, "status", context))
+        self.reword_errors_for_version(self.rules().update(&object, &old, subresource, context))
     }
 }
 

@@ -3,13 +3,15 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use features::internal::ResourceName;
+use api::meta::GroupVersionKind;
+use codec::body::Kinds;
+use features::ResourceName;
 use features::{Availability, Features};
 use openapi::recorded;
 use openapi::resource::{GroupVersion, Resource as Described};
 
 use super::disabled::DisabledResources;
-use super::{GroupVersionKind, Kinds, Resource, built_in, flowcontrol, missing};
+use super::{Resource, built_in, flowcontrol, missing};
 use crate::RuntimeConfig;
 use codec::body::is_in_each_version;
 use codec::older_versions;
@@ -41,7 +43,7 @@ impl Resource {
         let key = GroupVersion::new(&self.kind.group, &self.kind.version);
         let version =
             recorded::group_versions().iter().find(|version| *version.group_version() == key)?;
-        let mut all = version.resources_in(features.release()).into_iter();
+        let mut all = version.resources(features.release()).into_iter();
         resource(&key, all.find(|described| described.plural == self.described.plural)?, features)
     }
 }
@@ -69,13 +71,13 @@ impl Resources {
     /// Builds the built-in resources that have storage, plus their older beta versions, such as
     /// those of flow control. `config` decides which of them are enabled.
     #[must_use]
-    pub fn for_features(features: Features, config: &RuntimeConfig) -> Self {
+    pub fn built_in(features: Features, config: &RuntimeConfig) -> Self {
         let mut all = Vec::new();
         let mut older = older_versions::flow_control();
         let mut disabled = DisabledResources::default();
         for recorded in recorded::group_versions() {
             let key = recorded.group_version();
-            let of_version = recorded.resources_in(features.release());
+            let of_version = recorded.resources(features.release());
             disabled.record_disabled(config, key, &of_version);
             for described in of_version.into_iter().filter(|kind| kind.storage.is_some()) {
                 older.extend(older_versions::aliases(key, &described));
@@ -222,7 +224,8 @@ impl Kinds for Resources {
         };
         is_core_list(kind)
             || self.list.iter().any(|resource| known(resource))
-            || (!is_in_each_version(&kind.kind) && type_of(kind).is_some())
+            || (!is_in_each_version(&kind.kind)
+                && type_of(features::Release::default(), kind).is_some())
     }
 }
 

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use features::Release;
-use features::internal::{ResourceName, later_versions, missing_versions};
+use features::ResourceName;
 use openapi::resource::GroupVersion;
 
 use super::{Resource, Resources};
@@ -20,7 +20,7 @@ pub(super) fn enabled_but_unimplemented(
     let is_enabled = |&(group, version, plural): &ResourceName| {
         config.enables(&GroupVersion::new(group, version), plural, false)
     };
-    let later = later_versions(release).filter(|&(group, version, plural)| {
+    let later = release.later_versions().filter(|&(group, version, plural)| {
         // This API version is newer than the emulated Kubernetes version. So if the resource is
         // served at all, it is served in a beta version.
         let has_beta = served
@@ -28,7 +28,7 @@ pub(super) fn enabled_but_unimplemented(
             .any(|resource| resource.kind.group == group && resource.described.plural == plural);
         config.enables_newer_version((group, version, plural), has_beta)
     });
-    missing_versions(release).filter(is_enabled).chain(later).collect()
+    release.missing_versions().filter(is_enabled).chain(later).collect()
 }
 
 /// Whether kube-apiserver, given the same flags, would serve a resource in this group version that

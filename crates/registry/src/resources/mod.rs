@@ -4,11 +4,11 @@
 pub(crate) mod built_in;
 mod convert;
 pub mod custom;
+mod decode_error;
 pub(crate) mod disabled;
 mod fields;
 mod flowcontrol;
 mod index;
-mod known_strategy;
 pub(crate) mod missing;
 mod printer;
 mod read_as;
@@ -20,26 +20,28 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use api::decode::{Decoded, Tree};
+use api::meta::GroupVersionKind;
+use api::raw::RawMember;
 use api::schema::TypeDef;
 use api::status::GroupResource;
 use kinds::deprecation::{Deprecation, deprecation};
-use kinds::internal::TableChoice;
-use kinds::raw::RawMember;
-use kinds::table::Table;
+use kinds::table_choice::TableChoice;
+use kinds::traits::Traits;
 use openapi::resource::{GroupVersion, Resource as Described};
 use serde_json::Value;
 
 use codec::body::set_type_meta;
-use codec::internal::Projection;
-use known_strategy::KnownStrategy;
+use codec::json::Projection;
 
-pub use api::meta::GroupVersionKind;
-pub use codec::body::Kinds;
+use self::custom::Reviewed;
+
 pub use convert::Convert;
-pub use custom::Reviewed;
+pub use decode_error::DecodeError;
+pub use disabled::{is_disabled, is_group_disabled};
 pub(crate) use fields::selectable_text;
 pub use fields::{SelectableFields, field_text, needs_whole};
 pub use index::Resources;
+pub use missing::{is_version_missing, missing_versions_of};
 pub use printer::Printer;
 pub use strategy::Strategy;
 
@@ -67,6 +69,8 @@ pub struct Resource {
     pub printer: Box<dyn Printer>,
     /// The fields that field selectors support.
     pub fields: SelectableFields,
+    /// The constant facts on which its reads and writes depend.
+    pub traits: Traits,
     /// Its kind-specific behavior.
     pub strategy: Box<dyn Strategy>,
     /// The fields that hold raw JSON (`RawExtension`), whose exact text is preserved.
@@ -78,7 +82,6 @@ pub struct Resource {
     /// Converts to and from the storage version. `None` if this is the storage version, or if a
     /// webhook converts.
     conversion: Option<Box<dyn Convert>>,
-    known_strategy: Option<KnownStrategy>,
     type_meta_json: String,
     pub(crate) crd_versions: custom::CrdVersions,
     /// Whether its CRD is not established because it lacks a valid `caBundle`. Discovery then omits
@@ -109,6 +112,8 @@ pub struct Parts {
     pub printer: Box<dyn Printer>,
     /// The fields that field selectors support.
     pub fields: SelectableFields,
+    /// The constant facts on which reads and writes depend.
+    pub traits: Traits,
     /// Kind-specific behavior.
     pub strategy: Box<dyn Strategy>,
     /// The deprecation warning of this version.
@@ -128,17 +133,8 @@ impl Resource {
     pub fn built_in(
         group_version: &GroupVersion,
         described: Described,
-        table: &'static Table,
-        strategy: Box<dyn Strategy>,
-    ) -> Self {
-        let choice = TableChoice::from_released(table).unwrap_or(TableChoice::Own(table));
-        Self::new_built_in(group_version, described, choice, strategy)
-    }
-
-    fn new_built_in(
-        group_version: &GroupVersion,
-        described: Described,
         choice: TableChoice,
+        traits: Traits,
         strategy: Box<dyn Strategy>,
     ) -> Self {
         let GroupVersion { group, version } = group_version;
@@ -150,6 +146,7 @@ impl Resource {
             layout: Layout::Typed,
             printer: Box::new(printer::BuiltInPrinter { choice, conversion, derived_annotation }),
             fields: SelectableFields::of(group, &described.plural),
+            traits,
             strategy,
             deprecation: deprecation(group, version, &described.kind),
             reviewed: None,
@@ -183,7 +180,7 @@ impl Resource {
         let is_typed = parts.layout == Layout::Typed;
         let raw = if is_typed { kinds::raw::members(group, &kind.kind) } else { &[] };
 
-        let Parts { layout, printer, fields, strategy, deprecation, .. } = parts;
+        let Parts { layout, printer, fields, traits, strategy, deprecation, .. } = parts;
         let Parts { reviewed, conversion, stored_group, .. } = parts;
         Self {
             type_meta_json: format!(
@@ -191,7 +188,6 @@ impl Resource {
                 kind.kind
             ),
             crd_versions: custom::CrdVersions::default(),
-            known_strategy: None,
             awaits_ca_bundle: false,
             row_fields: None,
             columns: None,
@@ -204,6 +200,7 @@ impl Resource {
             layout,
             printer,
             fields,
+            traits,
             strategy,
             raw,
             deprecation,
@@ -261,6 +258,13 @@ impl Resource {
         [self.key_prefix(), namespace, if namespace.is_empty() { "" } else { "/" }].concat()
     }
 
+    /// Whether the resource belongs to a CRD with more than one version, counting versions that
+    /// are not served.
+    #[must_use]
+    pub fn has_several_versions(&self) -> bool {
+        self.crd_versions.has_multiple_versions()
+    }
+
     /// Whether this is the storage version. Also true of versions that a webhook converts.
     #[must_use]
     pub fn is_stored_as_served(&self) -> bool {
@@ -283,19 +287,19 @@ impl Resource {
     }
 
     /// Each API version of a CRD, served or not, with its scale subresource.
-    pub fn crd_scales(&self) -> impl Iterator<Item = (&str, Option<&::custom::definition::Scale>)> {
+    pub fn crd_scales(&self) -> impl Iterator<Item = (&str, Option<&crds::definition::Scale>)> {
         self.crd_versions.scales()
     }
 
     /// Whether an update can write `status` only through the `/status` subresource. A create can
     /// still set it if the kind has `keeps_status_on_create`.
     pub(crate) fn status_is_subresource_only(&self) -> bool {
-        self.has_status && !self.strategy.traits().main_writes_status
+        self.has_status && !self.traits.main_writes_status
     }
 
     /// Whether converting a stored object to this version and back can change it.
     pub(crate) fn is_lossy(&self) -> bool {
-        self.conversion.is_some() && self.strategy.traits().has_lossy_conversion
+        self.conversion.is_some() && self.traits.has_lossy_conversion
     }
 
     /// Converts from the storage version to this one. Does nothing if a webhook converts.
@@ -309,7 +313,7 @@ impl Resource {
 
     /// `{"kind":"…","apiVersion":"…",`: the start of each object's JSON in [`Layout::Typed`].
     #[must_use]
-    pub fn type_meta_json(&self) -> &str {
+    pub(crate) fn type_meta_json(&self) -> &str {
         &self.type_meta_json
     }
 
@@ -329,8 +333,13 @@ impl Resource {
     /// # Errors
     ///
     /// If the object cannot be decoded, for example because a field has the wrong type.
-    pub fn decode(&self, tree: Tree) -> Result<Decoded, String> {
+    pub fn decode(&self, tree: Tree) -> Result<Decoded, DecodeError> {
         self.strategy.decode(self.type_def(), tree)
+    }
+
+    /// Like [`Self::decode`], for a document that is already a value.
+    pub(crate) fn decode_in_place(&self, value: Value) -> Result<Decoded, DecodeError> {
+        self.strategy.decode_in_place(self.type_def(), value)
     }
 
     /// Fills in defaults.

@@ -3,9 +3,9 @@
 use std::borrow::Cow;
 
 use api::time::Timestamp;
-use codec::internal::Projection;
+use codec::json::Projection;
 use kinds::convert::Conversion;
-use kinds::internal::TableChoice;
+use kinds::table_choice::TableChoice;
 use openapi::resource::Resource as Described;
 use serde_json::Value;
 
@@ -40,7 +40,7 @@ pub trait Printer: Send + Sync {
 
 /// The fields that the Table of a built-in kind reads.
 pub(super) fn row_fields(group: &str, described: &Described) -> Projection {
-    let fields = kinds::internal::row_fields(group, &described.plural);
+    let fields = kinds::row_fields::row_fields(group, &described.plural);
     let mut projection = Projection::default();
     fields.read.iter().for_each(|path| projection.keep(path.split('.')));
     fields.counted.iter().for_each(|path| projection.count(path.split('.')));

@@ -19,7 +19,7 @@ impl ReadAs for Resource {
     }
 
     fn decode(&self, tree: Tree) -> Result<Decoded, String> {
-        self.decode(tree)
+        self.decode(tree).map_err(|error| error.to_string())
     }
 
     fn raw_texts(&self, text: &[u8], media_type: MediaType, object: &mut Value) -> RawTexts {

@@ -1,8 +1,7 @@
 //! Server-side apply.
 
 use api::status::Status;
-use patch::internal::{Merged, apply_and_compare};
-use patch::managed::ApplyError;
+use patch::managed::{ApplyError, Merged};
 use serde_json::Value;
 use validation::field::{Error, ErrorList, Shown};
 
@@ -21,7 +20,7 @@ impl WriteContext<'_> {
         force: bool,
     ) -> Result<UpdatedObject, Status> {
         let (merged, conversion_failure) = self.with_endpoint(|endpoint, writer| {
-            apply_and_compare(endpoint, live, applied, writer, force)
+            patch::managed::apply(endpoint, live, applied, writer, force)
         });
         // After a failed conversion, neither the merged object nor a conflict can be trusted.
         if let Some(why) = conversion_failure
@@ -75,7 +74,10 @@ impl WriteContext<'_> {
     ) -> Result<Value, Status> {
         self.replace_malformed_times(&mut object, live)?;
         let only_metadata = Value::from_iter([("metadata", object["metadata"].take())]);
-        let mut decoded = self.resource.decode_in_place(only_metadata).map_err(Status::other)?;
+        let mut decoded = self
+            .resource
+            .decode_in_place(only_metadata)
+            .map_err(|error| Status::other(error.to_string()))?;
         object["metadata"] = decoded.value["metadata"].take();
         self.resource.strategy.prune_applied(&mut object);
         // Skip defaulting if the apply changes nothing. Defaults that exist only in this version
@@ -98,6 +100,7 @@ impl WriteContext<'_> {
             let Some(time) = object["metadata"].get(field) else { continue };
             let only = serde_json::json!({ "metadata": { field: time } });
             let Err(why) = self.resource.decode_in_place(only) else { continue };
+            let why = why.to_string();
             let stored = live.map(|live| live["metadata"][field].clone());
             if stored == Some(Value::Null) && self.subresource.is_none() {
                 let error = Error::invalid(&"metadata", Shown::json(&object["metadata"]), why);

@@ -40,16 +40,9 @@ impl From<CreateError> for Status {
 }
 
 impl WriteContext<'_> {
-    /// Stores a new object. If a Job's labels equal its pod template's, they are assumed to have
-    /// been defaulted from the template.
-    pub async fn create(&self, object: Value) -> Result<Written, Status> {
-        self.create_with(object, LabelSource::Defaulted).await
-    }
-
-    /// Like [`Self::create`], for a caller that knows whether the labels were sent or defaulted.
-    #[doc(hidden)]
+    /// Stores a new object. `labels` says whether its labels were sent or defaulted.
     #[inline(never)]
-    pub fn create_with(
+    pub fn create(
         &self,
         object: Value,
         labels: LabelSource,
@@ -76,7 +69,7 @@ impl WriteContext<'_> {
             if !metadata::text(&object, "generateName").is_empty() {
                 return self.create_with_generated_name(object, raw, fields).await;
             }
-            if self.resource.strategy.traits().generates_name {
+            if self.resource.traits.generates_name {
                 metadata::set(&mut object, "name", json!(uuid::Uuid::new_v4().to_string()));
             }
         }
@@ -85,15 +78,8 @@ impl WriteContext<'_> {
 
     /// Creates an object whose managedFields are already set, as after a server-side apply. A
     /// resourceVersion in the object must be well-formed, but is otherwise ignored.
-    pub async fn create_applied(&self, object: Value) -> Result<Written, Status> {
-        self.create_applied_with(object, LabelSource::Defaulted).await
-    }
-
-    /// Like [`Self::create_applied`], for a caller that knows whether the labels were sent or
-    /// defaulted.
-    #[doc(hidden)]
     #[inline(never)]
-    pub fn create_applied_with(
+    pub fn create_applied(
         &self,
         object: Value,
         labels: LabelSource,
@@ -253,11 +239,11 @@ impl WriteContext<'_> {
             }
         }
         if request.needs_early_node_restriction(object) {
-            Box::pin(admission.restrict_async(request, object)).await?;
+            Box::pin(admission.restrict(request, object)).await?;
         }
         label_source::prepare_create(self.resource, object, labels);
         hooks.prepare(self, object, None).await?;
-        admission.restrict_async(request, object).await?;
+        admission.restrict(request, object).await?;
 
         let found =
             hooks.prepend_hook_error(self, object, None, self.create_validation_errors(object));
@@ -337,7 +323,7 @@ impl WriteContext<'_> {
         metadata::set(object, "uid", json!(uuid::Uuid::new_v4().to_string()));
         let now = self.registry.clock.timestamp().to_string();
         metadata::set(object, "creationTimestamp", json!(now));
-        if self.resource.strategy.traits().counts_every_change {
+        if self.resource.traits.counts_every_change {
             metadata::set(object, "generation", json!(1));
         }
         Ok(raw)

@@ -21,7 +21,7 @@ impl WriteContext<'_> {
         let strategy = &self.resource.strategy;
         let has_empty = |object: &Value| strategy.has_empty(self.resource.type_def(), object);
         if !self.subresource.is_none()
-            || strategy.traits().tells_empty_from_absent
+            || self.resource.traits.tells_empty_from_absent
             || !has_empty(object)
         {
             return None;
@@ -76,7 +76,7 @@ pub(super) fn restore_zero_deletion_times(object: &mut Value) {
         if let Some(time @ Value::Null) =
             metadata.and_then(|metadata| metadata.get_mut("deletionTimestamp"))
         {
-            *time = api::internal::ZERO_TIME.into();
+            *time = api::decode::ZERO_TIME.into();
         }
     }
 }

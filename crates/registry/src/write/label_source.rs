@@ -33,7 +33,7 @@ impl LabelSource {
 /// a Job's pod template are not added to the Job itself.
 pub(super) fn prepare_create(resource: &Resource, object: &mut Value, labels: LabelSource) {
     let strategy = &resource.strategy;
-    if labels == LabelSource::Own && strategy.traits().shares_template_labels {
+    if labels == LabelSource::Own && resource.traits.shares_template_labels {
         let own_labels = object["metadata"]["labels"].clone();
         strategy.prepare_create(object);
         metadata::set(object, "labels", own_labels);

@@ -4,6 +4,7 @@ use std::borrow::Cow;
 use std::cell::OnceCell;
 use std::sync::Arc;
 
+use api::meta::GroupVersionKind;
 use api::schema::TypeDef;
 use features::Change;
 use patch::fieldset::FieldSet;
@@ -13,7 +14,7 @@ use serde_json::{Value, json};
 
 use super::{Conversions, WriteContext};
 use crate::objects::metadata;
-use crate::resources::{GroupVersionKind, Resource, Resources};
+use crate::resources::{Resource, Resources};
 use codec::protobuf::known;
 
 impl WriteContext<'_> {
@@ -57,7 +58,7 @@ impl WriteContext<'_> {
         }
 
         let (entries, failure) = self.with_endpoint(|endpoint, writer| {
-            patch::internal::updated_entries_with(endpoint, live, &object, writer, encode)
+            patch::managed::updated_entries(endpoint, live, &object, writer, encode)
         });
 
         // If the object cannot be converted to some manager's version, the update still succeeds.
@@ -113,7 +114,7 @@ pub fn track_fields_of_unstored(
     object: Value,
     writer: Writer<'_>,
 ) -> Value {
-    let Some(type_def) = known::type_of(kind) else { return object };
+    let Some(type_def) = known::type_of(features::Release::default(), kind) else { return object };
     let group_version = kind.group_version();
     let versions = OneVersion { group_version: &group_version, type_def: &type_def };
     let endpoint = Endpoint {

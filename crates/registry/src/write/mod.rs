@@ -41,12 +41,19 @@ use crate::objects::{Object, ObjectEntry, ObjectStore, metadata};
 use crate::resources::Resource;
 use crate::{Registry, Subresource, conversion, crd_changes, errors};
 
+pub use committing::UncancellableWrite;
 pub use conversions::Conversions;
 pub use delete::{Deleted, Deleter, Deletion};
+pub use label_source::LabelSource;
 pub use managed_fields::track_fields_of_unstored;
 pub use names::{generated_start, random_suffix};
 pub use preconditions::precondition_failure;
 pub use raw::RawJson;
+pub use size_limit::check_size_of_new;
+
+/// How many times an unconditional write is attempted if it keeps conflicting with concurrent
+/// writes.
+pub const CONFLICT_TRIES: u32 = 100;
 
 /// The maximum nesting depth of an object, including managedFields. The parser accepts 127 levels,
 /// and must also read the object inside lists, Tables and reviews.
@@ -223,8 +230,7 @@ impl<'c> WriteContext<'c> {
 
     /// Resets the status if only the status subresource may write it.
     fn reset_status(&self, object: &mut Value, old: Option<&Value>) {
-        let keeps_sent_status =
-            old.is_none() && self.resource.strategy.traits().keeps_status_on_create;
+        let keeps_sent_status = old.is_none() && self.resource.traits.keeps_status_on_create;
         if !self.resource.status_is_subresource_only() || keeps_sent_status {
             return;
         }
@@ -284,7 +290,11 @@ impl<'c> WriteContext<'c> {
         // Some API versions, such as `autoscaling/v1`, keep extra fields as JSON in annotations.
         // The conversion has just turned that unchecked client input into real fields, so decode
         // the result again.
-        let decoded = self.store.resource.decode_in_place(stored).map_err(Status::bad_request)?;
+        let decoded = self
+            .store
+            .resource
+            .decode_in_place(stored)
+            .map_err(|error| Status::bad_request(error.to_string()))?;
         let mut stored = decoded.value;
         self.store.resource.drop_empty(&mut stored);
         self.store.resource.set_type_meta(&mut stored);
@@ -305,7 +315,7 @@ impl<'c> WriteContext<'c> {
             let strategy = &self.resource.strategy;
             if self.subresource.is_none() {
                 object = strategy.read_stored(object);
-            } else if strategy.traits().changes_on_read {
+            } else if self.resource.traits.changes_on_read {
                 strategy.fill_defaults(&mut object);
             }
             return Ok(self.unstored_result(object, raw));
@@ -327,7 +337,7 @@ impl<'c> WriteContext<'c> {
     /// Decodes and defaults a JSON value, such as the result of a patch. Also returns the strict
     /// decoding errors.
     pub fn decode(&self, value: Value) -> Result<(Value, Vec<String>), String> {
-        let decoded = self.resource.decode_in_place(value)?;
+        let decoded = self.resource.decode_in_place(value).map_err(|error| error.to_string())?;
         let mut object = decoded.value;
         self.resource.apply_defaults(&mut object);
         if self.resource.is_typed() {

@@ -21,7 +21,11 @@ impl WriteContext<'_> {
 
     /// Checks a resourceVersion precondition that comes from outside the updated object, for
     /// example from a Binding.
-    pub fn check_resource_version(&self, live: &Value, wanted: Option<&str>) -> Result<(), Status> {
+    pub(crate) fn check_resource_version(
+        &self,
+        live: &Value,
+        wanted: Option<&str>,
+    ) -> Result<(), Status> {
         self.check_precondition("ResourceVersion", wanted, metadata::text(live, "resourceVersion"))
     }
 
@@ -44,23 +48,16 @@ impl WriteContext<'_> {
 
     /// Checks the `create` permission for an update that creates the object. The user needs it on
     /// the main resource, and also on the subresource if the request is for a subresource.
-    pub async fn authorize_create(&self) -> Result<(), Status> {
+    pub(crate) async fn authorize_create(&self) -> Result<(), Status> {
         let authorizer = self.registry.deferred_authorizer();
         authorizer.settle(|authorizer| self.check_create_permission(authorizer)).await
     }
 
-    /// Like [`Self::authorize_create`]. If the create is denied and `object` would also escalate
+    /// Like `authorize_create`. If the create is denied and `object` would also escalate
     /// RBAC privileges, the escalation error is returned instead.
     pub async fn authorize_create_of(&self, object: &Value) -> Result<(), Status> {
         let Err(denied) = self.authorize_create().await else { return Ok(()) };
         self.registry.hooks.authorize(self, object, None).await.and(Err(denied))
-    }
-
-    /// Like [`Self::authorize_create`], but it cannot wait for a webhook.
-    #[doc(hidden)]
-    #[deprecated(since = "0.1.5", note = "use `registry::write::WriteContext::authorize_create`")]
-    pub fn check_may_create(&self) -> Result<(), Status> {
-        self.check_create_permission(&*self.registry.authorizer)
     }
 
     /// Fails with a 403 unless the user may create this object. The server itself always may.
@@ -94,7 +91,7 @@ impl WriteContext<'_> {
         let text = metadata::text(object, "resourceVersion");
         let version = if text.is_empty() { 0 } else { parse_uint(text).map_err(Status::other)? };
         match version {
-            0 if self.resource.strategy.traits().allows_unconditional_update => Ok(()),
+            0 if self.resource.traits.allows_unconditional_update => Ok(()),
             0 => Err(self.missing_resource_version_error().into()),
             version if version == stored.0 => Ok(()),
             _ => {

@@ -6,9 +6,9 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
+use api::raw::{EACH, RawMember};
 use api::status::Status;
 use kinds::defaults;
-use kinds::raw::{EACH, RawMember};
 use patch::managed::copy_without_managed_fields;
 use serde_json::Value;
 use validation::field::{Error, ErrorList, Path, Shown};

@@ -16,7 +16,7 @@ use super::size_limit::PutError;
 use super::{WriteContext, WriteOptions};
 use crate::admission::{Attributes, Phase, Recorder, Reservation};
 use crate::crd_changes::check_crd_not_terminating;
-use crate::internal::CONFLICT_TRIES;
+use crate::write::CONFLICT_TRIES;
 use crate::{Registry, errors};
 
 /// The reservations of one write.
@@ -176,8 +176,7 @@ impl WriteReservations<'_> {
             // It is unknown whether the write was stored, so do not cancel the reservations. A
             // controller can repair a leaked address later, but not an address that was allocated
             // twice.
-            Some(PutError::Storage(error @ storage::Error::ReadOnly(_)))
-                if !storage::internal::may_be_sent_again(error) => {}
+            Some(PutError::Storage(storage::Error::ReadOnly(_))) => {}
             Some(PutError::Storage(storage::Error::KeyExists(_))) => {
                 self.finish(|held| held.outlives_taken_name()).await;
             }

@@ -7,7 +7,7 @@
 use std::sync::Arc;
 
 use codec::json::{levels, to_vec};
-use patch::internal::fields_v1_text;
+use patch::fieldset::fields_v1_text;
 use serde_json::{Value, json};
 use tuning::Tunable;
 

@@ -1,18 +1,18 @@
 //! Stores an object unless it is too large for Kubernetes.
 //!
 //! The limit applies to the bytes that kube-apiserver would send to etcd, not to the JSON that this
-//! server stores. It is enforced on etcd, and under envtest if the suite's limit is known.
-//! Otherwise the client only gets a warning.
+//! server stores. On etcd, etcd's own limit applies. Every other store imitates it.
 
 use api::status::Status;
 use bytes::Bytes;
 use codec::raw::RawTexts;
 use serde_json::Value;
-use storage::internal::ETCD_REQUEST_BYTES_MAX;
+use storage::etcd::ETCD_REQUEST_BYTES_MAX;
 use storage::{Error, Revision};
 
 use super::{RawJson, StoreError, WriteContext, upstream_size};
 use crate::objects::{CommitConditions, ManagedFieldsText, ObjectEntry, metadata};
+use crate::resources::Resource;
 use crate::work;
 
 /// The maximum request size of kube-apiserver's etcd client. It applies even if etcd's own limit is
@@ -66,6 +66,34 @@ pub(super) struct PutRequest<'a> {
     pub(super) is_apply: bool,
 }
 
+/// Whether the exact size is not worth calculating. Protobuf is almost never larger than JSON.
+fn is_well_below(json_bytes: usize, limit: usize) -> bool {
+    json_bytes <= limit.min(CLIENT_BYTES_MAX) / 16 * 15
+}
+
+/// Checks the size of a new object without a server, by etcd's default limit. `object` is prepared
+/// for a create, but has no uid, creationTimestamp or managedFields.
+///
+/// # Errors
+///
+/// The response that the create would get.
+pub fn check_size_of_new(resource: &Resource, object: &Value) -> Result<(), Status> {
+    let limit = ETCD_REQUEST_BYTES_MAX - RAFT_HEADER_BYTES;
+    if is_well_below(codec::json::to_vec(object).len(), limit) {
+        return Ok(());
+    }
+
+    let mut object = object.clone();
+    // Only the lengths of these values matter.
+    metadata::set(&mut object, "uid", uuid::Uuid::nil().to_string().into());
+    metadata::set(&mut object, "creationTimestamp", "2000-01-01T00:00:00Z".into());
+    resource.drop_empty(&mut object);
+
+    let key = resource.key(metadata::text(&object, "namespace"), metadata::text(&object, "name"));
+    let bytes = upstream_size::put_bytes(resource, &key, &object, &RawTexts::default(), None);
+    if bytes <= limit { Ok(()) } else { Err(PutError::TooLarge(bytes).status()) }
+}
+
 impl WriteContext<'_> {
     /// Whether the request is an apply or a strategic merge patch.
     pub(super) fn is_apply_or_strategic_patch(&self) -> bool {
@@ -83,9 +111,7 @@ impl WriteContext<'_> {
         let encoded =
             self.store.encode(put.key, object, put.raw, fields.map(ManagedFieldsText::FieldsV1));
         let json = &encoded.value;
-        // Skip the exact size calculation if the JSON is well below the limit, because protobuf is
-        // almost never larger than JSON.
-        if json.len() <= self.assumed_etcd_limit().min(CLIENT_BYTES_MAX) / 16 * 15 {
+        if is_well_below(json.len(), self.assumed_etcd_limit()) {
             let conditions = put.conditions.clone();
             match self.store.put_encoded(put.key, json, json, put.expected, conditions).await {
                 // etcd is configured with a lower limit than assumed, so fall through to the exact
@@ -105,15 +131,9 @@ impl WriteContext<'_> {
         if self.options.user.is_none() && expected.is_some() {
             return Ok(put_whole().await?);
         }
-        let parse =
-            || work::parse_stored(json.len(), || api::json::parse(json).unwrap_or_default());
-        if !self.store.is_shared() && self.registry.catalog.modes.imitated_etcd_limit.is_none() {
-            let entry = put_whole().await?;
-            self.warn_if_too_large(parse(), put);
-            return Ok(entry);
-        }
 
-        let mut object = parse();
+        let mut object =
+            work::parse_stored(json.len(), || api::json::parse(json).unwrap_or_default());
         let bytes = self.upstream_transaction_bytes(&object, raw, put);
         if self.fits_etcd_limit(bytes).await? || self.may_stay_oversized(bytes, put).await? {
             return Ok(put_whole().await?);
@@ -131,11 +151,9 @@ impl WriteContext<'_> {
         Ok(self.store.write(key, object, (raw, None), expected, put.conditions.clone()).await?)
     }
 
-    /// Returns the assumed size limit of an etcd transaction in bytes. It is based on envtest's
-    /// setting or on etcd's default, and does not query etcd.
+    /// Returns the assumed size limit of an etcd transaction in bytes, without querying etcd.
     fn assumed_etcd_limit(&self) -> usize {
-        let limit = self.registry.catalog.modes.imitated_etcd_limit;
-        limit.unwrap_or(ETCD_REQUEST_BYTES_MAX).saturating_sub(RAFT_HEADER_BYTES)
+        self.registry.catalog.options.imitated_etcd_limit.saturating_sub(RAFT_HEADER_BYTES)
     }
 
     fn upstream_transaction_bytes(
@@ -144,9 +162,7 @@ impl WriteContext<'_> {
         raw: &RawTexts,
         put: &PutRequest<'_>,
     ) -> usize {
-        let value_bytes = upstream_size::value_bytes(&self.store.resource, object, raw);
-        let key_bytes = upstream_size::key_bytes(&self.store.resource, put.key);
-        upstream_size::transaction_bytes(key_bytes, value_bytes, put.expected)
+        upstream_size::put_bytes(&self.store.resource, put.key, object, raw, put.expected)
     }
 
     async fn fits_etcd_limit(&self, bytes: usize) -> Result<bool, Error> {
@@ -175,22 +191,5 @@ impl WriteContext<'_> {
             return Ok(true);
         }
         Ok(metadata::is_being_deleted(&stored) && !self.fits_etcd_limit(stored_bytes).await?)
-    }
-
-    fn warn_if_too_large(&self, mut object: Value, put: &PutRequest<'_>) {
-        let Some(recorder) = &self.options.recorder else { return };
-        let bytes = self.upstream_transaction_bytes(&object, put.raw, put);
-        if bytes <= self.assumed_etcd_limit() {
-            return;
-        }
-        metadata::set(&mut object, "managedFields", Value::Null);
-        let is_rejected = put.is_apply
-            || self.upstream_transaction_bytes(&object, put.raw, put) > self.assumed_etcd_limit();
-        let result = if is_rejected { "reject it" } else { "drop its managedFields" };
-        recorder.warn(format!(
-            "this object is too large for etcd, so Kubernetes would {result}: it needs {} bytes, \
-             and etcd's default limit is {ETCD_REQUEST_BYTES_MAX}",
-            bytes + RAFT_HEADER_BYTES
-        ));
     }
 }

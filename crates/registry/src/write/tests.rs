@@ -16,6 +16,7 @@ use crate::hooks::services::ServiceNetwork;
 use crate::options::{DeleteOptions, Propagation};
 use crate::resources::custom::{Compiled, testing::definition};
 use crate::testing::{NOW, TestCluster};
+use crate::write::LabelSource;
 
 fn config_map(name: &str) -> Value {
     json!({ "apiVersion": "v1", "kind": "ConfigMap",
@@ -176,9 +177,9 @@ async fn finalizer_removal_ignores_errors_only_for_pre_upgrade_or_always_invalid
     ] {
         let mut cluster = TestCluster::start().await;
         let catalog = std::sync::Arc::get_mut(&mut cluster.registry.catalog).unwrap();
-        catalog.modes.has_other_releases = true;
+        catalog.options.has_other_releases = true;
         if let Some(time) = upgraded_at {
-            crate::internal::set_upgrade_time(catalog, time.to_owned());
+            catalog.set_upgrade_time(time.to_owned());
         }
         let valid = json!({"apiVersion": "v1", "kind": "PodTemplate",
             "metadata": {"name": "a", "namespace": "ns", "finalizers": ["a.io/a"]},
@@ -338,15 +339,15 @@ async fn a_role_that_does_not_exist_cannot_be_bound_without_the_bind_permission(
 #[tokio::test]
 async fn an_update_cannot_turn_a_custom_resource_into_another_kind_or_a_list() {
     let TestCluster { registry, .. } = TestCluster::start().await;
-    let compiled = Compiled::in_release(&definition(), Release::LATEST).unwrap();
-    registry.catalog.serve(&[compiled.serve(false)]).await.unwrap();
+    let compiled = Compiled::new(&definition(), Release::LATEST).unwrap();
+    registry.catalog.serve(&[compiled.serve(false)], &[]).await.unwrap();
     let served = registry.served();
     let store = served.stores.of(compiled.stored()).unwrap();
     let write =
         |name| WriteContext::internal(&registry, store, "t", ("ns", name), Subresource::NONE);
     let widget =
         json!({ "apiVersion": "example.com/v1", "kind": "Widget", "metadata": { "name": "a" } });
-    Box::pin(write("").create(widget)).await.map(drop).unwrap();
+    Box::pin(write("").create(widget, LabelSource::Defaulted)).await.map(drop).unwrap();
 
     let rename_kind = |live: &Value| {
         let mut object = live.clone();
@@ -363,8 +364,8 @@ async fn an_update_cannot_turn_a_custom_resource_into_another_kind_or_a_list() {
 #[tokio::test]
 async fn an_apply_fails_if_the_object_does_not_fit_the_version_of_another_manager() {
     let TestCluster { registry, .. } = TestCluster::start().await;
-    let compiled = Compiled::in_release(&definition(), Release::LATEST).unwrap();
-    registry.catalog.serve(&[compiled.serve(false)]).await.unwrap();
+    let compiled = Compiled::new(&definition(), Release::LATEST).unwrap();
+    registry.catalog.serve(&[compiled.serve(false)], &[]).await.unwrap();
     let served = registry.served();
     let store = served.stores.of(compiled.stored()).unwrap();
     let write = WriteContext::internal(&registry, store, "t", ("ns", "a"), Subresource::NONE);

@@ -16,7 +16,6 @@ use validation::flowcontrol::Context;
 use validation::lifecycle::Silent;
 
 use super::WriteContext;
-use crate::internal::predates_upgrade;
 use crate::objects::{ObjectEntry, metadata};
 
 impl WriteContext<'_> {
@@ -34,7 +33,7 @@ impl WriteContext<'_> {
         self.resource.is_typed()
             && self.only_removes_blockers(object, live)
             && self.errors_predate_update(errors, object, live)
-            && (predates_upgrade(&self.registry.catalog, live)
+            && (self.registry.catalog.predates_upgrade(live)
                 || self.is_invalid_under_all_flags(existing))
     }
 
@@ -56,7 +55,7 @@ impl WriteContext<'_> {
             .map(Features::of)
             .flat_map(variants)
             .filter_map(|features| self.resource.rebuild_for_features(features))
-            .all(|other| !other.strategy.validate_update(&stored, &stored, context).is_empty())
+            .all(|other| !other.strategy.validate_update("", &stored, &stored, context).is_empty())
     }
 
     /// Whether `errors` come from the stored object and not from this update: the stored object
@@ -70,7 +69,7 @@ impl WriteContext<'_> {
             return false;
         }
         let (inherited, _) =
-            self.resource.check_update(self.subresource.name, &unchanged, live, context);
+            self.resource.strategy.check_update(self.subresource.name, &unchanged, live, context);
         // Compare field paths without their list indexes, because removing an item shifts the
         // others.
         let rule =

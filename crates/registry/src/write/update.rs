@@ -13,10 +13,10 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use api::json::is_copy;
+use api::raw::RawMember;
 use api::status::Status;
 use codec::raw::RawTexts;
 use futures_util::future::BoxFuture;
-use kinds::raw::RawMember;
 use patch::managed::keep_times_if_unchanged;
 use serde_json::{Map, Value, json};
 use storage::Revision;
@@ -28,8 +28,8 @@ use super::reservations::WriteReservations;
 use super::size_limit::PutRequest;
 use super::{StoreError, UpdatedObject, WriteContext, Written, raw};
 use crate::admission::{Mutated, Phase};
-use crate::internal::CONFLICT_TRIES;
 use crate::objects::{Object, ObjectEntry, metadata};
+use crate::write::CONFLICT_TRIES;
 use crate::{conversion, errors, work};
 
 /// The new object, and the state that the steps of an update pass to each other.
@@ -96,7 +96,6 @@ impl<'c> WriteContext<'c> {
 
     /// Makes one attempt to replace `existing`, and returns `None` if a concurrent write came
     /// first. `live` must be the result of [`Self::in_this_release`] for `existing`.
-    #[doc(hidden)]
     pub async fn update_once(
         &self,
         existing: ObjectEntry,
@@ -156,11 +155,10 @@ impl<'c> WriteContext<'c> {
     /// Returns the stored object as a JSON value for the emulated Kubernetes version. A built-in
     /// object is decoded again if it may have been stored under another version or other feature
     /// gates. Without that, dropped fields and new defaults would look like the client's changes.
-    #[doc(hidden)]
     pub fn in_this_release(&self, object: &Object) -> Value {
         let stored =
             object.undecorated(self.resource).unwrap_or_else(|| object.value(self.resource));
-        if !self.resource.is_typed() || !self.registry.catalog.modes.has_other_releases {
+        if !self.resource.is_typed() || !self.registry.catalog.options.has_other_releases {
             return stored;
         }
         let Ok((mut object, _)) = self.decode(stored.clone()) else { return stored };
@@ -367,7 +365,7 @@ impl<'c> WriteContext<'c> {
         // sees a change even if only the text differs.
         let before = raw::mask_changed_raw_json(live, changed_raw);
         let (mut errors, warnings) =
-            self.resource.check_update(self.subresource.name, object, &before, context);
+            self.resource.strategy.check_update(self.subresource.name, object, &before, context);
         if let Some(with_empty) = with_empty.take() {
             self.add_errors_from_empty_collections(&mut errors, with_empty, live);
         }
@@ -515,7 +513,7 @@ impl<'c> WriteContext<'c> {
         if !admission.has_restricting_plugin(&request) {
             return Ok(());
         }
-        admission.restrict_async(&request, &self.resource.without_empty_fields(object)).await
+        admission.restrict(&request, &self.resource.without_empty_fields(object)).await
     }
 
     /// Makes the request's field manager the owner of the fields that differ from `live`.
@@ -576,7 +574,7 @@ impl<'c> WriteContext<'c> {
     /// status if that is a subresource. This applies only to kinds with `counts_every_change`, such
     /// as custom resources. Other kinds that have a generation increment it in their strategy.
     pub(super) fn bump_generation_if_changed(&self, object: &mut Value, live: &Value) {
-        if self.subresource.is_status() || !self.resource.strategy.traits().counts_every_change {
+        if self.subresource.is_status() || !self.resource.traits.counts_every_change {
             return;
         }
         let desired = self.resource.without_empty_fields(object);

@@ -12,15 +12,27 @@ use storage::Revision;
 
 use crate::resources::Resource;
 
+/// Returns the size of the transaction that stores `object` under this server's `key`. `expected`
+/// is the revision that an update replaces.
+pub(super) fn put_bytes(
+    resource: &Resource,
+    key: &str,
+    object: &Value,
+    raw: &RawTexts,
+    expected: Option<Revision>,
+) -> usize {
+    transaction_bytes(key_bytes(resource, key), value_bytes(resource, object, raw), expected)
+}
+
 /// Returns the size of the value that kube-apiserver would store in etcd. `object` must be in the
 /// storage version, without a resourceVersion.
-pub(super) fn value_bytes(resource: &Resource, object: &Value, raw: &RawTexts) -> usize {
+fn value_bytes(resource: &Resource, object: &Value, raw: &RawTexts) -> usize {
     // Go's encoder ends with a newline.
     let json_bytes = || to_vec(object).len() + 1;
     if !resource.is_typed() {
         return json_bytes();
     }
-    match (resource.kind.group.as_str(), codec::internal::wire_type(&resource.kind)) {
+    match (resource.kind.group.as_str(), protobuf::known::wire_type(&resource.kind)) {
         ("apiextensions.k8s.io", _) => json_bytes() - bytes_saved_by_v1beta1(object),
         ("apiregistration.k8s.io", _) | (_, None) => json_bytes(),
         (_, Some(type_def)) => {
@@ -46,7 +58,7 @@ fn bytes_saved_by_v1beta1(crd: &Value) -> usize {
 
 /// Returns the length of kube-apiserver's etcd key. Unlike this server's `key`, it omits the API
 /// group for most built-in kinds.
-pub(super) fn key_bytes(resource: &Resource, key: &str) -> usize {
+fn key_bytes(resource: &Resource, key: &str) -> usize {
     let group = resource.kind.group.as_str();
     if !resource.is_typed()
         || matches!(group, "" | "apiextensions.k8s.io" | "apiregistration.k8s.io")
@@ -58,11 +70,7 @@ pub(super) fn key_bytes(resource: &Resource, key: &str) -> usize {
 
 /// Returns the size of the etcd transaction, which compares the key's revision and puts the value.
 /// An update also reads the key if the comparison fails. Upstream: `OptimisticPut`.
-pub(super) fn transaction_bytes(
-    key_bytes: usize,
-    value_bytes: usize,
-    expected: Option<Revision>,
-) -> usize {
+fn transaction_bytes(key_bytes: usize, value_bytes: usize, expected: Option<Revision>) -> usize {
     const TARGET_BYTES: usize = 2;
     let key_field = field_bytes(key_bytes);
     let revision_bytes = 1 + varint_bytes(expected.map_or(0, |revision| revision.0));

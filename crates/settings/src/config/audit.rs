@@ -10,6 +10,8 @@ pub struct AuditFlags {
     pub policy_file: Option<PathBuf>,
     /// The log backend, if enabled.
     pub log: Option<AuditLogFlags>,
+    /// The webhook backend, if enabled.
+    pub webhook: Option<AuditWebhookFlags>,
 }
 
 /// The settings of the audit log (`--audit-log-*`).

@@ -1,10 +1,10 @@
 //! Limits on connections and streams.
 
 /// The default of `--max-connections`.
-pub const CONNECTIONS_MAX: usize = 10_000;
+const CONNECTIONS_MAX: usize = 10_000;
 /// The default of `--max-connections-per-address`. It is below the total limit, so that one client
 /// cannot take all connections.
-pub const CONNECTIONS_PER_ADDRESS_MAX: usize = 5_000;
+const CONNECTIONS_PER_ADDRESS_MAX: usize = 5_000;
 /// The default of `--http2-max-streams-per-connection`.
 pub const STREAMS_MAX: u32 = 250;
 

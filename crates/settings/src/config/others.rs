@@ -1,4 +1,5 @@
-//! The settings of the other servers that this one works with: etcd, webhooks and aggregated APIs.
+//! The settings of the other servers that this one works with: etcd, webhooks, aggregated APIs and
+//! kubelets.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -22,7 +23,6 @@ pub struct EtcdFlags {
 
 impl EtcdFlags {
     /// The default prefix.
-    #[doc(hidden)]
     pub const PREFIX: &str = "/registry";
 }
 
@@ -59,4 +59,23 @@ pub struct AggregationFlags {
     pub proxy_client: Option<(PathBuf, PathBuf)>,
     /// Whether a redirect from an aggregated API server is replaced with a 502.
     pub rejects_redirects: bool,
+    /// `--enable-aggregator-routing`
+    pub routes_to_endpoints: bool,
+}
+
+/// The settings of connections to kubelets (`--kubelet-*`).
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct KubeletFlags {
+    /// `--kubelet-client-certificate`
+    pub certificate: PathBuf,
+    /// `--kubelet-client-key`
+    pub key: Option<PathBuf>,
+    /// `--kubelet-certificate-authority`
+    pub authority: Option<PathBuf>,
+    /// `--kubelet-preferred-address-types`, in order of preference.
+    pub address_types: Vec<String>,
+    /// `--kubelet-port`
+    pub port: i64,
+    /// `--kubelet-timeout`; `None` if it is zero or negative.
+    pub timeout: Option<Duration>,
 }

@@ -78,7 +78,8 @@ impl CipherSuites {
 }
 
 impl Protocol {
-    #[doc(hidden)]
+    /// The TLS versions that the server accepts.
+    #[must_use]
     pub fn versions(&self) -> &'static [&'static SupportedProtocolVersion] {
         // Newest first.
         static VERSIONS: [&SupportedProtocolVersion; 2] = [&TLS13, &TLS12];
@@ -89,7 +90,6 @@ impl Protocol {
     }
 
     /// Removes the cipher suites that are not enabled from a crypto provider.
-    #[doc(hidden)]
     pub fn restrict(&self, mut provider: CryptoProvider) -> CryptoProvider {
         provider.cipher_suites.retain(|suite| self.cipher_suites.has(suite));
         // Prefer AES-128: kube-apiserver chooses it, and it is the fastest.

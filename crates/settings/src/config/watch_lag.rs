@@ -42,11 +42,7 @@ pub enum LagError {
 }
 
 const BUILT_IN: &str = "builtin";
-
-impl Lagging {
-    /// How the flag spells [`Self::Owned`].
-    pub const OWNED: &str = "owned";
-}
+const OWNED: &str = "owned";
 
 impl Lag {
     /// The longest delay.
@@ -60,7 +56,7 @@ impl Lag {
             Some((name, duration)) if name.eq_ignore_ascii_case(BUILT_IN) => {
                 (Lagging::BuiltIn, duration)
             }
-            Some((name, duration)) if name.eq_ignore_ascii_case(Lagging::OWNED) => {
+            Some((name, duration)) if name.eq_ignore_ascii_case(OWNED) => {
                 (Lagging::Owned, duration)
             }
             Some((name, duration)) if !name.is_empty() && name.chars().all(is_in_name) => {
@@ -82,7 +78,7 @@ impl fmt::Display for Lags {
         let items = self.0.iter().map(|Lag { resources, delay }| match resources {
             Lagging::All => format!("{delay:?}"),
             Lagging::BuiltIn => format!("{BUILT_IN}={delay:?}"),
-            Lagging::Owned => format!("{}={delay:?}", Lagging::OWNED),
+            Lagging::Owned => format!("{}={delay:?}", OWNED),
             Lagging::Named(name) => format!("{name}={delay:?}"),
         });
         f.write_str(&items.collect::<Vec<_>>().join(","))

@@ -9,12 +9,12 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use api::decode::{Tree, decode};
+use api::meta::GroupVersionKind;
 use api::schema::Described;
 use serde::de::DeserializeOwned;
 
 use codec::body::no_kind;
-use codec::internal::{exceeds_strict_yaml_limit, parse_yaml_file};
-use registry::resources::GroupVersionKind;
+use codec::yaml::{exceeds_strict_yaml_limit, parse_yaml_file};
 
 /// The group, versions and kind that a file must declare.
 #[derive(Debug, Clone, Copy)]

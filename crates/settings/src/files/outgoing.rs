@@ -7,8 +7,8 @@ use std::sync::Arc;
 use delegation::aggregation::Aggregator;
 use http::Uri;
 use https::client::{Identity, Roots, client_config};
-use https::internal::WatchedFile;
-use registry::internal::serving::{AggregatedKindLookup, KindMapping};
+use https::watched_file::WatchedFile;
+use registry::serving::{AggregatedKindLookup, KindMapping};
 use storage::etcd::{Settings, socket_member};
 
 use crate::config::{AggregationFlags, EtcdFlags, KubeletFlags};
@@ -35,7 +35,7 @@ fn file_error(flag: &'static str, path: &Path, why: &impl ToString) -> Error {
 
 fn pem(flag: &'static str, path: &Path) -> Result<String, Error> {
     let bytes = api::text::read_bytes(path).map_err(|why| file_error(flag, path, &why))?;
-    Ok(auth::pem::text_of_file(&bytes))
+    auth::pem::text_of_file(&bytes).map_err(|why| file_error(flag, path, &why))
 }
 
 fn identity(
@@ -131,8 +131,7 @@ impl std::fmt::Debug for AggregatedDiscovery {
 
 impl AggregatedKindLookup for AggregatedDiscovery {
     fn mapping(&self, api_service: &str, is_kind: &dyn Fn(&str) -> bool) -> Option<KindMapping> {
-        let (plural, namespaced) =
-            delegation::internal::resource_of_kind(&self.0, api_service, is_kind)?;
+        let (plural, namespaced) = self.0.resource_of_kind(api_service, is_kind)?;
         Some(KindMapping { plural, namespaced })
     }
 }

@@ -127,8 +127,7 @@ pub(super) static AUDIT_FLAGS: &[Flag] = &[
         Kind::Text,
         "",
         "The kubeconfig of a webhook that is sent the audit events",
-    )
-    .restricting(),
+    ),
     flag(AUDIT, "audit-webhook-version", Kind::Text, VERSION, "The API version of sent events"),
     flag(
         AUDIT,
@@ -209,9 +208,9 @@ pub(super) static AUDIT_FLAGS: &[Flag] = &[
     ),
 ];
 
-/// Reads the audit policy and audit log flags. As in kube-apiserver, the other `--audit-log-*`
+/// Reads the audit flags. As in kube-apiserver, the other `--audit-log-*`
 /// flags are not validated unless `--audit-log-path` is set.
-pub(super) fn audit(reader: &mut Reader<'_>, release: Release) -> AuditFlags {
+pub(super) fn read(reader: &mut Reader<'_>, release: Release) -> AuditFlags {
     let policy_file = reader.path("audit-policy-file");
     let log = reader.path("audit-log-path").map(|path| {
         let path = match path.to_str() {
@@ -226,10 +225,10 @@ pub(super) fn audit(reader: &mut Reader<'_>, release: Release) -> AuditFlags {
             rotation: rotation(reader, release),
         }
     });
-    AuditFlags { policy_file, log }
+    AuditFlags { policy_file, log, webhook: webhook(reader) }
 }
 
-pub(super) fn webhook(reader: &mut Reader<'_>) -> Option<AuditWebhookFlags> {
+fn webhook(reader: &mut Reader<'_>) -> Option<AuditWebhookFlags> {
     let file = reader.path("audit-webhook-config-file")?;
     check_version(reader, "webhook");
     Some(AuditWebhookFlags {

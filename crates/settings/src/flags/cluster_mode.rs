@@ -10,7 +10,7 @@ use clap::ArgMatches;
 
 use super::persona::Persona;
 use super::reader::{Mode, Reader};
-use crate::config::{ClusterMode, Config, Settings};
+use crate::config::{ClusterMode, Settings};
 
 /// The flag that indicates cluster mode: kubeadm passes it, and test frameworks do not.
 const SWITCH: &str = "kubelet-client-certificate";
@@ -77,10 +77,10 @@ pub fn default(flag: &str) -> Option<&'static str> {
     }
 }
 
-/// Checks the flags of cluster mode, and completes `config` as kube-apiserver would.
-pub(super) fn complete(reader: &mut Reader<'_>, config: &mut Config) -> Option<ClusterMode> {
+/// Checks the flags of cluster mode, and completes `settings` as kube-apiserver would.
+pub(super) fn complete(reader: &mut Reader<'_>, settings: &mut Settings) {
     if reader.mode != Mode::Cluster {
-        return None;
+        return;
     }
 
     for (flag, error) in REQUIRED {
@@ -94,8 +94,8 @@ pub(super) fn complete(reader: &mut Reader<'_>, config: &mut Config) -> Option<C
     for (flag, is_set, why) in [
         ("storage-backend", !["etcd", "etcd3", ""].contains(&backend), only_etcd),
         ("data-dir", reader.path("data-dir").is_some(), only_etcd),
-        ("kubeconfig-out", config.writes_kubeconfig, "no certificate or key is generated"),
-        ("simulate-nodes", config.controllers.simulates(), "the nodes are real"),
+        ("kubeconfig-out", settings.output.writes_kubeconfig, "no certificate or key is generated"),
+        ("simulate-nodes", settings.simulation.is_some(), "the nodes are real"),
     ] {
         if is_set {
             reader.add_error(format!(
@@ -106,11 +106,12 @@ pub(super) fn complete(reader: &mut Reader<'_>, config: &mut Config) -> Option<C
     }
 
     // kube-apiserver also listens on IPv6 if it binds to 0.0.0.0, and kubeadm relies on that.
-    if config.bind_address == IpAddr::V4(Ipv4Addr::UNSPECIFIED)
-        && config.advertise_address.is_some_and(|address| address.is_ipv6())
+    if settings.serving.bind_address == IpAddr::V4(Ipv4Addr::UNSPECIFIED)
+        && settings.generic.advertise_address.is_some_and(|address| address.is_ipv6())
     {
-        config.bind_address = Ipv6Addr::UNSPECIFIED.into();
+        settings.serving.bind_address = Ipv6Addr::UNSPECIFIED.into();
     }
 
-    Some(ClusterMode { names_release: !reader.given("emulated-version").is_empty() })
+    let names_release = !reader.given("emulated-version").is_empty();
+    settings.cluster_mode = Some(ClusterMode { names_release });
 }

@@ -3,7 +3,7 @@
 use super::flag::{Flag, Kind, STORAGE, flag};
 use super::persona::Persona;
 use super::reader::{Mode, Reader};
-use crate::config::{EtcdFlags, EtcdStubFlags};
+use crate::config::{EtcdFlags, EtcdStubFlags, Settings, Storage};
 
 pub(super) static ETCD_FLAGS: &[Flag] = &[
     flag(
@@ -11,7 +11,7 @@ pub(super) static ETCD_FLAGS: &[Flag] = &[
         "etcd-servers",
         Kind::List,
         "",
-        "The URLs of etcd's members, with --storage-backend=etcd",
+        "The URLs of etcd's members, with --storage-backend=etcd or etcd3, or under the name kube-apiserver",
     ),
     flag(STORAGE, "etcd-prefix", Kind::Text, EtcdFlags::PREFIX, "The prefix of all keys in etcd"),
     flag(STORAGE, "etcd-cafile", Kind::Text, "", "The CA of etcd's certificates"),
@@ -24,8 +24,20 @@ pub(crate) fn needs_etcd(name: &str) -> bool {
     ETCD_FLAGS.iter().any(|flag| flag.name == name)
 }
 
-pub(super) fn uses_etcd(reader: &Reader<'_>) -> bool {
-    reader.mode == Mode::Cluster || reader.text("storage-backend") == "etcd"
+fn uses_etcd(reader: &Reader<'_>) -> bool {
+    reader.mode == Mode::Cluster
+        || reader.text("storage-backend") == "etcd"
+        // Without a data directory, the server could store nowhere else.
+        || (implies_etcd(reader) && !reader.writes_to("data-dir"))
+}
+
+/// Whether kube-apiserver would take these flags to mean that objects go to `--etcd-servers`.
+fn implies_etcd(reader: &Reader<'_>) -> bool {
+    let is_upstreams_backend = match reader.given("storage-backend").last() {
+        Some(backend) => matches!(*backend, "etcd3" | ""),
+        None => reader.mode == Mode::Program(Persona::KubeApiserver),
+    };
+    is_upstreams_backend && !reader.list("etcd-servers").is_empty()
 }
 
 /// The flags of `ETCD_FLAGS` that were given although etcd is not used. envtest, for example,
@@ -39,17 +51,43 @@ pub(super) fn etcd(reader: &mut Reader<'_>) -> Option<EtcdFlags> {
     if !uses_etcd(reader) {
         return None;
     }
-    let servers: Vec<_> = reader.list("etcd-servers").into_iter().map(str::to_owned).collect();
-    if servers.is_empty() {
+    if reader.list("etcd-servers").is_empty() {
         reader.add_error("--etcd-servers must be specified");
     }
-    Some(EtcdFlags {
-        servers,
+    Some(connection(reader))
+}
+
+pub(super) fn etcd_unless_stub(reader: &Reader<'_>) -> Option<EtcdFlags> {
+    (implies_etcd(reader) && !uses_etcd(reader)).then(|| connection(reader))
+}
+
+impl Settings {
+    /// Stores in `storage.etcd_unless_stub`, as if `--storage-backend=etcd` had been given.
+    #[must_use]
+    pub fn with_real_etcd(mut self) -> Self {
+        if let Some(etcd) = &self.storage.etcd_unless_stub {
+            self.storage.backend = Storage::Etcd(etcd.clone());
+            self.storage.etcd_stub = None;
+            self.without_effect.retain(|flag| !needs_etcd(flag));
+        }
+        self
+    }
+
+    /// Whether these settings are the result of [`Self::with_real_etcd`].
+    #[must_use]
+    pub fn has_found_real_etcd(&self) -> bool {
+        self.storage.etcd_unless_stub.is_some() && self.storage.etcd().is_some()
+    }
+}
+
+fn connection(reader: &Reader<'_>) -> EtcdFlags {
+    EtcdFlags {
+        servers: reader.list("etcd-servers").into_iter().map(str::to_owned).collect(),
         prefix: reader.text("etcd-prefix").to_owned(),
         ca_file: reader.path("etcd-cafile"),
         cert_file: reader.path("etcd-certfile"),
         key_file: reader.path("etcd-keyfile"),
-    })
+    }
 }
 
 /// Reads the flags that lead to the etcd stub. Returns `None` outside envtest, or if

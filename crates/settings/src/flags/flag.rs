@@ -63,24 +63,18 @@ pub struct Flag {
     pub name: &'static str,
     /// The type of the flag's value.
     pub kind: Kind,
-    /// The default value, as it would be written on the command line.
+    /// The default value, as it would be written on the command line. If it is empty, the feature
+    /// is off, or the code that reads the flag supplies the value.
     pub default: &'static str,
     /// The description in `--help`.
     pub help: &'static str,
     pub(super) summary: Option<&'static str>,
-    pub(super) restricts: bool,
 }
 
 impl Flag {
     /// Lists the flag in `-h`, with a summary that fits on one line.
     pub(super) const fn common(self, summary: &'static str) -> Self {
         Self { summary: Some(summary), ..self }
-    }
-
-    /// Marks a flag that restricts or records something, and that `Config` cannot hold. A server
-    /// that is started from a `Config` fails instead of ignoring such a flag.
-    pub(super) const fn restricting(self) -> Self {
-        Self { restricts: true, ..self }
     }
 
     /// The different default under envtest, if there is one, for `--help` to show. Also returns
@@ -99,7 +93,7 @@ pub(super) const fn flag(
     default: &'static str,
     help: &'static str,
 ) -> Flag {
-    Flag { section, name, kind, default, help, summary: None, restricts: false }
+    Flag { section, name, kind, default, help, summary: None }
 }
 
 pub(super) const GENERIC: &str = "Generic";

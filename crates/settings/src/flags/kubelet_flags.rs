@@ -1,6 +1,6 @@
 //! The flags of the connections to kubelets.
 
-use api::internal::parse_duration;
+use api::time::parse_duration;
 
 use super::flag::{Flag, Kind, flag};
 use super::reader::Reader;
@@ -59,7 +59,7 @@ pub(super) fn without_effect(reader: &Reader<'_>) -> impl Iterator<Item = &'stat
 
 /// Reads the `--kubelet-*` flags. A port or timeout that is out of range does not fail startup,
 /// because released versions accept any number and duration.
-pub(super) fn kubelet(reader: &mut Reader<'_>) -> Option<KubeletFlags> {
+pub(super) fn read(reader: &mut Reader<'_>) -> Option<KubeletFlags> {
     let port = reader.integer("kubelet-port");
     let text = reader.text("kubelet-timeout");
     let timeout =

@@ -1,24 +1,29 @@
 //! The server's flags, with kube-apiserver's names.
 //!
-//! `table` builds the parser and `--help` from the flag tables. `interpret` turns the given flags
-//! into settings, and reports all errors at once.
+//! Each `*_flags` module has a table of flags, and reads them into one part of the settings.
+//! `table` builds the parser and `--help` from these tables. `interpret` puts the parts together,
+//! and reports all errors at once.
 
+mod admission_flags;
+mod aggregation_flags;
 mod audit_flags;
-mod beyond_config;
+mod authentication_flags;
+mod authorization_flags;
 mod cluster_mode;
-mod delegation_flags;
+mod controller_flags;
 mod etcd_flags;
 pub mod flag;
+mod generic_flags;
 pub mod help;
-mod identity_flags;
 mod interpret;
 mod kubelet_flags;
+mod output_flags;
 pub mod persona;
 mod reader;
 pub mod release;
 mod serving_flags;
-mod shutdown_flags;
 mod spelling;
+mod storage_flags;
 mod table;
 mod unknown;
 pub mod upstream;
@@ -29,14 +34,14 @@ use std::ffi::{OsStr, OsString};
 
 use clap::Command;
 
-pub use self::beyond_config::into_config;
 pub use self::cluster_mode::{default as cluster_default, mode_of_program, parse_real_cluster};
 pub(crate) use self::etcd_flags::needs_etcd;
 pub use self::flag::{OUTPUT, temporary_default};
 pub use self::reader::Mode;
 pub use self::spelling::{FORMER_NAMES, canonical};
-pub use self::table::{arguments, is_flag, one_value_each, ours, restricts, summary};
+pub use self::table::{arguments, is_flag, one_value_each, ours, summary};
 pub use self::unknown::{describe_error, equivalent_flag};
+pub use self::values::integer;
 use crate::config::Settings;
 
 /// Builds a parser for the server's flags, without subcommands, `--help` or `--version`.
@@ -74,6 +79,6 @@ pub fn parse_cluster(flags: &[OsString], added: &OsStr) -> Result<Settings, Vec<
     let settings = variable::interpret(&matches, Some(added), Mode::Temporary)?;
     // A cluster may be left running for days, and should write nothing while it is idle. So renew
     // the identity Lease only with `--simulate-heartbeats`.
-    let renews_identity = controllers::internal::has_heartbeats(&settings.config.controllers);
+    let renews_identity = settings.simulation.as_ref().is_some_and(|it| it.has_heartbeats);
     Ok(Settings { renews_identity, ..settings })
 }

@@ -4,9 +4,10 @@ use std::net::IpAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use api::internal::parse_duration;
+use api::quote::go_quote;
+use api::time::parse_duration;
 use clap::ArgMatches;
-use validation::text::go_quote;
+use delegation::Version;
 
 use super::flag::{self, Kind};
 use super::persona::Persona;
@@ -30,28 +31,13 @@ pub enum Mode {
 pub(super) struct Reader<'a> {
     /// The parsed command line and environment variables, in the order in which they apply.
     sources: &'a [&'a ArgMatches],
-    /// If set, only this flag is read. Every other flag has the default from its flag table.
-    only: Option<&'static str>,
     pub(super) mode: Mode,
     pub(super) errors: Vec<String>,
 }
 
 impl<'a> Reader<'a> {
     pub(super) fn new(sources: &'a [&'a ArgMatches], mode: Mode) -> Self {
-        Self { sources, only: None, mode, errors: Vec::new() }
-    }
-
-    pub(super) fn without_flags() -> Self {
-        Self::new(&[], Mode::Program(Persona::Own))
-    }
-
-    /// Returns a reader that reads only this flag. Its errors are not added to this reader's.
-    pub(super) fn only(&self, name: &'static str) -> Self {
-        Self { only: Some(name), ..Self::new(self.sources, self.mode) }
-    }
-
-    fn sees(&self, name: &str) -> bool {
-        self.only.is_none_or(|only| only == name)
+        Self { sources, mode, errors: Vec::new() }
     }
 
     /// Whether a flag was given, or has a special default in this mode.
@@ -70,8 +56,7 @@ impl<'a> Reader<'a> {
     }
 
     fn by_source(&self, name: &str) -> impl Iterator<Item = Vec<&'a str>> {
-        let sources = if self.sees(name) { self.sources } else { &[] };
-        let given = sources.iter().filter_map(move |source| source.get_many::<String>(name));
+        let given = self.sources.iter().filter_map(move |source| source.get_many::<String>(name));
         given.map(|values| values.map(String::as_str).collect())
     }
 
@@ -81,7 +66,6 @@ impl<'a> Reader<'a> {
 
     fn default_of_mode(&self, name: &str) -> Option<&'static str> {
         match self.mode {
-            _ if !self.sees(name) => None,
             Mode::Program(persona) => persona.default(name),
             Mode::Cluster => cluster_mode::default(name),
             // A user who passes `--data-dir` expects the objects to be stored there, not in memory.
@@ -167,6 +151,12 @@ impl<'a> Reader<'a> {
     /// Reads an IP address; `None` if the flag is empty or invalid.
     pub(super) fn address(&mut self, name: &str) -> Option<IpAddr> {
         if self.text(name).is_empty() { None } else { self.parsed(name, values::address) }
+    }
+
+    /// Reads the API version of a webhook's reviews.
+    pub(super) fn review_version(&mut self, name: &str) -> Option<Version> {
+        let invalid = || "must be v1 or v1beta1".to_owned();
+        self.parsed(name, |text| Version::named(text).ok_or_else(invalid))
     }
 
     /// Reads a non-negative integer.

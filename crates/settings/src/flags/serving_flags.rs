@@ -1,11 +1,37 @@
-//! Defines and reads the flags of connection limits and TLS.
+//! The flags of the listener, its TLS and its limits.
+
+use std::net::{IpAddr, Ipv4Addr};
+use std::path::{Path, PathBuf};
 
 use super::flag::{Flag, Kind, SERVING, flag};
 use super::reader::Reader;
-use crate::config::connections::STREAMS_MAX;
-use crate::config::{Bounds, CipherSuites, MinVersion, Protocol};
+use crate::config::{Bounds, CipherSuites, MinVersion, Protocol, STREAMS_MAX, ServingSettings};
 
 pub(super) static SERVING_FLAGS: &[Flag] = &[
+    flag(SERVING, "bind-address", Kind::Address, "127.0.0.1", "The address to listen on"),
+    flag(
+        SERVING,
+        "secure-port",
+        Kind::Integer,
+        "6443",
+        "The port to listen on; 0 takes any free one",
+    )
+    .common("The port; 0 takes any free one"),
+    flag(
+        SERVING,
+        "cert-dir",
+        Kind::Text,
+        "",
+        "The directory for generated certificates and keys; <data-dir>/pki by default",
+    ),
+    flag(
+        SERVING,
+        "tls-cert-file",
+        Kind::Text,
+        "",
+        "The serving certificate, instead of a generated one",
+    ),
+    flag(SERVING, "tls-private-key-file", Kind::Text, "", "The key of --tls-cert-file"),
     flag(
         SERVING,
         "http2-max-streams-per-connection",
@@ -51,7 +77,42 @@ pub(super) static SERVING_FLAGS: &[Flag] = &[
     flag(SERVING, "disable-http2-serving", Kind::Bool, "false", "Serve HTTP/1.1 only"),
 ];
 
-pub(super) fn bounds(reader: &mut Reader<'_>) -> Bounds {
+pub(super) fn read(reader: &mut Reader<'_>, data_dir: &Path) -> ServingSettings {
+    let directives = reader.list("strict-transport-security-directives");
+    ServingSettings {
+        bind_address: reader.address("bind-address").unwrap_or(IpAddr::V4(Ipv4Addr::LOCALHOST)),
+        secure_port: secure_port(reader),
+        cert_dir: reader.path("cert-dir").unwrap_or_else(|| data_dir.join("pki")),
+        keeps_pki: reader.writes_to("cert-dir"),
+        tls: tls(reader),
+        tls_protocol: protocol(reader),
+        connections: bounds(reader),
+        strict_transport_security: directives.into_iter().map(str::to_owned).collect(),
+        serves_http2: !reader.boolean("disable-http2-serving"),
+        server_names: Vec::new(),
+    }
+}
+
+fn secure_port(reader: &mut Reader<'_>) -> u16 {
+    let port = reader.integer("secure-port");
+    u16::try_from(port).unwrap_or_else(|_| {
+        reader.add_error(format!("--secure-port {port} must be between 0 and 65535, inclusive"));
+        0
+    })
+}
+
+fn tls(reader: &mut Reader<'_>) -> Option<(PathBuf, PathBuf)> {
+    match (reader.path("tls-cert-file"), reader.path("tls-private-key-file")) {
+        (Some(certificate), Some(key)) => Some((certificate, key)),
+        (None, None) => None,
+        _ => {
+            reader.add_error("--tls-cert-file and --tls-private-key-file go together");
+            None
+        }
+    }
+}
+
+fn bounds(reader: &mut Reader<'_>) -> Bounds {
     let streams_max = match reader.count("http2-max-streams-per-connection") {
         0 => STREAMS_MAX,
         streams_max => streams_max,
@@ -63,12 +124,12 @@ pub(super) fn bounds(reader: &mut Reader<'_>) -> Bounds {
     }
 }
 
-pub(super) fn protocol(reader: &mut Reader<'_>) -> Protocol {
+fn protocol(reader: &mut Reader<'_>) -> Protocol {
     let min_version = match reader.text("tls-min-version") {
         "" | "VersionTLS10" | "VersionTLS11" | "VersionTLS12" => MinVersion::Tls12,
         "VersionTLS13" => MinVersion::Tls13,
         other => {
-            let other = validation::text::go_quote(other);
+            let other = api::quote::go_quote(other);
             reader.add_error(format!("unknown tls version {other}"));
             MinVersion::Tls12
         }

@@ -2,12 +2,12 @@
 
 use std::net::IpAddr;
 
+use api::quote::go_quote;
 use api::strconv::parse_int;
-use validation::text::go_quote;
 
 /// Parses an integer in Go's syntax: `0x10`, `0o20`, `0b1`, `1_000`. Unlike in Go, `020` is decimal
 /// and not octal, because released versions of this server read it that way.
-pub(super) fn integer(text: &str) -> Result<i64, String> {
+pub fn integer(text: &str) -> Result<i64, String> {
     let unsigned = text.strip_prefix(['+', '-']).unwrap_or(text).to_ascii_lowercase();
     let (digits, radix) = [("0x", 16), ("0o", 8), ("0b", 2)]
         .into_iter()

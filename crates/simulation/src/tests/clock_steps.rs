@@ -4,9 +4,9 @@ use api::json::Fields;
 use serde_json::{Value, json};
 
 use super::ClusterModel;
-use crate::internal::{Memory, Run};
-use crate::node::LEASES;
-use crate::object::number;
+use crate::cluster::object::number;
+use crate::nodes::node::LEASES;
+use crate::reconcile::{Memory, Run};
 use crate::{CONTROLLERS, Id, Millis, Program, Resource, time};
 
 const HOUR: Millis = 3_600_000;

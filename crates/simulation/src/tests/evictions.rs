@@ -5,7 +5,8 @@ use features::{Features, Gate, Release};
 use serde_json::{Value, json};
 
 use super::ClusterModel;
-use crate::{Id, Resource, Verb, conditions};
+use crate::reconcile::conditions;
+use crate::{Id, Resource, Verb};
 
 impl ClusterModel {
     fn taint(&mut self, keys: &[&str]) {

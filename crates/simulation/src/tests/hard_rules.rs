@@ -4,10 +4,11 @@ use api::json::Fields;
 use serde_json::{Value, json};
 
 use super::ClusterModel;
-use crate::census::DomainCountCache;
-use crate::devices::ClaimKind;
-use crate::placement::REQUIRED;
-use crate::{Id, Resource, conditions};
+use crate::reconcile::conditions;
+use crate::scheduler::census::DomainCountCache;
+use crate::scheduler::devices::ClaimKind;
+use crate::scheduler::placement::REQUIRED;
+use crate::{Id, Resource};
 
 const HOST: &str = "kubernetes.io/hostname";
 

@@ -4,8 +4,9 @@ use api::json::Fields;
 use serde_json::{Value, json};
 
 use super::ClusterModel;
-use crate::object::{Object, number};
-use crate::{Id, Resource, conditions, time};
+use crate::cluster::object::{Object, number};
+use crate::reconcile::conditions;
+use crate::{Id, Resource, time};
 
 const INDEX: &str = "batch.kubernetes.io/job-completion-index";
 

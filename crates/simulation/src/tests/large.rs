@@ -4,8 +4,10 @@ use api::json::Fields;
 use serde_json::{Value, json};
 
 use super::ClusterModel;
-use crate::placement::REQUIRED;
-use crate::{CONTROLLERS, Id, Resource, Verb, conditions, state};
+use crate::reconcile::conditions;
+use crate::scheduler::placement::REQUIRED;
+use crate::steering::state;
+use crate::{CONTROLLERS, Id, Resource, Verb};
 
 const LENGTH: usize = 30_000;
 
@@ -24,7 +26,7 @@ impl ClusterModel {
     /// The first write of a controller's plan.
     pub(super) fn first_write(&self, account: &str, id: &Id) -> Option<(Verb, Value)> {
         let controller = CONTROLLERS.iter().find(|it| it.account == account).unwrap();
-        let writes = controller.plan(&self.cluster, id, self.now, None).writes;
+        let writes = controller.plan(&self.cluster, id, self.now, None, None, usize::MAX).writes;
         writes.into_iter().next().map(|write| (write.verb, write.object))
     }
 

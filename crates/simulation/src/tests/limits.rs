@@ -7,11 +7,14 @@ use api::json::Fields;
 use serde_json::{Value, json};
 
 use super::{Admission, AdmissionRequest, ClusterModel};
-use crate::bounds::{CREATED_PER_SECOND, ENDED_MAX, PLAN_MAX, max_units_per_owner, units};
-use crate::internal::{Memory, Refusal, Run};
-use crate::object::{Object, number};
-use crate::run::STRAYS_MAX;
-use crate::{CONTROLLERS, Failure, Id, Millis, Resource, Verb, conditions, state};
+use crate::cluster::object::{Object, number};
+use crate::reconcile::bounds::{
+    CREATED_PER_SECOND, ENDED_MAX, PLAN_MAX, max_units_per_owner, units,
+};
+use crate::reconcile::run::STRAYS_MAX;
+use crate::reconcile::{Memory, Refusal, Run, conditions};
+use crate::steering::state;
+use crate::{CONTROLLERS, Failure, Id, Millis, Resource, Verb};
 
 const WORKLOADS: [Resource; 5] = [
     Resource::ReplicaSet,
@@ -269,7 +272,8 @@ fn the_create_batch_size_doubles_and_drops_to_one_after_a_rejection() {
     let controller = CONTROLLERS.iter().find(|it| it.is_named("replicaset")).unwrap();
     let failure = Failure { verb: Verb::Create, message: String::new() };
     let batches = [None, None, None, None, Some(&failure)].map(|failure| {
-        let mut writes = controller.plan(&model.cluster, &id, model.now, failure).writes;
+        let mut writes =
+            controller.plan(&model.cluster, &id, model.now, failure, None, usize::MAX).writes;
         writes.retain(|write| write.verb == Verb::Create);
         writes.into_iter().map(|write| model.create(Resource::Pod, write.object)).count()
     });
@@ -291,7 +295,7 @@ fn a_workload_stops_at_the_pod_limit_with_a_warning_and_can_scale_down() {
             max_units_per_owner(&model.cluster).div_ceil(10)
         );
         let controller = CONTROLLERS.iter().find(|it| it.resource == resource).unwrap();
-        let plan = controller.plan(&model.cluster, &id, model.now, None);
+        let plan = controller.plan(&model.cluster, &id, model.now, None, None, usize::MAX);
         assert_eq!(Vec::from_iter(plan.warnings.iter().map(|it| it.reason)), ["SimulationLimit"]);
         model.edit(&id, |set| set["spec"].set("replicas", 2));
         model.settle(&|_| {});
@@ -356,7 +360,9 @@ fn a_job_counts_each_deleted_pod_once_across_server_restarts() {
 fn the_pod_limit_per_owner_grows_with_the_number_of_nodes() {
     let mut model = ClusterModel::new(0);
     let least = max_units_per_owner(&model.cluster);
-    (4..100).for_each(|index| model.create(Resource::Node, crate::new_node(index, "v1", 0)));
+    for index in 4..100 {
+        model.create(Resource::Node, crate::new_node(&format!("node-{index}"), index, "v1", 0));
+    }
     assert_eq!(max_units_per_owner(&model.cluster) * 5000, least * 100 * 110);
 }
 

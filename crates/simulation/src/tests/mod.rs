@@ -1,10 +1,9 @@
 //! Runs the controllers, except the node heartbeat, against a small model of the server, one write
 //! at a time in a seeded order.
 
-#![expect(deprecated, reason = "tests may assume the default Kubernetes version")]
-
 mod clock_steps;
 mod containers;
+mod each_container;
 mod evictions;
 mod hard_rules;
 mod job_failures;
@@ -29,10 +28,12 @@ use api::json::Fields;
 use fastrand::Rng;
 use serde_json::{Value, json};
 
-use crate::bounds::{PLAN_MAX, units};
-use crate::internal::{self, Memory, Offer, Recorded, Refusal, Round, Run, Source};
-use crate::node::LEASES;
-use crate::object::{Object, count};
+use crate::cluster::Source;
+use crate::cluster::object::{Object, count};
+use crate::nodes::node::LEASES;
+use crate::reconcile::bounds::{PLAN_MAX, units};
+use crate::reconcile::{Memory, Recorded, Refusal, Run};
+use crate::scheduler::{Offer, Round};
 use crate::{CONTROLLERS, Cluster, Id, Millis, Program, Resource, Verb, Write, new_node, time};
 
 /// A work queue key: an object, and the index of a controller in `CONTROLLERS`.
@@ -105,7 +106,8 @@ impl ClusterModel {
         };
 
         for index in 0..4 {
-            model.create(Resource::Node, new_node(index, "v1", model.now));
+            model
+                .create(Resource::Node, new_node(&format!("node-{index}"), index, "v1", model.now));
             // Create each node's Lease too, so that `created` counts only what a test causes.
             let metadata = json!({ "namespace": LEASES, "name": format!("node-{index}") });
             model.create(Resource::Lease, json!({ "metadata": metadata }));
@@ -143,7 +145,7 @@ impl ClusterModel {
             "status",
             if resource == Resource::Pod { json!({ "phase": "Pending" }) } else { json!({}) },
         );
-        kinds::defaults::fill(resource.group(), resource.kind(), object);
+        built_in(resource.group(), resource.kind()).fill(object);
         id
     }
 
@@ -183,7 +185,7 @@ impl ClusterModel {
                 object.clone()
             })
         });
-        let affected = internal::set(&mut self.cluster, id, source);
+        let affected = self.cluster.set(id, source);
         self.enqueue(affected.ids);
         self.may_fit |= affected.may_fit;
     }
@@ -354,7 +356,7 @@ impl ClusterModel {
                 self.events.insert(object["metadata"].text("name").to_owned(), object);
             }
         }
-        self.may_fit |= internal::release(&mut self.cluster, &key.0, &run.plan);
+        self.may_fit |= self.cluster.release(&key.0, &run.plan);
         let (memory, again) = run.finish(self.now);
         self.memories.remove(&key);
         self.memories.extend(memory.map(|memory| (key.clone(), memory)));
@@ -399,4 +401,36 @@ impl ClusterModel {
     fn status(&self, id: &Id) -> &Value {
         self.cluster.object(id).unwrap().status()
     }
+}
+
+/// The server's rules for the preferred version of a kind.
+fn built_in(group: &str, kind: &str) -> &'static kinds::BuiltInKind {
+    use std::sync::LazyLock;
+
+    static KINDS: LazyLock<Vec<(&str, String, kinds::BuiltInKind)>> = LazyLock::new(|| {
+        let features = features::Features::default();
+        let mut all = Vec::new();
+        for version in openapi::recorded::group_versions() {
+            let group = version.group_version().group.as_str();
+            for resource in version.resources(features.release()) {
+                let rules = kinds::BuiltInKind::new(group, resource.type_def, features);
+                all.push((group, resource.kind, rules));
+            }
+        }
+        all
+    });
+    &KINDS.iter().find(|known| known.0 == group && known.1 == kind).unwrap().2
+}
+
+/// The messages with which the server would reject an update.
+fn update_errors(
+    (group, kind, subresource): (&str, &str, &str),
+    object: &Value,
+    old: &Value,
+) -> Vec<String> {
+    use validation::flowcontrol::{Context, Gates};
+
+    let context = Context { gates: Gates::default(), observer: &validation::lifecycle::Silent };
+    let errors = built_in(group, kind).validate(subresource, object, Some(old), context);
+    errors.iter().map(ToString::to_string).collect()
 }

@@ -6,13 +6,14 @@ use features::Gate;
 use serde_json::{Value, json};
 
 use super::ClusterModel;
-use crate::object::{digest, number};
-use crate::state::{ANNOTATION, INVALID_STATE};
-use crate::{Id, Resource, conditions};
+use crate::cluster::object::{digest, number};
+use crate::reconcile::conditions;
+use crate::steering::state::{ANNOTATION, INVALID_STATE};
+use crate::{Id, Resource};
 
 const LISTS: [&str; 2] = ["initContainerStatuses", "containerStatuses"];
 
-fn spec(policy: &str) -> Value {
+pub(super) fn spec(policy: &str) -> Value {
     json!({
         "restartPolicy": policy,
         "initContainers": [
@@ -24,18 +25,22 @@ fn spec(policy: &str) -> Value {
 }
 
 /// Starts a pod with [`spec`] under these rules.
-fn start(rules: &str, policy: &str) -> (ClusterModel, Id) {
+pub(super) fn start(rules: &str, policy: &str) -> (ClusterModel, Id) {
+    start_spec(rules, &spec(policy))
+}
+
+pub(super) fn start_spec(rules: &str, spec: &Value) -> (ClusterModel, Id) {
     let mut model = ClusterModel::new(1);
     model.journal = Some(Vec::new());
     model.cluster.rules = rules.parse().unwrap();
-    let id = model.add(Resource::Pod, "a", &spec(policy));
+    let id = model.add(Resource::Pod, "a", spec);
     model.wait(4000);
     (model, id)
 }
 
 impl ClusterModel {
     /// The phase, and each container's reason or else its readiness.
-    fn pod_summary(&self, id: &Id) -> String {
+    pub(super) fn pod_summary(&self, id: &Id) -> String {
         let status = self.status(id);
         let containers = LISTS.iter().flat_map(|list| status.items(list)).map(|container| {
             let state = &container["state"];
@@ -48,12 +53,12 @@ impl ClusterModel {
         format!("{}: {}", status.text("phase"), Vec::from_iter(containers).join(" "))
     }
 
-    fn restart_counts(&self, id: &Id) -> Vec<i64> {
+    pub(super) fn restart_counts(&self, id: &Id) -> Vec<i64> {
         let containers = LISTS.iter().flat_map(|list| self.status(id).items(list));
         containers.map(|container| number(container, "restartCount")).collect()
     }
 
-    fn set_container_image(&mut self, id: &Id, name: &str, image: &str) {
+    pub(super) fn set_container_image(&mut self, id: &Id, name: &str, image: &str) {
         self.edit(id, |pod| {
             for list in ["initContainers", "containers"] {
                 for container in pod["spec"].items_mut(list).filter(|it| it["name"] == name) {
@@ -64,18 +69,24 @@ impl ClusterModel {
         self.wait(4000);
     }
 
-    fn steer(&mut self, id: &Id, state: &str) {
+    /// Deletes the pod, which a finalizer then keeps.
+    pub(super) fn delete_but_keep(&mut self, id: &Id) {
+        self.edit(id, |pod| pod["metadata"]["finalizers"] = json!(["example.com/keep"]));
+        self.delete(id, true);
+        self.wait(1000);
+    }
+
+    pub(super) fn steer(&mut self, id: &Id, state: &str) {
         self.edit(id, |pod| pod["metadata"]["annotations"] = json!({ ANNOTATION: state }));
         self.wait(4000);
     }
 
     /// Asserts that the server would have accepted each status of the pod.
-    fn assert_statuses_are_valid(&self, id: &Id) {
+    pub(super) fn assert_statuses_are_valid(&self, id: &Id) {
         let journal = self.journal.iter().flatten().filter(|(written, _)| written == id);
         let versions: Vec<_> = journal.filter_map(|(_, pod)| pod.as_ref()).collect();
         for pair in versions.windows(2) {
-            let errors = kinds::rules::validate_status_update("", "Pod", pair[1], pair[0]);
-            let errors = errors.iter().map(ToString::to_string);
+            let errors = super::update_errors(("", "Pod", "status"), pair[1], pair[0]).into_iter();
             let errors: Vec<_> = errors.filter(|it| it.starts_with("status")).collect();
             assert!(errors.is_empty(), "{errors:?}");
         }
@@ -207,9 +218,7 @@ fn a_crash_backs_off_although_the_first_container_has_completed() {
 #[test]
 fn a_pod_that_is_deleted_during_its_init_fails() {
     let (mut model, id) = start("unready in init-db", "Always");
-    model.edit(&id, |pod| pod["metadata"]["finalizers"] = json!(["example.com/keep"]));
-    model.delete(&id, true);
-    model.wait(1000);
+    model.delete_but_keep(&id);
     assert_eq!(model.pod_summary(&id), "Failed: Error Error PodInitializing PodInitializing");
 }
 

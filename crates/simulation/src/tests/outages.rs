@@ -4,7 +4,9 @@ use api::json::Fields;
 use serde_json::json;
 
 use super::ClusterModel;
-use crate::{Id, Resource, conditions, state, time};
+use crate::reconcile::conditions;
+use crate::steering::state;
+use crate::{Id, Resource, time};
 
 impl ClusterModel {
     fn write_readiness(&mut self, id: &Id, status: &str) {

@@ -4,10 +4,10 @@ use api::json::Fields;
 use serde_json::{Value, json};
 
 use super::ClusterModel;
-use crate::references::ReferenceKind::{
+use crate::cluster::references::ReferenceKind::{
     self, AttributesClass, Capacity, CsiDriver, CsiNode, PodGroup,
 };
-use crate::{Id, Resource, internal};
+use crate::{Id, Resource};
 
 const HOST: &str = "kubernetes.io/hostname";
 const DRIVER: &str = "disk.example.com";
@@ -33,7 +33,7 @@ impl ClusterModel {
     fn put_reference(&mut self, kind: ReferenceKind, name: &str, value: Value) {
         let namespace = if matches!(kind, Capacity | PodGroup) { "n" } else { "" };
         self.cluster.references.set(kind, namespace, name, Some(value));
-        let affected = internal::readers_of(&self.cluster, kind);
+        let affected = crate::cluster::readers_of(&self.cluster, kind);
         self.enqueue(affected.ids);
         self.may_fit |= affected.may_fit;
     }

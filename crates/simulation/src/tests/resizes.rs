@@ -4,7 +4,9 @@ use api::json::Fields;
 use serde_json::{Value, json};
 
 use super::ClusterModel;
-use crate::{Id, Resource, conditions, resize};
+use crate::kubelet::resize;
+use crate::reconcile::conditions;
+use crate::{Id, Resource};
 
 fn containers(cpu: &str) -> Value {
     json!([{ "name": "c", "resources": { "requests": { "cpu": cpu } } }])

@@ -6,9 +6,10 @@ use api::json::Fields;
 use serde_json::json;
 
 use super::ClusterModel;
-use crate::eviction::TARGET;
-use crate::object::number;
-use crate::{Resource, conditions, new_node, time};
+use crate::cluster::object::number;
+use crate::nodes::eviction::TARGET;
+use crate::reconcile::conditions;
+use crate::{Resource, new_node, time};
 
 impl ClusterModel {
     /// Applies `change` and logs the resulting writes. Then, for each write, restarts from the
@@ -33,7 +34,7 @@ impl ClusterModel {
     /// Creates `node-0` if it is missing, as the server does when it starts.
     fn add_missing_node(&mut self) {
         if self.cluster.get(Resource::Node, "", "node-0").is_none() {
-            self.create(Resource::Node, new_node(0, "v1", self.now));
+            self.create(Resource::Node, new_node("node-0", 0, "v1", self.now));
         }
     }
 

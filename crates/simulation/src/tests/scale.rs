@@ -1,13 +1,14 @@
 //! Tests of the optimisations that keep the cost per pod constant in a large cluster.
 
 use api::json::Fields;
+use kinds::simulated_addresses::is_simulated_address;
 use serde_json::{Value, json};
 
 use super::{ClusterModel, PARSED};
 use crate::cluster::Index;
-use crate::internal::{Memory, Run};
-use crate::placement::REQUIRED;
-use crate::{CONTROLLERS, Id, Resource, Verb, bounds, is_simulated_address, new_node};
+use crate::reconcile::{Memory, Run, bounds};
+use crate::scheduler::placement::REQUIRED;
+use crate::{CONTROLLERS, Id, Resource, Verb, new_node};
 
 impl ClusterModel {
     fn add_service(&mut self) -> Id {
@@ -53,7 +54,7 @@ fn reconciling_a_workload_does_not_parse_its_pods() {
         let before = PARSED.get();
         for controller in CONTROLLERS.iter().filter(|it| it.resource != Resource::Pod) {
             for id in model.cluster.ids(controller.resource) {
-                drop(controller.plan(&model.cluster, &id, model.now, None));
+                drop(controller.plan(&model.cluster, &id, model.now, None, None, usize::MAX));
             }
         }
         assert_eq!(PARSED.get(), before, "{resource:?}");
@@ -145,7 +146,7 @@ fn the_scheduler_cache_is_invalidated_when_nodes_or_their_pods_change() {
     // The new node reuses the slot of a node that was cached as unsuitable, and must not inherit
     // that.
     model.delete(&Resource::Node.id("", "node-1"), false);
-    let mut node = new_node(10, "v1", model.now);
+    let mut node = new_node("node-10", 10, "v1", model.now);
     node["metadata"]["labels"].set("pool", "b");
     model.create(Resource::Node, node);
     assert_eq!(model.chosen_node(&spec).unwrap(), "node-10");
@@ -155,7 +156,10 @@ fn the_scheduler_cache_is_invalidated_when_nodes_or_their_pods_change() {
 fn anti_affinity_holds_for_single_nodes_and_for_zones() {
     for (key, placed) in [("kubernetes.io/hostname", 24), ("zone", 3)] {
         let mut model = ClusterModel::new(0);
-        (4..24).for_each(|index| model.create(Resource::Node, new_node(index, "v1", model.now)));
+        for index in 4..24 {
+            model
+                .create(Resource::Node, new_node(&format!("node-{index}"), index, "v1", model.now));
+        }
         for index in 0..24 {
             model.label_node(&format!("node-{index}"), "zone", &(index % 3).to_string());
         }
@@ -186,7 +190,7 @@ fn anti_affinity_of_existing_pods_blocks_a_zone_only_if_it_selects_the_new_pod()
     // Add an empty node to each zone, so that checking only a node's own pods would give a wrong
     // result.
     for index in 4..8 {
-        model.create(Resource::Node, new_node(index, "v1", model.now));
+        model.create(Resource::Node, new_node(&format!("node-{index}"), index, "v1", model.now));
         model.label_node(&format!("node-{index}"), "zone", &(index % 4).to_string());
     }
     assert!(model.cluster.topology_keys().eq(["rack", "zone"]));
@@ -222,7 +226,7 @@ fn a_large_cluster_uses_more_addresses_and_records_no_events_for_single_pods() {
         let [binding, start] =
             [("default-scheduler", &waiting), ("kubelet", &bound)].map(|(account, id)| {
                 let controller = CONTROLLERS.iter().find(|it| it.account == account).unwrap();
-                controller.plan(&model.cluster, id, model.now, None)
+                controller.plan(&model.cluster, id, model.now, None, None, usize::MAX)
             });
         assert_eq!(binding.writes[0].verb, Verb::Bind);
         assert_eq!(binding.writes[0].event.iter().count() + start.success_events.len(), events);

@@ -9,7 +9,8 @@ use features::{Features, Gate};
 use serde_json::{Value, json};
 
 use super::ClusterModel;
-use crate::{Id, Resource, conditions, new_storage_class};
+use crate::reconcile::conditions;
+use crate::{Id, Resource, new_storage_class};
 
 /// Stands for all the fields that no change names, in a kind whose validation lists the mutable ones.
 const ALL_OTHERS: &str = "*";
@@ -279,13 +280,12 @@ fn change(model: &mut ClusterModel, id: &Id, patch: &Value) -> Vec<String> {
     model.edit(id, |object| {
         merge(object.ensure("spec"), patch);
         object["spec"].take_member("through");
-        kinds::defaults::fill(group, kind, object);
+        super::built_in(group, kind).fill(object);
     });
 
     let errors = |new: &Value| -> BTreeSet<_> {
         let target = (group, kind, patch.text("through"));
-        let errors = kinds::rules::validate_part_update(target, new, &old);
-        errors.iter().map(ToString::to_string).collect()
+        super::update_errors(target, new, &old).into_iter().collect()
     };
     errors(model.cluster.value(id).unwrap()).difference(&errors(&old)).cloned().collect()
 }
@@ -343,7 +343,7 @@ fn the_table_names_every_spec_field() {
         let mut resources = group_versions
             .filter(|it| it.group_version().group == kind.resource.group())
             .filter(|it| kind.resource.api_version().ends_with(&*it.group_version().version))
-            .flat_map(|it| it.resources());
+            .flat_map(|it| it.resources(features::Release::default()));
         let resource = resources.find(|it| it.kind == kind.resource.kind()).unwrap();
         let Shape::Struct(spec) = &resource.type_def.field("spec").unwrap().shape else {
             panic!("{:?} has no spec", kind.resource);

@@ -7,9 +7,10 @@ use serde_json::{Value, json};
 
 use super::ClusterModel;
 use crate::credentials::{ACCOUNT_NAME, Signed, Signer, TOKEN_TYPE};
-use crate::cron_job::ACTIVE_MAX;
-use crate::timetable::CronSchedule;
-use crate::{Id, Millis, Resource, Verb, conditions, time};
+use crate::reconcile::conditions;
+use crate::workloads::cron_job::ACTIVE_MAX;
+use crate::workloads::timetable::CronSchedule;
+use crate::{Id, Millis, Resource, Verb, time};
 
 const MINUTE: Millis = 60_000;
 

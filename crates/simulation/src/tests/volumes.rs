@@ -4,9 +4,9 @@
 use serde_json::{Value, json};
 
 use super::ClusterModel;
-use crate::placement::REQUIRED;
-use crate::reclaim::PROVISIONED_BY;
-use crate::volume::{SELECTED_NODE, new_local_path_class, new_storage_class};
+use crate::scheduler::placement::REQUIRED;
+use crate::volumes::reclaim::PROVISIONED_BY;
+use crate::volumes::volume::{SELECTED_NODE, new_local_path_class, new_storage_class};
 use crate::{Id, Resource};
 
 fn model_with_storage_class(seed: u64) -> ClusterModel {

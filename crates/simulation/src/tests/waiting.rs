@@ -4,7 +4,8 @@ use api::json::Fields;
 use serde_json::json;
 
 use super::{ClusterModel, PARSED};
-use crate::{Resource, conditions, new_node};
+use crate::reconcile::conditions;
+use crate::{Resource, new_node};
 
 #[test]
 fn pending_pods_are_scheduled_by_priority_and_then_by_age() {
@@ -37,7 +38,7 @@ fn adding_nodes_causes_few_writes_and_one_event_per_pending_pod() {
     model.settle(&|_| ());
     model.journal = Some(Vec::new());
     for index in 4..34 {
-        model.create(Resource::Node, new_node(index, "v1", model.now));
+        model.create(Resource::Node, new_node(&format!("node-{index}"), index, "v1", model.now));
         model.wait(1000);
     }
     model.settle(&|_| ());

@@ -7,8 +7,9 @@ use features::{Features, Gate, Release};
 use serde_json::json;
 
 use super::ClusterModel;
-use crate::object::{Object, number};
-use crate::{CONTROLLERS, Id, Resource, conditions, new_node};
+use crate::cluster::object::{Object, number};
+use crate::reconcile::conditions;
+use crate::{CONTROLLERS, Id, Resource, new_node};
 
 const SEEDS: u64 = 60;
 
@@ -222,7 +223,7 @@ fn the_pods_of_a_deleted_node_survive_if_it_returns_quickly() {
             model.step();
         }
         model.now += 2_000;
-        model.create(Resource::Node, new_node(0, "v1", model.now));
+        model.create(Resource::Node, new_node("node-0", 0, "v1", model.now));
         model.settle(&|_| ());
         assert_eq!(model.cluster.ids(Resource::Pod), pods);
 
@@ -241,7 +242,8 @@ fn the_recreate_strategy_of_a_stateful_set_gives_a_warning() {
         let id = model.add_workload(Resource::StatefulSet, spec);
         model.settle(&|_| ());
         let controller = CONTROLLERS.iter().find(|it| it.is_named("statefulset")).unwrap();
-        let warnings = controller.plan(&model.cluster, &id, model.now, None).warnings;
+        let warnings =
+            controller.plan(&model.cluster, &id, model.now, None, None, usize::MAX).warnings;
         assert_eq!(warnings.iter().filter(|it| it.reason == "NotSimulated").count(), expected);
     }
 }

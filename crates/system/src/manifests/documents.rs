@@ -1,6 +1,7 @@
 //! Splits a file into documents: YAML separated by `---`, or a sequence of JSON values.
 
 use std::borrow::Cow;
+use std::cell::LazyCell;
 
 use api::decode::Tree;
 use api::text::{self, EncodingError};
@@ -10,7 +11,8 @@ use codec::yaml::{self, Outline};
 /// A file's text.
 pub struct Text<'b> {
     text: Cow<'b, str>,
-    /// Set if some bytes could not be decoded. That is harmless if they are only in comments.
+    /// Invalid bytes are harmless if they are only in comments. An unsupported encoding leaves
+    /// `text` empty.
     encoding_error: Option<EncodingError>,
 }
 
@@ -54,7 +56,7 @@ impl<'b> Text<'b> {
     pub fn new(bytes: &'b [u8]) -> Self {
         let (text, encoding_error) = match text::decode(bytes) {
             Ok(text) => (text, None),
-            Err(error) => (text::decode_lossy(bytes), Some(error)),
+            Err(error) => (text::decode_lossy(bytes).unwrap_or_default(), Some(error)),
         };
         let mut text = text::with_line_feeds(text);
         // Like kubectl, add a final newline, so that a block scalar at the end keeps its newline.
@@ -86,17 +88,24 @@ impl<'b> Text<'b> {
         documents
             .filter(|it| it.content != Ok(Tree::Null))
             .map(|it| self.reject_undecodable_values(it))
+            .chain(self.unsupported_encoding())
+    }
+
+    /// The error for the whole file, if its encoding is not supported.
+    fn unsupported_encoding(&self) -> Option<Document<'_>> {
+        let Some(error @ EncodingError::Unsupported(_)) = &self.encoding_error else { return None };
+        Some(Document::new(1, "", Err(Remark { line: 1, message: error.to_string() })))
     }
 
     /// Turns a document into an error if a key or value has bytes that could not be decoded.
     /// kubectl would silently replace them with U+FFFD.
     fn reject_undecodable_values<'t>(&self, mut document: Document<'t>) -> Document<'t> {
-        if let Some(error) = &self.encoding_error
+        if let Some(EncodingError::Invalid { encoding, .. }) = &self.encoding_error
             && let Some(at) = document.source.find(char::REPLACEMENT_CHARACTER)
             && document.content.as_ref().map_or(true, has_replacement_character)
         {
             let line = document.line + newlines(&document.source[..at]);
-            let message = format!("invalid {}: save the file as UTF-8", error.encoding);
+            let message = format!("invalid {encoding}: save the file as UTF-8");
             document.content = Err(Remark { line, message });
         }
         document
@@ -123,6 +132,7 @@ fn newlines(text: &str) -> usize {
 /// line. As in kubectl, every line that begins with `---` is a separator, and only a comment may
 /// follow on that line.
 fn chunks(text: &str) -> Vec<Result<(usize, &str), Remark>> {
+    let may_have_secret = LazyCell::new(|| text.contains("Secret"));
     let mut chunks = Vec::new();
     let mut start = 0;
     let mut start_line = 1;
@@ -131,6 +141,8 @@ fn chunks(text: &str) -> Vec<Result<(usize, &str), Remark>> {
         if let Some(rest) = line.strip_prefix("---").map(str::trim) {
             chunks.push(Ok((start_line, &text[start..at])));
             if !rest.is_empty() && !rest.starts_with('#') {
+                // The line may be part of a Secret's value that lacks its indentation.
+                let rest = if *may_have_secret { "<redacted>" } else { rest };
                 let message = format!("invalid Yaml document separator: {rest}");
                 chunks.push(Err(Remark { line: number, message }));
             }
@@ -181,7 +193,7 @@ fn yaml_document(line: usize, source: &str) -> Document<'_> {
             // An unclosed bracket or quote is reported after the last line, so limit the line
             // number to the document.
             let within = error.line.min(newlines(source.trim_end()));
-            let message = codec::internal::describe_yaml_error(&error, source, line);
+            let message = yaml::describe_yaml_error(&error, source, line);
             let remark = Remark { line: line + within, message };
             Document::new(line, source, Err(remark))
         }
@@ -203,7 +215,8 @@ fn json_documents(first_line: usize, text: &str) -> Option<Vec<Document<'_>>> {
         counted = start;
         match values.next() {
             None => return Some(documents),
-            Some(Ok(tree)) => {
+            Some(Ok(mut tree)) => {
+                round_trip_floats(&mut tree);
                 documents.push(Document::new(line, &text[start..values.byte_offset()], Ok(tree)));
             }
             // A single value that is followed by a comment is valid YAML.
@@ -221,6 +234,24 @@ fn json_documents(first_line: usize, text: &str) -> Option<Vec<Document<'_>>> {
             }
         }
         start = values.byte_offset();
+    }
+}
+
+/// kubectl decodes a file and encodes it again, so the server gets `2` where the file has `2.0`.
+fn round_trip_floats(tree: &mut Tree) {
+    match tree {
+        Tree::Number(number) if number.is_f64() => {
+            if let Some(sent) = number.as_f64().and_then(codec::json::round_trip) {
+                *number = sent;
+            }
+        }
+        Tree::List(items) => items.iter_mut().for_each(round_trip_floats),
+        Tree::Object(fields) => {
+            for (_, value) in fields {
+                round_trip_floats(value);
+            }
+        }
+        Tree::Null | Tree::Bool(_) | Tree::Number(_) | Tree::String(_) => {}
     }
 }
 
@@ -285,6 +316,14 @@ mod tests {
     }
 
     #[test]
+    fn whole_numbers_in_json_are_integers_as_for_kubectl() {
+        assert_eq!(
+            read(r#"{"a": [2.0, 1e3, -4.00, 2.5, 1e30], "b": {"c": 9007199254740993}}"#),
+            [(1, json!({"a": [2, 1000, -4, 2.5, 1e30], "b": {"c": 9_007_199_254_740_993_i64}}))]
+        );
+    }
+
+    #[test]
     fn files_read_the_same_however_they_were_saved() {
         let text = "a: \u{e4}\n---\nb: |\n  \u{1f600}\n";
         let marked = format!("\u{feff}{}", text.replace('\n', "\r\n"));
@@ -293,9 +332,21 @@ mod tests {
             marked.encode_utf16().flat_map(u16::to_be_bytes).collect(),
             text.replace('\n', "\r").into_bytes(),
             text.replace("b:", "\u{feff}b:").into_bytes(),
+            marked.replace("b:", "\u{feff}b:").encode_utf16().flat_map(u16::to_le_bytes).collect(),
             [text.as_bytes(), b"# Z\xfcrich\n"].concat(),
         ] {
             assert_eq!(read(&saved), read(text), "{saved:?}");
+        }
+    }
+
+    #[test]
+    fn an_unsupported_encoding_is_one_error_for_the_whole_file() {
+        let text = "a: 1\n---\nb: 2\n";
+        let utf_16: Vec<_> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
+        let utf_32 = text.chars().map(u32::from).flat_map(u32::to_le_bytes).collect();
+        for (saved, name) in [(utf_16, "UTF-16 without a byte order mark"), (utf_32, "UTF-32")] {
+            let expected = format!("{name} is not supported: save the file as UTF-8");
+            assert_eq!(read(&saved), [(1, json!(expected))]);
         }
     }
 

@@ -44,6 +44,19 @@ pub fn list(
     Ok(files)
 }
 
+/// The directories in `path` that [`list`] reads only if it is recursive, sorted by name. Returns
+/// none for a file or for a directory that cannot be read.
+pub fn subdirectories(path: &Path) -> Vec<PathBuf> {
+    if path == STDIN {
+        return Vec::new();
+    }
+    let entries = path.read_dir().into_iter().flatten().flatten().map(|entry| entry.path());
+    let mut directories =
+        Vec::from_iter(entries.filter(|it| it.is_dir() && !it.is_symlink() && !is_hidden(it)));
+    directories.sort();
+    directories
+}
+
 /// Hidden files are skipped, because editors, git and macOS put such files beside manifests.
 fn is_hidden(path: &Path) -> bool {
     path.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b"."))

@@ -40,8 +40,23 @@ impl Object {
 
     /// The object's API group; empty for the core group.
     pub fn group(&self) -> &str {
-        self.api_version().split_once('/').map_or("", |(group, _)| group)
+        group_of(self.api_version())
     }
+}
+
+/// The API group of an `apiVersion`; empty for the core group.
+pub fn group_of(api_version: &str) -> &str {
+    api_version.split_once('/').map_or("", |(group, _)| group)
+}
+
+/// The `apiVersion` and the `kind` that a value was meant to have, even if their keys are written
+/// in the wrong case. Each is empty if it is missing.
+pub fn intended_type(tree: &Tree) -> [&str; 2] {
+    ["apiVersion", "kind"].map(|wanted| {
+        let Tree::Object(fields) = tree else { return "" };
+        let in_any_case = fields.iter().rfind(|(name, _)| name.eq_ignore_ascii_case(wanted));
+        tree.text_member(wanted).or_else(|| tree.text_member(&in_any_case?.0)).unwrap_or_default()
+    })
 }
 
 /// The objects of a document, in their order.

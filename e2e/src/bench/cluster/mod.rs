@@ -22,6 +22,10 @@ use super::common::raise_descriptor_limit;
 use crate::error::Error;
 use crate::harness::{Program, join};
 
+pub use comparison::Comparison;
+pub use real::Phases;
+pub use real::kubeadm::measure_inside as measure_inside_kubeadm;
+pub use sender::serve_floor;
 pub use table::{Figure, Table, Unit};
 
 /// The size of a cluster.

@@ -207,10 +207,7 @@ fn flag_rows() -> Vec<String> {
     let authorizer = MockWebhook::start(&[], review_access);
     let authenticator = MockWebhook::start(&[], review_token);
     let server = Running::launched(|folder| {
-        let mut launch = e2e::internal::without_flag(
-            launch(folder, Backend::Memory),
-            "--authorization-mode=RBAC",
-        );
+        let mut launch = launch(folder, Backend::Memory).without_flag("--authorization-mode=RBAC");
         for (name, mock) in
             [("authorization", &authorizer), ("authentication-token", &authenticator)]
         {

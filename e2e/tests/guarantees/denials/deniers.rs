@@ -172,7 +172,8 @@ pub(super) fn start_server(webhooks: &[WebhookAuthorizer]) -> Running {
             "kind": "AuthorizationConfiguration", "authorizers": authorizers});
         let path = folder.join("authorization.json");
         std::fs::write(&path, config.to_string()).unwrap();
-        e2e::internal::without_flag(launch(folder, Backend::Memory), "--authorization-mode=RBAC")
+        launch(folder, Backend::Memory)
+            .without_flag("--authorization-mode=RBAC")
             .flag(format!("--authorization-config={}", path.display()))
     });
     allow_everything(&server);

@@ -39,6 +39,8 @@ pub(super) enum Quirk {
     OnlySuite(CipherSuite),
     OnlyCurve(NamedGroup),
     Key(&'static SignatureAlgorithm),
+    /// Sends more intermediate certificates than this server accepts. Go has no such limit.
+    LongChain,
     Header(&'static str, &'static str),
     /// Responds to the ClientHello with these bytes, and closes the connection.
     Handshake(&'static [u8]),
@@ -144,8 +146,10 @@ fn tls_settings(quirks: &[Quirk]) -> (ServerConfig, String) {
     let mut provider = aws_lc_rs::default_provider();
     let mut algorithm = &rcgen::PKCS_ECDSA_P256_SHA256;
     let mut protocols: &[&str] = &["h2", "http/1.1"];
+    let mut chain_length = 1;
     for quirk in quirks {
         match *quirk {
+            Quirk::LongChain => chain_length = 102,
             Quirk::Protocols(names) => protocols = names,
             Quirk::OnlySuite(name) => provider.cipher_suites.retain(|suite| suite.suite() == name),
             Quirk::OnlyCurve(name) => {
@@ -166,7 +170,7 @@ fn tls_settings(quirks: &[Quirk]) -> (ServerConfig, String) {
         .with_safe_default_protocol_versions()
         .unwrap()
         .with_no_client_auth()
-        .with_single_cert(vec![certificate.der().clone()], key.into())
+        .with_single_cert(vec![certificate.der().clone(); chain_length], key.into())
         .unwrap();
     tls.alpn_protocols = protocols.iter().map(|name| name.as_bytes().to_vec()).collect();
     (tls, certificate.pem())

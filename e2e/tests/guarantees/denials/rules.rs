@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::DenialTable;
 use super::deniers::{AdmissionDenier, admission_response, as_user, deny, merged, start_server};
-use super::mock::MockWebhook;
+use super::mock::{MockWebhook, Quirk};
 use super::requests::{NODES, WIDGETS, define_widgets};
 use crate::support::{
     CONFIG_MAPS, DEFAULT, NAMESPACES, Requests as _, SECRETS, json_call, named, usual_call,
@@ -19,6 +19,7 @@ pub(super) fn rows() -> Vec<String> {
     matching_rows(&mut table, &mock.client_config());
     neighbour_rows(&mut table, &mock.client_config());
     webhook_response_rows(&mut table);
+    certificate_rows(&mut table, &mock.client_config());
     policy_rows(&mut table);
     table.failures
 }
@@ -245,6 +246,26 @@ fn webhook_response_rows(table: &mut DenialTable) {
     }
 }
 
+/// `Ignore` covers a certificate that Go rejects too, but not one that only this server rejects.
+fn certificate_rows(table: &mut DenialTable, trusted: &Value) {
+    let restricted = MockWebhook::start(&[Quirk::LongChain], deny);
+    let untrusted = merged(restricted.client_config(), &json!({"url": trusted["url"]}));
+    let placeholder = merged(restricted.client_config(), &json!({"caBundle": "Cg=="}));
+
+    for denier in AdmissionDenier::WEBHOOKS {
+        denier.install(&table.server, "a", &restricted.client_config(), &Value::Null);
+        let row = format!("{denier:?} with a long chain");
+        table.check(&row, &create_in(SECRETS), SECRETS, 500, "more than 100 intermediates");
+        denier.remove_all(&table.server);
+
+        for client_config in [&untrusted, &placeholder] {
+            denier.install(&table.server, "a", client_config, &Value::Null);
+            assert_eq!(table.server.call(&create_in(SECRETS)).0, 201, "{client_config}");
+            denier.remove_all(&table.server);
+        }
+    }
+}
+
 fn policy_rows(table: &mut DenialTable) {
     for name in ["a", "b", "c"] {
         table.server.create(CONFIG_MAPS, labelled(name));
@@ -285,6 +306,20 @@ fn policy_rows(table: &mut DenialTable) {
         (
             "namespaceObject",
             validating(json!([{"expression": "namespaceObject.metadata.labels.a != 'b'"}])),
+            422,
+            "failed expression",
+        ),
+        (
+            "namespaceObject as a map",
+            validating(json!([{"expression": "'managedFields' in dyn(namespaceObject.metadata) \
+                || 'kind' in dyn(namespaceObject) || size(dyn(namespaceObject.metadata).uid) == 0"}])),
+            422,
+            "failed expression",
+        ),
+        (
+            "request as a map",
+            validating(json!([{"expression": "dyn(request.kind).exists(key, key == 'other') \
+                || dyn(request).uid != '' || dyn(request).object != null"}])),
             422,
             "failed expression",
         ),

@@ -63,7 +63,9 @@ fn a_late_copy_does_not_land_in_a_role_that_is_no_longer_aggregated() {
     let folder = tempfile::tempdir().unwrap();
     let launch = launch_with_users(folder.path(), &rows);
     // Without the controller the roles stay empty, so the next start begins to fill them at once.
-    let without_controller = e2e::internal::without_flag(launch.clone(), "--controllers=*")
+    let without_controller = launch
+        .clone()
+        .without_flag("--controllers=*")
         .flag("--controllers=*,-clusterrole-aggregation");
     let server = ServerProcess::start(&with_manifests(&without_controller, &rows, false));
     let slow = SlowWebhook::store(&server.target, folder.path());

@@ -62,10 +62,7 @@ pub(super) fn run() -> FailureReport {
             json!({ "server": client["url"], "certificate-authority-data": client["caBundle"] });
         fs::write(folder.path().join("webhook"), kubeconfig_for(&cluster, &json!({})).to_string())
             .unwrap();
-        e2e::internal::without_flag(
-            launch(folder.path(), Backend::Memory),
-            "--authorization-mode=RBAC",
-        )
+        launch(folder.path(), Backend::Memory).without_flag("--authorization-mode=RBAC")
     });
 
     let others = [

@@ -75,7 +75,8 @@ impl Cluster {
             let file = folder.join("authorization.json");
             std::fs::write(&file, kubeconfig_for(&webhook, &json!({})).to_string()).unwrap();
             let launch = launch(folder, Backend::Memory);
-            let launch = e2e::internal::without_flag(launch, "--authorization-mode=RBAC")
+            let launch = launch
+                .without_flag("--authorization-mode=RBAC")
                 .flag("--authorization-mode=Webhook")
                 .flag("--authorization-webhook-version=v1")
                 .flag(format!("--authorization-webhook-config-file={}", file.display()))

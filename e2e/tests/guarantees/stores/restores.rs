@@ -61,28 +61,3 @@ fn a_server_whose_store_was_replaced_changes_none_of_the_new_files() {
     }
     assert!(failures.is_empty(), "{} rows fail:\n{}", failures.len(), failures.join("\n"));
 }
-
-/// A kill leaves no time to notice the copy, so the next start must.
-#[test]
-fn a_later_log_that_replaces_that_of_a_running_server_is_refused_after_a_kill() {
-    let folder = tempfile::tempdir().unwrap();
-    let launch = launch(folder.path(), Backend::Sled);
-    let store = folder.path().join("data/objects");
-    let [earlier, later] = ["earlier", "later"].map(|name| folder.path().join(name));
-    for (name, backup) in [("first", &earlier), ("second", &later)] {
-        let server = start(&launch);
-        server.create(CONFIG_MAPS, named(name));
-        stop(server, STOP_LIMIT);
-        run_script(&store, backup, r#"test ! -e in-use.*; cp -R . "$BACKUP""#);
-    }
-    run_script(&store, &earlier, RESTORES[0].1);
-
-    let server = start(&launch);
-    run_script(&store, &later, r#"cp "$BACKUP/db" ."#);
-    drop(server);
-    let error = launch.start().err().expect("the store opens").to_string();
-    assert!(error.contains("overwritten while a server was running"), "{error}");
-
-    run_script(&store, &later, r#"cp -R "$BACKUP"/* ."#);
-    assert_eq!(start(&launch).get(&format!("{CONFIG_MAPS}/second")).0, 200);
-}

@@ -94,6 +94,30 @@ fn rejected_creates_and_dry_runs_allocate_nothing() {
 }
 
 #[test]
+fn a_dry_run_gets_placeholders_if_the_ranges_are_full() {
+    let server = Running::with(&[
+        "--service-cluster-ip-range=10.0.0.0/29",
+        "--service-node-port-range=30000-30000",
+    ]);
+    server.create(SERVICES, service("a", "NodePort"));
+    for name in ["b", "c", "d", "e"] {
+        server.create(SERVICES, service(name, "ClusterIP"));
+    }
+    let dry_run = format!("{SERVICES}?dryRun=All");
+
+    let mut balanced = service("f", "LoadBalancer");
+    balanced["spec"]["externalTrafficPolicy"] = json!("Local");
+    let spec = server.create(&dry_run, balanced)["spec"].take();
+    assert_eq!(spec["clusterIPs"], json!(["10.0.0.0"]));
+    assert_eq!(spec["ports"][0]["nodePort"], 32_769);
+    assert_eq!(spec["healthCheckNodePort"], 32_770);
+
+    let mut taken = service("f", "NodePort");
+    taken["spec"]["ports"][0]["nodePort"] = json!(30_000);
+    assert!(server.rejection(&dry_run, taken).ends_with("provided port is already allocated"));
+}
+
+#[test]
 fn the_bootstrap_objects_exist_at_startup() {
     let server = Running::with(&["--advertise-address=192.0.2.7"]);
     let get = |path: &str| server.find(path).unwrap_or_else(|| panic!("no {path}"));

@@ -12,7 +12,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use e2e::internal::Oracle;
+use e2e::diff::Oracle;
 use e2e::target::Target;
 use eventually::wait_for;
 use serde_json::{Value, json};

@@ -81,7 +81,7 @@ struct CachedStore {
 
 impl CachedStore {
     async fn new() -> Self {
-        let store = Arc::new(Memory::new());
+        let store = Arc::new(Memory::default());
         let set = CacheSet::new(Arc::clone(&store) as _).unwrap();
         let cache = set.cache("/", CountingDecoder::default()).await.unwrap();
         tokio::spawn(set.feed().0.run());
@@ -89,7 +89,7 @@ impl CachedStore {
     }
 
     async fn commit(&self, change: Change) -> Revision {
-        let revision = self.store.commit(change).await.unwrap().revision;
+        let revision = self.store.commit(change.into()).await.unwrap().revision;
         self.cache.wait_for(revision).await.unwrap();
         revision
     }
@@ -120,6 +120,15 @@ impl CachedStore {
     fn take_decodes(&self) -> usize {
         self.cache.decoder.0.swap(0, Ordering::Relaxed)
     }
+}
+
+fn subscribe_matching<D: Decoder<Object: Attributes>>(
+    cache: &Cache<D>,
+    filter: Filter,
+    after: Revision,
+) -> Result<crate::cache::Subscription<D::Object>, crate::cache::ReadError> {
+    let (subscription, backlog) = cache.resume_matching(filter, after)?;
+    Ok(crate::cache::Subscription { backlog: backlog.take_all(cache), ..subscription })
 }
 
 #[tokio::test]
@@ -193,7 +202,7 @@ async fn a_read_unpacks_only_what_it_returns() {
     assert_eq!(cached.take_decodes(), 2);
 
     // Each watch needs one old version. The new one is the cache's current object.
-    let backlog = cached.cache.subscribe_matching(labelled("old/b/0"), listed).unwrap().backlog;
+    let backlog = subscribe_matching(&cached.cache, labelled("old/b/0"), listed).unwrap().backlog;
     assert_eq!((backlog.len(), cached.take_decodes()), (1, 1));
 
     let below_a = Filter { prefix: "/a/".to_owned(), values: Vec::new() };
@@ -213,7 +222,7 @@ async fn readers_share_what_is_unpacked_but_one_watch_does_not_bring_back_large_
         cached.take_decodes();
 
         let decodes = [(); 3].map(|()| {
-            cached.cache.subscribe_matching(labelled("watched"), Revision::FIRST).unwrap();
+            subscribe_matching(&cached.cache, labelled("watched"), Revision::FIRST).unwrap();
             cached.take_decodes()
         });
         assert_eq!(decodes, expected, "objects of {bytes} bytes");

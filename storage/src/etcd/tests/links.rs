@@ -98,7 +98,7 @@ async fn a_watch_backlog_is_transferred_only_once_over_a_slow_connection() {
     let mut watch = behind.watch("", Revision::FIRST).unwrap();
     relay.set_rate(0);
     for number in 0..20 {
-        writer.commit(create(&format!("/{number}"), &"a".repeat(200_000))).await.unwrap();
+        writer.commit(create(&format!("/{number}"), &"a".repeat(200_000)).into()).await.unwrap();
     }
     // At this rate, one fragment of a watch response takes longer than the idle timeout.
     relay.set_rate(600_000);
@@ -116,7 +116,7 @@ async fn a_load_survives_compactions() {
     let writer = member.open("/a").await;
     let relay = ThrottlingProxy::start_for(&member).await;
     for number in 0..100 {
-        writer.commit(create(&format!("/{number:03}"), &"a".repeat(20_000))).await.unwrap();
+        writer.commit(create(&format!("/{number:03}"), &"a".repeat(20_000)).into()).await.unwrap();
     }
 
     let stored = all_entries(&writer).await;
@@ -129,9 +129,9 @@ async fn a_load_survives_compactions() {
             .await;
         let key = stored[0].key.clone();
         let expected = stored[0].modified;
-        writer.commit(Change::Delete { key, expected }).await.unwrap();
-        writer.commit(update("/010", "changed", stored[10].modified)).await.unwrap();
-        writer.commit(create("/010a", "new")).await.unwrap();
+        writer.commit(Change::Delete { key, expected }.into()).await.unwrap();
+        writer.commit(update("/010", "changed", stored[10].modified).into()).await.unwrap();
+        writer.commit(create("/010a", "new").into()).await.unwrap();
         member.compact().await;
     };
     let (exported, ()) = tokio::join!(export(&settings), disturb);
@@ -172,11 +172,15 @@ async fn operations_wait_for_etcd_only_while_the_waiting_guard_is_held() {
         wait_for_failure(&store).await;
         relay.set_rate(u64::MAX);
     };
-    let (written, read, ()) = tokio::join!(store.commit(create("/a", "1")), store.catch_up(), heal);
+    let (written, read, ()) =
+        tokio::join!(store.commit(create("/a", "1").into()), store.catch_up(), heal);
     assert_eq!((written.unwrap().revision, read), (Revision(2), Ok(())));
     drop(waiting);
     relay.set_rate(0);
-    assert!(matches!(store.commit(create("/b", "1")).await, Err(Error::ReadOnly(_))));
+    assert!(matches!(
+        store.commit(create("/b", "1").into()).await,
+        Err(Error::ReadOnly(_) | Error::NotMade(_))
+    ));
 }
 
 #[tokio::test]
@@ -188,7 +192,7 @@ async fn a_member_is_reached_by_a_unix_socket() {
     member.start().await;
     let socket = socket_member(member.directory.path().join("etcd:0").to_str().unwrap(), false);
     let settings = Settings { members: vec![socket.unwrap()], ..member.settings("/a") };
-    Etcd::open(&settings).await.unwrap().commit(create("/a", "1")).await.unwrap();
+    Etcd::open(&settings).await.unwrap().commit(create("/a", "1").into()).await.unwrap();
     assert_eq!(value(&member.open("/a").await, "/a").await.unwrap(), "1");
 }
 
@@ -225,7 +229,7 @@ async fn the_client_skips_an_etcd_learner_member() {
     member.start().await;
     for (store, key) in [(one, "/a"), (other, "/b")] {
         wait_until_caught_up(&store).await;
-        store.commit(create(key, "1")).await.unwrap();
+        store.commit(create(key, "1").into()).await.unwrap();
     }
 }
 
@@ -267,10 +271,10 @@ async fn a_retried_write_succeeds_if_its_value_was_stored_during_the_outage() {
     relay.set_rate(0);
     wait_for_failure(&store).await;
     let _waiting = store.wait_out_outages();
-    let mut retried = store.commit(create("/a", "1"));
+    let mut retried = store.commit(create("/a", "1").into());
     assert!(retried.as_mut().now_or_never().is_none());
     // This stands in for an attempt that reached etcd, but whose response was lost.
-    let stored = other.commit(create("/a", "1")).await.unwrap();
+    let stored = other.commit(create("/a", "1").into()).await.unwrap();
     relay.set_rate(u64::MAX);
     assert_eq!(retried.await, Ok(stored));
 }

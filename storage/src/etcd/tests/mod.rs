@@ -17,6 +17,7 @@ use super::wire::{RequestOp, TxnRequest};
 use super::*;
 use crate::WatchEnd;
 use crate::conformance::{self, create, update};
+use crate::{Change, Fence, Guard};
 
 /// A single-member etcd that can be restarted on its data.
 struct EtcdProcess {
@@ -154,8 +155,8 @@ async fn replicas_see_each_others_writes_despite_writes_to_other_prefixes() {
         tokio::join!(member.open("/a"), member.open("a/"), member.open("/ab"));
     for round in 0..50 {
         let key = format!("/{round}");
-        one.commit(create(&key, "1")).await.unwrap();
-        stranger.commit(create(&key, "2")).await.unwrap();
+        one.commit(create(&key, "1").into()).await.unwrap();
+        stranger.commit(create(&key, "2").into()).await.unwrap();
         assert_eq!(value(&other, &key).await.unwrap(), "1");
     }
     let late = member.open("/a").await;
@@ -181,10 +182,20 @@ async fn the_second_fenced_commit_from_the_same_revision_conflicts() {
     let one = member.open("/a").await;
     let other = member.open("/a").await;
     let fence = Fence { name: "ports", seen: one.status().revision };
-    one.commit(create("/unfenced", "1")).await.unwrap();
-    let seen = one.commit_fenced(create("/a", "1"), fence).await.unwrap().revision;
-    assert!(matches!(other.commit_fenced(create("/b", "1"), fence).await, Err(Error::Conflict(_))));
-    other.commit_fenced(create("/b", "1"), Fence { seen, ..fence }).await.unwrap();
+    one.commit(create("/unfenced", "1").into()).await.unwrap();
+    let seen = one
+        .commit(Commit { fence: Some(fence), ..create("/a", "1").into() })
+        .await
+        .unwrap()
+        .revision;
+    assert!(matches!(
+        other.commit(Commit { fence: Some(fence), ..create("/b", "1").into() }).await,
+        Err(Error::Conflict(_))
+    ));
+    other
+        .commit(Commit { fence: Some(Fence { seen, ..fence }), ..create("/b", "1").into() })
+        .await
+        .unwrap();
 }
 
 #[tokio::test]
@@ -210,20 +221,20 @@ async fn writes_fail_during_an_etcd_outage_and_succeed_after_it() {
     let mut member = EtcdProcess::new().await;
     let store = member.open("/a").await;
     let mut watch = store.watch("", Revision::FIRST).unwrap();
-    let before = store.commit(create("/a", "1")).await.unwrap().revision;
+    let before = store.commit(create("/a", "1").into()).await.unwrap().revision;
     let mut failing = store.failing();
     assert_eq!(futures_util::FutureExt::now_or_never(&mut failing), None);
     member.kill().await;
     wait_for_failure(&store).await;
     tokio::time::timeout(Duration::from_secs(60), failing).await.unwrap();
-    let failed = store.commit(update("/a", "2", before)).await.unwrap_err().to_string();
+    let failed = store.commit(update("/a", "2", before).into()).await.unwrap_err().to_string();
     assert!(failed.contains("is unavailable"), "{failed}");
     assert!(store.get(&Key::new("/a"), At::Exact(before)).await.unwrap().value.is_some());
     member.start().await;
     wait_for("the store to recover")
         .until_async(async || store.status(), |status| status.failure.is_none())
         .await;
-    let after = store.commit(update("/a", "2", before)).await.unwrap().revision;
+    let after = store.commit(update("/a", "2", before).into()).await.unwrap().revision;
     for revision in [before, after] {
         assert_eq!(watch.next().await.unwrap().revision(), revision);
     }
@@ -234,7 +245,7 @@ async fn writes_fail_during_an_etcd_outage_and_succeed_after_it() {
 async fn changes_made_directly_in_etcd_are_noticed() {
     let member = EtcdProcess::new().await;
     let store = member.open("/a").await;
-    let revision = store.commit(create("/a", "1")).await.unwrap().revision;
+    let revision = store.commit(create("/a", "1").into()).await.unwrap().revision;
     let mut watch = store.watch("", revision).unwrap();
     member.write_directly(RequestOp::delete(b"/a/data:/a".to_vec())).await;
     assert_eq!(watch.next().await.unwrap().kind, crate::EventKind::Delete);
@@ -252,12 +263,15 @@ async fn a_guarded_commit_conflicts_once_the_guard_key_is_written() {
     let other = member.open("/a").await;
     let guard = Guard::new(Key::new("/barrier"), one.status().revision);
     for key in ["/a", "/b"] {
-        one.commit_guarded(create(key, "1"), None, guard.clone()).await.unwrap();
+        one.commit(Commit { guard: Some(guard.clone()), ..create(key, "1").into() }).await.unwrap();
     }
-    let raised = other.commit(create("/barrier", "")).await.unwrap().revision;
-    let barred = one.commit_guarded(create("/c", "1"), None, guard.clone()).await;
+    let raised = other.commit(create("/barrier", "").into()).await.unwrap().revision;
+    let barred =
+        one.commit(Commit { guard: Some(guard.clone()), ..create("/c", "1").into() }).await;
     assert!(matches!(barred, Err(Error::Conflict(with)) if with.key == guard.key));
-    one.commit_guarded(create("/c", "1"), None, Guard::new(guard.key, raised)).await.unwrap();
+    one.commit(Commit { guard: Some(Guard::new(guard.key, raised)), ..create("/c", "1").into() })
+        .await
+        .unwrap();
 }
 
 #[tokio::test]
@@ -273,7 +287,7 @@ async fn delete_from_full_etcd(exceeds_quota: bool) {
     let other = member.open("/a").await;
     let mut stored = Vec::new();
     for key in (0..20).map(|number| format!("/{number}")) {
-        stored.push((one.commit(create(&key, "1")).await.unwrap().revision, key));
+        stored.push((one.commit(create(&key, "1").into()).await.unwrap().revision, key));
     }
 
     if exceeds_quota {
@@ -287,16 +301,18 @@ async fn delete_from_full_etcd(exceeds_quota: bool) {
     // The first value exceeds the quota and raises etcd's NOSPACE alarm, after which every put is
     // rejected.
     for value in ["a".repeat(1_100_000), "a".to_owned()] {
-        assert_eq!(one.commit(create("/more", &value)).await, Err(Error::NoSpace));
+        assert_eq!(one.commit(create("/more", &value).into()).await, Err(Error::NoSpace));
     }
 
     other.catch_up().await.unwrap();
     let mut watch = other.watch("", other.status().revision).unwrap();
     for (expected, key) in stored {
-        let stale =
-            one.commit(Change::Delete { key: Key::new(&key), expected: Revision::FIRST }).await;
+        let stale = one
+            .commit(Change::Delete { key: Key::new(&key), expected: Revision::FIRST }.into())
+            .await;
         assert!(matches!(stale, Err(Error::Conflict(_))), "{stale:?}");
-        let deleted = one.commit(Change::Delete { key: Key::new(&key), expected }).await.unwrap();
+        let deleted =
+            one.commit(Change::Delete { key: Key::new(&key), expected }.into()).await.unwrap();
         assert_eq!(value(&other, &key).await, None);
         assert_eq!(watch.next().await.unwrap().revision(), deleted.revision);
     }
@@ -309,9 +325,9 @@ async fn delete_from_full_etcd(exceeds_quota: bool) {
 async fn a_write_to_a_full_etcd_fails_even_if_the_same_value_is_already_stored() {
     let member = EtcdProcess::with_flags(&["--quota-backend-bytes=1000000"]).await;
     let store = member.open("/a").await;
-    let revision = store.commit(create("/a", "1")).await.unwrap().revision;
+    let revision = store.commit(create("/a", "1").into()).await.unwrap().revision;
     for change in [create("/large", &"a".repeat(1_100_000)), update("/a", "1", revision)] {
-        assert_eq!(store.commit(change).await, Err(Error::NoSpace));
+        assert_eq!(store.commit(change.into()).await, Err(Error::NoSpace));
     }
 }
 
@@ -320,9 +336,10 @@ async fn a_write_to_a_full_etcd_fails_even_if_the_same_value_is_already_stored()
 async fn history_that_etcd_has_compacted_is_freed() {
     let member = EtcdProcess::new().await;
     let store = member.open("/a").await;
-    let mut revisions = vec![store.commit(create("/a", "1")).await.unwrap().revision];
+    let mut revisions = vec![store.commit(create("/a", "1").into()).await.unwrap().revision];
     for round in 0..20 {
-        revisions.push(store.commit(update("/a", "2", revisions[round])).await.unwrap().revision);
+        revisions
+            .push(store.commit(update("/a", "2", revisions[round]).into()).await.unwrap().revision);
     }
     store.mirror.compact_to_match_etcd(revisions[20]).await.unwrap();
     assert_eq!(store.status().compacted, Revision::FIRST);
@@ -348,7 +365,7 @@ async fn watches_see_writes_of_older_servers_that_leave_the_head_key_empty() {
     write("/a/data:/a", "1").await;
     let store = member.open("/a").await;
     let mut watch = store.watch("", Revision(2)).unwrap();
-    store.commit(update("/a", "2", Revision(2))).await.unwrap();
+    store.commit(update("/a", "2", Revision(2)).into()).await.unwrap();
     write("/a/data:/a", "3").await;
     for expected in ["2", "3"] {
         assert_eq!(watch.next().await.unwrap().current.value, expected);
@@ -361,7 +378,7 @@ async fn a_value_over_the_etcd_request_limit_fails_with_too_large() {
     let member = EtcdProcess::new().await;
     let store = member.open("/a").await;
     for bytes in [1600 << 10, 3 << 20] {
-        let rejected = store.commit(create("/a", &"a".repeat(bytes))).await;
+        let rejected = store.commit(create("/a", &"a".repeat(bytes)).into()).await;
         assert!(matches!(rejected, Err(Error::TooLarge { .. })), "{rejected:?}");
     }
 }

@@ -11,7 +11,7 @@ use super::*;
 async fn unpolled_writes_complete_and_block_no_other_call() {
     let member = EtcdProcess::new().await;
     let store = member.open("/a").await;
-    store.commit(create("/a", &"a".repeat(1 << 20))).await.unwrap();
+    store.commit(create("/a", &"a".repeat(1 << 20)).into()).await.unwrap();
     let ended = Arc::new(Mutex::new(Vec::new()));
     let noted = Arc::clone(&ended);
     store.calls().report_to(move |call| {
@@ -19,14 +19,14 @@ async fn unpolled_writes_complete_and_block_no_other_call() {
     });
     // Each rejection returns the stored 1 MiB value. Together they exceed the HTTP/2 flow control
     // window.
-    let mut parked: Vec<_> = (0..12).map(|_| store.commit(create("/a", "1"))).collect();
+    let mut parked: Vec<_> = (0..12).map(|_| store.commit(create("/a", "1").into())).collect();
     for write in &mut parked {
         assert_eq!(write.now_or_never(), None);
     }
     let all_ended = |calls: &Vec<_>| calls.len() == 12;
     let calls = wait_for("the calls").until_async(async || ended.lock().clone(), all_ended).await;
     assert_eq!(calls, [("create", false); 12]);
-    store.commit(create("/b", "1")).await.unwrap();
+    store.commit(create("/b", "1").into()).await.unwrap();
     for write in parked {
         assert!(matches!(write.await, Err(Error::KeyExists(_))));
     }

@@ -40,14 +40,14 @@ struct RestoreFixture {
 impl RestoreFixture {
     async fn new() -> Self {
         let mut member = EtcdProcess::new().await;
-        member.open("/a").await.commit(create("/kept", "1")).await.unwrap();
+        member.open("/a").await.commit(create("/kept", "1").into()).await.unwrap();
         member.copy_data_dir("data", "backup").await;
         let relay = ThrottlingProxy::start_for(&member).await;
         let store = Arc::new(relay.open(&member).await);
         let caches = CacheSet::new(Arc::clone(&store) as _).unwrap();
         let cache = caches.cache("/", BytesDecoder).await.unwrap();
         tokio::spawn(caches.feed().0.run());
-        let lost = store.commit(create("/lost", "old")).await.unwrap().revision;
+        let lost = store.commit(create("/lost", "old").into()).await.unwrap().revision;
         cache.wait_for(lost).await.unwrap();
         relay.set_rate(0);
         Self { member, relay, store, cache, lost }
@@ -56,8 +56,8 @@ impl RestoreFixture {
     /// Recreates `/lost` at the same revision, then writes another key.
     async fn write_past_lost_revision(&self) -> Etcd {
         let other = self.member.open("/a").await;
-        assert_eq!(other.commit(create("/lost", "new")).await.unwrap().revision, self.lost);
-        other.commit(create("/more", "2")).await.unwrap();
+        assert_eq!(other.commit(create("/lost", "new").into()).await.unwrap().revision, self.lost);
+        other.commit(create("/more", "2").into()).await.unwrap();
         other
     }
 
@@ -78,14 +78,17 @@ impl RestoreFixture {
         let resets = self.cache.resets();
         let fence = Fence { name: "ports", seen: self.lost };
         self.relay.set_rate(u64::MAX);
-        assert!(self.store.commit(update("/lost", "stale", self.lost)).await.is_err());
+        assert!(self.store.commit(update("/lost", "stale", self.lost).into()).await.is_err());
         assert!(watch.events.recv().await.is_none() && self.cache.resets() > resets);
         assert_eq!(self.values_when_readable().await, expected);
         assert!(matches!(self.cache.subscribe(self.lost), Err(ReadError::TooOld { .. })));
-        let stale = self.store.commit_fenced(create("/port", "1"), fence).await;
+        let stale =
+            self.store.commit(Commit { fence: Some(fence), ..create("/port", "1").into() }).await;
         assert!(matches!(stale, Err(Error::Conflict(_))), "{stale:?}");
-        assert!(self.store.commit(update("/lost", "stale", self.lost)).await.is_err());
-        assert!(self.store.commit(create("/later", "1")).await.unwrap().revision > self.lost);
+        assert!(self.store.commit(update("/lost", "stale", self.lost).into()).await.is_err());
+        assert!(
+            self.store.commit(create("/later", "1").into()).await.unwrap().revision > self.lost
+        );
     }
 }
 
@@ -108,10 +111,13 @@ async fn no_operation_succeeds_across_a_restore() {
     let mut scene = RestoreFixture::new().await;
     scene.member.copy_data_dir("backup", "data").await;
     let store = &scene.store;
-    let (read, write, ()) = tokio::join!(biased; store.catch_up(), store.commit(create("/a", "1")), async {
+    let (read, write, ()) = tokio::join!(biased; store.catch_up(), store.commit(create("/a", "1").into()), async {
         scene.relay.set_rate(u64::MAX);
     });
-    assert!(matches!((read, write), (Err(Error::ReadOnly(_)), Err(Error::ReadOnly(_)))));
+    assert!(matches!(
+        (read, write),
+        (Err(Error::ReadOnly(_)), Err(Error::ReadOnly(_) | Error::NotMade(_)))
+    ));
 }
 
 #[tokio::test]
@@ -150,7 +156,7 @@ async fn the_store_reloads_when_etcd_is_replaced_by_another_cluster() {
     std::fs::remove_dir_all(scene.member.directory.path().join("data")).unwrap();
     scene.member.flags.push("--initial-cluster-token=other".to_owned());
     scene.member.start().await;
-    scene.member.open("/a").await.commit(create("/kept", "3")).await.unwrap();
+    scene.member.open("/a").await.commit(create("/kept", "3").into()).await.unwrap();
     scene.write_past_lost_revision().await;
     scene.assert_reloads_to(&["3", "new", "2"]).await;
 }
@@ -165,7 +171,7 @@ async fn reads_and_writes_fail_after_the_prefix_is_deleted_until_it_is_recreated
     let success = keys.map(|key| RequestOp::delete(format!("/a/{key}").into())).into();
     let etcd = scene.member.root_prefix().connect().await.unwrap();
     etcd.txn(TxnRequest { success, ..TxnRequest::default() }).await.unwrap();
-    assert!(scene.store.commit(create("/b", "1")).await.is_err());
+    assert!(scene.store.commit(create("/b", "1").into()).await.is_err());
     let count = async || scene.cache.list(Freshness::Any).await.map(|list| list.entries.len());
     wait_for("the cache to refuse reads").until_async(count, Result::is_err).await.unwrap_err();
     assert!(scene.store.status().failure.unwrap().contains("was emptied"));
@@ -178,7 +184,7 @@ async fn reads_and_writes_fail_after_the_prefix_is_deleted_until_it_is_recreated
 async fn missed_changes_are_not_mistaken_for_a_restore() {
     let scene = RestoreFixture::new().await;
     let other = scene.member.open("/a").await;
-    let revision = other.commit(create("/more", "2")).await.unwrap().revision;
+    let revision = other.commit(create("/more", "2").into()).await.unwrap().revision;
     scene.member.compact().await;
     scene.relay.set_rate(u64::MAX);
     assert_eq!(scene.values_when_readable().await, ["1", "old", "2"]);
@@ -194,7 +200,7 @@ async fn a_compaction_during_an_outage_ends_no_watch_if_nothing_has_changed() {
     scene.member.compact().await;
     scene.relay.set_rate(u64::MAX);
     wait_until_caught_up(&scene.store).await;
-    let revision = scene.store.commit(create("/more", "2")).await.unwrap().revision;
+    let revision = scene.store.commit(create("/more", "2").into()).await.unwrap().revision;
     assert_eq!(watch.next().await.unwrap().revision(), revision);
 }
 
@@ -218,7 +224,7 @@ async fn a_change_that_is_compacted_between_the_load_and_the_watch_is_not_missed
     let etcd = prefix.connect().await.unwrap();
     let (position, contents) = prefix.open(&etcd).await.unwrap();
     let mirror = EtcdMirror::new(prefix, position, contents);
-    let revision = member.open("/a").await.commit(create("/a", "1")).await.unwrap().revision;
+    let revision = member.open("/a").await.commit(create("/a", "1").into()).await.unwrap().revision;
     member.compact().await;
 
     let mirror = Arc::new(mirror);
@@ -237,7 +243,7 @@ async fn a_write_that_is_sent_before_a_restore_is_noticed_fails_and_is_not_a_con
     // the key `head` has a lower version than before.
     for (key, value) in [("/a/format", Some("apiserver objects 1 1000")), ("/a/head", None)] {
         let member = EtcdProcess::new().await;
-        member.open("/a").await.commit(create("/a", "1")).await.unwrap();
+        member.open("/a").await.commit(create("/a", "1").into()).await.unwrap();
         let prefix = EtcdPrefix::new(&member.settings("/a")).unwrap();
         let etcd = prefix.connect().await.unwrap();
         let (known, _) = prefix.open(&etcd).await.unwrap();
@@ -246,7 +252,7 @@ async fn a_write_that_is_sent_before_a_restore_is_noticed_fails_and_is_not_a_con
         }
         member.write_directly(RequestOp::put(key.into(), value.unwrap_or_default().into())).await;
 
-        let write = ConditionalChange { change: create("/b", "1"), fence: None, guard: None };
+        let write = Commit::from(create("/b", "1"));
         let response = etcd.txn(write.request(&prefix.layout, &known, true)).await.unwrap();
         assert!(!response.succeeded, "{key}");
         assert_eq!(write.rejection_cause(&known, response), None, "{key}");

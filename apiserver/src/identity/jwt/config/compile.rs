@@ -33,7 +33,7 @@ impl ExpressionCache {
 
     fn get(&self, text: &str, subject: Subject, wanted: Wanted) -> CompileResult {
         let mut known = self.known.borrow_mut();
-        let compile = || Expression::compile_as(text, subject, wanted, self.release);
+        let compile = || Expression::compile(text, subject, wanted, self.release);
         known.entry((subject, wanted, text.to_owned())).or_insert_with(compile).clone()
     }
 }

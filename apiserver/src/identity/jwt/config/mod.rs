@@ -17,7 +17,7 @@ use features::Release;
 use settings::files::{self, ConfigFileError};
 
 use compile::ExpressionCache;
-pub use settings::config::OidcFlags;
+use settings::config::OidcFlags;
 use types::{
     AnonymousAuth, AuthenticationConfiguration, JwtAuthenticator, PrefixedClaimOrExpression,
 };
@@ -44,7 +44,7 @@ pub enum ConfigError {
 /// Why the configuration file is read. This decides what happens to an issuer that kube-apiserver
 /// accepts and this server does not support.
 #[derive(Clone, Copy)]
-pub(crate) enum ConfigLoadReason {
+pub enum ConfigLoadReason {
     /// The server is starting. An unsupported issuer is an error.
     Start,
     /// The file has changed. An unsupported issuer is skipped, because failing the reload would
@@ -82,38 +82,21 @@ impl AuthenticationConfig {
     /// # Errors
     ///
     /// [`ConfigError`]: one line with all errors.
-    pub fn from_file(path: &Path, disallowed: &[String]) -> Result<(Self, Vec<u8>), ConfigError> {
-        Self::from_file_for_version(path, disallowed, Release::default())
-    }
-
-    pub(crate) fn from_file_for_version(
+    pub(crate) fn from_file(
         path: &Path,
         disallowed: &[String],
         release: Release,
     ) -> Result<(Self, Vec<u8>), ConfigError> {
         let text = files::read(path)?;
-        Ok((
-            Self::from_text_for_version(&text, path, disallowed, release, ConfigLoadReason::Start)?,
-            text,
-        ))
+        Ok((Self::from_text(&text, path, disallowed, release, ConfigLoadReason::Start)?, text))
     }
 
     /// Parses `text`, the content of the file at `path`.
     ///
     /// # Errors
     ///
-    /// [`ConfigError`]
-    pub fn from_text(text: &[u8], path: &Path, disallowed: &[String]) -> Result<Self, ConfigError> {
-        Self::from_text_for_version(
-            text,
-            path,
-            disallowed,
-            Release::default(),
-            ConfigLoadReason::Start,
-        )
-    }
-
-    pub(crate) fn from_text_for_version(
+    /// If the text is not a valid configuration.
+    pub fn from_text(
         text: &[u8],
         path: &Path,
         disallowed: &[String],
@@ -136,7 +119,10 @@ impl AuthenticationConfig {
     /// # Errors
     ///
     /// [`ConfigError`]
-    pub fn from_flags(flags: &OidcFlags, disallowed: &[String]) -> Result<Self, ConfigError> {
+    pub(crate) fn from_flags(
+        flags: &OidcFlags,
+        disallowed: &[String],
+    ) -> Result<Self, ConfigError> {
         let authority = match &flags.ca_file {
             None => String::new(),
             Some(path) => read_ca_file(path).map_err(|source| ConfigError::Authority {
@@ -292,7 +278,7 @@ fn anonymous(anonymous: &AnonymousAuth) -> Anonymous {
 /// Reads `--oidc-ca-file`. An empty file is an error: treating it as unset would trust the system's
 /// CAs.
 fn read_ca_file(path: &Path) -> std::io::Result<String> {
-    let text = auth::pem::text_of_file(&api::text::read_bytes(path)?);
+    let text = auth::pem::text_of_file(&api::text::read_bytes(path)?)?;
     if !validate::holds_certificates(&text) {
         return Err(std::io::Error::other(validate::NO_CERTIFICATES));
     }

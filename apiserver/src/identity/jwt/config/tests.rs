@@ -10,6 +10,8 @@ fn read(text: &str) -> Result<AuthenticationConfig, String> {
         text.as_bytes(),
         Path::new("authn.yaml"),
         &[SERVICE_ACCOUNTS.to_owned()],
+        Release::default(),
+        ConfigLoadReason::Start,
     )
     .map_err(|error| error.to_string())
 }
@@ -300,7 +302,7 @@ fn a_reload_leaves_out_an_issuer_that_only_this_server_rejects() {
         let text = format!("{HEAD}jwt: [{first}, {second}]");
         assert!(read(&text).is_err());
 
-        let config = AuthenticationConfig::from_text_for_version(
+        let config = AuthenticationConfig::from_text(
             text.as_bytes(),
             Path::new("authn.yaml"),
             &[],

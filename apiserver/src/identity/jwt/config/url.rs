@@ -1,6 +1,6 @@
 //! Validates issuer URLs.
 
-use expressions::internal::parse_url;
+use expressions::go_url::parse_url;
 
 /// Returns kube-apiserver's error messages for a URL; empty if it is valid.
 pub(super) fn validation_errors(url: &str) -> Vec<String> {

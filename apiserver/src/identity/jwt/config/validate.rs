@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use expressions::authentication::{Expression, Subject};
-use expressions::internal::is_compile_limit;
-use https::internal::is_certificate_restriction;
+use expressions::own_limit::is_compile_limit;
+use https::restriction::is_certificate_restriction;
 use validation::field::{Error, ErrorList, Path, Shown};
 use validation::format::{Unit, dns_subdomain};
 

@@ -2,24 +2,21 @@ use std::ffi::OsString;
 use std::path::Path;
 
 use auth::pkix::AltName;
-use commands::{Command, parse};
 use rcgen::KeyPair;
+use settings::flags::parse_temporary;
 
 use super::*;
 
 const NOW: i64 = 1_796_000_000;
 
-fn config(data: &Path, flags: &[String]) -> Config {
+fn settings(data: &Path, flags: &[String]) -> Settings {
     let data = format!("--data-dir={}", data.display());
-    let arguments = ["apiserver".to_owned(), data].into_iter().chain(flags.iter().cloned());
-    let Command::Serve(config) = parse(arguments.map(OsString::from)).unwrap() else {
-        panic!("a subcommand")
-    };
-    *config
+    let arguments = [data].into_iter().chain(flags.iter().cloned());
+    parse_temporary(arguments.map(OsString::from).collect()).unwrap()
 }
 
 fn prepare(data: &Path, flags: &[String]) -> Pki {
-    Pki::prepare(&config(data, flags), Some("Machine"), NOW).unwrap()
+    Pki::prepare_and_save(&settings(data, flags), &["Machine"], NOW).unwrap()
 }
 
 fn names(pem: &str) -> Vec<String> {
@@ -82,7 +79,8 @@ fn any_host_name_gives_a_serving_certificate_that_is_reused() {
         (".", "kubernetes.default.svc.cluster.local"),
     ] {
         let data = tempfile::tempdir().unwrap();
-        let prepare = || Pki::prepare(&config(data.path(), &[]), Some(hostname), NOW).unwrap();
+        let prepare =
+            || Pki::prepare_and_save(&settings(data.path(), &[]), &[hostname], NOW).unwrap();
         let first = prepare();
         let mut names = names(&first.certificate.text);
         names.retain(|name| name.parse::<std::net::IpAddr>().is_err());
@@ -102,15 +100,15 @@ fn a_renewal_is_due_exactly_when_a_restart_would_renew() {
         (366, Some("has expired at 2027-11-30T00:53:20Z")),
     ] {
         let data = tempfile::tempdir().unwrap();
-        let config = config(data.path(), &[]);
+        let settings = settings(data.path(), &[]);
         let now = NOW + days * DAY;
-        let running = Pki::prepare(&config, None, NOW).unwrap();
-        let due = running.renewal_due(&config, now).map(|due| due.to_string());
+        let running = Pki::prepare_and_save(&settings, &[], NOW).unwrap();
+        let due = running.renewal_due(&settings, now).map(|due| due.to_string());
         assert_eq!(due.as_deref(), expected, "{days}");
 
-        let restarted = Pki::prepare(&config, None, now).unwrap();
+        let restarted = Pki::prepare_and_save(&settings, &[], now).unwrap();
         assert_eq!(restarted != running, expected.is_some(), "{days}");
-        assert_eq!(restarted.renewal_due(&config, now), None, "{days}");
+        assert_eq!(restarted.renewal_due(&settings, now), None, "{days}");
     }
 }
 
@@ -118,15 +116,15 @@ fn a_renewal_is_due_exactly_when_a_restart_would_renew() {
 fn with_the_operators_serving_certificate_only_the_client_certificates_become_due() {
     const YEAR: i64 = 365 * 86_400;
     let [theirs, ours] = [(); 2].map(|()| tempfile::tempdir().unwrap());
-    let old = Pki::prepare(&config(theirs.path(), &[]), None, NOW - YEAR).unwrap();
+    let old = Pki::prepare_and_save(&settings(theirs.path(), &[]), &[], NOW - YEAR).unwrap();
     let flags = [
         format!("--tls-cert-file={}", old.certificate.path.display()),
         format!("--tls-private-key-file={}", old.key.path.display()),
     ];
     let pki = prepare(ours.path(), &flags);
-    let config = config(ours.path(), &flags);
-    assert_eq!(pki.renewal_due(&config, NOW), None);
-    assert!(pki.renewal_due(&config, NOW + YEAR).is_some());
+    let settings = settings(ours.path(), &flags);
+    assert_eq!(pki.renewal_due(&settings, NOW), None);
+    assert!(pki.renewal_due(&settings, NOW + YEAR).is_some());
 }
 
 #[test]
@@ -172,8 +170,8 @@ fn errors_name_the_invalid_file() {
         ("/does/not/exist", "No such file or directory (os error 2)"),
         (empty.to_str().unwrap(), "holds no certificate"),
     ] {
-        let config = config(data.path(), &[format!("--client-ca-file={path}")]);
-        let error = Pki::prepare(&config, None, NOW).unwrap_err().to_string();
+        let settings = settings(data.path(), &[format!("--client-ca-file={path}")]);
+        let error = Pki::prepare_and_save(&settings, &[], NOW).unwrap_err().to_string();
         assert_eq!(error, format!("{path}: {why}"));
     }
 }
@@ -253,7 +251,7 @@ fn a_key_without_its_certificate_is_not_replaced() {
     store::write(&key, b"an operator's", 0o600).unwrap();
     let pki = prepare(data.path(), &[]);
     assert_eq!(std::fs::read(&key).unwrap(), b"an operator's");
-    assert_eq!(pki.reread(&config(data.path(), &[])).unwrap(), pki);
+    assert_eq!(pki.reread(&settings(data.path(), &[])).unwrap(), pki);
 }
 
 #[test]
@@ -295,7 +293,7 @@ fn a_key_in_the_file_of_the_serving_certificate_is_not_handed_to_clients() {
 fn a_key_in_the_file_of_the_generated_ca_is_not_given_to_clients() {
     let data = tempfile::tempdir().unwrap();
     let first = prepare(data.path(), &[]);
-    let files = PairFiles::new(&config(data.path(), &[]).cert_dir, "ca");
+    let files = PairFiles::new(&settings(data.path(), &[]).serving.cert_dir, "ca");
     let Pair { certificate, key } = files.load().unwrap().unwrap();
     std::fs::write(&files.certificate, key + &certificate).unwrap();
     assert_eq!(prepare(data.path(), &[]), first);
@@ -326,17 +324,17 @@ fn overlapping_client_and_front_proxy_cas_require_allowed_names() {
             std::fs::write(data.path().join(flag), text).unwrap();
             format!("--{flag}={}", data.path().join(flag).display())
         });
-        config(data.path(), &[clients, proxies, format!("--requestheader-allowed-names={names}")])
+        settings(data.path(), &[clients, proxies, format!("--requestheader-allowed-names={names}")])
     };
 
-    let apart = Pki::prepare(&flags(&root, &other, ""), None, NOW).unwrap();
-    assert!(Pki::prepare(&flags(&root, &below, ""), None, NOW).is_ok());
+    let apart = Pki::prepare_and_save(&flags(&root, &other, ""), &[], NOW).unwrap();
+    assert!(Pki::prepare_and_save(&flags(&root, &below, ""), &[], NOW).is_ok());
     for (clients, proxies) in
         [(&root, &root), (&root, &renewed), (&below, &root), (&root, &generated)]
     {
-        assert!(Pki::prepare(&flags(clients, proxies, "proxy"), None, NOW).is_ok());
-        let config = flags(clients, proxies, "");
-        for rejected in [Pki::prepare(&config, None, NOW), apart.reread(&config)] {
+        assert!(Pki::prepare_and_save(&flags(clients, proxies, "proxy"), &[], NOW).is_ok());
+        let settings = flags(clients, proxies, "");
+        for rejected in [Pki::prepare_and_save(&settings, &[], NOW), apart.reread(&settings)] {
             let error = rejected.unwrap_err().to_string();
             assert!(error.contains("--requestheader-allowed-names must be specified"), "{error}");
         }
@@ -354,13 +352,13 @@ fn reloading_an_oversized_ca_file_drops_its_old_cas() {
         "--requestheader-allowed-names=proxy".to_owned(),
     ];
     let pki = prepare(data.path(), &flags);
-    let config = config(data.path(), &flags);
-    assert!(pki.refused_front_proxy_cas(&config).unwrap().is_empty());
+    let settings = settings(data.path(), &flags);
+    assert!(pki.refused_front_proxy_cas(&settings).unwrap().is_empty());
     std::fs::File::create(&path).unwrap().set_len(api::text::FILE_BYTES_MAX + 1).unwrap();
-    let pki = pki.reload_skipping_unsupported_cas(PkiFileGroup::FrontProxyCas, &config).unwrap();
+    let pki = pki.reload_skipping_unsupported_cas(PkiFileGroup::FrontProxyCas, &settings).unwrap();
     assert_eq!(pki.front_proxy_authorities, None);
-    assert!(!pki.refused_front_proxy_cas(&config).unwrap().is_empty());
-    let pki = pki.reload_skipping_unsupported_cas(PkiFileGroup::ClientCas, &config).unwrap();
+    assert!(!pki.refused_front_proxy_cas(&settings).unwrap().is_empty());
+    let pki = pki.reload_skipping_unsupported_cas(PkiFileGroup::ClientCas, &settings).unwrap();
     assert_eq!(pki.client_authorities.text, pki.made_authority);
 }
 
@@ -370,7 +368,7 @@ fn cluster_mode_trusts_only_the_files_of_its_flags() {
     let made = prepare(data.path(), &[]);
     let folder = data.path().join("pki");
     let flag = |name: &str, file: &str| format!("--{name}={}", folder.join(file).display());
-    let read = |flags: &[String]| Pki::from_configured_files(&config(data.path(), flags));
+    let read = |flags: &[String]| Pki::from_configured_files(&settings(data.path(), flags));
     let rejection = |flags: &[String]| read(flags).unwrap_err().to_string();
 
     // No signing key is generated, and the one in the data directory is not used.
@@ -394,11 +392,11 @@ fn cluster_mode_trusts_only_the_files_of_its_flags() {
 fn a_replica_uses_the_keys_that_the_first_replica_had_before_it_moved_to_etcd() {
     let [first, second] = [(); 2].map(|()| tempfile::tempdir().unwrap());
     let before = prepare(first.path(), &[]);
-    let shared = ClusterKeys::load_or_generate(&config(first.path(), &[])).unwrap();
+    let shared = ClusterKeys::load_or_generate(&settings(first.path(), &[])).unwrap();
     let own = prepare(second.path(), &[]);
 
-    let replica = config(second.path(), &[]);
-    let (pki, _, unsaved) = Pki::prepare_with(&replica, &[], NOW, Some(shared)).unwrap();
+    let replica = settings(second.path(), &[]);
+    let (pki, _, unsaved) = Pki::prepare(&replica, &[], NOW, Some(shared), false).unwrap();
     assert_eq!(pki.client_authorities.text, before.client_authorities.text);
     assert_eq!(pki.signing_key.text, before.signing_key.text);
 

@@ -1,11 +1,10 @@
 //! The `binding` subresource, with which schedulers assign a pod to a node.
 
-use registry::resources::GroupVersionKind;
-
 use super::super::options::WriteVerb;
 use super::super::{OBJECT_TYPES, ResourceRequest};
 use super::{SubresourceInput, success_reply};
 use crate::serving::response::{HandlerReply, RequestFailure};
+use api::meta::GroupVersionKind;
 
 /// Binds the pod named in the path, or in the body if the path has no name.
 pub(crate) async fn bind(mut call: ResourceRequest) -> Result<HandlerReply, RequestFailure> {

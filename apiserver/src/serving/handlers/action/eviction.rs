@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use api::json::Fields as _;
+use api::meta::GroupVersionKind;
 use api::status::{Cause, Details, GroupResource, Reason, Status};
 use kinds::eviction;
 use parking_lot::Mutex;
@@ -15,13 +16,12 @@ use super::super::options::WriteVerb;
 use super::{SubresourceInput, success_reply};
 use crate::serving::response::{HandlerReply, RequestFailure};
 use registry::Subresource;
+use registry::admission::unstored;
 use registry::errors;
-use registry::internal::own_writes::SERVER;
-use registry::internal::{UncancellableWrite, undo, unstored};
-use registry::objects::{ObjectEntry, ObjectStore, metadata};
+use registry::objects::{ObjectEntry, ObjectStore, metadata, undo};
 use registry::options::DeleteOptions;
-use registry::resources::GroupVersionKind;
-use registry::write::{Deleted, UpdatedObject, WriteContext, Written};
+use registry::own_writes::SERVER;
+use registry::write::{Deleted, UncancellableWrite, UpdatedObject, WriteContext, Written};
 
 /// The field manager for the eviction's updates of the PodDisruptionBudget and the pod.
 const FIELD_MANAGER: &str = "kube-apiserver";
@@ -230,10 +230,10 @@ impl ResourceRequest {
             WriteContext::internal(registry, store, FIELD_MANAGER, budget, Subresource::STATUS);
         context.options.dry_run = dry_run;
 
-        let now = self.server.clock.timestamp().to_string();
+        let now = self.server.registry.clock.timestamp().to_string();
         let status_before = Mutex::new(Value::Null);
         let propose = |live: &Value| {
-            if let Some(why) = kinds::internal::eviction_backlog(live) {
+            if let Some(why) = eviction::backlog_error(live) {
                 let kind = GroupResource { group: "policy", resource: "poddisruptionbudget" };
                 return Err(Status::forbidden(kind, name, why));
             }
@@ -269,7 +269,7 @@ impl ResourceRequest {
         }
         let key = self.resource.key(&self.namespace, &self.name);
         let (Deleted::Gone(pod) | Deleted::Waiting(pod)) =
-            deletion.delete(&key, &self.name, &options).await?;
+            deletion.delete(&key, &self.name, &options, None).await?;
         Ok(pod.metadata.resource_version.clone())
     }
 
@@ -284,7 +284,7 @@ impl ResourceRequest {
             pod,
             Subresource::EVICTION,
         );
-        let now = self.server.clock.timestamp().to_string();
+        let now = self.server.registry.clock.timestamp().to_string();
         let propose = |live: &Value| {
             let mut object = live.clone();
             if let Some(expected) = expected {
@@ -331,8 +331,9 @@ fn budget_violation_error(refusal: eviction::Refusal) -> Status {
 
 #[cfg(test)]
 mod tests {
+    use system::shutdown::Shutdown;
+
     use super::*;
-    use crate::connections::Shutdown;
     use crate::serving::testing;
 
     const PODS: &str = "/api/v1/namespaces/default/pods";

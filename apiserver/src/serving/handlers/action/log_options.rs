@@ -1,13 +1,12 @@
 //! Validates the query of `pods/log`.
 
+use api::query::Query;
 use api::status::{GroupResource, Status};
 use api::strconv::parse_int;
 use api::time::Timestamp;
 use features::{Features, Gate};
 use registry::errors;
 use validation::field::{Error, ErrorList, Path};
-
-use crate::serving::request::query::Query;
 
 const STREAMS: [&str; 3] = ["Stdout", "Stderr", "All"];
 

@@ -8,6 +8,7 @@ pub(crate) mod scale;
 mod simulated_log;
 pub(crate) mod token;
 
+use api::meta::GroupVersionKind;
 use api::status::{Details, Status};
 use serde_json::Value;
 
@@ -18,7 +19,6 @@ use crate::serving::response::{HandlerReply, RequestFailure};
 use codec::accept::{self, Accepted};
 use codec::body;
 use codec::json;
-use registry::resources::GroupVersionKind;
 pub(crate) use scale::rescale;
 
 /// Rejects a method that `scale`, `token`, `binding` or `eviction` does not have.
@@ -71,9 +71,9 @@ impl ResourceRequest {
         let media_type = body_type(&self.request.parts.headers)?;
         let text = read_body(&mut self.request.body).await?;
 
-        let release = self.server.catalog.features().release();
+        let release = self.server.registry.catalog.features().release();
         let type_def =
-            codec::internal::type_in(release, kind).ok_or_else(Status::unknown_resource)?;
+            codec::protobuf::known::type_of(release, kind).ok_or_else(Status::unknown_resource)?;
         let kinds = &self.server.served().resources;
 
         let read_as = |kind: &GroupVersionKind| {

@@ -6,10 +6,11 @@ mod table;
 
 use ::patch::managed::ScaleParent;
 use api::decode::{Decoded, Tree, decode};
+use api::meta::GroupVersionKind;
 use api::schema::TypeDef;
 use api::status::{GroupResource, Status};
-use controllers::internal::Rescaled;
-use kinds::internal::TaggedPart;
+use controllers::simulated::Rescaled;
+use kinds::rules::TaggedPart;
 use registry::admission::{Attributes, Operation};
 use serde_json::Value;
 use storage::cache::Freshness;
@@ -27,10 +28,9 @@ use crate::serving::request::read_body;
 use crate::serving::response::{HandlerReply, RequestFailure};
 use codec::accept::{self, Accepted, Transform};
 use codec::yaml;
-use registry::internal::CONFLICT_TRIES;
-use registry::internal::parts::without_managed_fields;
+use registry::objects::parts::without_managed_fields;
 use registry::objects::{ObjectEntry, metadata};
-use registry::resources::GroupVersionKind;
+use registry::write::CONFLICT_TRIES;
 use registry::write::{UpdatedObject, WriteContext, precondition_failure};
 use registry::{Subresource, errors};
 

@@ -85,7 +85,7 @@ pub(super) fn of(call: &ResourceRequest, mut pod: Value) -> Result<Body, Status>
 fn since_unix_seconds(call: &ResourceRequest) -> Option<i64> {
     let query = &call.request.query;
     match query.text("sinceSeconds").parse::<i64>() {
-        Ok(age) => Some(call.server.clock.timestamp().unix_seconds().saturating_sub(age)),
+        Ok(age) => Some(call.server.registry.clock.timestamp().unix_seconds().saturating_sub(age)),
         Err(_) => Timestamp::from_object(query.text("sinceTime")).ok().map(Timestamp::unix_seconds),
     }
 }
@@ -96,7 +96,7 @@ fn subscribe(call: &ResourceRequest, pod: &mut Value) -> Option<Subscription<Obj
     let values = [("metadata.name", &call.name), ("metadata.namespace", &call.namespace)]
         .map(|(field, value)| (Attribute::Field(field.to_owned()), value.clone()));
     let filter = Filter { prefix: call.resource.key_prefix().to_owned(), values: values.into() };
-    let mut changes = call.store.cache.subscribe_matching_with_state(filter);
+    let mut changes = call.store.cache.subscribe_matching_with_state(&filter);
     *pod = changes.initial.take()?.entries.first()?.object.value(&call.resource);
     Some(changes)
 }
@@ -161,7 +161,7 @@ impl SimulatedLog {
             self.sent = 0;
         }
         log_text(&pod).clone_into(&mut self.text);
-        let now = self.server.clock.timestamp();
+        let now = self.server.registry.clock.timestamp();
         self.skip_filtered_text(now);
         if let Some(time) = &mut self.stamp {
             *time = timestamp_prefix(&now.to_string());

@@ -1,6 +1,7 @@
 //! The `token` subresource: issues a service account token.
 
 use api::json::Fields as _;
+use api::meta::GroupVersionKind;
 use api::status::{GroupResource, Status};
 use api::time::Timestamp;
 use auth::authenticate::service_account::{BoundObject, ObjectRef, TokenSpec};
@@ -14,9 +15,8 @@ use super::super::options::WriteVerb;
 use super::{SubresourceInput, object_reply};
 use crate::identity::access::Issued;
 use crate::serving::response::{HandlerReply, RequestFailure};
-use registry::internal::unstored;
+use registry::admission::unstored;
 use registry::objects::{Object, metadata};
-use registry::resources::GroupVersionKind;
 
 /// The audit annotation for the ID of a new token.
 const ISSUED: &str = "authentication.kubernetes.io/issued-credential-id";
@@ -53,7 +53,7 @@ pub(crate) async fn create(mut call: ResourceRequest) -> Result<HandlerReply, Re
     check_given_uid(&call, &object, &uid)?;
     check_attestations(&object["spec"])?;
 
-    let now = call.server.clock.timestamp();
+    let now = call.server.registry.clock.timestamp();
     fill_in_token_request(&call, &mut object, &uid, now);
     check_expiration_seconds(lifetime(&object["spec"]))?;
     call.server.registry.admission.validate(&request, &object).await?;
@@ -65,7 +65,8 @@ pub(crate) async fn create(mut call: ResourceRequest) -> Result<HandlerReply, Re
 /// Fills in the TokenRequest's metadata and the defaults of its spec, so that validating admission
 /// sees what will be issued. The status stays blank until the token is signed.
 fn fill_in_token_request(call: &ResourceRequest, request: &mut Value, uid: &str, now: Timestamp) {
-    let has_uid = call.server.catalog.features().on(Gate::TokenRequestServiceAccountUIDValidation);
+    let has_uid =
+        call.server.registry.catalog.features().on(Gate::TokenRequestServiceAccountUIDValidation);
     for (member, value) in [
         ("name", json!(call.name)),
         ("namespace", json!(call.namespace)),
@@ -135,7 +136,12 @@ fn check_given_uid(call: &ResourceRequest, request: &Value, uid: &str) -> Result
     let given = metadata::text(request, "uid");
     if given.is_empty()
         || given == uid
-        || !call.server.catalog.features().on(Gate::TokenRequestServiceAccountUIDValidation)
+        || !call
+            .server
+            .registry
+            .catalog
+            .features()
+            .on(Gate::TokenRequestServiceAccountUIDValidation)
     {
         return Ok(());
     }
@@ -192,7 +198,7 @@ fn capped_lifetime(call: &ResourceRequest, asked: i64) -> i64 {
 /// the short lifetime, so that the kubelet keeps renewing the token.
 fn extend_mounted_token_lifetime(call: &ResourceRequest, token: &mut TokenSpec) {
     let own = &call.server.access.authenticator.api_audiences;
-    if call.server.settings.extends_tokens
+    if call.server.settings.authentication.extends_tokens
         && token.lifetime_seconds == MOUNTED_TOKEN_SECONDS
         && matches!(token.bound, Some(BoundObject::Pod { .. }))
         && token.audiences.iter().all(|audience| own.contains(audience))
@@ -237,7 +243,8 @@ impl ResourceRequest {
         }
         super::super::check_name_parameter(name)?;
         let resource = GroupResource { group: "", resource: plural };
-        let Some(found) = self.server.catalog.peek().stores.peek("", plural, namespace, name)
+        let Some(found) =
+            self.server.registry.catalog.peek().stores.peek("", plural, namespace, name)
         else {
             return Err(Status::not_found(resource, name));
         };

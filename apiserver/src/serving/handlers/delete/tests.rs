@@ -2,13 +2,13 @@ use std::collections::BTreeMap;
 
 use codec::raw::RawTexts;
 use http_body_util::BodyExt as _;
-use registry::internal::crd_changes::set_in_force;
+use registry::crd_changes::set_in_force;
 use registry::resources::custom::testing::definition;
 use storage::cache::WATCHER_EVENTS_MAX;
+use system::shutdown::Shutdown;
 use tokio::time::sleep;
 
 use super::*;
-use crate::connections::Shutdown;
 use crate::serving::testing::{request, send, start, succeed};
 use crate::start::Ready;
 
@@ -150,7 +150,7 @@ async fn a_write_releases_its_seats_while_it_waits_for_a_slow_crd_change() {
     let ready = start_with_widgets(10).await;
     let left = || ready.server.served().objects("example.com", "widgets", "n").len();
     let has_seats = || {
-        let text = ready.server.metrics.text_with(&ready.server.served());
+        let text = ready.server.metrics.scrape(&ready.server.served());
         text.lines().any(|line| {
             line.starts_with("apiserver_flowcontrol_current_executing_seats")
                 && !line.ends_with(" 0")
@@ -168,7 +168,7 @@ async fn a_write_releases_its_seats_while_it_waits_for_a_slow_crd_change() {
     apply_crd(&ready, change).await;
     // Mark the CRD as not yet in effect, as if its new cache were still being filled. This lasts
     // until the CRD controller runs again.
-    set_in_force(&ready.server.catalog, BTreeMap::new());
+    set_in_force(&ready.server.registry.catalog, BTreeMap::new());
     assert!(timeout(Duration::from_secs(5), run_until_left(8)).await.is_err());
     assert!(!has_seats());
 

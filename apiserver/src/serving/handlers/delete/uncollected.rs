@@ -1,8 +1,7 @@
 //! Warns when a deletion cannot finish because no garbage collector is running.
 
 use controllers::Controller;
-use controllers::internal::has_any_controller;
-use https::internal::LogLimit;
+use https::log_limit::LogLimit;
 use registry::options::DeleteOptions;
 use registry::write::Deleted;
 
@@ -21,16 +20,17 @@ pub(super) fn warn(call: &ResourceRequest, deleted: &Deleted, options: &DeleteOp
     };
 
     let settings = &call.server.settings;
-    let enabled = &settings.config.controllers;
+    let enabled = &settings.controllers;
     // In cluster mode, assume that a kube-controller-manager runs, even if it holds no Lease.
-    let has_collector = (settings.collects_garbage && enabled.has(Controller::GarbageCollector))
+    let has_collector = (settings.storage.collects_garbage
+        && enabled.has(Controller::GarbageCollector))
         || settings.cluster_mode.is_some()
         || call.server.has_controller_manager();
     if has_collector || options.dry_run {
         return;
     }
 
-    let remedy = if settings.collects_garbage {
+    let remedy = if settings.storage.collects_garbage {
         "or delete again with --cascade=background"
     } else {
         "and without --enable-garbage-collector=false"
@@ -47,7 +47,7 @@ pub(super) fn warn(call: &ResourceRequest, deleted: &Deleted, options: &DeleteOp
 
     // To match kube-apiserver's response, there is no warning if the client set no propagation
     // policy, or if all controllers are off, as under envtest.
-    if options.propagation.is_some() && has_any_controller(enabled) {
+    if options.propagation.is_some() && enabled.has_any() {
         call.request.record.warn(warning);
     }
 }

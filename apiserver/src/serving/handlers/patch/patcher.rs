@@ -2,18 +2,18 @@
 
 use api::decode::{Tree, kind_of};
 use api::json::Fields;
+use api::meta::GroupVersionKind;
+use api::quote::go_quote;
+use api::raw::RawMember;
 use api::schema::TypeDef;
 use api::status::{Cause, GroupResource, Status};
 use codec::body::{FieldValidation, no_kind, not_text};
 use codec::{json, raw};
-use kinds::raw::RawMember;
-use patch::internal::{remainder_after_merge, unknown_fields};
+use patch::strategic::{remainder_after_merge, unknown_fields};
 use patch::typed::with_sent_quantities;
 use patch::{Patched, go_text};
 use registry::errors;
-use registry::resources::GroupVersionKind;
 use serde_json::{Map, Value};
-use validation::text::go_quote;
 
 use super::PatchType;
 
@@ -86,7 +86,9 @@ impl ObjectPatcher<'_> {
         let mut patched = match self.patch_type {
             PatchType::Json => patch::json_patch(live, patch),
             PatchType::Merge => patch::merge_patch(live, patch),
-            PatchType::Strategic | PatchType::Apply => patch::strategic(self.type_def, live, patch),
+            PatchType::Strategic | PatchType::Apply => {
+                patch::strategic::strategic(self.type_def, live, patch)
+            }
         }
         .map_err(errors::patch)?;
         if self.patch_type == PatchType::Merge && !self.raw.is_empty() {
@@ -108,7 +110,7 @@ impl ObjectPatcher<'_> {
 
     fn decode_patched(&self, mut value: Value) -> Result<DecodedObject, String> {
         if self.patch_type == PatchType::Strategic {
-            patch::restore(self.type_def, &mut value)?;
+            patch::strategic::restore(self.type_def, &mut value)?;
             return (self.decode)(value);
         }
         if let Some(kind) = self.kind {

@@ -8,14 +8,15 @@ use std::borrow::Cow;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use api::meta::GroupVersionKind;
 use api::status::Status;
 use codec::accept::{Accepted, Transform};
-use codec::internal::{ListEnvelope, MetadataMessage, wire_type};
+use codec::protobuf::known::wire_type;
+use codec::protobuf::{ListEnvelope, MetadataMessage};
 use codec::{MediaType, json as text, yaml};
-use registry::internal::parts;
-use registry::internal::work::{self, CpuCost};
-use registry::objects::{Object, ObjectEntry};
-use registry::resources::{GroupVersionKind, Resource};
+use registry::objects::{Object, ObjectEntry, parts};
+use registry::resources::Resource;
+use registry::work::{self, CpuCost};
 use serde_json::{Value, json};
 use tuning::Tunable;
 

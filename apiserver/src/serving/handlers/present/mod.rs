@@ -6,16 +6,15 @@ mod tests;
 
 use std::borrow::Cow;
 
-use api::meta::ObjectMeta;
+use api::meta::{GroupVersionKind, ObjectMeta};
 use api::schema::Described as _;
 use api::status::{Reason, Status};
 use api::time::Timestamp;
 use codec::accept::{Accepted, MetaVersion, Offer, Transform, negotiate_untyped};
 use codec::{MediaType, json as text, protobuf};
-use registry::internal::work::CpuCost;
-use registry::internal::{kept_message_len, parts};
-use registry::objects::Object;
-use registry::resources::{GroupVersionKind, Resource};
+use registry::objects::{Object, parts, rows};
+use registry::resources::Resource;
+use registry::work::CpuCost;
 use serde_json::{Value, json};
 
 pub(super) use self::list::respond_with_list;
@@ -43,7 +42,7 @@ impl IncludeObject {
             other => Err(Status::bad_request(format!(
                 "Unable to convert to Table as requested: includeObject: Invalid value: {}: must \
                  be 'Metadata', 'Object', 'None', or empty",
-                validation::text::go_quote(other)
+                api::quote::go_quote(other)
             ))),
         }
     }
@@ -142,7 +141,7 @@ impl<'a> ObjectPresenter<'a> {
         }
         if media_type == MediaType::Protobuf
             && !matches!(transform, Transform::Table(_))
-            && let Some(bytes) = kept_message_len(object)
+            && let Some(bytes) = object.kept_message_len()
         {
             // The cached protobuf message, or its metadata, is copied in one piece. That is cheaper
             // than assembling JSON, so the cost is halved.
@@ -151,7 +150,7 @@ impl<'a> ObjectPresenter<'a> {
         let is_copied = media_type != MediaType::Protobuf && self.resource.is_stored_as_served();
         let text = if is_copied { CpuCost::copying(size) } else { CpuCost::scanning(size) };
         match transform {
-            Transform::Table(_) => text + parts::row_cost(object, self.resource),
+            Transform::Table(_) => text + rows::row_cost(object, self.resource),
             _ => text,
         }
     }
@@ -273,14 +272,13 @@ impl<'a> ObjectPresenter<'a> {
 
     /// Parses only the fields that the object's Table row needs, or the whole object as a fallback.
     fn row_fields(&self, object: &Object) -> Value {
-        parts::row_fields(object, self.resource).unwrap_or_else(|| object.value(self.resource))
+        rows::row_fields(object, self.resource).unwrap_or_else(|| object.value(self.resource))
     }
 
     /// Appends the object's Table row as JSON. This is a faster equivalent of [`Self::row`] that
     /// avoids parsing the whole object. Returns `None` if the fast path does not apply.
     fn push_row(&self, object: &Object, version: MetaVersion, out: &mut Vec<u8>) -> Option<()> {
-        let parts::TableRow { cells, conditions } =
-            parts::row(object, self.resource, self.form.now)?;
+        let rows::TableRow { cells, conditions } = rows::row(object, self.resource, self.form.now)?;
         out.extend_from_slice(br#"{"cells":"#);
         out.extend(text::to_vec(&cells));
         if let Some(conditions) = conditions {
@@ -368,7 +366,12 @@ impl<'a> ObjectPresenter<'a> {
     }
 
     /// Renders the object of a BOOKMARK event: an empty object with a resource version.
-    pub(super) fn bookmark(&self, revision: u64, ends_initial_events: bool) -> Vec<u8> {
+    pub(super) fn bookmark(
+        &self,
+        revision: u64,
+        ends_initial_events: bool,
+        columns: bool,
+    ) -> Vec<u8> {
         let mut value = self.resource.zero();
         let mut metadata = json!({ "resourceVersion": revision.to_string() });
         if ends_initial_events {
@@ -390,7 +393,7 @@ impl<'a> ObjectPresenter<'a> {
                     "cells": self.cells(&value),
                     "object": object,
                 });
-                text::to_vec(&self.table(version, &metadata, &[row], false))
+                text::to_vec(&self.table(version, &metadata, &[row], columns))
             }
             Transform::PartialObjectMetadata(version)
             | Transform::PartialObjectMetadataList(version) => {

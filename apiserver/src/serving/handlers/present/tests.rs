@@ -9,6 +9,7 @@ use codec::raw::RawTexts;
 use features::Release;
 use http_body_util::BodyExt as _;
 use kinds::table::{Column, Table, cell};
+use kinds::table_choice::TableChoice;
 use openapi::resource::GroupVersion;
 use proptest::prelude::RngExt as _;
 use proptest::test_runner::{RngAlgorithm, TestRng};
@@ -18,10 +19,11 @@ use registry::resources::Resources;
 use registry::resources::custom::{Compiled, testing::definition};
 use storage::Backend;
 use storage::memory::Memory;
+use system::shutdown::Shutdown;
 use tokio::time::timeout;
 
 use super::*;
-use crate::connections::{LargeBody, Shutdown};
+use crate::connections::LargeBody;
 use crate::serving::testing::{request, send, start, succeed};
 
 /// The words used for strings in generated objects. Most affect Table cells, and the last one needs
@@ -154,9 +156,8 @@ async fn check_rendering_of_random_objects(
 
 #[tokio::test]
 async fn fast_and_slow_rendering_give_the_same_table_rows_and_metadata() {
-    let backend: Arc<dyn Backend> = Arc::new(Memory::new());
-    #[expect(deprecated, reason = "tests may assume the default Kubernetes version")]
-    let resources = Resources::built_in(&RuntimeConfig::default());
+    let backend: Arc<dyn Backend> = Arc::new(Memory::default());
+    let resources = Resources::built_in(features::Features::default(), &RuntimeConfig::default());
     let (stores, opener) = Stores::open(&backend, &resources).await.unwrap();
     for store in stores.iter() {
         let count = if store.resource.described.plural == "pods" { 60 } else { 10 };
@@ -174,7 +175,7 @@ async fn fast_and_slow_rendering_give_the_same_table_rows_and_metadata() {
     same_schema["additionalPrinterColumns"] = json!(columns);
     versions[1]["additionalPrinterColumns"] = json!(columns);
     versions.push(same_schema);
-    let widgets = Compiled::in_release(&crd, Release::LATEST).unwrap().serve(false);
+    let widgets = Compiled::new(&crd, Release::LATEST).unwrap().serve(false);
     let store = opener.open(&widgets.stored).await.unwrap();
     check_rendering_of_random_objects(&store, &widgets.served, 40).await;
 
@@ -186,9 +187,9 @@ async fn fast_and_slow_rendering_give_the_same_table_rows_and_metadata() {
     let key = store.resource.key("n", "large");
     let entry = store.create(&key, &large, RawTexts::default()).await.unwrap();
     for resource in &widgets.served {
-        let before = parts::row_cost(&entry.object, resource);
+        let before = rows::row_cost(&entry.object, resource);
         assert_fast_and_slow_rendering_agree(resource, &entry.object);
-        assert!(parts::row_cost(&entry.object, resource) < before);
+        assert!(rows::row_cost(&entry.object, resource) < before);
     }
 }
 
@@ -219,10 +220,15 @@ fn a_table_defined_outside_this_crate_can_read_any_field() {
         sort_key: None,
     };
     for (group, plural) in [("example.com", "things"), ("", "pods")] {
-        let Resource { mut described, strategy, .. } = rehearsal::resource();
+        let Resource { mut described, traits, strategy, .. } = rehearsal::resource();
         described.plural = plural.to_owned();
-        let resource =
-            Resource::built_in(&GroupVersion::new(group, "v1"), described, &TABLE, strategy);
+        let resource = Resource::built_in(
+            &GroupVersion::new(group, "v1"),
+            described,
+            TableChoice::Own(&TABLE),
+            traits,
+            strategy,
+        );
         let mut object = json!({ "metadata": { "name": "a", "uid": "u" }, "spec": { "times": 3 } });
         resource.set_type_meta(&mut object);
         let mut row = Vec::new();

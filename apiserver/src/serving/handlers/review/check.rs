@@ -2,7 +2,7 @@
 
 use api::status::{GroupResource, Status};
 use features::{Change, Release};
-use kinds::internal::TaggedPart;
+use kinds::rules::TaggedPart;
 use registry::Registry;
 use serde_json::{Value, json};
 use validation::field::{Error, ErrorList, Path, Shown};

@@ -5,6 +5,7 @@ mod selectors;
 
 use std::sync::Arc;
 
+use api::meta::GroupVersionKind;
 use api::status::{Reason, Status};
 use auth::User;
 use auth::authorize::{
@@ -24,10 +25,8 @@ use crate::serving::server::Server;
 use crate::serving::target::Target as RequestTarget;
 use codec::accept::{self, Transform};
 use codec::body::{self, Body, Typed};
-use registry::admission::{self, Operation};
-use registry::internal::unstored;
+use registry::admission::{self, Operation, unstored};
 use registry::objects::metadata;
-use registry::resources::GroupVersionKind;
 use registry::write::track_fields_of_unstored;
 
 /// Serves a POST of a review.
@@ -59,8 +58,9 @@ async fn serve(
     let text = read_body(&mut request.body).await?;
 
     let kind = review.group_version_kind();
-    let release = server.catalog.features().release();
-    let type_def = codec::internal::type_in(release, &kind).ok_or_else(Status::unknown_resource)?;
+    let release = server.registry.catalog.features().release();
+    let type_def =
+        codec::protobuf::known::type_of(release, &kind).ok_or_else(Status::unknown_resource)?;
     let read_as = Typed { kind: &kind, type_def: &type_def };
     let resources = &server.served().resources;
     let Body { mut object, warnings, .. } =
@@ -75,7 +75,7 @@ async fn serve(
 
     if let Some(Value::Object(spec)) = object.get_mut("spec")
         && spec.shift_remove("authorizationOptions").is_some_and(|options| !options.is_null())
-        && server.catalog.features().on(Gate::ConditionalAuthorization)
+        && server.registry.catalog.features().on(Gate::ConditionalAuthorization)
     {
         return Err(Status::bad_request(
             "spec.authorizationOptions is not supported by this server",
@@ -83,7 +83,7 @@ async fn serve(
     }
 
     let manager = request.field_manager(&options.field_manager);
-    let writer = Writer { manager: &manager, now: server.clock.timestamp() };
+    let writer = Writer { manager: &manager, now: server.registry.clock.timestamp() };
     let object = with_managed_fields(&review, object, writer, release);
     let object =
         Box::pin(validate_with_admission(server, &request, &review, object, options.dry_run))
@@ -187,7 +187,7 @@ async fn evaluate_review(
     review: &ReviewKind,
     mut object: Value,
 ) -> Value {
-    let now = server.clock.timestamp();
+    let now = server.registry.clock.timestamp();
     let spec = &object["spec"];
     let status = match review {
         ReviewKind::SelfSubject => {

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use api::internal::FieldSelector;
+use api::field_selector::FieldSelector;
 use api::json::Fields as _;
-use kinds::internal::format_requirement;
+use kinds::common::format_requirement;
 use serde_json::Value;
 use validation::label_selector::LabelSelector;
 

@@ -6,10 +6,10 @@ use api::status::Status;
 use codec::accept::{Accepted, Transform};
 use codec::{MediaType, json};
 use registry::conversion;
-use registry::internal::as_read;
-use registry::internal::work::CpuCost;
+use registry::conversion::as_read;
 use registry::objects::{Object, ObjectEntry};
 use registry::resources::needs_whole;
+use registry::work::CpuCost;
 use storage::cache::Event;
 use storage::{EventKind, Revision};
 
@@ -40,6 +40,17 @@ impl PendingEvent {
         match self {
             Self::Object(_, entry) | Self::Unselected(entry, _) => Some(&entry.object),
             Self::Bookmark(_) | Self::InitialEventsEnd(_) | Self::Error(_) => None,
+        }
+    }
+
+    /// The resource version that the client finds in the event.
+    pub(super) fn revision(&self) -> Option<Revision> {
+        match self {
+            Self::Object(_, entry) => Some(entry.modified),
+            Self::Unselected(_, revision)
+            | Self::Bookmark(revision)
+            | Self::InitialEventsEnd(revision) => Some(*revision),
+            Self::Error(_) => None,
         }
     }
 
@@ -124,7 +135,8 @@ impl WatchContext {
             }
             PendingEvent::Bookmark(revision) | PendingEvent::InitialEventsEnd(revision) => {
                 let ends_initial_events = matches!(pending, PendingEvent::InitialEventsEnd(_));
-                let bookmark = self.presenter().bookmark(revision.0, ends_initial_events);
+                let columns = std::mem::take(&mut self.needs_columns);
+                let bookmark = self.presenter().bookmark(revision.0, ends_initial_events, columns);
                 self.push_json("BOOKMARK", &bookmark, out);
             }
             PendingEvent::Error(status) => self.push_json("ERROR", &json::to_vec(status), out),
@@ -137,7 +149,7 @@ impl WatchContext {
         let form = present::ResponseForm {
             accepted: self.encoding.accepted,
             include_object: self.encoding.include_object,
-            now: self.server.clock.timestamp(),
+            now: self.server.registry.clock.timestamp(),
             is_audited: false,
         };
         ObjectPresenter { resource: &self.resource, form }

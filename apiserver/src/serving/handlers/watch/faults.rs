@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use rehearsal::{OpenWatch, Order, WatchEnd};
+use storage::Revision;
 
 use super::stream::{EventBatching, WatchStream};
 use crate::connections::AbortResponse;
@@ -16,11 +17,14 @@ const FLUSH_WAIT: Duration = Duration::from_millis(20);
 
 /// With `--enable-rehearsal`, registers the watch so that Faults can stall or end it. If a Fault
 /// fires at once, the audit event names it.
-pub(super) async fn register(call: &ResourceRequest) -> Option<Box<OpenWatch>> {
+pub(super) async fn register(
+    call: &ResourceRequest,
+    resumes_from: Option<Revision>,
+) -> Option<Box<OpenWatch>> {
     let faults = call.server.rehearsal.as_ref()?;
     let request = &call.request;
-    let opened = Box::pin(faults.open_watch(caller(&request.parts, &request.info, &request.user)));
-    let (watch, fired) = opened.await?;
+    let caller = caller(&request.parts, &request.info, &request.user);
+    let (watch, fired) = Box::pin(faults.open_watch(caller, resumes_from)).await?;
     if let Some(fault) = fired {
         request.record.annotate(FAULT_ANNOTATION, fault);
     }
@@ -46,7 +50,7 @@ pub(super) async fn next(
                 }
             }
             Order::End(end) => {
-                faults.end().await;
+                faults.end(stream.sent_up_to).await;
                 return end_with_fault(stream, end).await;
             }
         };
@@ -72,10 +76,10 @@ async fn end_with_fault(
     stream: &mut WatchStream,
     end: WatchEnd,
 ) -> Option<Result<Bytes, AbortResponse>> {
-    let began_at = stream.cancel();
+    stream.cancel();
     match end {
         WatchEnd::Expired => {
-            stream.expire(began_at);
+            stream.expire(stream.sent_up_to);
             stream.next().await.map(Ok)
         }
         WatchEnd::Reset => {

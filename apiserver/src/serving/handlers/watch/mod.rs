@@ -86,7 +86,7 @@ pub(crate) async fn watch(mut call: ResourceRequest) -> Result<HandlerReply, Req
     call.check_accept(&LIST_TYPES)?;
     let accepted = call.negotiate(&accept::OBJECT)?;
     let mut options = ListOptions::read(&call.request.query, true)?;
-    if !call.server.catalog.features().on(Gate::WatchList) {
+    if !call.server.registry.catalog.features().on(Gate::WatchList) {
         super::options::forbid_watch_list(&call.request.query)?;
     }
     call.validate_and_parse_selectors(&mut options).await?;
@@ -95,7 +95,7 @@ pub(crate) async fn watch(mut call: ResourceRequest) -> Result<HandlerReply, Req
     accepted
         .check_stream()
         .map_err(|message| Status::media_type(406, Reason::NotAcceptable, message))?;
-    let framing = if web_socket::is_requested(&call.request.parts.headers) {
+    let framing = if auth::authenticate::is_web_socket(&call.request.parts.headers) {
         EventFraming::Messages
     } else {
         EventFraming::Stream
@@ -109,9 +109,13 @@ pub(crate) async fn watch(mut call: ResourceRequest) -> Result<HandlerReply, Req
         seats = HeldSeats::Unlimited;
     }
     let encoding = EventEncoding { accepted, include_object, framing };
+    let resumes_from = match start {
+        WatchStart::After(revision) if !options.wants_initial_events() => Some(revision),
+        _ => None,
+    };
     let filter = call.watch_filter(&options);
     let watch = WatchContext::new(&call, options, encoding);
-    let faults = faults::register(&call).await;
+    let faults = faults::register(&call, resumes_from).await;
     // The stream outlives this request. `job` keeps the user and priority level that are charged
     // for its CPU time.
     let job = StreamJob::of(&call.request);
@@ -196,7 +200,7 @@ impl WatchContext {
             Some(seconds) => Duration::from_secs(seconds.into()),
             // Pick a random timeout between one and two times the minimum, so that watches do not
             // all end at once.
-            None => call.server.min_request_timeout.mul_f64(1.0 + fastrand::f64()),
+            None => call.server.settings.generic.min_request_timeout.mul_f64(1.0 + fastrand::f64()),
         };
         let counted = call.server.flow_control.register_watch(&call.request.info, &options.fields);
 
@@ -213,7 +217,7 @@ impl WatchContext {
             ends_at: Instant::now() + lasts,
             is_ending: false,
             _running: call.server.draining.enter_watch(),
-            metrics: call.server.metrics.watch_of(&call.resource),
+            metrics: call.server.metrics.watch(&call.resource),
             received: call.request.record.received,
             scope: selection_scope(&call.request.info),
             _registration: counted,

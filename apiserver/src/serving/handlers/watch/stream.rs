@@ -11,8 +11,7 @@ use api::status::Status;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use storage::Revision;
-use storage::cache::{Event, ReadError};
-use storage::internal::WatchBacklog;
+use storage::cache::{Event, ReadError, WatchBacklog};
 use tokio::time::Instant;
 
 use super::batches::{self, BATCH_BYTES};
@@ -21,8 +20,8 @@ use super::events::PendingEvent;
 use super::{EventFraming, WatchContext, error_event_status};
 use crate::connections::{BYTES_IN_A_ROW_MAX, when_woken};
 use crate::serving::request::seats::{HeldSeats, SeatsWhileSending};
-use registry::internal::work::{self, CpuCost};
 use registry::objects::Object;
+use registry::work::{self, CpuCost};
 use tuning::Tunable;
 
 /// The delay before retrying a bookmark that was skipped because events were waiting.
@@ -132,6 +131,9 @@ pub(super) struct WatchStream {
     pub(super) watch: WatchContext,
     state: WatchState,
     pending: VecDeque<PendingEvent>,
+    /// The revision that the watch started at, or that of the newest event sent. It is 0 if the
+    /// watch could not subscribe.
+    pub(super) sent_up_to: Revision,
     /// The number of bytes sent since `batch` last yielded with `work::end_step`.
     bytes_in_a_row: usize,
 }
@@ -148,13 +150,15 @@ impl WatchStream {
         watch.metrics.begins_with(pending.len());
         // The seats are released at this deadline even if the client has not read its initial
         // events.
-        let deadline = watch.ends_at.min(Instant::now() + watch.server.request_timeout);
+        let deadline =
+            watch.ends_at.min(Instant::now() + watch.server.settings.generic.request_timeout);
+        let sent_up_to = cursor.as_ref().map_or(Revision(0), |cursor| cursor.skip_up_to);
         let state = match cursor {
             Some(cursor) if pending.is_empty() => WatchState::following(&watch, cursor),
             Some(cursor) => WatchState::Initial { cursor, _seats: seats.hold_until(deadline) },
             None => WatchState::Ending,
         };
-        Self { watch, state, pending, bytes_in_a_row: 0 }
+        Self { watch, state, pending, sent_up_to, bytes_in_a_row: 0 }
     }
 
     /// The next chunk of the response; `None` at the end.
@@ -216,16 +220,10 @@ impl WatchStream {
         };
     }
 
-    /// Ends the watch without its pending events. Returns the cursor's `skip_up_to`, or 0 if the
-    /// watch was already ending.
-    pub(super) fn cancel(&mut self) -> Revision {
+    /// Ends the watch without its pending events.
+    pub(super) fn cancel(&mut self) {
         self.pending.clear();
-        match std::mem::replace(&mut self.state, WatchState::Ending) {
-            WatchState::Initial { cursor, .. } | WatchState::Following { cursor, .. } => {
-                cursor.skip_up_to
-            }
-            WatchState::Ending => Revision(0),
-        }
+        self.state = WatchState::Ending;
     }
 
     /// Ends the watch with a 410 event.
@@ -277,6 +275,9 @@ impl WatchStream {
         let events = &self.pending.make_contiguous()[..count];
         let out = batches::encode(&mut self.watch, events, bytes);
         for pending in self.pending.drain(..count) {
+            if let Some(revision) = pending.revision() {
+                self.sent_up_to = self.sent_up_to.max(revision);
+            }
             if matches!(pending, PendingEvent::InitialEventsEnd(_)) {
                 let WatchContext { server, resource, scope, received, .. } = &self.watch;
                 server.metrics.watch_listed(resource, scope, received.elapsed());

@@ -8,12 +8,11 @@ use api::status::Status;
 use bytes::Bytes;
 use features::Gate;
 use registry::errors;
-use registry::internal::work::{self, CpuCost};
 use registry::objects::Object;
+use registry::work::{self, CpuCost};
 use rehearsal::OpenWatch;
 use storage::Revision;
-use storage::cache::{Filter, Freshness, ReadError, Subscription};
-use storage::internal::WatchBacklog;
+use storage::cache::{Filter, Freshness, ReadError, Subscription, WatchBacklog};
 use tuning::Tunable;
 
 use super::changes::ChangeQueue;
@@ -118,10 +117,10 @@ impl WatchContext {
                     }
                 }
             }
-            _ => (cache.subscribe_matching_with_state(filter), None),
+            _ => (cache.subscribe_matching_with_state(&filter), None),
         };
 
-        registry::internal::crd_changes::end_watches_if_retired(&self.store);
+        registry::crd_changes::end_watches_if_retired(&self.store);
         Ok(CacheSubscription { subscription, backlog, resets })
     }
 
@@ -163,11 +162,12 @@ impl WatchContext {
         if wants_initial_events && let Some(list) = initial {
             let entries = list.entries.to_vec();
             let entries =
-                registry::internal::as_read(&self.server.registry, &self.resource, entries).await?;
+                registry::conversion::as_read(&self.server.registry, &self.resource, entries)
+                    .await?;
             let selected = entries.into_iter().filter(|entry| self.selects(&entry.object));
             pending.extend(selected.map(|entry| PendingEvent::Object("ADDED", entry)));
             let is_streaming_list = self.options.wants_initial_events_bookmark()
-                && self.server.catalog.features().on(Gate::WatchList);
+                && self.server.registry.catalog.features().on(Gate::WatchList);
             if is_streaming_list {
                 pending.push_back(PendingEvent::InitialEventsEnd(revision));
             }

@@ -1,8 +1,8 @@
 use codec::raw::RawTexts;
 use serde_json::{Value, json};
 use storage::cache::WATCHER_EVENTS_MAX;
+use system::shutdown::Shutdown;
 
-use crate::connections::Shutdown;
 use crate::serving::testing::{request, send, start};
 
 #[tokio::test(start_paused = true)]
@@ -26,7 +26,7 @@ async fn the_terminated_watchers_metric_counts_only_clients_that_read_too_slowly
             .await
             .unwrap();
     }
-    let text = ready.server.metrics.text_with(&served);
+    let text = ready.server.metrics.scrape(&served);
     let counted =
         text.lines().filter(|line| line.starts_with("apiserver_terminated_watchers_total"));
     assert_eq!(

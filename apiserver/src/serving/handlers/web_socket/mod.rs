@@ -14,7 +14,6 @@ use http::Response;
 use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;
 
-pub(super) use auth::authenticate::is_web_socket as is_requested;
 pub(super) use channel::MessageType;
 
 use crate::serving::request::AuthorizedRequest;

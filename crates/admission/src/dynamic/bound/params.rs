@@ -12,10 +12,10 @@ use api::selector::Selector;
 use serde_json::Value;
 
 use super::super::request::Request;
-use registry::internal::serving::{self, KindLocation};
-use registry::internal::{is_damaged, is_disabled, is_version_missing, unstored};
+use registry::admission::unstored;
 use registry::objects::{ObjectEntry, ObjectStore};
-use registry::resources::{Resource, Resources};
+use registry::resources::{Resource, Resources, is_disabled, is_version_missing};
+use registry::serving::{self, KindLocation};
 
 /// The kind of a policy's parameters.
 #[derive(Debug)]
@@ -172,12 +172,12 @@ impl ParamKind {
             reference.selection.apply(&mut entries);
         }
 
-        if let Some(entry) = entries.iter().find(|entry| is_damaged(&entry.object)) {
+        if let Some(entry) = entries.iter().find(|entry| entry.object.is_damaged()) {
             let why = format!("the stored value of {} is damaged", entry.key.as_str());
             return Err(ParamError::Unreadable(why));
         }
 
-        let entries = registry::internal::as_read(request.registry, &resource, entries).await;
+        let entries = registry::conversion::as_read(request.registry, &resource, entries).await;
         let mut entries = entries.map_err(|status| ParamError::Unreadable(status.message))?;
         if converts_first {
             reference.selection.apply(&mut entries);
@@ -224,7 +224,7 @@ impl ParamSelection {
     fn apply(&self, entries: &mut Vec<ObjectEntry>) {
         let Self::Selected(selector) = self else { return };
         entries.retain(|entry| {
-            is_damaged(&entry.object) || selector.matches(&entry.object.metadata.labels)
+            entry.object.is_damaged() || selector.matches(&entry.object.metadata.labels)
         });
         entries.sort_by(|one, other| one.object.metadata.name.cmp(&other.object.metadata.name));
     }

@@ -64,7 +64,7 @@ fn type_of(request: &Request<'_>, resource: &Resource) -> Result<Arc<TypeDef>, A
     if request.has_resource_kind() {
         return Ok(Arc::clone(resource.type_def()));
     }
-    known::type_of(&request.kind).ok_or_else(|| {
+    known::type_of(features::Release::default(), &request.kind).ok_or_else(|| {
         let kind = &request.kind;
         let why = format!(
             "Resource kind {}, Kind={} not found. There can be a delay between when \

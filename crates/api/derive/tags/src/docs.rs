@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use crate::format::{Format, LATER_FORMATS};
+use crate::format::Format;
 use crate::table::{ANYWHERE, Arguments, PayloadKind, Scope, TAGS, TagInfo};
 
 const HEAD: &str = "\
@@ -47,9 +47,8 @@ pub fn markdown() -> String {
     }
 
     page.push_str("\n## Formats\n\n| format | the string is |\n| --- | --- |\n");
-    let formats = Format::ALL.map(|format| (format.name(), format.meaning()));
-    for (name, meaning) in formats.into_iter().chain(LATER_FORMATS) {
-        let _written = writeln!(page, "| `{name}` | {meaning} |");
+    for format in Format::ALL {
+        let _written = writeln!(page, "| `{}` | {} |", format.name(), format.meaning());
     }
     page
 }

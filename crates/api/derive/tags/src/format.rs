@@ -1,10 +1,5 @@
 //! The string formats that the `format` tag accepts.
 
-/// The names and meanings of the formats that have no `Format` variant, because adding one would
-/// break the public API. Their tags are read as `Rule::Custom`.
-pub(crate) const LATER_FORMATS: [(&str, &str); 1] =
-    [("k8s-condition-reason", "the reason of a condition")];
-
 /// A string format.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Format {
@@ -30,11 +25,13 @@ pub enum Format {
     ExtendedResourceName,
     /// The name of a device attribute: a domain, a slash and a C identifier.
     ResourceFullyQualifiedName,
+    /// The reason of a status condition.
+    ConditionReason,
 }
 
 impl Format {
     /// Every variant of this enum.
-    pub const ALL: [Self; 11] = [
+    pub const ALL: [Self; 12] = [
         Self::ShortName,
         Self::LongName,
         Self::LongNameCaseless,
@@ -46,6 +43,7 @@ impl Format {
         Self::ResourcePoolName,
         Self::ExtendedResourceName,
         Self::ResourceFullyQualifiedName,
+        Self::ConditionReason,
     ];
 
     /// Looks up a format by its name, such as `k8s-short-name`.
@@ -76,6 +74,7 @@ impl Format {
             Self::ResourcePoolName => "format=k8s-resource-pool-name",
             Self::ExtendedResourceName => "format=k8s-extended-resource-name",
             Self::ResourceFullyQualifiedName => "format=k8s-resource-fully-qualified-name",
+            Self::ConditionReason => "format=k8s-condition-reason",
         }
     }
 
@@ -94,6 +93,7 @@ impl Format {
             Self::ResourcePoolName => "DNS-1123 subdomains joined by slashes",
             Self::ExtendedResourceName => "the name of an extended resource",
             Self::ResourceFullyQualifiedName => "a domain, a slash and a C identifier",
+            Self::ConditionReason => "the reason of a condition",
         }
     }
 }

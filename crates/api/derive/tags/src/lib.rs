@@ -10,14 +10,13 @@ mod format;
 mod lint;
 pub mod model;
 mod notation;
-mod note;
 mod parse;
 mod read;
 mod rule;
 mod syntax;
 mod table;
 
-pub use check::{CheckError, check};
+pub use check::{CheckError, Strictness, check};
 pub use docs::markdown;
 pub use format::Format;
 pub use lint::{Finding, PackageLevel, lint};
@@ -25,10 +24,3 @@ pub use model::Model;
 pub use rule::{Constraint, ListKind, Rule, RuleError};
 pub use syntax::{Argument, Literal, ParseError, Payload, Tag};
 pub use table::{Arguments, PayloadKind, Scope, Stability, TAGS, TagInfo, info};
-
-/// For the other crates of this workspace. It may change in any commit.
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::check::check_for_engine;
-    pub use crate::note::Note;
-}

@@ -1,6 +1,6 @@
 //! Converts a tag's arguments and payload to a rule.
 
-use crate::format::{Format, LATER_FORMATS};
+use crate::format::Format;
 use crate::rule::{Constraint, ListKind, Rule, RuleError};
 use crate::syntax::{Argument, Literal, Payload, Tag};
 use crate::table::{Arguments, PayloadKind, TagInfo};
@@ -108,8 +108,9 @@ impl RuleReader<'_> {
             "dependentRequired" => Rule::DependentRequired(self.first()?),
             "enum" => Rule::Enum,
             "enumExclude" => Rule::EnumExclude,
+            "eq" => Rule::Eq(self.literal()?),
             "forbidden" => Rule::Forbidden,
-            "format" if LATER_FORMATS.iter().all(|(name, _)| *name != self.text()) => {
+            "format" => {
                 let name = self.text();
                 Rule::Format(Format::named(&name).ok_or_else(|| {
                     RuleError::Other(format!("unsupported validation format {name:?}"))
@@ -142,9 +143,7 @@ impl RuleReader<'_> {
             "unique" => Rule::Unique(self.list_kind()?),
             "update" => Rule::Update(self.constraint()?),
             "zeroOrOneOfMember" => Rule::ZeroOrOneOfMember { union: self.union() },
-            // A new `Rule` variant would break the public API, so the engine finds newer tags by
-            // name.
-            _ => Rule::Custom(self.tag.clone()),
+            _ => return Err(RuleError::Unknown),
         })
     }
 
@@ -263,22 +262,20 @@ fn plain_text(literal: &Literal) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::table::info;
 
-    #[test]
-    fn a_row_without_a_variant_is_checked_and_read_as_a_custom_rule() {
-        let row = TagInfo { name: "multipleOf", ..*info("minimum").unwrap() };
-        let read = |text: &str| {
-            RuleReader { tag: &text.parse().unwrap() }.read(&row, &mut |_| Err(RuleError::Unknown))
-        };
-        let text = "+k8s:multipleOf=6";
-        assert_eq!(read(text), Ok(Rule::Custom(text.parse().unwrap())));
-        assert_eq!(read("+k8s:multipleOf"), Err(RuleError::MissingPayload("int")));
+    fn read(text: &str) -> Result<Rule, RuleError> {
+        Rule::read(&text.parse().unwrap(), &mut |_| Err(RuleError::Unknown))
     }
 
     #[test]
-    fn a_custom_rule_short_circuits_if_its_row_says_so() {
-        let stops = |text: &str| Rule::Custom(text.parse().unwrap()).short_circuits();
+    fn a_tag_is_checked_against_its_row_and_read_as_its_variant() {
+        assert_eq!(read("+k8s:eq=6"), Ok(Rule::Eq(Literal::Int("6".to_owned()))));
+        assert_eq!(read("+k8s:minimum"), Err(RuleError::MissingPayload("int")));
+    }
+
+    #[test]
+    fn a_custom_tag_does_not_short_circuit() {
+        let stops = |text| read(text).unwrap().short_circuits();
         assert_eq!(
             ["+k8s:immutable", "+k8s:monotonic", "+own:immutable"].map(stops),
             [true, false, false]

@@ -19,6 +19,7 @@ pub enum Rule {
     EachVal(Box<Self>),
     Enum,
     EnumExclude,
+    Eq(Literal),
     Forbidden,
     Format(Format),
     IfDisabled(String, Box<Self>),
@@ -67,8 +68,7 @@ pub enum Rule {
     ZeroOrOneOfMember {
         union: String,
     },
-    /// A tag whose implementation the engine finds by name: a custom tag, or a tag of `TAGS` that
-    /// has no variant here.
+    /// A tag with a prefix other than `k8s:`. The engine finds its implementation by name.
     Custom(Tag),
 }
 
@@ -178,6 +178,7 @@ impl Rule {
             Self::EachVal(..) => "eachVal",
             Self::Enum => "enum",
             Self::EnumExclude => "enumExclude",
+            Self::Eq(..) => "eq",
             Self::Forbidden => "forbidden",
             Self::Format(..) => "format",
             Self::IfDisabled(..) => "ifDisabled",
@@ -233,7 +234,6 @@ impl Rule {
             | Self::IfDisabled(_, rule)
             | Self::Item { rule, .. }
             | Self::Subfield(_, rule) => rule.short_circuits(),
-            Self::Custom(tag) => info(&tag.name).is_some_and(|row| row.short_circuits),
             _ => false,
         }
     }

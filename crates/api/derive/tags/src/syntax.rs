@@ -73,7 +73,6 @@ impl Tag {
 
     /// Whether this is one of the `apf:` tags of the flow control types. The validation engine for
     /// `k8s:` tags does not run them.
-    #[doc(hidden)]
     #[must_use]
     pub fn is_apf(&self) -> bool {
         self.name.starts_with("apf:")

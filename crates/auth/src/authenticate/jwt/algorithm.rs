@@ -2,8 +2,8 @@
 
 use std::str::FromStr;
 
+use api::quote::go_quote;
 use jsonwebtoken::Algorithm;
-use validation::text::go_quote;
 
 /// An asymmetric JWT signing algorithm.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

@@ -20,6 +20,9 @@ pub enum KeySetError {
     /// The document is not JSON, or has no list of keys.
     #[error("oidc: failed to decode keys: {0}")]
     Malformed(#[from] serde_json::Error),
+    /// The text is in an unsupported encoding.
+    #[error(transparent)]
+    Encoding(#[from] api::text::EncodingError),
     /// The set has more keys than the limit.
     #[error("oidc: the key set lists more than {KEYS_MAX} keys")]
     TooMany,
@@ -44,7 +47,7 @@ impl KeySet {
         struct Document {
             keys: Vec<Value>,
         }
-        let document: Document = serde_json::from_str(&api::text::decode_lossy(text))?;
+        let document: Document = serde_json::from_str(&api::text::decode_lossy(text)?)?;
         if document.keys.len() > KEYS_MAX {
             return Err(KeySetError::TooMany);
         }

@@ -1,7 +1,7 @@
 //! Maps verified claims to a user.
 
+use api::quote::go_quote;
 use expressions::authentication::{Expression, Seen};
-use validation::text::go_quote;
 
 use super::claims::Claims;
 use super::issuer::{JwtIssuer, PrefixedClaim, Rule, Source};

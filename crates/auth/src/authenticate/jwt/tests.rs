@@ -347,11 +347,13 @@ fn keys_of_other_kinds_and_uses_are_left_out() {
 }
 
 fn expression(text: &str) -> Expression {
-    Expression::compile(text, Subject::Claims, Wanted::Texts).unwrap()
+    Expression::compile(text, Subject::Claims, Wanted::Texts, features::Release::default()).unwrap()
 }
 
 fn rule(text: &str, subject: Subject) -> Rule {
-    let condition = Expression::compile(text, subject, Wanted::Condition).unwrap();
+    let condition =
+        Expression::compile(text, subject, Wanted::Condition, features::Release::default())
+            .unwrap();
     Rule { condition, message: "not you".to_owned() }
 }
 

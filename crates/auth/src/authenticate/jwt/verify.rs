@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
+use api::quote::go_quote;
 use arc_swap::ArcSwap;
 use serde_json::Value;
-use validation::text::go_quote;
 
 use super::claims::Claims;
 use super::distributed::{ClaimSource, FetchedClaims};

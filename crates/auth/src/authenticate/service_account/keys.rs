@@ -45,29 +45,6 @@ pub enum KeyError {
     Generation,
 }
 
-/// A signing algorithm. It has no variant for `ES512`; [`SigningAlgorithm`] has one.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum KeyAlgorithm {
-    /// ECDSA on P-256 with SHA-256.
-    Es256,
-    /// ECDSA on P-384 with SHA-384.
-    Es384,
-    /// RSA PKCS#1 v1.5 with SHA-256.
-    Rs256,
-}
-
-impl KeyAlgorithm {
-    /// The `alg` value in JWT headers and discovery documents.
-    #[must_use]
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::Es256 => "ES256",
-            Self::Es384 => "ES384",
-            Self::Rs256 => "RS256",
-        }
-    }
-}
-
 /// A key that verifies tokens.
 #[derive(Clone)]
 pub struct PublicKey {
@@ -86,21 +63,10 @@ impl PublicKey {
     /// The algorithm with which this server signs for this key. An RSA key also verifies tokens of
     /// the other RSA algorithms.
     #[must_use]
-    pub fn signing_algorithm(&self) -> SigningAlgorithm {
+    pub(crate) fn signing_algorithm(&self) -> SigningAlgorithm {
         match &self.material {
             KeyMaterial::Rsa { .. } => SigningAlgorithm::Rs256,
             KeyMaterial::Ec { curve, .. } => curve.algorithm,
-        }
-    }
-
-    /// The algorithm as the older `KeyAlgorithm` type. That type lacks `ES512`, so a P-521 key is
-    /// reported as `ES384`. Prefer [`Self::signing_algorithm`].
-    #[must_use]
-    pub fn algorithm(&self) -> KeyAlgorithm {
-        match self.signing_algorithm() {
-            SigningAlgorithm::Es256 => KeyAlgorithm::Es256,
-            SigningAlgorithm::Es384 | SigningAlgorithm::Es512 => KeyAlgorithm::Es384,
-            _ => KeyAlgorithm::Rs256,
         }
     }
 
@@ -145,15 +111,6 @@ impl fmt::Debug for PublicKey {
 pub fn public_keys(text: &[u8]) -> Result<Vec<PublicKey>, KeyError> {
     let keys: Vec<_> = blocks(text)?.iter().filter_map(PublicKey::from_block).collect();
     if keys.is_empty() { Err(KeyError::NoPublicKeys) } else { Ok(keys) }
-}
-
-/// Reads all public keys of a PEM file (`--service-account-key-file`).
-///
-/// # Errors
-/// [`KeyError`]
-#[deprecated(since = "0.1.5", note = "use `auth::authenticate::service_account::public_keys`")]
-pub fn read_public_keys(path: &Path) -> Result<Vec<PublicKey>, KeyError> {
-    public_keys(&read(path)?)
 }
 
 /// A key that signs tokens.
@@ -237,7 +194,8 @@ fn read(path: &Path) -> Result<Vec<u8>, KeyError> {
 
 /// Returns the PEM blocks of a file. Broken blocks are skipped, unless all blocks are broken.
 fn blocks(file: &[u8]) -> Result<Vec<Block>, KeyError> {
-    let blocks = pem::blocks(&pem::text_of_file(file));
+    let text = pem::text_of_file(file).map_err(|why| KeyError::Pem(why.to_string()))?;
+    let blocks = pem::blocks(&text);
     match blocks.first() {
         Some(Err(broken)) if blocks.iter().all(Result::is_err) => {
             Err(KeyError::Pem(broken.to_string()))

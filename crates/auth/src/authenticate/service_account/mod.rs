@@ -14,8 +14,8 @@ mod verify;
 pub use claims::ObjectRef;
 pub use discovery::{JsonWebKey, JsonWebKeySet, OpenIdConfiguration};
 pub use issue::{BoundObject, IssueError, TokenIssuer, TokenSpec};
-#[expect(deprecated, reason = "released paths")]
-pub use keys::read_public_keys;
-pub use keys::{KeyAlgorithm, KeyError, PublicKey, SigningKey, public_keys};
+pub use keys::{KeyError, PublicKey, SigningKey, public_keys};
+pub use legacy::issue_secret_token;
 pub use legacy::{INVALID_SINCE, LegacyTokens, SecretClaims, TokenSecret, TokenSecrets};
+pub use remarks::TokenRemarks;
 pub use verify::{LiveObject, ObjectKind, ObjectLookup, ServiceAccountTokens};

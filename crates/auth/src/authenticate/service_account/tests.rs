@@ -1,5 +1,3 @@
-#![expect(deprecated, reason = "tests may assume the default Kubernetes version")]
-
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -348,7 +346,7 @@ fn every_form_of_private_key_signs_what_its_public_form_verifies() {
         (EC_P384, EC_P384, "ES384"),
     ] {
         let key = SigningKey::from_pem(private).unwrap();
-        assert_eq!(key.public().algorithm().name(), algorithm);
+        assert_eq!(key.public().signing_algorithm().name(), algorithm);
         assert!(
             matches!(*key.signer, signer::Signer::Rsa(_) | signer::Signer::Ecdsa(_)),
             "ring takes {algorithm} keys"
@@ -399,7 +397,6 @@ fn files_without_keys_are_errors() {
     assert!(matches!(SigningKey::from_pem(b""), Err(KeyError::NoPrivateKey)));
     assert!(matches!(public_keys(b"nothing"), Err(KeyError::NoPublicKeys)));
     let missing = std::path::Path::new("/does/not/exist");
-    assert!(matches!(read_public_keys(missing), Err(KeyError::Unreadable { .. })));
     assert!(matches!(SigningKey::read(missing), Err(KeyError::Unreadable { .. })));
 }
 

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
+use api::quote::go_quote;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
-use validation::text::go_quote;
 
 use super::claims::{Audiences, Claims, ObjectRef};
 use super::keys::PublicKey;

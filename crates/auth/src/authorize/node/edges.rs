@@ -108,7 +108,7 @@ fn pod(own: &Vertex, namespace: &str, name: &str, pod: &Value) -> Vec<Edge> {
 type PodReferences = Vec<(VertexKind, String)>;
 
 /// The objects that a pod references in its namespace, possibly with duplicates. A field that an
-/// update can change must also be in `CHANGING_REFERENCES` of `controllers::node_graph`.
+/// update can change must also be in `CHANGING_REFERENCES` of `controllers::access::node_graph`.
 pub(super) fn needs(name: &str, pod: &Value) -> PodReferences {
     let spec = &pod["spec"];
     let mut needs = Vec::new();

@@ -12,9 +12,9 @@ mod tests;
 
 use std::borrow::Cow;
 
+use api::quote::go_quote;
 use features::{Features, Gate};
 use parking_lot::RwLock;
-use validation::text::go_quote;
 
 use super::rbac::{PolicyRule, bootstrap};
 use super::{Attributes, Authorization, Authorizer, Decision, ResourceTarget, Target, UserRules};
@@ -45,7 +45,7 @@ impl NodeAuthorizer {
     ///
     /// # Errors
     /// [`bootstrap::BootstrapError`] if the default policy cannot be read.
-    pub fn for_features(features: &Features) -> Result<Self, bootstrap::BootstrapError> {
+    pub fn new(features: &Features) -> Result<Self, bootstrap::BootstrapError> {
         let policy = bootstrap::policy_mentioning(NODE_ROLE, features)?;
         let role = policy.cluster_roles.into_iter().find(|role| role.metadata.name == NODE_ROLE);
         let rules = role.map(|role| role.rules).unwrap_or_default();
@@ -87,7 +87,7 @@ impl NodeAuthorizer {
     }
 
     /// Removes the edges of all objects of a resource.
-    pub fn forget_source(&self, source: GraphSource) {
+    pub(crate) fn forget_source(&self, source: GraphSource) {
         self.graph.write().forget(&source.vertex("", ""));
     }
 
@@ -333,7 +333,6 @@ impl Authorizer for NodeAuthorizer {
 
 /// Whether the decision on a request may depend on the graph. This is false for users other than
 /// kubelets, and for a kubelet's frequent requests: Leases, Nodes, Events and pod status.
-#[doc(hidden)]
 pub fn needs_graph(attributes: &Attributes<'_>) -> bool {
     let Target::Resource(target) = attributes.target else { return false };
     kubelet_node_name(attributes.user).is_some()

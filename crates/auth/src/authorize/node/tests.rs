@@ -1,5 +1,3 @@
-#![expect(deprecated, reason = "tests may assume the default Kubernetes version")]
-
 use serde_json::{Value, json};
 
 use super::*;
@@ -64,7 +62,7 @@ fn pod(node: &str) -> Value {
 }
 
 fn authorizer() -> NodeAuthorizer {
-    let authorizer = NodeAuthorizer::try_new().unwrap();
+    let authorizer = NodeAuthorizer::new(&Features::default()).unwrap();
     authorizer.put(NodeObject::Pod, "ns", "p", &pod("n1"));
     authorizer
 }
@@ -135,7 +133,7 @@ fn pods_share_what_they_need() {
 
 #[test]
 fn mirror_pods_and_unscheduled_pods_grant_nothing() {
-    let authorizer = NodeAuthorizer::try_new().unwrap();
+    let authorizer = NodeAuthorizer::new(&Features::default()).unwrap();
     let mut mirror = pod("n1");
     mirror["metadata"] = json!({ "annotations": { "kubernetes.io/config.mirror": "x" } });
     authorizer.put(NodeObject::Pod, "ns", "p", &mirror);

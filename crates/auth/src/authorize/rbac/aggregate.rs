@@ -17,16 +17,14 @@ use super::objects::{LabelSelector, Role};
 use super::roles::Rules;
 use super::rule::PolicyRule;
 
-/// Returns the rules of each ClusterRole. An aggregated role includes the rules of the roles that
-/// it selects.
+/// Returns the rules of the ClusterRole `name`. An aggregated role includes the rules of the roles
+/// that it selects.
 ///
 /// The selected roles are taken in the order of their names, and duplicate rules are dropped. An
 /// aggregated role can itself be selected by another.
 #[must_use]
-pub fn rules_by_name(cluster_roles: &[Role]) -> BTreeMap<&str, Vec<PolicyRule>> {
-    let all = ClusterRoles::of(cluster_roles);
-    let names = cluster_roles.iter().map(|role| role.metadata.name.as_str());
-    names.map(|name| (name, all.effective_rules(name))).collect()
+pub fn effective_rules(cluster_roles: &[Role], name: &str) -> Vec<PolicyRule> {
+    ClusterRoles::of(cluster_roles).effective_rules(name)
 }
 
 /// A ClusterRole, ready for lookups.

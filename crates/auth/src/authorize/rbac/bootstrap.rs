@@ -12,8 +12,7 @@ use features::Features;
 use serde_json::{Map, Value, json};
 
 use super::objects::{ObjectError, PolicyObjects};
-#[expect(deprecated, reason = "released paths")]
-pub use crate::compat::{objects, policy};
+pub use lines::{PolicyLine, policy_lines};
 
 const POLICY: &str = include_str!("../../../data/bootstrap-policy.jsonl");
 const API_VERSION: &str = "rbac.authorization.k8s.io/v1";
@@ -34,7 +33,7 @@ pub struct BootstrapError {
 ///
 /// # Errors
 /// [`BootstrapError`] if the data is broken.
-pub fn objects_for(features: Features) -> impl Iterator<Item = Result<Value, BootstrapError>> {
+pub fn objects(features: Features) -> impl Iterator<Item = Result<Value, BootstrapError>> {
     POLICY.lines().enumerate().filter_map(move |(index, line)| {
         object(line, &features).map_err(|error| error_at_line(index, error.into())).transpose()
     })
@@ -86,7 +85,7 @@ fn fields(
 }
 
 fn parse(line: &str) -> Result<Map<String, Value>, serde_json::Error> {
-    match api::internal::try_parse(line)? {
+    match api::json::try_parse(line)? {
         Value::Object(fields) => Ok(fields),
         other => serde_json::from_value(other),
     }
@@ -135,8 +134,7 @@ mod tests {
             ),
         ];
         for (off, _, _) in permissions {
-            let objects =
-                Vec::from_iter(objects_for(Features::default().with(off, false)).flatten());
+            let objects = Vec::from_iter(objects(Features::default().with(off, false)).flatten());
             for (gate, role, target) in permissions {
                 let found = objects.iter().find(|it| it["metadata"]["name"] == role);
                 let has_it = found.is_some_and(|it| it["rules"].to_string().contains(target));

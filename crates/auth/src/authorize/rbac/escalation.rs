@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use validation::text::go_quote;
+use api::quote::go_quote;
 
 use super::held::{HeldRules, Right};
 use super::rule::PolicyRule;

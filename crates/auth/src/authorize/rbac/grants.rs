@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ptr;
 use std::sync::Arc;
 
-use validation::text::go_quote;
+use api::quote::go_quote;
 
 use super::name_key::NameKey;
 use super::objects::{Binding, RoleRef, Subject};

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use validation::text::go_quote;
+use api::quote::go_quote;
 
 use super::aggregate::{ClusterRole, RuleSnapshot};
 use super::grants::{Grant, Grants, IndexedBinding};

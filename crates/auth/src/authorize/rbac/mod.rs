@@ -9,7 +9,7 @@
 //! ClusterRole that a selector may match, the first lookup of each aggregated role searches an
 //! index of labels. A selector with only `NotIn` or `DoesNotExist` scans all ClusterRoles.
 
-pub(crate) mod aggregate;
+mod aggregate;
 pub mod bootstrap;
 mod escalation;
 mod grants;
@@ -27,7 +27,7 @@ use std::sync::Arc;
 use arc_swap::ArcSwapOption;
 use parking_lot::RwLock;
 
-pub use aggregate::rules_by_name;
+pub use aggregate::effective_rules;
 pub use escalation::{TooManyRights, has_every_right, uncovered};
 pub use index::RbacIndex;
 pub use objects::{
@@ -55,7 +55,6 @@ impl RbacAuthorizer {
 
     /// Sets or removes a second policy as an upper bound: a request is allowed only if both
     /// policies allow it.
-    #[doc(hidden)]
     pub fn set_ceiling(&self, ceiling: Option<Arc<Self>>) {
         self.ceiling.store(ceiling);
     }
@@ -74,7 +73,6 @@ impl RbacAuthorizer {
 
     /// Applies `changes`, and then the further changes that `amend` derives from the result, all
     /// atomically. `amend` runs under the authorizer's lock, so it must not call the authorizer.
-    #[doc(hidden)]
     pub fn apply_and_amend(
         &self,
         changes: Vec<PolicyChange>,

@@ -173,6 +173,12 @@ impl PolicyObjects {
 }
 
 impl AggregationRule {
+    /// The label selectors of the roles to aggregate, in their order and without duplicates.
+    #[must_use]
+    pub fn selectors(&self) -> Vec<Selector> {
+        self.distinct_selectors().map(LabelSelector::to_selector).collect()
+    }
+
     /// The selectors in their original order, without duplicates.
     pub(crate) fn distinct_selectors(&self) -> impl Iterator<Item = &LabelSelector> {
         let mut seen = BTreeSet::new();

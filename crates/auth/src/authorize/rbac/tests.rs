@@ -1,5 +1,3 @@
-#![expect(deprecated, reason = "tests may assume the default Kubernetes version")]
-
 use std::sync::Arc;
 
 use serde_json::{Value, json};
@@ -44,7 +42,7 @@ fn index_of(objects: &[Value]) -> RbacIndex {
 }
 
 fn default_index() -> RbacIndex {
-    RbacIndex::build(&bootstrap::policy().unwrap())
+    RbacIndex::build(&bootstrap::policy_mentioning("", &features::Features::default()).unwrap())
 }
 
 const FLOW_SCHEMAS: &str = "/apis/flowcontrol.apiserver.k8s.io/v1/flowschemas";
@@ -115,7 +113,7 @@ fn default_policy_allows_what_it_should_and_no_more() {
 
 #[test]
 fn default_policy_is_complete() {
-    let policy = bootstrap::policy().unwrap();
+    let policy = bootstrap::policy_mentioning("", &features::Features::default()).unwrap();
     assert_eq!(policy.cluster_roles.len(), 73);
     assert_eq!(policy.cluster_role_bindings.len(), 54);
     assert_eq!((policy.roles.len(), policy.role_bindings.len()), (7, 7));
@@ -126,7 +124,8 @@ fn default_policy_is_complete() {
 
 #[test]
 fn default_objects_have_the_bootstrap_label_and_annotation() {
-    let objects: Vec<_> = bootstrap::objects().map(Result::unwrap).collect();
+    let objects: Vec<_> =
+        bootstrap::objects(features::Features::default()).map(Result::unwrap).collect();
     let edit = objects.iter().find(|object| object["metadata"]["name"] == "edit").unwrap();
     assert_eq!(edit["kind"], "ClusterRole");
     assert_eq!(edit["apiVersion"], "rbac.authorization.k8s.io/v1");
@@ -167,7 +166,7 @@ fn a_subject_of_an_unknown_kind_or_an_account_without_a_namespace_matches_nobody
 #[test]
 fn aggregated_roles_have_the_rules_of_their_parts() {
     let with = |role: &str| {
-        let mut policy = bootstrap::policy().unwrap();
+        let mut policy = bootstrap::policy_mentioning("", &features::Features::default()).unwrap();
         policy.add(&bind(role, "User", "alice")).unwrap();
         RbacIndex::build(&policy)
     };

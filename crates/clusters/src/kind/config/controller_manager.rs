@@ -70,7 +70,7 @@ impl<'a> ControllerList<'a> {
     pub(super) fn server_flag(&self, warnings: &mut Warnings) -> Option<String> {
         let mut items = Vec::new();
         for &item in &self.0 {
-            if Controllers::simulating(1, &[item]).is_ok() {
+            if Controllers::beside_simulation(&[item]).is_ok() {
                 items.push(item.to_owned());
             } else if !NODE_IPAM.contains(&item.trim_start_matches('-')) {
                 warnings
@@ -96,15 +96,16 @@ impl<'a> ControllerList<'a> {
 #[cfg(test)]
 mod tests {
     use controllers::Controller;
+    use controllers::Simulation;
 
     use super::*;
 
-    fn running(name: &str, value: &str) -> Controllers {
+    fn running(name: &str, value: &str) -> (Controllers, Vec<usize>) {
         let flags = vec![(name.to_owned(), value.to_owned())];
         let flag =
             ControllerList::of(&flags).unwrap().server_flag(&mut Warnings::default()).unwrap();
         let items: Vec<_> = flag.trim_start_matches("--controllers=").split(',').collect();
-        Controllers::simulating(1, &items).unwrap()
+        (Controllers::beside_simulation(&items).unwrap(), Simulation::controllers_in(&items))
     }
 
     #[test]
@@ -117,7 +118,7 @@ mod tests {
             ("controllers", "", [false, false]),
             (COLLECTS_GARBAGE, "false", [false, true]),
         ] {
-            let running = running(name, value);
+            let (running, _) = running(name, value);
             let runs =
                 [Controller::GarbageCollector, Controller::Namespace].map(|it| running.has(it));
             assert_eq!(runs, expected, "{name}={value}");

@@ -103,7 +103,7 @@ impl Config {
         if value["kind"] != "Cluster" || value["apiVersion"] != API_VERSION {
             return Err(ConfigError::OtherKind);
         }
-        scalars_to_text(&mut value, &api::text::decode_lossy(bytes))?;
+        scalars_to_text(&mut value, &api::text::decode_lossy(bytes).unwrap_or_default())?;
         Ok((value, documents.next().is_some()))
     }
 

@@ -21,7 +21,7 @@ fn round_trip<T: Described>(document: &impl serde::Serialize) {
 #[test]
 fn discovery_documents_round_trip() {
     use api::meta::{aggregated, discovery as types};
-    let groups = openapi::recorded::groups();
+    let groups = openapi::recorded::groups(&features::Features::default());
     round_trip::<types::ApiVersions>(&discovery::core_versions(&groups, "192.0.2.1:6443"));
     round_trip::<types::ApiGroupList>(&discovery::group_list(&groups));
     round_trip::<aggregated::ApiGroupDiscoveryList>(&discovery::aggregated_core(&groups));

@@ -1,5 +1,3 @@
-#![expect(deprecated, reason = "tests may assume the default Kubernetes version")]
-
 mod documents;
 mod hostile;
 mod round_trips;
@@ -26,7 +24,7 @@ fn decode_as(
 }
 
 fn recorded(name: &str) -> &'static Arc<TypeDef> {
-    openapi::recorded::type_def(name).unwrap()
+    openapi::recorded::type_in(name, features::Release::default()).unwrap()
 }
 
 /// Parses hexadecimal bytes. Text in single quotes is taken literally.

@@ -7,7 +7,7 @@ use super::*;
 /// The types of every kind of kube-apiserver.
 fn kinds() -> Vec<Arc<TypeDef>> {
     let versions = openapi::recorded::group_versions();
-    let kinds = versions.iter().flat_map(openapi::recorded::RecordedVersion::resources);
+    let kinds = versions.iter().flat_map(|version| version.resources(features::Release::default()));
     kinds.map(|resource| resource.type_def).collect()
 }
 

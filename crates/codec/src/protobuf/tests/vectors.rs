@@ -161,13 +161,13 @@ fn schema_unions_hold_bools_lists_and_names() {
 
 #[test]
 fn a_status_is_written_with_its_details_and_code() {
-    let status = Status::bad_request("no");
+    let status = api::status::Status::bad_request("no");
     let expected = bytes(
         "'k8s' 00 0a 0c 0a 02 'v1' 12 06 'Status'
          12 24 0a 06 0a 00 12 00 1a 00 12 07 'Failure' 1a 02 'no' 22 0a 'BadRequest' 30 90 03
          1a 00 22 00",
     );
-    assert_eq!(encode_status(&status), expected);
+    assert_eq!(known::write(&serde_json::to_value(status).unwrap()), Some(expected));
 }
 
 #[test]

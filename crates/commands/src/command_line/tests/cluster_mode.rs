@@ -3,7 +3,7 @@ use std::ffi::OsString;
 use settings::config::{ClusterMode, Settings};
 use system::exit::Exit;
 
-use crate::command_line::{Command, Invocation, invocation_with, parse};
+use crate::command_line::{Command, parse};
 
 const KUBELET: &str = "--kubelet-client-certificate=k.crt --kubelet-client-key=k.key";
 const FILES: &str = "--tls-cert-file=a.crt --tls-private-key-file=a.key \
@@ -16,9 +16,9 @@ fn words(line: &str) -> Vec<OsString> {
 
 fn read(line: &str, variable: &str) -> Result<Settings, String> {
     let is_stub: fn(&str) -> bool = |server| server == "stub:1";
-    match invocation_with(words(line), Some(variable.as_ref()), Some(is_stub)) {
-        Ok(Invocation::Serve(settings)) => Ok(*settings),
-        Ok(Invocation::Run(run)) => Ok(*run.settings),
+    match parse(words(line), Some(variable.as_ref()), is_stub) {
+        Ok(Command::Serve(settings)) => Ok(*settings),
+        Ok(Command::Run(run)) => Ok(*run.settings),
         Err(Exit::Failure(text)) => Err(text),
         other => panic!("{other:?}"),
     }
@@ -31,32 +31,31 @@ fn cluster(flags: &str) -> Result<Settings, String> {
 #[test]
 fn the_defaults_are_those_of_kube_apiserver() {
     let settings = cluster("").unwrap();
-    let config = &settings.config;
     assert_eq!(settings.cluster_mode, Some(ClusterMode { names_release: false }));
-    assert_eq!(config.bind_address.to_string(), "0.0.0.0");
-    assert_eq!(config.etcd.as_ref().unwrap().servers, ["etcd:1"]);
-    assert!(!config.without_effect.contains(&"etcd-servers"));
-    assert_eq!(
-        config.controllers,
-        read("apiserver --controllers=", "").unwrap().config.controllers
+    assert_eq!(settings.serving.bind_address.to_string(), "0.0.0.0");
+    assert_eq!(settings.storage.etcd().unwrap().servers, ["etcd:1"]);
+    assert!(!settings.without_effect.contains(&"etcd-servers"));
+    assert_eq!(settings.controllers, read("apiserver --controllers=", "").unwrap().controllers);
+    assert!(
+        settings.storage.pod_deletion_pause.is_zero()
+            && settings.storage.write_response_pause.is_zero()
     );
-    assert!(settings.pod_deletion_pause.is_zero() && settings.write_response_pause.is_zero());
-    assert!(!settings.allows_privileged && !config.ends_with_parent);
-    assert!(!config.keeps_pki && !config.writes_kubeconfig);
+    assert!(!settings.admission.allows_privileged && !settings.ends_with_parent);
+    assert!(!settings.serving.keeps_pki && !settings.output.writes_kubeconfig);
 }
 
 #[test]
 fn given_flags_override_the_defaults() {
     let flags = "--allow-privileged --storage-backend=etcd3 --emulated-version=1.34";
     let settings = cluster(flags).unwrap();
-    assert!(settings.allows_privileged && settings.config.etcd.is_some());
+    assert!(settings.admission.allows_privileged && settings.storage.etcd().is_some());
     assert_eq!(settings.cluster_mode, Some(ClusterMode { names_release: true }));
     for (flags, bound) in [
         ("--advertise-address=2001:db8::1", "::"),
         ("--advertise-address=192.0.2.1", "0.0.0.0"),
         ("--advertise-address=2001:db8::1 --bind-address=127.0.0.1", "127.0.0.1"),
     ] {
-        assert_eq!(cluster(flags).unwrap().config.bind_address.to_string(), bound);
+        assert_eq!(cluster(flags).unwrap().serving.bind_address.to_string(), bound);
     }
 }
 
@@ -80,21 +79,16 @@ fn cluster_mode_needs_the_program_name_and_the_flags_of_a_real_cluster() {
     ] {
         let settings = read(&line, variable).unwrap();
         assert_eq!(settings.cluster_mode.is_some(), is_cluster, "{line}");
-        assert_eq!(settings.config.etcd.is_some(), is_cluster, "{line}");
-        assert_eq!(settings.config.bind_address.is_loopback(), !is_cluster, "{line}");
+        assert_eq!(settings.storage.etcd().is_some(), is_cluster, "{line}");
+        assert_eq!(settings.serving.bind_address.is_loopback(), !is_cluster, "{line}");
     }
 }
 
 #[test]
-fn kind_and_the_released_parser_never_choose_cluster_mode() {
+fn kind_never_chooses_cluster_mode() {
     let flags = format!("{FILES} {KUBELET} --etcd-servers=etcd:1");
     let of_kind = settings::flags::parse_cluster(&words(&flags), "".as_ref()).unwrap();
-    assert!(of_kind.cluster_mode.is_none() && of_kind.config.controllers.simulates());
-    let Ok(Command::Serve(config)) = parse(words(&format!("kube-apiserver {flags}"))) else {
-        panic!("no server")
-    };
-    assert!(config.etcd.is_none() && config.bind_address.is_loopback());
-    assert!(parse(words(&format!("kube-apiserver {KUBELET}"))).is_ok());
+    assert!(of_kind.cluster_mode.is_none() && of_kind.simulation.is_some());
 }
 
 #[test]

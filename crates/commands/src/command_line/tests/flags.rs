@@ -6,19 +6,19 @@ use std::time::Duration;
 use auth::authorize::AuthorizationMode;
 use controllers::Controller;
 use settings::config::*;
-use settings::flags::{flag, into_config, parse_temporary, upstream};
-use storage::BackendKind;
+use settings::flags::{flag, parse_temporary, upstream};
 use system::exit::Exit;
 
 use super::reference;
-use crate::command_line::{Command, Invocation, RUN_USAGE, invocation, parse, parser};
+use crate::command_line::{Command, RUN_USAGE, parse, parser};
 
-fn read(arguments: &[&str]) -> Result<Config, Exit> {
+fn read(arguments: &[&str]) -> Result<Settings, Exit> {
     let arguments = std::iter::once("apiserver").chain(arguments.iter().copied());
-    let Command::Serve(config) = parse(arguments.map(OsString::from))? else {
+    let Command::Serve(settings) = parse(arguments.map(OsString::from).collect(), None, |_| false)?
+    else {
         panic!("a subcommand")
     };
-    Ok(*config)
+    Ok(*settings)
 }
 
 fn failure(arguments: &[&str]) -> String {
@@ -37,22 +37,22 @@ fn an_empty_list_of_controllers_runs_none() {
 
 #[test]
 fn without_flags_everything_has_a_default() {
-    let config = read(&[]).unwrap();
-    assert_eq!(config.secure_port, 6443);
-    assert_eq!(config.bind_address, IpAddr::from([127, 0, 0, 1]));
-    assert_eq!(config.server_concurrency(), 600);
-    assert_eq!(config.request_timeout, Duration::from_secs(60));
-    assert_eq!(config.min_request_timeout, Duration::from_secs(1800));
-    assert_eq!(config.authorization_modes, [AuthorizationMode::Rbac]);
-    assert!(config.priority_and_fairness && config.anonymous_auth && config.profiling);
-    assert_eq!(config.service_address, Some(IpAddr::from([10, 0, 0, 1])));
-    assert_eq!(config.service_account_issuers, ["https://kubernetes.default.svc"]);
-    assert_eq!(config.api_audiences, ["https://kubernetes.default.svc"]);
-    assert_eq!(config.storage_backend, BackendKind::Sled);
-    assert_eq!(config.data_dir, PathBuf::from("data"));
-    assert_eq!(config.cert_dir, PathBuf::from("data/pki"));
-    assert_eq!(config.kubeconfig_out, PathBuf::from("data/kubeconfig"));
-    assert_eq!(config.without_effect, [""; 0]);
+    let settings = read(&[]).unwrap();
+    assert_eq!(settings.serving.secure_port, 6443);
+    assert_eq!(settings.serving.bind_address, IpAddr::from([127, 0, 0, 1]));
+    assert_eq!(settings.generic.server_concurrency(), 600);
+    assert_eq!(settings.generic.request_timeout, Duration::from_secs(60));
+    assert_eq!(settings.generic.min_request_timeout, Duration::from_secs(1800));
+    assert_eq!(settings.authorization.modes, [AuthorizationMode::Rbac]);
+    assert!(settings.generic.priority_and_fairness && settings.authentication.anonymous_auth);
+    assert_eq!(settings.generic.service_address(), Some(IpAddr::from([10, 0, 0, 1])));
+    assert_eq!(settings.authentication.service_account_issuers, ["https://kubernetes.default.svc"]);
+    assert_eq!(settings.authentication.api_audiences, ["https://kubernetes.default.svc"]);
+    assert_eq!(settings.storage.backend, Storage::Sled);
+    assert_eq!(settings.storage.data_dir, PathBuf::from("data"));
+    assert_eq!(settings.serving.cert_dir, PathBuf::from("data/pki"));
+    assert_eq!(settings.output.kubeconfig_out, PathBuf::from("data/kubeconfig"));
+    assert_eq!(settings.without_effect, [""; 0]);
 }
 
 #[test]
@@ -64,10 +64,10 @@ fn values_follow_a_space_or_an_equals_sign_and_the_last_one_counts() {
         &["--secure-port=0", "--request-timeout=5400s", "--v=4"],
         &["--secure-port=0", "--request-timeout=1h30m0s", "--v", "4"],
     ] {
-        let config = read(arguments).unwrap();
-        assert_eq!(config.secure_port, 0, "{arguments:?}");
-        assert_eq!(config.request_timeout, Duration::from_secs(5400), "{arguments:?}");
-        assert_eq!(config.verbosity, 4, "{arguments:?}");
+        let settings = read(arguments).unwrap();
+        assert_eq!(settings.serving.secure_port, 0, "{arguments:?}");
+        assert_eq!(settings.generic.request_timeout, Duration::from_secs(5400), "{arguments:?}");
+        assert_eq!(settings.output.verbosity, 4, "{arguments:?}");
     }
 }
 
@@ -80,7 +80,7 @@ fn booleans_need_no_value_and_take_one_after_an_equals_sign_only() {
         ("--anonymous-auth=false", false),
         ("--anonymous-auth=F", false),
     ] {
-        assert_eq!(read(&[argument]).unwrap().anonymous_auth, value, "{argument}");
+        assert_eq!(read(&[argument]).unwrap().authentication.anonymous_auth, value, "{argument}");
     }
     assert_eq!(
         failure(&["--anonymous-auth", "false"]),
@@ -90,7 +90,7 @@ fn booleans_need_no_value_and_take_one_after_an_equals_sign_only() {
 
 #[test]
 fn lists_add_up_and_are_split_at_commas_where_kube_apiserver_does() {
-    let config = read(&[
+    let settings = read(&[
         "--authorization-mode=Node,RBAC",
         "--authorization-mode",
         "AlwaysDeny",
@@ -104,18 +104,21 @@ fn lists_add_up_and_are_split_at_commas_where_kube_apiserver_does() {
     ])
     .unwrap();
     use AuthorizationMode::{AlwaysDeny, Node, Rbac};
-    assert_eq!(config.authorization_modes, [Node, Rbac, AlwaysDeny]);
-    assert_eq!(config.service_account_key_files, [PathBuf::from("a,b"), PathBuf::from("c")]);
-    assert_eq!(config.service_account_issuers, ["https://one", "https://two"]);
-    assert_eq!(config.api_audiences, ["x", "y"]);
-    let gates = &config.feature_gates;
-    assert!(!gates.enabled("WatchList") && !gates.enabled("OpenAPIEnums"));
-    assert!(gates.enabled("CBORServingAndStorage"));
+    assert_eq!(settings.authorization.modes, [Node, Rbac, AlwaysDeny]);
+    assert_eq!(
+        settings.authentication.service_account_key_files,
+        [PathBuf::from("a,b"), PathBuf::from("c")]
+    );
+    assert_eq!(settings.authentication.service_account_issuers, ["https://one", "https://two"]);
+    assert_eq!(settings.authentication.api_audiences, ["x", "y"]);
+    let is_on = |name| settings.features.gates().any(|(known, _, on)| on && known == name);
+    assert!(!is_on("WatchList") && !is_on("OpenAPIEnums"));
+    assert!(is_on("CBORServingAndStorage"));
 }
 
 #[test]
 fn kube_apiservers_flags_are_taken_even_without_effect() {
-    let config = read(&[
+    let settings = read(&[
         "--etcd-servers=http://127.0.0.1:2379",
         "--watch-cache",
         "--event-ttl=1h",
@@ -124,7 +127,7 @@ fn kube_apiservers_flags_are_taken_even_without_effect() {
         "--storage-backend=etcd3",
     ])
     .unwrap();
-    let mut names = config.without_effect;
+    let mut names = settings.without_effect;
     names.sort_unstable();
     assert_eq!(names, ["etcd-servers", "vmodule", "watch-cache"]);
 }
@@ -153,15 +156,15 @@ fn every_flag_of_kube_apiserver_is_taken_in_each_of_its_forms() {
 #[test]
 fn values_are_read_as_kube_apiserver_reads_them() {
     for (text, port) in [("0x1F", 31), ("0o17", 15), ("0b11", 3), ("+1_000", 1000)] {
-        assert_eq!(read(&["--secure_port", text]).unwrap().secure_port, port, "{text}");
+        assert_eq!(read(&["--secure_port", text]).unwrap().serving.secure_port, port, "{text}");
     }
     for text in ["_1", "1_", "1__0", "0x", "0x-1", "--1", ""] {
         assert!(failure(&["--secure-port", text]).contains("invalid syntax"), "{text}");
     }
-    let config = read(&[r#"--api-audiences="a,b",c,"d""#, "--kubernetes-service-node-port=00"]);
-    let config = config.unwrap();
-    assert_eq!(config.api_audiences, ["a,b", "c", "d"]);
-    assert_eq!(config.without_effect, [""; 0]);
+    let settings = read(&[r#"--api-audiences="a,b",c,"d""#, "--kubernetes-service-node-port=00"]);
+    let settings = settings.unwrap();
+    assert_eq!(settings.authentication.api_audiences, ["a,b", "c", "d"]);
+    assert_eq!(settings.without_effect, [""; 0]);
     assert_eq!(read(&["--service-node-port-range=", "--version=false"]), read(&[]));
     assert_eq!(success(&["--version=raw"]), success(&["--version=true"]));
 }
@@ -169,31 +172,39 @@ fn values_are_read_as_kube_apiserver_reads_them() {
 #[test]
 fn a_leading_zero_leaves_an_integer_decimal() {
     for (text, port) in [("06443", 6443), ("010", 10), ("08", 8), ("0900", 900), ("00", 0)] {
-        assert_eq!(read(&["--secure-port", text]).unwrap().secure_port, port, "{text}");
+        assert_eq!(read(&["--secure-port", text]).unwrap().serving.secure_port, port, "{text}");
     }
-    assert_eq!(read(&["-v=010"]).unwrap().verbosity, 10);
+    assert_eq!(read(&["-v=010"]).unwrap().output.verbosity, 10);
 }
 
 #[test]
 fn a_quoted_blank_value_does_not_count_as_an_empty_list() {
     for blank in [r#""""#, r#"" ""#] {
         let names = format!("--requestheader-allowed-names={blank}");
-        let config = read(&["--requestheader-client-ca-file=a", &names]).unwrap();
-        assert_eq!(config.front_proxy.unwrap().proxy.allowed_names, [blank]);
+        let settings = read(&["--requestheader-client-ca-file=a", &names]).unwrap();
+        assert_eq!(settings.authentication.front_proxy.unwrap().proxy.allowed_names, [blank]);
         assert!(failure(&["--admission-control", blank]).contains("is unknown"));
-        assert_eq!(read(&["--api-audiences", blank]).unwrap().api_audiences, [blank]);
+        assert_eq!(
+            read(&["--api-audiences", blank]).unwrap().authentication.api_audiences,
+            [blank]
+        );
     }
     let claim = r#"--oidc-required-claim="a=b""#;
-    let config = read(&["--oidc-issuer-url=https://a", "--oidc-client-id=a", claim]).unwrap();
-    let IssuerFlags::Oidc(oidc) = config.issuers else { panic!("{:?}", config.issuers) };
+    let settings = read(&["--oidc-issuer-url=https://a", "--oidc-client-id=a", claim]).unwrap();
+    let IssuerFlags::Oidc(oidc) = settings.authentication.issuers else {
+        panic!("{:?}", settings.authentication.issuers)
+    };
     assert_eq!(oidc.required_claims, [("\"a".to_owned(), "b\"".to_owned())]);
 }
 
 #[test]
 fn a_value_that_looks_like_a_flag_is_not_rewritten() {
     for value in ["--secure_port", "--help=false", "--version=1", "--"] {
-        let config = read(&["--api_audiences", value, "--profiling", "--secure_port=1"]).unwrap();
-        assert_eq!((config.api_audiences, config.secure_port), (vec![value.to_owned()], 1));
+        let settings = read(&["--api_audiences", value, "--profiling", "--secure_port=1"]).unwrap();
+        assert_eq!(
+            (settings.authentication.api_audiences, settings.serving.secure_port),
+            (vec![value.to_owned()], 1)
+        );
     }
 }
 
@@ -205,60 +216,14 @@ fn a_former_name_sets_its_successor_and_a_command_keeps_its_arguments() {
     let expected = settings("audit-webhook-initial-backoff").unwrap();
     assert_eq!(settings("audit-webhook-batch-initial-backoff"), Ok(expected));
     let line = ["apiserver", "run", "--secure_port=0", "--", "a", "--secure_port", "--help=false"];
-    let Ok(Invocation::Run(run)) = invocation(line.map(OsString::from).into(), None) else {
+    let Ok(Command::Run(run)) = parse(line.map(OsString::from).into(), None, |_| false) else {
         panic!()
     };
     assert_eq!(run.arguments, ["--secure_port", "--help=false"]);
 }
 
 #[test]
-fn a_config_converts_to_settings_with_defaults_for_newer_fields() {
-    let settings = parse_temporary(Vec::new()).unwrap();
-    assert_eq!(Settings::from(settings.config.clone()), settings);
-}
-
-#[test]
-fn settings_that_a_config_cannot_hold_are_reported() {
-    for flag in [
-        "--allow-privileged=false",
-        "--event-ttl=2h",
-        "--audit-webhook-config-file=a",
-        "--encryption-provider-config=a",
-        "--service-account-extend-token-expiration=false",
-    ] {
-        let settings = Settings::from(read(&[flag]).unwrap());
-        let name = flag[2..].split_once('=').unwrap().0;
-        assert_eq!(settings.config.without_effect, [name]);
-        assert!(settings::checks::cause(name, &settings).unwrap().contains("cli::main"));
-    }
-    let config = read(&["--disable-http2-serving", "--tls-sni-cert-key=a,b"]).unwrap();
-    assert_eq!(config.without_effect, ["tls-sni-cert-key", "disable-http2-serving"]);
-}
-
-#[test]
-fn a_config_warns_of_the_lost_settings_that_restrict_nothing() {
-    for flag in [
-        "--endpoint-reconciler-type=none",
-        "--strict-transport-security-directives=preload",
-        "--disable-http2-serving=true",
-        "--service-account-jwks-uri=https://a",
-        "--pod-deletion-pause=1s",
-        "--write-response-pause=1s",
-        "--watch-lag=0",
-        "--log-creates=a",
-        "--record-writes=a",
-    ] {
-        let settings = Settings::from(read(&[flag]).unwrap());
-        let name = flag[2..].split_once('=').unwrap().0;
-        assert_eq!(settings.config.without_effect, [name]);
-        assert_eq!(settings::checks::cause(name, &settings), None);
-    }
-    let Ok(Command::Serve(config)) = parse(["kube-apiserver".into()]) else { panic!() };
-    assert_eq!(config.without_effect, ["pod-deletion-pause", "write-response-pause"]);
-}
-
-#[test]
-fn a_default_in_another_spelling_is_not_reported_as_lost() {
+fn a_default_in_another_spelling_gives_the_same_settings() {
     let flags = [
         "--event-ttl=60m",
         "--allow-privileged=false",
@@ -282,8 +247,11 @@ fn no_flag_is_defined_twice() {
 #[test]
 fn admission_control_names_the_only_plugins() {
     let flag = "--admission-control=NamespaceLifecycle,NodeRestriction";
-    let config = read(&[flag]).unwrap();
-    assert!(config.restricts_nodes && !config.admission.plugins.has("LimitRanger"));
+    let settings = read(&[flag]).unwrap();
+    assert!(
+        settings.admission.options.plugins.has("NodeRestriction")
+            && !settings.admission.options.plugins.has("LimitRanger")
+    );
     assert!(failure(&[flag, "--enable-admission-plugins=Priority"]).contains("mutually exclusive"));
     assert_eq!(
         failure(&["--admission-control=A"]),
@@ -293,8 +261,8 @@ fn admission_control_names_the_only_plugins() {
 
 #[test]
 fn with_always_allow_nobody_is_anonymous() {
-    let config = read(&["--authorization-mode=AlwaysAllow", "--anonymous-auth"]).unwrap();
-    assert!(!config.anonymous_auth);
+    let settings = read(&["--authorization-mode=AlwaysAllow", "--anonymous-auth"]).unwrap();
+    assert!(!settings.authentication.anonymous_auth);
 }
 
 #[test]
@@ -391,6 +359,36 @@ fn what_is_wrong_is_said_in_kube_apiservers_words() {
 }
 
 #[test]
+fn errors_of_feature_gates_match_kube_apiserver() {
+    for (value, error) in [
+        (
+            "DeclarativeValidation=false",
+            "cannot set feature gate DeclarativeValidation to false, feature is locked to true",
+        ),
+        ("DeclarativeValidationBeta", "missing bool value for DeclarativeValidationBeta"),
+        (
+            "DeclarativeValidationBeta=maybe",
+            "invalid value of DeclarativeValidationBeta=maybe, err: strconv.ParseBool: parsing \
+             \"maybe\": invalid syntax",
+        ),
+        ("wardle:Foo=true", "component not registered: wardle"),
+    ] {
+        assert_eq!(failure(&["--feature-gates", value]), format!("Error: {error}\n"));
+    }
+}
+
+#[test]
+fn a_gate_set_by_name_wins_over_its_group() {
+    let is_on = |flags: &[&str], name: &str| {
+        read(flags).unwrap().features.gates().any(|(known, _, on)| on && known == name)
+    };
+    let flags = ["--feature-gates=DeclarativeValidationBeta=true,AllBeta=false"];
+    assert!(is_on(&flags, "DeclarativeValidationBeta"));
+    assert!(!is_on(&flags, "WatchList"));
+    assert!(is_on(&[], "WatchList"));
+}
+
+#[test]
 fn rotated_audit_logs_are_deleted_by_default_only_since_1_36() {
     for (version, flag, expected) in [
         ("1.33", "-v=0", (0, 0)),
@@ -400,8 +398,8 @@ fn rotated_audit_logs_are_deleted_by_default_only_since_1_36() {
         ("1.34", "--audit-log-maxbackup=3", (0, 3)),
         ("1.37", "--audit-log-maxbackup=3", (366, 3)),
     ] {
-        let config = read(&["--audit-log-path=a", "--emulated-version", version, flag]).unwrap();
-        let rotation = config.audit.log.unwrap().rotation.unwrap();
+        let settings = read(&["--audit-log-path=a", "--emulated-version", version, flag]).unwrap();
+        let rotation = settings.audit.log.unwrap().rotation.unwrap();
         assert_eq!((rotation.age_days_max, rotation.backups_max), expected, "{version} {flag}");
         assert_eq!(rotation.bytes_max, 100 << 20);
     }
@@ -418,28 +416,28 @@ fn a_comma_in_a_required_claim_is_noted_for_a_warning() {
             claim,
         ];
         let settings = parse_temporary(flags.map(OsString::from).into()).unwrap();
-        assert_eq!(settings.splits_required_claim, expected, "{claim}");
-        assert!(!into_config(settings).without_effect.contains(&"oidc-required-claim"));
+        assert_eq!(settings.authentication.splits_required_claim, expected, "{claim}");
+        assert!(!settings.without_effect.contains(&"oidc-required-claim"));
     }
 }
 
 #[test]
 fn every_service_account_issuer_is_an_audience_by_default() {
     let flags = ["--service-account-issuer=https://one", "--service-account-issuer=https://two"];
-    assert_eq!(read(&flags).unwrap().api_audiences, ["https://one", "https://two"]);
+    assert_eq!(read(&flags).unwrap().authentication.api_audiences, ["https://one", "https://two"]);
 }
 
 #[test]
 fn spaces_in_authentication_lists_are_not_trimmed() {
-    let config = read(&[
+    let settings = read(&[
         "--api-audiences=a, b",
         "--requestheader-client-ca-file=a",
         "--requestheader-allowed-names=c, d",
         "--requestheader-group-headers=E, F",
     ])
     .unwrap();
-    assert_eq!(config.api_audiences, ["a", " b"]);
-    let proxy = config.front_proxy.unwrap().proxy;
+    assert_eq!(settings.authentication.api_audiences, ["a", " b"]);
+    let proxy = settings.authentication.front_proxy.unwrap().proxy;
     assert_eq!(proxy.allowed_names, ["c", " d"]);
     assert_eq!(proxy.group_headers, ["E", " F"]);
 }
@@ -448,13 +446,18 @@ fn spaces_in_authentication_lists_are_not_trimmed() {
 fn issuers_come_from_flags_or_from_a_file() {
     let flags = ["--oidc-issuer-url=https://x", "--oidc-client-id=c"];
     let more = ["--oidc-required-claim=a=1,b=2", "--oidc-required-claim=a=3"];
-    let config = read(&[flags[0], flags[1], more[0], more[1]]).unwrap();
-    let IssuerFlags::Oidc(oidc) = config.issuers else { panic!("{:?}", config.issuers) };
+    let settings = read(&[flags[0], flags[1], more[0], more[1]]).unwrap();
+    let IssuerFlags::Oidc(oidc) = settings.authentication.issuers else {
+        panic!("{:?}", settings.authentication.issuers)
+    };
     assert_eq!((oidc.username_claim.as_str(), oidc.signing_algorithms.len()), ("sub", 1));
     let pair = |name: &str, value: &str| (name.to_owned(), value.to_owned());
     assert_eq!(oidc.required_claims, [pair("b", "2"), pair("a", "3")]);
     let file = "--authentication-config=authn.yaml";
-    assert_eq!(read(&[file]).unwrap().issuers, IssuerFlags::File("authn.yaml".into()));
+    assert_eq!(
+        read(&[file]).unwrap().authentication.issuers,
+        IssuerFlags::File("authn.yaml".into())
+    );
     assert_eq!(
         failure(&[file, flags[0], flags[1]]),
         "Error: authentication-config file and oidc-* flags are mutually exclusive\n"
@@ -468,7 +471,7 @@ fn issuers_come_from_flags_or_from_a_file() {
 #[test]
 fn modes_come_from_a_flag_or_from_a_file() {
     let file = "--authorization-config=authz.yaml";
-    assert_eq!(read(&[file]).unwrap().authorization_config, Some("authz.yaml".into()));
+    assert_eq!(read(&[file]).unwrap().authorization.config_file, Some("authz.yaml".into()));
     assert_eq!(
         failure(&[file, "--authorization-mode=RBAC"]),
         "Error: --authorization-config can not be specified when --authorization-mode or \
@@ -497,9 +500,9 @@ fn seats_must_add_up_to_something_unless_there_is_no_priority_and_fairness() {
          they must add up to something positive\n"
     );
     let off = [none[0], none[1], "--enable-priority-and-fairness=false"];
-    assert_eq!(read(&off).unwrap().server_concurrency(), 0);
+    assert_eq!(read(&off).unwrap().generic.server_concurrency(), 0);
     let many = ["--max-requests-inflight=4294967295", "--max-mutating-requests-inflight=1"];
-    assert_eq!(read(&many).unwrap().server_concurrency(), u32::MAX);
+    assert_eq!(read(&many).unwrap().generic.server_concurrency(), u32::MAX);
 }
 
 #[test]
@@ -573,18 +576,18 @@ fn the_short_help_fits_a_screen_and_the_long_one_has_every_flag() {
 #[test]
 fn connections_are_bounded_and_encrypted_as_flags_say() {
     let usual = read(&[]).unwrap();
-    assert_eq!((usual.connections, usual.tls_protocol), Default::default());
-    let config = read(&[
+    assert_eq!((usual.serving.connections, usual.serving.tls_protocol), Default::default());
+    let settings = read(&[
         "--http2-max-streams-per-connection=100",
         "--max-connections=20",
         "--max-connections-per-address=10",
         "--tls-min-version=VersionTLS13",
     ]);
-    let config = config.unwrap();
-    assert_eq!(config.connections.streams_max, 100);
-    assert_eq!(config.connections.connections_max, 20);
-    assert_eq!(config.connections.connections_per_address_max, 10);
-    assert_eq!(config.tls_protocol.min_version, MinVersion::Tls13);
+    let settings = settings.unwrap();
+    assert_eq!(settings.serving.connections.streams_max, 100);
+    assert_eq!(settings.serving.connections.connections_max, 20);
+    assert_eq!(settings.serving.connections.connections_per_address_max, 10);
+    assert_eq!(settings.serving.tls_protocol.min_version, MinVersion::Tls13);
     let text = failure(&["--tls-min-version=X", "--tls-cipher-suites=Y"]);
     assert!(text.contains("unknown tls version \"X\""), "{text}");
     assert!(text.contains("Cipher suite Y not supported or doesn't exist"), "{text}");
@@ -639,12 +642,15 @@ fn a_typo_gets_a_suggestion() {
 #[test]
 fn a_temporary_server_writes_only_where_flags_say() {
     let writes = |flag: &str| {
-        let config = parse_temporary(vec![flag.into()]).unwrap().config;
-        assert!(config.secure_port == 0 && config.controllers.has(Controller::GarbageCollector));
-        (config.storage_backend, config.keeps_pki, config.writes_kubeconfig)
+        let settings = parse_temporary(vec![flag.into()]).unwrap();
+        assert!(
+            settings.serving.secure_port == 0
+                && settings.controllers.has(Controller::GarbageCollector)
+        );
+        (settings.storage.backend, settings.serving.keeps_pki, settings.output.writes_kubeconfig)
     };
-    assert_eq!(writes("-v=0"), (BackendKind::Memory, false, false));
-    assert_eq!(writes("--cert-dir=c"), (BackendKind::Memory, true, false));
-    assert_eq!(writes("--kubeconfig-out=k"), (BackendKind::Memory, false, true));
-    assert_eq!(writes("--data-dir=d"), (BackendKind::Sled, true, true));
+    assert_eq!(writes("-v=0"), (Storage::Memory, false, false));
+    assert_eq!(writes("--cert-dir=c"), (Storage::Memory, true, false));
+    assert_eq!(writes("--kubeconfig-out=k"), (Storage::Memory, false, true));
+    assert_eq!(writes("--data-dir=d"), (Storage::Sled, true, true));
 }

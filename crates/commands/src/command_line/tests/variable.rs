@@ -1,9 +1,9 @@
 use system::exit::Exit;
 
-use crate::command_line::{Invocation, invocation};
+use crate::command_line::{Command, parse};
 
-fn read(command_line: &str, variable: &str) -> Result<Invocation, Exit> {
-    invocation(command_line.split(' ').map(Into::into).collect(), Some(variable.as_ref()))
+fn read(command_line: &str, variable: &str) -> Result<Command, Exit> {
+    parse(command_line.split(' ').map(Into::into).collect(), Some(variable.as_ref()), |_| false)
 }
 
 #[test]
@@ -13,14 +13,14 @@ fn the_variable_is_split_as_by_a_shell_and_applies_after_the_command_line() {
         "--watch-lag pods=2s\n--event-ttl=3s --emulated-version=1.35 --log-creates='/a b'";
     for command_line in [format!("kube-apiserver {given}"), format!("a run {given} -- true")] {
         let settings = match read(&command_line, variable).unwrap() {
-            Invocation::Serve(settings) => settings,
-            Invocation::Run(run) => run.settings,
+            Command::Serve(settings) => settings,
+            Command::Run(run) => run.settings,
             other => panic!("{other:?}"),
         };
-        assert_eq!(settings.watch_lag.to_string(), "1s,pods=2s");
-        assert_eq!(settings.event_ttl.as_secs(), 3);
-        assert_eq!(settings.config.features().release().to_string(), "1.35");
-        assert_eq!(settings.create_log, Some("/a b".into()));
+        assert_eq!(settings.storage.watch_lag.to_string(), "1s,pods=2s");
+        assert_eq!(settings.storage.event_ttl.as_secs(), 3);
+        assert_eq!(settings.features.release().to_string(), "1.35");
+        assert_eq!(settings.output.create_log, Some("/a b".into()));
     }
 }
 
@@ -34,7 +34,7 @@ fn other_commands_ignore_the_variable() {
         "apiserver run --help",
         "apiserver envtest-assets a",
     ] {
-        let without = invocation(command_line.split(' ').map(Into::into).collect(), None);
+        let without = parse(command_line.split(' ').map(Into::into).collect(), None, |_| false);
         for variable in ["--watch-lag=1s", "--no-such-flag '"] {
             assert_eq!(read(command_line, variable), without, "{command_line}");
         }

@@ -12,7 +12,7 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use records::writes::{Millis, Names, Outcome, Write};
+use registry::records::writes::{Millis, Names, Outcome, Write};
 
 use super::{Children, History, Suspect, and_others, path};
 

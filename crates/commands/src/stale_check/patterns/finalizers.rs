@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use records::writes::{Names, Outcome, Write};
+use registry::records::writes::{Names, Outcome, Write};
 
 use super::{Children, History, Suspect, and_others, path};
 

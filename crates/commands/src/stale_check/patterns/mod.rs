@@ -10,7 +10,7 @@ mod tests;
 
 use std::collections::BTreeMap;
 
-use records::writes::{Change, Fact, Millis, Names, Outcome, Write};
+use registry::records::writes::{Change, Fact, Millis, Names, Outcome, Write};
 
 /// One kind of suspect write, however often it was made.
 #[derive(Debug, PartialEq, Eq)]

@@ -38,7 +38,7 @@ pub(super) struct Flags {
     kubeconfig: Option<PathBuf>,
     /// Read subdirectories too
     #[arg(short = 'R', long)]
-    recursive: bool,
+    pub(super) recursive: bool,
     /// The server's --max-requests-inflight plus --max-mutating-requests-inflight [from --metrics
     /// or --context, else 600]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=SEATS_MAX))]
@@ -155,15 +155,15 @@ impl Flags {
             request_timeout: self.request_timeout.unwrap_or(default.request_timeout),
         };
 
-        let mut load = |paths: &[PathBuf], stored, allows_vendor_subjects| {
+        let mut load = |paths: &[PathBuf], mut stored, allows_vendor_subjects| {
             let inputs = Inputs { paths: paths.to_vec(), recursive: self.recursive };
             (!paths.is_empty())
-                .then(|| objects::load(&inputs, stored, allows_vendor_subjects, stdin))
+                .then(|| objects::load(&inputs, &mut stored, allows_vendor_subjects, stdin))
                 .transpose()
         };
         let base = load(&self.base, StoredObjects::default(), true)?
             .or(remote)
-            .map_or_else(|| Objects::bootstrap_in(release), Objects::into_cluster);
+            .map_or_else(|| Objects::bootstrap(release), Objects::into_cluster);
         if base.schemas.is_empty() || base.levels.is_empty() {
             return Err(Error::Usage(
                 "--base needs both kinds: kubectl get flowschemas,prioritylevelconfigurations -o yaml",
@@ -221,6 +221,7 @@ impl Flags {
 fn read_scrape(path: &Path, stdin: &mut dyn Read) -> Result<Scrape, Error> {
     let name = path.display();
     let bytes = files::read(path, stdin).map_err(|why| Error::in_file(&name, None, &why))?;
-    let text = api::text::with_line_feeds(api::text::decode_lossy(&bytes));
+    let text = api::text::decode_lossy(&bytes).map_err(|why| Error::in_file(&name, None, &why))?;
+    let text = api::text::with_line_feeds(text);
     Scrape::parse(&text).map_err(|why| Error::in_file(&name, None, &why))
 }

@@ -9,6 +9,8 @@ const LISTED_ERRORS_MAX: usize = 20;
 pub(super) enum Error {
     #[error("the files have errors")]
     Files(Vec<InputFileError>),
+    #[error("{path}: {why}")]
+    NoObjects { path: String, why: String },
     #[error("{0}")]
     Usage(&'static str),
     #[error(transparent)]
@@ -17,6 +19,8 @@ pub(super) enum Error {
     Trace(#[from] insight::trace::TraceError),
     #[error(transparent)]
     Lint(#[from] insight::lint::TooLarge),
+    #[error(transparent)]
+    Diff(#[from] insight::diff::UnknownLevel),
     #[error(transparent)]
     Simulation(#[from] insight::simulate::Error),
     #[error(transparent)]

@@ -1,15 +1,19 @@
 //! `apiserver apf lint`
 
 use std::io::Read;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
-use insight::lint::lint_in;
-use insight::lint::{Policy, Rule};
+use api::quote::go_quote;
+use insight::lint::{self, Checked, Expectation, Finding, Policy, Report, Rule};
 use insight::{Configuration, Objects};
+use serde::Serialize;
 
 use super::cluster::{self, Cluster};
-use super::{Error, Output};
+use super::source::{SKIPPED, warn_of_skipped};
+use super::{Error, document};
 use crate::subcommands::Findings;
+use crate::subcommands::formats::{self, Annotation, Case, Format, Severity};
+use crate::subcommands::inputs::Inputs;
 
 #[derive(Debug, Clone, PartialEq, clap::Args)]
 #[group(skip)]
@@ -19,6 +23,10 @@ pub(crate) struct Arguments {
     paths: Vec<PathBuf>,
     #[command(flatten)]
     cluster: cluster::Flags,
+    /// A YAML list of the levels that requests must reach, and of the seats that levels must keep;
+    /// may be repeated
+    #[arg(long, value_name = "FILE")]
+    expect: Vec<PathBuf>,
     /// Rules not to report
     #[arg(long, value_name = "RULE,...", value_delimiter = ',')]
     allow: Vec<Rule>,
@@ -27,11 +35,20 @@ pub(crate) struct Arguments {
     deny: Vec<Rule>,
     /// The output format
     #[arg(short, long, value_name = "FORMAT", default_value = "text")]
-    output: Output,
+    output: Format,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Outcome {
+    #[serde(flatten)]
+    report: Report,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    skipped_directories: Vec<String>,
 }
 
 pub(super) fn run(arguments: &Arguments, stdin: &mut dyn Read) -> Result<Findings, Error> {
-    let Arguments { paths, mut cluster, allow, deny, output } = arguments.clone();
+    let Arguments { paths, mut cluster, expect, allow, deny, output } = arguments.clone();
     cluster.filename.extend(paths);
     if cluster.filename.is_empty() && !cluster.has_base() {
         return Err(Error::Usage(
@@ -39,21 +56,100 @@ pub(super) fn run(arguments: &Arguments, stdin: &mut dyn Read) -> Result<Finding
         ));
     }
 
-    let Cluster { base, new, server, mut source, .. } = cluster.read([], stdin)?;
-    let policy = Policy { allowed: allow, denied: deny };
+    // The warning comes first, because it may explain an error: the objects are all in there.
+    let inputs = Inputs { paths: cluster.filename.clone(), recursive: cluster.recursive };
+    let skipped_directories = inputs.skipped_directories();
+    if output == Format::Text {
+        warn_of_skipped(&skipped_directories);
+    }
+
+    let Cluster { base, new, server, mut source, .. } = cluster.read(&expect, stdin)?;
+    let mut policy = Policy { allowed: allow, denied: deny, expectations: Vec::new() };
+    for path in &expect {
+        policy.expectations.extend(read_expectations(path, stdin)?);
+    }
+
     let release = cluster.emulated_version;
-    let report = match new {
-        Some(new) => lint_in(release, &new, &base, &policy)?,
-        None => lint_in(
-            release,
-            &base,
-            &Configuration::new(Objects::bootstrap_in(release), server),
-            &policy,
-        )?,
+    let (configuration, before) = match new {
+        Some(new) => (new, base),
+        None => (base, Configuration::new(Objects::bootstrap(release), server)),
     };
+    let report = lint::lint(release, &configuration, &before, &policy)?;
 
     // The report already lists unknown subjects, so do not warn about them again.
     source.unknown_subjects.clear();
-    source.print(output == Output::Text);
-    Ok(Findings { text: output.render(&report, false), ok: report.passes() })
+    source.print(output == Format::Text);
+    let outcome = Outcome { report, skipped_directories };
+    Ok(Findings { text: outcome.render(output), ok: outcome.report.passes() })
+}
+
+fn read_expectations(path: &Path, stdin: &mut dyn Read) -> Result<Vec<Expectation>, Error> {
+    document::read(path, stdin, "a list of expectations", |document, line_of| {
+        Expectation::list_from_json(document, &path.display().to_string(), line_of)
+    })
+}
+
+impl Outcome {
+    fn render(&self, format: Format) -> String {
+        match format {
+            Format::Text => self.report.to_string(),
+            Format::Json => formats::json(self),
+            Format::Junit => formats::junit("apiserver apf lint", &self.cases()),
+            Format::Github => formats::github(&self.cases()) + &self.report.summary() + "\n",
+        }
+    }
+
+    fn cases(&self) -> Vec<Case> {
+        let findings = self.report.findings.iter().map(case_of_finding);
+        let met = self.report.expectations.iter().filter(|checked| checked.met);
+        let mut cases = Vec::from_iter(findings.chain(met.map(case_of_met_expectation)));
+        // Some CI systems fail on a report without a test.
+        if cases.is_empty() {
+            cases.push(Case { subject: "no findings".to_owned(), ..Case::default() });
+        }
+        cases.extend(self.skipped_directories.iter().map(|it| case_of_skipped_directory(it)));
+        cases.sort_by(|a, b| (&a.file, a.line).cmp(&(&b.file, b.line)));
+        cases
+    }
+}
+
+fn case_of_finding(finding: &Finding) -> Case {
+    // A warning fails the command, so it must fail its test too.
+    let severity = match finding.severity {
+        lint::Severity::Error | lint::Severity::Warning => Severity::Error,
+        lint::Severity::Note => Severity::Notice,
+    };
+    let annotation = Annotation {
+        severity,
+        line: finding.line,
+        message: finding.message.clone(),
+        details: finding.details(),
+    };
+    Case {
+        file: finding.file.clone(),
+        line: finding.line,
+        subject: format!("{}: {} {}", finding.rule.id(), finding.kind, go_quote(&finding.name)),
+        is_skipped: false,
+        annotations: vec![annotation],
+    }
+}
+
+fn case_of_met_expectation(checked: &Checked) -> Case {
+    Case {
+        file: Some(checked.file.clone()),
+        line: Some(checked.line),
+        subject: checked.expectation.clone(),
+        ..Case::default()
+    }
+}
+
+fn case_of_skipped_directory(directory: &str) -> Case {
+    let annotation = Annotation {
+        severity: Severity::Warning,
+        line: None,
+        message: format!("{directory}: {SKIPPED}"),
+        details: Vec::new(),
+    };
+    let subject = format!("directory {directory}");
+    Case { subject, is_skipped: true, annotations: vec![annotation], ..Case::default() }
 }

@@ -32,7 +32,7 @@ struct Stored {
 
 impl StoredObjects {
     pub(super) fn of(base: &Objects, release: Release) -> Self {
-        let built_in = Objects::bootstrap_in(release);
+        let built_in = Objects::bootstrap(release);
         let mut this = Self::default();
         for (name, entry) in &base.schemas {
             let has_built_in_name = built_in.schemas.contains_key(name);

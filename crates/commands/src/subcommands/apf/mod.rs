@@ -2,6 +2,9 @@
 //! reads the flags and files, and the crate `insight` does the analysis.
 
 mod cluster;
+mod diff;
+mod document;
+mod duplicates;
 mod error;
 mod explain;
 mod lint;
@@ -24,7 +27,7 @@ use serde::Serialize;
 use system::exit::Exit;
 
 use self::error::Error;
-use super::{Findings, with_common_flags, with_help};
+use super::{Findings, formats, with_common_flags, with_help};
 
 pub(crate) const NAME: &str = "apf";
 
@@ -46,11 +49,13 @@ pub(crate) enum Report {
     Explain(explain::Arguments),
     /// Find mistakes in FlowSchemas and priority levels
     Lint(lint::Arguments),
+    /// Show whose requests a change of manifests moves, and which levels get other seats or queues
+    Diff(diff::Arguments),
     /// Predict 429s and waits under another configuration, from an audit log or a workload
     Simulate(simulate::Arguments),
     /// Show who uses the seats in an audit log, and who waits and gets 429s
     Top(top::Arguments),
-    /// Print the FlowSchemas and the priority level that jail or protect a user; changes no cluster
+    /// Print the FlowSchemas and the priority level that jail or protect a user or a group; changes no cluster
     Suggest(suggest::Arguments),
 }
 
@@ -78,10 +83,13 @@ pub(crate) fn parser() -> Command {
 fn common_flags(command: &str) -> &'static [&'static str] {
     match command {
         "explain" => &["as", "filename", "context", "audit", "output"],
-        "lint" => &["filename", "context", "recursive", "allow", "deny", "output"],
+        "lint" => &["filename", "context", "recursive", "expect", "allow", "deny", "output"],
+        "diff" => &["fail-on", "recursive", "context", "base", "output"],
         "simulate" => &["filename", "context", "audit", "workload", "expect", "output"],
         "top" => &["audit", "by", "sort-by", "context", "output"],
-        "suggest" => &["jail", "protect", "context", "audit", "output"],
+        "suggest" => {
+            &["jail", "protect", "jail-group", "protect-group", "context", "audit", "output"]
+        }
         "view" => &["kubeconfig", "context", "port", "demo"],
         _ => &[],
     }
@@ -91,7 +99,7 @@ impl Apf {
     pub(crate) fn read(matches: &ArgMatches) -> Result<Self, Exit> {
         if matches.subcommand().is_none() {
             return Err(Exit::failure([
-                "name a command: explain, lint, simulate, top, suggest or view".to_owned(),
+                "name a command: explain, lint, diff, simulate, top, suggest or view".to_owned(),
             ]));
         }
         Self::from_arg_matches(matches).map_err(|error| Exit::from_parser(&error))
@@ -103,6 +111,7 @@ impl Report {
         let findings = match self {
             Self::Explain(arguments) => explain::run(arguments, stdin),
             Self::Lint(arguments) => lint::run(arguments, stdin),
+            Self::Diff(arguments) => diff::run(arguments, stdin),
             Self::Simulate(arguments) => simulate::run(arguments, stdin),
             Self::Top(arguments) => top::run(arguments, stdin),
             Self::Suggest(arguments) => suggest::run(arguments, stdin),
@@ -120,7 +129,7 @@ impl Output {
     /// Renders a report. `all` includes the rows that the text format omits by default.
     fn render(self, report: &(impl Serialize + Display), all: bool) -> String {
         match self {
-            Self::Json => serde_json::to_string_pretty(report).unwrap_or_default() + "\n",
+            Self::Json => formats::json(report),
             Self::Text if all => format!("{report:#}"),
             Self::Text => report.to_string(),
         }

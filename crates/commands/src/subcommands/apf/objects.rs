@@ -4,6 +4,7 @@ use std::io::Read;
 use std::sync::Arc;
 
 use api::flowcontrol::GROUP;
+use api::quote::go_quote;
 use codec::yaml::Outline;
 use features::Features;
 use insight::{Objects, Origin};
@@ -11,12 +12,12 @@ use registry::RuntimeConfig;
 use registry::resources::Resources;
 use system::manifests::documents::{Document, Remark, Text};
 use system::manifests::objects::{self, Object};
-use validation::text::go_quote;
 
+use super::duplicates::Duplicates;
 use super::error::{Error, InputFileError};
 use super::merge::StoredObjects;
 use super::vendor;
-use crate::subcommands::inputs::Inputs;
+use crate::subcommands::inputs::{Input, InputError, Inputs};
 use crate::subcommands::validate::report::Problem;
 use crate::subcommands::validate::{lines, object};
 
@@ -27,9 +28,10 @@ pub(super) const LEVEL: &str = "PriorityLevelConfiguration";
 const KEPT_FIELD: &str =
     " (kubectl apply keeps this field of the stored object: give it a value, or null to remove it)";
 
-struct Loader {
+struct Loader<'s> {
     resources: Resources,
-    stored: StoredObjects,
+    stored: &'s mut StoredObjects,
+    duplicates: Duplicates,
     objects: Objects,
     faults: Vec<InputFileError>,
     allows_vendor_subjects: bool,
@@ -39,27 +41,35 @@ struct Loader {
 /// applied in order.
 pub(super) fn load(
     inputs: &Inputs,
-    stored: StoredObjects,
+    stored: &mut StoredObjects,
     allows_vendor_subjects: bool,
     stdin: &mut dyn Read,
 ) -> Result<Objects, Error> {
     let every_version = RuntimeConfig::parse(["api/all=true"]).unwrap_or_default();
-    let resources = Resources::for_features(Features::default(), &every_version);
+    let resources = Resources::built_in(Features::default(), &every_version);
     let mut loader = Loader {
         resources,
         stored,
+        duplicates: Duplicates::default(),
         objects: Objects::default(),
         faults: Vec::new(),
         allows_vendor_subjects,
     };
 
     let files = inputs.read(stdin);
+    if let [Input { name, bytes: Err(why), .. }] = &files[..]
+        && matches!(why, InputError::EmptyTree | InputError::EmptyDirectory)
+    {
+        return Err(Error::NoObjects { path: name.clone(), why: why.to_string() });
+    }
     for file in &files {
+        loader.duplicates.enter(file.directory.as_ref().unwrap_or(&file.name));
         match &file.bytes {
             Ok(bytes) => {
                 let text = Text::new(bytes);
                 // Skip unrelated files in directories, which may be templates or not YAML at all.
-                if file.is_named || [GROUP, SCHEMA, LEVEL].iter().any(|word| text.contains(word)) {
+                if file.is_named() || [GROUP, SCHEMA, LEVEL].iter().any(|word| text.contains(word))
+                {
                     for document in text.documents() {
                         loader.document(&file.name, document);
                     }
@@ -73,12 +83,13 @@ pub(super) fn load(
         && loader.objects.is_empty()
         && loader.faults.is_empty()
     {
-        loader.fault(&path.display().to_string(), None, format!("no {SCHEMA} and no {LEVEL}"));
+        let why = format!("no {SCHEMA} and no {LEVEL}");
+        return Err(Error::NoObjects { path: path.display().to_string(), why });
     }
     if loader.faults.is_empty() { Ok(loader.objects) } else { Err(Error::Files(loader.faults)) }
 }
 
-impl Loader {
+impl Loader<'_> {
     fn fault(&mut self, file: &str, line: Option<usize>, message: String) {
         self.faults.push(InputFileError { file: file.to_owned(), line, message });
     }
@@ -90,7 +101,10 @@ impl Loader {
             Ok(tree) => objects::of(tree),
             Err(Remark { line, message }) => return self.fault(file, Some(line), message),
         };
-        objects.retain(|it| it.group() == GROUP || [SCHEMA, LEVEL].contains(&it.kind()));
+        objects.retain(|object| {
+            let [api_version, kind] = objects::intended_type(&object.tree);
+            objects::group_of(api_version) == GROUP || [SCHEMA, LEVEL].contains(&kind)
+        });
         if objects.is_empty() {
             return;
         }
@@ -106,7 +120,7 @@ impl Loader {
             let name = object.tree.member("metadata").and_then(|it| it.text_member("name"));
             let about = format!("{} {}", object.kind(), go_quote(name.unwrap_or_default()));
             let line_of = Arc::new(locator(start, Arc::clone(&outline), items.clone()));
-            let origin = Origin { file: file.to_owned(), api_version, line_of };
+            let origin = Origin { file: file.to_owned(), api_version, line_of, duplicate_of: None };
             for problem in self.object(object, origin).err().unwrap_or_default() {
                 let line = start + lines::of(&problem, &outline, &items);
                 self.fault(file, Some(line), format!("{}: {}", about.trim(), problem.described()));
@@ -114,7 +128,7 @@ impl Loader {
         }
     }
 
-    fn object(&mut self, mut object: Object, origin: Origin) -> Result<(), Vec<Problem>> {
+    fn object(&mut self, mut object: Object, mut origin: Origin) -> Result<(), Vec<Problem>> {
         let problem = |why: &dyn ToString| vec![Problem::whole(why.to_string())];
         if let Some(fault) = object.fault {
             return Err(problem(&fault));
@@ -143,6 +157,8 @@ impl Loader {
         };
         subjects.put_back(&mut stored);
         self.stored.update(manifest, &stored);
+        origin.duplicate_of =
+            self.duplicates.add(if is_schema { SCHEMA } else { LEVEL }, &stored, &origin);
 
         let added =
             match is_schema {

@@ -1,15 +1,14 @@
 //! `apiserver apf simulate`
 
 use std::io::Read;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use insight::Removal;
+use insight::simulate::Intent;
 use insight::simulate::{Expectation, Forecast, Scale, Simulation, Workload};
-use system::manifests::documents::{Remark, Text};
-use system::manifests::files;
 
 use super::cluster::{self, Cluster};
-use super::{Error, Output, logs};
+use super::{Error, Output, document, logs};
 use crate::subcommands::Findings;
 
 /// The same limit as for `--seats`.
@@ -72,8 +71,13 @@ pub(super) fn run(arguments: &Arguments, stdin: &mut dyn Read) -> Result<Finding
         seed: *seed,
     };
     let mut report = match &arguments.workload {
-        Some(path) => Forecast::of_workload(&simulation, &workload(path, stdin)?)?,
-        None => Forecast::of_log(&simulation, &logs.read(cluster, stdin)?)?,
+        Some(path) => {
+            let workload = document::read(path, stdin, "a workload", |document, _| {
+                Workload::from_json(document)
+            })?;
+            Forecast::of_workload(&simulation, &workload)?
+        }
+        None => Forecast::of_log(&simulation, &logs.read(cluster, stdin)?, Intent::Unknown)?,
     };
     report.set_input_flags([arguments.cluster.words(metrics), logs.words()].concat());
 
@@ -104,29 +108,4 @@ fn with_what_ifs(mut cluster: Cluster, arguments: &Arguments) -> Result<Cluster,
         *new = Some(new.as_ref().unwrap_or(base).without(&arguments.remove, base)?);
     }
     Ok(cluster)
-}
-
-fn workload(path: &Path, stdin: &mut dyn Read) -> Result<Workload, Error> {
-    let name = path.display();
-    let bytes = files::read(path, stdin).map_err(|why| Error::in_file(&name, None, &why))?;
-    let text = Text::new(&bytes);
-    let mut documents = text.documents();
-    let document = match (documents.next(), documents.next()) {
-        (Some(document), None) => document,
-        (_, second) => {
-            let line = second.map(|second| second.line);
-            return Err(Error::in_file(&name, line, &"a workload is exactly one document"));
-        }
-    };
-
-    let remark = |Remark { line, message }: &Remark| Error::in_file(&name, Some(*line), message);
-    if let Some(repeated) = document.repeated_keys.first() {
-        return Err(remark(repeated));
-    }
-    let outline = document.outline();
-    let tree = document.content.map_err(|unreadable| remark(&unreadable))?;
-    Workload::from_json(&tree.into_value()).map_err(|why| {
-        let within = outline().map_or(0, |outline| outline.nearest(&why.field).line);
-        Error::in_file(&name, Some(document.line + within), &why)
-    })
 }

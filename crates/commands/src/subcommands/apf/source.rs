@@ -11,6 +11,8 @@ use features::Release;
 pub(super) const APF_IS_OFF: &str = "API Priority and Fairness is off in this cluster: its metrics \
     have no priority level, as with --enable-priority-and-fairness=false";
 
+pub(super) const SKIPPED: &str = "skipped, because only -R reads subdirectories";
+
 /// Where the base configuration comes from.
 pub(super) enum Base {
     BuiltIn(Release),
@@ -64,6 +66,12 @@ impl Source {
                 format!("Using the {OBJECTS} of context {name} at {server}{on_top}.")
             }
         }
+    }
+}
+
+pub(super) fn warn_of_skipped(directories: &[String]) {
+    for directory in directories {
+        drop(writeln!(io::stderr(), "Warning: {}: {SKIPPED}", printable(directory)));
     }
 }
 

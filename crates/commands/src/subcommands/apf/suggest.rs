@@ -2,9 +2,9 @@
 
 use std::io::Read;
 
-use insight::internal::{GivenSize, suggest_with_size};
+use insight::Subject;
 use insight::simulate::Simulation;
-use insight::suggest::{Goal, Suggestion};
+use insight::suggest::{GivenSize, Goal, Suggestion, suggest};
 
 use super::cluster::{self, Cluster};
 use super::{Error, Output, logs};
@@ -12,6 +12,9 @@ use crate::subcommands::Findings;
 
 /// Far more than any level needs. The sum of all shares must fit into 32 bits.
 const SIZE_MAX: i64 = 10_000_000;
+
+const USAGE: &str =
+    "name one user or group, with --jail, --protect, --jail-group or --protect-group";
 
 #[derive(Debug, Clone, PartialEq, clap::Args)]
 #[group(skip)]
@@ -22,10 +25,16 @@ pub(crate) struct Arguments {
     /// Keep seats for this user that no other can take
     #[arg(long, value_name = "USER")]
     protect: Vec<String>,
+    /// Like --jail, for all members of a group together
+    #[arg(long, value_name = "GROUP")]
+    jail_group: Vec<String>,
+    /// Like --protect, for all members of a group together
+    #[arg(long, value_name = "GROUP")]
+    protect_group: Vec<String>,
     /// The level's shares [chosen from the log]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=SIZE_MAX))]
     shares: Option<u32>,
-    /// The length of the level's queue
+    /// The length of each of the level's queues
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=SIZE_MAX))]
     queue_length: Option<u32>,
     #[command(flatten)]
@@ -48,19 +57,38 @@ enum Format {
 }
 
 pub(super) fn run(arguments: &Arguments, stdin: &mut dyn Read) -> Result<Findings, Error> {
-    let Arguments { jail, protect, shares, queue_length, cluster, logs, all, output } = arguments;
-    let (goal, user) = match (&jail[..], &protect[..]) {
-        ([user], []) => (Goal::Jail, user),
-        ([], [user]) => (Goal::Protect, user),
-        _ => return Err(Error::Usage("name one user, with either --jail or --protect")),
-    };
+    let Arguments {
+        jail,
+        protect,
+        jail_group,
+        protect_group,
+        shares,
+        queue_length,
+        cluster,
+        logs,
+        all,
+        output,
+    } = arguments;
+    let (goal, name, is_group) =
+        match (&jail[..], &protect[..], &jail_group[..], &protect_group[..]) {
+            ([name], [], [], []) => (Goal::Jail, name, false),
+            ([], [name], [], []) => (Goal::Protect, name, false),
+            ([], [], [name], []) => (Goal::Jail, name, true),
+            ([], [], [], [name]) => (Goal::Protect, name, true),
+            _ => return Err(Error::Usage(USAGE)),
+        };
 
     let cluster @ Cluster { base, new, metrics, .. } = &cluster.read(logs.files(), stdin)?;
     let trace = (!logs.is_empty()?).then(|| logs.read(cluster, stdin)).transpose()?;
     let simulation =
         Simulation { base, new: new.as_ref(), metrics, scales: &[], expectations: &[], seed: 0 };
     let size = GivenSize { shares: *shares, queue_length: *queue_length };
-    let suggestion = suggest_with_size(goal, user, size, &simulation, trace.as_ref())?;
+    let subject = if is_group {
+        Subject::Group(name.clone())
+    } else {
+        Subject::from_name(name, trace.as_ref())
+    };
+    let suggestion = suggest(goal, &subject, size, &simulation, trace.as_ref())?;
 
     let text = match output {
         Format::Yaml => manifests(&suggestion, *all),

@@ -2,9 +2,9 @@
 //! them, so they occur in dumps, but we cannot tell which requests they match.
 
 use api::decode::Tree;
+use api::quote::go_quote;
 use insight::Objects;
 use serde_json::{Value, json};
-use validation::text::go_quote;
 
 const KNOWN_KINDS: [&str; 3] = ["User", "Group", "ServiceAccount"];
 

@@ -5,8 +5,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use settings::flags::persona::Persona;
+
 use super::{KUBECTL, setup_envtest};
-use crate::envtest::Persona;
 
 /// Versions up to 0.1.4 created the kubectl link at the same time as `etcd` or `setup-envtest`.
 const SAME_RUN: Duration = Duration::from_secs(1);

@@ -24,7 +24,7 @@ writes by hand, and give the same errors.
 
 /// The arguments of `apiserver explain-validation`.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Arguments {
+pub(crate) struct Arguments {
     kind: String,
     release: Release,
 }

@@ -2,7 +2,7 @@
 
 use api::schema::tag::{Literal, Payload, Tag};
 use api::schema::{Field, Shape, TypeDef};
-use validation::internal::ApfTag;
+use validation::flowcontrol::ApfTag;
 
 /// The field that has a tag. Explaining some tags needs the field's enum values or its siblings.
 #[derive(Clone, Copy)]
@@ -107,7 +107,7 @@ fn requirement(tag: &Tag, tagged: TaggedField<'_>) -> String {
         "dependentRequired" => format!("if it is set, {first} must be set too"),
         "enum" => format!("must be one of {}", tagged.constants()),
         "eq" => format!("must be {value}"),
-        "format" => match validation::internal::Format::named(&value) {
+        "format" => match api::schema::tag::Format::named(&value) {
             Some(format) => format!("must be {}", format.meaning()),
             None => format!("must have the format {value}"),
         },
@@ -176,7 +176,7 @@ fn update_constraint(name: &str) -> &'static str {
 
 /// The description in the table of tags, for a tag that has no value to fill in.
 fn general_meaning(name: &str) -> String {
-    let built_in = validation::internal::info(name).map(|info| info.meaning);
+    let built_in = api::schema::tag::info(name).map(|info| info.meaning);
     let meaning = built_in.or_else(|| kinds::rules::meaning_of_own_tag(name)).unwrap_or(name);
     let mut letters = meaning.trim_end_matches('.').chars();
     letters.next().map(|first| first.to_ascii_lowercase()).into_iter().chain(letters).collect()

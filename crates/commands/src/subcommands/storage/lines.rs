@@ -9,11 +9,11 @@
 //! UTF-8 values, which all unencrypted objects are, are written as strings and others in base64,
 //! so that every byte is restored.
 
-use std::io::{self, BufRead, Write};
+use std::io::{self, BufRead, BufReader, Write};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use records::layout::ENCRYPTED;
+use registry::records::layout::ENCRYPTED;
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 use storage::sled::tools::Contents;
@@ -78,16 +78,9 @@ fn line(of: &impl Serialize, to: &mut dyn Write) -> io::Result<()> {
 
 /// Reads an export, even one that an editor or a Windows shell has re-encoded.
 pub(super) fn read(from: &mut dyn BufRead) -> Result<Contents, String> {
-    let start = from.fill_buf().map_err(|why| why.to_string())?;
-    if !start.iter().take(4).any(|byte| matches!(byte, 0 | 0xfe | 0xff)) {
-        return read_utf_8(from);
-    }
-    let mut bytes = Vec::new();
-    from.read_to_end(&mut bytes).map_err(|why| why.to_string())?;
-    read_utf_8(&mut api::text::decode(&bytes).map_err(|why| why.to_string())?.as_bytes())
-}
+    let text = api::text::decode_stream_strictly(from).map_err(|why| why.to_string())?;
+    let from = &mut BufReader::new(text);
 
-fn read_utf_8(from: &mut dyn BufRead) -> Result<Contents, String> {
     let mut number = 0;
     let first = next(from, &mut number)?.ok_or("it is empty")?;
     let header: Header =
@@ -114,7 +107,7 @@ fn read_utf_8(from: &mut dyn BufRead) -> Result<Contents, String> {
 
     let mut contents = Contents { revision: Revision(header.revision), entries };
     // Earlier releases exported etcd's compressed values without decompressing them.
-    storage::internal::decompress_all(&mut contents);
+    storage::compressed::decompress_all(&mut contents);
     Ok(contents)
 }
 

@@ -8,9 +8,12 @@ use std::fs::File;
 use std::io::{self, BufRead, BufReader, BufWriter, Read, Write as _};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
+use std::time::UNIX_EPOCH;
 
-use clap::{Arg, ArgMatches, Command};
+use api::time::{Clock as _, SystemClock};
+use clap::{Arg, ArgAction, ArgMatches, Command};
 use settings::config::{EtcdFlags, OBJECTS};
+use storage::Revision;
 use storage::sled::tools::{self, Checked, Contents};
 use system::exit::Exit;
 use system::manifests::files::STDIN;
@@ -18,16 +21,18 @@ use system::manifests::files::STDIN;
 use super::{Findings, with_help};
 
 pub(super) const NAME: &str = "storage";
+const ACCEPT_LOSS: &str = "accept-loss";
 
 /// The arguments of `apiserver storage`.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Arguments {
+pub(crate) struct Arguments {
     task: StorageTask,
     directory: PathBuf,
     /// The file to export to or import from.
     file: String,
     /// The etcd to use instead of `directory`.
     etcd: Option<EtcdFlags>,
+    accepts_loss: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -70,6 +75,12 @@ impl StorageTask {
         let folder = folder.help("The server's --data-dir");
         let command = with_help(Command::new(self.name()).about(about).arg(folder));
         match file {
+            None if self == Self::Compact => command.arg(
+                Arg::new(ACCEPT_LOSS).long(ACCEPT_LOSS).action(ArgAction::SetTrue).help(
+                    "If the store is damaged or incomplete, keep the objects that can be read, \
+                     and give up the others for good",
+                ),
+            ),
             None => command,
             Some(text) => command.args(etcd::arguments()).arg(
                 Arg::new("filename")
@@ -104,7 +115,13 @@ impl Arguments {
         let text = |name| matches.try_get_one::<String>(name).ok().flatten().cloned();
         let folder = PathBuf::from(text("data-dir").unwrap_or_default());
         let file = text("filename").unwrap_or_default();
-        Ok(Self { task, directory: folder.join(OBJECTS), file, etcd: etcd::flags(matches) })
+        Ok(Self {
+            task,
+            directory: folder.join(OBJECTS),
+            file,
+            etcd: etcd::flags(matches),
+            accepts_loss: task == StorageTask::Compact && matches.get_flag(ACCEPT_LOSS),
+        })
     }
 }
 
@@ -134,7 +151,9 @@ pub(super) fn run(arguments: &Arguments, stdin: &mut dyn Read) -> Result<Finding
                     .map_err(|why| why.to_string())
                     .and_then(|file| lines::read(&mut BufReader::new(file) as &mut dyn BufRead)),
             };
-            let contents = contents.map_err(|why| failed(&format!("{}: {why}", arguments.file)))?;
+            let mut contents =
+                contents.map_err(|why| failed(&format!("{}: {why}", arguments.file)))?;
+            contents.revision = contents.revision.max(unused_revision());
 
             let revision = match &arguments.etcd {
                 Some(flags) => etcd::import(flags, &contents).map_err(|why| failed(&why))?,
@@ -146,18 +165,35 @@ pub(super) fn run(arguments: &Arguments, stdin: &mut dyn Read) -> Result<Finding
             Ok(Findings { text: format!("{keys} keys imported, revision {revision}\n"), ok: true })
         }
         StorageTask::Compact => {
-            let compacted = tools::compact(directory).map_err(|why| failed(&why))?;
+            let compacted = if arguments.accepts_loss {
+                tools::compact_despite_loss(directory, unused_revision())
+            } else {
+                tools::compact(directory)
+            };
+            let compacted = compacted.map_err(|why| failed(&why))?;
             let [before, after] =
                 [compacted.before_bytes, compacted.after_bytes].map(|bytes| bytes / 1000);
-            Ok(Findings { text: format!("{before} kB before, {after} kB now\n"), ok: true })
+            let mut text = format!("{before} kB before, {after} kB now\n");
+            if arguments.accepts_loss {
+                text.push_str(&format!("{} keys are left\n", compacted.keys));
+            }
+            Ok(Findings { text, ok: true })
         }
     }
+}
+
+/// A revision above those of any history that a restore has discarded, whose resourceVersions
+/// clients may still hold. It is the time in microseconds, which grows faster than a store is
+/// written.
+fn unused_revision() -> Revision {
+    let since_epoch = SystemClock.now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    Revision(u64::try_from(since_epoch.as_micros()).unwrap_or_default())
 }
 
 /// Formats the result of a check.
 fn report(checked: &Checked) -> Findings {
     // Stranded objects are listed, but they are intact and do not fail the check.
-    let stranded = records::stranded::findings(&checked.entries);
+    let stranded = registry::records::stranded::findings(&checked.entries);
     let lines = checked.broken.iter().chain(&stranded);
     let lines: String = lines.map(|line| format!("{}\n", api::text::printable(line))).collect();
     let keys = checked.entries.len();

@@ -1,7 +1,7 @@
 //! Tests of `apiserver storage`, on stores written by the server's backend.
 
 use storage::sled::tools::read;
-use storage::{Backend as _, Change, Key, KeyValue, Revision};
+use storage::{Backend as _, Change, Key, KeyValue};
 use tempfile::TempDir;
 
 use super::*;
@@ -18,10 +18,10 @@ async fn folder() -> TempDir {
     ];
     for (key, value) in values {
         let change = Change::Create { key: Key::new(key), value: value.into() };
-        store.commit(change).await.unwrap();
+        store.commit(change.into()).await.unwrap();
     }
     let change = Change::Delete { key: Key::new("/registry/a"), expected: Revision(2) };
-    store.commit(change).await.unwrap();
+    store.commit(change.into()).await.unwrap();
     folder
 }
 
@@ -40,7 +40,7 @@ fn contents(folder: &TempDir) -> Contents {
 }
 
 #[tokio::test]
-async fn export_and_import_preserve_revisions() {
+async fn export_and_import_preserve_the_revisions_of_objects() {
     let from = folder().await;
     let to = tempfile::tempdir().unwrap();
     let file = from.path().join("export");
@@ -49,13 +49,43 @@ async fn export_and_import_preserve_revisions() {
     let over_the_store = format!("export -f {}", from.path().join(OBJECTS).join("db").display());
     assert!(done(&over_the_store, &from, b"").is_err());
     let findings = done("import -f -", &to, &text).unwrap();
-    assert_eq!(findings.text, "2 keys imported, revision 5\n");
-    assert_eq!(contents(&to), contents(&from));
+    let Contents { revision, entries } = contents(&to);
+    assert_eq!(findings.text, format!("2 keys imported, revision {revision}\n"));
+    assert_eq!(entries, contents(&from).entries);
     let findings = done("check", &to, b"").unwrap();
-    assert_eq!(findings.text, "2 keys, 2 records, revision 5: nothing is broken\n");
+    assert_eq!(
+        findings.text,
+        format!("2 keys, 2 records, revision {revision}: nothing is broken\n")
+    );
     assert!(
         matches!(done("import", &to, &text), Err(Exit::Failure(why)) if why.contains("not empty"))
     );
+}
+
+#[tokio::test]
+async fn no_revision_is_used_twice_after_an_import_or_an_accepted_loss() {
+    let from = folder().await;
+    let mut export = Vec::new();
+    lines::write(&contents(&from), &mut export).unwrap();
+    let write = async |folder: &TempDir| {
+        let store = storage::sled::Sled::open(&folder.path().join(OBJECTS), Default::default());
+        let change = Change::Create { key: Key::new("new"), value: "1".into() };
+        store.unwrap().commit(change.into()).await.unwrap().revision
+    };
+
+    let mut used = write(&from).await;
+    for _ in 0..2 {
+        let to = tempfile::tempdir().unwrap();
+        done("import", &to, &export).unwrap();
+        assert!(contents(&to).revision > used);
+        used = write(&to).await;
+    }
+
+    std::fs::remove_file(from.path().join(OBJECTS).join("tip")).unwrap();
+    assert!(done("compact", &from, b"").is_err());
+    let findings = done("compact --accept-loss", &from, b"").unwrap();
+    assert!(findings.text.ends_with("3 keys are left\n"), "{}", findings.text);
+    assert!(contents(&from).revision > used);
 }
 
 #[tokio::test]
@@ -96,6 +126,13 @@ async fn a_re_encoded_export_reads_the_same() {
     ] {
         assert_eq!(lines::read(&mut saved.as_slice()).as_ref(), Ok(&expected));
     }
+
+    let units = format!("\u{feff}{text}").encode_utf16().collect::<Vec<_>>();
+    let with_lone_surrogate =
+        units.into_iter().map(|unit| if unit == 0xe9 { 0xd83d } else { unit });
+    let damaged: Vec<u8> = with_lone_surrogate.flat_map(u16::to_le_bytes).collect();
+    let error = lines::read(&mut damaged.as_slice()).unwrap_err();
+    assert!(error.contains("invalid UTF-16"), "{error}");
 }
 
 #[tokio::test]

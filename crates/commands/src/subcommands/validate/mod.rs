@@ -24,6 +24,7 @@ use selection::Selection;
 use system::exit::Exit;
 use validator::Validator;
 
+use super::formats::Format;
 use super::inputs::{self, Inputs};
 use super::{Findings, output};
 
@@ -31,13 +32,13 @@ pub(super) const NAME: &str = "validate";
 
 /// The arguments of `apiserver validate`.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Arguments {
+pub(crate) struct Arguments {
     inputs: Inputs,
     crds: Inputs,
     ignores_missing_schemas: bool,
     selection: Selection,
     is_strict: bool,
-    output: Output,
+    output: Format,
     /// The releases to check, oldest first, with their gates.
     releases: Vec<Features>,
     names_releases: bool,
@@ -45,20 +46,11 @@ pub struct Arguments {
     runtime_config: RuntimeConfig,
 }
 
-/// The format of the report.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Output {
-    Text,
-    Json,
-    JUnit,
-    GitHub,
-}
-
-const OUTPUTS: [(&str, Output); 4] = [
-    ("text", Output::Text),
-    ("json", Output::Json),
-    ("junit", Output::JUnit),
-    ("github", Output::GitHub),
+const OUTPUTS: [(&str, Format); 4] = [
+    ("text", Format::Text),
+    ("json", Format::Json),
+    ("junit", Format::Junit),
+    ("github", Format::Github),
 ];
 
 pub(super) fn parser() -> Command {
@@ -70,7 +62,7 @@ pub(super) fn parser() -> Command {
              a server. A file may hold several documents, YAML or JSON, and Lists. Custom resources \
              are validated by the CRDs among the files or in --crds. Files in a directory that are not \
              manifests are skipped. Kustomize patches, SOPS files and objects with ${VARIABLES} are \
-             checked as far as they are known. Exits with 1 if there is an error, or no object at all.",
+             checked as far as they are known. Exits with 1 if there is an error, or nothing to check.",
         )
         .args(inputs::arguments())
         .arg(inputs::path_argument("crds").long("crds").help("A file or directory with CRDs; may be repeated"))
@@ -157,17 +149,12 @@ pub(super) fn run(arguments: &Arguments, stdin: &mut dyn Read) -> Findings {
         ignores_missing_schemas: arguments.ignores_missing_schemas,
         selection: selection.clone(),
         is_strict: arguments.is_strict,
+        is_recursive: inputs.recursive,
     };
 
     let mut report =
         validator.run(&crds.read(stdin), &inputs.read_except(&selection.excludes(), stdin));
     report.objects.extend(releases::gates_without_effect(releases));
 
-    let text = match output {
-        Output::Text => report.text(),
-        Output::Json => report.json(),
-        Output::JUnit => report.junit(),
-        Output::GitHub => report.github(),
-    };
-    Findings { text, ok: report.is_ok() }
+    Findings { text: report.render(*output), ok: report.is_ok() }
 }

@@ -2,6 +2,7 @@
 
 use api::decode::{Decoded, Tree};
 use api::json::Fields;
+use codec::body::{BODY_BYTES_MAX, too_large};
 use features::Features;
 use serde_json::{Value, json};
 use validation::flowcontrol::{Context, Gates};
@@ -11,7 +12,10 @@ use super::report::Problem;
 use super::{releases, values};
 use registry::objects::metadata;
 use registry::resources::Resource;
-use registry::write::generated_start;
+use registry::write::{check_size_of_new, generated_start};
+
+/// Our own value of `Problem::reason`, for an object that a request or etcd cannot hold.
+pub(super) const TOO_LARGE: &str = "TooLarge";
 
 /// A placeholder for the random suffix of a generated name.
 const SUFFIX: &str = "xxxxx";
@@ -26,12 +30,16 @@ pub(in crate::subcommands) fn validate(
     let malformed = values::malformed(resource.type_def(), &mut tree);
     let Decoded { value: mut object, problems } = match resource.decode(tree) {
         Ok(decoded) => decoded,
-        Err(why) if malformed.iter().any(|it| it.is_cause_of(&why)) => {
-            return (None, malformed);
+        Err(why) if malformed.iter().any(|(_, mismatch)| why.is_caused_by(mismatch)) => {
+            let problems = malformed
+                .into_iter()
+                .map(|(field, mismatch)| Problem { field, ..Problem::whole(mismatch.to_string()) });
+            return (None, problems.collect());
         }
-        Err(why) => return (None, vec![Problem::whole(why)]),
+        Err(why) => return (None, vec![Problem::whole(why.to_string())]),
     };
 
+    let body_bytes = codec::json::to_vec(&object).len();
     resource.apply_defaults(&mut object);
     prepare(resource, &mut object);
     let dropped = resource.strategy.dropped_fields(&object).into_iter();
@@ -45,8 +53,18 @@ pub(in crate::subcommands) fn validate(
         field: cause.field,
         ..Problem::whole(cause.message)
     });
+    let size = if body_bytes > BODY_BYTES_MAX {
+        Err(too_large())
+    } else {
+        check_size_of_new(resource, &object)
+    };
+    let oversized = size
+        .err()
+        .map(|status| Problem { reason: TOO_LARGE.to_owned(), ..Problem::whole(status.message) });
+
     let problems = problems.into_iter().map(|problem| with_successor(resource, problem));
-    (Some(object), problems.map(Problem::whole).chain(dropped).chain(invalid).collect())
+    let problems = problems.map(Problem::whole).chain(dropped).chain(invalid).chain(oversized);
+    (Some(object), problems.collect())
 }
 
 /// Adds a field's new name to the "unknown field" error, for a field that old guides still show.
@@ -81,7 +99,7 @@ fn prepare(resource: &Resource, object: &mut Value) {
     }
 
     if resource.has_status
-        && !resource.strategy.traits().keeps_status_on_create
+        && !resource.traits.keeps_status_on_create
         && let Value::Object(fields) = object
     {
         fields.shift_remove("status");

@@ -15,6 +15,10 @@ use crate::subcommands::convert;
 pub(super) const DROPPED: &str = "FieldDropped";
 const NOT_SERVED: &str = "NotServed";
 
+/// The built-in resources, whatever the flags enable.
+pub(super) static EVERY_VERSION: LazyLock<Resources> =
+    LazyLock::new(|| convert::every_version(Release::default()));
+
 /// A field that is dropped because its gate is off. [`merge`] completes the message.
 pub(super) fn dropped(field: String, gate: Gate, release: Release) -> Problem {
     let is_on = |release: &Release| Features::of(*release).on(gate);
@@ -30,7 +34,7 @@ pub(super) fn dropped(field: String, gate: Gate, release: Release) -> Problem {
 /// `served` nor served by default in the latest release. [`merge`] completes the message.
 pub(super) fn not_served(object: &Object, served: &Resources) -> Option<Problem> {
     static LATEST: LazyLock<Resources> = LazyLock::new(|| {
-        Resources::for_features(Features::of(Release::LATEST), &registry::RuntimeConfig::default())
+        Resources::built_in(Features::of(Release::LATEST), &registry::RuntimeConfig::default())
     });
 
     let version = object.api_version().rsplit('/').next()?;
@@ -64,10 +68,8 @@ pub(super) fn not_served(object: &Object, served: &Resources) -> Option<Problem>
 
 /// The command that rewrites an object in a version that is `served`, if `convert` can do that.
 pub(super) fn convert_hint(object: &Object, served: &Resources) -> Option<String> {
-    static CONVERTIBLE: LazyLock<Resources> =
-        LazyLock::new(|| convert::every_version(Release::default()));
-    let from = CONVERTIBLE.of_kind(object.api_version(), object.kind())?;
-    let to = CONVERTIBLE.versions_of(from).find(|to| {
+    let from = EVERY_VERSION.of_kind(object.api_version(), object.kind())?;
+    let to = EVERY_VERSION.versions_of(from).find(|to| {
         to.api_version() != object.api_version()
             && served.of_kind(to.api_version(), object.kind()).is_some()
     })?;

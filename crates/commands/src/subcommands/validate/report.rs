@@ -1,16 +1,11 @@
-//! The validation report and its output formats.
+//! The validation report.
 
-use std::io;
-
-use api::text::printable;
-use quick_xml::Writer;
-use quick_xml::events::{BytesDecl, BytesText, Event};
-use serde::Serialize;
-use system::manifests::files::STDIN;
-use validation::text::go_quote;
+use api::quote::go_quote;
+use serde::{Serialize, Serializer};
 
 use super::releases::DROPPED;
 use super::unrendered::Unrendered;
+use crate::subcommands::formats::{self, Annotation, Case, Format, Severity};
 
 /// The findings about an object, an unreadable document, a whole file or a flag.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
@@ -30,10 +25,9 @@ pub(super) struct Entry {
     pub(super) kind: String,
     #[serde(skip_serializing_if = "String::is_empty")]
     pub(super) name: String,
-    /// Whether the object was skipped: because of a flag, because it is not meant for a cluster, or
-    /// because it is a patch of an unknown kind.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub(super) skipped: bool,
+    /// Why the object was skipped. The JSON report says only that it was.
+    #[serde(skip_serializing_if = "Option::is_none", serialize_with = "serialize_true")]
+    pub(super) skipped: Option<SkipReason>,
     /// Why the object was checked only in part.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) unrendered: Option<Unrendered>,
@@ -45,10 +39,26 @@ pub(super) struct Entry {
     pub(super) warnings: Vec<Problem>,
 }
 
+/// Why an object was not checked.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum SkipReason {
+    /// `--skip` or `--ignore-missing-schemas` asks for it.
+    Flag,
+    /// It is not meant for a cluster.
+    ToolSettings,
+    /// Its `apiVersion` or `kind` is not rendered yet.
+    UnrenderedType,
+    PatchOfUnknownKind,
+}
+
+fn serialize_true<S: Serializer>(_: &impl Sized, serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.serialize_bool(true)
+}
+
 /// One error or warning.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub(in crate::subcommands) struct Problem {
-    /// The reason, as in `details.causes` of a Status, or one of the two that `releases` defines.
+    /// The reason, as in `details.causes` of a Status, or one that `releases` or `object` defines.
     /// Empty for other errors, such as those of reading and decoding.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub(super) reason: String,
@@ -80,12 +90,6 @@ impl Problem {
         self.message.contains("validation rules were not checked")
     }
 
-    /// Whether decoding failed at this malformed value. Compares messages, because the released
-    /// `Resource::decode` returns only a string.
-    pub(super) fn is_cause_of(&self, decoding_error: &str) -> bool {
-        decoding_error.contains(&self.message)
-    }
-
     pub(in crate::subcommands) fn whole(message: impl Into<String>) -> Self {
         Self { message: message.into(), ..Self::default() }
     }
@@ -96,12 +100,10 @@ impl Problem {
             field => format!("{field}: {}{}", self.message, self.suffix),
         }
     }
-}
 
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Severity {
-    Error,
-    Warning,
+    fn annotation(&self, severity: Severity) -> Annotation {
+        Annotation { severity, line: self.line, message: self.described(), details: Vec::new() }
+    }
 }
 
 impl Entry {
@@ -110,9 +112,9 @@ impl Entry {
         Self { file: file.to_owned(), errors: vec![Problem::whole(message)], ..Self::default() }
     }
 
-    /// Formats a position such as `a.yaml:3`.
-    fn position(&self, line: Option<usize>) -> String {
-        line.map_or_else(|| self.file.clone(), |line| format!("{}:{line}", self.file))
+    /// Whether the object was passed over although no flag asks for that.
+    pub(super) fn is_passed_over(&self) -> bool {
+        self.errors.is_empty() && self.skipped.is_some_and(|reason| reason != SkipReason::Flag)
     }
 
     /// The known parts of the object's label, such as `item 2` and `FlowSchema "x"`.
@@ -125,17 +127,16 @@ impl Entry {
         self.item.map(|item| format!("item {item}")).into_iter().chain(object).collect()
     }
 
-    fn findings(&self) -> impl Iterator<Item = (Severity, &Problem)> {
-        let errors = self.errors.iter().map(|error| (Severity::Error, error));
-        errors.chain(self.warnings.iter().map(|warning| (Severity::Warning, warning)))
-    }
-
-    /// Formats a finding on one line, in the `file:line: message` style of compilers.
-    fn text(&self, (severity, problem): (Severity, &Problem)) -> String {
-        let label = if severity == Severity::Warning { ": warning" } else { "" };
-        let parts =
-            [vec![self.position(problem.line) + label], self.object(), vec![problem.described()]];
-        printable(&parts.concat().join(": ")).into_owned()
+    fn case(&self) -> Case {
+        let errors = self.errors.iter().map(|error| error.annotation(Severity::Error));
+        let warnings = self.warnings.iter().map(|warning| warning.annotation(Severity::Warning));
+        Case {
+            file: Some(self.file.clone()),
+            line: self.line,
+            subject: self.object().join(": "),
+            is_skipped: self.skipped.is_some(),
+            annotations: errors.chain(warnings).collect(),
+        }
     }
 }
 
@@ -154,15 +155,7 @@ pub(super) struct Report {
 
 impl Report {
     pub(super) fn is_ok(&self) -> bool {
-        self.count(Severity::Error) == 0
-    }
-
-    fn findings(&self) -> impl Iterator<Item = (&Entry, (Severity, &Problem))> {
-        self.objects.iter().flat_map(|entry| entry.findings().map(move |found| (entry, found)))
-    }
-
-    fn count(&self, severity: Severity) -> usize {
-        self.findings().filter(|(_, found)| found.0 == severity).count()
+        self.objects.iter().all(|entry| entry.errors.is_empty())
     }
 
     fn summary(&self) -> String {
@@ -173,9 +166,10 @@ impl Report {
             0 => String::new(),
             count => format!(", {count} {what}"),
         };
-        let skipped = some("skipped", |entry| entry.skipped);
+        let skipped = some("skipped", |entry| entry.skipped.is_some());
         let partial = some("checked in part", |entry| entry.unrendered.is_some());
-        let warnings = match self.count(Severity::Warning) {
+        let errors = self.objects.iter().map(|entry| entry.errors.len()).sum();
+        let warnings = match self.objects.iter().map(|entry| entry.warnings.len()).sum() {
             0 => String::new(),
             count => format!(", {}", counted(count, "warning")),
         };
@@ -186,104 +180,20 @@ impl Report {
         format!(
             "{}, {}{warnings}{skipped}{partial}{files}\n",
             counted(objects, "object"),
-            counted(self.count(Severity::Error), "error")
+            counted(errors, "error")
         )
     }
 
-    /// A line for each finding, followed by a summary line.
-    pub(super) fn text(&self) -> String {
-        self.findings()
-            .map(|(entry, found)| entry.text(found) + "\n")
-            .chain([self.summary()])
-            .collect()
-    }
-
-    pub(super) fn json(&self) -> String {
-        // Serializing strings, numbers and lists cannot fail.
-        serde_json::to_string_pretty(self).unwrap_or_default() + "\n"
-    }
-
-    /// Workflow commands, which GitHub Actions shows as annotations on the lines.
-    pub(super) fn github(&self) -> String {
-        let data = |text: &str| printable(text).replace('%', "%25");
-        let property = |text: &str| data(text).replace(':', "%3A").replace(',', "%2C");
-        let annotation = |(entry, (severity, problem)): (&Entry, (Severity, &Problem))| {
-            let mut properties = Vec::new();
-            if entry.file != STDIN {
-                properties.push(format!("file={}", property(entry.file.trim_start_matches("./"))));
-                properties.extend(problem.line.map(|line| format!("line={line}")));
+    pub(super) fn render(&self, format: Format) -> String {
+        let cases: Vec<Case> = self.objects.iter().map(Entry::case).collect();
+        match format {
+            Format::Text => {
+                let lines = cases.iter().flat_map(Case::text_lines);
+                lines.map(|line| line + "\n").chain([self.summary()]).collect()
             }
-            let title = Some(entry.object().join(": ")).filter(|title| !title.is_empty());
-            properties.extend(title.map(|title| format!("title={}", property(&title))));
-            let command = if severity == Severity::Warning { "warning" } else { "error" };
-            format!("::{command} {}::{}\n", properties.join(","), data(&problem.described()))
-        };
-        self.findings().map(annotation).chain([self.summary()]).collect()
-    }
-
-    /// A test suite for each file, and a test case for each object.
-    pub(super) fn junit(&self) -> String {
-        let mut xml = Writer::new_with_indent(Vec::new(), ' ', 2);
-        let declaration = xml.write_event(Event::Decl(BytesDecl::new("1.0", Some("UTF-8"), None)));
-        let written = declaration.and_then(|()| {
-            group(&mut xml, "testsuites", "apiserver validate", &self.objects, |xml| {
-                self.objects.chunk_by(|one, next| one.file == next.file).try_for_each(|entries| {
-                    group(xml, "testsuite", &entries[0].file, entries, |xml| {
-                        entries.iter().try_for_each(|entry| test_case(xml, entry))
-                    })
-                })
-            })
-        });
-        // Writing into memory cannot fail.
-        drop(written);
-        String::from_utf8_lossy(&xml.into_inner()).into_owned() + "\n"
-    }
-}
-
-type Xml = Writer<Vec<u8>>;
-
-fn group(
-    xml: &mut Xml,
-    element: &str,
-    name: &str,
-    entries: &[Entry],
-    content: impl FnOnce(&mut Xml) -> io::Result<()>,
-) -> io::Result<()> {
-    let count =
-        |counts: fn(&Entry) -> bool| entries.iter().filter(|it| counts(it)).count().to_string();
-    xml.create_element(element)
-        .with_attribute(("name", &*printable(name)))
-        .with_attribute(("tests", &*count(|_| true)))
-        .with_attribute(("failures", &*count(|entry| !entry.errors.is_empty())))
-        .with_attribute(("errors", "0"))
-        .with_attribute(("skipped", &*count(|entry| entry.skipped)))
-        .write_inner_content(content)
-        .map(drop)
-}
-
-fn test_case(xml: &mut Xml, entry: &Entry) -> io::Result<()> {
-    let name = [vec![entry.position(entry.line)], entry.object()].concat().join(": ");
-    let case = xml
-        .create_element("testcase")
-        .with_attribute(("name", &*printable(&name)))
-        .with_attribute(("classname", &*printable(&entry.file)));
-
-    let lines: Vec<_> = entry.findings().map(|found| entry.text(found)).collect();
-    let lines = lines.join("\n");
-    let written = match entry.errors.first() {
-        Some(first) => case.write_inner_content(|xml| {
-            xml.create_element("failure")
-                .with_attribute(("message", &*printable(&first.described())))
-                .write_text_content(BytesText::new(&lines))
-                .map(drop)
-        }),
-        None if entry.skipped => {
-            case.write_inner_content(|xml| xml.create_element("skipped").write_empty().map(drop))
+            Format::Json => formats::json(self),
+            Format::Junit => formats::junit("apiserver validate", &cases),
+            Format::Github => formats::github(&cases) + &self.summary(),
         }
-        None if lines.is_empty() => case.write_empty(),
-        None => case.write_inner_content(|xml| {
-            xml.create_element("system-out").write_text_content(BytesText::new(&lines)).map(drop)
-        }),
-    };
-    written.map(drop)
+    }
 }

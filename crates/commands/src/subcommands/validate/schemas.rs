@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use api::quote::go_quote;
 use kinds::definition::{self, TakenNames};
 use registry::resources::custom::Compiled;
 use registry::resources::{Resource, Resources};
 use serde_json::Value;
 use system::manifests::objects::Object;
-use validation::text::go_quote;
 
 /// Why an object has no resource.
 pub(super) enum NoSchema {
@@ -47,8 +47,7 @@ impl Schemas {
     pub(super) fn define(&mut self, group_kind: (String, String), stored: Option<&Value>) {
         let named = stored.and_then(|crd| definition::with_names(crd, &TakenNames::default(), ""));
         let release = self.built_in.features().release();
-        let compiled =
-            named.as_ref().or(stored).and_then(|crd| Compiled::in_release(crd, release).ok());
+        let compiled = named.as_ref().or(stored).and_then(|crd| Compiled::new(crd, release).ok());
         self.custom.insert(group_kind, compiled.map(|crd| crd.serve(false).served));
     }
 
@@ -57,7 +56,7 @@ impl Schemas {
         let group = object.group();
         let kind = object.kind();
         if let Some(resource) = self.built_in.of_kind(api_version, kind)
-            && !registry::internal::is_disabled(&self.built_in, group, &resource.described.plural)
+            && !registry::resources::is_disabled(&self.built_in, group, &resource.described.plural)
         {
             return Ok(resource);
         }

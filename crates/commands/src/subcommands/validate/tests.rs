@@ -8,8 +8,8 @@ use crate::command_line;
 
 fn validate(arguments: &[&str], stdin: &str) -> Findings {
     let arguments = ["apiserver", "validate"].into_iter().chain(arguments.iter().copied());
-    let command_line::Command::Run(command) =
-        command_line::parse(arguments.map(OsString::from)).unwrap()
+    let command_line::Command::Offline(command) =
+        command_line::parse(arguments.map(OsString::from).collect(), None, |_| false).unwrap()
     else {
         panic!("no command")
     };
@@ -357,6 +357,186 @@ spec:
     let custom = |max| places(&format!("{}---\n{CRD}", thing(max)));
     assert_eq!(custom("${MAX}"), [""; 0]);
     assert_eq!(custom("${MAX}\n  colour: red"), ["6 -"]);
+}
+
+fn workload(api_version: &str, kind: &str, selector: &str, labels: &str) -> String {
+    let (manual, restart) =
+        if kind == "Job" { ("manualSelector: true", "Never") } else { ("", "Always") };
+    format!(
+        "\
+apiVersion: {api_version}
+kind: {kind}
+metadata: {{name: a}}
+spec:
+  {manual}
+  selector: {selector}
+  template:
+    metadata:
+      labels: {labels}
+    spec: {{restartPolicy: {restart}, containers: [{{name: a, image: a}}]}}
+"
+    )
+}
+
+const MISMATCH: &str = "`selector` does not match template `labels`";
+
+#[test]
+fn a_selector_mismatch_is_reported_unless_a_variable_can_resolve_it() {
+    for (selector, labels, is_reported) in [
+        ("{app: web}", "{app: wbe, version: '${V}'}", true),
+        ("{app: web}", "{ap: web, '${DOMAIN}/team': a}", true),
+        ("{app: web, version: '${V}'}", "{app: wbe, version: '${V}'}", true),
+        ("{app: web, version: '${V}'}", "{app: web}", true),
+        ("{app: web}", "{app: 'api-${E}'}", true),
+        ("{app: 'web-${E}'}", "{app: 'api-${E}'}", true),
+        ("{app: web-a}", "{app: 'web-${E}'}", false),
+        ("{app: web}", "{app: web, version: '${V}'}", false),
+        ("{app: web}", "{app: '${APP}'}", false),
+        ("{app: web}", "{'${KEY}': web}", false),
+        ("{app: web}", "'${LABELS}'", false),
+        ("{app: '${APP}'}", "{app: web}", false),
+        ("{app: '${APP}'}", "{app: '${APP}'}", false),
+        ("{'${KEY}': web}", "{app: web}", false),
+    ] {
+        let nested = format!("{{matchLabels: {selector}}}");
+        for (api_version, kind, selector) in [
+            ("apps/v1", "Deployment", &*nested),
+            ("apps/v1", "StatefulSet", &nested),
+            ("apps/v1", "DaemonSet", &nested),
+            ("apps/v1", "ReplicaSet", &nested),
+            ("batch/v1", "Job", &nested),
+            ("v1", "ReplicationController", selector),
+        ] {
+            let text = workload(api_version, kind, selector, labels);
+            let found = validate(&["-"], &text);
+            assert_eq!(found.ok, !is_reported, "{text}{}", found.text);
+            assert_eq!(found.text.contains(MISMATCH), is_reported, "{text}{}", found.text);
+        }
+    }
+}
+
+#[test]
+fn selectors_with_expressions_or_variables_hide_no_other_error() {
+    let deployment = |selector| workload("apps/v1", "Deployment", selector, "{app: a, v: '${V}'}");
+    let mismatch = ["9 spec.template.metadata.labels"];
+    assert_eq!(
+        places(&deployment("{matchExpressions: [{key: app, operator: NotIn, values: [a]}]}")),
+        mismatch
+    );
+    assert_eq!(
+        places(&deployment("{matchExpressions: [{key: v, operator: In, values: [a]}]}")),
+        [""; 0]
+    );
+    assert_eq!(places(&deployment("'${SELECTOR}'")), [""; 0]);
+
+    let without_image = deployment("{matchLabels: {v: '${V}'}}").replace(", image: a", "");
+    assert_eq!(places(&without_image), ["10 spec.template.spec.containers[0].image"]);
+
+    let budget = "apiVersion: policy/v1\nkind: PodDisruptionBudget\nmetadata: {name: a}\n\
+        spec: {minAvailable: 1, maxUnavailable: 1, selector: {matchLabels: {app: '${APP}'}}}";
+    assert_eq!(places(budget), ["4 spec"]);
+}
+
+#[test]
+fn a_file_of_a_built_in_type_is_a_manifest_in_any_case_of_its_keys() {
+    let beside_valid = |text| repository(&[("a.yaml", CONFIG_MAP), ("b.yaml", text)], &[]);
+    for broken in [
+        "apiVersion: rbac.authorization.k8s.io/v1beta1\nkind: Role\nMetadata: {name: a}\n",
+        "apiVersion: apps/v1\nkind: Deploymnet\n",
+        "apiVersion: extensions/v1beta1\nkind: Ingress\n",
+        "apiversion: v1\nKind: Secret\nMetadata: {name: a}\n",
+        "ApiVersion: v1\nKind: List\nItems: []\n",
+        "- {APIVersion: v1, Kind: Secret}\n",
+        "apiversion: v1\nKind: Secret\nMetadata: {name: a\n",
+        "{\"ApiVersion\": \"v1\", \"Kind\": \"Secret\", \"Metadata\": [}\n",
+    ] {
+        let report = beside_valid(broken);
+        assert!(report.starts_with("b.yaml:"), "{broken}: {report}");
+    }
+    for foreign in [
+        "apiVersion: v1\nkind: Config\nclusters: []\n",
+        "apiVersion: v1\nkind: Template\nobjects: []\n",
+        "apiVersion: apps/v1\nkind: '{{ kind }}'\n",
+        "apiVersion: example.com/v1\nkind: Service\n",
+        "kind: Deployment\nreplicas: 1\n",
+    ] {
+        let skipped = "1 object, 0 errors; skipped 1 file without manifests\n";
+        assert_eq!(beside_valid(foreign), skipped, "{foreign}");
+    }
+}
+
+const KUSTOMIZATION: &str = "apiVersion: kustomize.config.k8s.io/v1beta1\nkind: Kustomization\n";
+const OF_UNKNOWN_VERSION: &str = "apiVersion: ${VERSION}\nkind: Pod\nmetadata: {name: a}\n";
+
+#[test]
+fn a_directory_without_a_checked_object_fails_unless_a_flag_explains_it() {
+    let thing = thing("1");
+    for (text, flag, ok) in [
+        (KUSTOMIZATION, "-R", false),
+        (KUSTOMIZATION, "--ignore-missing-schemas", false),
+        (KUSTOMIZATION, "--skip=Pod", false),
+        (OF_UNKNOWN_VERSION, "--ignore-missing-schemas", false),
+        ("replicas: 1\n", "-R", false),
+        ("# nothing\n", "-R", false),
+        (CONFIG_MAP, "--skip=ConfigMap", true),
+        (&thing, "--ignore-missing-schemas", true),
+    ] {
+        let folder = tempfile::tempdir().unwrap();
+        fs::write(folder.path().join("a.yaml"), text).unwrap();
+        let path = folder.path().to_str().unwrap();
+        for others in [&[][..], &["-"]] {
+            let found = validate(&[&[path, flag], others].concat(), CONFIG_MAP);
+            assert_eq!(found.ok, ok, "{text}{flag}: {}", found.text);
+            assert_eq!(found.text.starts_with(&format!("{path}: no objects to validate")), !ok);
+        }
+    }
+}
+
+#[test]
+fn an_object_of_an_unrendered_type_is_not_enough_to_pass() {
+    let with = |other: &str| validate(&["-"], &format!("{OF_UNKNOWN_VERSION}---\n{other}"));
+    let refusal = "-: no objects to validate: an apiVersion or kind is not rendered yet\n";
+    assert!(with("").text.starts_with(refusal));
+    assert!(with(KUSTOMIZATION).text.starts_with(refusal));
+    assert_eq!(with(CONFIG_MAP).text, "2 objects, 0 errors, 1 skipped\n");
+    assert!(validate(&["-"], KUSTOMIZATION).ok);
+    assert!(validate(&["-", "-ojson"], KUSTOMIZATION).text.contains("\"skipped\": true"));
+}
+
+#[test]
+fn a_whole_number_with_a_point_is_an_integer_in_json_too() {
+    let lease = |seconds| {
+        format!(
+            r#"{{"apiVersion": "coordination.k8s.io/v1", "kind": "Lease",
+            "metadata": {{"name": "a"}}, "spec": {{"leaseDurationSeconds": {seconds}}}}}"#
+        )
+    };
+    assert_eq!(validate(&["-"], &lease("2.0")).text, "1 object, 0 errors\n");
+    assert!(!validate(&["-"], &lease("2.5")).ok);
+}
+
+#[test]
+fn an_object_that_the_server_would_reject_for_its_size_fails() {
+    let pod = |name: &str, argument: String| {
+        let containers = [serde_json::json!({"name": "a", "image": "a", "args": [argument]})];
+        let pod = serde_json::json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name},
+            "spec": {"containers": containers}});
+        validate(&["-"], &pod.to_string())
+    };
+    assert!(pod("a", "x".repeat(1_570_000)).ok);
+    // Each `<` takes six bytes in JSON, but one in etcd.
+    assert!(pod("a", "<".repeat(500_000)).ok);
+
+    for (argument, message) in [
+        ("x".repeat(1_575_000), "etcdserver: request is too large"),
+        ("x".repeat(2_500_000), "trying to send message larger than max"),
+        ("<".repeat(600_000), "Request entity too large: limit is 3145728"),
+    ] {
+        for name in ["a", "${NAME}"] {
+            let found = pod(name, argument.clone());
+            assert!(!found.ok && found.text.contains(message), "{name}: {}", found.text);
+        }
+    }
 }
 
 #[test]

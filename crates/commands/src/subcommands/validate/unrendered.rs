@@ -4,6 +4,8 @@
 //! An object with unknown values is validated twice, with different placeholders for them. Only
 //! the errors that both runs report are kept, because they do not depend on the unknown values.
 
+mod selector;
+
 use std::collections::BTreeSet;
 use std::sync::LazyLock;
 
@@ -15,6 +17,7 @@ use serde::Serialize;
 use serde_json::Value;
 use system::manifests::objects::Object;
 
+use super::object::TOO_LARGE;
 use super::report::Problem;
 use super::values;
 
@@ -41,6 +44,8 @@ type ValidationOutcome = (Option<Value>, Vec<Problem>);
 struct Placeholders {
     /// `None` leaves strings as they are, so that errors quote the file.
     text: Option<&'static str>,
+    /// For a selector. It must be valid, or else the pod template would not be validated.
+    label: &'static str,
     number: u16,
     flag: bool,
     quantity: &'static str,
@@ -48,8 +53,15 @@ struct Placeholders {
 }
 
 const PLACEHOLDERS: [Placeholders; 2] = [
-    Placeholders { text: None, number: 1, flag: false, quantity: "1m", base64: "e30=" },
-    Placeholders { text: Some("x"), number: 30_000, flag: true, quantity: "1Pi", base64: "eA==" },
+    Placeholders { text: None, label: "y", number: 1, flag: false, quantity: "1m", base64: "e30=" },
+    Placeholders {
+        text: Some("x"),
+        label: "x",
+        number: 30_000,
+        flag: true,
+        quantity: "1Pi",
+        base64: "eA==",
+    },
 ];
 
 /// Whether a value is not known before the object is rendered.
@@ -97,13 +109,32 @@ pub(super) fn validate(
     let mut unknown = UnknownPaths::default();
     let [(stored, mut errors), (_, others)] =
         PLACEHOLDERS.map(|it| check(it.fill(resource, tree.clone(), is_encrypted, &mut unknown)));
-    let others: BTreeSet<_> = others.iter().map(|it| (&it.field, &it.message)).collect();
-    errors.retain(|it| others.contains(&(&it.field, &it.message)) && !unknown.explains(it));
+    let is_other_too_large = others.iter().any(|it| it.reason == TOO_LARGE);
+    let others: BTreeSet<_> = others.iter().map(without_quoted_object).collect();
+    let is_certain = |problem: &Problem| {
+        if selector::is_mismatch(problem) {
+            selector::never_matches(&tree)
+        } else if problem.reason == TOO_LARGE {
+            // The message can quote the size, which depends on the placeholders.
+            is_other_too_large
+        } else {
+            others.contains(&without_quoted_object(problem))
+        }
+    };
+    errors.retain(|it| is_certain(it) && !unknown.explains(it));
     // A patch is incomplete, so the errors of validation rules are not reported for it.
     errors.retain(|it| !is_patch || !it.is_invalid_value());
     // CEL rules are skipped after a type error, which a placeholder may have caused.
     errors.retain(|it| !it.is_about_skipped_rules());
     ((stored, errors), Some(why))
+}
+
+/// What identifies an error in both validations. A rule on an object's fields quotes all of them,
+/// and so also the placeholders in those that it does not concern.
+fn without_quoted_object(problem: &Problem) -> (&str, &str) {
+    let quoted = problem.message.strip_prefix("Invalid value: ").filter(|it| !it.starts_with('"'));
+    let detail = quoted.and_then(|it| it.rsplit_once("}: "));
+    (&problem.field, detail.map_or(&problem.message, |(_, detail)| detail))
 }
 
 /// Applies the `namespace` of a kustomization, which also renames a Namespace. The replaced value
@@ -145,13 +176,13 @@ impl Placeholders {
         values::visit(resource.type_def(), &mut object, &mut |path, shape, value| match value {
             Tree::Object(fields) => {
                 for (name, _) in fields {
-                    *name = self.text(name);
+                    *name = self.text(path, name);
                 }
             }
             Tree::String(text)
                 if VARIABLE.is_match(text) || (is_encrypted && text.starts_with(ENCRYPTED)) =>
             {
-                *value = self.value(shape, text);
+                *value = self.value(path, shape, text);
                 match value {
                     Tree::Null => unknown.omitted.insert(dotted(path)),
                     _ => unknown.replaced.insert(dotted(path)),
@@ -162,17 +193,21 @@ impl Placeholders {
         object
     }
 
-    fn text(&self, written: &str) -> String {
-        match self.text {
+    fn text(&self, path: &str, written: &str) -> String {
+        let placeholder =
+            if path.starts_with(selector::PATH) { Some(self.label) } else { self.text };
+        match placeholder {
             None => written.to_owned(),
             Some(text) if written.starts_with(ENCRYPTED) => text.to_owned(),
             Some(text) => VARIABLE.replace_all(written, text).into_owned(),
         }
     }
 
-    fn value(&self, shape: Option<&Shape>, written: &str) -> Tree {
+    fn value(&self, path: &str, shape: Option<&Shape>, written: &str) -> Tree {
         match shape {
-            None | Some(Shape::String(_) | Shape::Json(_)) => Tree::String(self.text(written)),
+            None | Some(Shape::String(_) | Shape::Json(_)) => {
+                Tree::String(self.text(path, written))
+            }
             Some(Shape::Int32 | Shape::Int64 | Shape::Double | Shape::IntOrString) => {
                 Tree::Number(self.number.into())
             }

@@ -7,13 +7,15 @@ use system::manifests::files::STDIN;
 use system::manifests::objects::{self, Object};
 
 use super::layout::{FileRole, Layout};
-use super::report::{Entry, Problem, Report};
+use super::report::{Entry, Problem, Report, SkipReason};
 use super::schemas::{self, NoSchema, Schemas};
 use super::selection::Selection;
 use super::{foreign, lines, object, releases, unrendered};
 use crate::subcommands::inputs::Input;
 
 const NO_OBJECTS: &str = "no objects to validate";
+const NO_OBJECTS_AT_TOP: &str = "no objects to validate (-R reads subdirectories)";
+const NO_KNOWN_TYPE: &str = "no objects to validate: an apiVersion or kind is not rendered yet";
 
 pub(super) struct Validator {
     pub(super) releases: Vec<Schemas>,
@@ -22,6 +24,7 @@ pub(super) struct Validator {
     pub(super) ignores_missing_schemas: bool,
     pub(super) selection: Selection,
     pub(super) is_strict: bool,
+    pub(super) is_recursive: bool,
 }
 
 /// Which objects a pass over a file looks at.
@@ -57,22 +60,29 @@ impl Validator {
 
         let before = objects.len();
         let mut skipped_files = Vec::new();
-        for (input, role) in roles {
-            match self.manifests(input, role, layout.namespace(input)) {
-                None => skipped_files.push(input.name.clone()),
-                // Empty standard input is an error, because the command before the pipe may have
-                // failed.
-                Some(entries) if entries.is_empty() && input.name == STDIN => {
-                    objects.push(Entry::of_file(STDIN, NO_OBJECTS));
+        for of_path in roles.chunk_by(|(one, _), (next, _)| one.directory == next.directory) {
+            let start = objects.len();
+            for &(input, role) in of_path {
+                match self.manifests(input, role, layout.namespace(input)) {
+                    None => skipped_files.push(input.name.clone()),
+                    // Empty standard input is an error, because the command before the pipe may
+                    // have failed.
+                    Some(entries) if entries.is_empty() && input.name == STDIN => {
+                        objects.push(Entry::of_file(STDIN, NO_OBJECTS));
+                    }
+                    Some(entries) => objects.extend(entries),
                 }
-                Some(entries) => objects.extend(entries),
+            }
+
+            if let Some(directory) = &of_path[0].0.directory
+                && objects[start..].iter().all(Entry::is_passed_over)
+            {
+                let message = if self.is_recursive { NO_OBJECTS } else { NO_OBJECTS_AT_TOP };
+                objects.push(Entry::of_file(directory, message));
             }
         }
+        objects.extend(nothing_checked(&objects[before..], inputs));
 
-        if objects.len() == before {
-            let cause = inputs.first().map_or("--exclude", |first| &first.name);
-            objects.push(Entry::of_file(cause, NO_OBJECTS));
-        }
         let named = self.releases.iter().filter(|_| self.names_releases);
         let versions = named.map(|it| it.built_in.features().release().to_string()).collect();
         Report { versions, objects, skipped_files }
@@ -86,13 +96,13 @@ impl Validator {
         namespace: Option<&str>,
     ) -> Option<Vec<Entry>> {
         let (pass, may_be_foreign) = match role {
-            Some(FileRole::Data) if !input.is_named => return None,
+            Some(FileRole::Data) if !input.is_named() => return None,
             Some(FileRole::Data | FileRole::Resource) => {
                 (namespace.map_or(FilePass::All, FilePass::InNamespace), false)
             }
             // A JSON patch is a list of operations, which does not look like a manifest.
             Some(FileRole::Patch) => (FilePass::Patches, true),
-            None => (FilePass::All, !input.is_named && !self.is_strict),
+            None => (FilePass::All, !input.is_named() && !self.is_strict),
         };
         let entries = self.file(input, pass);
         let is_foreign = !entries.is_empty() && entries.iter().all(|entry| entry.is_foreign);
@@ -165,9 +175,10 @@ impl Validator {
         };
 
         // The CRD pass skips nothing, because a skipped CRD still provides a schema.
-        let is_for_a_tool = !self.is_strict && foreign::is_for_a_tool(&object);
-        if pass != FilePass::Crds && (is_for_a_tool || self.selection.skips(&object)) {
-            return Entry { skipped: true, ..entry };
+        if pass != FilePass::Crds
+            && let Some(reason) = self.skip_reason(&object)
+        {
+            return Entry { skipped: Some(reason), ..entry };
         }
 
         let defined = schemas::defined_kind(&object).filter(|_| pass == FilePass::Crds);
@@ -193,6 +204,20 @@ impl Validator {
         entry
     }
 
+    fn skip_reason(&self, object: &Object) -> Option<SkipReason> {
+        if self.selection.skips(object) {
+            Some(SkipReason::Flag)
+        } else if self.is_strict {
+            None
+        } else if foreign::is_for_a_tool(object) {
+            Some(SkipReason::ToolSettings)
+        } else if [object.api_version(), object.kind()].into_iter().any(unrendered::is_unknown) {
+            Some(SkipReason::UnrenderedType)
+        } else {
+            None
+        }
+    }
+
     /// Validates an object in one release, and notes in `entry` how far that was possible.
     fn check(
         &self,
@@ -208,6 +233,7 @@ impl Validator {
         entry.is_foreign = found.is_err() && !foreign::is_manifest(&object.tree);
 
         let is_patch = pass == FilePass::Patches;
+        let is_ignored = self.ignores_missing_schemas && matches!(found, Err(NoSchema::Missing(_)));
         let problem = match found {
             Ok(resource) => {
                 let check = |tree| object::validate(resource, tree, schemas.built_in.features());
@@ -220,17 +246,29 @@ impl Validator {
             }
             // A patch's kind may be arbitrary, because its kustomization can name the target.
             Err(_) if is_patch => None,
-            Err(missing) => {
+            Err(NoSchema::Missing(why) | NoSchema::Wrong(why)) => {
                 let explains = self.names_releases && object.fault.is_none();
                 let unserved = explains.then(|| releases::not_served(&object, &schemas.built_in));
-                unserved.flatten().or(match missing {
-                    NoSchema::Missing(_) if self.ignores_missing_schemas => None,
-                    NoSchema::Missing(why) | NoSchema::Wrong(why) => Some(Problem::whole(why)),
-                })
+                unserved.flatten().or_else(|| (!is_ignored).then(|| Problem::whole(why)))
             }
         };
 
-        entry.skipped = problem.is_none();
+        let reason = if is_ignored { SkipReason::Flag } else { SkipReason::PatchOfUnknownKind };
+        entry.skipped = problem.is_none().then_some(reason);
         (None, problem.into_iter().collect())
     }
+}
+
+/// The error of a run that has checked nothing. Naming only a tool's settings is no error, because
+/// a hook that passes the changed files does that.
+fn nothing_checked(entries: &[Entry], inputs: &[Input]) -> Option<Entry> {
+    if entries.is_empty() {
+        let cause = inputs.first().map_or("--exclude", |first| &first.name);
+        return Some(Entry::of_file(cause, NO_OBJECTS));
+    }
+    let unrendered = entries.iter().find(|it| it.skipped == Some(SkipReason::UnrenderedType))?;
+    entries
+        .iter()
+        .all(Entry::is_passed_over)
+        .then(|| Entry::of_file(&unrendered.file, NO_KNOWN_TYPE))
 }

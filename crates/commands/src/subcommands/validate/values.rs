@@ -5,8 +5,6 @@ use api::quantity::{Quantity, QuantityError};
 use api::schema::{Shape, TypeDef};
 use api::time::{MicroTime, Timestamp};
 
-use super::report::Problem;
-
 /// The same as the decoder's limit on reported unknown fields.
 const PROBLEMS_MAX: usize = 100;
 
@@ -52,15 +50,15 @@ fn descend(path: &mut String, shape: Option<&Shape>, tree: &mut Tree, visitor: &
     }
 }
 
-/// The invalid quantities, times and base64 values. The decoder, like kube-apiserver's, reports
-/// only the first, and without its field.
-pub(super) fn malformed(type_def: &TypeDef, object: &mut Tree) -> Vec<Problem> {
+/// The invalid quantities, times and base64 values, each with its path. The decoder, like
+/// kube-apiserver's, reports only the first, and without its field.
+pub(super) fn malformed(type_def: &TypeDef, object: &mut Tree) -> Vec<(String, Mismatch)> {
     let mut problems = Vec::new();
     visit(type_def, object, &mut |path, shape, value| {
         if problems.len() < PROBLEMS_MAX
             && let Some(why) = shape.and_then(|shape| mismatch(shape, value))
         {
-            problems.push(Problem { field: path.to_owned(), ..Problem::whole(why.to_string()) });
+            problems.push((path.to_owned(), why));
         }
     });
     problems

@@ -3,10 +3,9 @@
 use std::cmp::Ordering;
 use std::sync::Arc;
 
-use api::internal::{
-    quantity_as_float, quantity_as_spelled, quantity_is_exact, quantity_of_integer,
+use api::quantity::{
+    Quantity, quantity_as_float, quantity_as_spelled, quantity_is_exact, quantity_of_integer,
 };
-use api::quantity::Quantity;
 
 use super::{Evaluated, mismatch, sign_of};
 use crate::cel::eval::EvalError;

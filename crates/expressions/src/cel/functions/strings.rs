@@ -4,7 +4,7 @@ use super::{Evaluated, mismatch};
 use crate::cel::effort;
 use crate::cel::eval::{EvalError, bounded};
 use crate::cel::value::Value;
-use validation::text::go_quote;
+use api::quote::go_quote;
 
 pub(super) fn contains<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     match args {

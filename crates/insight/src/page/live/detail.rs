@@ -5,24 +5,19 @@ use apf::dump::QueueRow;
 
 use super::{escape, levels};
 use crate::live::{LevelState, Monitor};
-use crate::page::{TimeAxis, level_charts};
-use crate::simulate::LevelTimeline;
+use crate::page::chart::{ChartPoint, ChartSeries, TimeAxis, level_charts};
 use crate::text::count_with_noun;
 
 const QUEUES_SHOWN: usize = 1024;
 
 pub(super) fn render_level_detail(monitor: &Monitor, level: &LevelState) -> String {
     let name = &level.row.level;
-    let points = level.history.points.clone();
-    let first = (monitor.sampled.unwrap_or(0) + 1).saturating_sub(points.len() as u64);
-    let time = TimeAxis { step_seconds: 1.0, start: Some(first % 86_400) };
-    let exempt = levels::is_exempt(monitor, level) || monitor.limits(name).is_none();
-    let charts =
-        level_charts(&[&LevelTimeline { level: name.clone(), exempt, points }], time).concat();
+    let has_limit = !levels::is_exempt(monitor, level) && monitor.limits(name).is_some();
+    let charts = render_charts(monitor, level, has_limit);
 
     let (response, length_limit) = match monitor.level_kind(name) {
         Some(LevelKind::Limited { response: LimitResponse::Queue(queuing), .. }) => {
-            let queues = count_with_noun(level.queues.len() as u64, "queue");
+            let queues = count_with_noun(queuing.dealer.deck_size(), "queue");
             let length = u64::from(queuing.queue_length_limit);
             let requests = count_with_noun(length, "request");
             let hand = count_with_noun(queuing.dealer.deal(0).cards().len() as u64, "queue");
@@ -38,7 +33,7 @@ pub(super) fn render_level_detail(monitor: &Monitor, level: &LevelState) -> Stri
         None => (String::new(), None),
     };
 
-    let limits = monitor.limits(name).filter(|_| !exempt).map(|limits| {
+    let limits = monitor.limits(name).filter(|_| has_limit).map(|limits| {
         let most = limits.most.map(|most| format!(", at most {most}")).unwrap_or_default();
         format!("Seats: nominal {}, at least {}{most}.", limits.nominal, limits.least)
     });
@@ -49,6 +44,27 @@ pub(super) fn render_level_detail(monitor: &Monitor, level: &LevelState) -> Stri
         limits.unwrap_or_default(),
         render_queues(&level.queues, length_limit),
     )
+}
+
+fn render_charts(monitor: &Monitor, level: &LevelState, has_limit: bool) -> String {
+    let name = &level.row.level;
+    let loads = &level.history.points;
+    let first = (monitor.sampled.unwrap_or(0) + 1).saturating_sub(loads.len() as u64);
+
+    let points = (first..).zip(loads).map(|(second, load)| {
+        let Some(load) = load else { return ChartPoint::default() };
+        let is_counted = load.are_rejections_known && monitor.has_reliable_rejection_counts();
+        ChartPoint {
+            limit: load.limit,
+            seats: Some(load.seats as f64),
+            waiting: Some(load.waiting as f64),
+            rejected: is_counted.then(|| monitor.rejections.in_second(name, second) as f64),
+            mean_wait: load.mean_wait,
+        }
+    });
+
+    let series = ChartSeries { level: name, has_limit, points: points.collect() };
+    level_charts(&[series], TimeAxis { step_seconds: 1.0, start: Some(first % 86_400) }).concat()
 }
 
 fn render_queues(queues: &[QueueRow], length_limit: Option<u64>) -> String {

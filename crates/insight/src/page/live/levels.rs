@@ -2,10 +2,9 @@
 
 use apf::config::LevelKind;
 
-use super::{escape, format_history_length, format_rejection_count};
+use super::{escape, format_history_length, format_longest_wait, format_rejection_count};
 use crate::live::{LevelState, Monitor};
 use crate::metrics::LevelMetrics;
-use crate::text::format_seconds;
 
 const LEGEND: &str = "<p class=\"legend\"><span class=\"used\">seats in use</span>\
     <span class=\"full\">all seats in use</span>\
@@ -20,10 +19,11 @@ pub(super) fn is_exempt(monitor: &Monitor, level: &LevelState) -> bool {
 /// levels rank last.
 pub(super) fn selected_level<'m>(monitor: &'m Monitor, chosen: &str) -> Option<&'m LevelState> {
     let trouble = |level: &&LevelState| {
-        let sums =
-            level.history.points.iter().map(|point| (point.waiting as u64, point.seats as u64));
-        let (waiting, seats) = sums.fold((0, 0), |sum, each| (sum.0 + each.0, sum.1 + each.1));
-        (!is_exempt(monitor, level), waiting + level.history.rejected(), seats)
+        let loads = level.history.points.iter().flatten();
+        let waiting: u64 = loads.clone().map(|load| load.waiting).sum();
+        let seats: u64 = loads.map(|load| load.seats).sum();
+        let rejected = monitor.rejections.total_of_level(&level.row.level);
+        (!is_exempt(monitor, level), waiting + rejected, seats)
     };
     monitor.levels.get(chosen).or_else(|| monitor.levels.values().max_by_key(trouble))
 }
@@ -65,7 +65,7 @@ fn render_row(monitor: &Monitor, level: &LevelState, is_shown: bool) -> String {
     };
 
     let longest = level.longest_wait_seconds;
-    let rejected = level.history.rejected();
+    let rejected = monitor.rejections.total_of_level(&level.row.level);
     format!(
         "<tr data-level=\"{name}\" class=\"{}\"><td><button aria-pressed=\"{is_shown}\">{name}</button></td>\
          <td class=\"bar\">{bar}</td><td><b data-seats>{seats}</b>{limit}</td><td class=\"borrowing\">{borrowing}</td>{}{}{}</tr>",
@@ -75,7 +75,7 @@ fn render_row(monitor: &Monitor, level: &LevelState, is_shown: bool) -> String {
             "longest",
             "waiting",
             waiting,
-            if waiting > 0 { format_seconds(longest) } else { "–".to_owned() }
+            if waiting > 0 { format_longest_wait(monitor, longest) } else { "–".to_owned() }
         ),
         cell("429s", "rejected", rejected, format_rejection_count(monitor, rejected)),
     )

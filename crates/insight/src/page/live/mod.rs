@@ -3,9 +3,11 @@
 
 mod detail;
 mod levels;
+mod rejections;
 mod tables;
 
 use super::escape;
+use crate::explain::Explanation;
 use crate::live::{Monitor, Source};
 use crate::text::{count_with_noun, format_seconds};
 
@@ -16,8 +18,6 @@ pub const SCRIPT: &str = include_str!("view.js");
 /// The page's style sheet, served as `view.css`.
 pub const STYLE: &str = concat!(include_str!("../style.css"), include_str!("view.css"));
 
-/// The page is marked as stale when the latest sample is older than this.
-const FRESH_SECONDS: u64 = 3;
 const SERVER_CHANGE_SHOWN_SECONDS: u64 = 300;
 
 /// Renders the dynamic part of the page at the time `now`. The detail view shows the priority level
@@ -25,8 +25,7 @@ const SERVER_CHANGE_SHOWN_SECONDS: u64 = 300;
 #[must_use]
 pub fn content(monitor: &Monitor, cluster: &str, chosen: &str, now: u64) -> String {
     let age = monitor.sampled.map(|sampled| now.saturating_sub(sampled));
-    let is_live = age.is_some_and(|age| age <= FRESH_SECONDS)
-        && !monitor.problems.contains_key(&Source::Dumps);
+    let is_live = monitor.is_live(now);
     let (class, state) = match monitor.sampled.zip(age) {
         Some((sampled, _)) if is_live => ("live", format!("live, {}", format_time_of_day(sampled))),
         Some((sampled, age)) => (
@@ -49,6 +48,8 @@ pub fn content(monitor: &Monitor, cluster: &str, chosen: &str, now: u64) -> Stri
         None => String::new(),
         Some(level) => [
             render_totals(monitor),
+            // The script matches elements by position, so the levels must keep theirs.
+            format!("<div>{}</div>", rejections::render_table(monitor)),
             levels::render_table(monitor, level),
             detail::render_level_detail(monitor, level),
             tables::render_users(monitor),
@@ -59,13 +60,22 @@ pub fn content(monitor: &Monitor, cluster: &str, chosen: &str, now: u64) -> Stri
         .concat(),
     };
 
+    let are_findings_outdated =
+        monitor.problems.contains_key(&Source::Objects) || (age.is_some() && !is_live);
     format!(
         "<p class=\"scope\"><b>{}</b> <span class=\"state {class}\">{state}{servers}</span></p>\
-         <div role=\"alert\">{}</div><div class=\"numbers {class}\">{numbers}</div><div>{}</div>",
+         <div role=\"alert\">{}</div><div class=\"numbers {class}\">{numbers}</div><div class=\"{}\">{}</div>",
         escape(cluster),
         render_alerts(monitor, now),
+        if are_findings_outdated { "outdated" } else { "" },
         tables::render_findings(monitor),
     )
+}
+
+/// The text for the form "Explain a request". It stays on the page, so it says how old it is.
+#[must_use]
+pub fn explanation(explanation: &Explanation, now: u64) -> String {
+    format!("{explanation}by the FlowSchemas of {}\n", format_time_of_day(now))
 }
 
 fn format_time_of_day(time: u64) -> String {
@@ -83,7 +93,13 @@ fn render_alerts(monitor: &Monitor, now: u64) -> String {
         .iter()
         .filter(|(source, why)| **source == Source::Dumps || of_dumps != Some(why));
     let problems = problems.map(|(source, why)| match source {
+        Source::Dumps if monitor.is_sampled_from_metrics && monitor.is_live(now) => {
+            notice("Queues, users and flows cannot be read.", why)
+        }
         Source::Dumps => notice("Seats and queues cannot be read.", why),
+        Source::Metrics if monitor.is_sampled_from_metrics => {
+            notice("The metrics cannot be read.", why)
+        }
         Source::Metrics if monitor.can_identify_servers() => {
             notice("Limits, mean waits and new 429s cannot be read.", why)
         }
@@ -99,7 +115,7 @@ fn render_alerts(monitor: &Monitor, now: u64) -> String {
     let changed = monitor.server_changed.filter(|time| now < time + SERVER_CHANGE_SHOWN_SECONDS);
     let changed = changed.map(|time| {
         let counts = match monitor.can_identify_servers() {
-            true => "429s are summed over all that were read twice.",
+            true => "429s are summed over all that were read.",
             false => "429s cannot be counted.",
         };
         let what = format!("Another API server responded at {}.", format_time_of_day(time));
@@ -115,7 +131,7 @@ fn render_totals(monitor: &Monitor) -> String {
         levels().filter(|level| !levels::is_exempt(monitor, level)).map(|level| level.seats).sum();
     let waiting: u64 = levels().map(|level| level.row.waiting).sum();
     let longest = levels().map(|level| level.longest_wait_seconds).fold(0.0, f64::max);
-    let rejected: u64 = levels().map(|level| level.history.rejected()).sum();
+    let rejected = monitor.rejections.total();
 
     let total =
         monitor.seats().map(|total| format!(" <small>of {total}</small>")).unwrap_or_default();
@@ -131,7 +147,7 @@ fn render_totals(monitor: &Monitor) -> String {
         tile(
             "Longest wait now",
             waits,
-            if waiting > 0 { format_seconds(longest) } else { "none".to_owned() }
+            if waiting > 0 { format_longest_wait(monitor, longest) } else { "none".to_owned() }
         ),
         tile(
             &format!("429s in {}", format_history_length(monitor)),
@@ -141,8 +157,15 @@ fn render_totals(monitor: &Monitor) -> String {
     )
 }
 
+fn format_longest_wait(monitor: &Monitor, seconds: f64) -> String {
+    match monitor.is_sampled_from_metrics {
+        true => "unknown".to_owned(),
+        false => format_seconds(seconds),
+    }
+}
+
 fn format_rejection_count(monitor: &Monitor, count: u64) -> String {
-    match monitor.has_reliable_rejection_counts(monitor.sampled.unwrap_or(0)) {
+    match monitor.has_reliable_rejection_counts() {
         true => count.to_string(),
         false => "unknown".to_owned(),
     }

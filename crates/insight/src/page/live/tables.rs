@@ -21,7 +21,7 @@ pub(super) fn render_users(monitor: &Monitor) -> String {
         )
     };
     let rows: String = monitor.heaviest_users(FLOWS).into_iter().map(row).collect();
-    if rows.is_empty() {
+    if rows.is_empty() || monitor.is_sampled_from_metrics {
         return String::new();
     }
     format!(
@@ -47,12 +47,15 @@ pub(super) fn render_servers(monitor: &Monitor) -> String {
     rows.sort();
     format!(
         "<h2>API servers</h2><section class=\"table\"><table class=\"servers\"><thead><tr><th>Started</th>\
-         <th>Last read</th><th>429s since first read</th></tr></thead><tbody>{}</tbody></table></section>",
+         <th>Last read</th><th>429s counted</th></tr></thead><tbody>{}</tbody></table></section>",
         rows.concat(),
     )
 }
 
 pub(super) fn render_flows(monitor: &Monitor) -> String {
+    if monitor.is_sampled_from_metrics {
+        return String::new();
+    }
     format!(
         "<h2>Heaviest flows</h2><section class=\"table\"><table class=\"flows\"><thead>\
          <tr class=\"groups\"><th colspan=\"3\"></th><th colspan=\"2\">now</th><th colspan=\"2\">mean of {}</th><th></th></tr>\

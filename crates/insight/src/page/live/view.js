@@ -23,18 +23,21 @@ const explanation = element("explanation", HTMLPreElement);
 
 /** The level that was clicked; without one the program chooses. */
 let level = "";
+/** How many explanations were asked for. */
+let questions = 0;
 
 /**
  * @param {string} path
  * @param {Record<string, string>} query
+ * @param {AbortSignal | null} signal
  * @returns {Promise<string>} the body; an error has a message for the user
  */
-async function get(path, query) {
+async function get(path, query, signal = AbortSignal.timeout(TIMEOUT_MILLISECONDS)) {
   // A fragment is never sent, so the token reaches no log and no other site.
   const token = new URLSearchParams(location.hash.slice(1)).get("token") ?? "";
   const response = await fetch(`${path}?${new URLSearchParams(query)}`, {
     headers: { Authorization: `Bearer ${encodeURIComponent(token)}` },
-    signal: AbortSignal.timeout(TIMEOUT_MILLISECONDS),
+    signal,
   }).catch(() => {
     throw new Error("The connection to apiserver apf view is lost. Is it still running?");
   });
@@ -44,18 +47,30 @@ async function get(path, query) {
 }
 
 /**
- * Changes only what differs, so that focus, selection, scrolling and tooltips survive.
+ * @param {Node} node
+ * @returns {string | null} the level, if the node is its row
+ */
+function levelOf(node) {
+  return node instanceof Element ? node.getAttribute("data-level") : null;
+}
+
+/**
+ * Changes only what differs, so that focus, selection, scrolling and tooltips survive. The rows of
+ * levels are matched by name, and all other nodes by position.
  * @param {Node} shown
  * @param {Node} wanted
  * @returns {void}
  */
 function patchChildren(shown, wanted) {
   const children = [...wanted.childNodes];
-  while (shown.childNodes.length > children.length) shown.lastChild?.remove();
+  const levels = new Set(children.map(levelOf));
+  for (const old of [...shown.childNodes]) {
+    if (!levels.has(levelOf(old))) old.remove();
+  }
   for (const [index, child] of children.entries()) {
     const old = shown.childNodes[index];
-    if (!old) {
-      shown.appendChild(child);
+    if (!old || levelOf(old) !== levelOf(child)) {
+      shown.insertBefore(child, old ?? null);
     } else if (old instanceof Element && child instanceof Element && old.tagName === child.tagName) {
       for (const name of old.getAttributeNames()) {
         if (!child.hasAttribute(name)) old.removeAttribute(name);
@@ -68,6 +83,7 @@ function patchChildren(shown, wanted) {
       old.replaceWith(child);
     }
   }
+  while (shown.childNodes.length > children.length) shown.lastChild?.remove();
 }
 
 /**
@@ -118,11 +134,24 @@ content.addEventListener("click", async ({ target }) => {
   document.getElementById("detail")?.scrollIntoView({ block: "nearest" });
 });
 
+/**
+ * @param {string} text
+ * @returns {void}
+ */
+function showExplanation(text) {
+  explanation.textContent = text;
+  explanation.hidden = false;
+  explanation.scrollIntoView({ block: "end" });
+}
+
 form.addEventListener("submit", async (event) => {
   event.preventDefault();
   const fields = [...new FormData(form)].map(([name, value]) => [name, String(value)]);
-  explanation.textContent = await get("explain", Object.fromEntries(fields)).catch(message);
-  explanation.hidden = false;
+  const question = ++questions;
+  showExplanation("Reading the FlowSchemas…");
+  // The program waits for the cluster, and has its own timeout for that.
+  const answer = await get("explain", Object.fromEntries(fields), null).catch(message);
+  if (question === questions) showExplanation(answer);
 });
 
 // A failed login waits for somebody to load the page. `refresh` shows any error.

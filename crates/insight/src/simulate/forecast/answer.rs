@@ -76,8 +76,8 @@ impl Forecast {
         let (whose, base, new, range) = match &self.focus {
             None => (String::new(), total.base.rejected, new.rejected, self.range),
             Some(focus) => {
-                let whose = match &focus.protected_user {
-                    Some(user) => format!(" of {user}"),
+                let whose = match &focus.protected {
+                    Some(subject) => format!(" of {subject}"),
                     None => " outside the jail".to_owned(),
                 };
                 (whose, focus.base, focus.new, focus.range)

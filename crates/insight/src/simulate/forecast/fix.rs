@@ -4,6 +4,7 @@
 use std::fmt;
 use std::iter::successors;
 
+use api::text::shell_quote;
 use serde::Serialize;
 use serde_json::json;
 
@@ -12,7 +13,7 @@ use crate::simulate::plan::RoutingPlan;
 use crate::simulate::slowdown::ServiceTimeEstimate;
 use crate::simulate::summary::group_classes_by;
 use crate::simulate::tally::RunResults;
-use crate::text::{count_with_noun, shell_quote};
+use crate::text::count_with_noun;
 use crate::{Configuration, Objects};
 
 /// The name of the temporary FlowSchema and priority level used in the search. It is not a valid

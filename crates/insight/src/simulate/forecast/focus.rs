@@ -2,24 +2,27 @@
 //! user. The prediction then counts the 429s of these requests, and not the total.
 
 use super::Range;
+use crate::Subject;
 use crate::simulate::summary::ComparedRuns;
 use crate::simulate::tally::RunResults;
 
 /// What the new configuration is meant to do.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Intent<'a> {
+pub enum Intent<'a> {
     /// The user wrote the configuration, so a jail has to be recognised by its effect.
     Unknown,
-    Jail(&'a str),
-    Protect(&'a str),
+    /// It throttles this user.
+    Jail(&'a Subject),
+    /// It shields this user from the others.
+    Protect(&'a Subject),
 }
 
 /// The 429s of the requests that the new configuration is meant to help.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Focus {
-    /// The user that the change protects. `None` if the change throttles someone instead; the focus
+    /// Whom the change protects. `None` if the change throttles someone instead; the focus
     /// is then on all other requests.
-    pub(super) protected_user: Option<String>,
+    pub(super) protected: Option<Subject>,
     pub(super) classes: Vec<usize>,
     pub(crate) base: u64,
     pub(crate) new: u64,
@@ -36,18 +39,17 @@ impl Focus {
         alternatives: &[RunResults],
     ) -> Option<Self> {
         let (plan, run) = runs.new.as_ref()?;
-        let all = 0..plan.classes.len();
-        let user_of = |class: &usize| plan.classes[*class].user.name.as_str();
-        let (protected_user, classes): (_, Vec<usize>) = match intent {
+        let split = |subject: &Subject| -> (Vec<usize>, Vec<usize>) {
+            (0..plan.classes.len()).partition(|class| subject.includes(&plan.classes[*class].user))
+        };
+        let (protected, classes) = match intent {
             Intent::Unknown => (None, outside_jail?),
-            Intent::Jail(user) => (None, all.filter(|it| user_of(it) != user).collect()),
-            Intent::Protect(user) => {
-                (Some(user.to_owned()), all.filter(|it| user_of(it) == user).collect())
-            }
+            Intent::Jail(subject) => (None, split(subject).1),
+            Intent::Protect(subject) => (Some(subject.clone()), split(subject).0),
         };
 
         Some(Self {
-            protected_user,
+            protected,
             base: runs.base.1.rejected_among(&classes),
             new: run.rejected_among(&classes),
             range: (!alternatives.is_empty()).then(|| Range::of(&classes, run, alternatives)),

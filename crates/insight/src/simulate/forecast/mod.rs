@@ -24,7 +24,7 @@ use super::{Doubt, Error, Expectation, LogReplayer, Report, Simulation, Workload
 use crate::top::{self, Top};
 use crate::trace::{SECOND, Trace};
 pub use change::{Change, Verdict};
-pub(crate) use focus::Intent;
+pub use focus::Intent;
 pub(crate) use pools::PoolRow;
 
 /// A prediction is reported as unreliable if its relative error may exceed this value.
@@ -115,11 +115,7 @@ impl Forecast {
     /// # Errors
     ///
     /// [`Error`]
-    pub fn of_log(simulation: &Simulation<'_>, trace: &Trace) -> Result<Self, Error> {
-        Self::of_log_with_intent(simulation, trace, Intent::Unknown)
-    }
-
-    pub(crate) fn of_log_with_intent(
+    pub fn of_log(
         simulation: &Simulation<'_>,
         trace: &Trace,
         intent: Intent<'_>,
@@ -135,10 +131,11 @@ impl Forecast {
 
         // Without a new configuration or scaled traffic, the log shows exactly what the clients do,
         // so no other assumptions about them are simulated.
-        let (assumption_sets, mut alternatives) = if new.is_none() && simulation.scales.is_empty() {
-            (Vec::new(), Vec::new())
-        } else {
+        let has_change = new.is_some() || !simulation.scales.is_empty();
+        let (assumption_sets, mut alternatives): (Vec<_>, Vec<_>) = if has_change {
             replayer.run_alternative_assumptions(plan, likely).unzip()
+        } else {
+            (Vec::new(), Vec::new())
         };
         alternatives.extend(replayer.run_extreme_service_times(plan));
         let all_runs = Vec::from_iter([likely].into_iter().chain(&alternatives));
@@ -163,8 +160,8 @@ impl Forecast {
             Some(others) => (" outside the jail", &others.classes),
             None => ("", &all_classes),
         };
-        if is_uncertain(deciding, likely, &alternatives) {
-            let extremes = &alternatives[assumption_sets.len()..];
+        let extremes = &alternatives[assumption_sets.len()..];
+        let wide_range = if is_uncertain(deciding, likely, &alternatives) {
             let assumption_sets = [ClientAssumptions::default()].into_iter().chain(assumption_sets);
             let readings = Vec::from_iter(assumption_sets.zip(all_runs));
             let range @ Range { least, most } = Range::of(deciding, likely, &alternatives);
@@ -176,8 +173,20 @@ impl Forecast {
                 let logged = logged_rejections(trace);
                 cause.extend(range.compare_with_log(deciding.iter().map(|it| logged[*it]).sum()));
             }
-            let doubt =
-                disagreement::explain(cause, &replayer.habits, plan, deciding, &readings, extremes);
+            Some(disagreement::explain(
+                cause,
+                &replayer.habits,
+                plan,
+                deciding,
+                &readings,
+                extremes,
+            ))
+        } else if has_change {
+            pools::uncertain_throughput_warning(&pools, &runs, extremes, &forecast.changes)
+        } else {
+            None
+        };
+        if let Some(doubt) = wide_range {
             forecast.report.distrust.push(doubt.to_string());
             if !forecast.is_range_unfounded {
                 doubts.push(doubt);
@@ -250,7 +259,8 @@ impl Forecast {
     }
 
     /// Whether all expectations are met. A warning in `Report::distrust` fails them, except for the
-    /// warning that the range of 429s is too wide. Returns `true` if there are no expectations.
+    /// warning that the range of 429s or of a throughput is too wide. Returns `true` if there are no
+    /// expectations.
     #[must_use]
     pub fn passes(&self) -> bool {
         self.passes
@@ -258,7 +268,6 @@ impl Forecast {
 
     /// Sets the command-line arguments that describe the cluster and its log. If the report
     /// proposes a priority level, it appends them to the `apf suggest` command that it prints.
-    #[doc(hidden)]
     pub fn set_input_flags(&mut self, words: Vec<String>) {
         if let Some(fix) = &mut self.fix {
             fix.input_flags = words;
@@ -273,7 +282,7 @@ impl Forecast {
 
     /// The 429s of the other users, if the new configuration jails a user for their sake.
     pub(crate) fn outside_jail(&self) -> Option<&Focus> {
-        self.focus.as_ref().filter(|focus| focus.protected_user.is_none())
+        self.focus.as_ref().filter(|focus| focus.protected.is_none())
     }
 }
 

@@ -5,12 +5,16 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
-use super::RELATIVE_ERROR_MAX;
+use super::{Change, RELATIVE_ERROR_MAX};
+use crate::simulate::Doubt;
 use crate::simulate::habits::WorkerPool;
 use crate::simulate::summary::ComparedRuns;
 use crate::simulate::tally::RunResults;
 use crate::text::{format_seconds, row};
 use crate::trace::SECOND;
+
+/// A throughput cannot be trusted if it may be off by more than this factor.
+const THROUGHPUT_ERROR_FACTOR_MAX: f64 = 2.0;
 
 /// The worker pools of one user.
 #[derive(Debug, Clone, PartialEq, Serialize)]
@@ -53,14 +57,7 @@ pub(super) fn rows_by_user(
     runs: &ComparedRuns<'_>,
     alternatives: &[RunResults],
 ) -> Vec<PoolRow> {
-    let mut users = BTreeMap::<&str, Vec<&WorkerPool>>::new();
-    for pool in pools {
-        if let Some(class) = pool.classes.first() {
-            users.entry(&runs.base.0.classes[*class].user.name).or_default().push(pool);
-        }
-    }
-
-    let rows = users.into_iter().filter_map(|(user, pools)| {
+    let rows = pools_by_user(pools, runs).into_iter().filter_map(|(user, pools)| {
         let largest = pools.iter().max_by_key(|pool| pool.workers)?;
         let classes = pools.iter().flat_map(|pool| &pool.classes).copied().collect();
         let progress = |run: &RunResults| {
@@ -91,6 +88,53 @@ pub(super) fn rows_by_user(
     let mut rows: Vec<_> = rows.collect();
     rows.sort_by_key(|row| std::cmp::Reverse(row.workers));
     rows
+}
+
+fn pools_by_user<'a>(
+    pools: &'a [WorkerPool],
+    runs: &ComparedRuns<'a>,
+) -> BTreeMap<&'a str, Vec<&'a WorkerPool>> {
+    let mut users = BTreeMap::<&str, Vec<&WorkerPool>>::new();
+    for pool in pools {
+        if let Some(class) = pool.classes.first() {
+            users.entry(&runs.base.0.classes[*class].user.name).or_default().push(pool);
+        }
+    }
+    users
+}
+
+/// Warns if a user's throughput depends too much on service times that the log leaves open.
+/// `extremes` are the runs with the longest and the shortest. As for 429s, a jailed user does not
+/// count.
+pub(super) fn uncertain_throughput_warning(
+    pools: &[WorkerPool],
+    runs: &ComparedRuns<'_>,
+    extremes: &[RunResults],
+    changes: &[Change],
+) -> Option<Doubt> {
+    let is_jailed = |user: &str| changes.iter().any(|it| it.is_in_jail && it.user == user);
+    pools_by_user(pools, runs).into_iter().find_map(|(user, pools)| {
+        let classes = pools.iter().flat_map(|pool| &pool.classes).copied().collect();
+        let throughput = |run: &RunResults| run.throughput_and_latency(&classes).0;
+        let predicted = throughput(&runs.new_or_base().1);
+        let least = extremes.iter().map(throughput).fold(predicted, f64::min);
+        let most = extremes.iter().map(throughput).fold(predicted, f64::max);
+        let factor = THROUGHPUT_ERROR_FACTOR_MAX;
+        if (most <= predicted * factor && predicted <= least * factor) || is_jailed(user) {
+            return None;
+        }
+
+        let cause = format!(
+            "the range of the throughput of {user}, from {least:.1}/s to {most:.1}/s, is too wide \
+             for a prediction."
+        );
+        let details = vec![
+            "The log does not show how long requests take when that many run at once.".to_owned(),
+        ];
+        let advice =
+            "Try a smaller change, or try it on the cluster and check with `apf top --after`.";
+        Some(Doubt { details, ..Doubt::new(cause, advice) })
+    })
 }
 
 impl PoolRow {

@@ -5,9 +5,9 @@ mod clients;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
-use serde::de::DeserializeOwned;
 use serde_json::Value;
 
+use crate::field_reader::{FieldError, FieldReader};
 use crate::trace::{RequestClass, RequestShape, SECOND, SPAN_DAYS_MAX};
 use crate::{Metrics, Request};
 
@@ -48,57 +48,8 @@ enum Pace {
     Workers(u32),
 }
 
-/// The error for an invalid field in a workload file.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{}{problem}", if field.is_empty() { String::new() } else { format!("{field}: ") })]
-pub struct WorkloadError {
-    /// The path of the invalid field, such as `clients[0].rate`.
-    pub field: String,
-    problem: String,
-}
-
-/// A YAML or JSON object in the workload file, with its path for error messages.
-struct FieldReader<'v> {
-    path: String,
-    value: &'v Value,
-}
-
-impl<'v> FieldReader<'v> {
-    fn new(path: String, value: &'v Value, known: &[&str]) -> Result<Self, WorkloadError> {
-        let fields = Self { path, value };
-        let known_list = known.join(", ");
-        let Some(object) = value.as_object() else {
-            return Err(
-                fields.error("", &format!("must be a mapping with the fields {known_list}"))
-            );
-        };
-        match object.keys().find(|name| !known.contains(&name.as_str())) {
-            Some(name) => {
-                Err(fields.error(name, &format!("unknown field; there are {known_list}")))
-            }
-            None => Ok(fields),
-        }
-    }
-
-    fn error(&self, name: &str, problem: &dyn std::fmt::Display) -> WorkloadError {
-        let field = format!("{}.{name}", self.path).trim_matches('.').to_owned();
-        WorkloadError { field, problem: problem.to_string() }
-    }
-
-    fn optional<T: DeserializeOwned>(&self, name: &str) -> Result<Option<T>, WorkloadError> {
-        serde::Deserialize::deserialize(&self.value[name]).map_err(|why| self.error(name, &why))
-    }
-
-    fn required<T: DeserializeOwned>(&self, name: &str) -> Result<T, WorkloadError> {
-        self.optional(name)?.ok_or_else(|| self.error(name, &"is required"))
-    }
-
-    fn parse_duration_micros(
-        &self,
-        name: &str,
-        text: &str,
-        most: u64,
-    ) -> Result<u64, WorkloadError> {
+impl FieldReader<'_> {
+    fn parse_duration_micros(&self, name: &str, text: &str, most: u64) -> Result<u64, FieldError> {
         let nanos =
             api::time::parse_go_duration(text.trim()).map_err(|why| self.error(name, &why))?;
         let limit = api::time::go_duration(std::time::Duration::from_micros(most));
@@ -112,8 +63,8 @@ impl Workload {
     ///
     /// # Errors
     ///
-    /// [`WorkloadError`] for the first field that is wrong.
-    pub fn from_json(document: &Value) -> Result<Self, WorkloadError> {
+    /// [`FieldError`] for the first field that is wrong.
+    pub fn from_json(document: &Value) -> Result<Self, FieldError> {
         let fields =
             FieldReader::new(String::new(), document, &["duration", "objects", "clients"])?;
         let duration: String = fields.required("duration")?;
@@ -145,7 +96,7 @@ impl Workload {
     }
 }
 
-fn parse_resource_spec(resource: &str, value: &Value) -> Result<ResourceSpec, WorkloadError> {
+fn parse_resource_spec(resource: &str, value: &Value) -> Result<ResourceSpec, FieldError> {
     let fields =
         FieldReader::new(format!("objects.{resource}"), value, &["count", "bytes", "watchers"])?;
     let count = fields.optional("count")?.unwrap_or(0);
@@ -162,7 +113,7 @@ fn parse_client(
     number: usize,
     value: &Value,
     duration: u64,
-) -> Result<(RequestClass, Client), WorkloadError> {
+) -> Result<(RequestClass, Client), FieldError> {
     let known = ["as", "groups", "request", "service", "rate", "workers", "retry", "start", "end"];
     let fields = FieldReader::new(format!("clients[{number}]"), value, &known)?;
 
@@ -193,15 +144,8 @@ fn parse_client(
     ))
 }
 
-fn parse_request_class(fields: &FieldReader<'_>) -> Result<RequestClass, WorkloadError> {
-    let (user, text): (String, String) = (fields.required("as")?, fields.required("request")?);
-    let groups: Vec<String> = fields.optional("groups")?.unwrap_or_default();
-    let (method, uri) = text.trim().split_once(' ').unwrap_or(("GET", &text));
-    let Request { user, info, query } = Request::new(&user, &groups, method, uri.trim())
-        .map_err(|why| fields.error("request", &why))?;
-    if !info.is_subject_to_flow_control() {
-        return Err(fields.error("request", &"is long-running, and bypasses flow control"));
-    }
+fn parse_request_class(fields: &FieldReader<'_>) -> Result<RequestClass, FieldError> {
+    let Request { user, info, query } = fields.request()?;
     Ok(RequestClass {
         user: Arc::new(user),
         shape: Arc::new(RequestShape::new(info, &query)),
@@ -209,7 +153,7 @@ fn parse_request_class(fields: &FieldReader<'_>) -> Result<RequestClass, Workloa
     })
 }
 
-fn parse_service_time(fields: &FieldReader<'_>) -> Result<RangeInclusive<u32>, WorkloadError> {
+fn parse_service_time(fields: &FieldReader<'_>) -> Result<RangeInclusive<u32>, FieldError> {
     let text: String = fields.required("service")?;
     let (least, most) = text.split_once("..").unwrap_or((&text, &text));
     let micros = |text| {

@@ -45,7 +45,7 @@ impl Check {
 
 /// Returns all of a pod's violations of a standard.
 #[must_use]
-pub fn check_in(release: Release, standard: Standard, pod: Pod<'_>) -> Vec<Finding> {
+pub fn check(release: Release, standard: Standard, pod: Pod<'_>) -> Vec<Finding> {
     let minor = release.cap(match standard.version {
         Version::Minor(minor) => minor,
         Version::Latest => u64::MAX,
@@ -59,7 +59,6 @@ pub fn check_in(release: Release, standard: Standard, pod: Pod<'_>) -> Vec<Findi
 
 /// The findings' reasons, separated by commas.
 #[must_use]
-#[doc(hidden)]
 pub fn reasons(findings: &[Finding]) -> String {
     let reasons: Vec<&str> = findings.iter().map(|finding| finding.reason.as_str()).collect();
     reasons.join(", ")

@@ -4,11 +4,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use api::json::Fields;
+use api::quote::go_quote;
 use features::Release;
 use serde_json::Value;
-use validation::text::go_quote;
 
-use super::check::{check_in, reasons};
+use super::check::{check, reasons};
 use super::level::Standard;
 use super::plugin::PodSecurity;
 use super::pod::Pod;
@@ -40,7 +40,7 @@ pub fn first_of_each<T>(pods: Vec<T>, controller: impl Fn(&T) -> Option<&str>) -
 impl PodSecurity {
     /// Returns warnings about the pods of a namespace that violate a new standard. `is_late` is
     /// called after each pod, and ends the check early by returning true.
-    pub fn existing_in(
+    pub fn existing(
         &self,
         release: Release,
         namespace: &str,
@@ -57,7 +57,7 @@ impl PodSecurity {
                 continue;
             };
             checked += 1;
-            let findings = check_in(release, standard, pod);
+            let findings = check(release, standard, pod);
             if !findings.is_empty() {
                 let group = found.entry(reasons(&findings)).or_default();
                 group.add(pod.metadata.text("name"));
@@ -109,7 +109,6 @@ impl ViolatingPods {
 }
 
 #[cfg(test)]
-#[expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 mod tests {
     use serde_json::json;
 
@@ -134,7 +133,13 @@ mod tests {
             pod("z", &ipc),
             pod("fine", &json!({})),
         ];
-        let warnings = PodSecurity::default().existing("n", BASELINE, pods.into_iter(), || false);
+        let warnings = PodSecurity::default().existing(
+            Release::default(),
+            "n",
+            BASELINE,
+            pods.into_iter(),
+            || false,
+        );
         let expected = [
             "existing pods in namespace \"n\" violate the new PodSecurity enforce level \
              \"baseline:latest\"",
@@ -152,7 +157,13 @@ mod tests {
             calls += 1;
             calls == 2
         };
-        let warnings = PodSecurity::default().existing("n", BASELINE, pods.into_iter(), is_late);
+        let warnings = PodSecurity::default().existing(
+            Release::default(),
+            "n",
+            BASELINE,
+            pods.into_iter(),
+            is_late,
+        );
         let first = "new PodSecurity enforce level only checked against the first 2 of 3 existing \
                      pods";
         assert_eq!(warnings.first().map(String::as_str), Some(first));

@@ -97,8 +97,7 @@ pub struct Standard {
 impl Standard {
     /// Whether both standards are equal, or both are `privileged`, whose version does not matter.
     #[must_use]
-    #[doc(hidden)]
-    pub fn is_equivalent(self, other: Self) -> bool {
+    pub(crate) fn is_equivalent(self, other: Self) -> bool {
         self == other || (self.level == Level::Privileged && other.level == Level::Privileged)
     }
 }

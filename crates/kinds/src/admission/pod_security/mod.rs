@@ -11,10 +11,7 @@ mod plugin;
 mod pod;
 mod policy;
 
-#[expect(deprecated, reason = "released paths")]
-pub use crate::compat::check;
-pub use check::check_in;
-pub use check::{Finding, details, reasons};
+pub use check::{Finding, check, details, reasons};
 pub use existing::first_of_each;
 pub use level::{Level, NoLevel, NoVersion, Standard, Version};
 pub use plugin::{ANNOTATION_PREFIX, NamespaceVerdict, Place, PodSecurity, Verdict};

@@ -1,12 +1,12 @@
 //! PodSecurity's decision on a request: exemptions, rejection, warnings and audit annotations.
 
 use api::json::Fields;
+use api::quote::go_quote;
 use features::Release;
 use serde_json::Value;
 use validation::field::ErrorList;
-use validation::text::go_quote;
 
-use super::check::{Finding, check_in, details};
+use super::check::{Finding, check, details};
 use super::level::{Level, Standard};
 use super::pod::Pod;
 use super::policy::Policy;
@@ -68,14 +68,14 @@ pub enum NamespaceVerdict {
     Fine,
     /// The namespace is admitted with this warning.
     Warn(String),
-    /// The caller must check the namespace's pods with [`PodSecurity::existing_in`].
+    /// The caller must check the namespace's pods with [`PodSecurity::existing`].
     Existing(Standard),
 }
 
 impl PodSecurity {
     /// Checks a new or updated pod. Upstream: `Admission.ValidatePod`.
     #[must_use]
-    pub fn pod_in(
+    pub fn pod(
         &self,
         release: Release,
         place: Place<'_>,
@@ -101,7 +101,7 @@ impl PodSecurity {
 
         let mut verdict = audit_verdict(release, policy.audit, pod, &errors);
         verdict.annotations.push((ENFORCED, policy.enforce.to_string()));
-        let findings = check_in(release, policy.enforce, pod);
+        let findings = check(release, policy.enforce, pod);
         if findings.is_empty() {
             verdict.warning = would_violate(release, policy.warn, pod);
         } else {
@@ -113,7 +113,7 @@ impl PodSecurity {
 
     /// Checks an object's pod template, but never rejects it. Upstream: `ValidatePodController`.
     #[must_use]
-    pub fn template_in(
+    pub fn template(
         &self,
         release: Release,
         place: Place<'_>,
@@ -223,7 +223,7 @@ fn audit_verdict(release: Release, audited: Standard, pod: Pod<'_>, errors: &Err
 }
 
 fn would_violate(release: Release, standard: Standard, pod: Pod<'_>) -> Option<String> {
-    let findings = check_in(release, standard, pod);
+    let findings = check(release, standard, pod);
     let describe = || format!("would violate {}", describe(standard, &findings));
     (!findings.is_empty()).then(describe)
 }
@@ -258,7 +258,6 @@ fn is_significant(pod: &Value, old: &Value) -> bool {
 }
 
 #[cfg(test)]
-#[expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 mod tests {
     use serde_json::json;
 
@@ -286,7 +285,12 @@ mod tests {
 
     fn place(user: &'static str, namespace: &'static str, labels: &Value) -> Value {
         let place = Place { user, namespace, labels };
-        json!(security().pod(place, &pod(""), None).refused.map(|message| message.0))
+        json!(
+            security()
+                .pod(Release::default(), place, &pod(""), None)
+                .refused
+                .map(|message| message.0)
+        )
     }
 
     #[test]
@@ -298,7 +302,7 @@ mod tests {
         assert_eq!(place("alice", "kube-system", labels), Value::Null);
         assert_eq!(place("alice", "n", &Value::Null), Value::Null);
         let place = Place { user: "alice", namespace: "n", labels };
-        assert_eq!(security().pod(place, &pod("vm"), None).refused, None);
+        assert_eq!(security().pod(Release::default(), place, &pod("vm"), None).refused, None);
     }
 
     #[test]
@@ -310,7 +314,7 @@ mod tests {
         });
         let annotations = |user, namespace, labels: &Value, class: &str| {
             let place = Place { user, namespace, labels };
-            security().pod(place, &pod(class), None).annotations
+            security().pod(Release::default(), place, &pod(class), None).annotations
         };
 
         let violation =
@@ -338,7 +342,7 @@ mod tests {
 
         let place = Place { user: "alice", namespace: "n", labels: &labels };
         let template = json!({ "spec": { "template": pod("") } });
-        let verdict = security().template(place, "Deployment", &template);
+        let verdict = security().template(Release::default(), place, "Deployment", &template);
         assert_eq!(verdict.annotations, [("audit-violations", violation.to_owned())]);
 
         let wrong = json!({ "pod-security.kubernetes.io/enforce": "x" });
@@ -354,12 +358,12 @@ mod tests {
         let old = pod("");
         let mut new = old.clone();
         new["metadata"]["labels"] = json!({ "a": "b" });
-        assert_eq!(security().pod(place, &new, Some(&old)).refused, None);
+        assert_eq!(security().pod(Release::default(), place, &new, Some(&old)).refused, None);
         new["spec"]["containers"][0]["image"] = json!("j");
-        assert!(security().pod(place, &new, Some(&old)).refused.is_some());
+        assert!(security().pod(Release::default(), place, &new, Some(&old)).refused.is_some());
         let mut new = old.clone();
         new["spec"]["ephemeralContainers"] = json!([{ "name": "d", "image": "i" }]);
-        assert!(security().pod(place, &new, Some(&old)).refused.is_some());
+        assert!(security().pod(Release::default(), place, &new, Some(&old)).refused.is_some());
     }
 
     #[test]

@@ -29,7 +29,6 @@ impl Policy {
     /// Invalid labels are returned as errors; an invalid level counts as `restricted` for enforce,
     /// and as `privileged` for audit and warn. Upstream: `PolicyToEvaluate`.
     #[must_use]
-    #[doc(hidden)]
     pub fn of_labels(labels: &Value, defaults: Self) -> (Self, ErrorList) {
         let mut labels = LabelParser { labels, errors: ErrorList::default() };
         let enforce = labels.standard(ENFORCE, defaults.enforce, Level::Restricted);
@@ -49,22 +48,19 @@ impl Policy {
 
     /// Whether all three modes are `privileged`.
     #[must_use]
-    #[doc(hidden)]
     pub fn is_privileged(&self) -> bool {
         self.modes().iter().all(|(_, standard, _)| standard.level == Level::Privileged)
     }
 
     /// Whether, in every mode, both policies have the same standard or are both `privileged`.
     #[must_use]
-    #[doc(hidden)]
-    pub fn is_equivalent(&self, other: &Self) -> bool {
+    pub(crate) fn is_equivalent(&self, other: &Self) -> bool {
         let pairs = self.modes().into_iter().zip(other.modes());
         pairs.into_iter().all(|((_, a, _), (_, b, _))| a.is_equivalent(b))
     }
 
     /// Lists the non-privileged modes that the labels set, like `enforce=baseline:latest`.
     #[must_use]
-    #[doc(hidden)]
     pub fn asked(&self, labels: &Value) -> String {
         let given = |label: &str| labels.has(label) || labels.has(&version_label(label));
         let asked = self

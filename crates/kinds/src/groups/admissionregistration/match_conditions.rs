@@ -56,8 +56,7 @@ fn check_release(errors: &mut Errors, parent: &Value, path: &Path) {
     for (name, value) in parent.as_object().into_iter().flatten() {
         match (name.as_str(), value) {
             ("expression" | "messageExpression" | "valueExpression", Value::String(text)) => {
-                let error =
-                    expressions::internal::check_features(text.trim(), errors.features).err();
+                let error = expressions::cel::check_features(text.trim(), errors.features).err();
                 errors.extend(error.map(|error| {
                     Error::invalid(&path.child(name), text.trim(), error.to_string())
                 }));
@@ -90,7 +89,7 @@ mod tests {
             { "name": "a", "expression": "" },
         ] });
         let mut errors = Errors::default();
-        let conditions = Conditions::compile(&webhook["matchConditions"], false);
+        let conditions = Conditions::compile(&webhook["matchConditions"], false, errors.release());
         let problems: Vec<_> = conditions.problems().collect();
         check_conditions(&mut errors, &webhook, &Path::new("webhooks").index(0), &problems);
         let fields: Vec<String> = errors

@@ -50,7 +50,7 @@ impl<'p> CompileErrors<'p> {
 pub(super) fn validate_policy(errors: &mut Errors, policy: &Value) {
     let spec = policy.member("spec");
     let path = Path::new("spec");
-    let compiled = Policy::compile(spec);
+    let compiled = Policy::compile(spec, errors.release());
     let problems = CompileErrors::new(compiled.problems());
     check_common(errors, spec, &path);
     check_conditions(errors, spec, &path, &problems.of_conditions());
@@ -74,7 +74,7 @@ pub(super) fn validate_policy(errors: &mut Errors, policy: &Value) {
 pub(super) fn validate_mutating_policy(errors: &mut Errors, policy: &Value) {
     let spec = policy.member("spec");
     let path = Path::new("spec");
-    let compiled = Mutations::compile(spec);
+    let compiled = Mutations::compile(spec, errors.release());
     let problems = CompileErrors::new(compiled.problems());
     check_common(errors, spec, &path);
     check_operations(errors, spec.member("matchConstraints"), &path.child("matchConstraints"));
@@ -458,6 +458,28 @@ mod tests {
         assert_eq!(texts.len(), ends.len(), "{texts:#?}");
         for (text, end) in texts.iter().zip(ends) {
             assert!(text.ends_with(end), "{text}");
+        }
+    }
+
+    #[test]
+    fn expressions_are_compiled_in_the_emulated_version() {
+        let object = policy(&json!({
+            "validations": [{ "expression": "unknown" }],
+            "mutations": [{ "patchType": "JSONPatch", "jsonPatch": { "expression": "unknown" } }],
+        }));
+
+        for (version, expected) in [
+            ("1.37", "undeclared reference to 'unknown' (in container '')\n"),
+            ("1.38", "undeclared reference to 'unknown'\n"),
+        ] {
+            for validate in [validate_policy, validate_mutating_policy] {
+                let release = features::Release::containing(version).unwrap();
+                let texts = crate::common::testing::messages(|errors| {
+                    errors.features = features::Features::of(release);
+                    validate(errors, &object);
+                });
+                assert!(texts.iter().any(|text| text.contains(expected)), "{version}: {texts:?}");
+            }
         }
     }
 

@@ -1,7 +1,7 @@
 //! Status validation of ValidatingAdmissionPolicies.
 
 use api::json::Fields;
-use custom::internal::filter_end;
+use crds::definition::filter_end;
 use serde_json::Value;
 use validation::field::{Error, Path};
 

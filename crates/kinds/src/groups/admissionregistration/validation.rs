@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use api::json::Fields;
-use custom::internal::validate_client_config;
+use crds::definition::validate_client_config;
 use expressions::admission::Conditions;
 use serde_json::Value;
 use validation::field::{Error, Path, Shown};
@@ -55,12 +55,12 @@ fn validate_webhook(errors: &mut Errors, webhook: &Value, path: &Path) {
         selector::validate(errors, webhook.member(field), &path.child(field));
     }
 
-    let release = errors.features.release();
+    let release = errors.release();
     let client_path = path.child("clientConfig");
     validate_client_config(errors, webhook.member("clientConfig"), &client_path, release);
     validate_versions(errors, webhook, &path.child("admissionReviewVersions"));
 
-    let conditions = Conditions::compile(webhook.member("matchConditions"), false);
+    let conditions = Conditions::compile(webhook.member("matchConditions"), false, release);
     let problems: Vec<_> = conditions.problems().collect();
     match_conditions::check_conditions(errors, webhook, path, &problems);
 }

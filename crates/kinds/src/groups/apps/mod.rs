@@ -6,13 +6,13 @@ mod table;
 mod validation;
 mod warnings;
 
+use api::raw::RawMember;
 use features::Change;
 use serde_json::json;
 
 use super::core::pod::workload;
 use crate::common::objects::empty;
 use crate::kind::{Kind, Names, SPEC};
-use crate::raw::RawMember;
 use crate::traits::Traits;
 
 pub(super) const KINDS: &[Kind] = &[

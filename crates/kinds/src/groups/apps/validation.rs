@@ -88,7 +88,7 @@ fn deployment_strategy(errors: &mut Errors, strategy: &Value, path: &Path) {
             checks::at_most_all(errors, &path, unavailable);
         }
         _ => {
-            let shown = checks::shown_as("DeploymentStrategy", strategy);
+            let shown = checks::shown_as(errors.release(), "DeploymentStrategy", strategy);
             errors.push(Error::not_supported(path, shown, &["Recreate", "RollingUpdate"]));
         }
     }
@@ -152,11 +152,12 @@ fn stateful_strategy(errors: &mut Errors, strategy: &Value, path: &Path) {
 
     match name {
         "" => errors.push(Error::required(path, "")),
-        "OnDelete" if !rolling.is_null() => errors.push(Error::invalid(
-            &rolling_path,
-            checks::shown_as("RollingUpdateStatefulSetStrategy", rolling),
-            "only allowed for updateStrategy 'RollingUpdate'",
-        )),
+        "OnDelete" if !rolling.is_null() => {
+            let shown =
+                checks::shown_as(errors.release(), "RollingUpdateStatefulSetStrategy", rolling);
+            let detail = "only allowed for updateStrategy 'RollingUpdate'";
+            errors.push(Error::invalid(&rolling_path, shown, detail));
+        }
         "OnDelete" => {}
         "RollingUpdate" => {
             checks::not_negative(errors, rolling, &rolling_path, &["partition"]);
@@ -209,7 +210,7 @@ fn daemon_strategy(errors: &mut Errors, strategy: &Value, path: &Path) {
         "RollingUpdate" if rolling.is_null() => errors.push(Error::required(&path_of_rolling, "")),
         "RollingUpdate" => daemon_rolling_update(errors, rolling, &path_of_rolling),
         _ => {
-            let shown = checks::shown_as("DaemonSetUpdateStrategy", strategy);
+            let shown = checks::shown_as(errors.release(), "DaemonSetUpdateStrategy", strategy);
             errors.push(Error::not_supported(path, shown, &["RollingUpdate", "OnDelete"]));
         }
     }
@@ -361,11 +362,10 @@ fn match_template(errors: &mut Errors, selected: &Value, template: &Value, path:
 }
 
 #[cfg(test)]
-#[expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 mod tests {
     use super::*;
+    use crate::common::testing;
     use crate::common::testing::messages;
-    use crate::defaults;
 
     #[test]
     fn controller_revision_data_must_be_a_json_object() {
@@ -407,7 +407,7 @@ mod tests {
 
     fn errors_of(kind: &str, spec: &Value) -> Vec<String> {
         let mut object = object(spec);
-        defaults::fill("apps", kind, &mut object);
+        testing::built_in("apps", kind).fill(&mut object);
         let mut errors = Errors::default();
         match kind {
             "Deployment" => validate_deployment(&mut errors, &object),

@@ -7,7 +7,7 @@ use api::json::Fields;
 use serde_json::{Value, json};
 
 use super::metrics;
-use crate::common::internal;
+use crate::common::go_types;
 use crate::kind::Conversion;
 
 pub(super) const CONVERSION: Conversion =
@@ -63,7 +63,10 @@ fn from_hub(hpa: &mut Value) {
         }
     }
     if let Some(behavior) = behavior {
-        annotate(hpa, BEHAVIOR, &internal::kept("HorizontalPodAutoscalerBehavior", &behavior));
+        // The annotation must be able to hold the fields of any release.
+        let kept =
+            go_types::kept(features::Release::LATEST, "HorizontalPodAutoscalerBehavior", &behavior);
+        annotate(hpa, BEHAVIOR, &kept);
     }
 }
 

@@ -106,7 +106,7 @@ fn parse_descriptor(descriptor: &str) -> Result<Schedule, String> {
         }
         Some(duration) => Err(format!(
             "failed to parse duration {descriptor}: time: invalid duration {}",
-            validation::text::go_quote(duration)
+            api::quote::go_quote(duration)
         )),
         None => Err(format!("unrecognized descriptor: {descriptor}")),
     }
@@ -179,7 +179,7 @@ fn number(text: &str) -> Result<u32, String> {
         Ok(number) => Ok(u32::try_from(number).unwrap_or(u32::MAX)),
         Err(_) => Err(format!(
             "failed to parse int from {text}: strconv.Atoi: parsing {}: invalid syntax",
-            validation::text::go_quote(text)
+            api::quote::go_quote(text)
         )),
     }
 }

@@ -108,7 +108,8 @@ pub(crate) fn validate_event_update(errors: &mut Errors, event: &Value, old: &Va
             } else {
                 field
             });
-            errors.push(Error::invalid(&path, checks::shown_as(type_name, now), checks::IMMUTABLE));
+            let shown = checks::shown_as(errors.release(), type_name, now);
+            errors.push(Error::invalid(&path, shown, checks::IMMUTABLE));
         }
     }
 }

@@ -209,7 +209,8 @@ fn validate_node_update(errors: &mut Errors, node: &Value, old: &Value) {
     for (index, address) in node.member("status").items("addresses").iter().enumerate() {
         if !seen.insert((address.text("type"), address.text("address"))) {
             let path = Path::new("status").child("addresses").index(index);
-            errors.push(Error::duplicate(&path, checks::shown_as("NodeAddress", address)));
+            let shown = checks::shown_as(errors.release(), "NodeAddress", address);
+            errors.push(Error::duplicate(&path, shown));
         }
     }
 

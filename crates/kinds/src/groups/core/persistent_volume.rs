@@ -20,7 +20,7 @@ use crate::common::fields::{
     is_terminating, map, name, optional_or, present, quantity, string, strings, text,
 };
 use crate::common::objects::keep_status;
-use crate::common::{amounts, checks, internal, node_label};
+use crate::common::{amounts, checks, go_types, node_label};
 use crate::kind::{Column, Kind, Table, Warnings};
 
 pub(crate) const KINDS: &[Kind] = &[Kind::new("", "PersistentVolume", "persistentvolumes")
@@ -245,7 +245,7 @@ fn validate_volume_update(errors: &mut Errors, object: &Value, old: &Value) {
 
     if now != was {
         let difference =
-            internal::difference(errors.features.release(), "PersistentVolumeSource", &was, &now);
+            go_types::difference(errors.release(), "PersistentVolumeSource", &was, &now);
         let detail =
             format!("spec.persistentvolumesource is immutable after creation\n{difference}");
         errors.push(Error::forbidden(&Path::new("spec").child("persistentvolumesource"), detail));
@@ -259,11 +259,8 @@ fn validate_volume_update(errors: &mut Errors, object: &Value, old: &Value) {
         && *affinity != with_stable_labels(had, affinity)
     {
         let detail = "field is immutable, except for updating from beta label to GA";
-        errors.push(Error::invalid(
-            &Path::new("nodeAffinity"),
-            checks::shown_as("VolumeNodeAffinity", affinity),
-            detail,
-        ));
+        let shown = checks::shown_as(errors.release(), "VolumeNodeAffinity", affinity);
+        errors.push(Error::invalid(&Path::new("nodeAffinity"), shown, detail));
     }
 
     if before.has("volumeAttributesClassName") && !spec.has("volumeAttributesClassName") {

@@ -22,7 +22,7 @@ use crate::common::cells::age_of;
 use crate::common::claim::{requested_storage, storage_class};
 use crate::common::conditions;
 use crate::common::fields::{map, name, optional_or, quantity, string};
-use crate::common::{amounts, checks, internal, selector};
+use crate::common::{amounts, checks, go_types, selector};
 use crate::kind::{Column, Kind, Table, Warnings};
 
 pub(crate) const KINDS: &[Kind] =
@@ -193,12 +193,8 @@ fn validate_claim_update(errors: &mut Errors, claim: &Value, old: &Value) {
     }
 
     if !checks::is_same(&spec, before) {
-        let difference = internal::difference(
-            errors.features.release(),
-            "PersistentVolumeClaimSpec",
-            before,
-            &spec,
-        );
+        let difference =
+            go_types::difference(errors.release(), "PersistentVolumeClaimSpec", before, &spec);
         let detail = "spec is immutable after creation except resources.requests and \
             volumeAttributesClassName for bound claims\n";
         errors.push(Error::forbidden(&path, detail.to_owned() + &difference));
@@ -358,9 +354,9 @@ fn persistent_volume_claim(object: &Value, now: Timestamp) -> Vec<Value> {
 }
 
 #[cfg(test)]
-#[expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 mod tests {
     use super::*;
+    use crate::common::testing;
     use crate::common::testing::{messages, some_cells};
 
     #[test]
@@ -373,7 +369,7 @@ mod tests {
             assert_eq!(claim["spec"]["dataSourceRef"], source, "{given}");
         }
         let mut claim = json!({"apiVersion": "v1", "spec": {"dataSourceRef": {"name": "a", "namespace": "other"}}});
-        crate::defaults::prepare_create("", "PersistentVolumeClaim", &mut claim);
+        testing::prepare_and_read("", "PersistentVolumeClaim", &mut claim);
         assert!(!claim["spec"].has("dataSource") && !claim["spec"].has("dataSourceRef"));
         let mut claim = json!({"spec": {"dataSource": {"kind": "Pod", "name": "a"}}});
         prepare_create_claim(&mut claim);

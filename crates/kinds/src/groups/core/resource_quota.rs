@@ -111,7 +111,7 @@ fn validate_selector(errors: &mut Errors, spec: &Value, path: &Path) {
         errors,
         spec,
         Vec::from_iter(scopes),
-        &checks::shown_as("ScopeSelector", selector),
+        &checks::shown_as(errors.release(), "ScopeSelector", selector),
         path,
     );
 }

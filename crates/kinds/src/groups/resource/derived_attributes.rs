@@ -71,11 +71,7 @@ fn validate_request(
             return;
         }
         let path = path.child("expression");
-        match device_selector::compile(
-            attribute.text("expression"),
-            &path,
-            errors.features.release(),
-        ) {
+        match device_selector::compile(attribute.text("expression"), &path, errors.release()) {
             Ok(program) => {
                 errors.extend(device_selector::cost_problem(&program, &path));
                 cost = cost.saturating_add(program.cost_max);

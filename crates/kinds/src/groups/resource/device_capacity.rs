@@ -2,9 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use api::internal::{quantity_as_spelled, quantity_digits, quantity_of_integer};
 use api::json::Fields;
-use api::quantity::Quantity;
+use api::quantity::{Quantity, quantity_as_spelled, quantity_digits, quantity_of_integer};
 use features::Gate;
 use serde_json::Value;
 use validation::field::{Error, Path};

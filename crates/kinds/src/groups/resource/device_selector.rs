@@ -3,8 +3,8 @@
 use std::sync::{Arc, LazyLock};
 
 use api::json::Fields;
+use expressions::cel::Dialect;
 use expressions::cel::{CompileError, FieldType, MapType, ObjectType, Program, Type, Variable};
-use expressions::internal::compile_for_device;
 use serde_json::Value;
 use validation::field::{Error, Path};
 
@@ -43,7 +43,7 @@ pub(super) fn validate(errors: &mut Errors, parent: &Value, path: &Path) {
             if selector.has("cel") {
                 let path = path.child("cel").child("expression");
                 let text = selector.member("cel").text("expression");
-                let problem = problem(text, &path, errors.features.release());
+                let problem = problem(text, &path, errors.release());
                 errors.extend(problem);
             } else {
                 errors.push(Error::required(&path.child("cel"), ""));
@@ -80,7 +80,8 @@ pub(super) fn compile(
     if text.contains("includes") {
         expressions::cel::check_release(text, release).map_err(invalid)?;
     }
-    compile_for_device(text, &DEVICE, release).map_err(invalid)
+    Program::compile(text, std::slice::from_ref(&DEVICE), Dialect::DeviceSelector, release)
+        .map_err(invalid)
 }
 
 pub(super) fn cost_problem(program: &Program, path: &Path) -> Option<Error> {

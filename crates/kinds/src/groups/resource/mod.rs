@@ -15,9 +15,9 @@ mod validation;
 use crate::common::conditions;
 use crate::common::objects::empty;
 use crate::kind::{Kind, Names, SPEC};
-use crate::raw::{EACH, RawMember};
 use crate::table_choice::TableChoice;
 use crate::traits::Traits;
+use api::raw::{EACH, RawMember};
 
 pub(super) const KINDS: &[Kind] = &[
     Kind::new("resource.k8s.io", "ResourceClaim", "resourceclaims")

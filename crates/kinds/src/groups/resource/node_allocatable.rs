@@ -56,7 +56,7 @@ pub(crate) fn validate_pod_status(errors: &mut Errors, spec: &Value, status: &Va
             errors.push(Error::invalid(&path.child("resourceClaimName"), name, detail));
         }
 
-        if errors.features.release().has_field(CLAIM_STATUS, "resources") {
+        if errors.release().has_field(CLAIM_STATUS, "resources") {
             validate_claimed_resources(errors, claim, &path);
         }
         for (index, mapped) in claim.items("mapping").iter().enumerate() {

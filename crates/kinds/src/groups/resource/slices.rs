@@ -173,8 +173,11 @@ fn node_selection(errors: &mut Errors, parent: &Value, path: &Path, if_empty: &s
             selector @ Value::Object(_) => {
                 affinity::validate_terms(errors, selector, &path);
                 if selector.items("nodeSelectorTerms").len() != 1 {
-                    let shown =
-                        checks::shown_as("NodeSelectorTerm", selector.member("nodeSelectorTerms"));
+                    let shown = checks::shown_as(
+                        errors.release(),
+                        "NodeSelectorTerm",
+                        selector.member("nodeSelectorTerms"),
+                    );
                     errors.push(Error::invalid(
                         &path.child("nodeSelectorTerms"),
                         shown,

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use api::json::Fields;
 use serde_json::Value;
 use validation::field::{Error, Path};
-use validation::internal::condition_reason;
+use validation::format::condition_reason;
 
 use crate::common::{Errors, checks};
 use crate::groups::core::persistent_volume::ACCESS_MODES;

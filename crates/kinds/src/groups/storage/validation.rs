@@ -12,7 +12,7 @@ use validation::format;
 use validation::format::Unit;
 
 use crate::common::Errors;
-use crate::common::{checks, internal, selector};
+use crate::common::{checks, go_types, selector};
 use crate::groups::core::persistent_volume::validate_volume_modes;
 use crate::groups::core::pod::validation::volume_source;
 use crate::groups::core::pod::validation::volume_source::Holder;
@@ -135,12 +135,13 @@ pub(super) fn validate_node(errors: &mut Errors, node: &Value) {
 pub(super) fn validate_node_update(errors: &mut Errors, node: &Value, old: &Value) {
     validate_node(errors, node);
     let is_mutable = errors.features.on(Gate::MutableCSINodeAllocatableCount);
+    let release = errors.release();
     let fixed = |driver: &Value| {
         let mut driver = driver.clone();
         if is_mutable {
             driver.take_member("allocatable");
         }
-        internal::kept("CSINodeDriver", &driver)
+        go_types::kept(release, "CSINodeDriver", &driver)
     };
     let before = old.member("spec").items("drivers").iter();
     let before: BTreeMap<_, _> = before.map(|driver| (driver.text("name"), driver)).collect();

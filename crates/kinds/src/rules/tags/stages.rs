@@ -11,7 +11,7 @@ use api::json::Fields;
 use api::schema::tag::Tag;
 use api::schema::{Field, Shape, TypeDef};
 use features::{Features, Gate, Release};
-use openapi::recorded::{group_versions, tag_options_for};
+use openapi::recorded::{group_versions, tag_options};
 use openapi::resource::Serves;
 use serde_json::{Value, json};
 use validation::field::{Error, Level};
@@ -115,7 +115,7 @@ impl TagChecker {
                     object: &violation.0,
                     old: violation.1.as_ref(),
                     subresource: "",
-                    options: &tag_options_for(&features),
+                    options: &tag_options(&features),
                 });
 
                 let stage = self.stage(&name, &tag);
@@ -250,7 +250,7 @@ fn every_recorded_tag_runs_at_its_stage() {
 
         for version in group_versions() {
             let group = version.group_version().group.as_str();
-            for resource in version.resources_in(release) {
+            for resource in version.resources(release) {
                 check.run_kind(group, &resource.type_def, !OTHER_GROUPS.contains(&group));
                 for subresource in &resource.subresources {
                     if let Serves::Object(type_def) = &subresource.serves {

@@ -42,8 +42,8 @@ pub(super) const FORMATS: &[Format] = &[
     Format {
         title: "the field set of a managedFields entry",
         modules: &[
-            "crates/controllers/src/observed_lease",
-            "crates/controllers/src/role_aggregation",
+            "crates/controllers/src/leadership/observed_lease",
+            "crates/controllers/src/access/role_aggregation",
             "crates/registry/src/hooks/rbac",
         ],
         names: "f:annotations f:labels f:metadata f:rules f:spec f:subjects",
@@ -103,7 +103,7 @@ pub(super) const FORMATS: &[Format] = &[
     },
     Format {
         title: "audit events",
-        modules: &["crates/audit/src/line", "crates/audit/src/read/columns"],
+        modules: &["crates/audit/src/line", "crates/insight/src/audit_log/columns"],
         names: "impersonationConstraint responseStatus stage",
     },
     Format {
@@ -113,7 +113,7 @@ pub(super) const FORMATS: &[Format] = &[
     },
     Format {
         title: "directives of a strategic merge patch",
-        modules: &["crates/patch/src/strategic", "crates/simulation/src/revisions"],
+        modules: &["crates/patch/src/strategic", "crates/simulation/src/workloads/revisions"],
         names: "$patch $retainKeys",
     },
     Format {
@@ -141,7 +141,7 @@ pub(super) const FORMATS: &[Format] = &[
         title: "Kubernetes' extensions of OpenAPI",
         modules: &[
             "crates/openapi/src/definitions",
-            "crates/custom/src/schema/openapi",
+            "crates/crds/src/schema/openapi",
             "crates/registry/src/resources/custom/published",
         ],
         names: "x-kubernetes-group-version-kind x-kubernetes-patch-merge-key \
@@ -149,7 +149,7 @@ pub(super) const FORMATS: &[Format] = &[
     },
     Format {
         title: "the schemas of the properties `apiVersion` and `metadata`",
-        modules: &["crates/custom/src/schema/openapi"],
+        modules: &["crates/crds/src/schema/openapi"],
         names: "allOf description type",
     },
     // Keys of maps that look like field names.
@@ -177,7 +177,7 @@ pub(super) const FORMATS: &[Format] = &[
             x-forwarded-uri x-remote-uid x-remote-user",
     },
     Format { title: "etcd's gRPC metadata", modules: &["storage/src/etcd"], names: "hasleader" },
-    Format { title: "the sled store", modules: &["storage/src/sled"], names: "signature" },
+    Format { title: "the sled store", modules: &["storage/src/sled"], names: "tip" },
     // Configuration files.
     Format {
         title: "kubeconfig",
@@ -248,19 +248,22 @@ pub(super) const FORMATS: &[Format] = &[
     },
     Format {
         title: "Google Cloud's audit logs",
-        modules: &["crates/audit/src/read/gke"],
+        modules: &["crates/insight/src/audit_log/gke"],
         names: "authenticationInfo callerIp callerSuppliedUserAgent first insertId last \
             methodName principalEmail protoPayload requestMetadata response timestamp",
     },
     Format {
         title: "exports from CloudWatch and Elasticsearch",
-        modules: &["crates/audit/src/read/document", "crates/audit/src/read/envelope"],
+        modules: &[
+            "crates/insight/src/audit_log/document",
+            "crates/insight/src/audit_log/envelope",
+        ],
         names: "_shards logStream timed_out",
     },
     // This project's own formats.
     Format {
         title: "the server's records in the store",
-        modules: &["apiserver/src/data", "crates/records/src"],
+        modules: &["apiserver/src/data", "crates/registry/src/records"],
         names: "eventTtls eventsExpireSince eventsSeen releases simulated unixSeconds \
             unmigrated upgrades",
     },
@@ -271,9 +274,9 @@ pub(super) const FORMATS: &[Format] = &[
             respond skip times userAgentPrefix watch",
     },
     Format {
-        title: "workloads of `apf simulate`",
-        modules: &["crates/insight/src/simulate/workload"],
-        names: "as bytes clients duration end objects rate retry watchers workers",
+        title: "workloads of `apf simulate`, and expectations of `apf lint`",
+        modules: &["crates/insight/src/field_reader", "crates/insight/src/lint/expectation"],
+        names: "as seats",
     },
     Format {
         title: "conditions in the default RBAC objects",

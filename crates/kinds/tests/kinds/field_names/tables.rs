@@ -32,13 +32,15 @@ impl Tables {
             fs::read_to_string(workspace().join("crates/openapi/data/types.jsonl")).unwrap();
         for line in lines.lines() {
             let line: Value = serde_json::from_str(line).unwrap();
-            let type_def = recorded::type_def(line["name"].as_str().unwrap()).unwrap();
+            let type_def =
+                recorded::type_in(line["name"].as_str().unwrap(), features::Release::default())
+                    .unwrap();
             tables.add(&Shape::Struct(TypeRef::Owned(type_def.clone())));
         }
         tables.types.clear();
         let versions = recorded::group_versions().iter();
-        for resource in versions.flat_map(|each| each.resources_in(features::Release::LATEST)) {
-            let of_all_releases = openapi::internal::wire_type(&resource.type_def);
+        for resource in versions.flat_map(|each| each.resources(features::Release::LATEST)) {
+            let of_all_releases = recorded::wire_type(&resource.type_def);
             tables.add(&Shape::Struct(TypeRef::Owned(of_all_releases)));
         }
         tables.add(&api::meta::DeleteOptions::shape());

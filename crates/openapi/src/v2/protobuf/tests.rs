@@ -1,5 +1,7 @@
 use serde_json::{Map, json};
 
+use features::Release;
+
 use super::*;
 use crate::testing;
 use crate::v2;
@@ -56,7 +58,7 @@ fn named<'a>(message: &'a [u8], number: usize, name: &str) -> &'a [u8] {
 }
 
 fn ours() -> Vec<u8> {
-    encode(&v2::document(&[testing::flowcontrol()]))
+    encode(&v2::document(&[testing::flowcontrol()], Release::default()))
 }
 
 #[test]
@@ -101,6 +103,8 @@ fn definitions_keep_their_fields() {
         "#/definitions/io.k8s.api.flowcontrol.v1.FlowSchemaCondition"
     );
     assert_eq!(text(named(conditions, 31, "x-kubernetes-list-type"), &[2]), "\"map\"");
-    let count = v2::document(&[testing::flowcontrol()])["definitions"].as_object().map(Map::len);
+    let count = v2::document(&[testing::flowcontrol()], Release::default())["definitions"]
+        .as_object()
+        .map(Map::len);
     assert_eq!(Some(fields(definitions, 1).len()), count);
 }

@@ -61,7 +61,7 @@ fn applied_labels(
         "metadata": {"name": "a", "labels": labels},
     });
     with_endpoint("", |endpoint| apply(endpoint, live, &body, writer(manager, second), force))
-        .map(|object| stored(&object))
+        .map(|merged| stored(&merged.object))
 }
 
 /// Manager, operation, second and fields of each entry, as `manager Update 5 {…}`.

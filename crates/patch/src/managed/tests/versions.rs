@@ -100,7 +100,7 @@ fn applied(
         versions.convert(live, from, group_version).unwrap()
     });
     let body = json!({"apiVersion": group_version, "kind": "Kind", "metadata": {"name": "a"}, "spec": spec});
-    let mut object = apply(&endpoint, live.as_ref(), &body, writer(manager, 1), force)?;
+    let mut object = apply(&endpoint, live.as_ref(), &body, writer(manager, 1), force)?.object;
     object["metadata"]["uid"] = json!("u");
     Ok(object)
 }

@@ -1,7 +1,5 @@
 //! Serving the stored bytes must give the same result as serving a parsed object.
 
-#![expect(deprecated, reason = "tests may assume the default Kubernetes version")]
-
 use api::meta::ObjectMeta;
 use serde_json::json;
 use storage::memory::Memory;
@@ -15,7 +13,11 @@ use crate::resources::{Resources, field_text};
 use crate::testing::TestCluster;
 
 fn built_in(plural: &str) -> Arc<Resource> {
-    Arc::clone(Resources::built_in(&RuntimeConfig::default()).find("", "v1", plural).unwrap())
+    Arc::clone(
+        Resources::built_in(features::Features::default(), &RuntimeConfig::default())
+            .find("", "v1", plural)
+            .unwrap(),
+    )
 }
 
 fn key_value(value: &Bytes) -> KeyValue {
@@ -41,8 +43,8 @@ fn assert_served_as(object: &Object, resource: &Resource, value: &Value) {
     let parsed = Object::with_raw(value.clone(), Some(41), resource.layout, RawTexts::default());
     let text = |json: &[u8]| String::from_utf8(json.to_vec()).unwrap();
     assert_eq!(text(&object.full_json(resource)), text(&parsed.full_json(resource)));
-    assert_eq!(text(object.item_json()), text(parsed.item_json()));
-    assert_eq!(object.item_len(), object.item_json().len());
+    assert_eq!(text(&object.json_with_prefix("{")), text(&parsed.json_with_prefix("{")));
+    assert_eq!(object.item_len(), object.json_with_prefix("{").len());
     assert_eq!(object.value_of_metadata(resource)["metadata"], parsed.value(resource)["metadata"]);
 }
 
@@ -151,9 +153,9 @@ fn a_corrupt_value_is_decoded_as_an_empty_object() {
 
 #[tokio::test]
 async fn a_delete_that_ignores_read_errors_removes_a_corrupt_value() {
-    let backend: Arc<dyn Backend> = Arc::new(Memory::new());
+    let backend: Arc<dyn Backend> = Arc::new(Memory::default());
     let key = Key::new(built_in("secrets").key("n", "a").as_str());
-    backend.commit(Change::Create { key, value: Bytes::from("{") }).await.unwrap();
+    backend.commit(Change::Create { key, value: Bytes::from("{") }.into()).await.unwrap();
     let cluster = TestCluster::on(backend).await;
     let metadata = json!({ "namespace": "n", "name": "a" });
     let secret = json!({ "apiVersion": "v1", "kind": "Secret", "metadata": metadata });

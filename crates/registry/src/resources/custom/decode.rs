@@ -1,15 +1,15 @@
 //! Decodes custom resources.
 
-use api::decode::{Decoded, Tree};
-use api::internal::decode_in_place;
+use api::decode::{Decoded, Tree, decode_in_place};
+use api::meta::GroupVersionKind;
 use api::meta::ObjectMeta;
 use api::quote::go_quote;
 use api::schema::Described as _;
-use custom::Schema;
+use crds::schema::Schema;
 use patch::note_duplicates;
 use serde_json::Value;
 
-use crate::resources::GroupVersionKind;
+use crate::resources::DecodeError;
 
 const METADATA: &str = "metadata";
 
@@ -19,7 +19,7 @@ pub(super) fn read(
     kind: &GroupVersionKind,
     schema: &Schema,
     tree: Tree,
-) -> Result<Decoded, String> {
+) -> Result<Decoded, DecodeError> {
     let mut problems = Vec::new();
     note_duplicates(&tree, "", &mut problems);
     let decoded = read_value(kind, schema, tree.into_value())?;
@@ -32,10 +32,10 @@ pub(super) fn read_value(
     kind: &GroupVersionKind,
     schema: &Schema,
     mut value: Value,
-) -> Result<Decoded, String> {
+) -> Result<Decoded, DecodeError> {
     let mut problems = Vec::new();
     if !value.is_object() {
-        return Err(format!("an object is needed, not {value}"));
+        return Err(DecodeError::NotAnObject(value.to_string()));
     }
 
     if let Some(metadata) = value.get_mut(METADATA) {
@@ -50,18 +50,18 @@ pub(super) fn read_value(
         let unknown = schema.prune(&mut value);
         problems
             .extend(unknown.into_iter().map(|path| format!("unknown field {}", go_quote(&path))));
-        let reworded = |error| kinds::internal::reword_custom(error, schema.release()).to_string();
-        schema.read_embedded(&mut value).map_err(reworded)?;
+        let reworded = |error| Box::new(kinds::rules::reword_custom(error, schema.release()));
+        schema.read_embedded(&mut value).map_err(reworded).map_err(DecodeError::Embedded)?;
     }
 
     Ok(Decoded { value, problems })
 }
 
-fn read_metadata(value: Value) -> Result<Decoded, String> {
+fn read_metadata(value: Value) -> Result<Decoded, DecodeError> {
     let Some(type_def) = ObjectMeta::type_def() else {
         return Ok(Decoded { value, problems: Vec::new() });
     };
-    let decoded = decode_in_place(type_def, value).map_err(|why| why.to_string())?;
+    let decoded = decode_in_place(type_def, value)?;
     let problems = decoded
         .problems
         .into_iter()
@@ -96,7 +96,7 @@ mod tests {
     use super::*;
     use crate::resources::custom::testing::widgets;
 
-    fn decoded(text: &str) -> Result<Decoded, String> {
+    fn decoded(text: &str) -> Result<Decoded, DecodeError> {
         widgets().decode(parse_json(text.as_bytes()).unwrap())
     }
 
@@ -127,7 +127,7 @@ mod tests {
         let text = format!(r#"{{{HEAD},"metadata":{{"name":"a"}},"spec":{{"size":"x"}}}}"#);
         assert_eq!(decoded(&text).unwrap().value["spec"]["size"], "x");
         let text = format!(r#"{{{HEAD},"metadata":{{"name":1}}}}"#);
-        let why = decoded(&text).unwrap_err();
+        let why = decoded(&text).unwrap_err().to_string();
         assert!(why.starts_with("json: cannot unmarshal number into Go struct field"), "{why}");
     }
 

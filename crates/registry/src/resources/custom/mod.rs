@@ -1,4 +1,4 @@
-//! Builds the [`Resource`]s that serve a CRD's objects. Crate [`custom`] interprets the CRD.
+//! Builds the [`Resource`]s that serve a CRD's objects. Crate [`crds`] interprets the CRD.
 //!
 //! A version's CEL rules, discovery and OpenAPI are built when first needed. Its schema tree is
 //! dropped after compiling, and parsed again when first needed.
@@ -17,23 +17,27 @@ mod versions;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
+use api::meta::GroupVersionKind;
 use api::schema::TypeDef;
-use codec::internal::Projection;
-use custom::definition::{Conversion, Definition, DefinitionError, Version};
+use codec::json::Projection;
+use crds::definition::{Conversion, Definition, DefinitionError, Version};
 use features::Release;
 use kinds::definition;
 use kinds::deprecation::Deprecation;
+use kinds::traits::Traits;
 use openapi::recorded;
 use openapi::resource::{GroupVersion, Resource as Described, Serves, Subresource, Verb};
 use serde_json::Value;
 
-use super::{Convert, GroupVersionKind, KnownStrategy, Layout, Parts, Resource, SelectableFields};
+use super::{Convert, Layout, Parts, Resource, SelectableFields};
 use crate::catalog::CustomResource;
 use crate::crd_changes::WriteRules;
 use convert::PruningConversion;
 use printer::PrinterColumns;
 use published::PublishedSchema;
 use review::{ConversionWebhook, VersionSchema};
+
+pub use ca_bundle::check_servable;
 
 /// The verbs of custom resources, in discovery order.
 const VERBS: [Verb; 8] = [
@@ -47,10 +51,10 @@ const VERBS: [Verb; 8] = [
     Verb::Watch,
 ];
 
-pub use custom::definition::version_order;
+use crds::definition::version_order;
 pub(crate) use review::BatchSize;
 pub use review::Reviewed;
-pub(super) use strategy::CustomStrategy;
+use strategy::CustomStrategy;
 pub(crate) use versions::CrdVersions;
 
 const SCALE_TYPE: &str = "io.k8s.api.autoscaling.v1.Scale";
@@ -117,7 +121,7 @@ impl AcceptedNames {
 
 impl SharedCrdData {
     fn new(object: &Value, release: Release) -> Result<Self, DefinitionError> {
-        let crd = Definition::parse_valid_in(object, release)?;
+        let crd = Definition::parse(object, release)?;
         let names = AcceptedNames::accepted(object);
         let fields = crd.versions.iter().flat_map(|version| &version.selectable_fields);
         let selectors = fields.map(|field| field.selector());
@@ -131,7 +135,7 @@ impl SharedCrdData {
                 Conversion::None => None,
                 Conversion::Webhook(config) => Some(review::webhook(config)),
             },
-            awaits_ca_bundle: kinds::internal::awaits_ca_bundle(object),
+            awaits_ca_bundle: definition::awaits_ca_bundle(object),
             is_outdated: Arc::default(),
             write_rules: WriteRules::of(object),
             names,
@@ -170,7 +174,7 @@ impl Compiled {
     /// # Errors
     ///
     /// If the CRD cannot be served. Validation rejects such a CRD when it is written.
-    pub fn in_release(crd: &Value, release: Release) -> Result<Self, DefinitionError> {
+    pub fn new(crd: &Value, release: Release) -> Result<Self, DefinitionError> {
         let shared = SharedCrdData::new(crd, release)?;
         let storage =
             shared.crd.storage_version().ok_or(DefinitionError::Missing("storage version"))?;
@@ -225,7 +229,8 @@ impl ResourceBuilder<'_> {
             printer: Box::new(Arc::clone(&columns)),
             fields: SelectableFields::custom(fields, *namespaced)
                 .with_cached_fields_of(&self.shared.selectable_fields),
-            strategy: strategy.clone(),
+            traits: Traits { allows_unconditional_update: false, ..Traits::GENERIC },
+            strategy,
             deprecation: version
                 .deprecation_warning
                 .clone()
@@ -241,7 +246,6 @@ impl ResourceBuilder<'_> {
             parts,
         );
 
-        resource.known_strategy = Some(KnownStrategy::Custom(strategy));
         resource.crd_versions = self.shared.versions.clone();
         resource.awaits_ca_bundle = self.shared.awaits_ca_bundle;
         resource.row_fields = Some(Arc::clone(&self.shared.row_fields));
@@ -300,7 +304,8 @@ impl ResourceBuilder<'_> {
 
     fn subresources(&self, version: &Version, type_def: &Arc<TypeDef>) -> Vec<Subresource> {
         let status = version.status.then(|| Subresource::status(&self.shared.names.kind, type_def));
-        let scale = version.scale.as_ref().and_then(|_| recorded::type_def(SCALE_TYPE));
+        let scale =
+            version.scale.as_ref().and_then(|_| recorded::type_in(SCALE_TYPE, Release::default()));
         let scale = scale.map(|type_def| Subresource {
             name: "scale".to_owned(),
             kind: "Scale".to_owned(),
@@ -313,7 +318,6 @@ impl ResourceBuilder<'_> {
 }
 
 #[cfg(test)]
-#[expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 mod tests {
     use serde_json::json;
 
@@ -322,7 +326,7 @@ mod tests {
 
     #[test]
     fn conversion_prunes_by_the_target_schema() {
-        let compiled = Compiled::new(&definition()).unwrap();
+        let compiled = Compiled::new(&definition(), Release::default()).unwrap();
         let served = compiled.serve(false).served;
         let [v1, beta] = &served[..] else { panic!("{served:?}") };
         assert!(v1.is_stored_as_served() && !beta.is_stored_as_served());
@@ -344,7 +348,7 @@ mod tests {
     fn the_accepted_names_are_served() {
         let mut crd = definition();
         crd["spec"]["names"]["shortNames"] = json!(["taken"]);
-        let described = Compiled::new(&crd).unwrap().stored().described.clone();
+        let described = Compiled::new(&crd, Release::default()).unwrap().stored().described.clone();
         assert_eq!(described.short_names, ["wd"]);
         assert_eq!(subresource_names(&described.subresources), ["status", "scale"]);
     }
@@ -354,7 +358,7 @@ mod tests {
         let listed = |count: usize| {
             let mut crd = definition();
             crd["status"]["acceptedNames"]["categories"] = json!(vec!["all"; count]);
-            let served = Compiled::new(&crd).unwrap().serve(false).served;
+            let served = Compiled::new(&crd, Release::default()).unwrap().serve(false).served;
             served.iter().map(|version| version.described.categories.len()).collect::<Vec<_>>()
         };
         // The CRD also has one short name.
@@ -364,14 +368,14 @@ mod tests {
 
     #[test]
     fn crd_versions_share_one_version_list_and_one_selectable_field_list() {
-        let served = Compiled::new(&definition()).unwrap().serve(false).served;
+        let served = Compiled::new(&definition(), Release::default()).unwrap().serve(false).served;
         assert!(Arc::ptr_eq(&served[0].crd_versions.0, &served[1].crd_versions.0));
         assert!(Arc::ptr_eq(served[0].fields.cached(), served[1].fields.cached()));
     }
 
     #[test]
     fn a_terminating_crd_rejects_creates() {
-        let compiled = Compiled::new(&definition()).unwrap();
+        let compiled = Compiled::new(&definition(), Release::default()).unwrap();
         let rejection =
             |terminating| compiled.serve(terminating).served[0].strategy.creation_refusal();
         assert_eq!(rejection(false), None);
@@ -381,7 +385,7 @@ mod tests {
 
     #[test]
     fn tables_show_the_name_and_the_printer_columns() {
-        let compiled = Compiled::new(&definition()).unwrap();
+        let compiled = Compiled::new(&definition(), Release::default()).unwrap();
         let printer = &compiled.stored().printer;
         let object = json!({ "metadata": { "name": "a" }, "spec": { "size": 3 } });
         let now = "2026-01-01T00:00:00Z".parse().unwrap();

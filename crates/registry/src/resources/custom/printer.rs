@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use api::time::Timestamp;
-use codec::internal::Projection;
-use custom::definition::{Cell, Column, Version};
+use codec::json::Projection;
+use crds::definition::{Cell, Column, Version};
 use kinds::table::{self, age};
 use serde_json::{Value, json};
 

@@ -3,8 +3,8 @@
 use std::sync::{Arc, OnceLock};
 
 use api::json::Fields as _;
-use custom::Schema;
-use custom::definition::Version;
+use crds::definition::Version;
+use crds::schema::Schema;
 use openapi::resource::Published;
 use serde_json::{Value, json};
 

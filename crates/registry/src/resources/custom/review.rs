@@ -7,11 +7,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use api::json::Fields as _;
+use api::meta::GroupVersionKind;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use custom::Schema;
-use custom::definition;
-use custom::internal::whole_floats_to_integers;
+use crds::definition;
+use crds::float::whole_floats_to_integers;
+use crds::schema::Schema;
 use patch::go_text;
 use serde_json::{Value, json};
 use tokio::time::Instant;
@@ -19,9 +20,8 @@ use validation::object_meta::{self, Metadata, NameRule};
 
 pub(crate) use self::batch_size::BatchSize;
 use super::{CrdVersions, decode};
-use crate::resources::GroupVersionKind;
 use codec::json as text;
-use https::internal::LogLimit;
+use https::log_limit::LogLimit;
 use https::webhook::{ConfigError, Services, Webhook};
 
 /// How long a webhook may take.
@@ -87,7 +87,7 @@ pub(super) fn webhook(config: &definition::Webhook) -> ConversionWebhook {
     {
         client_config.take_member("caBundle");
     }
-    Arc::new(Webhook::new(&client_config, TIMEOUT))
+    Arc::new(Webhook::new(&client_config, TIMEOUT, &https::webhook::CredentialsByHost::default()))
 }
 
 impl Reviewed {
@@ -150,27 +150,12 @@ impl Reviewed {
         self.convert(services, objects, &self.served, size).await
     }
 
-    /// Converts a whole or partial object to the served version, without defaulting.
+    /// Converts to any version of the CRD, served or not, without pruning.
     ///
     /// # Errors
     ///
     /// `ReviewError`
-    #[deprecated(
-        since = "0.1.5",
-        note = "use `registry::resources::Reviewed::to_served`, which also applies defaults"
-    )]
-    pub async fn only_converted(
-        &self,
-        services: &dyn Services,
-        object: Value,
-    ) -> Result<Value, ReviewError> {
-        let mut served =
-            self.convert(services, vec![object], &self.served, &mut BatchSize::new()).await?;
-        Ok(served.pop().unwrap_or_default())
-    }
-
-    /// Converts to any version of the CRD, served or not, without pruning.
-    pub(crate) async fn to_version(
+    pub async fn to_version(
         &self,
         services: &dyn Services,
         object: Value,

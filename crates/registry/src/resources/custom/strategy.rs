@@ -4,13 +4,14 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use api::decode::{Decoded, Tree};
+use api::meta::GroupVersionKind;
 use api::schema::TypeDef;
-use custom::Schema;
-use custom::definition::{FieldPath, Scale};
-use custom::internal::{Findings, check_object, check_status, whole_floats_to_integers};
+use crds::definition::{FieldPath, Scale};
+use crds::float::whole_floats_to_integers;
+use crds::schema::Schema;
+use crds::schema::{Findings, check_object, check_status};
 use features::Features;
-use kinds::internal::{TaggedPart, reword_custom};
-use kinds::rules::reword;
+use kinds::rules::{TaggedPart, reword, reword_custom};
 use patch::go_text;
 use serde_json::Value;
 use validation::field::{Error, ErrorList, Path};
@@ -21,11 +22,10 @@ use validation::object_meta::{self, Metadata, NameRule};
 use super::convert::set_api_version;
 use super::decode;
 use crate::objects::metadata;
-use crate::resources::{GroupVersionKind, Strategy};
+use crate::resources::{DecodeError, Strategy};
 
 /// The strategy of one CRD version.
-#[derive(Clone)]
-pub(in crate::resources) struct CustomStrategy {
+pub(super) struct CustomStrategy {
     pub(super) schema: Arc<Schema>,
     pub(super) scale: Option<Scale>,
     pub(super) kind: GroupVersionKind,
@@ -36,8 +36,12 @@ pub(in crate::resources) struct CustomStrategy {
 }
 
 impl Strategy for CustomStrategy {
-    fn decode(&self, _: &TypeDef, tree: Tree) -> Result<Decoded, String> {
+    fn decode(&self, _: &TypeDef, tree: Tree) -> Result<Decoded, DecodeError> {
         decode::read(&self.kind, &self.schema, tree)
+    }
+
+    fn decode_in_place(&self, _: &TypeDef, value: Value) -> Result<Decoded, DecodeError> {
+        decode::read_value(&self.kind, &self.schema, value)
     }
 
     fn apply_defaults(&self, _: &TypeDef, object: &mut Value) {
@@ -75,16 +79,16 @@ impl Strategy for CustomStrategy {
         object
     }
 
+    fn read_stored_if_changed(&self, mut object: Value) -> Option<Value> {
+        self.read_in_place(&mut object).then_some(object)
+    }
+
     fn drop_empty(&self, _: &TypeDef, object: &mut Value) {
         decode::drop_empty_metadata(object);
     }
 
     fn has_empty(&self, _: &TypeDef, object: &Value) -> bool {
         decode::has_empty_metadata(object)
-    }
-
-    fn allows_unconditional_update(&self) -> bool {
-        false
     }
 
     fn has_expressions(&self) -> bool {
@@ -117,37 +121,17 @@ impl Strategy for CustomStrategy {
         self.reword_for_kubernetes_version(errors)
     }
 
-    fn validate_update(&self, object: &Value, old: &Value, context: Context<'_>) -> ErrorList {
-        self.collect_update_errors(object, old, true, context).errors
-    }
-
-    fn validate_status_update(
+    fn validate_update(
         &self,
+        subresource: &str,
         object: &Value,
         old: &Value,
         context: Context<'_>,
     ) -> ErrorList {
-        self.collect_update_errors(object, old, false, context).errors
-    }
-}
-
-impl CustomStrategy {
-    /// Prunes and defaults a stored object, unless the CRD has a conversion webhook. Returns
-    /// whether anything but its `apiVersion` may have changed.
-    pub(in crate::resources) fn read_in_place(&self, object: &mut Value) -> bool {
-        if self.has_conversion_webhook {
-            return false;
-        }
-        // The storage version and the schema may have changed since it was written.
-        set_api_version(object, &self.kind.group_version());
-        self.schema.read_in_place(object)
+        self.collect_update_errors(object, old, subresource != "status", context).errors
     }
 
-    pub(in crate::resources) fn decode_in_place(&self, value: Value) -> Result<Decoded, String> {
-        decode::read_value(&self.kind, &self.schema, value)
-    }
-
-    pub(in crate::resources) fn check_update(
+    fn check_update(
         &self,
         subresource: &str,
         object: &Value,
@@ -160,6 +144,19 @@ impl CustomStrategy {
         // have run.
         let warnings = errors.is_empty().then(|| warnings(object, Some(old), &tolerated));
         (errors, warnings)
+    }
+}
+
+impl CustomStrategy {
+    /// Prunes and defaults a stored object, unless the CRD has a conversion webhook. Returns
+    /// whether anything but its `apiVersion` may have changed.
+    fn read_in_place(&self, object: &mut Value) -> bool {
+        if self.has_conversion_webhook {
+            return false;
+        }
+        // The storage version and the schema may have changed since it was written.
+        set_api_version(object, &self.kind.group_version());
+        self.schema.read_in_place(object)
     }
 
     fn collect_update_errors(

@@ -1,10 +1,10 @@
 //! A CRD for tests.
 
-#![expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 #![allow(clippy::unwrap_used, missing_docs, reason = "only tests enable this module")]
 
 use std::sync::Arc;
 
+use features::Release;
 #[cfg(test)]
 use openapi::resource::Subresource;
 use serde_json::{Value, json};
@@ -64,7 +64,7 @@ pub fn definition() -> Value {
 
 /// The storage version of widgets.
 pub fn widgets() -> Arc<Resource> {
-    Arc::clone(Compiled::new(&definition()).unwrap().stored())
+    Arc::clone(Compiled::new(&definition(), Release::default()).unwrap().stored())
 }
 
 /// Returns a converter for version `v1` of widgets that calls the webhook in `client_config`.
@@ -72,7 +72,7 @@ pub fn reviewed(client_config: &Value) -> Arc<Reviewed> {
     let mut crd = definition();
     crd["spec"]["conversion"] = json!({ "strategy": "Webhook", "webhook": {
         "clientConfig": client_config, "conversionReviewVersions": ["v1"] } });
-    let compiled = Compiled::new(&crd).unwrap();
+    let compiled = Compiled::new(&crd, Release::default()).unwrap();
     Arc::clone(compiled.stored().reviewed.as_ref().unwrap())
 }
 

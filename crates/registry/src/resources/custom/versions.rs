@@ -4,8 +4,8 @@
 use std::sync::Arc;
 
 use api::schema::TypeDef;
-use custom::definition::Scale;
-use custom::schema::Schema;
+use crds::definition::Scale;
+use crds::schema::Schema;
 use serde_json::Value;
 
 use super::convert::set_api_version;

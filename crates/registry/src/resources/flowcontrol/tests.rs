@@ -3,7 +3,7 @@
 use api::flowcontrol::v1::{FlowSchema, PriorityLevelConfiguration};
 use api::schema::Described;
 use serde_json::{Value, json};
-use validation::internal::ApfTag;
+use validation::flowcontrol::ApfTag;
 use validation::rules::describe;
 
 use crate::testing::TestCluster;

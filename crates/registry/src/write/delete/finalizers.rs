@@ -20,7 +20,7 @@ impl Deletion<'_> {
         if only_marks {
             // If the kind has its own cleanup finalizer, as a CRD does, add it and ignore the
             // propagation policy.
-            if let Some(own) = self.resource.strategy.traits().finalizer {
+            if let Some(own) = self.resource.traits.finalizer {
                 if !finalizers.iter().any(|finalizer| finalizer == own) {
                     finalizers.push(own.to_owned());
                 }
@@ -31,7 +31,7 @@ impl Deletion<'_> {
             if options.orphans_asked == Some(false) {
                 return with_propagation_finalizer(finalizers, Propagation::Foreground);
             }
-        } else if !self.registry.catalog.modes.collects_garbage {
+        } else if !self.registry.catalog.options.collects_garbage {
             // The garbage collector is disabled, so leave the finalizers as they are. As in
             // kube-apiserver, this does not apply to the first delete of a Namespace, handled
             // above.
@@ -50,7 +50,7 @@ impl Deletion<'_> {
     ) -> bool {
         let before = &entry.object.metadata.finalizers;
         if before.is_empty()
-            || !self.registry.catalog.modes.collects_garbage
+            || !self.registry.catalog.options.collects_garbage
             || !self
                 .with_requested_or_default_propagation(before.clone(), options.propagation)
                 .is_empty()
@@ -63,7 +63,8 @@ impl Deletion<'_> {
             let grace = object["metadata"]["deletionGracePeriodSeconds"].as_i64().unwrap_or(0);
             return !strategy.holds(&object) && grace == 0;
         }
-        !strategy.traits().marks_first && strategy.deletion_grace_seconds(&object, None).is_none()
+        !self.resource.traits.marks_first
+            && strategy.deletion_grace_seconds(&object, None).is_none()
     }
 
     /// Adjusts the finalizers to the requested propagation policy. If none is requested, an
@@ -74,7 +75,7 @@ impl Deletion<'_> {
         finalizers: Vec<String>,
         requested: Option<Propagation>,
     ) -> Vec<String> {
-        let traits = self.resource.strategy.traits();
+        let traits = self.resource.traits;
         let has_policy = finalizers.iter().any(|finalizer| is_propagation_finalizer(finalizer));
         match requested {
             _ if traits.ignores_propagation => {

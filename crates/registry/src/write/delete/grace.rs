@@ -39,7 +39,7 @@ impl Deletion<'_> {
     /// effective grace period and, for a Namespace or a CRD, the stored uid as a precondition.
     pub(super) fn effective_options(&self, object: &Value, sent: &DeleteOptions) -> DeleteOptions {
         let mut options = sent.clone();
-        let marks_first = self.resource.strategy.traits().marks_first;
+        let marks_first = self.resource.traits.marks_first;
         if marks_first {
             options.uid = metadata::uid(object);
         }

@@ -21,10 +21,10 @@ use super::committing::UncancellableWrite;
 use super::preconditions::{precondition_failed_error, precondition_failure};
 use super::{StoreError, lossy};
 use crate::admission::{Attributes, Operation, Recorder, unstored};
-use crate::internal::CONFLICT_TRIES;
 use crate::objects::{ManagedFieldsText, Object, ObjectEntry, ObjectStore, metadata, parts};
 use crate::options::DeleteOptions;
 use crate::resources::Resource;
+use crate::write::CONFLICT_TRIES;
 use crate::{Registry, conversion, errors};
 
 /// The result of a deletion.
@@ -86,29 +86,10 @@ fn with_managed_fields(mut object: Value, text: Option<&[u8]>) -> Value {
 }
 
 impl Deletion<'_> {
-    /// Deletes an object as the server itself, or marks it for deletion if it has to wait.
-    pub async fn delete(
-        &self,
-        key: &str,
-        name: &str,
-        options: &DeleteOptions,
-    ) -> Result<Deleted, Status> {
-        self.delete_for(key, name, options, None).await
-    }
-
-    /// Like [`Self::delete`], on behalf of `deleter` if there is one.
-    pub async fn delete_for(
-        &self,
-        key: &str,
-        name: &str,
-        options: &DeleteOptions,
-        deleter: Option<Deleter<'_>>,
-    ) -> Result<Deleted, Status> {
-        self.boxed_delete(key, name, options, deleter).await
-    }
-
+    /// Deletes an object, or marks it for deletion if it has to wait. Without a `deleter`, the
+    /// server itself deletes it.
     #[inline(never)]
-    fn boxed_delete<'a>(
+    pub fn delete<'a>(
         &'a self,
         key: &'a str,
         name: &'a str,
@@ -141,9 +122,9 @@ impl Deletion<'_> {
         }
         if is_collection_delete(deleter) {
             let nameless = Attributes { name: "", ..request };
-            self.registry.admission.restrict_async(&nameless, &Value::Null).await?;
+            self.registry.admission.restrict(&nameless, &Value::Null).await?;
         }
-        self.registry.admission.restrict_async(&request, &Value::Null).await?;
+        self.registry.admission.restrict(&request, &Value::Null).await?;
         for _ in 0..CONFLICT_TRIES {
             let found = self.store.cache.get(key, Freshness::Consistent).await;
             let Some(entry) = found.map_err(|error| errors::read(&error))? else {
@@ -223,7 +204,7 @@ impl Deletion<'_> {
     /// so that a controller can clean up. As in kube-apiserver, a `deletecollection` skips that
     /// step.
     fn needs_cleanup_before_removal(&self, deleter: Option<Deleter<'_>>) -> bool {
-        self.resource.strategy.traits().marks_first && !is_collection_delete(deleter)
+        self.resource.traits.marks_first && !is_collection_delete(deleter)
     }
 
     /// Returns the options to pass to admission, or `None` if this delete skips admission.
@@ -421,7 +402,7 @@ impl Deletion<'_> {
     fn can_respond_with_cached_object(&self, raw: &RawTexts) -> bool {
         self.resource.is_typed()
             && self.resource.is_stored_as_served()
-            && !self.resource.strategy.traits().changes_on_read
+            && !self.resource.traits.changes_on_read
             && raw.is_empty()
     }
 

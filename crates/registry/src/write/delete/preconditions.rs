@@ -18,7 +18,7 @@ impl Deletion<'_> {
     ) -> Result<(), Status> {
         let uid = &entry.object.metadata.uid;
         let version = entry.modified.to_string();
-        if self.resource.strategy.traits().marks_first {
+        if self.resource.traits.marks_first {
             return self.check_crd_or_namespace_preconditions(name, options, uid, &version);
         }
 

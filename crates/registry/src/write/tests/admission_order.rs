@@ -1,5 +1,6 @@
 //! The order in which a write calls plugins and hooks.
 
+use auth::authorize::Authorizer;
 use std::sync::Arc;
 
 use api::status::Status;
@@ -66,7 +67,12 @@ impl Plugin for LoggingPlugin {
         })
     }
 
-    fn restrict(&self, _: &Attributes<'_>, object: &Value) -> Result<(), Status> {
+    fn restrict(
+        &self,
+        _: &Attributes<'_>,
+        object: &Value,
+        _: &dyn Authorizer,
+    ) -> Result<(), Status> {
         self.call("restrict", object)
     }
 
@@ -96,7 +102,7 @@ impl ResourceHook for LoggingPlugin {
     fn validate(
         &self,
         _: &WriteContext<'_>,
-        _: &dyn auth::authorize::Authorizer,
+        _: &dyn Authorizer,
         object: &Value,
         _: Option<&Value>,
     ) -> Result<(), Status> {

@@ -13,7 +13,8 @@ use kinds::services::NodePorts;
 use serde_json::{Value, json};
 use storage::memory::Memory;
 use storage::{
-    At, Backend, Change, Committed, Error, Key, KeyValue, Page, Revision, Snapshot, Status, Watch,
+    At, Backend, Change, Commit, Committed, Error, Key, KeyValue, Page, Revision, Snapshot, Status,
+    Watch,
 };
 use tokio::time::Instant;
 
@@ -50,8 +51,8 @@ impl Backend for ReadCountingBackend {
         self.memory.range(prefix, at, page)
     }
 
-    fn commit(&self, change: Change) -> BoxFuture<'_, Result<Committed, Error>> {
-        self.memory.commit(change)
+    fn commit(&self, commit: Commit) -> BoxFuture<'_, Result<Committed, Error>> {
+        self.memory.commit(commit)
     }
 
     fn watch(&self, prefix: &str, after: Revision) -> Result<Watch, Error> {
@@ -88,12 +89,13 @@ impl ReadCountingBackend {
             Some(_) => Change::Update { key, value: object.to_string().into(), expected },
             None => Change::Delete { key, expected },
         };
-        self.commit(change).now_or_never().unwrap().unwrap().revision
+        self.commit(change.into()).now_or_never().unwrap().unwrap().revision
     }
 }
 
 async fn cluster_with_one_object() -> (TestCluster, Arc<ReadCountingBackend>, Value) {
-    let store = Arc::new(ReadCountingBackend { memory: Memory::new(), reads: AtomicUsize::new(0) });
+    let store =
+        Arc::new(ReadCountingBackend { memory: Memory::default(), reads: AtomicUsize::new(0) });
     let cluster = TestCluster::on(Arc::clone(&store) as _).await;
     let object = cluster.create(&config_map("a")).await.unwrap();
     store.reads.store(0, Ordering::Relaxed);

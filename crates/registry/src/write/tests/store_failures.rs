@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use serde_json::{Value, json};
 use storage::memory::Memory;
 use storage::{
-    At, Backend, Change, Committed, Error, Fence, Guard, Key, KeyValue, Page, Revision, Snapshot,
+    At, Backend, Change, Commit, Committed, Error, Guard, Key, KeyValue, Page, Revision, Snapshot,
     Status, Watch,
 };
 
@@ -22,7 +22,7 @@ use crate::hooks::services::ServiceNetwork;
 use crate::objects::{metadata, undo};
 use crate::options::DeleteOptions;
 use crate::testing::{NOW, TestCluster};
-use crate::write::{RawJson, WriteContext};
+use crate::write::{LabelSource, RawJson, WriteContext};
 
 const REQUEST_BYTES_MAX: usize = 3000;
 
@@ -73,30 +73,23 @@ impl Backend for FakeEtcd {
         Box::pin(async move { Ok(bytes <= REQUEST_BYTES_MAX) })
     }
 
-    fn commit(&self, change: Change) -> BoxFuture<'_, Result<Committed, Error>> {
-        let error = match &change {
-            Change::Create { value, .. } | Change::Update { value, .. }
-                if value.len() > REQUEST_BYTES_MAX =>
-            {
+    fn commit(&self, commit: Commit) -> BoxFuture<'_, Result<Committed, Error>> {
+        if let Some(guard) = &commit.guard
+            && let Some(barrier) = self.stored(&guard.key)
+            && barrier.modified > guard.seen
+        {
+            return Box::pin(async { Err(Error::Conflict(Box::new(barrier))) });
+        }
+
+        let error = match commit.change.value() {
+            Some(value) if value.len() > REQUEST_BYTES_MAX => {
                 Some(Error::TooLarge { limit_bytes: REQUEST_BYTES_MAX })
             }
-            _ => (self.interceptor.lock())(&self.memory, &change),
+            _ => (self.interceptor.lock())(&self.memory, &commit.change),
         };
         match error {
             Some(error) => Box::pin(async { Err(error) }),
-            None => self.memory.commit(change),
-        }
-    }
-
-    fn commit_guarded(
-        &self,
-        change: Change,
-        _: Option<Fence>,
-        guard: Guard,
-    ) -> BoxFuture<'_, Result<Committed, Error>> {
-        match self.stored(&guard.key).filter(|barrier| barrier.modified > guard.seen) {
-            Some(barrier) => Box::pin(async { Err(Error::Conflict(Box::new(barrier))) }),
-            None => self.commit(change),
+            None => self.memory.commit(commit),
         }
     }
 
@@ -123,7 +116,8 @@ fn network() -> ServiceNetwork {
 
 async fn cluster_on_etcd() -> (TestCluster, Arc<FakeEtcd>) {
     let interceptor: Interceptor = Box::new(|_, _| None);
-    let etcd = Arc::new(FakeEtcd { memory: Memory::new(), interceptor: Mutex::new(interceptor) });
+    let etcd =
+        Arc::new(FakeEtcd { memory: Memory::default(), interceptor: Mutex::new(interceptor) });
     let mut cluster = TestCluster::on(Arc::clone(&etcd) as _).await;
     cluster.registry.hooks = Hooks::built_in(network(), false);
     (cluster, etcd)
@@ -163,7 +157,7 @@ async fn a_service_gets_another_address_if_another_replica_claims_its_first_choi
             let mut claim: Value = serde_json::from_slice(value).unwrap();
             claim["spec"]["parentRef"]["name"] = json!("other");
             let theirs = Change::Create { key: key.clone(), value: claim.to_string().into() };
-            memory.commit(theirs).now_or_never().unwrap().unwrap();
+            memory.commit(theirs.into()).now_or_never().unwrap().unwrap();
         }
         None
     });
@@ -351,7 +345,7 @@ async fn managed_fields_that_do_not_fit_into_etcd_are_dropped_except_in_an_apply
     let write =
         WriteContext::internal(&cluster.registry, store, "test", ("ns", ""), Subresource::NONE);
     let apply = write.with_raw_json(RawJson::Maps);
-    let refusal = Box::pin(apply.create(sent.clone())).await.err().unwrap();
+    let refusal = Box::pin(apply.create(sent.clone(), LabelSource::Defaulted)).await.err().unwrap();
     assert_eq!(refusal.message, "etcdserver: request is too large");
 
     cluster.create(&sent).await.unwrap();

@@ -82,14 +82,12 @@ pub fn check_plugins(config: &admission::Config) -> Result<(), String> {
 pub fn complete(
     settings: &Settings,
 ) -> Result<(admission::Config, Restrictions, WebhookCredentials), String> {
-    let config = &settings.config;
-    let mut admission = config.admission.clone();
+    let mut admission = settings.admission.options.clone();
     let mut restrictions = Restrictions::default();
     let mut credentials = WebhookCredentials::default();
 
-    admission.plugins.set("NodeRestriction", config.restricts_nodes);
-    restrictions.denies_privileged = !settings.allows_privileged;
-    if let Some(path) = &config.admission_config {
+    restrictions.denies_privileged = !settings.admission.allows_privileged;
+    if let Some(path) = &settings.admission.config_file {
         apply_file(path, &mut admission, &mut restrictions, &mut credentials)
             .map_err(|why| format!("--admission-control-config-file {why}"))?;
     }

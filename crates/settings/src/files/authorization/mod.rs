@@ -11,7 +11,7 @@ use api::decode::null_as_empty;
 use auth::authorize::AuthorizationMode;
 use delegation::AccessWebhook;
 use features::Features;
-use https::internal::WatchedFile;
+use https::watched_file::WatchedFile;
 use serde::{Deserialize, Serialize};
 use validation::field::{Error, ErrorList, Path as FieldPath};
 use validation::format::{Unit, dns_subdomain};

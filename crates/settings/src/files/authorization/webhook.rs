@@ -7,10 +7,9 @@ use std::time::Duration;
 use api::Schema;
 use api::decode::null_as_empty;
 use auth::authorize::Decision;
-use delegation::internal::{denying_webhook, is_kubeconfig_restriction, read_endpoint};
 use delegation::{AccessWebhook, Endpoint, Policy, Version};
 use expressions::authorization::MatchCondition;
-use expressions::internal::is_compile_limit;
+use expressions::own_limit::is_compile_limit;
 use features::{Features, Gate};
 use serde::{Deserialize, Serialize};
 use validation::field::{Error, ErrorList, Path};
@@ -152,7 +151,7 @@ impl WebhookConfiguration {
         }
 
         restrictions.extend(own);
-        Some(denying_webhook(
+        Some(AccessWebhook::denying(
             format!("{path}: the webhook is not supported by this server"),
             policy,
         ))
@@ -176,7 +175,7 @@ impl WebhookConfiguration {
             self.match_conditions.iter().enumerate()
         {
             let path = path.index(index).child("expression");
-            match MatchCondition::compile_as(expression, features) {
+            match MatchCondition::compile(expression, features) {
                 _ if expression.trim().is_empty() => errors.push(Error::required(&path, "")),
                 _ if !seen.insert(expression) => errors.push(Error::duplicate(&path, expression)),
                 Ok(condition) => compiled.push(condition),
@@ -212,10 +211,10 @@ impl WebhookConnectionInfo {
             return None;
         }
 
-        match read_endpoint(file, version, timeout, reloads_ca) {
+        match Endpoint::read(file, version, timeout, reloads_ca) {
             Ok(endpoint) => Some(endpoint),
             Err(why) => {
-                let list = if is_kubeconfig_restriction(&why) { restrictions } else { errors };
+                let list = if why.is_restriction() { restrictions } else { errors };
                 list.push(invalid(format!("error loading file: {why}")));
                 None
             }

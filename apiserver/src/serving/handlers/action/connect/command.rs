@@ -3,7 +3,9 @@
 use api::json::Fields as _;
 use api::status::Status;
 use features::Gate;
-use relay::internal::{Backend, Streams, with_query};
+use relay::backend::Backend;
+use relay::channels::Streams;
+use relay::target::with_query;
 use serde_json::Value;
 
 use super::{ConnectSubresource, ResourceRequest, backend_request};
@@ -26,7 +28,7 @@ pub(super) async fn serve(
     let upgrading = PendingUpgrade::of(&mut call.request);
     let mut upgrading = upgrading.ok_or_else(|| Status::bad_request("Upgrade request required"))?;
 
-    let features = call.server.catalog.features();
+    let features = call.server.registry.catalog.features();
     let pod = format!("{}/{}", call.namespace, call.name);
     let translates = features.on(match connect {
         ConnectSubresource::PortForward => Gate::PortForwardWebsockets,

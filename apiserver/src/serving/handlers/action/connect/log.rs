@@ -2,6 +2,8 @@
 
 use std::future::ready;
 
+use api::query::Query;
+use api::quote::go_quote;
 use api::status::{Details, Status};
 use api::time::Timestamp;
 use axum::body::Body;
@@ -12,13 +14,13 @@ use futures_util::{StreamExt as _, stream};
 use http::header::{CONTENT_TYPE, ORIGIN, SEC_WEBSOCKET_PROTOCOL};
 use http::{HeaderValue, Request, Response};
 use http_body_util::Empty;
-use relay::internal::{Backend, Chunks, chunks, with_query};
-use validation::text::go_quote;
+use relay::backend::Backend;
+use relay::proxy::{Chunks, chunks};
+use relay::target::with_query;
 
 use super::ResourceRequest;
 use crate::serving::handlers::web_socket::{self, MessageType};
 use crate::serving::request::AuthorizedRequest;
-use crate::serving::request::query::Query;
 use crate::serving::response::{HandlerReply, RequestFailure};
 
 /// The maximum number of bytes to read from a kubelet's error response.
@@ -62,7 +64,7 @@ pub(super) async fn serve(
 
 /// Sends a real or simulated log as plain text, or over a WebSocket if the client asks for one.
 pub(super) fn reply(request: &mut AuthorizedRequest, log: Body) -> HandlerReply {
-    if web_socket::is_requested(&request.parts.headers) {
+    if auth::authenticate::is_web_socket(&request.parts.headers) {
         return reply_over_web_socket(request, log);
     }
     let mut response = Response::new(log);

@@ -10,13 +10,14 @@ mod proxy;
 use std::sync::Arc;
 
 use api::json::Fields as _;
+use api::meta::GroupVersionKind;
 use api::status::Status;
+use api::strconv::parse_uint;
 use auth::authorize::{Attributes, Forbidden, decide};
 use axum::body::Body;
 use features::Gate;
 use http::{Request, Response, StatusCode};
 use registry::admission::Operation;
-use registry::resources::GroupVersionKind;
 use serde_json::{Value, json};
 use settings::config::KubeletFlags;
 use storage::cache::Freshness;
@@ -24,7 +25,6 @@ use storage::cache::Freshness;
 use self::node::KubeletAddress;
 use super::super::ResourceRequest;
 use crate::serving::request::AuthorizedRequest;
-use crate::serving::request::query::parse_uint;
 use crate::serving::response::{HandlerReply, RequestFailure};
 
 const NO_CONNECTIONS: &str = "this server connects to no nodes";
@@ -134,7 +134,7 @@ pub(crate) async fn connect(call: ResourceRequest) -> Result<HandlerReply, Reque
             return Box::pin(proxy::serve(call, options.text("path"))).await;
         }
         let serving = Box::pin(connect_to_pod(call, connect, &options));
-        let served = tokio::time::timeout(server.request_timeout, serving).await;
+        let served = tokio::time::timeout(server.settings.generic.request_timeout, serving).await;
         served.unwrap_or_else(|_| Err(Status::timeout("the kubelet did not respond").into()))
     };
     let served = stop.run_until_cancelled(serving).await;
@@ -148,7 +148,7 @@ async fn options_after_admission(
     connect: ConnectSubresource,
 ) -> Result<Value, RequestFailure> {
     let kind = connect.options_kind(&call.resource.kind.kind);
-    let features = call.server.catalog.features();
+    let features = call.server.registry.catalog.features();
 
     if connect == ConnectSubresource::Log {
         let asks_to_skip_tls =
@@ -198,7 +198,7 @@ async fn check_may_create(call: &ResourceRequest) -> Result<(), RequestFailure> 
 /// The settings for connecting to kubelets. `None` if they are not configured or nodes are
 /// simulated, in which case the server must not connect to any node or pod.
 fn kubelet_flags(call: &ResourceRequest) -> Option<&KubeletFlags> {
-    if call.server.catalog.is_simulated() {
+    if call.server.registry.catalog.is_simulated() {
         return None;
     }
     call.server.settings.kubelet.as_ref()
@@ -218,7 +218,7 @@ async fn connect_to_pod(
         container = pod["spec"]["containers"][0].text("name");
     }
 
-    let is_simulated = call.server.catalog.is_simulated();
+    let is_simulated = call.server.registry.catalog.is_simulated();
     let node = match (pod["spec"].text("nodeName"), connect) {
         // As in kube-apiserver, an unscheduled pod has an empty log.
         ("", ConnectSubresource::Log) => return Ok(no_content()),
@@ -260,7 +260,7 @@ async fn connect_to_pod(
 /// Builds the request to a backend, without the client's credentials and identity headers.
 fn backend_request(request: &AuthorizedRequest, target: &str) -> Result<Request<()>, Status> {
     let mut headers = request.parts.headers.clone();
-    relay::internal::remove_from_request(&mut headers);
+    relay::headers::remove_from_request(&mut headers);
     let mut builder = Request::builder().method(&request.parts.method).uri(target);
     if let Some(empty) = builder.headers_mut() {
         *empty = headers;

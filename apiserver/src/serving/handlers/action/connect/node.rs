@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use api::json::Fields as _;
 use api::status::{GroupResource, Status};
-use relay::internal::{Backend, Reach, Tls};
+use relay::backend::{Backend, Reach, Tls};
 use serde_json::Value;
 use settings::config::KubeletFlags;
 use settings::files::outgoing;

@@ -4,17 +4,18 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use api::json::Fields as _;
+use api::quote::go_quote;
 use api::status::Status;
 use axum::body::Body;
 use http::header::{HOST, LOCATION};
 use http::uri::Authority;
 use http::{HeaderValue, Method, Response, StatusCode};
 use https::client::{Roots, client_config};
-use relay::internal::{
-    Backend, Error, Mount, Reach, Tls, escape_path, has_dot_segment, is_global_unicast,
-};
+use relay::backend::{Backend, Reach, Tls, is_global_unicast};
+use relay::error::Error;
+use relay::proxy::Mount;
+use relay::target::{escape_path, has_dot_segment};
 use serde_json::Value;
-use validation::text::go_quote;
 
 use super::node::{CONNECT_MAX, KubeletAddress};
 use super::{
@@ -167,7 +168,8 @@ fn unreachable_error(why: &str) -> Status {
 
 fn is_simulated(call: &ResourceRequest, address: &Value) -> bool {
     let address = address.text("ip").parse().ok();
-    call.server.catalog.is_simulated() && address.is_some_and(simulation::is_simulated_address)
+    call.server.registry.catalog.is_simulated()
+        && address.is_some_and(kinds::simulated_addresses::is_simulated_address)
 }
 
 async fn node_backend(call: &ResourceRequest) -> Result<Backend, Status> {

@@ -4,7 +4,7 @@ use ::patch::fieldset::Path;
 use ::patch::managed::{ScaleParent, copy_without_managed_fields};
 use api::json::Fields as _;
 use api::status::Status;
-use kinds::internal::format_selector;
+use kinds::common::format_selector;
 use registry::objects::metadata;
 use registry::resources::Resource;
 use serde_json::{Value, json};

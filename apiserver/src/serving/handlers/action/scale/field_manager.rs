@@ -23,7 +23,8 @@ pub(super) struct FieldManager<'a> {
 impl<'a> FieldManager<'a> {
     pub(super) fn of(context: &'a WriteContext<'_>) -> Result<Self, Status> {
         Ok(Self {
-            type_def: known::type_of(&super::kind()).ok_or_else(Status::unknown_resource)?,
+            type_def: known::type_of(features::Release::default(), &super::kind())
+                .ok_or_else(Status::unknown_resource)?,
             writer: Writer {
                 manager: &context.options.manager,
                 now: context.registry.clock.timestamp(),
@@ -53,7 +54,7 @@ impl<'a> FieldManager<'a> {
         let scale = self.with_endpoint(|endpoint| {
             managed::apply(endpoint, Some(live), applied, self.writer, force)
         });
-        let mut scale = scale.map_err(errors::apply)?;
+        let mut scale = scale.map_err(errors::apply)?.object;
         self.type_def.prune(&mut scale);
 
         let [old, new] = [live, &scale].map(managed::copy_without_managed_fields);

@@ -25,7 +25,7 @@ pub(super) fn of(
     let columns = COLUMNS.map(|[name, kind, format, description]| {
         json!({ "name": name, "type": kind, "format": format, "description": description, "priority": 0 })
     });
-    let age = age_of(&scale, call.server.clock.timestamp());
+    let age = age_of(&scale, call.server.registry.clock.timestamp());
     let cells =
         json!([scale["metadata"]["name"], replicas(&scale), scale["status"]["replicas"], age]);
     let metadata = json!({ "resourceVersion": scale["metadata"]["resourceVersion"] });

@@ -36,6 +36,16 @@ impl fmt::Display for CheckError {
 
 impl std::error::Error for CheckError {}
 
+/// Which uses of tags [`check`] accepts.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Strictness {
+    /// What `validation-gen` of Kubernetes 1.37 accepts.
+    Strict,
+    /// Also two forms that later Kubernetes versions use: `subfield` inside `subfield`, and
+    /// `required` on a non-pointer struct, where the rule always passes.
+    Lenient,
+}
+
 /// Checks every tag of a model and converts it to a rule. `has_function` returns whether a
 /// `customValidation` function or a custom tag of that name is implemented.
 ///
@@ -45,28 +55,15 @@ impl std::error::Error for CheckError {}
 pub fn check(
     model: &Model<Tag>,
     has_function: &dyn Fn(&str) -> bool,
+    strictness: Strictness,
 ) -> Result<Model<Rule>, CheckError> {
-    Checker { model, has_function, allows_later_forms: false }.all()
-}
-
-/// Like [`check`], which follows `validation-gen` of Kubernetes 1.37, but also accepts two forms
-/// that later releases use: `subfield` inside `subfield`, and `required` on a non-pointer struct,
-/// where the rule always passes.
-///
-/// # Errors
-///
-/// The first invalid or misplaced tag.
-pub fn check_for_engine(
-    model: &Model<Tag>,
-    has_function: &dyn Fn(&str) -> bool,
-) -> Result<Model<Rule>, CheckError> {
-    Checker { model, has_function, allows_later_forms: true }.all()
+    Checker { model, has_function, strictness }.all()
 }
 
 struct Checker<'a> {
     model: &'a Model<Tag>,
     has_function: &'a dyn Fn(&str) -> bool,
-    allows_later_forms: bool,
+    strictness: Strictness,
 }
 
 impl Checker<'_> {
@@ -86,7 +83,7 @@ impl Checker<'_> {
         let site = TagSite {
             model: self.model,
             has_function: self.has_function,
-            allows_later_forms: self.allows_later_forms,
+            strictness: self.strictness,
             scope: Scope::Type,
             value_type: &itself,
             owner: None,
@@ -133,7 +130,7 @@ impl Checker<'_> {
             let site = TagSite {
                 model: self.model,
                 has_function: self.has_function,
-                allows_later_forms: self.allows_later_forms,
+                strictness: self.strictness,
                 scope: Scope::Field,
                 value_type: &field.value_type,
                 owner: Some((type_name, field, fields)),

@@ -1,8 +1,9 @@
 //! Checks the tags of one field, type or nested value.
 
+use super::Strictness;
 use crate::model::{Constant, Field, Int, Kind, Model, Type};
 use crate::rule::{Constraint, ListKind, Rule, RuleError};
-use crate::syntax::{Literal, Payload, Tag};
+use crate::syntax::{Literal, Tag};
 use crate::table::{Scope, info};
 
 use super::lists;
@@ -19,7 +20,7 @@ type FieldInStruct<'a> = (&'a str, &'a Field<Tag>, &'a [Field<Tag>]);
 pub(super) struct TagSite<'a> {
     pub(super) model: &'a Model<Tag>,
     pub(super) has_function: &'a dyn Fn(&str) -> bool,
-    pub(super) allows_later_forms: bool,
+    pub(super) strictness: Strictness,
     pub(super) scope: Scope,
     pub(super) value_type: &'a Type,
     pub(super) owner: Option<FieldInStruct<'a>>,
@@ -122,7 +123,7 @@ impl<'a> TagSite<'a> {
                 return Err(format!("can only be used on struct types: {}", kind.name()));
             }
             "subfield"
-                if !self.allows_later_forms
+                if self.strictness == Strictness::Strict
                     && tag.chain().skip(1).any(|tag| tag.name == "subfield") =>
             {
                 return Err("nested +k8s:subfield tags are unsupported; apply validations \
@@ -159,7 +160,7 @@ impl<'a> TagSite<'a> {
         let kind = self.model.kind(self.value_type);
         match rule {
             Rule::Minimum(bound) | Rule::Maximum(bound) => self.check_bound(*bound),
-            Rule::Required if self.allows_later_forms => Ok(()),
+            Rule::Required if self.strictness == Strictness::Lenient => Ok(()),
             Rule::Required | Rule::Optional | Rule::Forbidden => {
                 let name = match rule {
                     Rule::Required => "required",
@@ -179,10 +180,7 @@ impl<'a> TagSite<'a> {
             }
             Rule::ListMapKey(name) => self.check_key(name),
             Rule::Update(constraint) => self.check_constraint(*constraint),
-            Rule::Neq(value) => self.check_comparable(value),
-            Rule::Custom(Tag { name, payload: Payload::Literal(value), .. }) if name == "eq" => {
-                self.check_comparable(value)
-            }
+            Rule::Eq(value) | Rule::Neq(value) => self.check_comparable(value),
             Rule::UnionMember { .. } | Rule::ZeroOrOneOfMember { .. } => match kind {
                 Kind::Struct(_) if self.scope == Scope::Field => Err(format!(
                     "can only be used on nilable and primitive types ({})",

@@ -78,7 +78,7 @@ fn tags_are_accepted_and_rejected_as_recorded() {
     assert_eq!(cases.len(), 87);
     for case in cases {
         let model = model(case["goSource"].as_str().unwrap());
-        let errors: Vec<String> = match check(&model, &|_| false) {
+        let errors: Vec<String> = match check(&model, &|_| false, crate::Strictness::Strict) {
             Err(error) => vec![format!("failed to generate validations: {error}")],
             Ok(_) if case["lint"] == true => findings(&model, case["package"].as_str().unwrap()),
             Ok(_) => Vec::new(),

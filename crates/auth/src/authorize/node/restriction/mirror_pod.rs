@@ -1,7 +1,7 @@
 //! Kubelets may create only mirror pods, which must not reference other objects.
 
+use api::quote::go_quote;
 use serde_json::Value;
-use validation::text::go_quote;
 
 use super::super::edges::{MIRROR_ANNOTATION, needs};
 use super::super::graph::VertexKind;

@@ -7,8 +7,8 @@ mod token;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use api::quote::go_quote;
 use serde_json::Value;
-use validation::text::go_quote;
 
 use super::edges::POD_CERTIFICATE_REQUESTS;
 use super::{LEASE_NAMESPACE, NODE_PREFIX, kubelet_node_name};

@@ -1,8 +1,8 @@
 //! Restricts a kubelet's PodCertificateRequests to its own pods, because signers trust the pod,
 //! node and service account that a request names.
 
+use api::quote::go_quote;
 use serde_json::Value;
-use validation::text::go_quote;
 
 use super::super::edges::MIRROR_ANNOTATION;
 use super::{Lookup, Operation, Write, items};

@@ -1,8 +1,8 @@
 //! Restricts a kubelet's TokenRequests to its own pods, and to the audiences that the pod uses or
 //! that the kubelet has been granted.
 
+use api::quote::go_quote;
 use serde_json::Value;
-use validation::text::go_quote;
 
 use super::super::NODE_PREFIX;
 use super::{Lookup, Refusal, Write, items};

@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use api::internal::{Order, push_value};
+use api::json::{Order, push_value};
 use features::Features;
 use serde_json::Value;
 
@@ -35,7 +35,7 @@ pub fn policy_lines(
 }
 
 impl PolicyLine {
-    /// Parses the line into the same object that [`super::objects_for`] returns.
+    /// Parses the line into the same object that [`super::objects`] returns.
     ///
     /// # Errors
     ///

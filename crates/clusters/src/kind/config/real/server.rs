@@ -183,7 +183,7 @@ impl Server {
         for (flag, error) in std::mem::take(&mut files.unseen) {
             // The server starts without these paths.
             let name = flag.trim_start_matches('-');
-            if name == "cert-dir" || settings.config.without_effect.contains(&name) {
+            if name == "cert-dir" || settings.without_effect.contains(&name) {
                 continue;
             }
             if matches!(error, FileError::NoVolume(_)) && !has_other_volumes {

@@ -175,7 +175,6 @@ fn forbidden_values<'a>(
 }
 
 #[cfg(test)]
-#[expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 mod tests {
     use serde_json::json;
 
@@ -185,7 +184,10 @@ mod tests {
     fn reasons(version: Version, spec: &serde_json::Value) -> Vec<String> {
         let standard = Standard { level: Restricted, version };
         let pod = Pod { metadata: &serde_json::Value::Null, spec };
-        check(standard, pod).into_iter().map(|finding| finding.reason).collect()
+        check(features::Release::default(), standard, pod)
+            .into_iter()
+            .map(|finding| finding.reason)
+            .collect()
     }
 
     #[test]

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use api::json::Fields;
+use api::quote::go_quote;
 use serde_json::Value;
-use validation::text::go_quote;
 
 use super::{Finding, forbidden_values};
 use crate::admission::pod_security::pod::{Pod, containers, plural, quoted};

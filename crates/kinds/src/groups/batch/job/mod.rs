@@ -8,7 +8,7 @@ mod table;
 pub(super) mod validation;
 pub(super) mod warnings;
 
-use ::validation::text::go_quote;
+use ::api::quote::go_quote;
 
 use crate::common::objects::empty;
 use crate::groups::core::pod::workload::inherit_template_labels;

@@ -207,7 +207,10 @@ impl<'a> JobStatus<'a> {
             ("conditions", _) => Error::invalid(&path, Shown::omitted(), detail),
             (_, Value::Null) => Error::required(&path, detail),
             (_, value) => {
-                Error::invalid(&path, checks::shown_as("UncountedTerminatedPods", value), detail)
+                // The type has the same fields in every release.
+                let shown =
+                    checks::shown_as(features::Release::LATEST, "UncountedTerminatedPods", value);
+                Error::invalid(&path, shown, detail)
             }
         }
     }

@@ -245,13 +245,12 @@ fn validate_template_change(errors: &mut Errors, job: &Value, old: &Value, path:
 }
 
 #[cfg(test)]
-#[expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::common::testing;
     use crate::common::testing::messages;
-    use crate::defaults;
 
     fn job(spec: &Value) -> Value {
         let mut job = json!({"metadata": {"name": "j", "uid": "u"}, "spec": {"template": {"spec":
@@ -259,8 +258,8 @@ mod tests {
         for (field, value) in spec.as_object().unwrap() {
             job["spec"][field] = value.clone();
         }
-        defaults::fill("batch", "Job", &mut job);
-        defaults::prepare_create("batch", "Job", &mut job);
+        testing::built_in("batch", "Job").fill(&mut job);
+        testing::prepare_and_read("batch", "Job", &mut job);
         job
     }
 

@@ -319,9 +319,9 @@ pub(super) fn keep_pod_level_resources(
 }
 
 #[cfg(test)]
-#[expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 mod tests {
     use super::*;
+    use crate::common::testing;
 
     fn qos(resources: &Value) -> &'static str {
         qos_class(&json!({"containers": [{"resources": resources}]}))
@@ -370,8 +370,8 @@ mod tests {
         let container = |cpu: &str| json!({"resources": {"requests": {"cpu": cpu}}});
         let mut pod = json!({"spec": {"resources": {"limits": {"cpu": "9", "memory": "1Gi"}},
             "initContainers": [container("3")], "containers": [container("1"), container("500m")]}});
-        crate::defaults::fill("", "Pod", &mut pod);
-        crate::defaults::prepare_create("", "Pod", &mut pod);
+        testing::built_in("", "Pod").fill(&mut pod);
+        testing::prepare_and_read("", "Pod", &mut pod);
         assert_eq!(pod["spec"]["resources"]["requests"], json!({"cpu": "3", "memory": "1Gi"}));
     }
 

@@ -8,12 +8,15 @@ pub(crate) mod validation;
 pub(crate) mod warnings;
 pub(crate) mod workload;
 
+use features::Change;
+
 use crate::kind::{Deletion, Kind, SPEC, Subresource};
 use crate::table_choice::TableChoice;
 use crate::traits::Traits;
 
 pub(crate) const KINDS: &[Kind] = &[Kind::new("", "Pod", "pods")
-    .table_choice(TableChoice::Pod)
+    .table_choice(TableChoice::Pod(&table::POD))
+    .table_before(Change::FailureOverCompleted, TableChoice::Pod(&table::EARLIER_POD))
     .selectable(POD_FIELDS)
     .renamed_fields(&[("spec.host", "spec.nodeName")])
     .warnings(warnings::pod)

@@ -12,27 +12,28 @@ use crate::common::fields::{list, name, string, text_or};
 use crate::kind::{Column, Table};
 use summary::PodSummary;
 
-pub(crate) static POD: Table = Table::new(
-    &[
-        Column::NAME,
-        Column::text("Ready", "How many of the pod's containers are ready, out of all."),
-        Column::text("Status", "What the pod, or the container that holds it up, is doing."),
-        Column::text("Restarts", "How often containers were restarted, and when last."),
-        Column::AGE,
-        Column::text("IP", "The first address of the pod, once it has been given one.").wide(),
-        Column::text("Node", "The name of the node that the pod is bound to.").wide(),
-        Column::text("Nominated Node", "The node on which room is being made for the pod.").wide(),
-        Column::text(
-            "Readiness Gates",
-            "How many of the conditions in the pod's readiness gates hold.",
-        )
-        .wide(),
-    ],
-    pod,
-);
+pub(crate) static POD: Table = Table::new(COLUMNS, |pod, now| cells(pod, now, true));
+/// Before 1.35, a completed container hides the failure of a later one.
+pub(crate) static EARLIER_POD: Table = Table::new(COLUMNS, |pod, now| cells(pod, now, false));
 
-fn pod(object: &Value, now: Timestamp) -> Vec<Value> {
-    let summary = PodSummary::of(object);
+const COLUMNS: &[Column] = &[
+    Column::NAME,
+    Column::text("Ready", "How many of the pod's containers are ready, out of all."),
+    Column::text("Status", "What the pod, or the container that holds it up, is doing."),
+    Column::text("Restarts", "How often containers were restarted, and when last."),
+    Column::AGE,
+    Column::text("IP", "The first address of the pod, once it has been given one.").wide(),
+    Column::text("Node", "The name of the node that the pod is bound to.").wide(),
+    Column::text("Nominated Node", "The node on which room is being made for the pod.").wide(),
+    Column::text(
+        "Readiness Gates",
+        "How many of the conditions in the pod's readiness gates hold.",
+    )
+    .wide(),
+];
+
+fn cells(object: &Value, now: Timestamp, prefers_failure: bool) -> Vec<Value> {
+    let summary = PodSummary::of(object, prefers_failure);
     vec![
         name(object),
         summary.ready().into(),
@@ -64,7 +65,7 @@ fn readiness_gates(pod: &Value) -> String {
 
 /// The `conditions` of a pod's table row: `Completed` if the pod has succeeded or failed.
 #[must_use]
-pub fn row_conditions(pod: &Value) -> Option<Value> {
+pub(crate) fn row_conditions(pod: &Value) -> Option<Value> {
     let phase = string(pod, "/status/phase");
     let message = match phase {
         "Succeeded" => "The pod has completed successfully.",

@@ -26,7 +26,7 @@ use validation::field::{Error, Path};
 
 use crate::common::Errors;
 use crate::common::annotations::MIRROR;
-use crate::common::{checks, internal};
+use crate::common::{checks, go_types};
 
 const MUTABLE_FIELDS_MESSAGE: &str = "pod updates may not change fields other than \
     `spec.containers[*].image`,`spec.initContainers[*].image`,`spec.activeDeadlineSeconds`,\
@@ -76,8 +76,7 @@ pub(super) fn validate_pod_update(errors: &mut Errors, pod: &Value, old: &Value)
 
     let unchanged = reset_mutable_fields(spec, old);
     if !checks::is_same(&unchanged, old) {
-        let difference =
-            internal::difference(errors.features.release(), "PodSpec", old, &unchanged);
+        let difference = go_types::difference(errors.release(), "PodSpec", old, &unchanged);
         errors.push(Error::forbidden(&path, format!("{MUTABLE_FIELDS_MESSAGE}\n{difference}")));
     }
 }
@@ -100,12 +99,7 @@ pub(super) fn ephemeral_containers_update(errors: &mut Errors, pod: &Value, old:
             None => "removed\n".to_owned(),
             Some(now) if now != container => {
                 "changed\n".to_owned()
-                    + &internal::difference(
-                        errors.features.release(),
-                        "EphemeralContainer",
-                        container,
-                        now,
-                    )
+                    + &go_types::difference(errors.release(), "EphemeralContainer", container, now)
             }
             Some(_) => continue,
         };
@@ -236,18 +230,17 @@ pub(crate) fn put_back(spec: &mut Value, old: &Value, field: &str) {
 }
 
 #[cfg(test)]
-#[expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 mod tests {
     use super::*;
+    use crate::common::testing;
     use crate::common::testing::messages;
-    use crate::defaults::fill;
 
     fn errors_of(change: impl Fn(&mut Value)) -> Vec<String> {
         let mut old = json!({"spec": {"nodeName": "n", "activeDeadlineSeconds": 5,
             "schedulingGates": [{"name": "g"}],
             "tolerations": [{"key": "a", "operator": "Exists"}],
             "containers": [{"name": "c", "image": "i:1"}]}});
-        fill("", "Pod", &mut old);
+        testing::built_in("", "Pod").fill(&mut old);
         let mut new = old.clone();
         change(&mut new["spec"]);
         messages(|errors| validate_pod_update(errors, &new, &old))
@@ -287,7 +280,7 @@ mod tests {
             let containers = json!([{"name": "c", "image": "c:1"}]);
             let mut pod =
                 json!({"spec": {"containers": containers, "ephemeralContainers": ephemeral}});
-            fill("", "Pod", &mut pod);
+            testing::built_in("", "Pod").fill(&mut pod);
             pod
         };
 

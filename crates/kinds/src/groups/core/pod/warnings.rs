@@ -6,9 +6,9 @@ mod overlap;
 use std::collections::BTreeSet;
 
 use api::json::Fields;
+use api::quote::go_quote;
 use serde_json::Value;
 use validation::field::Path;
-use validation::text::go_quote;
 
 use super::defaults::app_armor;
 use crate::common::annotations::{APP_ARMOR_PREFIX, SECCOMP_OF_POD, SECCOMP_PREFIX};

@@ -227,7 +227,7 @@ fn validate_affinity(errors: &mut Errors, spec: &Value, path: &Path) {
 
 /// Upstream: `ValidateServiceClusterIPsRelatedFields`.
 pub(crate) fn addresses(spec: &Value) -> validation::field::ErrorList {
-    let mut errors = Errors::default();
+    let mut errors = Errors::new(features::Features::default());
     if spec.text("type") != "ExternalName" {
         validate_addresses(&mut errors, spec, &Path::new("spec"));
     }
@@ -372,16 +372,15 @@ fn validate_policies(errors: &mut Errors, spec: &Value, path: &Path) {
 }
 
 #[cfg(test)]
-#[expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 mod tests {
     use super::*;
+    use crate::common::testing;
     use crate::common::testing::messages;
-    use crate::defaults;
 
     fn errors_of(spec: &Value) -> Vec<String> {
         let mut service = json!({"spec": spec});
-        defaults::fill("", "Service", &mut service);
-        defaults::prepare_create("", "Service", &mut service);
+        testing::built_in("", "Service").fill(&mut service);
+        testing::prepare_and_read("", "Service", &mut service);
         messages(|errors| validate_service(errors, &service))
     }
 

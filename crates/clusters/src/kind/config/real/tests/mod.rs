@@ -4,7 +4,7 @@ use std::ffi::OsString;
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 
-use apiserver::internal::check_files;
+use apiserver::offline::check_files;
 use system::exit::Exit;
 use tempfile::TempDir;
 

@@ -22,7 +22,8 @@ pub(super) struct PodSummary {
 }
 
 impl PodSummary {
-    pub(super) fn of(pod: &Value) -> Self {
+    /// With `prefers_failure`, a failed container sets the status instead of a completed one.
+    pub(super) fn of(pod: &Value, prefers_failure: bool) -> Self {
         let sidecars = Sidecars::of(pod);
         let mut summary = Self {
             ready: 0,
@@ -32,7 +33,7 @@ impl PodSummary {
         };
         let initializing = summary.add_init_containers(pod, &sidecars);
         if !initializing || holds(pod, "Initialized") {
-            summary.add_containers(pod, &sidecars);
+            summary.add_containers(pod, &sidecars, prefers_failure);
         }
         if is_terminating(pod) {
             summary.terminate(pod);
@@ -75,7 +76,7 @@ impl PodSummary {
         false
     }
 
-    fn add_containers(&mut self, pod: &Value, sidecars: &Sidecars<'_>) {
+    fn add_containers(&mut self, pod: &Value, sidecars: &Sidecars<'_>, prefers_failure: bool) {
         // After initialization, restarts of init containers count only for sidecars.
         self.restarts = sidecars.restarts(pod);
         let mut any_runs = false;
@@ -89,9 +90,16 @@ impl PodSummary {
                 self.ready += 1;
             }
         }
-        if any_runs && self.status == "Completed" {
-            let ready = condition_holds_anywhere(pod, "Ready");
-            self.status = if ready { "Running" } else { "NotReady" }.to_owned();
+        if self.status != "Completed" {
+            return;
+        }
+
+        if any_runs && condition_holds_anywhere(pod, "Ready") {
+            "Running".clone_into(&mut self.status);
+        } else if prefers_failure && let Some(failure) = first_failure(pod) {
+            self.status = failure;
+        } else if any_runs {
+            "NotReady".clone_into(&mut self.status);
         }
     }
 
@@ -207,6 +215,12 @@ fn terminated(status: &Value) -> Option<String> {
         ("", signal) => format!("Signal:{signal}"),
         (reason, _) => reason.to_owned(),
     })
+}
+
+/// The reason of the first container that has exited with an error.
+fn first_failure(pod: &Value) -> Option<String> {
+    let mut statuses = list(pod, "/status/containerStatuses").iter();
+    terminated(statuses.find(|status| integer(status, "/state/terminated/exitCode") != 0)?)
 }
 
 fn is_running_and_ready(status: &Value) -> bool {

@@ -1,6 +1,6 @@
 use serde_json::{Value, json};
 
-use super::{POD, row_conditions};
+use super::{EARLIER_POD, POD, row_conditions};
 use crate::common::testing::{cells, some_cells};
 
 /// A container's status; `more` is merged into it.
@@ -190,6 +190,21 @@ fn ready_pod_with_one_completed_container_shows_running() {
     assert_eq!(shown(&pod), ["1/2", "Running", "0"]);
     let all = [ended("a", 0, "Completed"), ended("b", 0, "Completed")];
     assert_eq!(shown(&simple("Succeeded", &all)), ["0/2", "Completed", "0"]);
+}
+
+#[test]
+fn a_failed_container_is_shown_instead_of_a_completed_one_from_1_35() {
+    let statuses =
+        [ended("a", 0, "Completed"), ended("b", 137, "OOMKilled"), ended("c", 1, "Error")];
+    let failed = simple("Failed", &statuses);
+    assert_eq!(cells(&POD, &failed)[2], "OOMKilled");
+    assert_eq!(cells(&EARLIER_POD, &failed)[2], "Completed");
+
+    let mut pod = simple("Running", &[&statuses[..], &[running("d")]].concat());
+    assert_eq!(cells(&POD, &pod)[2], "OOMKilled");
+    assert_eq!(cells(&EARLIER_POD, &pod)[2], "NotReady");
+    pod["status"]["conditions"] = json!([{"type": "Ready", "status": "True"}]);
+    assert_eq!(cells(&POD, &pod)[2], "Running");
 }
 
 #[test]

@@ -62,11 +62,8 @@ pub(super) fn validate_container(
     ] {
         if escalates {
             let detail = format!("cannot set `allowPrivilegeEscalation` to false and {how}");
-            errors.push(Error::invalid(
-                &path,
-                checks::shown_as("SecurityContext", context),
-                detail,
-            ));
+            let shown = checks::shown_as(features::Release::default(), "SecurityContext", context);
+            errors.push(Error::invalid(&path, shown, detail));
         }
     }
 }

@@ -159,11 +159,8 @@ fn validate_bundle(errors: &mut Errors, bundle: &Value, path: &Path) {
     match (bundle.has("name"), bundle.has("signerName")) {
         (true, true) => {
             let detail = "only one of name and signerName may be used";
-            errors.push(Error::invalid(
-                path,
-                checks::shown_as("ClusterTrustBundleProjection", bundle),
-                detail,
-            ));
+            let shown = checks::shown_as(errors.release(), "ClusterTrustBundleProjection", bundle);
+            errors.push(Error::invalid(path, shown, detail));
         }
         (true, false) => {
             let name = bundle.text("name");

@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 
 use api::json::Fields;
 use serde_json::Value;
-use validation::field::{Error, Path, Shown};
+use validation::field::{Error, Path};
 
 use crate::common::Errors;
-use crate::common::{checks, internal};
+use crate::common::checks;
 
 /// The path from a pod's spec to its required node selector terms.
 const TERMS: [&str; 4] = [
@@ -54,7 +54,8 @@ fn validate_terms_update(errors: &mut Errors, spec: &Value, old: &Value, path: &
         [spec, old].map(|spec| TERMS.iter().fold(spec, |value, name| value.member(name)));
     let Some(old) = old.as_array().filter(|old| !old.is_empty()) else { return };
     let path = TERMS.iter().fold(path.clone(), |path, name| path.child(name));
-    let shown = |terms| Shown::json(&internal::kept("NodeSelectorTerm", terms));
+    let release = errors.release();
+    let shown = |terms| checks::shown_as(release, "NodeSelectorTerm", terms);
     let Some(terms) = new.as_array().filter(|new| new.len() == old.len()) else {
         let detail = "no additions/deletions to non-empty NodeSelectorTerms list are allowed";
         return errors.push(Error::invalid(&path, shown(new), detail));

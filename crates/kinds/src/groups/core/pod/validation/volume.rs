@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 
 use api::json::Fields;
+use api::quote::go_quote;
 use serde_json::Value;
 use validation::field::{Error, Path};
 use validation::format;
-use validation::text::go_quote;
 
 use super::volume_source;
 use super::volume_source::Holder;

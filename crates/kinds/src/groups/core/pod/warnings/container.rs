@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use api::json::Fields;
 use api::quantity::Quantity;
+use api::quote::go_quote;
 use serde_json::Value;
 use validation::field::Path;
-use validation::text::go_quote;
 
 use crate::kind::Warnings;
 

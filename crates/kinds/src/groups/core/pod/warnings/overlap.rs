@@ -1,9 +1,9 @@
 //! Warnings for overlapping file paths in a volume.
 
 use api::json::Fields;
+use api::quote::go_quote;
 use serde_json::Value;
 use validation::field::clipped;
-use validation::text::go_quote;
 
 use crate::kind::Warnings;
 

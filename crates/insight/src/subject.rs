@@ -1,0 +1,61 @@
+//! The user or the group that a suggestion is for.
+
+use std::fmt;
+
+use auth::User;
+use kinds::flow_rules::is_known_group_name;
+use serde::Serialize;
+
+use crate::trace::Trace;
+
+/// One user, or all members of one group.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Subject {
+    /// The user of this name.
+    User(String),
+    /// The members of this group.
+    Group(String),
+}
+
+impl Subject {
+    /// Takes `name` for a user, unless it is one of Kubernetes' own groups, or the log has it only
+    /// as a group.
+    #[must_use]
+    pub fn from_name(name: &str, trace: Option<&Trace>) -> Self {
+        let user = Self::User(name.to_owned());
+        let group = Self::Group(name.to_owned());
+        let is_logged_group =
+            trace.is_some_and(|trace| group.is_in_log(trace) && !user.is_in_log(trace));
+        if is_known_group_name(name) || is_logged_group { group } else { user }
+    }
+
+    pub(crate) fn name(&self) -> &str {
+        let (Self::User(name) | Self::Group(name)) = self;
+        name
+    }
+
+    pub(crate) fn is_group(&self) -> bool {
+        matches!(self, Self::Group(_))
+    }
+
+    pub(crate) fn includes(&self, user: &User) -> bool {
+        match self {
+            Self::User(name) => user.name == *name,
+            Self::Group(name) => user.is_in(name),
+        }
+    }
+
+    fn is_in_log(&self, trace: &Trace) -> bool {
+        trace.classes.iter().any(|class| self.includes(&class.user))
+    }
+}
+
+impl fmt::Display for Subject {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::User(name) => out.write_str(name),
+            Self::Group(name) => write!(out, "group {name}"),
+        }
+    }
+}

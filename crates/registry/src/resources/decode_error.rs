@@ -1,0 +1,52 @@
+//! Why a document is not an object of a resource.
+
+use api::decode::Mismatch;
+use validation::field::Error;
+
+/// The error of decoding an object. The messages match kube-apiserver's.
+#[derive(Debug, thiserror::Error)]
+pub enum DecodeError {
+    /// A value does not fit its type.
+    #[error(transparent)]
+    Mismatch(#[from] Mismatch),
+    /// A custom resource is not a JSON object. Holds the JSON that was sent.
+    #[error("an object is needed, not {0}")]
+    NotAnObject(String),
+    /// A resource that is embedded in a custom resource has invalid type or object metadata.
+    #[error("{0}")]
+    Embedded(Box<Error>),
+    /// A built-in kind cannot read a part that its type leaves untyped, such as a nested schema or
+    /// an annotation that holds a field.
+    #[error("{0}")]
+    Untyped(String),
+}
+
+impl DecodeError {
+    /// Whether decoding failed because of `mismatch`.
+    #[must_use]
+    pub fn is_caused_by(&self, mismatch: &Mismatch) -> bool {
+        match self {
+            Self::Mismatch(own) => own == mismatch,
+            // A field error keeps only the text of its cause.
+            Self::Embedded(error) => error.detail.contains(&mismatch.to_string()),
+            Self::NotAnObject(_) | Self::Untyped(_) => false,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use api::decode::parse_json;
+
+    use super::*;
+    use crate::resources::custom::testing::widgets;
+
+    #[test]
+    fn an_error_knows_the_mismatch_that_caused_it() {
+        let document = parse_json(br#"{"metadata": {"creationTimestamp": "soon"}}"#).unwrap();
+        let error = widgets().decode(document).unwrap_err();
+        let cause = api::time::Timestamp::from_object("soon").unwrap_err();
+        assert!(error.is_caused_by(&Mismatch::Time(cause)), "{error}");
+        assert!(!error.is_caused_by(&Mismatch::Bytes(0)), "{error}");
+    }
+}

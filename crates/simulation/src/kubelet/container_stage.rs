@@ -1,0 +1,441 @@
+//! Decides what each container of a pod does next, and which phase follows from that.
+
+use std::collections::BTreeMap;
+
+use api::json::Fields;
+use serde_json::Value;
+
+use crate::cluster::object::{Object, number};
+use crate::kubelet::CONTAINER_LISTS;
+use crate::kubelet::{failed_pull, non_root};
+use crate::steering::state::{ANNOTATION, INVALID_STATE, Outcome, PodOutcome, State};
+use crate::{ReconcilePass, time};
+
+/// The reason of a container that waits for an earlier init container.
+pub(crate) const INITIALIZING: &str = "PodInitializing";
+pub(crate) const CRASHING: &str = "CrashLoopBackOff";
+/// The reason of a container whose pod has stopped before the container could start.
+pub(crate) const NEVER_RAN: &str = "ContainerStatusUnknown";
+
+/// What a container is doing.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum ContainerStage<'a> {
+    AwaitingInit,
+    /// `is_restart` says that the container has run with another image.
+    Pulling {
+        reason: Option<&'a str>,
+        is_restart: bool,
+    },
+    /// The container would run as root, which its `runAsNonRoot` forbids.
+    RefusedAsRoot,
+    Running {
+        ready: bool,
+    },
+    /// `is_restart` says that the container has just been restarted, and has crashed again.
+    Crashing {
+        exit: Exit<'a>,
+        is_restart: bool,
+    },
+    Ended(Exit<'a>),
+    /// The pod has stopped while the container was waiting. This is how its last run ended.
+    Abandoned(Option<Exit<'a>>),
+}
+
+/// How a container has ended.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Exit<'a> {
+    pub(crate) code: i64,
+    /// Replaces the reason `Completed` or `Error`.
+    pub(crate) reason: Option<&'a str>,
+}
+
+impl Exit<'_> {
+    pub(crate) const SUCCESS: Self = Self { code: 0, reason: None };
+    /// The end after SIGKILL.
+    pub(crate) const KILLED: Self = Self { code: 137, reason: None };
+
+    fn in_state(state: &Value) -> Option<Self> {
+        Some(Self { code: number(state.get("terminated")?, "exitCode"), reason: None })
+    }
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum ContainerRole {
+    /// An init container that runs to its end before the next container starts.
+    Init,
+    /// An init container with `restartPolicy: Always`.
+    Sidecar,
+    Regular,
+}
+
+/// One container of a pod.
+pub(crate) struct Container<'a> {
+    pub(crate) spec: &'a Value,
+    /// Its status so far, or null.
+    pub(crate) old: &'a Value,
+    pub(crate) role: ContainerRole,
+    /// What it does next.
+    pub(crate) stage: ContainerStage<'a>,
+    restart_policy: &'a str,
+    /// Whether it is taken for a server, which does not end unless a state says so.
+    runs_by_default: bool,
+    is_refused_as_root: bool,
+}
+
+impl<'a> Container<'a> {
+    /// The pod's containers in the order in which they start. Their stages are yet to be set.
+    pub(crate) fn all(pod: &'a Object, status: &'a Value) -> Vec<Self> {
+        let pod_policy = pod.spec().text("restartPolicy");
+        let mut all = Vec::new();
+        for (specs, statuses) in CONTAINER_LISTS {
+            let old: BTreeMap<_, _> =
+                status.items(statuses).iter().map(|old| (old.text("name"), old)).collect();
+            for spec in pod.spec().items(specs) {
+                let (role, restart_policy) = match (specs, spec.text("restartPolicy")) {
+                    ("containers", "") => (ContainerRole::Regular, pod_policy),
+                    ("containers", own) => (ContainerRole::Regular, own),
+                    (_, "Always") => (ContainerRole::Sidecar, "Always"),
+                    (_, "") if pod_policy == "Never" => (ContainerRole::Init, "Never"),
+                    (_, "") => (ContainerRole::Init, "OnFailure"),
+                    (_, own) => (ContainerRole::Init, own),
+                };
+                all.push(Self {
+                    spec,
+                    old: old.get(spec.text("name")).copied().unwrap_or_default(),
+                    role,
+                    stage: ContainerStage::AwaitingInit,
+                    restart_policy,
+                    runs_by_default: restart_policy == "Always" || pod_policy == "Always",
+                    is_refused_as_root: non_root::is_violated(pod, spec),
+                });
+            }
+        }
+        all
+    }
+
+    pub(crate) fn name(&self) -> &'a str {
+        self.spec.text("name")
+    }
+
+    /// As in Kubernetes, an init container is ready once it has completed.
+    pub(crate) fn is_ready(&self) -> bool {
+        match self.role {
+            ContainerRole::Init => self.exit_code() == Some(0),
+            _ => self.stage == ContainerStage::Running { ready: true },
+        }
+    }
+
+    /// The index of the outcome that this container follows.
+    fn position_in(&self, outcomes: &PodOutcome) -> Option<usize> {
+        outcomes.0.iter().position(|outcome| match &outcome.container {
+            Some(name) => name == self.name(),
+            None => self.role != ContainerRole::Init,
+        })
+    }
+
+    /// The state that the container is given, if its status alone is enough to keep it there.
+    pub(crate) fn lasting_state<'o>(&self, outcomes: &'o PodOutcome) -> Option<&'o State> {
+        let state = match self.position_in(outcomes).map(|index| &outcomes.0[index]) {
+            Some(outcome) if !outcome.is_constant() => return None,
+            Some(outcome) => &outcome.first,
+            None => &State::Default,
+        };
+        match state {
+            State::Default if self.runs_by_default || self.role == ContainerRole::Init => {
+                Some(&State::Ready)
+            }
+            State::Ready | State::Unready | State::ImageError(None) => Some(state),
+            _ => None,
+        }
+    }
+
+    fn exit_code(&self) -> Option<i64> {
+        match self.stage {
+            ContainerStage::Ended(exit) => Some(exit.code),
+            ContainerStage::Abandoned(last) => Some(last.unwrap_or(Exit::KILLED).code),
+            _ => None,
+        }
+    }
+
+    fn was(&self, state: &str) -> bool {
+        self.old.member("state").has(state)
+    }
+
+    fn has_run(&self) -> bool {
+        self.was("running") || self.was("terminated") || self.last_exit().is_some()
+    }
+
+    /// A container that an earlier version of this server has started stays as it is.
+    fn cannot_start(&self) -> bool {
+        self.is_refused_as_root && !self.has_run()
+    }
+
+    fn old_exit(&self) -> Option<Exit<'a>> {
+        Exit::in_state(self.old.member("state"))
+    }
+
+    /// How the run before the current state has ended.
+    pub(crate) fn last_exit(&self) -> Option<Exit<'a>> {
+        Exit::in_state(self.old.member("lastState"))
+    }
+
+    /// How the container has ended, if it never runs again.
+    fn final_exit(&self) -> Option<Exit<'a>> {
+        self.old_exit().filter(|exit| !is_restarted(self.restart_policy, *exit))
+    }
+
+    /// A container runs before it ends, so that watchers see both.
+    fn run_then_end(&self, exit: Exit<'a>) -> ContainerStage<'a> {
+        if self.was("running") || self.was("terminated") {
+            ContainerStage::Ended(exit)
+        } else {
+            ContainerStage::Running { ready: true }
+        }
+    }
+
+    fn default_stage(&self) -> ContainerStage<'a> {
+        match self.role {
+            ContainerRole::Init => ContainerStage::Ended(Exit::SUCCESS),
+            _ if self.runs_by_default => ContainerStage::Running { ready: true },
+            _ => self.run_then_end(Exit::SUCCESS),
+        }
+    }
+}
+
+fn is_restarted(policy: &str, exit: Exit<'_>) -> bool {
+    policy == "Always" || (policy == "OnFailure" && exit.code != 0)
+}
+
+/// Sets the stages of a pod that is deleted or past its deadline. `exit` is the end of the
+/// containers that were running. Upstream: `TerminatePod`.
+pub(crate) fn stop<'a>(containers: &mut [Container<'a>], exit: Exit<'a>) {
+    for (index, container) in containers.iter_mut().enumerate() {
+        // The kubelet gives an end to an init container that never ran only if it is the first.
+        let stays_waiting = container.old["state"]["waiting"]["reason"] == INITIALIZING
+            || (container.role != ContainerRole::Regular && container.was("waiting") && index > 0);
+        container.stage = match container.old_exit() {
+            Some(earlier) => ContainerStage::Ended(earlier),
+            None if container.was("running") => ContainerStage::Ended(exit),
+            None if stays_waiting && !container.has_run() => ContainerStage::AwaitingInit,
+            None if container.role == ContainerRole::Init && container.old.is_null() => {
+                ContainerStage::Ended(Exit::SUCCESS)
+            }
+            None => ContainerStage::Abandoned(container.last_exit()),
+        };
+    }
+}
+
+/// Sets the stages that `outcomes` asks for now. Upstream: `computePodActions`.
+pub(crate) fn advance<'a>(
+    pass: &mut ReconcilePass<'_>,
+    containers: &mut [Container<'a>],
+    outcomes: &'a PodOutcome,
+) {
+    let mut steerings = Vec::new();
+    for (index, outcome) in outcomes.0.iter().enumerate() {
+        // An outcome has one timer, which follows its first regular container that can still run.
+        let steered = containers.iter().filter(|it| it.position_in(outcomes) == Some(index));
+        let lead = steered.min_by_key(|it| {
+            (it.role != ContainerRole::Regular, it.final_exit().is_some() || it.cannot_start())
+        });
+        steerings.push(lead.map(|lead| Steering::new(pass, outcome, lead)));
+    }
+
+    let mut is_blocked = false;
+    for container in containers.iter_mut() {
+        let steering = container.position_in(outcomes).and_then(|index| steerings[index].as_ref());
+        container.stage = match container.final_exit() {
+            Some(exit) => ContainerStage::Ended(exit),
+            None if is_blocked && !container.has_run() => ContainerStage::AwaitingInit,
+            None => next_stage(pass, container, steering),
+        };
+        is_blocked |= match (container.role, container.stage) {
+            (ContainerRole::Init, _) => !container.is_ready(),
+            (ContainerRole::Sidecar, ContainerStage::RefusedAsRoot) => true,
+            (ContainerRole::Sidecar, ContainerStage::Pulling { .. }) => {
+                steering.is_some_and(|it| it.names_container)
+            }
+            _ => false,
+        };
+    }
+
+    if matches!(phase(containers), "Succeeded" | "Failed") {
+        stop_sidecars(containers);
+    }
+    warn_about_failures(pass, containers);
+    pass.warn_not_simulated_if(
+        containers.iter().any(|it| !it.spec.is_blank("restartPolicyRules")),
+        "a container's restartPolicyRules",
+    );
+}
+
+fn next_stage<'a>(
+    pass: &mut ReconcilePass<'_>,
+    container: &Container<'a>,
+    steering: Option<&Steering<'a>>,
+) -> ContainerStage<'a> {
+    match steering {
+        // The image is pulled before the user is checked.
+        _ if container.cannot_start()
+            && !steering.is_some_and(|it| matches!(it.state, State::ImageError(_))) =>
+        {
+            ContainerStage::RefusedAsRoot
+        }
+        Some(steering) => steering.stage_of(pass, container),
+        None => container.default_stage(),
+    }
+}
+
+/// The state that an outcome has reached, and what else decides the stage of its containers.
+struct Steering<'a> {
+    state: &'a State,
+    names_container: bool,
+    /// A sidecar that shares its state with regular containers also ends with them.
+    sidecar_policy: &'a str,
+    /// Whether `state` is the first of two, and so must not end an init container.
+    is_timed: bool,
+    /// Whether a rule has made the pull of a new image fail, which leaves other containers running.
+    spares_running: bool,
+}
+
+impl<'a> Steering<'a> {
+    fn new(pass: &mut ReconcilePass<'_>, outcome: &'a Outcome, lead: &Container<'a>) -> Self {
+        let next = next_state_if_due(pass, outcome, lead);
+        let state = next.unwrap_or(&outcome.first);
+        let is_by_rule = pass.object.annotation(ANNOTATION).is_none();
+
+        let is_final = outcome.then.is_none() || next.is_some();
+        let completes =
+            is_final && matches!(state, State::Default | State::Ready | State::Exit(0, _));
+        if !is_by_rule && !completes && lead.role == ContainerRole::Init && lead.was("terminated") {
+            let why = format!("the init container {:?} has already completed", lead.name());
+            pass.warn(INVALID_STATE, format!("annotation {ANNOTATION} of the pod: {why}"));
+        }
+
+        Self {
+            state,
+            names_container: outcome.container.is_some(),
+            sidecar_policy: lead.restart_policy,
+            is_timed: !is_final,
+            spares_running: is_by_rule && next.is_none(),
+        }
+    }
+
+    fn stage_of(
+        &self,
+        pass: &mut ReconcilePass<'_>,
+        container: &Container<'a>,
+    ) -> ContainerStage<'a> {
+        match self.state {
+            State::Default => container.default_stage(),
+            State::Ready if container.role == ContainerRole::Init && !self.is_timed => {
+                container.run_then_end(Exit::SUCCESS)
+            }
+            State::Ready => ContainerStage::Running { ready: true },
+            State::Unready => ContainerStage::Running { ready: false },
+            State::ImageError(_) if self.spares_running && container.was("running") => {
+                ContainerStage::Running { ready: container.old.flag("ready") }
+            }
+            State::ImageError(reason) => ContainerStage::Pulling {
+                reason: reason.as_deref(),
+                is_restart: self.spares_running && container.has_run(),
+            },
+            State::Exit(code, reason) => {
+                let exit = Exit { code: i64::from(*code), reason: reason.as_deref() };
+                let policy = match container.role {
+                    ContainerRole::Sidecar => self.sidecar_policy,
+                    _ => container.restart_policy,
+                };
+                if is_restarted(policy, exit) {
+                    ContainerStage::Crashing { exit, is_restart: !is_backing_off(pass, container) }
+                } else {
+                    container.run_then_end(exit)
+                }
+            }
+        }
+    }
+}
+
+/// For `A for 5s then B`, returns B once its time has come.
+fn next_state_if_due<'a>(
+    pass: &mut ReconcilePass<'_>,
+    outcome: &'a Outcome,
+    lead: &Container<'_>,
+) -> Option<&'a State> {
+    let (lasts, next) = outcome.then.as_ref()?;
+    let since = match (&outcome.first, next) {
+        (State::ImageError(_) | State::Exit(..), _) | (_, State::ImageError(_)) => {
+            &pass.object.status()["startTime"]
+        }
+        _ if lead.final_exit().is_some() => return Some(next),
+        (_, State::Exit(..)) if is_backing_off(pass, lead) => return Some(next),
+        // The timer of a running container starts again with each restart.
+        _ => &lead.old["state"]["running"]["startedAt"],
+    };
+    // Add a second, because timestamps are rounded down and the state must not end early.
+    pass.has_waited(time::parse(since)?, lasts + 1000).then_some(next)
+}
+
+/// Whether the container has crashed, and must still wait for its restart.
+fn is_backing_off(pass: &mut ReconcilePass<'_>, container: &Container<'_>) -> bool {
+    let status = container.old;
+    let backoff = time::backoff(number(status, "restartCount"));
+    status["state"]["waiting"]["reason"] == CRASHING
+        && time::parse(&status["lastState"]["terminated"]["finishedAt"])
+            .is_some_and(|crashed| !pass.has_waited(crashed, backoff))
+}
+
+fn stop_sidecars(containers: &mut [Container<'_>]) {
+    for container in containers {
+        container.stage = match container.stage {
+            ContainerStage::Running { .. } => ContainerStage::Ended(Exit::SUCCESS),
+            ContainerStage::Crashing { exit, .. } => ContainerStage::Ended(exit),
+            stage => stage,
+        };
+    }
+}
+
+fn warn_about_failures(pass: &mut ReconcilePass<'_>, containers: &[Container<'_>]) {
+    if containers.iter().any(|it| matches!(it.stage, ContainerStage::Crashing { .. })) {
+        pass.warn("BackOff", "Back-off restarting failed container");
+    }
+
+    if let Some(container) = containers.iter().find(|it| it.stage == ContainerStage::RefusedAsRoot)
+    {
+        pass.warn("Failed", format!("Error: {}", non_root::error(pass.object, container.name())));
+    }
+
+    let pulling = containers.iter().filter(|it| matches!(it.stage, ContainerStage::Pulling { .. }));
+    if let Some(container) = pulling.min_by_key(|it| it.role != ContainerRole::Regular) {
+        let image = container.spec.text("image");
+        let error = failed_pull::error(image);
+        let why = "the simulated state is image-error";
+        pass.warn("Failed", format!("Failed to pull image {image:?}: {error}; {why}"));
+    }
+}
+
+/// Upstream: `getPhase`.
+pub(crate) fn phase(containers: &[Container<'_>]) -> &'static str {
+    let with_role = |role| containers.iter().filter(move |it| it.role == role);
+    let has_failed = |it: &Container<'_>| it.exit_code().is_some_and(|code| code != 0);
+    let is_pending = |it: &Container<'_>| {
+        matches!(
+            it.stage,
+            ContainerStage::AwaitingInit
+                | ContainerStage::RefusedAsRoot
+                | ContainerStage::Pulling { is_restart: false, .. }
+        )
+    };
+
+    if with_role(ContainerRole::Init).any(has_failed) {
+        "Failed"
+    } else if with_role(ContainerRole::Regular).any(is_pending) {
+        "Pending"
+    } else if with_role(ContainerRole::Regular).any(|it| it.exit_code().is_none()) {
+        "Running"
+    } else if with_role(ContainerRole::Regular).any(has_failed) {
+        "Failed"
+    } else {
+        "Succeeded"
+    }
+}

@@ -1,0 +1,189 @@
+//! Builds the statuses of a pod's containers.
+
+use std::collections::BTreeMap;
+
+use api::json::Fields;
+use features::Gate;
+use serde_json::{Value, json};
+
+use crate::ReconcilePass;
+use crate::cluster::object::{Object, number};
+use crate::kubelet::container_stage::{
+    CRASHING, Container, ContainerRole, ContainerStage, Exit, INITIALIZING, NEVER_RAN,
+};
+use crate::kubelet::{container_id, failed_pull, non_root, resize};
+
+/// Sets the statuses of the init and the regular containers. `suffix` is for their IDs.
+pub(crate) fn set_all(
+    pass: &ReconcilePass<'_>,
+    status: &mut Value,
+    containers: &[Container<'_>],
+    suffix: &str,
+    now: &Value,
+) {
+    let init = containers.partition_point(|it| it.role != ContainerRole::Regular);
+    let (init, regular) = containers.split_at(init);
+    for (list, containers) in [("initContainerStatuses", init), ("containerStatuses", regular)] {
+        if !containers.is_empty() {
+            let each = containers.iter().map(|it| of_container(pass, it, suffix, now));
+            status.set(list, Value::from_iter(each));
+        }
+    }
+}
+
+fn of_container(
+    pass: &ReconcilePass<'_>,
+    container: &Container<'_>,
+    suffix: &str,
+    now: &Value,
+) -> Value {
+    let Container { spec, old, stage, .. } = *container;
+    let pod = pass.object;
+    let image = reported_image(pod, spec, old, stage);
+    let id = match (stage, old["containerID"].as_str()) {
+        (ContainerStage::Ended(_) | ContainerStage::Abandoned(_), Some(id))
+            if old["image"] == image =>
+        {
+            id.to_owned()
+        }
+        _ => container_id::for_image(pod, container.name(), image, old) + suffix,
+    };
+
+    let mut status = for_stage(pod, spec, &id, old, stage, now);
+    status.set("ready", container.is_ready());
+    if pass.cluster.features.on(Gate::InPlacePodVerticalScaling) {
+        resize::set_allocated_resources(&mut status, if old.has("resources") { old } else { spec });
+    }
+
+    let has_id = match stage {
+        ContainerStage::AwaitingInit | ContainerStage::Abandoned(None) => false,
+        ContainerStage::Pulling { .. } | ContainerStage::RefusedAsRoot => {
+            container.last_exit().is_some() || !suffix.is_empty()
+        }
+        _ => true,
+    };
+    if has_id {
+        status.set("containerID", id);
+    }
+    status
+}
+
+/// The image that runs or last ran, or else the one in the spec.
+fn reported_image<'a>(
+    pod: &Object,
+    spec: &'a Value,
+    old: &'a Value,
+    stage: ContainerStage<'_>,
+) -> &'a str {
+    let old_state = old.member("state");
+    let is_same_run = match stage {
+        ContainerStage::Ended(_) if old_state.has("terminated") => true,
+        _ if container_id::in_status(pod, old).is_none() => false,
+        ContainerStage::Running { .. }
+        | ContainerStage::Crashing { .. }
+        | ContainerStage::Ended(_) => old_state.has("running"),
+        _ => old["lastState"].has("terminated"),
+    };
+    old["image"].as_str().filter(|_| is_same_run).unwrap_or(spec.text("image"))
+}
+
+/// Sets the statuses of the ephemeral containers, which run until the pod ends.
+pub(crate) fn set_ephemeral(pass: &ReconcilePass<'_>, status: &mut Value) {
+    const STATUSES: &str = "ephemeralContainerStatuses";
+    let pod = pass.object;
+    let has_ended = matches!(status.text("phase"), "Succeeded" | "Failed");
+    let stage = if has_ended {
+        ContainerStage::Ended(Exit::KILLED)
+    } else {
+        ContainerStage::Running { ready: false }
+    };
+
+    let old: BTreeMap<_, _> =
+        pod.status().items(STATUSES).iter().map(|old| (old.text("name"), old)).collect();
+    let each = pod.spec().items("ephemeralContainers").iter().map(|spec| {
+        let old = old.get(spec.text("name")).copied().unwrap_or_default();
+        if old.is_null() && non_root::is_violated(pod, spec) {
+            return for_stage(pod, spec, "", old, ContainerStage::RefusedAsRoot, &pass.timestamp());
+        }
+        if !old.is_null() && (!has_ended || non_root::is_reported(pod, old)) {
+            return old.clone();
+        }
+
+        let id = container_id::for_image(pod, spec.text("name"), spec.text("image"), old);
+        let mut status = for_stage(pod, spec, &id, old, stage, &pass.timestamp());
+        status.set("containerID", id);
+        status
+    });
+
+    if pod.spec().has("ephemeralContainers") {
+        status.set(STATUSES, Value::from_iter(each));
+    }
+}
+
+fn for_stage(
+    pod: &Object,
+    spec: &Value,
+    id: &str,
+    old: &Value,
+    stage: ContainerStage<'_>,
+    now: &Value,
+) -> Value {
+    let image = reported_image(pod, spec, old, stage);
+    let old_state = old.member("state");
+    let restarts = number(old, "restartCount");
+    let mut status = json!({
+        "name": spec["name"], "image": image, "imageID": "",
+        "lastState": old["lastState"], "restartCount": restarts,
+        "started": matches!(stage, ContainerStage::Running { .. }),
+    });
+
+    let state = match stage {
+        ContainerStage::AwaitingInit => json!({ "waiting": { "reason": INITIALIZING } }),
+        ContainerStage::Pulling { reason, .. } => {
+            failed_pull::state(spec.text("image"), reason, old)
+        }
+        ContainerStage::RefusedAsRoot => non_root::state(pod, spec.text("name")),
+        ContainerStage::Running { .. } => {
+            // A crash loop has counted this restart already.
+            if old_state.get("waiting").is_some_and(|it| it["reason"] != CRASHING)
+                && old["lastState"].has("terminated")
+            {
+                status.set("restartCount", restarts + 1);
+            }
+            json!({ "running": { "startedAt": started_at(old, now) } })
+        }
+        ContainerStage::Crashing { exit, is_restart } => {
+            let crash = terminated(exit, id, old, now);
+            let is_other =
+                |field: &str| crash["terminated"][field] != old["lastState"]["terminated"][field];
+            if is_restart || is_other("exitCode") || is_other("reason") {
+                status.set("restartCount", restarts + i64::from(is_restart));
+                status.set("lastState", crash);
+            }
+            let message = "back-off restarting failed container";
+            json!({ "waiting": { "reason": CRASHING, "message": message } })
+        }
+        ContainerStage::Ended(_) if old_state.has("terminated") => old_state.clone(),
+        ContainerStage::Ended(exit) => terminated(exit, id, old, now),
+        ContainerStage::Abandoned(Some(_)) => old["lastState"].clone(),
+        ContainerStage::Abandoned(None) => json!({ "terminated": {
+            "exitCode": Exit::KILLED.code, "reason": NEVER_RAN,
+            "message": "The container could not be located when the pod was terminated",
+        } }),
+    };
+    status.set("state", state);
+    status
+}
+
+fn started_at<'a>(old: &'a Value, now: &'a Value) -> &'a Value {
+    old["state"]["running"].get("startedAt").unwrap_or(now)
+}
+
+/// The state of a container that ends now, given its `old` status.
+pub(crate) fn terminated(exit: Exit<'_>, id: &str, old: &Value, now: &Value) -> Value {
+    let reason = exit.reason.unwrap_or(if exit.code == 0 { "Completed" } else { "Error" });
+    json!({ "terminated": {
+        "exitCode": exit.code, "reason": reason, "startedAt": started_at(old, now),
+        "finishedAt": now, "containerID": id,
+    } })
+}

@@ -1,0 +1,6 @@
+//! Simulated nodes, and what their health and taints do to pods.
+
+pub(crate) mod allocatable;
+pub(crate) mod eviction;
+pub(crate) mod node;
+pub(crate) mod outage;

@@ -1,0 +1,9 @@
+//! The states and rules with which users choose what simulated containers do.
+
+mod glob;
+pub(crate) mod rules;
+pub(crate) mod shell_commands;
+pub(crate) mod state;
+
+pub use rules::Rules;
+pub use state::StateError;

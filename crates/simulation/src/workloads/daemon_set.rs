@@ -1,0 +1,227 @@
+//! The DaemonSet controller, which runs one pod on each eligible node.
+
+use std::collections::BTreeMap;
+
+use api::json::Fields;
+use serde_json::{Value, json};
+
+use crate::cluster::object::{Object, Resource, Round, count, resolve_int_or_percent};
+use crate::nodes::node::needs_garbage_collection;
+use crate::scheduler::placement::{BLOCKING, NodeConstraints, REQUIRED};
+use crate::workloads::revisions::{self, POD_LABEL, RevisionHistory, next_to_replace};
+use crate::{Millis, ReconcilePass};
+
+/// The taints `node.kubernetes.io/…` that every daemon tolerates.
+const TOLERATED: [(&str, &str); 6] = [
+    ("not-ready", "NoExecute"),
+    ("unreachable", "NoExecute"),
+    ("disk-pressure", "NoSchedule"),
+    ("memory-pressure", "NoSchedule"),
+    ("pid-pressure", "NoSchedule"),
+    ("unschedulable", "NoSchedule"),
+];
+
+/// The pods of one DaemonSet that are kept on one node.
+#[derive(Clone, Copy)]
+struct PodsOnNode<'a> {
+    /// The node's oldest pod, with preference for active and bound pods. It is the only one that
+    /// the DaemonSet's status counts.
+    oldest: &'a Object,
+    /// During a surge, a node has one updated pod and one outdated pod.
+    second: Option<&'a Object>,
+}
+
+/// Upstream: `DaemonSetsController.syncDaemonSet`.
+pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
+    let set = pass.object;
+    let cluster = pass.cluster;
+    let Some(mut pods) = pass.claim_children(Resource::Pod, |_| true).filter(|_| !set.is_deleted)
+    else {
+        return;
+    };
+
+    let Some(history) = RevisionHistory::of(pass, POD_LABEL) else { return };
+    let hash = history.latest.labels().text(POD_LABEL);
+    let daemon = new_daemon_pod(pass, hash);
+    let demands = NodeConstraints::of(daemon.member("spec"), pass.cluster.features);
+    let is_updated = |pod: &Object| revisions::of_pod(pod) == hash;
+    let rolls = set.spec()["updateStrategy"]["type"] == "RollingUpdate";
+    let surges = rolls && rolling_update_limit(set, "maxSurge", 1) > 0;
+
+    // Times are in whole seconds, so pods of several revisions often have the same age. Of such
+    // pods, the one that became ready first counts as the older.
+    pods.sort_by_key(|pod| {
+        let ready_since = pod.ready_since.unwrap_or(Millis::MAX);
+        (!pod.is_active(), pod.node().is_empty(), pod.created(), ready_since)
+    });
+
+    let mut by_node = BTreeMap::new();
+    // With `maxSurge`, ignore terminating pods, so that their replacements can start at once.
+    for &pod in pods.iter().filter(|pod| !(surges && pod.is_deleted)) {
+        let node = cluster.get(Resource::Node, "", &pod.pod.target_node);
+        // The pod garbage collector deletes this pod, unless its node comes back.
+        if node.is_none() && needs_garbage_collection(cluster, pod) {
+            continue;
+        }
+        let residents = by_node
+            .entry(&*pod.pod.target_node)
+            .or_insert(PodsOnNode { oldest: pod, second: None });
+
+        let may_run =
+            !pod.has_ended && node.is_some_and(|node| demands.allows_node(node, &["NoExecute"]));
+        let is_second =
+            surges && residents.second.is_none() && is_updated(pod) != is_updated(residents.oldest);
+        if may_run && is_second {
+            residents.second = Some(pod);
+        } else if !pod.is_deleted && (!may_run || residents.oldest.id != pod.id) {
+            pass.delete_pod(pod);
+        }
+    }
+
+    let surging =
+        count(by_node.values(), |residents| delete_outdated_if_replaced(pass, *residents, hash));
+
+    let mut desired = 0;
+    let mut placed = Vec::new();
+    let mut outdated = Vec::new();
+    for node in cluster.list(Resource::Node, "").filter(|node| demands.allows_node(node, &BLOCKING))
+    {
+        desired += 1;
+        match by_node.remove(node.name()) {
+            Some(PodsOnNode { oldest, second }) if oldest.is_active() => {
+                placed.push(oldest);
+                if second.is_none() && !is_updated(oldest) {
+                    outdated.push(oldest);
+                }
+            }
+            None if pass.may_create(Resource::Pod) => {
+                pass.create_pod(pin_to_node(daemon.clone(), node.name()));
+            }
+            _ => {}
+        }
+    }
+
+    let available = count(&placed, |pod| pass.is_available(pod, set));
+    // A `NoSchedule` taint alone removes no pod, but a rollout removes the outdated ones.
+    let untolerated = by_node.iter().filter(|(name, residents)| {
+        let node = cluster.get(Resource::Node, "", name);
+        residents.second.is_none()
+            && !residents.oldest.has_ended
+            && node.is_some_and(|node| demands.allows_node(node, &["NoExecute"]))
+    });
+    let untolerated: Vec<_> = untolerated.map(|(_, residents)| residents.oldest).collect();
+    let mut leaving = untolerated.clone();
+    leaving.retain(|pod| pod.is_active() && !is_updated(pod));
+
+    if surges {
+        let surplus = available + count(&leaving, |pod| pass.is_available(pod, set)) - desired;
+        for pod in next_to_replace(pass, leaving, surplus) {
+            pass.delete_pod(pod);
+        }
+        for pod in next_to_replace(
+            pass,
+            outdated,
+            rolling_update_limit(set, "maxSurge", desired) - surging,
+        ) {
+            if pass.may_create(Resource::Pod) {
+                pass.create_pod(pin_to_node(daemon.clone(), &pod.pod.target_node));
+            }
+        }
+    } else if rolls {
+        let unavailable =
+            desired - available + count(&untolerated, |pod| !pass.is_available(pod, set));
+        let spare = rolling_update_limit(set, "maxUnavailable", desired).max(1) - unavailable;
+        outdated.extend(leaving);
+        for pod in next_to_replace(pass, outdated, spare) {
+            pass.delete_pod(pod);
+        }
+    }
+
+    history.trim(pass, |revision| {
+        pods.iter().any(|pod| revisions::of_pod(pod) == revision.labels().text(POD_LABEL))
+    });
+
+    pass.set_status(json!({
+        "desiredNumberScheduled": desired,
+        "currentNumberScheduled": placed.len(),
+        "updatedNumberScheduled": count(placed.iter().copied(), is_updated),
+        "numberMisscheduled": count(by_node.values(), |residents| residents.oldest.is_active()),
+        "numberReady": count(&placed, |pod| pod.is_ready()),
+        "numberAvailable": available,
+        "numberUnavailable": desired - available,
+        "collisionCount": set.status()["collisionCount"],
+        "conditions": set.status().items("conditions"),
+    }));
+}
+
+/// Resolves `maxSurge` or `maxUnavailable`, which may be a percentage, to a number of nodes.
+fn rolling_update_limit(set: &Object, field: &str, nodes: i64) -> i64 {
+    resolve_int_or_percent(&set.spec()["updateStrategy"]["rollingUpdate"][field], nodes, Round::Up)
+}
+
+/// On a node with both an updated and an outdated pod, deletes the outdated pod if it is not ready
+/// or the updated pod is available. Returns whether the node keeps both pods.
+/// Upstream: `podsShouldBeOnNode`.
+fn delete_outdated_if_replaced(
+    pass: &mut ReconcilePass<'_>,
+    residents: PodsOnNode<'_>,
+    hash: &str,
+) -> bool {
+    let PodsOnNode { oldest, second: Some(second) } = residents else { return false };
+    // After a rollback, the updated pod is the older one.
+    let (updated, outdated) =
+        if revisions::of_pod(oldest) == hash { (oldest, second) } else { (second, oldest) };
+    let is_needed = outdated.is_ready() && !pass.is_available(updated, pass.object);
+    if !is_needed {
+        pass.delete_pod(outdated);
+    }
+    is_needed
+}
+
+/// A new pod of the DaemonSet, not yet pinned to a node.
+fn new_daemon_pod(pass: &ReconcilePass<'_>, hash: &str) -> Value {
+    let mut pod = pass.new_pod(pass.object.spec().member("template"));
+    let labels = pod["metadata"].ensure("labels");
+    labels.set(POD_LABEL, hash);
+    labels.set(
+        "pod-template-generation",
+        pass.object.annotation("deprecated.daemonset.template.generation").unwrap_or("1"),
+    );
+    let spec = pod.ensure("spec");
+    for (taint, effect) in TOLERATED
+        .into_iter()
+        .chain(spec.flag("hostNetwork").then_some(("network-unavailable", "NoSchedule")))
+    {
+        let key = format!("node.kubernetes.io/{taint}");
+        let toleration = json!({ "key": key, "operator": "Exists", "effect": effect });
+        match spec.items_mut("tolerations").find(|given| {
+            ["key", "operator", "effect"].iter().all(|field| given[field] == toleration[field])
+        }) {
+            Some(given) => *given = toleration,
+            None => spec.push_item("tolerations", toleration),
+        }
+    }
+    pod
+}
+
+/// Sets the pod's node affinity so that the scheduler can bind it only to `node`.
+/// Upstream: `ReplaceDaemonSetPodNodeNameNodeAffinity`.
+fn pin_to_node(mut pod: Value, node: &str) -> Value {
+    let field = json!({ "key": "metadata.name", "operator": "In", "values": [node] });
+    let selector = json!({ "nodeSelectorTerms": [{ "matchFields": [field] }] });
+    pod["spec"].ensure("affinity").ensure("nodeAffinity").set(REQUIRED, selector);
+    pod
+}
+
+/// Returns the node that a DaemonSet pod was created for. For a pod with a revision label, the node
+/// affinity takes precedence over `spec.nodeName`, because a webhook that has assigned the pod to
+/// another node would do the same to every replacement.
+pub(crate) fn target_node(pod: &Value) -> &str {
+    let spec = pod.member("spec");
+    let labels = pod.member("metadata").member("labels");
+    let term = &spec.member("affinity")["nodeAffinity"][REQUIRED]["nodeSelectorTerms"][0];
+    match (term["matchFields"][0]["values"][0].as_str(), spec.text("nodeName")) {
+        (Some(pinned), bound) if bound.is_empty() || labels.has(POD_LABEL) => pinned,
+        (_, bound) => bound,
+    }
+}

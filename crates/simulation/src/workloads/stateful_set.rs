@@ -1,0 +1,328 @@
+//! Creates a StatefulSet's pods and claims by ascending ordinal, and updates and removes the pods
+//! by descending ordinal.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+use api::json::Fields;
+use features::Gate;
+use serde_json::{Value, json};
+
+use crate::cluster::object::{Object, Resource, Round, count, number, resolve_int_or_percent};
+use crate::workloads::revisions::{self, RevisionHistory};
+use crate::{ReconcilePass, Verb};
+
+const POD_NAME: &str = "statefulset.kubernetes.io/pod-name";
+
+struct StatefulSetPods<'a> {
+    set: &'a Object,
+    pods: BTreeMap<i64, &'a Object>,
+    ordinals: Range<i64>,
+    /// The ControllerRevisions that a rollout goes from (`current`) and to (`update`).
+    current: &'a Object,
+    update: &'a Object,
+    is_ordered: bool,
+}
+
+/// Upstream: `UpdateStatefulSet`.
+pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
+    let set = pass.object;
+    let spec = pass.object.spec();
+    let ordinal = |pod: &Object| {
+        pod.name().strip_prefix(set.name())?.strip_prefix('-')?.parse::<u32>().ok().map(i64::from)
+    };
+
+    let Some(pods) = pass.claim_children(Resource::Pod, |pod| ordinal(pod).is_some()) else {
+        return;
+    };
+    let Some(history) = RevisionHistory::of(pass, "controller.kubernetes.io/hash") else { return };
+
+    let start = number(spec.member("ordinals"), "start");
+    let current =
+        history.old.iter().find(|revision| revision.name() == set.status().text("currentRevision"));
+    let members = StatefulSetPods {
+        set,
+        pods: pods.iter().filter_map(|&pod| Some((ordinal(pod)?, pod))).collect(),
+        ordinals: start..start + set.replicas(),
+        current: current.unwrap_or(&history.latest),
+        update: history.latest,
+        is_ordered: spec.text("podManagementPolicy") != "Parallel",
+    };
+
+    pass.warn_not_simulated_if(
+        spec["updateStrategy"]["type"] == "Recreate",
+        "spec.updateStrategy.type Recreate",
+    );
+
+    if !set.is_deleted {
+        for pod in pods.iter().filter(|pod| pod.labels().text(POD_NAME) != pod.name()) {
+            pass.update(pod, |edited| {
+                edited["metadata"].ensure("labels").set(POD_NAME, pod.name());
+            });
+        }
+        members.set_claim_owners(pass);
+        if members.create_missing_pods(pass)
+            && members.delete_excess_pods(pass)
+            && members.uses_rolling_update()
+        {
+            if pass.cluster.features.on(Gate::MaxUnavailableStatefulSet) {
+                members.replace_up_to_max_unavailable(pass);
+            } else {
+                members.replace_next_outdated_pod(pass);
+            }
+        }
+        history.trim(pass, |revision| {
+            revision.id == members.current.id
+                || pods.iter().any(|pod| revisions::of_pod(pod) == revision.name())
+        });
+    }
+
+    let status = members.status(pass);
+    pass.set_status(status);
+}
+
+impl StatefulSetPods<'_> {
+    fn uses_rolling_update(&self) -> bool {
+        self.set.spec()["updateStrategy"]["type"] == "RollingUpdate"
+    }
+
+    fn partition(&self) -> Option<i64> {
+        self.set.spec()["updateStrategy"]["rollingUpdate"].int("partition")
+    }
+
+    /// Creates missing pods and replaces ended pods. Returns whether scaling down may proceed.
+    /// Upstream: `processReplica`.
+    fn create_missing_pods(&self, pass: &mut ReconcilePass<'_>) -> bool {
+        for ordinal in self.ordinals.clone() {
+            match self.pods.get(&ordinal) {
+                Some(pod) if pass.is_available(pod, self.set) => continue,
+                Some(pod) if pod.is_deleted => {}
+                Some(pod) if pod.has_ended => self.delete(pass, pod),
+                Some(_) => _ = self.create_claims(pass, ordinal),
+                None => self.create(pass, ordinal),
+            }
+            if self.is_ordered || pass.plan.is_full {
+                return false;
+            }
+            // No more pods may be created. Go on to scaling down, which can bring the set below its
+            // limit.
+            if pass.budget.create_limit_reached {
+                break;
+            }
+        }
+        true
+    }
+
+    /// Deletes the pods whose ordinals are out of range. Returns whether a rolling update may
+    /// proceed.
+    /// Upstream: `processCondemned`.
+    fn delete_excess_pods(&self, pass: &mut ReconcilePass<'_>) -> bool {
+        let first_unavailable =
+            self.pods.values().find(|pod| !pass.is_available(pod, self.set)).map(|pod| &pod.id);
+        for (_, pod) in
+            self.pods.iter().rev().filter(|(ordinal, _)| !self.ordinals.contains(ordinal))
+        {
+            let may_go = !self.is_ordered
+                || pass.is_available(pod, self.set)
+                || first_unavailable == Some(&pod.id);
+            if may_go && !pod.is_deleted {
+                self.delete(pass, pod);
+            }
+            if self.is_ordered {
+                return false;
+            }
+        }
+        true
+    }
+
+    /// Deletes as many outdated pods as `maxUnavailable` allows, highest ordinal first.
+    /// Upstream: `updateStatefulSetAfterInvariantEstablished`.
+    fn replace_up_to_max_unavailable(&self, pass: &mut ReconcilePass<'_>) {
+        let replicas = self.set.replicas();
+        let limit = &self.set.spec()["updateStrategy"]["rollingUpdate"]["maxUnavailable"];
+        let pods = || self.pods.iter().filter(|(ordinal, _)| self.ordinals.contains(ordinal));
+        let available = count(pods(), |(_, pod)| pass.is_available(pod, self.set));
+        let spare =
+            resolve_int_or_percent(limit, replicas, Round::Down).max(1) - (replicas - available);
+        let first = self.ordinals.start + self.partition().unwrap_or(0);
+        let outdated = pods()
+            .rev()
+            .filter(|(ordinal, _)| **ordinal >= first)
+            .map(|(_, pod)| *pod)
+            .filter(|pod| pod.is_active() && revisions::of_pod(pod) != self.update.name());
+        // Before Kubernetes 1.37, `maxUnavailable` also delays replacing pods that are already
+        // unavailable.
+        let replaced = if pass.cluster.features.release().includes("1.37") {
+            revisions::next_to_replace(pass, outdated.collect(), spare)
+        } else {
+            outdated.take(usize::try_from(spare).unwrap_or(0)).collect()
+        };
+        for pod in replaced {
+            self.delete(pass, pod);
+        }
+    }
+
+    fn replace_next_outdated_pod(&self, pass: &mut ReconcilePass<'_>) {
+        for ordinal in
+            (self.ordinals.start + self.partition().unwrap_or(0)..self.ordinals.end).rev()
+        {
+            match self.pods.get(&ordinal) {
+                Some(pod) if pod.is_active() && revisions::of_pod(pod) != self.update.name() => {
+                    return self.delete(pass, pod);
+                }
+                Some(pod) if pass.is_available(pod, self.set) => {}
+                _ => return,
+            }
+        }
+    }
+
+    fn create(&self, pass: &mut ReconcilePass<'_>, ordinal: i64) {
+        for (_, name) in self.claims(ordinal) {
+            if let Some(claim) = pass.get_in_namespace(Resource::Claim, &name) {
+                pass.count_as_owned(claim);
+            }
+        }
+        if !self.create_claims(pass, ordinal) || !pass.may_create(Resource::Pod) {
+            return;
+        }
+
+        let kept = self.partition().unwrap_or(number(self.set.status(), "currentReplicas"));
+        let revision = if self.uses_rolling_update() && ordinal < self.ordinals.start + kept {
+            self.current
+        } else {
+            self.update
+        };
+
+        let mut pod = pass.new_pod(revisions::template(revision));
+        let name = format!("{}-{ordinal}", self.set.name());
+        pod["metadata"].set("name", &*name);
+        let labels = pod["metadata"].ensure("labels");
+        labels.set(POD_NAME, &*name);
+        labels.set("apps.kubernetes.io/pod-index", ordinal.to_string());
+        labels.set(revisions::POD_LABEL, revision.name());
+
+        let spec = pod.ensure("spec");
+        spec.set("hostname", name);
+        spec.set("subdomain", self.set.spec().text("serviceName"));
+
+        let mut volumes: Vec<_> = self
+            .claims(ordinal)
+            .map(|(template, claim)| {
+                let name = &template["metadata"]["name"];
+                json!({ "name": name, "persistentVolumeClaim": { "claimName": claim } })
+            })
+            .collect();
+        let claimed: BTreeSet<_> =
+            self.claims(ordinal).map(|(template, _)| template["metadata"].text("name")).collect();
+        let others = spec.items("volumes").iter().filter(|it| !claimed.contains(it.text("name")));
+        volumes.extend(others.cloned());
+        spec.set("volumes", volumes);
+
+        pass.create(Resource::Pod, pod).event("SuccessfulCreate", self.message("create Pod"));
+    }
+
+    fn delete(&self, pass: &mut ReconcilePass<'_>, pod: &Object) {
+        pass.delete(Verb::Delete, pod).event("SuccessfulDelete", self.message("delete Pod"));
+    }
+
+    fn message(&self, action: &str) -> String {
+        format!("{action} {{name}} in StatefulSet {} successful", self.set.name())
+    }
+
+    /// Each claim template, with the name of its claim for one pod.
+    fn claims(&self, ordinal: i64) -> impl Iterator<Item = (&Value, String)> {
+        self.set.spec().items("volumeClaimTemplates").iter().map(move |template| {
+            (
+                template,
+                format!("{}-{}-{ordinal}", template["metadata"].text("name"), self.set.name()),
+            )
+        })
+    }
+
+    /// Creates the missing claims for one pod. Returns false if the pod must wait, because one of
+    /// its claims is being deleted or is still controlled by a pod, or because the limits do not
+    /// allow creating all claims.
+    fn create_claims(&self, pass: &mut ReconcilePass<'_>, ordinal: i64) -> bool {
+        self.claims(ordinal).all(|(template, name)| {
+            if let Some(claim) = pass.get_in_namespace(Resource::Claim, &name) {
+                return !claim.is_deleted
+                    && claim
+                        .controller()
+                        .is_none_or(|owner| owner.resource != Some(Resource::Pod));
+            }
+            if !pass.may_create(Resource::Claim) {
+                return false;
+            }
+
+            let mut metadata = template["metadata"].clone();
+            metadata.set("name", name);
+            metadata.set("namespace", &*self.set.id.namespace);
+            for (key, value) in self.set.spec()["selector"].entries("matchLabels") {
+                metadata.ensure("labels").set(key, value.clone());
+            }
+            if self.deletes_claims("whenDeleted") {
+                metadata.push_item("ownerReferences", self.set.as_owner());
+            }
+
+            let claim = json!({ "metadata": metadata, "spec": template["spec"] });
+            pass.create(Resource::Claim, claim)
+                .event("SuccessfulCreate", self.message("create Claim"));
+            true
+        })
+    }
+
+    /// Whether the claim retention policy is `Delete` for `when` (`whenDeleted` or `whenScaled`).
+    fn deletes_claims(&self, when: &str) -> bool {
+        self.set.spec()["persistentVolumeClaimRetentionPolicy"][when] == "Delete"
+    }
+
+    /// Sets the claims' owner references so that the garbage collector applies the retention
+    /// policy. Also counts the claims against the limit on what one object may own.
+    /// Upstream: `UpdatePodClaimForRetentionPolicy`.
+    fn set_claim_owners(&self, pass: &mut ReconcilePass<'_>) {
+        for (ordinal, &pod) in &self.pods {
+            let goes_with_pod =
+                !self.ordinals.contains(ordinal) && self.deletes_claims("whenScaled");
+            let owner = if goes_with_pod {
+                Some(pod)
+            } else {
+                self.deletes_claims("whenDeleted").then_some(self.set)
+            };
+            for (_, name) in self.claims(*ordinal) {
+                let Some(claim) = pass.get_in_namespace(Resource::Claim, &name) else { continue };
+                pass.count_as_owned(claim);
+                if claim
+                    .controller()
+                    .is_none_or(|other| [pod.uid(), self.set.uid()].contains(&other.uid.as_str()))
+                {
+                    pass.set_owner(claim, &[pod, self.set], owner);
+                }
+            }
+        }
+    }
+
+    fn status(&self, pass: &mut ReconcilePass<'_>) -> Value {
+        let pods = || self.pods.values();
+        let of = |revision: &Object| {
+            count(pods(), |pod| !pod.is_deleted && revisions::of_pod(pod) == revision.name())
+        };
+        let replicas = count(pods(), |_| true);
+        let ready = count(pods(), |pod| pod.is_ready());
+        // Before Kubernetes 1.37, an update with `OnDelete` never finishes.
+        let is_rolled = (self.uses_rolling_update()
+            || pass.cluster.features.release().includes("1.37"))
+            && [replicas, ready, of(self.update)] == [self.set.replicas(); 3];
+        let current = if is_rolled { self.update } else { self.current };
+        json!({
+            "replicas": replicas,
+            "readyReplicas": ready,
+            "availableReplicas": count(pods(), |pod| pass.is_available(pod, self.set)),
+            "currentReplicas": of(current),
+            "updatedReplicas": of(self.update),
+            "currentRevision": current.name(),
+            "updateRevision": self.update.name(),
+            "collisionCount": number(self.set.status(), "collisionCount"),
+            "conditions": self.set.status().items("conditions"),
+        })
+    }
+}

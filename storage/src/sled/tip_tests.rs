@@ -1,0 +1,256 @@
+//! Tests of the rule that a log must hold what its tip describes, and of logs without a tip.
+
+use std::fs::{self, File};
+use std::path::Path;
+
+use tempfile::{TempDir, tempdir};
+
+use super::directory::StoreDirectory;
+use super::disk::DiskJournal;
+use super::expected_log::OnLoss;
+use super::journal::Journal as _;
+use super::layout::LogRecord;
+use super::live::Digest;
+use super::log::SEGMENT_BYTES;
+use super::rewrite_tests::{TestStore, copy_of, copy_over, run_script};
+use super::tools::{self, Contents};
+use super::{foreign_tests, opening, tip};
+use crate::backend::{Key, Revision};
+
+const WAYS_TO_LOSE_THE_TIP: [&str; 3] = ["rm -f tip", ": >tip", "head -c 32 /dev/zero >tip"];
+
+fn record(revision: u64, bytes: usize) -> LogRecord {
+    let key = Key::new(&format!("/{revision}"));
+    LogRecord::new(Revision(revision), Revision(revision), key, Some(&vec![b'x'; bytes]))
+}
+
+fn store_with(count: u32, bytes: usize) -> TempDir {
+    let folder = tempdir().unwrap();
+    let mut store = TestStore::open(folder.path());
+    (0..count).for_each(|key| store.write(key, Some(bytes)));
+    folder
+}
+
+/// Appends records as a version without the flag does, but writes no tip.
+fn append_unflagged(path: &Path, revisions: std::ops::Range<u64>, bytes: usize) {
+    let directory = StoreDirectory::lock(path).unwrap();
+    let (mut log, _) = opening::open(&directory, OnLoss::Refuse).unwrap();
+    revisions.for_each(|revision| log.append(&[record(revision, bytes)]).unwrap());
+}
+
+fn resize_log(path: &Path, bytes: u64) {
+    File::options().write(true).open(path.join("db")).unwrap().set_len(bytes).unwrap();
+}
+
+/// The error of a start. Asserts that the offline commands agree, and that no file changes.
+#[track_caller]
+fn refusal(path: &Path) -> String {
+    let checksums = || run_script(path, "find . -type f -exec cksum {} + | sort");
+    let before = checksums();
+    let error = DiskJournal::open(path).err().expect("the store opens").to_string();
+    assert_eq!(tools::read(path).unwrap_err().to_string(), error);
+    assert!(!tools::check(path).is_ok_and(|checked| checked.broken.is_empty()), "{error}");
+    assert_eq!(checksums(), before);
+    error
+}
+
+#[track_caller]
+fn count_keys(path: &Path) -> usize {
+    assert_eq!(tools::check(path).unwrap().broken, [""; 0]);
+    DiskJournal::open(path).unwrap().1.entries.len()
+}
+
+#[test]
+fn a_store_opens_after_a_kill_between_a_write_and_its_tip() {
+    for is_rewritten in [false, true] {
+        let folder = store_with(3, 100);
+        let mut store = TestStore::open(folder.path());
+        store.write(0, None);
+        if is_rewritten {
+            store.rewrite();
+        }
+        store.disk.write_log(|log| log.append(&[record(6, 100)])).unwrap();
+
+        // An atomic snapshot looks the same, and may be restored over another killed server's files.
+        let target = store_with(9, 77);
+        run_script(target.path(), "touch in-use.0123456789abcdef");
+        copy_over(folder.path(), target.path());
+        assert_eq!(count_keys(target.path()), 3);
+    }
+}
+
+#[test]
+fn a_store_opens_after_a_kill_that_follows_a_failed_write_and_a_rewrite() {
+    let folder = tempdir().unwrap();
+    let mut store = TestStore::open(folder.path());
+    store.write(0, Some(100));
+    // This record overwrites the key, but the tip does not learn of it.
+    let record = LogRecord::new(Revision(3), Revision(2), Key::new("/0"), Some(b"new"));
+    store.disk.write_log(|log| log.append(&[record])).unwrap();
+    let expected = store.disk.reopen().unwrap();
+    store.rewrite();
+    assert!(DiskJournal::open(copy_of(folder.path()).path()).unwrap().1 == expected);
+}
+
+#[test]
+fn a_log_that_does_not_hold_what_its_tip_describes_is_refused_until_the_loss_is_accepted() {
+    fn replace_log(path: &Path, count: u32) {
+        fs::copy(store_with(count, 77).path().join("db"), path.join("db")).unwrap();
+    }
+    fn skip_a_revision(path: &Path) {
+        TestStore::open(path).disk.write_log(|log| log.append(&[record(6, 1)])).unwrap();
+    }
+    fn damage_tip(path: &Path) {
+        fs::write(path.join("tip"), "notes").unwrap();
+    }
+    type Damage = fn(&Path);
+    let rows: [(Damage, &str, usize); 5] = [
+        (|path| replace_log(path, 2), "ends at revision 3, but revision 4 was reached", 2),
+        (|path| replace_log(path, 9), "other records than its tip describes", 9),
+        (skip_a_revision, "skips from revision 4 to 6", 4),
+        (damage_tip, "/tip is wrong", 3),
+        (|path| fs::remove_file(path.join("tip")).unwrap(), "`tip` is missing", 3),
+    ];
+
+    for (damage, cause, keys) in rows {
+        let folder = store_with(3, 100);
+        let path = folder.path();
+        damage(path);
+        let error = refusal(path);
+        assert!(error.contains(cause) && error.contains("compact --accept-loss"), "{error}");
+
+        tools::compact_despite_loss(path, Revision(1000)).unwrap();
+        assert_eq!(count_keys(path), keys, "{cause}");
+        assert_eq!(tools::read(path).unwrap().revision, Revision(1000), "{cause}");
+        assert_eq!(foreign_tests::kept_files(path).len(), usize::from(cause.contains("wrong")));
+    }
+}
+
+#[test]
+fn a_copy_that_ended_before_the_log_is_refused_until_the_loss_is_accepted() {
+    for script in ["rm db", "rm db tip", ": >db; rm tip"] {
+        let folder = store_with(3, 100);
+        // The second opening writes a snapshot.
+        drop(TestStore::open(folder.path()));
+        run_script(folder.path(), script);
+        let error = DiskJournal::open(folder.path()).err().expect(script).to_string();
+        assert!(error.contains("compact --accept-loss"), "{error}");
+
+        assert_eq!(tools::compact_despite_loss(folder.path(), Revision(1000)).unwrap().keys, 0);
+        assert_eq!(count_keys(folder.path()), 0);
+    }
+}
+
+#[test]
+fn old_bytes_in_a_reused_segment_are_not_taken_for_a_cut() {
+    let folder = tempdir().unwrap();
+    append_unflagged(folder.path(), 2..5, 100);
+    let mut log = fs::read(folder.path().join("db")).unwrap();
+    // These look like the header of a message with ten bytes, in this segment.
+    log.extend(b"text\n\n\0");
+    log.resize(SEGMENT_BYTES, b' ');
+    fs::write(folder.path().join("db"), log).unwrap();
+    assert_eq!(count_keys(folder.path()), 3);
+}
+
+#[test]
+fn accepting_a_loss_changes_nothing_in_a_whole_store() {
+    let folder = store_with(3, 100);
+    let before = tools::read(folder.path()).unwrap();
+    tools::compact_despite_loss(folder.path(), Revision(1000)).unwrap();
+    assert_eq!(tools::read(folder.path()).unwrap(), before);
+}
+
+#[test]
+fn new_upgraded_rewritten_and_imported_logs_are_flagged_as_having_a_tip() {
+    let new = store_with(3, 100);
+    let [upgraded, imported] = [(); 2].map(|()| tempdir().unwrap());
+    append_unflagged(upgraded.path(), 2..5, 100);
+    drop(TestStore::open(upgraded.path()));
+    let rewritten = store_with(3, 100);
+    tools::compact(rewritten.path()).unwrap();
+    tools::import(imported.path(), &tools::read(new.path()).unwrap()).unwrap();
+
+    for folder in [new, upgraded, rewritten, imported] {
+        for script in WAYS_TO_LOSE_THE_TIP {
+            run_script(folder.path(), script);
+            let error = refusal(folder.path());
+            assert!(error.contains("`tip` is missing or empty"), "{script}: {error}");
+        }
+    }
+}
+
+#[test]
+fn a_whole_log_of_an_older_version_opens_without_its_tip() {
+    // Each opening pads the log. With the larger values, sled also reuses segments.
+    for (count, bytes) in [(0, 0), (3, 100), (120, 26_000)] {
+        let folder = tempdir().unwrap();
+        for (opening, script) in (0..).zip(WAYS_TO_LOSE_THE_TIP) {
+            let first = 2 + opening * count;
+            append_unflagged(folder.path(), first..first + count, bytes);
+            let copy = copy_of(folder.path());
+            run_script(copy.path(), script);
+            assert_eq!(count_keys(copy.path()) as u64, (opening + 1) * count, "{script}");
+        }
+    }
+}
+
+#[test]
+fn a_cut_log_of_an_older_version_is_refused_without_its_tip() {
+    const SEGMENT: u64 = SEGMENT_BYTES as u64;
+    let whole = tempdir().unwrap();
+    append_unflagged(whole.path(), 2..100, 26_000);
+    assert!(whole.path().join("db").metadata().unwrap().len() > 2 * SEGMENT);
+
+    for bytes in [1000, 4096, 500_000, SEGMENT, SEGMENT + 10, SEGMENT + 65_536, 2 * SEGMENT] {
+        // A program that sets a file's size before it copies leaves zeros in place of the rest.
+        for size in [bytes, bytes.max(SEGMENT - 1), 3 * SEGMENT] {
+            println!("{bytes} of {size} bytes");
+            let copy = copy_of(whole.path());
+            resize_log(copy.path(), bytes);
+            resize_log(copy.path(), size);
+            refusal(copy.path());
+        }
+    }
+}
+
+#[test]
+fn what_is_left_of_a_cut_rewritten_log_can_be_kept() {
+    let folder = store_with(20, 100_000);
+    let whole = tools::read(folder.path()).unwrap().entries;
+    tools::compact(folder.path()).unwrap();
+    resize_log(folder.path(), 1_000_000);
+    refusal(folder.path());
+
+    tools::compact_despite_loss(folder.path(), Revision(1000)).unwrap();
+    assert!((1..20).contains(&count_keys(folder.path())));
+    assert!(tools::read(folder.path()).unwrap().entries.iter().all(|kept| whole.contains(kept)));
+}
+
+#[test]
+fn a_killed_import_can_be_repeated_or_has_left_a_whole_store() {
+    let contents = tools::read(store_with(3, 100).path()).unwrap();
+    let first_tip = tip::encode(Revision::FIRST, Digest::default());
+    for tip in [&[][..], &first_tip] {
+        let folder = tempdir().unwrap();
+        let path = folder.path();
+        fs::write(path.join("tip"), tip).unwrap();
+        let started = DiskJournal::open(copy_of(path).path()).unwrap().1;
+        assert_eq!(started, Contents { revision: Revision::FIRST, entries: Vec::new() });
+
+        tools::import(path, &contents).unwrap();
+        fs::write(path.join("tip"), &first_tip).unwrap();
+        fs::remove_file(path.join("conf")).unwrap();
+        assert_eq!(DiskJournal::open(path).unwrap().1, contents);
+    }
+}
+
+#[test]
+fn a_tip_that_cannot_be_read_is_not_taken_for_a_missing_one() {
+    let folder = tempdir().unwrap();
+    append_unflagged(folder.path(), 2..5, 100);
+    // Reading a directory fails, also for root.
+    fs::create_dir(folder.path().join("tip")).unwrap();
+    let error = refusal(folder.path());
+    assert!(error.contains("cannot read") && error.contains("/tip"), "{error}");
+}
