@@ -19,6 +19,17 @@
 //! Memory is not measured. It shows only as the work of filling it. The number of a CRD's versions
 //! stays fixed.
 //!
+//! `GROWTH_SAMPLES=bindings,flows` selects samples. `GROWTH_ITEMS` sets the items that each list
+//! gains, up to 1,000; more items find cheaper products.
+//!
+//! These products remain, as in kube-apiserver:
+//!
+//! - a LimitRange's defaults and limits, times a pod's containers;
+//! - the schema of a list's items, times those items;
+//! - CEL expressions and webhook calls, times the size of the object;
+//! - the different selectors of aggregated ClusterRoles, times all ClusterRoles;
+//! - the lists of an RBAC rule in the escalation check, up to a limit.
+//!
 //! # Adding a sample
 //!
 //! When the server begins to watch or evaluate a kind, add a sample to `e2e/data/growth.json`.
