@@ -126,6 +126,21 @@ fn the_readme_shows_real_output() {
 }
 
 #[test]
+fn the_guide_to_the_default_flow_schemas_shows_real_output() {
+    check("docs/apf/defaults.md");
+}
+
+#[test]
+fn the_guide_to_headers_dumps_and_metrics_shows_real_output() {
+    check("docs/apf/observing.md");
+}
+
+#[test]
+fn the_guide_to_tuning_a_level_shows_real_output() {
+    check("docs/apf/tuning.md");
+}
+
+#[test]
 fn the_guide_to_jailing_a_client_shows_real_output() {
     check("docs/apf/jail-a-client.md");
 }

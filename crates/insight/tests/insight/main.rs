@@ -13,6 +13,7 @@ mod explain;
 mod exports;
 mod forecast;
 mod lint;
+mod manual;
 mod pools;
 mod predictions;
 mod protection;
