@@ -13,10 +13,17 @@ const OVERRIDE: &str = "APISERVER_BINARY";
 /// If this variable is set, the server in the target directory is taken to be up to date.
 const SKIP_BUILD: &str = "E2E_SKIP_BUILD";
 
-/// This crate's directory, which contains the recorded cases.
+static HOME: OnceLock<PathBuf> = OnceLock::new();
+
+/// The directory that contains the recorded cases: this crate's, unless [`set_home`] named another.
 #[must_use]
 pub fn home() -> &'static Path {
-    Path::new(env!("CARGO_MANIFEST_DIR"))
+    HOME.get().map_or(Path::new(env!("CARGO_MANIFEST_DIR")), PathBuf::as_path)
+}
+
+/// Makes this process read the crate's files from a copy. Only the first call has an effect.
+pub fn set_home(copy: PathBuf) {
+    HOME.get_or_init(|| copy);
 }
 
 /// The server binary: `$APISERVER_BINARY` if set, otherwise a build in the running program's

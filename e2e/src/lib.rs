@@ -17,6 +17,7 @@ pub mod http;
 pub mod json;
 pub mod normalise;
 pub mod os;
+pub mod output;
 pub mod project;
 pub mod ratchet;
 pub mod replay;

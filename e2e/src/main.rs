@@ -3,13 +3,12 @@
 
 mod commands;
 
+use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
 
-use crate::commands::{
-    bench, conformance, crash, diff, ratchet, record_apf, replay, soak, suite, upstream,
-};
+use crate::commands::{bench, crash, diff, ratchet, record_apf, replay, soak, suite, upstream};
 
 /// End-to-end tests and benchmarks of the server.
 #[derive(Debug, Parser)]
@@ -21,7 +20,7 @@ struct Cli {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    Conformance(conformance::Conformance),
+    Conformance(e2e::conformance::Command),
     /// Replay recorded cases against a running server and compare the responses.
     Replay(replay::Replay),
     /// Replay all cases against new servers, and remove passing steps from the known failures.
@@ -50,18 +49,13 @@ enum Command {
 }
 
 fn main() -> ExitCode {
-    let done = run(Cli::parse().command);
-    e2e::harness::halt_if_interrupted();
-    done.unwrap_or_else(|why| {
-        commands::print_error(&format!("Error: {why}"));
-        ExitCode::from(2)
-    })
+    let command = Cli::parse().command;
+    e2e::output::run_command(|| run(command))
 }
 
 fn run(command: Command) -> Result<ExitCode, e2e::Error> {
-    e2e::harness::handle_interrupts()?;
     match command {
-        Command::Conformance(conformance) => conformance.run(),
+        Command::Conformance(conformance) => conformance.run(build_server),
         Command::Replay(replay) => replay.run(),
         Command::Ratchet(ratchet) => ratchet.run(),
         Command::Bench(bench) => bench.run(),
@@ -75,4 +69,9 @@ fn run(command: Command) -> Result<ExitCode, e2e::Error> {
         Command::Upstream(upstream) => upstream.run(),
         Command::RecordApf(record) => record.run(),
     }
+}
+
+fn build_server() -> Result<PathBuf, e2e::Error> {
+    e2e::output::print_error("Building the server, unless it is up to date");
+    e2e::binary::server()
 }

@@ -4,6 +4,7 @@
 //! in parallel. The checks never take a server's address or a kubeconfig from the user.
 
 mod check;
+mod command;
 mod difference;
 mod junit;
 mod overlay;
@@ -22,6 +23,7 @@ use std::time::Duration;
 use serde::de::DeserializeOwned;
 
 pub use check::Area;
+pub use command::Command;
 pub use progress::Progress;
 pub use record::{Summary, record};
 pub use subject::{Subject, Version};
@@ -56,12 +58,54 @@ impl Plan {
     fn selects(&self, name: &str) -> bool {
         name.contains(&self.only)
     }
+
+    /// The case files and the groups of scenarios in the selected areas.
+    fn server_jobs(&self) -> Result<Vec<ServerJob>, Error> {
+        let recordings = Recording::all()?.into_iter().map(Box::new).map(ServerJob::Replay);
+        let jobs = recordings.chain(GROUPS.iter().map(ServerJob::Play));
+        Ok(jobs.filter(|job| self.includes(job.area())).collect())
+    }
+
+    fn nothing_selected(&self) -> Error {
+        let why = format!("no check in the selected areas has {:?} in its name", self.only);
+        Error::program("--only", why)
+    }
 }
 
 /// The checks that share one server.
 enum ServerJob {
     Replay(Box<Recording>),
     Play(&'static Group),
+}
+
+impl ServerJob {
+    fn area(&self) -> Area {
+        match self {
+            Self::Replay(recording) => recording.notes.area,
+            Self::Play(group) => group.area,
+        }
+    }
+
+    fn check_names(&self) -> Result<Vec<String>, Error> {
+        match self {
+            Self::Replay(recording) => recording.check_names(),
+            Self::Play(group) => group.check_names(),
+        }
+    }
+}
+
+/// The area and the name of each selected check, in the order of the report.
+fn list(plan: &Plan) -> Result<Vec<(Area, String)>, Error> {
+    let mut checks = Vec::new();
+    for job in plan.server_jobs()? {
+        let names = job.check_names()?.into_iter().filter(|name| plan.selects(name));
+        checks.extend(names.map(|name| (job.area(), name)));
+    }
+    if checks.is_empty() {
+        return Err(plan.nothing_selected());
+    }
+    checks.sort();
+    Ok(checks)
 }
 
 /// Runs the checks, and returns whether none failed and at least one passed.
@@ -71,14 +115,7 @@ enum ServerJob {
 /// If the case files or `data/conformance` cannot be read, or the plan selects nothing. A failure
 /// of the server is reported as a failed check, not as an error.
 pub fn run(subject: &Subject, plan: &Plan, progress: &Arc<Progress>) -> Result<bool, Error> {
-    let recordings = Recording::all()?.into_iter().filter(|file| plan.includes(file.notes.area));
-    let groups = GROUPS.iter().filter(|group| plan.includes(group.area));
-    let jobs: Vec<_> = recordings
-        .map(Box::new)
-        .map(ServerJob::Replay)
-        .chain(groups.map(ServerJob::Play))
-        .collect();
-
+    let jobs = plan.server_jobs()?;
     progress.run_and_report(subject.to_string(), || {
         let results = in_parallel(&jobs, plan.jobs.get(), |job| match job {
             ServerJob::Replay(recording) => replayed::check(subject, recording, plan, progress),
@@ -86,8 +123,7 @@ pub fn run(subject: &Subject, plan: &Plan, progress: &Arc<Progress>) -> Result<b
         });
         results.into_iter().collect::<Result<(), _>>()?;
         if progress.is_empty() {
-            let why = format!("no check in the selected areas has {:?} in its name", plan.only);
-            return Err(Error::program("--only", why));
+            return Err(plan.nothing_selected());
         }
         Ok(())
     })

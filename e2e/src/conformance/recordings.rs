@@ -102,6 +102,14 @@ impl Recording {
         self.path.rsplit('/').next().unwrap_or_default().trim_end_matches(".json")
     }
 
+    pub(super) fn check_name(&self, case: &Case) -> String {
+        format!("{}/{}", self.name(), case.name)
+    }
+
+    pub(super) fn check_names(&self) -> Result<Vec<String>, Error> {
+        Ok(case::load(&self.file())?.iter().map(|case| self.check_name(case)).collect())
+    }
+
     /// The version whose responses are in the file itself.
     pub(super) fn version(&self) -> Version {
         match self.notes.origin {

@@ -22,7 +22,7 @@ pub(super) fn check(
     progress: &Progress,
 ) -> Result<(), Error> {
     let mut cases = recording.cases(subject)?;
-    let name = |case: &Case| format!("{}/{}", recording.name(), case.name);
+    let name = |case: &Case| recording.check_name(case);
     if !cases.iter().any(|case| plan.selects(&name(case))) {
         return Ok(());
     }

@@ -9,6 +9,7 @@
     reason = "all of this is tests"
 )]
 
+mod packaged;
 mod recorded;
 #[path = "../support/mod.rs"]
 mod support;
@@ -124,6 +125,27 @@ fn a_planted_fault_is_reported_with_request_expected_and_actual() {
         assert!(report.contains(part), "{part:?} in {report}");
     }
     assert!(std::fs::read_to_string(junit).unwrap().contains(r#"tests="1" failures="1""#));
+}
+
+#[test]
+fn the_list_has_the_checks_of_a_run_and_needs_no_server() {
+    // The text is in the names of recorded cases and of scenarios, also outside these areas.
+    let filters = ["--area=watches,admission", "--only=-and-"];
+    let (code, list) = conformance(Path::new("/absent"), &[&filters[..], &["--list"]].concat());
+    assert_eq!(code, Some(0), "{list}");
+
+    // This server starts only for the question of its version, so every check fails at once.
+    let folder = tempfile::tempdir().unwrap();
+    let once = format!("mkdir \"$0.started\" && exec '{}' \"$@\"", server_binary().display());
+    let (_, report) = conformance(&script(folder.path(), &once), &filters);
+    let ran: Vec<_> = report.lines().filter_map(|line| line.strip_prefix("Failed ")).collect();
+    let listed: Vec<_> = list.lines().filter_map(|line| line.split_whitespace().nth(1)).collect();
+    assert_eq!(listed, ran);
+    assert!(list.starts_with("watches                 watch/"), "{list}");
+    assert!(list.contains("\nadmission               admission/"), "{list}");
+
+    let (code, message) = conformance(Path::new("/absent"), &["--list", "--only=no-such-check"]);
+    assert_eq!(code, Some(2), "{message}");
 }
 
 #[test]

@@ -164,6 +164,10 @@ impl Group {
         Ok(())
     }
 
+    pub(super) fn check_names(&self) -> Result<Vec<String>, Error> {
+        Ok((self.scenarios)()?.iter().map(|scenario| self.check_name(scenario)).collect())
+    }
+
     fn check_name(&self, scenario: &Scenario) -> String {
         format!("{}/{}", self.name, scenario.name)
     }

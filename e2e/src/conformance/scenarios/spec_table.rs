@@ -17,7 +17,7 @@ fn read(path: &str) -> String {
 fn existing() -> BTreeSet<String> {
     let mut names = BTreeSet::new();
     for group in &GROUPS {
-        names.extend((group.scenarios)().unwrap().iter().map(|one| group.check_name(one)));
+        names.extend(group.check_names().unwrap());
     }
     for file in std::fs::read_dir(home().join("clients/specs")).unwrap() {
         let source = std::fs::read_to_string(file.unwrap().path()).unwrap_or_default();

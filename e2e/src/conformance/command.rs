@@ -1,35 +1,42 @@
-//! `e2e conformance`, which is also `cargo conformance`.
+//! The command line of `cargo conformance` and `apiserver-conformance`.
 
 use std::num::{NonZeroU16, NonZeroUsize};
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use e2e::conformance::{self, Area, Plan, Progress, Subject, Version};
-use e2e::replay::Tool;
-use e2e::{Error, binary};
-
-use super::{print_error, print_line};
+use super::check::Area;
+use super::record::record;
+use super::subject::{Subject, Version};
+use super::{Plan, Progress};
+use crate::error::Error;
+use crate::output::{print_error, print_line};
+use crate::replay::Tool;
 
 /// Check an API server against Kubernetes, and report the results by area.
 ///
 /// It starts every server that it checks, with temporary data. It exits with 1 if a check fails,
 /// and with 2 if the checks cannot run.
 #[derive(Debug, clap::Args)]
-pub(crate) struct Conformance {
+pub struct Command {
     /// Run only these areas.
     #[arg(long, value_enum, value_delimiter = ',')]
     area: Vec<Area>,
     /// Run only the checks whose name contains this text. With --record, only such case files.
     #[arg(long, value_name = "TEXT", default_value = "", hide_default_value = true)]
     only: String,
+    /// Print the area and the name of each selected check, and start no server. A run skips those
+    /// that do not apply to its server.
+    #[arg(long, conflicts_with_all = ["junit", "record"])]
+    list: bool,
     /// Also write the results to this file as JUnit XML.
     #[arg(long, value_name = "FILE")]
     junit: Option<PathBuf>,
     /// Show every failure in full, and name every skipped check.
     #[arg(long, short)]
     verbose: bool,
-    /// Check this build of this project's server, instead of building one.
+    /// Check this build of this project's server. By default, apiserver-conformance checks the
+    /// apiserver in its own folder, and cargo conformance builds one.
     #[arg(long, value_name = "BINARY")]
     server_binary: Option<PathBuf>,
     /// Check kube-apiserver, or another program that takes its flags.
@@ -54,15 +61,30 @@ pub(crate) struct Conformance {
     wait: NonZeroU16,
 }
 
-impl Conformance {
-    pub(crate) fn run(&self) -> Result<ExitCode, Error> {
-        let progress = Progress::new(self.junit.clone(), self.verbose)?;
+impl Command {
+    /// Runs the command. `default_server` finds this project's server, if no option names a server.
+    ///
+    /// # Errors
+    ///
+    /// If the checks cannot run. A failed check gives exit code 1 instead.
+    pub fn run(
+        &self,
+        default_server: impl FnOnce() -> Result<PathBuf, Error>,
+    ) -> Result<ExitCode, Error> {
         let patience = Duration::from_secs(self.wait.get().into());
         let plan =
             Plan { areas: self.area.clone(), only: self.only.clone(), jobs: self.jobs, patience };
+        if self.list {
+            for (area, name) in super::list(&plan)? {
+                print_line(&format!("{area:<24}{name}"));
+            }
+            return Ok(ExitCode::SUCCESS);
+        }
+
+        let progress = Progress::new(self.junit.clone(), self.verbose)?;
         self.check_settings(&plan)?;
 
-        let subject = self.subject();
+        let subject = self.subject(default_server);
         if subject.as_ref().is_err_and(|why| why.to_string().contains("unknown flag: --data-dir")) {
             print_error("For a program that takes kube-apiserver's flags, use --kube-apiserver.");
         }
@@ -70,13 +92,13 @@ impl Conformance {
 
         if self.record {
             print_error(&format!("Recording {subject}"));
-            let summary = conformance::record(&subject, &plan)?;
+            let summary = record(&subject, &plan)?;
             print_line(&summary.to_string());
             return Ok(ExitCode::from(u8::from(!summary.is_complete())));
         }
 
         print_error(&format!("Checking {subject}"));
-        let is_success = conformance::run(&subject, &plan, &progress)?;
+        let is_success = super::run(&subject, &plan, &progress)?;
         Ok(ExitCode::from(u8::from(!is_success)))
     }
 
@@ -102,14 +124,14 @@ impl Conformance {
         }
     }
 
-    fn subject(&self) -> Result<Subject, Error> {
+    fn subject(
+        &self,
+        default_server: impl FnOnce() -> Result<PathBuf, Error>,
+    ) -> Result<Subject, Error> {
         if let Some(binary) = &self.kube_apiserver {
             return Subject::other(binary, self.etcd.as_deref(), self.kubernetes_version);
         }
-        if let Some(binary) = &self.server_binary {
-            return Subject::ours(binary.clone(), self.kubernetes_version);
-        }
-        print_error("Building the server, unless it is up to date");
-        Subject::ours(binary::server()?, self.kubernetes_version)
+        let binary = self.server_binary.clone().map_or_else(default_server, Ok)?;
+        Subject::ours(binary, self.kubernetes_version)
     }
 }
