@@ -52,9 +52,10 @@ jobs:
       - run: rustup toolchain install 1.95 --profile minimal && rustup default 1.95
       - uses: azure/setup-kubectl@v5
       - run: rustup target add "$(uname -m)-unknown-linux-musl"
-      - run: packaging/build
+      # RHEL 9 and Amazon Linux 2023 have this version.
+      - run: OLDEST_GLIBC=2.34 packaging/build
       # The manual names both files.
-      - run: ls target/packages/*-musl.tar.gz target/packages/*-manylinux_2_35_*.whl
+      - run: ls target/packages/*-musl.tar.gz target/packages/*-manylinux_2_34_*.whl
       - run: packaging/check
       - uses: actions/upload-artifact@v7
         with:

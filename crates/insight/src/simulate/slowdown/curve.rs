@@ -176,9 +176,8 @@ impl SlowdownCurve {
         let extra_slowdown = if only_waits { 1.0 } else { middle.max(1.0) };
         let likely = followed(concurrency) * extra_slowdown;
 
-        let margin = 1.0
-            + (MARGIN_IN_STANDARD_ERRORS * error)
-                .hypot(self.speed_variation.max(SPEED_VARIATION_MIN));
+        let variation = self.speed_variation.max(SPEED_VARIATION_MIN);
+        let margin = 1.0 + combined_error(MARGIN_IN_STANDARD_ERRORS * error, variation);
         match estimate {
             ServiceTimeEstimate::Likely(stretch) => likely * stretch,
             // The log does not show whether the concurrency caused the slowness, or the slowness
@@ -241,11 +240,16 @@ impl CurvePoint {
         let samples = self.samples + other.samples;
         Self {
             factor: (self.factor * self.samples + other.factor * other.samples) / samples,
-            error: (self.error * self.samples).hypot(other.error * other.samples) / samples,
+            error: combined_error(self.error * self.samples, other.error * other.samples) / samples,
             samples,
             ..self
         }
     }
+}
+
+/// The standard error of the sum of two independent values.
+fn combined_error(first: f64, second: f64) -> f64 {
+    (first * first + second * second).sqrt()
 }
 
 /// Makes the slowdown factors non-decreasing by averaging neighbouring points (isotonic
@@ -267,8 +271,8 @@ fn make_non_decreasing(knots: &mut [CurvePoint]) {
         if let Some(pool) = pools.iter().rfind(|pool| pool.concurrency <= knot.concurrency) {
             // Averaging may have hidden a real difference between points, so increase this point's
             // error according to how far its value moved.
-            knot.error =
-                knot.error.hypot((knot.factor / pool.factor).ln() / MARGIN_IN_STANDARD_ERRORS);
+            let moved = (knot.factor / pool.factor).ln();
+            knot.error = combined_error(knot.error, moved / MARGIN_IN_STANDARD_ERRORS);
             knot.factor = pool.factor / pools[0].factor;
         }
     }
