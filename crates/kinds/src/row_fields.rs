@@ -64,6 +64,33 @@ const WORKLOAD: &[&str] = &[
     "status",
 ];
 
+const CRON_JOB: &[&str] = &[
+    "spec.schedule",
+    "spec.timeZone",
+    "spec.suspend",
+    "spec.jobTemplate.spec.selector",
+    "spec.jobTemplate.spec.template.spec.containers.name",
+    "spec.jobTemplate.spec.template.spec.containers.image",
+    "status",
+];
+
+const POD_TEMPLATE: &[&str] = &[
+    "template.metadata.labels",
+    "template.spec.containers.name",
+    "template.spec.containers.image",
+];
+
+const FLOW_SCHEMA: &[&str] = &[
+    "spec.priorityLevelConfiguration",
+    "spec.matchingPrecedence",
+    "spec.distinguisherMethod",
+    "status.conditions.type",
+    "status.conditions.status",
+];
+
+const BINDING: &[&str] =
+    &["roleRef.kind", "roleRef.name", "subjects.kind", "subjects.name", "subjects.namespace"];
+
 const DEFINITION: &[&str] =
     &["spec.scope", "spec.group", "spec.names", "spec.versions.name", "status.conditions"];
 
@@ -93,6 +120,19 @@ pub fn row_fields(group: &str, plural: &str) -> RowFields {
     RowFields { read: [METADATA, more].concat(), counted: &[], reads_content: has_own_table }
 }
 
+/// Whether an object's cells stay the same as time passes, except for the one in the column `Age`.
+#[must_use]
+pub fn only_age_changes(group: &str, plural: &str) -> bool {
+    !matches!(
+        (group, plural),
+        ("", "pods" | "events")
+            | ("events.k8s.io", "events")
+            | ("batch", "jobs" | "cronjobs")
+            | ("networking.k8s.io", "ipaddresses")
+            | ("resource.k8s.io", "devicetaintrules")
+    )
+}
+
 type Paths = &'static [&'static str];
 
 /// Returns `RowFields::read` and `RowFields::counted` for kinds whose objects are large or
@@ -104,9 +144,28 @@ fn of_large_kind(group: &str, plural: &str) -> Option<(Paths, Paths)> {
         ("", "secrets") => (&["type"], &["data"]),
         ("", "configmaps") => (&[], &["data", "binaryData"]),
         ("apps", "deployments" | "replicasets" | "statefulsets" | "daemonsets")
+        | ("", "replicationcontrollers")
         | ("batch", "jobs") => (WORKLOAD, &[]),
+        ("batch", "cronjobs") => (CRON_JOB, &[]),
+        ("", "podtemplates") => (POD_TEMPLATE, &[]),
         ("apps", "controllerrevisions") => (&["metadata.ownerReferences", "revision"], &[]),
         ("apiextensions.k8s.io", "customresourcedefinitions") => (DEFINITION, &[]),
+        ("flowcontrol.apiserver.k8s.io", "flowschemas") => (FLOW_SCHEMA, &[]),
+        ("rbac.authorization.k8s.io", "rolebindings" | "clusterrolebindings") => (BINDING, &[]),
+        ("networking.k8s.io", "networkpolicies") => (&["spec.podSelector"], &[]),
+        ("resource.k8s.io", "resourceslices") => {
+            (&["spec.nodeName", "spec.driver", "spec.pool.name"], &[])
+        }
+        (
+            "admissionregistration.k8s.io",
+            "validatingwebhookconfigurations" | "mutatingwebhookconfigurations",
+        ) => (&[], &["webhooks"]),
+        ("admissionregistration.k8s.io", "validatingadmissionpolicies") => {
+            (&["spec.paramKind"], &["spec.validations"])
+        }
+        ("admissionregistration.k8s.io", "mutatingadmissionpolicies") => {
+            (&["spec.paramKind"], &["spec.mutations"])
+        }
         _ => return None,
     })
 }

@@ -117,6 +117,30 @@ async fn a_paged_list_stays_readable_after_many_updates_of_one_object() {
     assert_eq!(cached.caches[0].list_exact(listed).await.unwrap().entries[0].modified, listed);
 }
 
+#[tokio::test(start_paused = true)]
+async fn derived_data_counts_in_the_history_limit_without_a_further_write() {
+    let cached = CachedStore::with_caches(1).await;
+    let cache = &cached.caches[0];
+    let mut entries = Vec::new();
+    for object in 0..10 {
+        let key = format!("/0/{object}");
+        cached.put(&key).await;
+        entries.extend(cache.peek(&key));
+    }
+    assert!(cache.subscribe(entries[0].modified).is_ok());
+
+    // Each event then takes a quarter of the limit.
+    for entry in &entries {
+        cache.count_derived(entry, HISTORY_BYTES_MAX as usize / 4 - MEGABYTE);
+    }
+    assert!(matches!(cache.subscribe(entries[4].modified), Err(ReadError::TooOld { .. })));
+    assert_eq!(cache.subscribe(entries[5].modified).unwrap().backlog.len(), 4);
+
+    // The history no longer has the first object's event, but an update puts the object back.
+    cached.put("/0/0").await;
+    assert!(matches!(cache.subscribe(entries[5].modified), Err(ReadError::TooOld { .. })));
+}
+
 #[tokio::test]
 async fn a_watcher_that_does_not_read_holds_a_bounded_number_of_bytes() {
     let cached = CachedStore::with_caches(1).await;

@@ -86,6 +86,13 @@ impl<D: Decoder> Cache<D> {
         self.state.lock().size()
     }
 
+    /// Records that a reader keeps `bytes` more in the object of `entry`, such as its conversion to
+    /// another API version. They count in the history's size for as long as it holds the object.
+    pub fn count_derived(&self, entry: &Entry<D::Object>, bytes: usize) {
+        entry.derived_bytes.fetch_add(bytes, Ordering::Relaxed);
+        self.state.lock().measure_again(entry.modified);
+    }
+
     /// Waits until the cache has reached a revision.
     ///
     /// # Errors

@@ -26,6 +26,8 @@ pub(super) struct PastEvent<T> {
     pub(super) previous: Option<ObjectVersion<T>>,
     /// That of `current`. With this copy, a search of the history follows no pointers.
     revision: Revision,
+    /// What the history has counted for the data that readers derived from the objects.
+    derived_bytes: usize,
 }
 
 impl<T> Clone for PastEvent<T> {
@@ -47,9 +49,16 @@ impl<T> PastEvent<T> {
         self.previous.iter().chain([&self.current])
     }
 
-    /// Like [`Event::bytes`]. Packing does not change it, so clients cannot tell what is packed.
+    /// Like [`Event::bytes`], plus the derived data. Packed objects count at their full size, so
+    /// clients cannot tell what is packed.
     fn bytes(&self) -> u64 {
-        self.versions().map(ObjectVersion::bytes).max().unwrap_or_default() as u64
+        let stored = self.versions().map(ObjectVersion::bytes).max().unwrap_or_default();
+        (stored + self.derived_bytes) as u64
+    }
+
+    fn measure_derived(&mut self) {
+        let sizes = self.versions().map(ObjectVersion::derived_bytes);
+        self.derived_bytes = sizes.max().unwrap_or_default();
     }
 }
 
@@ -75,18 +84,21 @@ impl<T> EventHistory<T> {
         self.events.len()
     }
 
-    /// The stored size of the objects in the history, with packed ones at their full size.
+    /// The stored size of the objects in the history, with packed ones at their full size, and
+    /// the size of what readers have derived from them.
     pub(super) fn bytes(&self) -> u64 {
         self.bytes
     }
 
     pub(super) fn push(&mut self, event: &Event<T>) {
-        let event = PastEvent {
+        let mut event = PastEvent {
             kind: event.kind,
             current: ObjectVersion::Whole(Arc::clone(&event.current)),
             previous: event.previous.clone().map(ObjectVersion::Whole),
             revision: event.current.modified,
+            derived_bytes: 0,
         };
+        event.measure_derived();
         self.bytes += event.bytes();
         self.newest_count += 1;
         self.newest_bytes += event.bytes();
@@ -139,7 +151,25 @@ impl<T> EventHistory<T> {
     /// Puts a packed event in its place, and returns its former form for the caller to free.
     pub(super) fn replace(&mut self, packed: PastEvent<T>) -> Option<PastEvent<T>> {
         let event = self.event_that_wrote(&packed.current)?;
-        Some(std::mem::replace(event, packed))
+        let packed = PastEvent { derived_bytes: event.derived_bytes, ..packed };
+        let whole = std::mem::replace(event, packed);
+        self.measure_again(whole.revision);
+        Some(whole)
+    }
+
+    /// Updates the size of the event at `revision`, if the history has it.
+    pub(super) fn measure_again(&mut self, revision: Revision) {
+        let Ok(at) = self.events.binary_search_by_key(&revision, PastEvent::revision) else {
+            return;
+        };
+        let before = self.events[at].bytes();
+        self.events[at].measure_derived();
+        let after = self.events[at].bytes();
+
+        self.bytes = self.bytes - before + after;
+        if at >= self.events.len() - self.newest_count {
+            self.newest_bytes = self.newest_bytes - before + after;
+        }
     }
 
     fn event_that_wrote(&mut self, version: &ObjectVersion<T>) -> Option<&mut PastEvent<T>> {

@@ -28,6 +28,7 @@ pub(crate) mod versions;
 mod watchers;
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use tokio::sync::mpsc;
 
@@ -76,20 +77,27 @@ pub struct Entry<T> {
     pub bytes: usize,
     /// The object.
     pub object: T,
+    /// The size of what readers have derived from the object and keep in it. See
+    /// [`Cache::count_derived`].
+    derived_bytes: AtomicUsize,
 }
 
 impl<T> Entry<T> {
+    /// Wraps an object whose stored value has `bytes` bytes.
+    pub fn new(key: Key, modified: Revision, bytes: usize, object: T) -> Self {
+        Self { key, modified, bytes, object, derived_bytes: AtomicUsize::new(0) }
+    }
+
+    fn derived_bytes(&self) -> usize {
+        self.derived_bytes.load(Ordering::Relaxed)
+    }
+
     fn decoded(decoder: &impl Decoder<Object = T>, stored: &KeyValue) -> Arc<Self> {
         Self::with_object(stored, decoder.decode(stored))
     }
 
     fn with_object(stored: &KeyValue, object: T) -> Arc<Self> {
-        Arc::new(Self {
-            key: stored.key.clone(),
-            modified: stored.modified,
-            bytes: stored.value.len(),
-            object,
-        })
+        Arc::new(Self::new(stored.key.clone(), stored.modified, stored.value.len(), object))
     }
 }
 

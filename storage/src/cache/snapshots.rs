@@ -72,7 +72,7 @@ impl<T> ListSnapshots<T> {
     /// Adds the size of a replaced or deleted object to every snapshot that still holds it.
     pub(super) fn mark_outdated(&mut self, entry: &Entry<T>) {
         for list in self.0.iter_mut().filter(|list| entry.modified < list.until) {
-            list.outdated_bytes += entry.bytes as u64;
+            list.outdated_bytes += (entry.bytes + entry.derived_bytes()) as u64;
         }
     }
 
@@ -113,7 +113,8 @@ impl<T> ListRollback<T> {
             // revision.
             before.entry(event.key()).or_insert(event.previous.as_ref());
         }
-        let outdated_bytes = before.values().flatten().map(|old| old.bytes() as u64).sum();
+        let outdated = before.values().flatten();
+        let outdated_bytes = outdated.map(|old| (old.bytes() + old.derived_bytes()) as u64).sum();
 
         let mut versions = Vec::with_capacity(self.now.len() + before.len());
         let mut now = self.now.iter().cloned().map(ObjectVersion::Whole).peekable();

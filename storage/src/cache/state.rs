@@ -29,7 +29,8 @@ const HISTORY_EVENTS_KEPT: usize = 100;
 /// The maximum number of events in the history.
 pub const HISTORY_EVENTS_MAX: usize = 16_384;
 
-/// The maximum size of the objects in the history. The last event is always kept.
+/// The maximum size of the objects in the history, and of what readers have derived from them. The
+/// last event is always kept.
 pub const HISTORY_BYTES_MAX: u64 = 64 << 20;
 
 /// Up to this many objects are scanned without an index.
@@ -171,6 +172,13 @@ impl<T> CacheState<T> {
     pub(super) fn prune(&mut self, fresh_since: Revision) {
         self.drop_expired(fresh_since);
         self.watchers.remove_closed_watchers();
+    }
+
+    /// Counts what readers have derived from the objects of the event at `revision`, and drops old
+    /// events if the history is then too large.
+    pub(super) fn measure_again(&mut self, revision: Revision) {
+        self.history.measure_again(revision);
+        self.drop_expired(Revision::default());
     }
 
     fn drop_expired(&mut self, fresh_since: Revision) {

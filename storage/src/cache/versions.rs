@@ -132,6 +132,14 @@ impl<T> ObjectVersion<T> {
         }
     }
 
+    /// The size of what readers have derived from the version, as far as this keeps it in memory.
+    pub(super) fn derived_bytes(&self) -> usize {
+        match self {
+            Self::Whole(entry) => entry.derived_bytes(),
+            Self::Packed(packed) => packed.kept.get().map_or(0, |kept| kept.derived_bytes()),
+        }
+    }
+
     /// How many bytes [`Cache::unpack`] may have to rebuild.
     pub(super) fn bytes_to_unpack(&self) -> usize {
         match self {

@@ -219,7 +219,7 @@ mod tests {
 
     #[test]
     fn a_client_with_many_unread_events_causes_a_few_warnings() {
-        let entry = Entry { key: Key::new("a"), modified: Revision(2), bytes: 1, object: () };
+        let entry = Entry::new(Key::new("a"), Revision(2), 1, ());
         let event =
             Arc::new(Event { kind: EventKind::Put, current: Arc::new(entry), previous: None });
         for (wanted, expected) in [(EventFilter::All, 8), (EventFilter::Internal, 0)] {

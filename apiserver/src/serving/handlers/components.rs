@@ -99,7 +99,7 @@ pub(super) async fn serve(
     let selected = components.filter(|(_, object)| selects(&options, resource, object));
     let entries = selected.map(|(name, object)| {
         let bytes = object.item_len();
-        Arc::new(Entry { key: Key::new(name), modified: Revision(0), bytes, object })
+        Arc::new(Entry::new(Key::new(name), Revision(0), bytes, object))
     });
     let page =
         ListPage { entries: PageEntries::Picked(entries.collect()), meta: ListMeta::default() };

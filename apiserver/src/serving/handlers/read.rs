@@ -19,7 +19,7 @@ use api::quote::go_quote;
 use api::strconv::parse_uint;
 use codec::accept::{self, Accepted};
 use codec::continue_token::ContinueToken;
-use registry::conversion;
+use registry::conversion::{self, ConvertingReader, Sharing};
 use registry::errors;
 use registry::objects::{Object, ObjectEntry};
 use registry::work::{self, CpuCost};
@@ -93,10 +93,17 @@ async fn list(call: &ResourceRequest) -> Result<HandlerReply, Status> {
     let mut options = ListOptions::read(&call.request.query, false)?;
     call.validate_and_parse_selectors(&mut options).await?;
     call.drop_limit_if_cached(&mut options);
-    let form = call.presenter(accepted)?.form;
+    let presenter = call.presenter(accepted)?;
     let mut page = call.page(&options).await?;
     page.meta.shard_selector = call.reported_shard_selector(&options, accepted.transform);
-    Box::pin(call.respond_with_list(form, page)).await
+
+    if let Some(encoding) = presenter.encoding_to_keep() {
+        for entry in page.entries.iter() {
+            work::announce(presenter.cost(&entry.object)).await;
+            call.store.keep_encoding(entry, &call.resource, encoding);
+        }
+    }
+    Box::pin(call.respond_with_list(presenter.form, page)).await
 }
 
 /// One page of a list.
@@ -139,7 +146,15 @@ impl ResourceRequest {
         &self,
         entries: Vec<ObjectEntry>,
     ) -> Result<Vec<ObjectEntry>, Status> {
-        conversion::as_read(&self.server.registry, &self.resource, entries).await
+        // A get and a `deletecollection` call the webhook themselves.
+        let is_list = self.request.info.verb == "list";
+        let reader = ConvertingReader {
+            registry: &self.server.registry,
+            store: &self.store,
+            resource: &self.resource,
+            sharing: if is_list { Sharing::WithListsAndWatches } else { Sharing::None },
+        };
+        reader.read(entries).await
     }
 
     pub(super) fn presenter(&self, accepted: Accepted) -> Result<ObjectPresenter<'_>, Status> {

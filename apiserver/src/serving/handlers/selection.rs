@@ -164,8 +164,8 @@ impl Labels for OutlineLabels<'_> {
 
 /// Whether the selectors match an object.
 pub(super) fn selects(options: &ListOptions, resource: &Resource, object: &Object) -> bool {
-    // Parse the object lazily. Only converted objects need that, because they lack the cached
-    // values of selectable fields.
+    // Parse the object lazily. Only objects that are not stored need that, because they lack the
+    // cached values of selectable fields.
     let whole = OnceCell::new();
     let metadata = &object.metadata;
     options.shards.as_ref().is_none_or(|shards| shards.matches(&metadata.uid, &metadata.namespace))

@@ -34,7 +34,13 @@ pub fn cell(object: &Value, pointer: &str) -> Value {
 /// The object's Age cell.
 #[must_use]
 pub fn age_of(object: &Value, now: Timestamp) -> Value {
-    fields::since(object, "/metadata/creationTimestamp", now).into()
+    fields::elapsed(creation_time(object), now).into()
+}
+
+/// The time from which the object's age is counted.
+#[must_use]
+pub fn creation_time(object: &Value) -> Option<Timestamp> {
+    fields::time(object, "/metadata/creationTimestamp")
 }
 
 /// The number of items that a shortened list shows.

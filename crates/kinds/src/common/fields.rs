@@ -135,7 +135,8 @@ pub(crate) fn time(object: &Value, pointer: &str) -> Option<Timestamp> {
 }
 
 /// The age of a timestamp, or `<unknown>`. Upstream: `translateTimestampSince`.
-pub(crate) fn elapsed(time: Option<Timestamp>, now: Timestamp) -> String {
+#[must_use]
+pub fn elapsed(time: Option<Timestamp>, now: Timestamp) -> String {
     time.map_or_else(
         || "<unknown>".to_owned(),
         |time| age(now.unix_seconds().saturating_sub(time.unix_seconds())),

@@ -2,8 +2,10 @@
 
 mod barrier;
 mod cached_metadata;
+mod encoded_cells;
 mod field_values;
 mod in_flight;
+mod kept_versions;
 pub mod metadata;
 mod outline;
 pub mod parts;
@@ -15,24 +17,26 @@ mod summary;
 pub mod undo;
 
 use std::borrow::Cow;
-use std::sync::{Arc, OnceLock, Weak};
+use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use codec::json::{self, Members};
 use codec::protobuf;
 use codec::protobuf::message_of_text;
 use codec::raw::RawTexts;
-use crds::schema::Schema;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use storage::cache::{Attribute, Attributes};
 
 use self::field_values::FieldValues;
+use self::kept_versions::KeptVersions;
 use self::rows::CachedRow;
 use crate::resources::{Layout, Resource};
 use crate::work;
 
 pub use cached_metadata::CachedMetadata;
+pub use kept_versions::Encoding;
+pub(crate) use kept_versions::{KeptConversion, KeptVersion};
 pub(crate) use shapes::{FieldsText, ManagedFieldsCache};
 pub(crate) use store::CommitConditions;
 pub use store::{ObjectEntry, ObjectStore, StoreOpener, Stores};
@@ -56,7 +60,7 @@ pub struct Object {
     json: Bytes,
     /// The offset at which to insert the resourceVersion, if `json` is a slice of the stored bytes.
     resource_version_offset: Option<usize>,
-    /// The selectable fields; set only for objects read from the store.
+    /// The selectable fields; set only for objects that were read from the store or converted.
     fields: Option<FieldValues>,
     /// The original text of the object's `RawExtension` fields. It is kept only if serializing the
     /// parsed values would not reproduce it.
@@ -66,9 +70,8 @@ pub struct Object {
     /// Cached data for the object's Table row. The first Table request sets it, if the data is
     /// small.
     row: OnceLock<Box<CachedRow>>,
-    /// If set, converting the object to the CRD version with this schema is known to change
-    /// nothing, so reads skip that conversion.
-    pub(crate) unchanged_in: OnceLock<Weak<Schema>>,
+    /// The object in the API versions in which it was listed or watched.
+    pub(crate) versions: KeptVersions,
     /// The stored text of an object that was changed when it was read: a custom resource that was
     /// pruned, defaulted or converted, or a built-in object that its strategy modifies on read.
     outdated: Option<Box<Bytes>>,
@@ -83,7 +86,7 @@ impl Clone for Object {
             raw: self.raw.clone(),
             message: self.message.clone(),
             row: self.row.clone(),
-            unchanged_in: self.unchanged_in.clone(),
+            versions: KeptVersions::default(),
             outdated: self.outdated.clone(),
             ..*self
         }
@@ -96,6 +99,13 @@ impl Object {
     #[must_use]
     pub fn unstored(value: Value, layout: Layout) -> Self {
         Self::with_raw(value, None, layout, RawTexts::default())
+    }
+
+    /// Like [`Self::unstored`], for a custom resource that was converted to the version of
+    /// `resource`. Its selectable fields are extracted, because many lists may select it.
+    pub(crate) fn converted(value: Value, resource: &Resource) -> Self {
+        let fields = Some(resource.fields.cached());
+        Self::from_value(value, None, resource.layout, RawTexts::default(), fields)
     }
 
     /// Wraps a value together with the exact text of its `RawExtension` fields. `revision`, if
@@ -163,7 +173,7 @@ impl Object {
             raw: None,
             message: OnceLock::new(),
             row: OnceLock::new(),
-            unchanged_in: OnceLock::new(),
+            versions: KeptVersions::default(),
             outdated: None,
         }
     }
@@ -271,6 +281,8 @@ impl Object {
         };
         if resource.is_stored_as_served() {
             self.message.get_or_init(|| write().map(Box::from)).as_deref().map(Cow::Borrowed)
+        } else if let Some(kept) = self.kept_encoding(resource, Encoding::Protobuf) {
+            Some(Cow::Borrowed(kept))
         } else {
             write().map(Cow::Owned)
         }
@@ -322,6 +334,8 @@ impl Object {
     pub fn push_item_json(&self, resource: &Resource, out: &mut Vec<u8>) {
         if resource.is_stored_as_served() {
             self.push("{", out);
+        } else if let Some(kept) = self.kept_encoding(resource, Encoding::Json) {
+            out.extend_from_slice(kept);
         } else if self.push_in_other_version(resource, out).is_none() {
             Self::unstored(self.value(resource), self.layout).push("{", out);
         }
@@ -340,6 +354,10 @@ impl Object {
     pub fn push_full_json(&self, resource: &Resource, out: &mut Vec<u8>) {
         if resource.is_stored_as_served() {
             return self.push(self.json_prefix(resource), out);
+        }
+        if let Some(kept) = self.kept_encoding(resource, Encoding::Json) {
+            out.extend_from_slice(resource.type_meta_json().as_bytes());
+            return out.extend_from_slice(&kept[1..]);
         }
         if self.push_in_other_version(resource, out).is_some() {
             return;

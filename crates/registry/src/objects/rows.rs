@@ -1,16 +1,18 @@
 //! Builds an object's row in a Table, and caches data in the object for the next Table request. A
 //! result of `None` means that the caller must parse the whole object instead.
 
+use std::borrow::Cow;
 use std::sync::{Arc, Weak};
 
 use api::time::Timestamp;
-use codec::json::Projection;
+use codec::json::{self, Projection};
 use crds::definition::Cell;
 use parking_lot::Mutex;
 use serde_json::Value;
 use tuning::Tunable;
 
 use super::Object;
+use super::encoded_cells::EncodedCells;
 use crate::resources::Resource;
 use crate::resources::custom::printer::PrinterColumns;
 use crate::work::{self, CpuCost};
@@ -21,12 +23,16 @@ const MIN_OBJECT_TO_ROW_RATIO: Tunable = Tunable::new(7);
 /// Row fields up to this many bytes are always cached, even if they make up most of the object, as
 /// they do for an Event.
 const SMALL_ROW_BYTES: Tunable = Tunable::new(512);
+/// Encoded cells are cached if the object's JSON is at least this many times larger.
+const MIN_OBJECT_TO_CELLS_RATIO: Tunable = Tunable::new(2);
 /// The estimated CPU cost of building a row from fields that are already extracted.
 const ROW_COST: CpuCost = CpuCost::parsing(100);
 
 /// The cached part of an object's Table row. Ages are not cached, since they change.
 #[derive(Debug, Clone)]
 pub(super) enum CachedRow {
+    /// The finished cells of a built-in kind, if only its age changes with time.
+    Encoded(EncodedCells),
     /// The fields that the row reads, as JSON.
     Fields { projection: Arc<Projection>, json: Box<str> },
     /// The computed cells for each CRD version. They are cached instead of the fields when the
@@ -40,18 +46,62 @@ pub(super) struct VersionCells {
     cells: Vec<Cell>,
 }
 
-/// An object's row in a Table.
-#[derive(Debug)]
-pub struct TableRow {
-    /// The row's cells, one for each column.
-    pub cells: Vec<Value>,
-    /// The row's conditions, if it has any.
-    pub conditions: Option<Value>,
+struct TableRow {
+    cells: Vec<Value>,
+    conditions: Option<Value>,
 }
 
-/// The object's row in the version of `resource`, with ages relative to `now`.
+/// Appends the object's cells as a JSON list, and then the member `conditions` if its row has one.
+/// Ages are relative to `now`.
+pub fn push_cells(
+    object: &Object,
+    resource: &Resource,
+    now: Timestamp,
+    out: &mut Vec<u8>,
+) -> Option<()> {
+    if resource.only_age_changes {
+        encoded_cells(object, resource, now)?.push(now, out);
+        return Some(());
+    }
+
+    let TableRow { cells, conditions } = row(object, resource, now)?;
+    out.extend(json::to_vec(&cells));
+    if let Some(conditions) = conditions {
+        out.extend_from_slice(br#","conditions":"#);
+        out.extend(json::to_vec(&conditions));
+    }
+    Some(())
+}
+
+/// The key by which the object's row is sorted, if its kind has one.
 #[must_use]
-pub fn row(object: &Object, resource: &Resource, now: Timestamp) -> Option<TableRow> {
+pub fn sort_key(object: &Object, resource: &Resource, now: Timestamp) -> Option<i64> {
+    if !resource.only_age_changes {
+        return None;
+    }
+    encoded_cells(object, resource, now)?.sort_key
+}
+
+fn encoded_cells<'o>(
+    object: &'o Object,
+    resource: &Resource,
+    now: Timestamp,
+) -> Option<Cow<'o, EncodedCells>> {
+    if let Some(kept) = object.cached_encoded_cells() {
+        return Some(Cow::Borrowed(kept));
+    }
+
+    let json = resource.row_fields.as_ref()?.apply(&object.json_with_prefix("{"))?;
+    let cells = EncodedCells::of(&super::parse(json.as_bytes())?, &*resource.printer, now);
+    let bytes_max = SMALL_ROW_BYTES.get().max(object.json.len() / MIN_OBJECT_TO_CELLS_RATIO.get());
+    if cells.bytes() > bytes_max {
+        return Some(Cow::Owned(cells));
+    }
+    object.row.get_or_init(|| Box::new(CachedRow::Encoded(cells)));
+    object.cached_encoded_cells().map(Cow::Borrowed)
+}
+
+fn row(object: &Object, resource: &Resource, now: Timestamp) -> Option<TableRow> {
     let shown = |cells: &[Cell]| TableRow {
         cells: PrinterColumns::format_cells(cells, now),
         conditions: None,
@@ -87,8 +137,7 @@ pub fn row(object: &Object, resource: &Resource, now: Timestamp) -> Option<Table
 }
 
 /// The object with only the fields that its Table row reads, in the version of `resource`.
-#[must_use]
-pub fn row_fields(object: &Object, resource: &Resource) -> Option<Value> {
+fn row_fields(object: &Object, resource: &Resource) -> Option<Value> {
     let projection = resource.row_fields.as_ref()?;
     let parse = |json: &str| Some(resource.to_served(api::json::parse(json.as_bytes())?));
     if let Some(kept) = object.cached_row_fields(resource) {
@@ -103,15 +152,23 @@ pub fn row_fields(object: &Object, resource: &Resource) -> Option<Value> {
     fields
 }
 
-/// Estimates the CPU cost of [`row`], or of parsing the whole object if that is needed instead.
+/// Estimates the CPU cost of [`push_cells`], or of parsing the whole object if that is needed instead.
 #[must_use]
 pub fn row_cost(object: &Object, resource: &Resource) -> CpuCost {
+    if let Some(cells) = object.cached_encoded_cells() {
+        return CpuCost::copying(cells.bytes());
+    }
     let kept_bytes = object.cached_row_fields(resource).map(str::len);
     let kept_bytes = kept_bytes.or_else(|| object.with_cached_cells(resource, |_| 0));
     ROW_COST + CpuCost::scanning(kept_bytes.unwrap_or(object.json.len()))
 }
 
 impl Object {
+    fn cached_encoded_cells(&self) -> Option<&EncodedCells> {
+        let CachedRow::Encoded(cells) = &**self.row.get()? else { return None };
+        Some(cells)
+    }
+
     fn cached_row_fields(&self, resource: &Resource) -> Option<&str> {
         let CachedRow::Fields { projection, json } = &**self.row.get()? else { return None };
         (Some(projection) == resource.row_fields.as_ref()).then_some(json)

@@ -221,7 +221,7 @@ impl ObjectStore {
         }
         let stored = KeyValue { key, value: value.clone(), created: modified, modified };
         let object = ObjectDecoder::new(&self.resource).decode(&stored);
-        Ok(Arc::new(Entry { key: stored.key, modified, bytes: stored.value.len(), object }))
+        Ok(Arc::new(Entry::new(stored.key, modified, stored.value.len(), object)))
     }
 
     fn is_being_deleted(&self, key: &Key, value: &Bytes) -> bool {

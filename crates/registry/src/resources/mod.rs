@@ -89,6 +89,8 @@ pub struct Resource {
     pub(crate) awaits_ca_bundle: bool,
     /// The fields that its Table reads; `None` if a row needs the whole object.
     pub(crate) row_fields: Option<Arc<Projection>>,
+    /// Whether it is a built-in kind whose cells change only in the column `Age` as time passes.
+    pub(crate) only_age_changes: bool,
     /// The printer of a custom resource.
     pub(crate) columns: Option<Arc<custom::printer::PrinterColumns>>,
     /// Whether Tables and metadata-only responses can use an object's stored metadata without
@@ -166,6 +168,8 @@ impl Resource {
         let GroupVersionKind { group, kind, .. } = &self.kind;
         if self.is_stored_as_served() && kinds::convert::derived_annotation(group, kind).is_none() {
             self.row_fields = Some(Arc::new(printer::row_fields(group, &self.described)));
+            self.only_age_changes =
+                kinds::row_fields::only_age_changes(group, &self.described.plural);
             self.shows_stored_metadata = true;
         }
         self
@@ -190,6 +194,7 @@ impl Resource {
             crd_versions: custom::CrdVersions::default(),
             awaits_ca_bundle: false,
             row_fields: None,
+            only_age_changes: false,
             columns: None,
             shows_stored_metadata: false,
             has_storage_schema: false,

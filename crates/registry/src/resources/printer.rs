@@ -5,6 +5,7 @@ use std::borrow::Cow;
 use api::time::Timestamp;
 use codec::json::Projection;
 use kinds::convert::Conversion;
+use kinds::table::Column;
 use kinds::table_choice::TableChoice;
 use openapi::resource::Resource as Described;
 use serde_json::Value;
@@ -16,6 +17,11 @@ pub trait Printer: Send + Sync {
 
     /// The cells of an object in the served version, with ages relative to `now`.
     fn cells(&self, object: &Value, now: Timestamp) -> Vec<Value>;
+
+    /// The position of the column `Age` in the Table of a built-in kind.
+    fn age_column(&self) -> Option<usize> {
+        None
+    }
 
     /// The conditions of an object's row, if it has any.
     fn row_conditions(&self, _object: &Value) -> Option<Value> {
@@ -71,6 +77,10 @@ impl BuiltInPrinter {
 impl Printer for BuiltInPrinter {
     fn row_conditions(&self, object: &Value) -> Option<Value> {
         self.choice.row_conditions(object)
+    }
+
+    fn age_column(&self) -> Option<usize> {
+        self.choice.table().columns.iter().position(|column| column.name == Column::AGE.name)
     }
 
     fn column_definitions(&self) -> Value {

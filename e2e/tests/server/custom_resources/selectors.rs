@@ -89,7 +89,7 @@ fn a_page_converts_few_objects_beyond_its_end() {
     let LabelledWidgets { running, converted, .. } =
         &LabelledWidgets::with_sizes(&[1, 2, 1, 1, 2, 2, 2, 2, 1, 1, 2]);
     let mut token = String::new();
-    for (expected, conversions) in [("ac", 4), ("di", 8), ("j", 2)] {
+    for (expected, conversions) in [("ac", 4), ("di", 7), ("j", 0)] {
         let (_, page) =
             running.get(&format!("{NEWER}?labelSelector=size=1&limit=2&continue={token}"));
         assert_eq!(names(&page).concat(), expected);
@@ -114,6 +114,37 @@ fn a_watch_tells_the_states_of_an_object_apart() {
     assert_eq!(events(""), ["MODIFIED 2", "MODIFIED 3"]);
     assert_eq!(converted.load(Ordering::Relaxed), 2);
     assert_eq!(events("size=2"), ["ADDED 2", "DELETED 2"]);
+}
+
+#[test]
+fn lists_and_watches_share_a_conversion_until_the_crd_changes_but_gets_and_deletes_do_not() {
+    let LabelledWidgets { running, converted, .. } = &LabelledWidgets::with_sizes(&[1, 2]);
+    let take_conversions = || converted.swap(0, Ordering::Relaxed);
+    let (_, list) = running.get(NEWER);
+    assert_eq!(running.patch(&format!("{WIDGETS}/a"), json!({ "spec": { "size": 3 } })).0, 200);
+    for query in ["labelSelector=size", "labelSelector="] {
+        assert_eq!(events_since(running, &list, &format!("{NEWER}?{query}")), ["MODIFIED 3"]);
+    }
+    assert_eq!(names(&running.get(&format!("{NEWER}?labelSelector=size=3")).1), ["a"]);
+    assert_eq!(take_conversions(), 3);
+
+    assert_eq!(running.get(&format!("{NEWER}/a")).0, 200);
+    assert_eq!(take_conversions(), 1);
+    assert_eq!(running.delete(&format!("{NEWER}?labelSelector=size=4")).0, 200);
+    assert_eq!(take_conversions(), 2);
+
+    let path = json!({ "clientConfig": { "url": other_webhook_url(running) } });
+    let change = json!({ "spec": { "conversion": { "webhook": path } } });
+    assert_eq!(running.patch(&format!("{CRDS}/widgets.example.com"), change).0, 200);
+    assert_eq!(running.get(NEWER).0, 200);
+    assert_eq!(take_conversions(), 2);
+}
+
+/// Another URL of the same conversion webhook.
+fn other_webhook_url(running: &Running) -> String {
+    let (_, crd) = running.get(&format!("{CRDS}/widgets.example.com"));
+    let url = &crd["spec"]["conversion"]["webhook"]["clientConfig"]["url"];
+    format!("{}/other", url.as_str().unwrap())
 }
 
 #[test]

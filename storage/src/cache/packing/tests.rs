@@ -256,3 +256,19 @@ async fn a_new_index_catches_up_with_packed_events() {
     state.add_index(&label(), index, list.revision);
     assert_eq!(["old", "new"].map(|value| state.candidates(&labelled(value)).len()), [0, 1]);
 }
+
+#[tokio::test]
+async fn derived_data_counts_only_while_the_history_holds_its_object() {
+    let mut cached = CachedStore::new().await;
+    let before = cached.put("/b", "one", 1000).await;
+    cached.put("/a", "one", 1000).await;
+    cached.cache.count_derived(&cached.cache.peek("/a").unwrap(), 50_000_000);
+    cached.put("/b", "two", 1000).await;
+    let history_bytes = |cached: &CachedStore| cached.cache.state.lock().history.bytes();
+    assert_eq!(history_bytes(&cached), 3 * 1004, "so much derived data makes the event pack early");
+
+    cached.put("/a", "two", 1000).await;
+    let unpacked = cached.cache.subscribe(before).unwrap().backlog;
+    cached.cache.count_derived(&unpacked[0].current, 7);
+    assert_eq!(history_bytes(&cached), 4 * 1004 + 7);
+}

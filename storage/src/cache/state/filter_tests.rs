@@ -26,7 +26,7 @@ fn read<'a>(object: &'a Object, attribute: &Attribute) -> Option<&'a str> {
 fn entry(number: u64, node: u64, label: Option<u64>, revision: u64) -> Arc<Entry<Object>> {
     let key = Key::new(&format!("/{}/{number}", number % 2));
     let object = (node.to_string(), label.map(|label| label.to_string()));
-    Arc::new(Entry { key, modified: Revision(revision), bytes: 1, object })
+    Arc::new(Entry::new(key, Revision(revision), 1, object))
 }
 
 fn filter(prefix: &str, node: Option<u64>, label: Option<u64>) -> Filter {
@@ -77,7 +77,7 @@ proptest! {
             if let Some(deleted) = deleted {
                 let key = deleted.key.clone();
                 let object = deleted.object.clone();
-                current = Arc::new(Entry { key, modified: Revision(revision), bytes: 1, object });
+                current = Arc::new(Entry::new(key, Revision(revision), 1, object));
             }
             let kind = if deleted.is_some() { EventKind::Delete } else { EventKind::Put };
             state.lock().apply([(kind, Arc::clone(&current))], Revision(1));

@@ -11,7 +11,7 @@ type NumberEntry = Arc<Entry<u64>>;
 
 fn entry(key: u8, revision: u64) -> NumberEntry {
     let key = Key::new(&format!("/{key}"));
-    Arc::new(Entry { key, modified: Revision(revision), bytes: 1, object: revision })
+    Arc::new(Entry::new(key, Revision(revision), 1, revision))
 }
 
 impl<T> CacheState<T> {
@@ -175,7 +175,7 @@ fn history_is_bounded_by_size() {
     let bytes = usize::try_from(HISTORY_BYTES_MAX / 8).unwrap();
     for revision in 2..=100 {
         let key = Key::new("/large");
-        let entry = Entry { key, modified: Revision(revision), bytes, object: revision };
+        let entry = Entry::new(key, Revision(revision), bytes, revision);
         state.apply([(EventKind::Put, Arc::new(entry))], Revision(1));
     }
     assert!(state.subscribe(EventFilter::All, Revision(91), Revision(100)).is_err());

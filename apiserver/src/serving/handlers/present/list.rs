@@ -1,8 +1,7 @@
 //! Encodes a list one item at a time.
 //!
 //! Metadata is copied from the stored JSON. For a Table row, normally only the fields that its
-//! cells read are parsed, and they are cached on the object if they are small. If the columns read
-//! most of a large custom resource, the computed cells are cached instead.
+//! cells read are parsed, and [`rows`] caches those fields or the cells on the object.
 
 use std::borrow::Cow;
 use std::collections::VecDeque;
@@ -14,7 +13,7 @@ use codec::accept::{Accepted, Transform};
 use codec::protobuf::known::wire_type;
 use codec::protobuf::{ListEnvelope, MetadataMessage};
 use codec::{MediaType, json as text, yaml};
-use registry::objects::{Object, ObjectEntry, parts};
+use registry::objects::{Object, ObjectEntry, parts, rows};
 use registry::resources::Resource;
 use registry::work::{self, CpuCost};
 use serde_json::{Value, json};
@@ -222,7 +221,9 @@ impl ObjectPresenter<'_> {
         let mut keyed = Vec::with_capacity(entries.len());
         for entry in entries.iter() {
             work::announce(self.cost(&entry.object)).await;
-            keyed.push((sort_key(&self.row_fields(&entry.object)), Arc::clone(entry)));
+            let key = rows::sort_key(&entry.object, self.resource, self.form.now)
+                .unwrap_or_else(|| sort_key(&entry.object.value(self.resource)));
+            keyed.push((key, Arc::clone(entry)));
         }
         keyed.sort_by_key(|(key, _)| *key);
         PageEntries::Picked(keyed.into_iter().map(|(_, entry)| entry).collect())

@@ -12,7 +12,7 @@ use api::status::{Reason, Status};
 use api::time::Timestamp;
 use codec::accept::{Accepted, MetaVersion, Offer, Transform, negotiate_untyped};
 use codec::{MediaType, json as text, protobuf};
-use registry::objects::{Object, parts, rows};
+use registry::objects::{Encoding, Object, parts, rows};
 use registry::resources::Resource;
 use registry::work::CpuCost;
 use serde_json::{Value, json};
@@ -132,12 +132,25 @@ impl<'a> ObjectPresenter<'a> {
         }
     }
 
+    /// The encoding that a list or watch should keep in its objects before it renders them. There
+    /// is one for whole objects of a built-in kind outside its storage version.
+    pub(super) fn encoding_to_keep(&self) -> Option<Encoding> {
+        let Accepted { media_type, transform, .. } = self.form.accepted;
+        let is_converted = self.resource.is_typed() && !self.resource.is_stored_as_served();
+        let encoding =
+            if media_type == MediaType::Protobuf { Encoding::Protobuf } else { Encoding::Json };
+        (is_converted && transform == Transform::None).then_some(encoding)
+    }
+
     /// The estimated CPU cost of rendering an object.
     pub(super) fn cost(&self, object: &Object) -> CpuCost {
         let Accepted { media_type, transform, .. } = self.form.accepted;
         let size = self.size(object);
         if self.resource.is_typed() && !self.resource.is_stored_as_served() {
-            return CpuCost::parsing(object.item_len());
+            let kept =
+                self.encoding_to_keep().and_then(|it| object.kept_encoding(self.resource, it));
+            return kept
+                .map_or(CpuCost::parsing(object.item_len()), |it| CpuCost::copying(it.len()));
         }
         if media_type == MediaType::Protobuf
             && !matches!(transform, Transform::Table(_))
@@ -270,21 +283,11 @@ impl<'a> ObjectPresenter<'a> {
         })
     }
 
-    /// Parses only the fields that the object's Table row needs, or the whole object as a fallback.
-    fn row_fields(&self, object: &Object) -> Value {
-        rows::row_fields(object, self.resource).unwrap_or_else(|| object.value(self.resource))
-    }
-
     /// Appends the object's Table row as JSON. This is a faster equivalent of [`Self::row`] that
     /// avoids parsing the whole object. Returns `None` if the fast path does not apply.
     fn push_row(&self, object: &Object, version: MetaVersion, out: &mut Vec<u8>) -> Option<()> {
-        let rows::TableRow { cells, conditions } = rows::row(object, self.resource, self.form.now)?;
         out.extend_from_slice(br#"{"cells":"#);
-        out.extend(text::to_vec(&cells));
-        if let Some(conditions) = conditions {
-            out.extend_from_slice(br#","conditions":"#);
-            out.extend(text::to_vec(&conditions));
-        }
+        rows::push_cells(object, self.resource, self.form.now, out)?;
         out.extend_from_slice(br#","object":"#);
         match self.form.include_object {
             IncludeObject::None => out.extend_from_slice(b"null"),

@@ -17,8 +17,9 @@ use registry::RuntimeConfig;
 use registry::objects::{ObjectStore, Stores};
 use registry::resources::Resources;
 use registry::resources::custom::{Compiled, testing::definition};
-use storage::Backend;
+use storage::cache::Entry;
 use storage::memory::Memory;
+use storage::{Backend, Key, Revision};
 use system::shutdown::Shutdown;
 use tokio::time::timeout;
 
@@ -201,14 +202,47 @@ async fn fast_table_rows_equal_fully_parsed_ones_for_every_kind() {
     assert!(served.resources.has_resource(rehearsal::GROUP, "faults"));
     let mut generator = ObjectGenerator::new();
     for resource in served.resources.iter().filter(|resource| resource.is_stored_as_served()) {
-        let presenter = presenter(resource, Transform::Table(MetaVersion::V1), IncludeObject::None);
-        for name in ["a", "b", "c"] {
+        for name in ["a", "b", "c", "d", "e", "f"] {
             let object =
                 Object::unstored(generator.storable_object(resource, name), resource.layout);
-            let mut row = Vec::new();
-            presenter.push_item_json(&object, &mut row);
-            assert_eq!(row, presenter.item_from_value(&object), "{resource:?}");
+            // The second row is built from what the first has cached.
+            for now in ["2026-02-03T04:05:06Z", "2027-02-03T04:05:06Z"] {
+                let mut presenter =
+                    presenter(resource, Transform::Table(MetaVersion::V1), IncludeObject::None);
+                presenter.form.now = now.parse().unwrap();
+                let mut row = Vec::new();
+                presenter.push_item_json(&object, &mut row);
+                assert_eq!(row, presenter.item_from_value(&object), "{resource:?}");
+            }
         }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn kept_encodings_of_other_versions_equal_fresh_ones() {
+    let ready = start("--runtime-config=api/all=true", Shutdown::default()).await;
+    let served = ready.server.registry.served();
+    let converted = Vec::from_iter(served.resources.iter().filter(|it| !it.is_stored_as_served()));
+    assert!(converted.iter().any(|resource| resource.kind.group == "events.k8s.io"));
+
+    let mut generator = ObjectGenerator::new();
+    for resource in converted.repeat(5) {
+        let store = served.stores.of(resource).unwrap();
+        let object = generator.storable_object(&store.resource, "a");
+        let object = Object::unstored(object, resource.layout);
+        let entry = Arc::new(Entry::new(Key::new("a"), Revision(0), 0, object));
+        let encodings = || {
+            let mut item = Vec::new();
+            entry.object.push_item_json(resource, &mut item);
+            (item, entry.object.full_json(resource), entry.object.message(resource))
+        };
+
+        let fresh = encodings();
+        for encoding in [Encoding::Json, Encoding::Protobuf] {
+            store.keep_encoding(&entry, resource, encoding);
+        }
+        assert!(entry.object.kept_encoding(resource, Encoding::Json).is_some());
+        assert_eq!(encodings(), fresh, "{resource:?}");
     }
 }
 

@@ -5,8 +5,7 @@ use std::sync::Arc;
 use api::status::Status;
 use codec::accept::{Accepted, Transform};
 use codec::{MediaType, json};
-use registry::conversion;
-use registry::conversion::as_read;
+use registry::conversion::{self, ConvertingReader, Sharing};
 use registry::objects::{Object, ObjectEntry};
 use registry::resources::needs_whole;
 use registry::work::CpuCost;
@@ -74,14 +73,23 @@ impl WatchContext {
             && selects(&self.options, &self.resource, object)
     }
 
+    pub(super) fn reader(&self) -> ConvertingReader<'_> {
+        ConvertingReader {
+            registry: &self.server.registry,
+            store: &self.store,
+            resource: &self.resource,
+            sharing: Sharing::WithListsAndWatches,
+        }
+    }
+
     /// Converts a change to the served version, and returns its event for this watch, if any.
     pub(super) async fn event_for_change(
         &self,
         change: Arc<Event<Object>>,
     ) -> Result<Option<PendingEvent>, Status> {
-        let Self { server, resource, options, .. } = self;
+        let Self { resource, options, .. } = self;
         if !options.labels.is_empty() || needs_whole(options.fields.fields()) {
-            let change = conversion::event_as_served(&server.registry, resource, change).await?;
+            let change = self.reader().read_event(change).await?;
             return Ok(self.selected_event(&change));
         }
         // Here the selectors use only the name, namespace and UID, which are the same in every
@@ -90,7 +98,7 @@ impl WatchContext {
             Some(PendingEvent::Object(event_type, entry))
                 if conversion::is_needed(resource, std::slice::from_ref(&entry)) =>
             {
-                let mut served = as_read(&server.registry, resource, vec![entry]).await?;
+                let mut served = self.reader().read(vec![entry]).await?;
                 Ok(served.pop().map(|entry| PendingEvent::Object(event_type, entry)))
             }
             event => Ok(event),
@@ -120,6 +128,13 @@ impl WatchContext {
     pub(super) fn push(&mut self, pending: &PendingEvent, out: &mut Vec<u8>) {
         let Accepted { media_type, transform, .. } = self.encoding.accepted;
         let is_plain_json = media_type != MediaType::Protobuf && transform == Transform::None;
+        if let PendingEvent::Object(_, entry) = pending
+            && !self.resource.is_stored_as_served()
+            && let Some(encoding) = self.presenter().encoding_to_keep()
+        {
+            self.store.keep_encoding(entry, &self.resource, encoding);
+        }
+
         match pending {
             // The common case copies the stored text without parsing it.
             PendingEvent::Object(event_type, entry) if is_plain_json => {
@@ -159,8 +174,8 @@ impl WatchContext {
     /// format that the client requested.
     fn push_object(&mut self, event_type: &str, object: &Object, out: &mut Vec<u8>) {
         let presenter = self.presenter();
-        // If the whole object is served in its storage version, its protobuf message is cached on
-        // the object, so it is encoded only once for all watches.
+        // The protobuf message of a whole object is cached on it, so it is encoded only once for
+        // all watches.
         if let Some(kind) = presenter.protobuf_kind()
             && let Some(message) = presenter.message(object)
         {

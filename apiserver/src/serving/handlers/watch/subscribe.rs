@@ -160,10 +160,7 @@ impl WatchContext {
         };
 
         if wants_initial_events && let Some(list) = initial {
-            let entries = list.entries.to_vec();
-            let entries =
-                registry::conversion::as_read(&self.server.registry, &self.resource, entries)
-                    .await?;
+            let entries = self.reader().read(list.entries.to_vec()).await?;
             let selected = entries.into_iter().filter(|entry| self.selects(&entry.object));
             pending.extend(selected.map(|entry| PendingEvent::Object("ADDED", entry)));
             let is_streaming_list = self.options.wants_initial_events_bookmark()

@@ -13,6 +13,7 @@ use serde_json::Value;
 
 use super::super::request::Request;
 use registry::admission::unstored;
+use registry::conversion::{ConvertingReader, Sharing};
 use registry::objects::{ObjectEntry, ObjectStore};
 use registry::resources::{Resource, Resources, is_disabled, is_version_missing};
 use registry::serving::{self, KindLocation};
@@ -177,7 +178,13 @@ impl ParamKind {
             return Err(ParamError::Unreadable(why));
         }
 
-        let entries = registry::conversion::as_read(request.registry, &resource, entries).await;
+        let reader = ConvertingReader {
+            registry: request.registry,
+            store: &store,
+            resource: &resource,
+            sharing: Sharing::None,
+        };
+        let entries = reader.read(entries).await;
         let mut entries = entries.map_err(|status| ParamError::Unreadable(status.message))?;
         if converts_first {
             reference.selection.apply(&mut entries);

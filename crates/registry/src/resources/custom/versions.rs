@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use api::schema::TypeDef;
 use crds::definition::Scale;
-use crds::schema::Schema;
 use serde_json::Value;
 
 use super::convert::set_api_version;
@@ -33,12 +32,13 @@ impl CrdVersions {
         self.0.len() > 1
     }
 
-    pub(super) fn find(&self, api_version: &str) -> Option<&VersionSchema> {
-        self.0.iter().find(|version| version.api_version == api_version)
+    /// Whether both come from the same compilation of one CRD.
+    pub(crate) fn is_same_definition(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.0, &other.0)
     }
 
-    pub(crate) fn schema(&self, api_version: &str) -> Option<&Arc<Schema>> {
-        self.find(api_version).map(|version| &version.schema)
+    pub(super) fn find(&self, api_version: &str) -> Option<&VersionSchema> {
+        self.0.iter().find(|version| version.api_version == api_version)
     }
 
     pub(crate) fn type_def(&self, api_version: &str) -> Result<&TypeDef, RemovedVersion> {
