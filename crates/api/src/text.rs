@@ -39,16 +39,25 @@ impl From<EncodingError> for io::Error {
     }
 }
 
-/// Decodes a text, without its byte order mark.
+/// Decodes a file's text, without its leading byte order marks.
 ///
 /// # Errors
 ///
 /// [`EncodingError`]
 pub fn decode(bytes: &[u8]) -> Result<Cow<'_, str>, EncodingError> {
+    decode_body(bytes).map(without_marks)
+}
+
+/// Like [`decode`], but removes only the first byte order mark, as kube-apiserver does in a body.
+///
+/// # Errors
+///
+/// [`EncodingError`]
+pub fn decode_body(bytes: &[u8]) -> Result<Cow<'_, str>, EncodingError> {
     let encoding = encoding_of(bytes)?;
-    let (text, is_invalid) = encoding.decode_without_bom_handling(bytes);
+    let (text, is_invalid) = encoding.decode_with_bom_removal(bytes);
     if !is_invalid {
-        return Ok(without_marks(text));
+        return Ok(text);
     }
 
     // This decoder stops at the first invalid byte. It needs room for one more character.
@@ -79,10 +88,7 @@ pub fn decode_lossy(bytes: &[u8]) -> Result<Cow<'_, str>, EncodingError> {
 ///
 /// `input` cannot be read, or its encoding is [`EncodingError::Unsupported`].
 pub fn decode_stream(mut input: impl Read) -> io::Result<impl Read> {
-    let mut head = Vec::new();
-    input.by_ref().take(4).read_to_end(&mut head)?;
-    encoding_of(&head)?;
-
+    let (head, _) = read_head(&mut input)?;
     let input = Cursor::new(head).chain(input);
     Ok(DecodeReaderBytesBuilder::new().utf8_passthru(true).strip_bom(true).build(input))
 }
@@ -94,13 +100,20 @@ pub fn decode_stream(mut input: impl Read) -> io::Result<impl Read> {
 ///
 /// `input` cannot be read, or an [`EncodingError`].
 pub fn decode_stream_strictly(mut input: impl Read) -> io::Result<impl Read> {
-    let mut head = Vec::new();
-    input.by_ref().take(4).read_to_end(&mut head)?;
-    if encoding_of(&head)? != UTF_8 {
+    let (mut head, encoding) = read_head(&mut input)?;
+    if encoding != UTF_8 {
         input.read_to_end(&mut head)?;
         head = decode(&head)?.into_owned().into_bytes();
     }
     decode_stream(Cursor::new(head).chain(input))
+}
+
+/// Reads as much of a stream as is needed to tell its encoding.
+fn read_head(input: impl Read) -> io::Result<(Vec<u8>, &'static Encoding)> {
+    let mut head = Vec::new();
+    input.take(4).read_to_end(&mut head)?;
+    let encoding = encoding_of(&head)?;
+    Ok((head, encoding))
 }
 
 /// The encoding that a text's byte order mark names, or else UTF-8. Two others are recognized by
@@ -239,6 +252,7 @@ mod tests {
         let joined = "\u{feff}\u{feff}a\n\u{feff}b\n";
         for bytes in utf_16(joined).into_iter().chain([joined.into()]) {
             assert_eq!(decode(&bytes).unwrap(), "a\n\u{feff}b\n", "{bytes:?}");
+            assert_eq!(decode_body(&bytes).unwrap(), "\u{feff}a\n\u{feff}b\n", "{bytes:?}");
         }
     }
 

@@ -95,7 +95,7 @@ pub fn exceeds_strict_yaml_limit(text: &[u8]) -> bool {
 
 /// Decodes a body, with the errors of go-yaml.
 fn decode(bytes: &[u8]) -> Result<Cow<'_, str>, Error> {
-    api::text::decode(bytes).map_err(|error| match (error, std::str::from_utf8(bytes)) {
+    api::text::decode_body(bytes).map_err(|error| match (error, std::str::from_utf8(bytes)) {
         // go-yaml stops at the first zero byte.
         (EncodingError::Unsupported(_), _) => {
             Problem::Encoding("control characters are not allowed").at(0)
@@ -227,6 +227,14 @@ mod tests {
         let bytes: Vec<_> =
             "\u{feff}a: \u{e4}\r\n".encode_utf16().flat_map(u16::to_le_bytes).collect();
         assert_eq!(parse(&bytes).unwrap().into_value(), json!({ "a": "\u{e4}" }));
+    }
+
+    /// The second mark indents the first line, so the document ends after it.
+    #[test]
+    fn a_second_byte_order_mark_takes_a_column_as_in_go_yaml() {
+        let read = |marks: &str| parse(format!("{marks}a: 1\nb: 2\n").as_bytes()).unwrap();
+        assert_eq!(read("\u{feff}").into_value(), json!({ "a": 1, "b": 2 }));
+        assert_eq!(read("\u{feff}\u{feff}").into_value(), json!({ "a": 1 }));
     }
 
     #[test]
