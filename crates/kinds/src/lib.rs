@@ -31,6 +31,7 @@ mod kind;
 pub mod raw;
 pub mod row_fields;
 pub mod rules;
+pub mod secret_data;
 mod selectable;
 pub mod services;
 pub mod simulated_addresses;

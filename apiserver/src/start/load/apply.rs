@@ -214,10 +214,10 @@ impl<'a> ManifestLoader<'a> {
         let message =
             status["message"].as_str().map_or_else(|| String::from_utf8_lossy(&body), Into::into);
         let message = match manifest.group_kind() {
-            ("", "Secret") => without_quoted_value(&message),
-            _ => &message,
+            ("", "Secret") => without_secret_values(&message, &manifest.object),
+            _ => message.into_owned(),
         };
-        Err(ManifestFault::Rejected { code: code.as_u16(), message: message.to_owned() })
+        Err(ManifestFault::Rejected { code: code.as_u16(), message })
     }
 
     /// Builds the HTTP request. A write is a server-side apply, or a create if the object has only
@@ -438,10 +438,14 @@ impl<'a> ManifestLoader<'a> {
     }
 }
 
-/// Cuts off an apply's type error, such as `.data.a: expected string, got VALUE`, before its value.
-/// Any further errors go too, because a value can have several lines.
-fn without_quoted_value(message: &str) -> &str {
-    message.split_once(", got ").map_or(message, |(cause, _)| cause)
+/// Rewords the rejection of a Secret so that it quotes none of its values.
+fn without_secret_values(message: &str, secret: &Value) -> String {
+    if let Some(fault) = kinds::secret_data::faults(&secret.clone().into()).first() {
+        return fault.to_string();
+    }
+    // An apply's type error, such as `.type: expected string, got VALUE`, would show data that is
+    // indented under the wrong field.
+    message.split_once(", got ").map_or(message, |(cause, _)| cause).to_owned()
 }
 
 /// Polls until `is_done` holds, and returns whether it did within `limit`.

@@ -49,20 +49,32 @@ pub enum Problem {
 }
 
 impl Problem {
-    /// Removes the text that the message would quote from the document.
-    pub(super) fn redacted(mut self) -> Self {
-        let quoted = match &mut self {
-            Self::UnknownAnchor(text)
-            | Self::Recursive(text)
-            | Self::WrongTag { text, .. }
-            | Self::CollectionAsKey(text) => vec![text],
-            Self::UnsupportedKey { key, value, .. } => vec![key, value],
-            _ => Vec::new(),
+    /// The message in a form that quotes nothing from the document.
+    pub(super) fn without_quotes(&self) -> String {
+        let message = match self {
+            Self::UnknownAnchor(_) => {
+                "unknown anchor referenced (a string that begins with * needs quotes)"
+            }
+            Self::Recursive(_) => "an anchor's value contains itself",
+            Self::WrongTag { found, wanted, .. } => {
+                &format!("cannot decode a !!{found} as a !!{wanted}")
+            }
+            Self::CollectionAsKey(_) => {
+                "invalid map key: a map or a list, such as an unrendered {{ template }}"
+            }
+            Self::UnsupportedKey { .. } => "unsupported map key: null, or too large a number",
+            Self::Encoding(_)
+            | Self::Scanner(_)
+            | Self::Parser(_)
+            | Self::Binary
+            | Self::Merge
+            | Self::NotFinite(_)
+            | Self::TooDeep
+            | Self::ExcessiveAliasing
+            | Self::AliasesTooLarge
+            | Self::TrailingText => return self.to_string(),
         };
-        for text in quoted {
-            "<redacted>".clone_into(text);
-        }
-        self
+        format!("yaml: {message}")
     }
 
     pub(super) fn at(self, line: usize) -> Error {

@@ -18,6 +18,9 @@ pub struct RepeatedKey {
     pub key: String,
     /// Whether either value came from a merge key (`<<`), whose fields are meant to be overridden.
     pub is_merged: bool,
+    /// Whether the second value is not null. If it is, the key may be a value that lacks its own
+    /// key, as in `{password:text}`.
+    pub has_value: bool,
 }
 
 /// The tree of a document, and its duplicate keys.
@@ -105,10 +108,16 @@ impl Expansion<'_> {
                 return Err(unsupported_key(&key, &value).at(key_line));
             };
             let is_text = matches!(key, TypedScalar::Text(_));
+            let has_value = value != Tree::Null;
             if let Some(before) = fields.insert((name, is_text), MappingEntry { value, is_merged })
             {
                 let is_merged = is_merged || before.is_merged;
-                self.repeated.push(RepeatedKey { line, key: key.go_syntax(), is_merged });
+                self.repeated.push(RepeatedKey {
+                    line,
+                    key: key.go_syntax(),
+                    is_merged,
+                    has_value,
+                });
             }
         }
         Ok(())

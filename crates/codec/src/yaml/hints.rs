@@ -17,12 +17,10 @@ pub fn parse_yaml_file(bytes: &[u8]) -> Result<Tree, String> {
 }
 
 /// Formats an error with its hint. `text` is what was parsed, and starts at `first_line` of its
-/// file. Nothing is quoted from what may be a Secret: a password that begins with `*` or `{` is
-/// YAML syntax.
+/// file. The message quotes none of it, because a file that cannot be parsed may hold a Secret
+/// anywhere, and a password that begins with `*` or `{` is YAML syntax.
 pub fn describe_yaml_error(error: &Error, text: &str, first_line: usize) -> String {
-    let problem = error.problem.clone();
-    let problem = if text.contains("Secret") { problem.redacted() } else { problem };
-    format!("{problem}{}", hint(error, text, first_line).unwrap_or_default())
+    error.problem.without_quotes() + &hint(error, text, first_line).unwrap_or_default()
 }
 
 fn hint(error: &Error, text: &str, first_line: usize) -> Option<String> {

@@ -143,9 +143,11 @@ impl Conversion<'_> {
                 items.push(object.tree.into_value());
                 continue;
             }
-            match self.object(object) {
-                Ok(converted) => items.push(converted),
-                Err(why) => self.errors.push(format!("{location} {why}")),
+            let secret_faults = kinds::secret_data::faults(&object.tree);
+            match (self.object(object), secret_faults.first()) {
+                (Ok(converted), _) => items.push(converted),
+                (Err(_), Some(fault)) => self.errors.push(format!("{location} {fault}")),
+                (Err(why), None) => self.errors.push(format!("{location} {why}")),
             }
             self.has_converted = true;
         }

@@ -6,7 +6,7 @@ use codec::yaml::Outline;
 /// The error's 0-based line in its document. `items` are the object's indexes in enclosing Lists.
 pub(in crate::subcommands) fn of(problem: &Problem, document: &Outline, items: &[usize]) -> usize {
     let object = items.iter().fold(document, |list, index| list.list_item(*index).unwrap_or(list));
-    let field = match problem.field.as_str() {
+    let field = match problem.hidden_path.as_ref().unwrap_or(&problem.field).as_str() {
         "" => in_message(&problem.message, object).unwrap_or(object),
         // Errors of `oneOf` and the like: `Invalid value: "": "spec.a" must validate ...`
         "<nil>" => object.nearest(problem.message.split('"').nth(3).unwrap_or_default()),

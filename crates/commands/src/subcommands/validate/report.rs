@@ -1,6 +1,7 @@
 //! The validation report.
 
 use api::quote::go_quote;
+use kinds::secret_data::SecretDataFault;
 use serde::{Serialize, Serializer};
 
 use super::releases::DROPPED;
@@ -76,6 +77,15 @@ pub(in crate::subcommands) struct Problem {
     /// Text that lists `versions` after `message`, which stays exactly as the server words it.
     #[serde(skip)]
     pub(super) suffix: String,
+    /// The path that decides `line`, if `field` must not show all of it.
+    #[serde(skip)]
+    pub(super) hidden_path: Option<String>,
+}
+
+impl From<SecretDataFault> for Problem {
+    fn from(SecretDataFault { field, message, hidden_path }: SecretDataFault) -> Self {
+        Self { field, hidden_path: Some(hidden_path), ..Self::whole(message) }
+    }
 }
 
 impl Problem {

@@ -86,7 +86,7 @@ pub(super) fn validate(
     resource: &Resource,
     mut tree: Tree,
     is_patch: bool,
-    check: impl Fn(Tree) -> ValidationOutcome,
+    mut check: impl FnMut(Tree) -> ValidationOutcome,
 ) -> (ValidationOutcome, Option<Unrendered>) {
     let is_encrypted = matches!(tree.member("sops"), Some(Tree::Object(_)));
     if let Tree::Object(fields) = &mut tree
