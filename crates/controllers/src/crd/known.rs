@@ -5,15 +5,16 @@ use std::sync::Arc;
 
 use kinds::definition::{self, TakenNames, awaits_ca_bundle};
 use kinds::deletion::CLEANUP;
-use openapi::digest::sha512_hex;
+use ring::digest::{Context, SHA256};
 use serde_json::{Value, json};
 use storage::Revision;
 
+use super::VERSIONS;
 use super::fills::Fills;
 use super::names::NameIndex;
 use registry::catalog::{Catalog, CustomResource};
 use registry::crd_changes::CrdState;
-use registry::objects::{ObjectEntry, metadata};
+use registry::objects::{Abridged, Object, ObjectEntry, metadata};
 use registry::resources::Resource;
 use registry::resources::custom::Compiled;
 
@@ -39,13 +40,16 @@ struct ServedCrd {
 
 /// A digest of the inputs of compilation: a CRD is recompiled only when they change.
 #[derive(Debug, PartialEq)]
-struct CompileDigest(String);
+struct CompileDigest(Vec<u8>);
 
 impl CompileDigest {
-    fn of(crd: &Value) -> Self {
+    fn of(Abridged { value: crd, list: versions }: &Abridged) -> Self {
         let names = definition::accepted_names(crd);
         let inputs = (metadata::text(crd, "uid"), &crd["spec"], names, awaits_ca_bundle(crd));
-        Self(sha512_hex(&serde_json::to_vec(&inputs).unwrap_or_default()))
+        let mut digest = Context::new(&SHA256);
+        digest.update(&serde_json::to_vec(&inputs).unwrap_or_default());
+        digest.update(versions.as_deref().unwrap_or_default());
+        Self(digest.finish().as_ref().to_vec())
     }
 }
 
@@ -153,10 +157,7 @@ impl CrdCache {
         catalog: &Catalog,
     ) {
         for entry in stored {
-            let name = &entry.object.metadata.name;
-            if self.get(name).is_none_or(|known| known.modified != entry.modified) {
-                self.observe(name, entry.object.value(resource), entry.modified, catalog).await;
-            }
+            self.observe(&entry.object, entry.modified, resource, catalog).await;
         }
 
         // Comparing the counts usually reveals a deletion. But CRDs that cannot be decoded all
@@ -178,19 +179,22 @@ impl CrdCache {
     /// Adds or updates a CRD, and compiles it if it is to be served.
     pub(super) async fn observe(
         &mut self,
-        name: &str,
-        crd: Value,
+        stored: &Object,
         modified: Revision,
+        resource: &Resource,
         catalog: &Catalog,
     ) {
+        let name = &stored.metadata.name;
         if self.get(name).is_some_and(|known| known.modified == modified) {
             return;
         }
 
+        let abridged = Abridged::of(stored, resource, VERSIONS);
+        let crd = &abridged.value;
         let mut known = CachedCrd {
-            summary: summary(&crd),
+            summary: summary(crd),
             modified,
-            state: CrdState::of(&crd, modified),
+            state: CrdState::of(crd, modified),
             compiled: None,
             served: None,
             is_empty: false,
@@ -199,7 +203,7 @@ impl CrdCache {
         if let Some(before) = self.take(name) {
             let same_object = before.uid() == known.uid();
             if !same_object
-                || definition::accepted_names(&before.summary) != definition::accepted_names(&crd)
+                || definition::accepted_names(&before.summary) != definition::accepted_names(crd)
             {
                 self.requeue_claimants(&before.summary);
             }
@@ -208,9 +212,10 @@ impl CrdCache {
         }
 
         if known.is_wanted() {
-            let digest = CompileDigest::of(&crd);
+            let digest = CompileDigest::of(&abridged);
             if known.compiled.as_ref().is_none_or(|(before, _)| *before != digest) {
-                known.compiled = Some((digest, compile(name, crd, catalog).await));
+                known.compiled =
+                    Some((digest, compile(name, stored.value(resource), catalog).await));
                 self.must_serve_again |= known.served.take().is_some();
             }
         }
@@ -367,6 +372,7 @@ mod tests {
     use storage::memory::Memory;
 
     use super::*;
+    use crate::crd::{GROUP, PLURAL};
     use registry::RuntimeConfig;
     use registry::documents::AboutServer;
     use registry::resources::Resources;
@@ -381,13 +387,18 @@ mod tests {
             .unwrap()
     }
 
+    async fn observe(known: &mut CrdCache, crd: Value, revision: u64, catalog: &Catalog) {
+        let served = catalog.now();
+        let resource = &served.stores.find(GROUP, PLURAL).unwrap().resource;
+        let stored = Object::unstored(crd, resource.layout);
+        known.observe(&stored, Revision(revision), resource, catalog).await;
+    }
+
     /// A cache that has just read these CRDs.
     async fn known(crds: &[Value], catalog: &Catalog) -> CrdCache {
         let mut known = CrdCache::default();
         for (revision, crd) in (1..).zip(crds) {
-            known
-                .observe(metadata::text(crd, "name"), crd.clone(), Revision(revision), catalog)
-                .await;
+            observe(&mut known, crd.clone(), revision, catalog).await;
         }
         known
     }
@@ -405,13 +416,13 @@ mod tests {
         let mut terminating = definition();
         let condition = json!({ "type": "Terminating", "status": "True" });
         terminating["status"]["conditions"].as_array_mut().unwrap().push(condition);
-        known.observe(NAME, terminating, Revision(11), &catalog).await;
+        observe(&mut known, terminating, 11, &catalog).await;
         assert!(known.update_served());
         assert!(Arc::ptr_eq(&known.served()[0].stored, &first[0].stored));
 
         let mut other = definition();
         other["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["description"] = json!("New.");
-        known.observe(NAME, other, Revision(12), &catalog).await;
+        observe(&mut known, other, 12, &catalog).await;
         assert!(known.update_served());
         assert!(!Arc::ptr_eq(&known.served()[0].stored, &first[0].stored));
     }
@@ -443,11 +454,11 @@ mod tests {
         known.set_empty(NAME);
         assert!(!known.update_served(), "somebody else holds it");
         terminating["metadata"]["finalizers"] = json!(["example.com/mine"]);
-        known.observe(NAME, terminating.clone(), Revision(12), &catalog).await;
+        observe(&mut known, terminating.clone(), 12, &catalog).await;
         known.update_served();
         assert_eq!(known.served().len(), 1);
         terminating["metadata"]["finalizers"] = json!([CLEANUP]);
-        known.observe(NAME, terminating, Revision(13), &catalog).await;
+        observe(&mut known, terminating, 13, &catalog).await;
         assert!(known.get(NAME).unwrap().awaits_cleanup());
         assert!(known.update_served());
         assert_eq!(known.served().len(), 0);
@@ -479,14 +490,14 @@ mod tests {
         let catalog = catalog().await;
         let mut known = CrdCache::default();
         let mut widgets = settled(&known, "widgets", "Widget");
-        known.observe(NAME, widgets.clone(), Revision(1), &catalog).await;
+        observe(&mut known, widgets.clone(), 1, &catalog).await;
         let waiting = settled(&known, "gadgets", "Widget");
         assert!(!definition::is_served(&waiting));
-        known.observe(GADGETS, waiting, Revision(2), &catalog).await;
+        observe(&mut known, waiting, 2, &catalog).await;
         assert_eq!(known.next_unsettled(), None);
         widgets["spec"]["names"]["kind"] = json!("Thing");
         let renamed = known.with_names(&widgets, "now").unwrap();
-        known.observe(NAME, renamed, Revision(3), &catalog).await;
+        observe(&mut known, renamed, 3, &catalog).await;
         assert_eq!(known.next_unsettled().as_deref(), Some(GADGETS));
         assert_eq!(known.next_unsettled(), None);
     }
@@ -499,7 +510,7 @@ mod tests {
             let crd = settled(&known, &format!("things{number}"), &format!("Thing{number}"));
             let crd = definition::established(&crd, "now").unwrap();
             let name = metadata::text(&crd, "name").to_owned();
-            known.observe(&name, crd.clone(), Revision(number), &catalog).await;
+            observe(&mut known, crd.clone(), number, &catalog).await;
             assert_eq!((known.unsettled.len(), known.changed.len()), (1, 1));
             assert_eq!(known.owners.find("example.com", &crd["spec"]["names"]).len(), 1);
             assert_eq!(known.next_unsettled(), None, "a restart writes and reads nothing more");

@@ -21,7 +21,6 @@ use std::time::Duration;
 use api::status::Status;
 use kinds::definition;
 use serde_json::Value;
-use storage::Revision;
 use storage::cache::Freshness;
 use tokio::task::JoinSet;
 
@@ -36,9 +35,8 @@ use crate::runtime::isolation::unless_rejected;
 use fills::Fills;
 use known::{CachedCrd, CrdCache};
 use registry::errors::try_again_later;
-use registry::objects::metadata;
+use registry::objects::ObjectEntry;
 use registry::work::run_controller;
-use registry::write::UpdatedObject;
 use registry::{Subresource, crd_changes};
 use status_writes::{StatusWrite, StatusWrites};
 
@@ -47,6 +45,8 @@ pub use api_services::take_over_version;
 const GROUP: &str = "apiextensions.k8s.io";
 const PLURAL: &str = "customresourcedefinitions";
 const FIELD_MANAGER: &str = "kube-apiserver";
+/// The field of the `spec` that holds the schemas. It is parsed only to compile a CRD.
+const VERSIONS: &str = "versions";
 
 /// The delay before retrying a failed pass.
 const RETRY: Duration = Duration::from_secs(1);
@@ -209,7 +209,7 @@ impl Controller {
                 Ok(None) if self.needs_admission(&name) || self.writes.is_busy(&name) => {
                     unlisted.insert(name);
                 }
-                Ok(written) => self.observe(&name, written).await,
+                Ok(written) => self.observe(written).await,
                 Err(error) => {
                     self.fail(&error);
                     failed.push(name);
@@ -224,10 +224,10 @@ impl Controller {
 
     /// Updates the cached CRD with the result of a write, so that the next step need not wait for
     /// the watch event.
-    async fn observe(&mut self, name: &str, written: Option<Value>) {
-        let Some(crd) = written else { return };
-        let Ok(modified) = metadata::text(&crd, "resourceVersion").parse() else { return };
-        self.known.observe(name, crd, Revision(modified), &self.crds.client.catalog).await;
+    async fn observe(&mut self, written: Option<ObjectEntry>) {
+        let Some(entry) = written else { return };
+        let ResourceClient { store, client, .. } = &*self.crds;
+        self.known.observe(&entry.object, entry.modified, &store.resource, &client.catalog).await;
     }
 
     async fn serve(&mut self) -> Result<(), Error> {
@@ -255,7 +255,7 @@ impl Controller {
             let hot_loops = Arc::clone(&self.establish_hot_loops);
             let change = definition::established;
             match self.correct_status(hot_loops, &name, change).await {
-                Ok(written) => self.observe(&name, written).await,
+                Ok(written) => self.observe(written).await,
                 Err(error) => self.fail(&error),
             }
         }
@@ -294,7 +294,11 @@ impl Controller {
 
     /// Runs a status write. If it needs admission, or an earlier write to the CRD is running or
     /// backing off, the write is left to `self.writes` and this returns `None` at once.
-    async fn write(&mut self, name: &str, mut write: StatusWrite) -> Result<Option<Value>, Status> {
+    async fn write(
+        &mut self,
+        name: &str,
+        mut write: StatusWrite,
+    ) -> Result<Option<ObjectEntry>, Status> {
         self.crds.client.rules.catch_up().await?;
 
         if !self.needs_admission(name) && !self.writes.is_busy(name) {
@@ -319,7 +323,7 @@ impl Controller {
         hot_loops: Arc<HotLoops>,
         name: &str,
         change: impl Fn(&Value, &str) -> Option<Value> + Send + Sync + 'static,
-    ) -> Result<Option<Value>, Error> {
+    ) -> Result<Option<ObjectEntry>, Error> {
         let names = self.known.get(name).map(|known| known.summary["spec"]["names"].to_string());
         let crds = Arc::clone(&self.crds);
         let owned = name.to_owned();
@@ -339,28 +343,19 @@ impl Controller {
 }
 
 /// Writes the status that `change` returns for a CRD. `None` if the CRD is gone or unchanged.
+/// The CRD that `change` gets may lack its [`VERSIONS`].
 async fn write_status(
     crds: &ResourceClient,
     name: &str,
     change: &(dyn Fn(&Value, &str) -> Option<Value> + Sync),
-) -> Result<Option<Value>, Status> {
+) -> Result<Option<ObjectEntry>, Status> {
     let context = crds.context(FIELD_MANAGER, "", name, Subresource::STATUS);
     let now = crds.client.clock.timestamp().to_string();
 
-    let Some(live) = context.live().await? else { return Ok(None) };
-    let live = live.object.value(&crds.store.resource);
-    if change(&live, &now).is_none() {
-        return Ok(None);
-    }
-
-    let propose = |live: &Value| {
-        let object = change(live, &now).unwrap_or_else(|| live.clone());
-        Ok(UpdatedObject { object, applied: false, uid: None })
-    };
-    let update = Box::pin(context.update(propose));
+    let change = |live: &Value| change(live, &now);
+    let update = Box::pin(context.update_own_status(VERSIONS, &change));
     match crds.client.rules.early.skip_for(("CustomResourceDefinition", name), update).await {
-        Ok(written) => Ok(Some(written.value(&crds.store.resource))),
         Err(status) if status.code == 404 => Ok(None),
-        Err(status) => Err(status),
+        written => written,
     }
 }

@@ -9,8 +9,8 @@ use std::sync::Arc;
 
 use api::status::Status;
 use futures_util::future::BoxFuture;
+use registry::objects::ObjectEntry;
 use registry::work::run_controller;
-use serde_json::Value;
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
@@ -21,7 +21,7 @@ use crate::runtime::work_queue::{BACK_OFF_MAX, WorkQueue};
 use crate::runtime::{IN_FLIGHT_MAX, log_first_failure, sleep_until};
 
 /// A write of a CRD's status. Its output is the updated CRD, or `None` if there is none to cache.
-pub(super) type StatusWrite = BoxFuture<'static, Result<Option<Value>, Status>>;
+pub(super) type StatusWrite = BoxFuture<'static, Result<Option<ObjectEntry>, Status>>;
 
 pub(super) struct StatusWrites {
     tasks: JoinSet<(String, Option<Status>)>,

@@ -1,5 +1,6 @@
 //! Objects as they are stored, cached and served.
 
+mod abridged;
 mod barrier;
 mod cached_metadata;
 mod encoded_cells;
@@ -34,13 +35,14 @@ use self::rows::CachedRow;
 use crate::resources::{Layout, Resource};
 use crate::work;
 
+pub use abridged::Abridged;
 pub use cached_metadata::CachedMetadata;
 pub use kept_versions::Encoding;
 pub(crate) use kept_versions::{KeptConversion, KeptVersion};
 pub(crate) use shapes::{FieldsText, ManagedFieldsCache};
 pub(crate) use store::CommitConditions;
 pub use store::{ObjectEntry, ObjectStore, StoreOpener, Stores};
-pub(crate) use stored::ManagedFieldsText;
+pub(crate) use stored::UnparsedText;
 pub use stored::ObjectDecoder;
 
 /// The prefix of a resourceVersion that is spliced into stored JSON.

@@ -12,7 +12,7 @@ use storage::{Backend, Change, Commit, Error, Fence, Guard, Key, KeyValue, Revis
 use tokio::sync::mpsc;
 
 use super::in_flight::{PreparedCacheEntry, UncachedWriteGuard, UncachedWrites};
-use super::{ManagedFieldsCache, ManagedFieldsText, Object, ObjectDecoder, stored, undo};
+use super::{ManagedFieldsCache, Object, ObjectDecoder, UnparsedText, stored, undo};
 use crate::context::{DependencyWait, WriteDependency};
 use crate::resources::{Resource, Resources, key_prefix};
 use crate::work::CpuCost;
@@ -85,11 +85,11 @@ impl ObjectStore {
         &self,
         key: &str,
         object: &Value,
-        (raw, fields): (&RawTexts, Option<ManagedFieldsText<'_>>),
+        (raw, fields): (&RawTexts, Option<UnparsedText<'_>>),
         expected: Revision,
     ) -> Result<ObjectEntry, Error> {
         let encoded = stored::encode(object, self.resource.layout, raw);
-        let encoded = stored::insert_managed_fields(encoded, fields);
+        let encoded = stored::insert_unparsed(encoded, fields);
         self.put(key, encoded, Some(expected), (None, None)).await
     }
 
@@ -98,7 +98,7 @@ impl ObjectStore {
         &self,
         key: &str,
         object: Value,
-        (raw, fields): (&RawTexts, Option<ManagedFieldsText<'_>>),
+        (raw, fields): (&RawTexts, Option<UnparsedText<'_>>),
         expected: Option<Revision>,
         conditions: CommitConditions,
     ) -> Result<ObjectEntry, Error> {
@@ -114,7 +114,7 @@ impl ObjectStore {
         key: &'a str,
         object: Value,
         raw: &RawTexts,
-        fields: Option<ManagedFieldsText<'_>>,
+        fields: Option<UnparsedText<'_>>,
     ) -> EncodedObject<'a> {
         let (value, summary) = stored::encode_and_summarize(object, &self.resource, raw, fields);
         let prepared = match summary {

@@ -70,15 +70,17 @@ pub(super) fn encode_and_summarize(
     object: Value,
     resource: &Resource,
     raw: &RawTexts,
-    fields: Option<ManagedFieldsText<'_>>,
+    fields: Option<UnparsedText<'_>>,
 ) -> (Bytes, Option<Box<ObjectSummary>>) {
     if !raw.is_empty() || !resource.raw.is_empty() {
-        return (insert_managed_fields(encode(&object, resource.layout, raw), fields), None);
+        return (insert_unparsed(encode(&object, resource.layout, raw), fields), None);
     }
     let (encoded, offsets) = encode_with_offsets(&object, resource.layout);
-    let stored = insert_managed_fields(encoded.clone(), fields);
+    let stored = insert_unparsed(encoded.clone(), fields);
     let summary = offsets.and_then(|mut offsets| {
-        offsets.metadata.end += stored.len() - encoded.len();
+        if !matches!(fields, Some(UnparsedText::SpecList { .. })) {
+            offsets.metadata.end += stored.len() - encoded.len();
+        }
         ObjectSummary::of(&object, &stored, offsets, resource)
     });
     let is_same = |read: Value| encode(&read, resource.layout, raw) == encoded;
@@ -203,31 +205,36 @@ fn fields_of_former_version(stored: &Value, resource: &Resource) -> Option<Field
     FieldValues::of(names, resource.layout, &decoded)
 }
 
-/// A part of a built-in object's managedFields that is at hand as JSON text. The object's value has
-/// an empty placeholder for it.
+/// A part of a built-in object that is at hand as JSON text. The object's value has an empty
+/// placeholder for it.
 #[derive(Clone, Copy)]
-pub(crate) enum ManagedFieldsText<'a> {
-    /// Replaces the `{}` in `fieldsV1` of the only entry.
+pub(crate) enum UnparsedText<'a> {
+    /// Replaces the `{}` in `fieldsV1` of the only entry of managedFields.
     FieldsV1(&'a [u8]),
     /// Replaces the `[]` in `managedFields`.
-    Entries(&'a [u8]),
+    ManagedFields(&'a [u8]),
+    /// Replaces the `[]` in a field of the `spec`. No later field may have the same name.
+    SpecList { name: &'a str, text: &'a [u8] },
 }
 
-/// Fills the placeholder in an object's JSON. The first text match is the right one: the metadata
-/// comes first, and the values of labels and annotations are strings.
-pub(super) fn insert_managed_fields(
-    encoded: Bytes,
-    fields: Option<ManagedFieldsText<'_>>,
-) -> Bytes {
-    let (empty, text) = match fields {
+/// Fills the placeholder in an object's JSON. For managedFields the first text match is the right
+/// one: the metadata comes first, and the values of labels and annotations are strings.
+pub(super) fn insert_unparsed(encoded: Bytes, unparsed: Option<UnparsedText<'_>>) -> Bytes {
+    let find = |empty: &[u8], is_last| {
+        let mut windows = encoded.windows(empty.len());
+        let is_empty = |window| window == empty;
+        let start = if is_last { windows.rposition(is_empty) } else { windows.position(is_empty) };
+        Some(start? + empty.len())
+    };
+    let (end, text) = match unparsed {
         None => return encoded,
-        Some(ManagedFieldsText::FieldsV1(text)) => (r#""fieldsV1":{}"#.as_bytes(), text),
-        Some(ManagedFieldsText::Entries(text)) => (r#""managedFields":[]"#.as_bytes(), text),
+        Some(UnparsedText::FieldsV1(text)) => (find(br#""fieldsV1":{}"#, false), text),
+        Some(UnparsedText::ManagedFields(text)) => (find(br#""managedFields":[]"#, false), text),
+        Some(UnparsedText::SpecList { name, text }) => {
+            (find(format!(r#""{name}":[]"#).as_bytes(), true), text)
+        }
     };
-    let Some(start) = encoded.windows(empty.len()).position(|window| window == empty) else {
-        return encoded;
-    };
-    let end = start + empty.len();
+    let Some(end) = end else { return encoded };
     [&encoded[..end - 2], text, &encoded[end..]].concat().into()
 }
 

@@ -12,7 +12,7 @@ use super::names::{generated_start, random_suffix};
 use super::size_limit::{PutError, PutRequest};
 use super::{WriteContext, Written};
 use crate::admission::{Attributes, Mutated, unstored};
-use crate::objects::{Object, metadata};
+use crate::objects::{Object, UnparsedText, metadata};
 use crate::{Registry, errors};
 
 /// The maximum number of attempts to generate a free name.
@@ -199,7 +199,8 @@ impl WriteContext<'_> {
                 // A strategic merge patch never creates an object, so this can only be an apply.
                 is_apply: self.is_apply_or_strategic_patch(),
             };
-            let created = self.put_within_limit(stored, fields, put).await;
+            let created =
+                self.put_within_limit(stored, fields.map(UnparsedText::FieldsV1), put).await;
             // Commit or cancel the reservations now, because converting the response may wait for a
             // webhook.
             reserved.commit_or_cancel(created.as_ref().err()).await;

@@ -11,7 +11,7 @@ use storage::etcd::ETCD_REQUEST_BYTES_MAX;
 use storage::{Error, Revision};
 
 use super::{RawJson, StoreError, WriteContext, upstream_size};
-use crate::objects::{CommitConditions, ManagedFieldsText, ObjectEntry, metadata};
+use crate::objects::{CommitConditions, ObjectEntry, UnparsedText, metadata};
 use crate::resources::Resource;
 use crate::work;
 
@@ -100,16 +100,14 @@ impl WriteContext<'_> {
         matches!(self.options.raw_json, RawJson::Maps)
     }
 
-    /// Commits an object in its storage version. `fields` is the result of
-    /// [`Self::set_initial_managed_fields`].
+    /// Commits an object in its storage version.
     pub(super) async fn put_within_limit(
         &self,
         object: Value,
-        fields: Option<&[u8]>,
+        unparsed: Option<UnparsedText<'_>>,
         put: PutRequest<'_>,
     ) -> Result<ObjectEntry, PutError> {
-        let encoded =
-            self.store.encode(put.key, object, put.raw, fields.map(ManagedFieldsText::FieldsV1));
+        let encoded = self.store.encode(put.key, object, put.raw, unparsed);
         let json = &encoded.value;
         if is_well_below(json.len(), self.assumed_etcd_limit()) {
             let conditions = put.conditions.clone();

@@ -413,3 +413,42 @@ async fn each_step_of_a_deletion_keeps_the_managed_fields() {
         }
     }
 }
+
+#[tokio::test]
+async fn a_status_update_that_skips_a_list_stores_the_same_as_one_that_parses_it() {
+    let mut crd = definition();
+    crd["apiVersion"] = json!("apiextensions.k8s.io/v1");
+    crd["kind"] = json!("CustomResourceDefinition");
+    // Decoys for the placeholder of the list.
+    crd["metadata"]["annotations"] = json!({ "versions": r#""versions":[]"# });
+    let condition = json!({ "type": "A", "status": "True", "lastTransitionTime": NOW,
+        "message": r#""versions":[]"# });
+    let change = |live: &Value| {
+        let mut object = live.clone();
+        object["status"]["conditions"] = json!([condition]);
+        (object != *live).then_some(object)
+    };
+
+    let mut stored = Vec::new();
+    for (list, is_skipped) in [("versions", true), ("absent", false)] {
+        let cluster = TestCluster::start().await;
+        let created = cluster.create(&crd).await.unwrap();
+        let served = cluster.registry.served();
+        let store =
+            served.stores.find("apiextensions.k8s.io", "customresourcedefinitions").unwrap();
+        let path = ("", "widgets.example.com");
+        let write =
+            WriteContext::internal(&cluster.registry, store, "t", path, Subresource::STATUS);
+        let checked_change = |live: &Value| {
+            assert_eq!(live["spec"]["versions"].is_null(), is_skipped);
+            change(live)
+        };
+
+        let entry = write.update_own_status(list, &checked_change).await.unwrap().unwrap();
+        assert!(write.update_own_status(list, &checked_change).await.unwrap().is_none());
+        assert_eq!(entry.object.value(&store.resource)["spec"], created["spec"]);
+        let text = String::from_utf8(entry.object.full_json(&store.resource)).unwrap();
+        stored.push(text.replace(&entry.object.metadata.uid, ""));
+    }
+    assert_eq!(stored[0], stored[1]);
+}

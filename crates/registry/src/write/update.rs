@@ -15,6 +15,7 @@ use std::sync::Arc;
 use api::json::is_copy;
 use api::raw::RawMember;
 use api::status::Status;
+use bytes::Bytes;
 use codec::raw::RawTexts;
 use futures_util::future::BoxFuture;
 use patch::managed::keep_times_if_unchanged;
@@ -28,7 +29,8 @@ use super::reservations::WriteReservations;
 use super::size_limit::PutRequest;
 use super::{StoreError, UpdatedObject, WriteContext, Written, raw};
 use crate::admission::{Mutated, Phase};
-use crate::objects::{Object, ObjectEntry, metadata};
+use crate::objects::{Abridged, Object, ObjectEntry, UnparsedText, metadata};
+use crate::own_writes::{without_admission, write_needs_admission};
 use crate::write::CONFLICT_TRIES;
 use crate::{conversion, errors, work};
 
@@ -59,6 +61,8 @@ struct UpdateBase {
     /// The object was read earlier, or from the cache without asking etcd, so it may have changed
     /// since.
     may_be_stale: bool,
+    /// The name and the text of a list of the `spec` that `live` lacks. It is stored unchanged.
+    unparsed_list: Option<(&'static str, Bytes)>,
 }
 
 /// What an update attempt will do, decided before the stored object is changed.
@@ -103,7 +107,7 @@ impl<'c> WriteContext<'c> {
         updated: UpdatedObject,
     ) -> Result<Option<Written>, Status> {
         let key = self.resource.key(self.namespace, self.name);
-        let base = UpdateBase { existing, may_be_stale: true };
+        let base = UpdateBase { existing, may_be_stale: true, unparsed_list: None };
         match self.boxed_attempt(&key, &base, live, Ok(updated)).await {
             Ok(written) => Ok(Some(written)),
             Err(StoreError::Conflict) => {
@@ -112,6 +116,52 @@ impl<'c> WriteContext<'c> {
             }
             Err(StoreError::Rejected(status)) => Err(*status),
         }
+    }
+
+    /// Makes the server's own update of a built-in object's status, and returns the stored object.
+    /// Returns `None` if the object is gone, or if `change` returns `None`.
+    ///
+    /// `change` must not need the field of the `spec` that is named `large_list`, because that field
+    /// is parsed only if the write itself needs it.
+    pub async fn update_own_status(
+        &self,
+        large_list: &'static str,
+        change: &(dyn Fn(&Value) -> Option<Value> + Sync),
+    ) -> Result<Option<ObjectEntry>, Status> {
+        let key = self.resource.key(self.namespace, self.name);
+        for _ in 0..CONFLICT_TRIES {
+            let Some(existing) = self.read_existing(&key).await? else { return Ok(None) };
+            let Abridged { value: live, list } = if self.needs_whole(&existing.object) {
+                Abridged { value: self.in_this_release(&existing.object), list: None }
+            } else {
+                Abridged::of(&existing.object, self.resource, large_list)
+            };
+            let Some(object) = change(&live) else { return Ok(None) };
+
+            let updated = Ok(UpdatedObject { object, applied: false, uid: None });
+            let unparsed_list = list.map(|text| (large_list, text));
+            let base = UpdateBase { existing, may_be_stale: false, unparsed_list };
+            let attempt = self.boxed_attempt(&key, &base, live, updated);
+            let written = match base.unparsed_list {
+                // A webhook that takes effect during the attempt must not see a partial object.
+                Some(_) => without_admission(attempt).await,
+                None => attempt.await,
+            };
+            match written {
+                Ok(Written::Stored(entry)) => return Ok(Some(entry)),
+                Ok(Written::Unstored(_)) => return Ok(None),
+                Err(StoreError::Conflict) => work::yield_cpu_slice().await,
+                Err(StoreError::Rejected(status)) => return Err(*status),
+            }
+        }
+        Err(Status::conflict(self.resource.group_resource(), self.name, errors::MODIFIED))
+    }
+
+    /// Whether a status update may show the object's `spec` to anyone, or store it in another form.
+    fn needs_whole(&self, existing: &Object) -> bool {
+        write_needs_admission(self)
+            || self.registry.catalog.options.has_other_releases
+            || self.is_converted_on_read(existing)
     }
 
     /// Finds the object to update: in the cache if that is allowed, otherwise by a consistent read.
@@ -124,12 +174,13 @@ impl<'c> WriteContext<'c> {
             && self.may_start_from_cache()
             && let Some(existing) = self.read_from_cache(key).await
         {
-            return Ok(UpdateBase { existing, may_be_stale: true });
+            return Ok(UpdateBase { existing, may_be_stale: true, unparsed_list: None });
         }
         let missing = || Status::not_found(self.resource.group_resource(), self.name);
         Ok(UpdateBase {
             existing: self.read_existing(key).await?.ok_or_else(missing)?,
             may_be_stale: false,
+            unparsed_list: None,
         })
     }
 
@@ -184,10 +235,11 @@ impl<'c> WriteContext<'c> {
     async fn attempt(
         &self,
         key: &str,
-        UpdateBase { existing, may_be_stale }: &UpdateBase,
+        base: &UpdateBase,
         live: Value,
         updated: Result<UpdatedObject, Status>,
     ) -> Result<Written, StoreError> {
+        let UpdateBase { existing, may_be_stale, .. } = base;
         let is_apply =
             self.is_apply_or_strategic_patch() && updated.as_ref().is_ok_and(|new| new.applied);
 
@@ -209,7 +261,7 @@ impl<'c> WriteContext<'c> {
             self.confirm_is_current(key, existing).await?;
         }
 
-        self.commit(decided?, key, existing.modified, live, is_apply).await
+        self.commit(decided?, key, base, live, is_apply).await
     }
 
     /// Fails with a conflict if a consistent read shows that `existing` has been changed or
@@ -477,29 +529,36 @@ impl<'c> WriteContext<'c> {
     }
 
     /// Carries out the decision. Storing or deleting the object conflicts if it is no longer at
-    /// revision `expected`.
+    /// the revision of `base`.
     async fn commit(
         &self,
         decision: UpdateDecision<'_>,
         key: &str,
-        expected: Revision,
+        base: &UpdateBase,
         old: Value,
         is_apply: bool,
     ) -> Result<Written, StoreError> {
+        let expected = base.existing.modified;
         match decision {
             UpdateDecision::Respond(written) => Ok(written),
             UpdateDecision::Remove(object, raw) => {
                 self.remove(key, expected, &old).await?;
                 Ok(self.unstored_result(object, raw))
             }
-            UpdateDecision::Store(stored, raw, reserved) => {
+            UpdateDecision::Store(mut stored, raw, reserved) => {
                 // A large object need not stay in memory while the write waits for the disk.
                 drop(old);
+
+                let mut unparsed = None;
+                if let Some((name, text)) = &base.unparsed_list {
+                    stored["spec"][name] = json!([]);
+                    unparsed = Some(UnparsedText::SpecList { name, text });
+                }
 
                 let conditions = reserved.conditions();
                 let put =
                     PutRequest { key, raw: &raw, expected: Some(expected), conditions, is_apply };
-                let updated = self.put_within_limit(stored, None, put).await;
+                let updated = self.put_within_limit(stored, unparsed, put).await;
                 reserved.commit_or_cancel(updated.as_ref().err()).await;
                 Ok(self.stored_result(updated?).await?)
             }

@@ -196,7 +196,7 @@ fn an_object_built_from_its_summary_equals_the_parsed_object() {
     new_pod["metadata"]["managedFields"][0]["fieldsV1"] = json!({});
     for (resource, value, fields) in [
         (built_in("pods"), pod(), None),
-        (built_in("pods"), new_pod, Some(ManagedFieldsText::FieldsV1(br#"{"f:spec":{}}"#))),
+        (built_in("pods"), new_pod, Some(UnparsedText::FieldsV1(br#"{"f:spec":{}}"#))),
         (widgets(), widget("v1", &json!({ "size": 1, "color": "red" })), None),
     ] {
         let (bytes, summary) = encode_and_summarize(value, &resource, &RawTexts::default(), fields);

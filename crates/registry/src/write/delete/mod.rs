@@ -21,7 +21,7 @@ use super::committing::UncancellableWrite;
 use super::preconditions::{precondition_failed_error, precondition_failure};
 use super::{StoreError, lossy};
 use crate::admission::{Attributes, Operation, Recorder, unstored};
-use crate::objects::{ManagedFieldsText, Object, ObjectEntry, ObjectStore, metadata, parts};
+use crate::objects::{Object, ObjectEntry, ObjectStore, UnparsedText, metadata, parts};
 use crate::options::DeleteOptions;
 use crate::resources::Resource;
 use crate::write::CONFLICT_TRIES;
@@ -284,7 +284,7 @@ impl Deletion<'_> {
         metadata::set(&mut object, "finalizers", finalizers);
         self.mark_deleted(&mut object, grace.unwrap_or(0), marks_first);
         if !options.dry_run && self.can_respond_with_cached_object(&raw) {
-            let texts = (&raw, managed_fields.map(ManagedFieldsText::Entries));
+            let texts = (&raw, managed_fields.map(UnparsedText::ManagedFields));
             let written = self.store.write(key, object, texts, Some(entry.modified), (None, None));
             return Ok(Deleted::Waiting(Box::new(written.await?.object.clone())));
         }
@@ -352,7 +352,7 @@ impl Deletion<'_> {
                 } else {
                     Cow::Owned(self.resource.to_stored(object.clone()))
                 };
-                let texts = (&raw, managed_fields.map(ManagedFieldsText::Entries));
+                let texts = (&raw, managed_fields.map(UnparsedText::ManagedFields));
                 match self.store.update_with_text(key, &marked, texts, revision).await {
                     // Skip the update if the store is full or the object is too large. The deletion
                     // below still works.
