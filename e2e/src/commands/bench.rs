@@ -100,7 +100,7 @@ struct Cluster {
     #[arg(long, value_name = "NAME=PATH", value_parser = column)]
     also: Vec<(&'static str, PathBuf)>,
     /// Number of runs whose medians are printed. The default is 1 for `cluster`, `floor`, `kubeadm`
-    /// and `control-plane`, and 3 for `survey` and `list-growth`.
+    /// and `control-plane`, and 3 for `survey`, `features` and `list-growth`.
     #[arg(long)]
     runs: Option<NonZeroUsize>,
 }
@@ -109,7 +109,7 @@ struct Cluster {
 #[derive(Debug, clap::Args)]
 struct Rows {
     /// Number of stored pods in `isolation`, `survey` and `list-memory`. Their other objects, and
-    /// those of `list-growth`, `pod-memory` and `busy-store`, are scaled by it.
+    /// those of `features`, `list-growth`, `pod-memory` and `busy-store`, are scaled by it.
     #[arg(long, default_value_t = 1_000, value_parser = clap::value_parser!(u32).range(1..=2_500))]
     stored: u32,
     /// Measure only the rows whose name contains TEXT; may be repeated.
@@ -170,6 +170,8 @@ enum Part {
     Isolation,
     /// The CPU time of each request that real clients send, with the worst ratio first.
     Survey,
+    /// Features that need a server of their own, such as webhooks and auditing, and commands.
+    Features,
     /// The memory that concurrent lists add to this server.
     ListMemory,
     /// This server's CPU time for a list at ten times the objects.
@@ -251,6 +253,7 @@ impl Part {
         match self {
             Self::Isolation => shapes.isolation(print_line)?,
             Self::Survey => shapes.survey(print_line)?,
+            Self::Features => shapes.features(print_line)?,
             Self::ListMemory => shapes.list_memory(print_line)?,
             Self::ListGrowth => shapes.list_growth(print_line)?,
             Self::BusyStore => shapes.busy_store(print_line)?,

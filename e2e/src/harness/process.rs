@@ -29,11 +29,6 @@ pub(crate) struct Process {
     _registration: Registration,
 }
 
-// The public `Server` holds a `Process`, and was released with these auto traits. No panic can
-// leave the child half changed.
-impl std::panic::UnwindSafe for Process {}
-impl std::panic::RefUnwindSafe for Process {}
-
 impl Process {
     pub(crate) fn spawn(command: &mut Command) -> Result<Self, Error> {
         let program = command.get_program().display().to_string();

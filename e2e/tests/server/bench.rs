@@ -152,6 +152,15 @@ fn every_shape_of_the_survey_gets_the_expected_response() {
 
 #[test]
 #[ignore = "slow: runs a benchmark"]
+fn every_feature_gets_the_expected_response() {
+    let rows = rows_of("features", &[]);
+    assert_eq!(rows[0], ["feature", "default start"]);
+    assert!(rows.len() > 25, "{rows:?}");
+    assert!(rows[1..].iter().all(|row| row[1].parse::<f64>().is_ok()), "{rows:?}");
+}
+
+#[test]
+#[ignore = "slow: runs a benchmark"]
 fn list_memory_is_measured_for_chosen_rows_and_each_binary() {
     let also = format!("--also=second={}", plan().server.display());
     let rows = rows_of("list-memory", &["--row=stream large custom resources: table", &also]);

@@ -4,6 +4,7 @@
 
 mod busy;
 mod catalog;
+mod features;
 mod form;
 mod growth;
 mod isolation;

@@ -195,7 +195,7 @@ fn with_spec(properties: &Value) -> Value {
 }
 
 /// A CRD with one printer column. Its storage version is v1, and it also serves v2.
-fn definition(plural: &str, kind: &str, schema: &Value, column: &str) -> Value {
+pub(super) fn definition(plural: &str, kind: &str, schema: &Value, column: &str) -> Value {
     let version = |name| {
         json!({
             "name": name,

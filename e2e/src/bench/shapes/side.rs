@@ -58,9 +58,22 @@ impl Shapes {
 impl Side {
     /// Starts the server on an empty store, and waits until it is ready.
     pub(super) fn start(&self) -> Result<Started<'_>, Error> {
+        self.start_with(&[])
+    }
+
+    /// Like [`Self::start`], with more flags.
+    pub(super) fn start_with(&self, more: &[String]) -> Result<Started<'_>, Error> {
         let folder = Folder::new()?;
-        let flags = common_flags(folder.path())?;
+        let flags = [&common_flags(folder.path())?, more].concat();
         self.start_in(folder, flags)
+    }
+
+    /// The binary of this server, if it runs with its own store.
+    pub(super) fn own_binary(&self) -> Option<&Path> {
+        match &self.program {
+            Program::Ours(binary) => Some(binary),
+            _ => None,
+        }
     }
 
     fn start_in(&self, folder: Folder, flags: Vec<String>) -> Result<Started<'_>, Error> {

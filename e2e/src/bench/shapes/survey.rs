@@ -14,7 +14,7 @@ use crate::error::Error;
 use crate::harness::Running;
 
 /// How long each run of a shape lasts by default.
-const EACH: Duration = Duration::from_millis(250);
+pub(super) const EACH: Duration = Duration::from_millis(250);
 
 /// How many pauses [`wait_until_idle`] waits at most. A server that is still busy is measured
 /// anyway.
@@ -109,7 +109,7 @@ fn first_cost(shape: &Shape, running: &Running, pause: Duration) -> Result<f64, 
 
 /// Waits until the server uses less than a tenth of a core during one `pause`. Otherwise work that
 /// earlier writes have caused would be counted for a single request.
-fn wait_until_idle(running: &Running, pause: Duration) -> Result<(), Error> {
+pub(super) fn wait_until_idle(running: &Running, pause: Duration) -> Result<(), Error> {
     for _ in 0..PAUSES_MAX {
         let stopwatch = running.stopwatch()?;
         std::thread::sleep(pause);
@@ -121,7 +121,7 @@ fn wait_until_idle(running: &Running, pause: Duration) -> Result<(), Error> {
 }
 
 /// Repeats a shape for the time `each`, and returns the CPU time per repetition in milliseconds.
-fn cost(
+pub(super) fn cost(
     shape: &Shape,
     running: &Running,
     session: &mut Session,
