@@ -18,10 +18,10 @@ These are the flags of `apiserver`, `apiserver run` and `TestServer`. [Configura
 
 - A flag marked † exists only in this server. kube-apiserver 1.34 has all the others.
 - A default \"for `run`\" also applies to `TestServer`.
-- The value `strings` is a comma-separated list, and `string…` is a single value. You can repeat flags of both types.";
+- `<strings>` is a comma-separated list, and `<string…>` is a single value. You can repeat flags of both types.";
 
 const ABOUT_COMMANDS: &str = "\
-Without a command, `apiserver` starts a server with [these flags](flags.md). The [manual](../README.md) has a guide for each task.
+Without a command, `apiserver` starts a server with [these flags](flags.md).
 Every command takes `-h` for a summary and `--help` for all its flags. Defaults are in brackets.
 `setup-envtest` is the same program under [another name](../guide/envtest.md).";
 
@@ -65,14 +65,14 @@ fn topics() -> Vec<String> {
         let heading = format!("## {topic}");
         if !blocks.contains(&heading) {
             let rows = ours().filter(|flag| flag.section == topic).map(flag_row);
-            blocks.extend([heading, table(["flag", "value", "default", "meaning"], rows)]);
+            blocks.extend([heading, table(["flag", "default", "meaning"], rows)]);
         }
     }
     blocks
 }
 
-fn flag_row(flag: &Flag) -> [String; 4] {
-    let is_upstream = upstream::name(flag.name).is_some();
+fn flag_row(flag: &Flag) -> [String; 3] {
+    let mark = if upstream::name(flag.name).is_some() { "" } else { " †" };
     let defaults = [
         (Some(flag.default).filter(|default| !default.is_empty()), ""),
         (flag::temporary_default(flag.name), " for `run`"),
@@ -83,8 +83,7 @@ fn flag_row(flag: &Flag) -> [String; 4] {
         default => Some(format!("`{default}`{when}")),
     });
     [
-        format!("`--{}`{}", flag.name, if is_upstream { "" } else { " †" }),
-        flag.kind.value_name().to_owned(),
+        format!("`--{}=<{}>`{mark}", flag.name, flag.kind.value_name()),
         defaults.collect::<Vec<_>>().join("; "),
         prose(&flag.help),
     ]
@@ -102,16 +101,16 @@ fn other_flags() -> [String; 8] {
         match (settings::checks::cause(name, &usual), settings::checks::cause(name, &on_etcd)) {
             (Some(cause), _) => refused.push([flag, prose(&cause)]),
             (None, Some(cause)) => refused.push([format!("{flag} with `{etcd}`"), prose(&cause)]),
-            (None, None) => ignored.push([flag, kind.value_name().to_owned()]),
+            (None, None) => ignored.push(format!("`--{name}=<{}>`", kind.value_name())),
         }
     }
     refused.sort();
     ignored.sort();
 
-    let former = FORMER_NAMES.map(|(former, now)| [former, now].map(|name| format!("`--{name}`")));
+    let former = FORMER_NAMES.map(|(former, now)| format!("- `--{former}` sets `--{now}`."));
     [
         "## Deprecated names".to_owned(),
-        table(["flag", "sets"], former),
+        former.join("\n"),
         "## Refused".to_owned(),
         "The server refuses to start with these flags, unless the value is empty, the port is 0, or the row names an exception. \
          It also refuses [some values of other flags](configuration.md#settings-that-are-refused)."
@@ -122,7 +121,7 @@ fn other_flags() -> [String; 8] {
          `--min-compatibility-version` does change \
          [a feature gate's default](kubernetes-versions.md#feature-gates)."
             .to_owned(),
-        table(["flag", "value"], ignored),
+        format!("{}.", ignored.join(", ")),
     ]
 }
 
@@ -141,8 +140,8 @@ fn link(command: &Command) -> String {
     format!("[`{}`](#{})", name(command), name(command).replace(' ', "-"))
 }
 
-/// The flag rows that are already on the page, each with a link to the command that has it.
-type Described = BTreeMap<[String; 2], String>;
+/// The list items that are already on the page, each with a link to the command that has it.
+type Described = BTreeMap<String, String>;
 
 fn command_section(command: &Command, described: &mut Described) -> Vec<String> {
     let usage = command.clone().render_usage().to_string();
@@ -160,31 +159,31 @@ fn command_section(command: &Command, described: &mut Described) -> Vec<String> 
     // Only the server's flags have a help heading.
     let (of_server, own): (Vec<_>, Vec<_>) =
         shown.partition(|arg| arg.get_help_heading().is_some());
-    let mut rows = Vec::new();
+    let mut items = Vec::new();
     let mut shared = BTreeMap::<String, Vec<String>>::new();
     for arg in own {
-        let row = argument_row(arg);
-        if let (Some(earlier), Some(flag)) = (described.get(&row), arg.get_long()) {
+        let item = argument_item(arg);
+        if let (Some(earlier), Some(flag)) = (described.get(&item), arg.get_long()) {
             shared.entry(earlier.clone()).or_default().push(format!("`--{flag}`"));
         } else {
-            described.insert(row.clone(), link(command));
-            rows.push(row);
+            described.insert(item.clone(), link(command));
+            items.push(item);
         }
     }
 
-    rows.extend(
-        shared.iter().map(|(earlier, flags)| [flags.join(", "), format!("As in {earlier}")]),
-    );
-    if !rows.is_empty() {
-        blocks.push(table(["argument", "meaning"], rows));
+    for (earlier, flags) in shared {
+        items.push(format!("- {}: As in {earlier}", flags.join(", ")));
     }
     if !of_server.is_empty() {
-        blocks.push("It also takes all [flags of the server](flags.md).".to_owned());
+        items.push("- All [flags of the server](flags.md)".to_owned());
+    }
+    if !items.is_empty() {
+        blocks.push(items.join("\n"));
     }
     blocks
 }
 
-fn argument_row(arg: &Arg) -> [String; 2] {
+fn argument_item(arg: &Arg) -> String {
     let short = arg.get_short().map(|letter| format!("-{letter}, ")).unwrap_or_default();
     let mut meaning = Vec::from_iter(arg.get_long_help().or(arg.get_help()).map(prose));
     if arg.get_action().takes_values() {
@@ -197,7 +196,7 @@ fn argument_row(arg: &Arg) -> [String; 2] {
             meaning.push(format!("[{}]", default.display()));
         }
     }
-    [format!("`{short}{arg}`"), meaning.join(" ")]
+    format!("- `{short}{arg}`: {}", meaning.join(" "))
 }
 
 /// Escapes help text for Markdown, in which `<data-dir>` would be an HTML tag.
