@@ -8,7 +8,7 @@ use serde::de::IgnoredAny;
 
 use crate::client::{Cause, Error};
 use crate::webhook::is_json;
-use crate::x509::{Certificate, ChainError, is_whole_sequence};
+use crate::x509::{ChainError, is_unreadable};
 
 const GO_RSA_BITS_MIN: usize = 1024;
 
@@ -56,7 +56,7 @@ pub(crate) fn is_restriction(cause: &Cause) -> bool {
 /// Whether a certificate cannot be parsed here, although Go may accept it.
 #[must_use]
 pub fn is_certificate_restriction(der: &[u8]) -> bool {
-    Certificate::parse(der).is_err() && is_whole_sequence(der)
+    is_unreadable(der)
 }
 
 /// Whether a webhook's response cannot be parsed here, although Go may accept it.

@@ -7,7 +7,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
 use super::token::{Known, TokenUser};
-use crate::pkix::{Certificate, Name, Request};
+use crate::pkix::{Certificate, Malformed, Name, Request};
 use crate::user::{CREDENTIAL_ID_KEY, User};
 
 /// The subject attribute that carries a uid, `1.3.6.1.4.1.57683.2`.
@@ -95,7 +95,9 @@ fn user_of_subject(subject: &Name<'_>) -> User {
 }
 
 fn parse(der: &[u8]) -> Result<Certificate<'_>, CertificateError> {
-    Certificate::parse(der).map_err(|why| CertificateError::Malformed(why.0.to_owned()))
+    Certificate::parse(der).map_err(|(Malformed::Unreadable(why) | Malformed::Forbidden(why))| {
+        CertificateError::Malformed(why.to_owned())
+    })
 }
 
 fn uid(subject: &Name<'_>) -> Result<String, CertificateError> {

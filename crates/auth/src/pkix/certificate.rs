@@ -36,14 +36,14 @@ impl<'a> Certificate<'a> {
             let version = version(fields)?;
             check_serial_number(fields)?;
             if fields.any().is_none_or(|inner| inner.der != signed.identifier) {
-                return Err(Malformed(
+                return Err(Malformed::Forbidden(
                     "inner and outer signature algorithm identifiers don't match",
                 ));
             }
 
             let issuer = Name::read(fields.any())?;
             let (not_before, not_after) =
-                validity(fields).ok_or(Malformed("malformed validity"))?;
+                validity(fields).ok_or(Malformed::Unreadable("malformed validity"))?;
             let subject = Name::read(fields.any())?;
             let key_info = KeyInfo::read(fields.next(SEQUENCE))?;
 
@@ -57,7 +57,7 @@ impl<'a> Certificate<'a> {
                 }
                 // Go ignores extensions before version 3. They may restrict the certificate, so
                 // it is rejected here instead.
-                Some(_) => return Err(Malformed("extensions require version 3")),
+                Some(_) => return Err(Malformed::Unreadable("extensions require version 3")),
             };
 
             Ok(Self {
@@ -78,16 +78,18 @@ fn version(fields: &mut Fields<'_>) -> Result<u64, Malformed> {
     match fields.optional(CONSTRUCTED, |it| Element::only(it.value, INTEGER)?.number()) {
         Some(None) => Ok(1),
         Some(Some(number @ 0..=2)) => Ok(number + 1),
-        Some(Some(_)) => Err(Malformed("invalid version")),
-        None => Err(Malformed("malformed version")),
+        Some(Some(_)) => Err(Malformed::Forbidden("invalid version")),
+        None => Err(Malformed::Unreadable("malformed version")),
     }
 }
 
 fn check_serial_number(fields: &mut Fields<'_>) -> Result<(), Malformed> {
     match fields.next(INTEGER) {
-        Some(Element { value: [0x80..=0xff, ..], .. }) => Err(Malformed("negative serial number")),
+        Some(Element { value: [0x80..=0xff, ..], .. }) => {
+            Err(Malformed::Forbidden("negative serial number"))
+        }
         Some(serial) if !serial.value.is_empty() && serial.magnitude().is_some() => Ok(()),
-        _ => Err(Malformed("malformed serial number")),
+        _ => Err(Malformed::Unreadable("malformed serial number")),
     }
 }
 

@@ -52,7 +52,7 @@ impl<'a> Element<'a> {
     ) -> Result<T, Malformed> {
         let mut fields = Fields(self.value);
         let read = read(&mut fields)?;
-        if fields.is_empty() { Ok(read) } else { Err(Malformed("trailing data")) }
+        if fields.is_empty() { Ok(read) } else { Err(Malformed::Unreadable("trailing data")) }
     }
 
     /// Reads all items of a list.

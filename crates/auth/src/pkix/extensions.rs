@@ -97,11 +97,13 @@ impl<'a> Extension<'a> {
                 Some(Self { oid, is_critical, value: fields.next(OCTET_STRING)?.value })
             })
         };
-        let all = list.and_then(|list| list.items(read)).ok_or(Malformed("malformed extension"))?;
+        let all = list
+            .and_then(|list| list.items(read))
+            .ok_or(Malformed::Unreadable("malformed extension"))?;
         let mut seen = BTreeSet::new();
         match all.iter().all(|extension| seen.insert(extension.oid)) {
             true => Ok(all),
-            false => Err(Malformed("certificate contains duplicate extension")),
+            false => Err(Malformed::Forbidden("certificate contains duplicate extension")),
         }
     }
 
@@ -113,7 +115,7 @@ impl<'a> Extension<'a> {
         why: &'static str,
         read: impl FnOnce(Element<'a>) -> Option<T>,
     ) -> Result<T, Malformed> {
-        Element::only(self.value, tag).and_then(read).ok_or(Malformed(why))
+        Element::only(self.value, tag).and_then(read).ok_or(Malformed::Unreadable(why))
     }
 
     pub(super) fn alt_names(self) -> Result<Vec<AltName<'a>>, Malformed> {
@@ -135,7 +137,7 @@ impl<'a> Extensions<'a> {
     fn add(&mut self, it: Extension<'a>) -> Result<bool, Malformed> {
         match it.oid {
             [0x55, 0x1d, 14 | 35] | AUTHORITY_ACCESS if it.is_critical => {
-                return Err(Malformed("extension incorrectly marked critical"));
+                return Err(Malformed::Forbidden("extension incorrectly marked critical"));
             }
             [0x55, 0x1d, 14] => {
                 let why = "invalid subject key identifier";

@@ -69,14 +69,14 @@ impl<'a> KeyInfo<'a> {
             let info = info?;
             info.fields(|it| Some((info.der, it.algorithm()?, it.next(BIT_STRING)?.bytes()?)))
         };
-        let (der, algorithm, bytes) = read().ok_or(Malformed("malformed spki"))?;
+        let (der, algorithm, bytes) = read().ok_or(Malformed::Unreadable("malformed spki"))?;
 
         let key = match algorithm {
             (RSA, Some(Element { der: NULL, .. })) => Key::parse_rsa(bytes)?,
-            (RSA, _) => return Err(Malformed("RSA key missing NULL parameters")),
+            (RSA, _) => return Err(Malformed::Forbidden("RSA key missing NULL parameters")),
             (ECDSA, curve) => Key::ecdsa(curve.and_then(Element::oid), bytes)?,
             (ED25519, None) if bytes.len() == 32 => Key::Ed25519(bytes),
-            (ED25519, _) => return Err(Malformed("invalid Ed25519 public key")),
+            (ED25519, _) => return Err(Malformed::Forbidden("invalid Ed25519 public key")),
             _ => Key::Other,
         };
         Ok(Self { der, key })
@@ -107,21 +107,22 @@ impl<'a> Key<'a> {
                 is_positive.then_some(Self::Rsa { modulus, exponent: exponent.magnitude()? })
             })
         };
-        read().ok_or(Malformed("invalid RSA public key"))
+        read().ok_or(Malformed::Unreadable("invalid RSA public key"))
     }
 
     fn ecdsa(curve: Option<&[u8]>, point: &'a [u8]) -> Result<Self, Malformed> {
-        let (curve, algorithm) = match curve.ok_or(Malformed("invalid ECDSA parameters"))? {
-            [0x2a, 0x86, 0x48, 0xce, 0x3d, 3, 1, 7] => (Curve::P256, &ECDSA_P256_SHA256_ASN1),
-            [0x2b, 0x81, 4, 0, 34] => (Curve::P384, &ECDSA_P384_SHA384_ASN1),
-            [0x2b, 0x81, 4, 0, 35] => (Curve::P521, &ECDSA_P521_SHA512_ASN1),
-            // P-224 signatures are verified only in certificate signing requests.
-            P224 => return Ok(Self::Other),
-            _ => return Err(Malformed("unsupported elliptic curve")),
-        };
+        let (curve, algorithm) =
+            match curve.ok_or(Malformed::Unreadable("invalid ECDSA parameters"))? {
+                [0x2a, 0x86, 0x48, 0xce, 0x3d, 3, 1, 7] => (Curve::P256, &ECDSA_P256_SHA256_ASN1),
+                [0x2b, 0x81, 4, 0, 34] => (Curve::P384, &ECDSA_P384_SHA384_ASN1),
+                [0x2b, 0x81, 4, 0, 35] => (Curve::P521, &ECDSA_P521_SHA512_ASN1),
+                // P-224 signatures are verified only in certificate signing requests.
+                P224 => return Ok(Self::Other),
+                _ => return Err(Malformed::Forbidden("unsupported elliptic curve")),
+            };
         match point.first() == Some(&4) && ParsedPublicKey::new(algorithm, point).is_ok() {
             true => Ok(Self::Ecdsa(curve, point)),
-            false => Err(Malformed("invalid elliptic curve point")),
+            false => Err(Malformed::Forbidden("invalid elliptic curve point")),
         }
     }
 }

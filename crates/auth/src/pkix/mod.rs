@@ -26,6 +26,11 @@ pub use signature::{SignatureError, Signed};
 
 /// A parse error, mostly with Go's message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("x509: {0}")]
-#[non_exhaustive]
-pub struct Malformed(pub &'static str);
+pub enum Malformed {
+    /// A structure cannot be read. Go may accept it, because it ignores some surplus data.
+    #[error("x509: {0}")]
+    Unreadable(&'static str),
+    /// A field has a value that Go rejects too, such as a negative serial number.
+    #[error("x509: {0}")]
+    Forbidden(&'static str),
+}

@@ -42,7 +42,7 @@ impl<'a> Name<'a> {
             let parts = name.items(|part| part.tagged(SET)?.items(Attribute::read))?;
             Some(Self { der: name.der, attributes: parts.into_iter().flatten().collect() })
         };
-        read().ok_or(Malformed("invalid RDNSequence"))
+        read().ok_or(Malformed::Unreadable("invalid RDNSequence"))
     }
 
     /// The values of the attributes whose OID is encoded as `oid`.

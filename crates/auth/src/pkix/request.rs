@@ -55,8 +55,10 @@ impl<'a> Request<'a> {
     pub fn parse(der: &'a [u8]) -> Result<Self, Malformed> {
         let signed = Signed::parse(der, MALFORMED)?;
         signed.message.try_fields(|fields| {
-            let _version =
-                fields.next(INTEGER).and_then(Element::number).ok_or(Malformed(MALFORMED))?;
+            let _version = fields
+                .next(INTEGER)
+                .and_then(Element::number)
+                .ok_or(Malformed::Unreadable(MALFORMED))?;
             let subject = Name::read(fields.any())?;
             let key_info = KeyInfo::read(fields.next(SEQUENCE))?;
             check_attributes(fields.next(CONSTRUCTED))?;
@@ -82,11 +84,13 @@ fn check_attributes(attributes: Option<Element<'_>>) -> Result<(), Malformed> {
             attribute.tagged(SEQUENCE)?.fields(|it| Some((it.oid()?, it.next(SET)?)))
         })
     };
-    let attributes = read().ok_or(Malformed(MALFORMED))?;
+    let attributes = read().ok_or(Malformed::Unreadable(MALFORMED))?;
     let mut requested = attributes.iter().filter(|(oid, _)| *oid == EXTENSIONS);
     let Some((_, values)) = requested.next() else { return Ok(()) };
     if requested.next().is_some() {
-        return Err(Malformed("certificate request contains duplicate requested extensions"));
+        return Err(Malformed::Forbidden(
+            "certificate request contains duplicate requested extensions",
+        ));
     }
     let extensions = Extension::list(Element::only(values.value, SEQUENCE))?;
     let names = extensions.into_iter().find(|extension| extension.oid == ALT_NAMES);

@@ -69,7 +69,9 @@ impl<'a> Signed<'a> {
             let signature = fields.next(BIT_STRING)?.bytes()?;
             Some(Self { message, identifier: identifier.der, algorithm, signature })
         };
-        Element::only(der, SEQUENCE).and_then(|all| all.fields(read)).ok_or(Malformed(what))
+        Element::only(der, SEQUENCE)
+            .and_then(|all| all.fields(read))
+            .ok_or(Malformed::Unreadable(what))
     }
 
     /// Verifies a certificate's signature with the issuer's key. SHA-1 signatures are rejected.

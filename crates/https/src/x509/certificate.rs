@@ -11,7 +11,10 @@ pub struct Certificate<'a>(pub(super) pkix::Certificate<'a>);
 impl<'a> Certificate<'a> {
     /// Parses DER, and rejects what Go rejects.
     pub fn parse(der: &'a [u8]) -> Result<Self, ChainError> {
-        pkix::Certificate::parse(der).map(Self).map_err(|why| ChainError::Malformed(why.0))
+        pkix::Certificate::parse(der).map(Self).map_err(|why| match why {
+            pkix::Malformed::Unreadable(why) => ChainError::Malformed(why),
+            pkix::Malformed::Forbidden(why) => ChainError::ForbiddenValue(why),
+        })
     }
 
     /// The subject in DER.

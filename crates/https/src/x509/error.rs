@@ -8,6 +8,9 @@ use auth::authenticate::RSA_BITS_MIN;
 pub enum ChainError {
     #[error("x509: {0}")]
     Malformed(&'static str),
+    /// Unlike a malformed certificate, Go is known to reject this one too.
+    #[error("x509: {0}")]
+    ForbiddenValue(&'static str),
     #[error("x509: certificate signed by unknown authority")]
     UnknownAuthority,
     #[error("x509: certificate has expired or is not yet valid: {0}")]

@@ -64,7 +64,7 @@ impl CaBundle {
         for der in certificates.into_iter().filter(|der| seen.insert(der.to_vec())) {
             if let Ok(subject) = Certificate::parse(&der).map(|parsed| parsed.subject().to_vec()) {
                 bundle.by_subject.entry(subject).or_default().push(der);
-            } else if is_whole_sequence(&der) {
+            } else if is_unreadable(&der) {
                 bundle.unreadable.push(der);
             }
         }
@@ -139,9 +139,14 @@ impl CaBundle {
     }
 }
 
+/// Whether a certificate cannot be parsed here, although Go may accept it.
+pub(crate) fn is_unreadable(der: &[u8]) -> bool {
+    matches!(Certificate::parse(der), Err(ChainError::Malformed(_))) && is_whole_sequence(der)
+}
+
 /// Whether `der` is exactly one DER SEQUENCE of a plausible size for a certificate. Random or
 /// truncated data is not.
-pub(crate) fn is_whole_sequence(der: &[u8]) -> bool {
+fn is_whole_sequence(der: &[u8]) -> bool {
     let [0x30, form @ 0x81..=0x83, rest @ ..] = der else { return false };
     rest.split_at_checked(usize::from(*form - 0x80)).is_some_and(|(length, value)| {
         length.iter().fold(0_usize, |sum, byte| sum * 256 + usize::from(*byte)) == value.len()

@@ -266,6 +266,21 @@ fn a_chain_that_only_go_accepts_is_rejected_as_a_restriction() {
     }
 }
 
+#[test]
+fn a_value_that_go_forbids_too_is_no_restriction() {
+    let mut causes = BTreeSet::new();
+    for line in include_str!("../../verdicts/chains.jsonl").lines() {
+        let case: RecordedChain = serde_json::from_str(line).unwrap();
+        if let Err(error @ ChainError::ForbiddenValue(why)) = case.verify() {
+            assert!(case.error.is_some(), "Go accepts {}", case.name);
+            assert!(!crate::restriction::is_restriction(&crate::client::Cause::Certificate(error)));
+            assert!(!case.chain.iter().any(|it| is_unreadable(&der(it))), "{}", case.name);
+            causes.insert(why);
+        }
+    }
+    assert!(causes.contains("negative serial number") && causes.len() == 9, "{causes:?}");
+}
+
 /// `short_keys.pem` has two CAs of the same name with keys of 1,024 bits, and two leaves of the
 /// first, signed with SHA-256 and SHA-384. All are for the host `a`, and the leaves expire in 2032.
 #[test]
