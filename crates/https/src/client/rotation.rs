@@ -11,6 +11,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use tasks::Backoff;
 use tokio::time::Instant;
 
 use super::connect::Connector;
@@ -20,10 +21,9 @@ use super::{Address, IDLE_MAX, Pools};
 const ATTEMPTS_MAX: usize = 8;
 /// How long other replicas are preferred to one whose request failed or that was slow to connect.
 const AVOIDED_AFTER_FAILURE: Duration = Duration::from_secs(5);
-/// How long a replica is avoided after a timeout. This doubles with each consecutive timeout, up to
-/// the maximum.
-const AVOIDED_AFTER_TIMEOUT: Duration = Duration::from_secs(2);
-const AVOIDED_AFTER_TIMEOUT_MAX: Duration = Duration::from_secs(16);
+/// How long a replica is avoided after consecutive timeouts.
+const AVOIDED_AFTER_TIMEOUT: Backoff =
+    Backoff { first: Duration::from_secs(2), max: Duration::from_secs(16) };
 /// If a request is abandoned after waiting this long for its response, the replica's connections
 /// are dropped, because they may be dead. `Replica::outcome_count` describes the exception.
 const DROP_CONNECTIONS_AFTER: Duration = Duration::from_millis(500);
@@ -163,9 +163,8 @@ impl Drop for ReplicaCall {
         // The 10% margin allows for imprecise timing, because the caller has its own timer. A
         // shorter wait means that the request was cancelled, for example by the API client.
         if waited >= self.timeout.mul_f32(0.9) {
-            let factor = 2_u32.saturating_pow(replica.timeouts);
-            let duration = AVOIDED_AFTER_TIMEOUT.saturating_mul(factor);
-            replica.avoid(duration.min(AVOIDED_AFTER_TIMEOUT_MAX));
+            let duration = AVOIDED_AFTER_TIMEOUT.pause(replica.timeouts);
+            replica.avoid(duration);
             replica.timeouts = replica.timeouts.saturating_add(1);
             replica.outcome_count += 1;
         }
@@ -228,7 +227,7 @@ mod tests {
         service.give_up(&[1, 2, 3, 1, 2, 3], TIMEOUT).await;
         service.send(2).responded();
         assert_eq!(service.in_use(), [2]);
-        advance(AVOIDED_AFTER_TIMEOUT).await;
+        advance(AVOIDED_AFTER_TIMEOUT.first).await;
         assert_eq!(service.in_use(), [1, 2, 3]);
     }
 
