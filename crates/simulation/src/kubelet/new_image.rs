@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use crate::ReconcilePass;
 use crate::cluster::object::{Object, number};
 use crate::kubelet::CONTAINER_LISTS;
-use crate::kubelet::container_stage::{Exit, INITIALIZING};
+use crate::kubelet::container_stage::{CRASHING, Exit, INITIALIZING};
 use crate::kubelet::{container_id, container_status, failed_pull, non_root};
 use crate::reconcile::generation;
 
@@ -24,7 +24,12 @@ impl<'a> StoppedContainers<'a> {
     /// Returns `None` if no container has a new image.
     pub(crate) fn of(pass: &ReconcilePass<'a>) -> Option<Self> {
         let pod = pass.object;
-        if pod.is_deleted || !generation::has_advanced(pass, pod.status()) {
+        // An init container that was left running gets its new image once it has crashed.
+        let has_crashed = |it: &Value| it["state"]["waiting"]["reason"] == CRASHING;
+        let may_have_new_image = generation::has_advanced(pass, pod.status())
+            || (pod.generation() > 1
+                && pod.status().items("initContainerStatuses").iter().any(has_crashed));
+        if pod.is_deleted || !may_have_new_image {
             return None;
         }
 

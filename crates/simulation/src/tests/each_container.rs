@@ -303,6 +303,21 @@ fn a_running_init_container_keeps_its_image() {
 }
 
 #[test]
+fn the_rules_judge_the_new_image_of_an_init_container_that_crashes() {
+    for outcome in ["exit 1", "ready for 20s then exit 1"] {
+        let rules = format!("image-error if image~bad; {outcome} in init-db if image~setup:1");
+        let (mut model, id) = start(&rules, "Always");
+        model.set_container_image(&id, "init-db", "bad");
+        model.wait(60_000);
+        assert_eq!(model.pod_summary(&id), format!("Pending: ready ImagePullBackOff {WAITS}"));
+        assert_eq!(model.status(&id)["initContainerStatuses"][1]["image"], "setup:1");
+
+        model.set_container_image(&id, "init-db", "good");
+        assert_eq!(model.pod_summary(&id), "Running: ready Completed ready ready", "{outcome}");
+    }
+}
+
+#[test]
 fn a_waiting_container_of_a_deleted_pod_ends_as_it_last_did() {
     const UNKNOWN: &str = "ContainerStatusUnknown";
     for (rules, expected) in [
