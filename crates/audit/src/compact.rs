@@ -1,30 +1,42 @@
 //! Compacts JSON as kube-apiserver does for embedded objects.
 
-use std::fmt::Write as _;
+use validation::text::json_escape;
 
 /// Removes whitespace outside strings, and escapes `<`, `>`, `&`, U+2028 and U+2029. The input is
 /// not validated.
 pub(crate) fn compact(text: &str) -> String {
+    let bytes = text.as_bytes();
     let mut out = String::with_capacity(text.len() + 16);
     let mut in_string = false;
-    let mut escaped = false;
-    for c in text.chars() {
-        match c {
-            ' ' | '\t' | '\n' | '\r' if !in_string => continue,
-            '<' | '>' | '&' | '\u{2028}' | '\u{2029}' => {
-                // Writing to a String cannot fail.
-                let _written = write!(out, "\\u{:04x}", u32::from(c));
-            }
-            _ => out.push(c),
+    // The text between two changes is copied in one piece.
+    let mut copied = 0;
+    let mut at = 0;
+
+    while at < bytes.len() {
+        let mut change = None;
+        match bytes[at] {
+            b'"' => in_string = !in_string,
+            b'\\' => at += 1,
+            b' ' | b'\t' | b'\n' | b'\r' if !in_string => change = Some(("", 1)),
+            // 0xE2 is the first byte of U+2028 and U+2029.
+            b'<' | b'>' | b'&' | 0xE2 => change = escape_first(&text[at..]),
+            _ => {}
         }
-        if in_string {
-            in_string = escaped || c != '"';
-            escaped = !escaped && c == '\\';
-        } else {
-            in_string = c == '"';
+        if let Some((replacement, length)) = change {
+            out.push_str(&text[copied..at]);
+            out.push_str(replacement);
+            copied = at + length;
         }
+        at += 1;
     }
-    out
+
+    out + &text[copied..]
+}
+
+/// The escape for the text's first character, if it needs one, and that character's length.
+fn escape_first(text: &str) -> Option<(&'static str, usize)> {
+    let first = text.chars().next()?;
+    Some((json_escape(first)?, first.len_utf8()))
 }
 
 #[cfg(test)]
@@ -38,6 +50,12 @@ mod tests {
     fn whitespace_is_removed_only_outside_strings() {
         let text = "{ \"a b\" :\n[1, \"\\\" c \\\\\", \"<&>\"] }";
         assert_eq!(compact(text), r#"{"a b":[1,"\" c \\","\u003c\u0026\u003e"]}"#);
+    }
+
+    #[test]
+    fn line_separators_are_escaped_but_not_the_characters_beside_them() {
+        let text = "\"\u{2027}\u{2028}\u{2029}\u{20ac}\\\\<\"";
+        assert_eq!(compact(text), "\"\u{2027}\\u2028\\u2029\u{20ac}\\\\\\u003c\"");
     }
 
     proptest! {
