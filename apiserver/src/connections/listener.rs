@@ -95,6 +95,7 @@ impl TlsListener {
         while let Some(accepted) = shutdown.graceful.run_until_cancelled(self.accept()).await {
             let (stream, peer) = match accepted {
                 Ok(accepted) => accepted,
+                Err(error) if has_client_left(&error) => continue,
                 Err(error) => {
                     tracing::warn!(%error, "cannot accept a connection");
                     tokio::time::sleep(limits::ACCEPT_PAUSE).await;
@@ -137,9 +138,21 @@ impl TlsListener {
     async fn accept(&self) -> io::Result<(TcpStream, SocketAddr)> {
         let (stream, peer) = self.socket.accept().await?;
         // Most responses are small and written in one piece, so Nagle's algorithm would only delay
-        // them.
-        stream.set_nodelay(true)?;
+        // them. On macOS this fails if the client has reset the connection, which the first read
+        // then shows.
+        drop(stream.set_nodelay(true));
         Ok((stream, peer))
+    }
+}
+
+/// Whether an accept failed only because its client reset the connection, so that the next accept
+/// need not wait.
+fn has_client_left(error: &io::Error) -> bool {
+    match error.kind() {
+        io::ErrorKind::ConnectionAborted | io::ErrorKind::ConnectionReset => true,
+        // macOS can also accept such a connection without an address, which mio then rejects.
+        io::ErrorKind::InvalidInput => error.raw_os_error().is_none(),
+        _ => false,
     }
 }
 
@@ -161,5 +174,21 @@ async fn drain(connections: &TaskTracker, shutdown: &Shutdown, drained: impl Fut
         tracing::info!(connections = connections.len(), "ending connections that are still busy");
         shutdown.immediate.cancel();
         connections.wait().await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use rustix::io::Errno;
+
+    use super::*;
+
+    #[test]
+    fn only_errors_of_the_server_pause_accepts() {
+        assert!(has_client_left(&Errno::CONNABORTED.into()));
+        assert!(has_client_left(&io::ErrorKind::InvalidInput.into()));
+        for errno in [Errno::MFILE, Errno::NFILE, Errno::NOBUFS, Errno::INVAL] {
+            assert!(!has_client_left(&errno.into()), "{errno}");
+        }
     }
 }
