@@ -4,7 +4,6 @@
 use std::os::unix::fs::FileExt as _;
 use std::time::Duration;
 
-use e2e::case::{Body, Call};
 use e2e::server::{Backend, Server};
 use eventually::wait_for;
 use serde_json::{Value, json};
@@ -245,7 +244,9 @@ fn damage_that_makes_sled_panic_is_a_one_line_error() {
 #[cfg(target_os = "linux")]
 #[test]
 fn a_restarted_server_writes_without_a_free_file_descriptor() {
+    use e2e::case::{Body, Call};
     use rustix::process::{Pid, Resource, Rlimit, prlimit};
+
     let folder = tempfile::tempdir().unwrap();
     let launch = launch(folder.path(), Backend::Sled);
     drop(start(&launch));

@@ -4,8 +4,7 @@
 use std::fs;
 use std::process::{Command, Stdio};
 
-use e2e::binary;
-use eventually::{skip, skip_without};
+use eventually::skip_without;
 use tempfile::TempDir;
 
 use crate::support::server_binary;
@@ -179,6 +178,9 @@ fn make_stops_if_a_file_of_makefiles_chooses_a_cluster() {
 #[test]
 #[cfg(target_os = "linux")]
 fn the_documented_network_namespace_reaches_its_server_alone() {
+    use e2e::binary;
+    use eventually::skip;
+
     let manual = fs::read_to_string(binary::home().join("../docs/guide/testing.md")).unwrap();
     let recipe = manual.split("\n\n").find(|block| block.starts_with("    unshare ")).unwrap();
     let own = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
