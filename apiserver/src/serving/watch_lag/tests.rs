@@ -129,7 +129,7 @@ fn version_of(object: &Value) -> String {
 
 #[tokio::test(start_paused = true)]
 async fn change_events_are_delayed_but_initial_events_and_reads_are_not() {
-    let server = LaggingServer::new("--watch-lag=1s --write-response-pause=1ms").await;
+    let server = LaggingServer::new("--watch-lag=1s").await;
     server.create(CONFIG_MAPS, "a").await;
     let streaming =
         "sendInitialEvents=true&resourceVersionMatch=NotOlderThan&allowWatchBookmarks=1";
