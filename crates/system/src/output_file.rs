@@ -15,19 +15,24 @@ use std::path::Path;
 /// device or a pipe is written in place, and so is a file that cannot be replaced, such as a
 /// mounted one.
 pub fn write(path: &Path, content: &[u8], mode: u32) -> io::Result<()> {
+    write_with(path, mode, &|mut file| file.write_all(content))
+}
+
+/// Like [`write()`], for content that `fill` produces piece by piece. It is called a second time if
+/// the first file cannot replace the one at `path`.
+pub fn write_with(
+    path: &Path,
+    mode: u32,
+    fill: &dyn Fn(&File) -> io::Result<()>,
+) -> io::Result<()> {
     let directory = path.parent().filter(|parent| !parent.as_os_str().is_empty());
     let directory = directory.unwrap_or_else(|| Path::new("."));
     DirBuilder::new().recursive(true).mode(0o755).create(directory)?;
     let is_plain = |found: Metadata| found.is_file() && found.nlink() == 1 && !is_stdout(&found);
-    if fs::symlink_metadata(path).map_or(true, is_plain) {
-        match replace(directory, path, content, mode) {
-            // On a full disk, writing in place would leave a partial file.
-            Err(error) if error.kind() == io::ErrorKind::StorageFull => return Err(error),
-            Err(_) => {}
-            Ok(()) => return Ok(()),
-        }
+    if fs::symlink_metadata(path).map_or(true, is_plain) && replace(directory, path, mode, fill)? {
+        return Ok(());
     }
-    write_in_place(path, content, mode)
+    write_in_place(path, mode, fill)
 }
 
 /// Creates a temporary directory that only its owner can enter. By default, `tempfile` leaves the
@@ -63,13 +68,27 @@ fn check_parent_is_writable(path: &Path) -> io::Result<()> {
     tempfile::tempfile_in(nearest.unwrap_or_else(|| Path::new(".")))?.write_all(b" ")
 }
 
-fn replace(directory: &Path, path: &Path, content: &[u8], mode: u32) -> io::Result<()> {
-    let mut draft = tempfile::Builder::new()
-        .permissions(Permissions::from_mode(mode))
-        .tempfile_in(directory)?;
-    keep_owner(directory, path, draft.as_file());
-    draft.write_all(content)?;
-    draft.persist(path).map(drop).map_err(|failed| failed.error)
+/// Returns `false` if the file can only be written in place. Fails if that would be likely to fail
+/// too, and so to leave a partial file.
+fn replace(
+    directory: &Path,
+    path: &Path,
+    mode: u32,
+    fill: &dyn Fn(&File) -> io::Result<()>,
+) -> io::Result<bool> {
+    let permissions = Permissions::from_mode(mode);
+    let replaced = match tempfile::Builder::new().permissions(permissions).tempfile_in(directory) {
+        Ok(draft) => {
+            keep_owner(directory, path, draft.as_file());
+            fill(draft.as_file())?;
+            draft.persist(path).map(drop).map_err(|failed| failed.error)
+        }
+        Err(error) => Err(error),
+    };
+    match replaced {
+        Err(error) if error.kind() == io::ErrorKind::StorageFull => Err(error),
+        replaced => Ok(replaced.is_ok()),
+    }
 }
 
 /// Gives `draft` the owner of the file that it replaces, so that one run under `sudo` does not lock
@@ -84,20 +103,26 @@ fn keep_owner(directory: &Path, path: &Path, draft: &File) {
     }
 }
 
-fn write_in_place(path: &Path, content: &[u8], mode: u32) -> io::Result<()> {
+fn write_in_place(
+    path: &Path,
+    mode: u32,
+    fill: &dyn Fn(&File) -> io::Result<()>,
+) -> io::Result<()> {
     if fs::metadata(path).is_ok_and(|found| is_stdout(&found)) {
         // If standard output is redirected to a file, opening the file again would truncate it,
         // and the two descriptors would write at different offsets.
-        return io::stdout().write_all(content);
+        let mut stdout = io::stdout().lock();
+        stdout.flush()?;
+        return fill(&File::from(stdout.as_fd().try_clone_to_owned()?));
     }
-    let mut file = File::options().write(true).create(true).truncate(true).mode(mode).open(path)?;
+    let file = File::options().write(true).create(true).truncate(true).mode(mode).open(path)?;
     if file.metadata()?.is_file() {
         // Ignore a failure: only the owner may change the mode, but other users may be allowed to
         // write the file.
         drop(file.set_permissions(Permissions::from_mode(mode)));
     }
 
-    file.write_all(content)
+    fill(&file)
 }
 
 /// Whether the file is this process's standard output.
@@ -129,6 +154,22 @@ mod tests {
             assert_eq!(fs::metadata(target).unwrap().mode() & 0o777, 0o600);
         }
         assert!(soft.is_symlink() && dangling.is_symlink());
+    }
+
+    #[test]
+    fn a_write_that_fails_halfway_leaves_the_directory_as_it_was() {
+        let directory = tempfile::tempdir().unwrap();
+        let [old, new] = ["old", "new"].map(|name| directory.path().join(name));
+        fs::write(&old, "before").unwrap();
+        for path in [&old, &new] {
+            let written = write_with(path, 0o600, &|mut file| {
+                file.write_all(b"half")?;
+                Err(io::ErrorKind::QuotaExceeded.into())
+            });
+            assert_eq!(written.unwrap_err().kind(), io::ErrorKind::QuotaExceeded);
+        }
+        assert_eq!(fs::read_to_string(&old).unwrap(), "before");
+        assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 1);
     }
 
     #[test]

@@ -5,7 +5,7 @@ mod etcd;
 mod lines;
 
 use std::fs::File;
-use std::io::{self, BufRead, BufReader, BufWriter, Read, Write as _};
+use std::io::{self, BufRead, BufReader, BufWriter, Read, Write};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::time::UNIX_EPOCH;
@@ -22,6 +22,7 @@ use super::{Findings, with_help};
 
 pub(super) const NAME: &str = "storage";
 const ACCEPT_LOSS: &str = "accept-loss";
+const WRITE_BUFFER_BYTES: usize = 256 << 10;
 
 /// The arguments of `apiserver storage`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -212,8 +213,7 @@ fn report(checked: &Checked) -> Findings {
 /// Writes an export to a file, which is on disk when this returns, or to standard output.
 fn export(contents: &Contents, file: &str, store: &Path) -> io::Result<()> {
     if file == STDIN {
-        let mut to = BufWriter::new(io::stdout().lock());
-        return lines::write(contents, &mut to).and_then(|()| to.flush());
+        return write_buffered(contents, &mut io::stdout().lock());
     }
     let path = Path::new(file);
     if is_part_of(store, path) {
@@ -222,11 +222,19 @@ fn export(contents: &Contents, file: &str, store: &Path) -> io::Result<()> {
     // A regular file without links is replaced atomically if possible, so a full disk leaves the
     // last export intact. The mode lets only the owner read the file, because it may contain
     // Secrets.
-    let mut text = Vec::new();
-    lines::write(contents, &mut text)?;
-    system::output_file::write(path, &text, 0o600)?;
-    // Pipes and devices cannot be synced.
+    system::output_file::write_with(path, 0o600, &|mut file| {
+        write_buffered(contents, &mut file)?;
+        // Some file systems report a failed write only now. Pipes and devices cannot be synced.
+        if file.metadata()?.is_file() { file.sync_all() } else { Ok(()) }
+    })?;
+    // Sync again, because the file may have been renamed since.
     if path.is_file() { File::open(path)?.sync_all() } else { Ok(()) }
+}
+
+fn write_buffered(contents: &Contents, to: &mut dyn Write) -> io::Result<()> {
+    let mut to = BufWriter::with_capacity(WRITE_BUFFER_BYTES, to);
+    lines::write(contents, &mut to)?;
+    to.flush()
 }
 
 /// Whether an existing file is in the store's directory, or is its log under another name.
