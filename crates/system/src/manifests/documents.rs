@@ -74,14 +74,17 @@ impl<'b> Text<'b> {
     /// Parses the documents. Empty documents are skipped, and so is `null`, which a disabled
     /// template renders.
     pub fn documents(&self) -> impl Iterator<Item = Document<'_>> {
-        self.documents_with(None)
+        self.documents_where(|_| true)
     }
 
-    /// Like `documents`, but if `word` is given, skips the documents that do not contain it without
-    /// parsing them. A sequence of JSON values is skipped only as a whole.
-    pub fn documents_with(&self, word: Option<&str>) -> impl Iterator<Item = Document<'_>> {
+    /// Like `documents`, but skips the documents whose text is not wanted, without parsing them. A
+    /// sequence of JSON values is skipped only as a whole.
+    pub fn documents_where(
+        &self,
+        is_wanted: impl Fn(&str) -> bool,
+    ) -> impl Iterator<Item = Document<'_>> {
         let documents = chunks(&self.text).into_iter().flat_map(move |chunk| match chunk {
-            Ok((_, chunk)) if word.is_some_and(|word| !chunk.contains(word)) => Vec::new(),
+            Ok((_, chunk)) if !is_wanted(chunk) => Vec::new(),
             Ok((line, chunk)) => documents(line, chunk),
             Err(separator) => vec![Document::new(separator.line, "", Err(separator))],
         });

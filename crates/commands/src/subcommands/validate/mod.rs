@@ -11,6 +11,7 @@ mod selection;
 #[cfg(test)]
 mod tests;
 mod unrendered;
+mod used_kinds;
 mod validator;
 mod values;
 

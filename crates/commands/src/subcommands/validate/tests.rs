@@ -75,6 +75,41 @@ fn crd_files_supply_schemas_and_are_not_counted() {
     assert!(invalid.contains("in version \"example.com/v1\": its CRD is invalid\n"), "{invalid}");
 }
 
+/// The output for `stdin`, with `bundle` as the only file of `--crds`.
+fn with_crds(bundle: &str, stdin: &str) -> String {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    fs::write(&file, bundle).unwrap();
+    validate(&["-", "--crds", file.path().to_str().unwrap()], stdin).text
+}
+
+#[test]
+fn a_crd_of_an_unused_kind_is_checked_only_in_the_input() {
+    // This one mentions the used kind and group, and so it is parsed.
+    let invalid = CRD.replace("hing", "hingy").replace("self.min", "self.least");
+    let unparsable = "kind: CustomResourceDefinition\nspec: [\n";
+    let bundle = format!("{invalid}---\n{unparsable}---\n{CRD}");
+    assert_eq!(with_crds(&bundle, &thing("1")), "1 object, 0 errors\n");
+    assert_eq!(with_crds(&bundle, CONFIG_MAP), "1 object, 0 errors\n");
+    assert!(with_crds(CRD, &invalid).ends_with("1 object, 1 error\n"));
+
+    let cut = with_crds(&format!("{CRD}more: [\n"), &thing("1"));
+    assert!(cut.contains("yaml: did not find expected"), "{cut}");
+}
+
+#[test]
+fn the_crd_of_a_used_kind_is_found_however_either_is_written() {
+    let listed = r#"{"apiVersion": "example.com/v1", "kind": "\u0054hingList",
+        "items": [{"metadata": {"name": "a"}, "spec": {"max": 0}}]}"#;
+    assert!(with_crds(CRD, listed).contains("too few"));
+
+    let lenient = CRD.replace("self.min <= self.max", "self.min > 0");
+    for kind in [r#""\x54hing""#, r#""T\u0068ing""#, "\"Th\\\n    ing\"", "!!binary VGhpbmc="] {
+        let later = CRD.replace("Thing", kind);
+        let text = with_crds(&format!("{lenient}---\n{later}"), &thing("0"));
+        assert!(text.contains("too few"), "{kind}: {text}");
+    }
+}
+
 #[test]
 fn only_possible_custom_resources_without_a_crd_are_skipped() {
     let flags = ["-", "--ignore-missing-schemas"];

@@ -10,6 +10,7 @@ use super::layout::{FileRole, Layout};
 use super::report::{Entry, Problem, Report, SkipReason};
 use super::schemas::{self, NoSchema, Schemas};
 use super::selection::Selection;
+use super::used_kinds::UsedKinds;
 use super::{foreign, lines, object, releases, unrendered};
 use crate::subcommands::inputs::Input;
 
@@ -28,9 +29,11 @@ pub(super) struct Validator {
 }
 
 /// Which objects a pass over a file looks at.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy)]
 enum FilePass<'n> {
     Crds,
+    /// The CRDs of these kinds, in a file of `--crds`.
+    CrdsOf(&'n UsedKinds),
     All,
     /// All objects, in a file that a kustomization lists as a patch.
     Patches,
@@ -38,16 +41,33 @@ enum FilePass<'n> {
     InNamespace(&'n str),
 }
 
+impl FilePass<'_> {
+    fn defines_kinds(self) -> bool {
+        matches!(self, Self::Crds | Self::CrdsOf(_))
+    }
+
+    /// Whether a document with this text must be parsed.
+    fn needs_text(self, text: &str) -> bool {
+        match self {
+            Self::Crds => mentions_crd(text),
+            Self::CrdsOf(used) => used.may_be_defined_in(text) && mentions_crd(text),
+            Self::All | Self::Patches | Self::InNamespace(_) => true,
+        }
+    }
+
+    fn needs_object(self, object: &Object) -> bool {
+        match self {
+            Self::Crds => schemas::is_crd(object),
+            Self::CrdsOf(used) => schemas::is_crd(object) && used.may_be_defined_by(object),
+            Self::All | Self::Patches | Self::InNamespace(_) => true,
+        }
+    }
+}
+
 impl Validator {
-    /// `crds` only supply schemas. Invalid CRDs are reported and other objects in those files are
-    /// ignored, so that an operator's whole install bundle can be passed.
+    /// Validates `inputs`, with further schemas from the files `crds`.
     pub(super) fn run(mut self, crds: &[Input], inputs: &[Input]) -> Report {
-        let given: Vec<_> =
-            crds.iter().flat_map(|input| self.file(input, FilePass::Crds)).collect();
-        let none = crds.first().filter(|_| given.is_empty());
-        let none = none.map(|first| Entry::of_file(&first.name, "no CRD in the files of --crds"));
-        let mut objects: Vec<_> =
-            given.into_iter().filter(|it| !it.errors.is_empty()).chain(none).collect();
+        let mut objects = self.define_used_kinds(crds, inputs);
 
         let layout = if self.is_strict { Layout::default() } else { Layout::around(inputs) };
         let roles: Vec<_> = inputs.iter().map(|input| (input, layout.role(input))).collect();
@@ -88,6 +108,21 @@ impl Validator {
         Report { versions, objects, skipped_files }
     }
 
+    /// Defines the kinds that `inputs` use, and returns the errors of their CRDs. Everything else in
+    /// `crds` is ignored, so that an operator's whole install bundle can be passed.
+    fn define_used_kinds(&mut self, crds: &[Input], inputs: &[Input]) -> Vec<Entry> {
+        let Some(first) = crds.first() else { return Vec::new() };
+        let used = UsedKinds::of(inputs, &self.releases);
+
+        let pass = FilePass::CrdsOf(&used);
+        let mut entries: Vec<_> = crds.iter().flat_map(|input| self.file(input, pass)).collect();
+        if entries.is_empty() && !crds.iter().any(has_crd) {
+            return vec![Entry::of_file(&first.name, "no CRD in the files of --crds")];
+        }
+        entries.retain(|entry| !entry.errors.is_empty());
+        entries
+    }
+
     /// Validates a file. Returns `None` if it is not a manifest.
     fn manifests(
         &mut self,
@@ -113,10 +148,7 @@ impl Validator {
         match &input.bytes {
             Ok(bytes) => {
                 let text = Text::new(bytes);
-                // The CRD pass parses only documents that mention the kind, so most are parsed
-                // once.
-                let word = (pass == FilePass::Crds).then_some(schemas::CRD_KIND);
-                let documents = text.documents_with(word);
+                let documents = text.documents_where(|text| pass.needs_text(text));
                 documents.flat_map(|document| self.document(&input.name, document, pass)).collect()
             }
             Err(error) => vec![Entry::of_file(&input.name, error.to_string())],
@@ -141,7 +173,7 @@ impl Validator {
         let mut entries = Vec::new();
         let is_left_out = objects.iter().all(|object| self.selection.skips(object));
         for object in objects {
-            if pass == FilePass::Crds && !schemas::is_crd(&object) {
+            if !pass.needs_object(&object) {
                 continue;
             }
             let items = object.items.clone();
@@ -175,13 +207,13 @@ impl Validator {
         };
 
         // The CRD pass skips nothing, because a skipped CRD still provides a schema.
-        if pass != FilePass::Crds
+        if !pass.defines_kinds()
             && let Some(reason) = self.skip_reason(&object)
         {
             return Entry { skipped: Some(reason), ..entry };
         }
 
-        let defined = schemas::defined_kind(&object).filter(|_| pass == FilePass::Crds);
+        let defined = schemas::defined_kind(&object).filter(|_| pass.defines_kinds());
         let mut found = Vec::new();
         for (index, object) in std::iter::repeat_n(object, self.releases.len()).enumerate() {
             let (stored, problems) = self.check(&self.releases[index], object, pass, &mut entry);
@@ -232,7 +264,7 @@ impl Validator {
         };
         entry.is_foreign = found.is_err() && !foreign::is_manifest(&object.tree);
 
-        let is_patch = pass == FilePass::Patches;
+        let is_patch = matches!(pass, FilePass::Patches);
         let is_ignored = self.ignores_missing_schemas && matches!(found, Err(NoSchema::Missing(_)));
         let problem = match found {
             Ok(resource) => {
@@ -257,6 +289,17 @@ impl Validator {
         entry.skipped = problem.is_none().then_some(reason);
         (None, problem.into_iter().collect())
     }
+}
+
+fn mentions_crd(text: &str) -> bool {
+    text.contains(schemas::CRD_KIND)
+}
+
+fn has_crd(file: &Input) -> bool {
+    let Ok(bytes) = &file.bytes else { return false };
+    let text = Text::new(bytes);
+    let trees = text.documents_where(mentions_crd).filter_map(|document| document.content.ok());
+    trees.flat_map(objects::of).any(|object| schemas::is_crd(&object))
 }
 
 /// The error of a run that has checked nothing. Naming only a tool's settings is no error, because

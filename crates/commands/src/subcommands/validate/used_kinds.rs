@@ -1,0 +1,58 @@
+//! The custom kinds that the input uses. Only their CRDs are read from `--crds`, because parsing and
+//! compiling all CRDs of a cloud provider takes seconds.
+
+use std::collections::BTreeSet;
+
+use regex::Regex;
+use system::manifests::documents::Text;
+use system::manifests::objects::{self, Object};
+
+use super::schemas::{self, Schemas};
+use crate::subcommands::inputs::Input;
+
+/// Matches YAML or JSON that can spell a name without containing it: an escaped letter, digit, dot
+/// or hyphen, an escaped line break, or base64.
+const OTHER_SPELLINGS: &str = r"\\(?:x|u00|U000000)(?:2[dDeE]|3[0-9]|[4-7])|\\\n|![!<]\S*binary";
+
+pub(super) struct UsedKinds {
+    group_kinds: BTreeSet<(String, String)>,
+    /// Searches for any of the groups, and for any of the kinds. A search is left out if it has too
+    /// many names to compile.
+    searches: Vec<Regex>,
+}
+
+impl UsedKinds {
+    /// The kinds in `inputs` that at least one of the releases has no schema for.
+    pub(super) fn of(inputs: &[Input], releases: &[Schemas]) -> Self {
+        let mut group_kinds = BTreeSet::new();
+        for bytes in inputs.iter().filter_map(|input| input.bytes.as_ref().ok()) {
+            let text = Text::new(bytes);
+            let trees = text.documents().filter_map(|document| document.content.ok());
+            for object in trees.flat_map(objects::of).filter(|object| object.fault.is_none()) {
+                if releases.iter().any(|schemas| schemas.find(&object).is_err()) {
+                    group_kinds.insert((object.group().to_owned(), object.kind().to_owned()));
+                }
+            }
+        }
+
+        let groups = group_kinds.iter().map(|(group, _)| group.as_str()).collect();
+        let kinds = group_kinds.iter().map(|(_, kind)| kind.as_str()).collect();
+        let searches = [groups, kinds].into_iter().filter_map(search_for_any).collect();
+        Self { group_kinds, searches }
+    }
+
+    /// Whether a document's text may define one of the kinds.
+    pub(super) fn may_be_defined_in(&self, text: &str) -> bool {
+        !self.group_kinds.is_empty() && self.searches.iter().all(|search| search.is_match(text))
+    }
+
+    /// Whether a CRD defines one of the kinds, or is too broken to tell.
+    pub(super) fn may_be_defined_by(&self, crd: &Object) -> bool {
+        schemas::defined_kind(crd).is_none_or(|defined| self.group_kinds.contains(&defined))
+    }
+}
+
+fn search_for_any(names: BTreeSet<&str>) -> Option<Regex> {
+    let patterns = names.into_iter().map(regex::escape).chain([OTHER_SPELLINGS.to_owned()]);
+    Regex::new(&Vec::from_iter(patterns).join("|")).ok()
+}
