@@ -18,7 +18,8 @@ pub struct Metrics {
     resources: BTreeMap<String, BTreeMap<String, ResourceStats>>,
     /// Before 1.34, a list's seats depend on the number of objects, not on their size.
     costs_by_count: bool,
-    pub(crate) release: Release,
+    /// The default gates of the cluster's release.
+    pub(crate) features: Features,
     pub(crate) levels: BTreeMap<String, LevelMetrics>,
     /// How many requests the server has rejected since its start.
     pub(crate) rejections: BTreeMap<RejectionLabels, f64>,
@@ -138,7 +139,7 @@ impl Metrics {
     /// Sets the Kubernetes version whose rules are used to estimate a request's seats.
     #[must_use]
     pub fn in_release(self, release: Release) -> Self {
-        Self { release, ..self }
+        Self { features: Features::of(release), ..self }
     }
 
     fn record_sample(&mut self, name: &str, labels: &str, value: f64) {
@@ -232,7 +233,7 @@ impl Metrics {
         query: &str,
         watchers: u64,
     ) -> WorkEstimate {
-        let mut config = EstimatorConfig::from(&Features::of(self.release));
+        let mut config = EstimatorConfig::from(&self.features);
         config.size_based_list_cost_estimate &= !self.costs_by_count;
         let estimator = Estimator {
             config,
@@ -240,7 +241,7 @@ impl Metrics {
             objects: self,
             interested_watches: &|_| watchers,
         };
-        estimator.estimate(self.release, target, query).work
+        estimator.estimate(self.features.release(), target, query).work
     }
 }
 

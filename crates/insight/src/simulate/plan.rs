@@ -59,6 +59,11 @@ impl<'a> RoutingPlan<'a> {
         Self { configuration, metrics, classes, routes: routes.collect() }
     }
 
+    /// The plan for the same classes under another configuration.
+    pub(crate) fn under(&self, configuration: &'a Configuration) -> Self {
+        Self::new(configuration, self.metrics, self.classes)
+    }
+
     pub(super) fn route(&self, class: u32) -> &ClassRoute<'a> {
         &self.routes[class as usize]
     }

@@ -22,7 +22,7 @@ const GROWTH_MAX: usize = 20;
 const SPARE_REQUESTS: usize = 1_000_000;
 
 pub(crate) struct LogReplayer<'t> {
-    trace: &'t Trace,
+    pub(super) trace: &'t Trace,
     pub(super) inferred: InferredServiceTimes,
     pub(super) habits: InferredClients,
     random: fastrand::Rng,

@@ -5,7 +5,7 @@ use kinds::flow_rules::is_known_user_name;
 
 use super::{Error, Goal, Suggestion, place, size};
 use crate::lint::{self, Policy};
-use crate::simulate::{Forecast, Intent, Simulation};
+use crate::simulate::{FixSearch, Forecast, Intent, LogReplayer, RoutingPlan, Simulation};
 use crate::trace::Trace;
 use crate::{Configuration, Subject};
 
@@ -36,6 +36,7 @@ pub fn suggest(
     given: GivenSize,
     simulation: &Simulation<'_>,
     trace: Option<&Trace>,
+    fix_search: FixSearch,
 ) -> Result<Suggestion, Error> {
     let name = subject.name();
     if name.trim().is_empty() || name.contains('*') {
@@ -53,9 +54,15 @@ pub fn suggest(
 
     let mut draft = place::choose_name_and_precedences(goal, subject, before, trace, &mut notes)?;
     draft.queue_length = given.queue_length;
-    let shares = match (given.shares, trace) {
+
+    let replay = trace.map(|trace| {
+        let base = RoutingPlan::new(simulation.base, simulation.metrics, &trace.classes);
+        LogReplayer::new(trace, &base, simulation.seed).map(|replayer| (base, replayer))
+    });
+    let replay = replay.transpose()?;
+    let shares = match (given.shares, &replay) {
         (Some(shares), _) => shares,
-        (None, Some(trace)) => size::best_shares_by_simulation(&draft, simulation, trace)?,
+        (None, Some((base, replayer))) => size::best_shares_by_simulation(&draft, base, replayer)?,
         (None, None) => {
             notes.push(
                 "The size is a guess: --audit sizes the level and predicts its effect.".into(),
@@ -64,14 +71,16 @@ pub fn suggest(
         }
     };
     let new = draft.resulting_configuration(shares)?;
-    notes.extend(new_lint_findings(simulation.metrics.release, before, &new)?);
+    notes.extend(new_lint_findings(simulation.metrics.features.release(), before, &new)?);
 
     let simulation = Simulation { new: Some(&new), ..*simulation };
     let intent = match goal {
         Goal::Jail => Intent::Jail(subject),
         Goal::Protect => Intent::Protect(subject),
     };
-    let forecast = trace.map(|trace| Forecast::of_log(&simulation, trace, intent));
+    let forecast = replay.map(|(base, replayer)| {
+        Forecast::of_replay(&simulation, &base, replayer, intent, fix_search)
+    });
     Ok(Suggestion {
         goal,
         subject: subject.clone(),

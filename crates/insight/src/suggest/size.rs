@@ -6,8 +6,7 @@
 
 use super::{Error, Goal, SuggestionDraft};
 use crate::Configuration;
-use crate::simulate::{LogReplayer, Outcomes, RoutingPlan, Simulation};
-use crate::trace::Trace;
+use crate::simulate::{LogReplayer, Outcomes, RoutingPlan};
 
 /// The values of `nominalConcurrencyShares` to try. A throttled user gets no more shares than the
 /// level `catch-all` has.
@@ -54,14 +53,12 @@ pub(super) fn default_shares(draft: &SuggestionDraft<'_>) -> Result<u32, Error> 
 /// The other users' 429s break ties.
 pub(super) fn best_shares_by_simulation(
     draft: &SuggestionDraft<'_>,
-    simulation: &Simulation<'_>,
-    trace: &Trace,
+    base: &RoutingPlan<'_>,
+    replayer: &LogReplayer<'_>,
 ) -> Result<u32, Error> {
-    let Simulation { base, metrics, seed, .. } = *simulation;
-    let replayer = LogReplayer::new(trace, &RoutingPlan::new(base, metrics, &trace.classes), seed)?;
     let mut tried = Vec::new();
     for (shares, applied) in candidate_shares(draft)? {
-        let plan = RoutingPlan::new(&applied, metrics, &trace.classes);
+        let plan = base.under(&applied);
         let [own, others] = replayer.worst_case_outcomes(&plan, draft.subject);
         tried.push((shares, if draft.goal == Goal::Jail { [others, own] } else { [own, others] }));
     }

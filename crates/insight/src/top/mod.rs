@@ -5,6 +5,8 @@ mod text;
 
 use std::collections::BTreeMap;
 
+use foldhash::fast::RandomState;
+use indexmap::IndexSet;
 use jiff::Timestamp;
 use serde::Serialize;
 
@@ -117,14 +119,12 @@ pub(crate) fn aggregate_requests(
     executed: &[Vec<u32>],
     query: &Query,
 ) -> Top {
-    let mut numbers = BTreeMap::new();
+    let mut row_names = IndexSet::<Vec<String>, RandomState>::default();
     let row_of = trace.classes.iter().map(|class| {
-        let names = query.by.iter().map(|by| by.value_for(class));
-        let next = numbers.len();
-        *numbers.entry(names.collect::<Vec<_>>()).or_insert(next)
+        row_names.insert_full(query.by.iter().map(|by| by.value_for(class)).collect()).0
     });
     let row_of: Vec<usize> = row_of.collect();
-    let mut sums: Vec<_> = numbers.iter().map(|_| RowTotals::default()).collect();
+    let mut sums: Vec<_> = row_names.iter().map(|_| RowTotals::default()).collect();
 
     let window = query.time_window(trace);
     let mut total = RowTotals::default();
@@ -146,10 +146,13 @@ pub(crate) fn aggregate_requests(
     }
 
     let is_timed = requests().any(|request| request.duration.is_some());
-    let rows = numbers.into_iter().map(|(names, number)| sums[number].row(names, is_timed));
+    let rows = row_names.into_iter().zip(sums).map(|(names, mut sum)| sum.row(names, is_timed));
     let mut rows: Vec<_> = rows.filter(|row| row.requests > 0).collect();
     let measure = |row: &Row| query.order.sort_value(row);
-    rows.sort_by(|a, b| measure(b).total_cmp(&measure(a)).then(b.requests.cmp(&a.requests)));
+    rows.sort_by(|a, b| {
+        let by_size = measure(b).total_cmp(&measure(a)).then(b.requests.cmp(&a.requests));
+        by_size.then_with(|| a.names.cmp(&b.names))
+    });
 
     let counted = trace.requests_in(&window).map(|request| &trace.classes[request.class as usize]);
     Top {

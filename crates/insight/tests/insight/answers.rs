@@ -14,7 +14,7 @@ use crate::support::{event, level, lines, objects, rejected, schema, simulation,
 
 /// Gives the group `dev` a level without a queue. With `catch-all` there are 600 shares, so that
 /// one share is one seat.
-fn with_seats(seats: u32) -> Configuration {
+pub(crate) fn with_seats(seats: u32) -> Configuration {
     let mut shop = level("shop", seats, 0);
     shop["spec"]["limited"]["limitResponse"] = json!({ "type": "Reject" });
     let items = [shop, level("rest", 595 - seats, 0), schema("shop", "shop", "*")];

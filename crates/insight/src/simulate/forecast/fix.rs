@@ -24,6 +24,15 @@ const QUEUE_LENGTH_MIN: usize = 50;
 /// The maximum number of level sizes to try. The shares double with each try.
 const CANDIDATE_COUNT: usize = 6;
 
+/// Whether a forecast searches for a level in which the user with the most 429s would get none.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum FixSearch {
+    /// It does, which can take more simulations than the rest of the forecast.
+    Run,
+    /// It does not. The text of a suggestion is the same, but its JSON lacks `fix`.
+    Skip,
+}
+
 /// A proposed priority level that is reserved for one user. It has a single queue, and neither
 /// lends nor borrows seats.
 #[derive(Debug, Clone, PartialEq, Serialize)]
@@ -71,7 +80,7 @@ impl DedicatedLevel {
             let configuration =
                 with_dedicated_level(plan.configuration, user, shares, queue_length).ok()?;
             let seats = configuration.seating.levels().get(NAME)?.limits.nominal;
-            let trial = RoutingPlan::new(&configuration, plan.metrics, plan.classes);
+            let trial = plan.under(&configuration);
             let likely = replayer.run(&trial, ServiceTimeEstimate::LIKELY);
             let always_holds = holds(&likely)
                 && replayer.run_extreme_service_times(&trial).all(|run| holds(&run))

@@ -24,6 +24,7 @@ use super::{Doubt, Error, Expectation, LogReplayer, Report, Simulation, Workload
 use crate::top::{self, Top};
 use crate::trace::{SECOND, Trace};
 pub use change::{Change, Verdict};
+pub use fix::FixSearch;
 pub use focus::Intent;
 pub(crate) use pools::PoolRow;
 
@@ -120,13 +121,26 @@ impl Forecast {
         trace: &Trace,
         intent: Intent<'_>,
     ) -> Result<Self, Error> {
-        let (base, new) = simulation.routing_plans(simulation.metrics, &trace.classes);
-        let mut replayer = LogReplayer::new(trace, &base, simulation.seed)?;
+        let base = RoutingPlan::new(simulation.base, simulation.metrics, &trace.classes);
+        let replayer = LogReplayer::new(trace, &base, simulation.seed)?;
+        Self::of_replay(simulation, &base, replayer, intent, FixSearch::Run)
+    }
+
+    /// Like [`Self::of_log`], for a caller that has already analysed the log under `base`.
+    pub(crate) fn of_replay(
+        simulation: &Simulation<'_>,
+        base: &RoutingPlan<'_>,
+        mut replayer: LogReplayer<'_>,
+        intent: Intent<'_>,
+        fix_search: FixSearch,
+    ) -> Result<Self, Error> {
+        let trace = replayer.trace;
+        let new = simulation.new.map(|new| base.under(new));
         let top = [top::By::User, top::By::Resource].map(|by| {
-            top::aggregate_requests(trace, &base, &replayer.inferred.executed, &top::Query::new(by))
+            top::aggregate_requests(trace, base, &replayer.inferred.executed, &top::Query::new(by))
         });
         let (runs, mut report, mut doubts) =
-            replayer.compare_configurations(simulation, &base, new.as_ref())?;
+            replayer.compare_configurations(simulation, base, new.as_ref())?;
         let (plan, likely) = runs.new_or_base();
 
         // Without a new configuration or scaled traffic, the log shows exactly what the clients do,
@@ -140,7 +154,7 @@ impl Forecast {
         alternatives.extend(replayer.run_extreme_service_times(plan));
         let all_runs = Vec::from_iter([likely].into_iter().chain(&alternatives));
 
-        doubts.extend(caveats::metrics_mismatch_warning(&base));
+        doubts.extend(caveats::metrics_mismatch_warning(base));
         doubts.extend(caveats::missing_watches_warning(&runs));
         doubts.extend(caveats::dependent_bursts_warning(&replayer.habits, &runs));
         report.distrust = doubts.iter().map(Doubt::to_string).collect();
@@ -150,7 +164,7 @@ impl Forecast {
         // wide range must not fail an expectation that holds across all of it.
         let pools = replayer.habits.worker_pools();
         let mut forecast = Self::new(report, &runs, &alternatives, &pools, intent);
-        if doubts.is_empty() {
+        if doubts.is_empty() && fix_search == FixSearch::Run {
             forecast.fix = DedicatedLevel::find(&replayer, plan, &all_runs);
         }
 
@@ -196,7 +210,7 @@ impl Forecast {
         Ok(Self {
             server_names: trace.servers.iter().map(|server| server.name.clone()).collect(),
             range: Some(Range::of(&all_classes, likely, &alternatives)),
-            slowdowns: describe_slowdowns(&replayer.inferred.slowdown, &base),
+            slowdowns: describe_slowdowns(&replayer.inferred.slowdown, base),
             extrapolation: extrapolation_warning(likely.usage),
             top: top.into(),
             logged_requests: count_logged_requests(trace, &runs),

@@ -5,7 +5,8 @@
 mod credit;
 mod work;
 
-use std::collections::BTreeMap;
+use foldhash::fast::RandomState;
+use indexmap::IndexSet;
 
 use self::credit::ExecutionEstimate;
 use self::work::ExecutionMicros;
@@ -120,7 +121,7 @@ fn has_service_time(request: &LoggedRequest) -> bool {
 /// Groups the request classes that should have similar service times. Returns each class's group
 /// index, and the number of groups.
 fn group_similar_classes(trace: &Trace, plan: &RoutingPlan<'_>) -> (Vec<usize>, usize) {
-    let mut numbers = BTreeMap::new();
+    let mut groups = IndexSet::<_, RandomState>::default();
     let mut served = vec![0; plan.classes.len()];
     for request in trace.servers.iter().flat_map(|server| &server.requests) {
         served[request.class as usize] += usize::from(has_service_time(request));
@@ -134,10 +135,9 @@ fn group_similar_classes(trace: &Trace, plan: &RoutingPlan<'_>) -> (Vec<usize>, 
             let level = route.placed.level_index;
             let resource = (&shape.api_group, &shape.resource, &shape.subresource, &shape.path);
             let scope = (shape.namespace.is_empty(), shape.has_name, &shape.query);
-            let next = numbers.len();
-            *numbers.entry((level, &shape.verb, resource, scope, own)).or_insert(next)
+            groups.insert_full((level, &shape.verb, resource, scope, own)).0
         });
-    (classes.collect(), numbers.len())
+    (classes.collect(), groups.len())
 }
 
 impl SimilarRequests {
