@@ -1,7 +1,5 @@
 //! Hashes that let clients detect a changed document or storage version.
 
-use std::fmt::Write as _;
-
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use sha2::{Digest as _, Sha256, Sha512};
@@ -9,11 +7,13 @@ use sha2::{Digest as _, Sha256, Sha512};
 /// SHA-512 in upper-case hex, used for the `hash` parameter of `/openapi/v3` and for ETags.
 #[must_use]
 pub fn sha512_hex(document: &[u8]) -> String {
-    Sha512::digest(document).iter().fold(String::with_capacity(128), |mut hex, byte| {
-        // Writing to a String cannot fail.
-        let _ = write!(hex, "{byte:02X}");
-        hex
-    })
+    const DIGITS: &[u8; 16] = b"0123456789ABCDEF";
+    let mut hex = String::with_capacity(128);
+    for byte in Sha512::digest(document) {
+        hex.push(DIGITS[usize::from(byte >> 4)].into());
+        hex.push(DIGITS[usize::from(byte & 15)].into());
+    }
+    hex
 }
 
 /// Kubernetes' `StorageVersionHash`: 8 bytes of the SHA-256 of `group/version/kind`, in base64.

@@ -156,6 +156,9 @@ pub trait Published: fmt::Debug + Send + Sync {
     /// The schema for OpenAPI v3.
     fn v3(&self) -> &Value;
 
+    /// A short text that differs between any two schemas of a type, and is cheap to get.
+    fn fingerprint(&self) -> String;
+
     /// An owned copy of [`Self::v2`]. Override it to build the schema without also caching it.
     fn to_v2(&self) -> Value {
         self.v2().clone()

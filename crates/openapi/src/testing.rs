@@ -78,6 +78,10 @@ impl Published for OwnSchema {
     fn v3(&self) -> &Value {
         &self.v3
     }
+
+    fn fingerprint(&self) -> String {
+        self.v3.to_string()
+    }
 }
 
 /// Reads a recorded document from `tests/data`.

@@ -1,5 +1,6 @@
 //! OpenAPI v3: one document for each group version and each non-resource path.
 
+mod hash;
 mod protobuf;
 
 use std::collections::BTreeMap;
@@ -15,6 +16,7 @@ use crate::parameter::Parameter;
 use crate::paths;
 use crate::resource::{Group, GroupVersion, Version};
 
+pub use hash::DocumentHasher;
 pub use protobuf::encode;
 
 /// Identifies an OpenAPI v3 document by the path that it describes.
@@ -99,8 +101,7 @@ fn version<'a>(groups: &'a [Group], key: &GroupVersion) -> Option<&'a Version> {
     group.versions.iter().find(|version| version.name == key.version)
 }
 
-/// Builds the index at `/openapi/v3` from each document's key and
-/// [`sha512_hex`](crate::digest::sha512_hex).
+/// Builds the index at `/openapi/v3` from each document's key and [hash](DocumentHasher).
 #[must_use]
 pub fn index<'a>(hashes: impl IntoIterator<Item = (&'a Key, &'a str)>) -> Value {
     let paths: BTreeMap<String, Value> = hashes

@@ -70,9 +70,9 @@ pub(crate) async fn v3_index(
     let now = server.registry.clock.timestamp();
     let documents = &server.served().documents;
     let text = if server.aggregator.listing().is_empty() {
-        kept::v3_index(documents, now).await?
+        kept::v3_index(documents).await
     } else {
-        let mut index = documents.openapi.v3_index(now).await?;
+        let mut index = documents.openapi.v3_index().await;
         aggregated::add_to_openapi(&server, &mut index);
         json::to_vec(&index).into()
     };
@@ -99,7 +99,7 @@ pub(crate) async fn v3(
 
     let requested_hash = request.query.first("hash");
     if let Some(requested) = requested_hash {
-        let hash = openapi.v3_hash(document, now).await?;
+        let hash = &document.hash;
         if requested != hash {
             let mut response = raw_response(301, JSON, Bytes::new());
             let headers = response.headers_mut();
@@ -108,7 +108,7 @@ pub(crate) async fn v3(
             return Ok(reply_with_vary(response, &["Accept"]));
         }
     }
-    let file = static_document(openapi.v3(document, encoding, now).await?);
+    let file = static_document(openapi.v3(document, encoding, now).await);
     let mut response = file.answer(&request.parts.headers, content_type);
     if requested_hash.is_some() {
         insert(response.headers_mut(), CACHE_CONTROL, "public, immutable");
@@ -139,3 +139,6 @@ fn reply_with_vary(mut response: Response<Body>, by: &[&'static str]) -> Handler
     }
     HandlerReply::Raw(Box::new(response))
 }
+
+#[cfg(test)]
+mod tests;

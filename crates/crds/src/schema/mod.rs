@@ -144,6 +144,12 @@ impl Schema {
         Arc::ptr_eq(&self.source, &other.source)
     }
 
+    /// A hash of the schema's JSON. All processes of one build compute the same.
+    #[must_use]
+    pub fn fingerprint(&self) -> u64 {
+        self.source.fingerprint
+    }
+
     /// Compiles the CEL rules now instead of when the first object is validated.
     ///
     /// # Errors

@@ -3,6 +3,7 @@
 //! Most installed CRDs have no objects, and the compiled forms are several times larger than the
 //! JSON.
 
+use std::hash::{DefaultHasher, Hasher as _};
 use std::sync::OnceLock;
 
 use expressions::pattern::Pattern;
@@ -16,6 +17,7 @@ use crate::rules::{self, Rules};
 #[derive(Debug)]
 pub(super) struct Source {
     json: Box<str>,
+    pub(super) fingerprint: u64,
     pub(super) release: Release,
     /// Keeps the compiled patterns alive, so that parsing again cannot fail on the pattern limits.
     _patterns: Vec<Pattern>,
@@ -27,8 +29,11 @@ pub(super) struct Source {
 impl Source {
     /// `root` must be the result of parsing `json`. It is inspected but not kept.
     pub(super) fn new(json: &str, root: &Node) -> Self {
+        let mut hasher = DefaultHasher::new();
+        hasher.write(json.as_bytes());
         Self {
             json: json.into(),
+            fingerprint: hasher.finish(),
             release: root.release,
             _patterns: root.patterns(),
             has_rules: rules::exist(root, true),

@@ -5,8 +5,6 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use api::status::Status;
-use api::time::Timestamp;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use tokio::sync::OnceCell;
@@ -59,10 +57,10 @@ pub async fn find_v3<'a>(openapi: &'a OpenApi, key: &str) -> Option<&'a V3Docume
 }
 
 /// [`OpenApi::v3_index`] as JSON.
-pub async fn v3_index(documents: &Documents, now: Timestamp) -> Result<Bytes, Status> {
+pub async fn v3_index(documents: &Documents) -> Bytes {
     if let Some(text) = documents.v3_index.get() {
-        return Ok(text.clone());
+        return text.clone();
     }
-    let index = documents.openapi.v3_index(now).await?;
-    Ok(documents.v3_index.get_or_init(|| codec::json::to_vec(&index).into()).clone())
+    let index = documents.openapi.v3_index().await;
+    documents.v3_index.get_or_init(|| codec::json::to_vec(&index).into()).clone()
 }

@@ -17,7 +17,7 @@ use openapi::resource::GroupVersion;
 use serde_json::Value;
 
 use self::groups::DiscoveryGroups;
-pub use self::open_api::{Encoding, OpenApi, Rendered, V3Document};
+pub use self::open_api::{Encoding, OpenApi, Rendered, V3_TEXTS_DIGEST, V3Document};
 use crate::resources::Resources;
 
 /// The issuer of service account tokens, as OIDC discovery publishes it.
@@ -187,8 +187,9 @@ mod tests {
     #[test]
     fn a_catalog_change_builds_documents_lazily_and_reuses_unchanged_ones() {
         let compile =
-            || Compiled::new(&definition(), features::Release::default()).unwrap().serve(false);
-        let widgets = compile();
+            |crd: &Value| Compiled::new(crd, features::Release::default()).unwrap().serve(false);
+        let mut crd = definition();
+        let widgets = compile(&crd);
         let first = documents(&widgets, None);
         let same = |later: &Documents, key| {
             std::ptr::eq(first.openapi.find_v3(key).unwrap(), later.openapi.find_v3(key).unwrap())
@@ -198,7 +199,8 @@ mod tests {
         let third = documents(&widgets, Some(&unread));
         assert!(same(&third, WIDGETS));
         assert!(!unread.groups.is_built());
-        let recompiled = documents(&compile(), Some(&third));
+        crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["description"] = "New.".into();
+        let recompiled = documents(&compile(&crd), Some(&third));
         assert!(same(&recompiled, "apis/apps/v1") && !same(&recompiled, WIDGETS));
     }
 }

@@ -2,13 +2,13 @@
 //! use, without blocking the threads that serve connections.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, OnceLock, Weak};
+use std::sync::{Arc, OnceLock};
 
-use api::schema::TypeDef;
 use api::status::Status;
 use api::time::Timestamp;
 use bytes::Bytes;
 use codec::json;
+use features::Release;
 use openapi::digest::sha512_hex;
 use openapi::resource::Group;
 use openapi::{v2, v3};
@@ -19,6 +19,11 @@ use super::groups::DiscoveryGroups;
 use super::kept::wait_for_cpu_unless;
 use super::releases::adapt_to_kubernetes_version;
 use crate::{blocking, work};
+
+/// Stands for the code and the built-in types in the hash of each v3 document, so that kubectl does
+/// not use a document that it has cached from a build with other texts. It is a digest of rendered
+/// documents, and a slow test in crate `apiserver` prints the new value when they change.
+pub const V3_TEXTS_DIGEST: &str = "C5C6E5DEA224A506";
 
 /// How a document is encoded.
 #[derive(Debug, Clone, Copy)]
@@ -34,28 +39,19 @@ pub enum Encoding {
 pub struct Rendered {
     /// Its content.
     pub bytes: Bytes,
-    /// The SHA-512 of its content.
+    /// Its ETag, without quotes: in v2 the SHA-512 of its content, and in v3 the document's hash.
     pub hash: String,
     /// When it was rendered.
     pub modified: Timestamp,
 }
 
-/// One OpenAPI v3 document. Its hash is cached separately from its content, because the index needs
-/// only the hash.
+/// One OpenAPI v3 document, which is rendered on first use.
 #[derive(Debug)]
 pub struct V3Document {
     key: v3::Key,
-    /// The type definitions of the document's resources, used to detect changes. A changed CRD gets
-    /// a new type definition, which causes the document to be rebuilt.
-    types: Vec<Weak<TypeDef>>,
-    hash: OnceCell<String>,
+    /// The hash in its URL, which changes whenever its text does.
+    pub hash: String,
     encoded: [OnceCell<Rendered>; 2],
-}
-
-impl V3Document {
-    fn has_types(&self, types: &[Weak<TypeDef>]) -> bool {
-        self.types.iter().map(Weak::as_ptr).eq(types.iter().map(Weak::as_ptr))
-    }
 }
 
 /// The v3 documents by their keys.
@@ -89,7 +85,7 @@ impl OpenApi {
     fn v3_documents(&self) -> &V3Documents {
         self.v3.get_or_init(|| {
             let before = Arc::clone(&self.latest.lock());
-            let documents = v3_documents(self.groups.get(), &before);
+            let documents = v3_documents(self.groups.get(), self.groups.release(), &before);
             *self.latest.lock() = Arc::clone(&documents);
             documents
         })
@@ -107,21 +103,17 @@ impl OpenApi {
         };
         let cell = &self.v2[encoding as usize];
         wait_for_cpu_unless(cell.initialized()).await;
-        Ok(cell.get_or_init(async || self.render(write, now)).await)
+        let render = || {
+            let bytes = write(self.groups.get());
+            Rendered { hash: sha512_hex(&bytes), bytes: bytes.into(), modified: now }
+        };
+        Ok(cell.get_or_init(async || blocking::run(true, render)).await)
     }
 
     /// Returns the index at `/openapi/v3`, which lists each v3 document with its hash.
-    pub async fn v3_index(&self, now: Timestamp) -> Result<serde_json::Value, Status> {
+    pub async fn v3_index(&self) -> serde_json::Value {
         work::announce(work::CpuCost::LONG).await;
-        let mut hashes = Vec::new();
-        for document in self.v3_documents().values() {
-            if !document.hash.initialized() {
-                // Yield between documents, so that other requests can run.
-                work::end_step().await;
-            }
-            hashes.push((&document.key, self.v3_hash(document, now).await?));
-        }
-        Ok(v3::index(hashes))
+        v3::index(self.v3_documents().values().map(|document| (&document.key, &*document.hash)))
     }
 
     /// The document at `/openapi/v3/KEY`.
@@ -136,68 +128,48 @@ impl OpenApi {
         document: &'a V3Document,
         encoding: Encoding,
         now: Timestamp,
-    ) -> Result<&'a Rendered, Status> {
-        let render = async || self.render_v3(&document.key, encoding, now);
+    ) -> &'a Rendered {
+        let render = || Rendered {
+            bytes: self.render_v3(&document.key, encoding).into(),
+            hash: document.hash.clone(),
+            modified: now,
+        };
         let cell = &document.encoded[encoding as usize];
         wait_for_cpu_unless(cell.initialized()).await;
-        Ok(cell.get_or_init(render).await)
+        cell.get_or_init(async || blocking::run(true, render)).await
     }
 
-    /// The hash of a v3 document's JSON.
-    pub async fn v3_hash<'a>(
-        &self,
-        document: &'a V3Document,
-        now: Timestamp,
-    ) -> Result<&'a str, Status> {
-        let hash = async || self.render_v3(&document.key, Encoding::Json, now).hash;
-        wait_for_cpu_unless(document.hash.initialized()).await;
-        Ok(document.hash.get_or_init(hash).await)
-    }
-
-    fn render_v3(&self, key: &v3::Key, encoding: Encoding, now: Timestamp) -> Rendered {
+    fn render_v3(&self, key: &v3::Key, encoding: Encoding) -> Vec<u8> {
         let release = self.groups.release();
-        let write = |groups: &[Group]| {
-            let document = adapt_to_kubernetes_version(
-                v3::document(groups, key, release).unwrap_or_default(),
-                release,
-            );
-            match encoding {
-                Encoding::Json => json::to_vec(&document),
-                Encoding::Protobuf => v3::encode(&document),
-            }
-        };
-        self.render(write, now)
-    }
-
-    fn render(&self, write: impl FnOnce(&[Group]) -> Vec<u8>, modified: Timestamp) -> Rendered {
-        blocking::run(true, || {
-            let bytes = write(self.groups.get());
-            Rendered { hash: sha512_hex(&bytes), bytes: bytes.into(), modified }
-        })
+        let document = v3::document(self.groups.get(), key, release).unwrap_or_default();
+        let document = adapt_to_kubernetes_version(document, release);
+        match encoding {
+            Encoding::Json => json::to_vec(&document),
+            Encoding::Protobuf => v3::encode(&document),
+        }
     }
 }
 
-/// The v3 documents of these groups. A document of `before` is reused if its resources are
-/// unchanged.
-fn v3_documents(groups: &[Group], before: &V3Documents) -> V3Documents {
-    let mut types = BTreeMap::new();
+/// The v3 documents of these groups. A document of `before` is reused if its hash is unchanged.
+fn v3_documents(groups: &[Group], release: Release, before: &V3Documents) -> V3Documents {
+    // The version covers a change in a text that the digest's sample of documents lacks.
+    let renderer = format!("{} {V3_TEXTS_DIGEST}", env!("CARGO_PKG_VERSION"));
+    let hasher = v3::DocumentHasher::new(groups, release, &renderer);
+
+    let mut resources = BTreeMap::new();
     for (key, version) in groups.iter().flat_map(Group::group_versions) {
-        let of_resources = version.resources.iter().map(|each| Arc::downgrade(&each.type_def));
-        types.insert(v3::Key::GroupVersion(key), of_resources.collect::<Vec<_>>());
+        resources.insert(v3::Key::GroupVersion(key), version.resources.as_slice());
     }
-    let document = |key: v3::Key| {
+
+    let mut documents = BTreeMap::new();
+    for key in v3::keys(groups) {
         let name = key.to_string();
-        let types = types.remove(&key).unwrap_or_default();
-        let document = match before.get(&name).filter(|known| known.has_types(&types)) {
+        let hash = hasher.hash(&key, resources.get(&key).copied().unwrap_or_default());
+        let document = match before.get(&name).filter(|known| known.hash == hash) {
             Some(known) => Arc::clone(known),
-            None => Arc::new(V3Document {
-                key,
-                types,
-                hash: OnceCell::new(),
-                encoded: Default::default(),
-            }),
+            None => Arc::new(V3Document { key, hash, encoded: Default::default() }),
         };
-        (name, document)
-    };
-    Arc::new(v3::keys(groups).into_iter().map(document).collect())
+        documents.insert(name, document);
+    }
+    Arc::new(documents)
 }

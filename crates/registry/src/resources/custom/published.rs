@@ -46,6 +46,10 @@ impl Published for PublishedSchema {
         self.v3.get_or_init(|| self.to_v3())
     }
 
+    fn fingerprint(&self) -> String {
+        json!([self.schema.fingerprint(), self.selectable_fields]).to_string()
+    }
+
     fn to_v2(&self) -> Value {
         self.with_selectable_fields(self.schema.to_openapi_v2())
     }
