@@ -12,14 +12,31 @@ const NAME_BYTES_MAX: usize = 160;
 /// Parses the text as JSON; `None` unless the YAML parser is sure to give the same result.
 pub(super) fn read(text: &[u8]) -> Option<Tree> {
     let text = text.strip_suffix(b"\n").unwrap_or(text);
-    let is_plain = text.starts_with(b"{")
-        && text.iter().all(|byte| matches!(byte, b' '..=b'~'))
-        && !text.windows(3).any(|three| {
-            matches!(three, [b'\\', b'/', _] | [b'\\', b'u', b'd' | b'D'] | [b' ', b':', _])
-        });
+    let is_plain = text.starts_with(b"{") && str::from_utf8(text).is_ok_and(has_plain_characters);
 
     let mut tree = is_plain.then(|| parse_json(text))?.ok()?;
     sort(&mut tree, 1).then_some(tree)
+}
+
+/// Whether YAML and JSON agree on each character and escape. The descriptions in a CRD often have
+/// characters beyond ASCII, and its patterns have backslashes.
+fn has_plain_characters(text: &str) -> bool {
+    let mut is_in_string = false;
+    let mut rest = text.chars();
+    while let Some(character) = rest.next() {
+        match character {
+            '"' => is_in_string = !is_in_string,
+            '\\' => match rest.as_str().as_bytes() {
+                [b'/', ..] | [b'u', b'd' | b'D', ..] => return false,
+                _ => _ = rest.next(),
+            },
+            ' ' if !is_in_string && rest.as_str().starts_with(':') => return false,
+            // YAML reads U+2028 and U+2029 as line breaks.
+            ' '..='~' | '\u{a0}'..='\u{2027}' | '\u{202a}'..='\u{d7ff}' => {}
+            _ => return false,
+        }
+    }
+    true
 }
 
 /// Sorts fields as the YAML reader does. Returns `false` on anything that the YAML reader might
@@ -49,6 +66,8 @@ mod tests {
         for text in [
             r#"{"b":[1,-2,null,true,{}],"a":{"<<":{"y":"no"},"1":"0x1","":"~"}}"#,
             r#"{ "a": " x  # y: \" \\ \n \t \b \f \u003c \u0000 \u2028 " }"#,
+            r#"{"é":"a : \" : ’ 語","z":"^\\/\\ud$"}"#,
+            "{\"a\":\" \u{a0} \u{200b} \u{3000} \"}",
         ] {
             let as_yaml = crate::yaml::parse(format!("---\n{text}").as_bytes());
             assert_eq!(read(text.as_bytes()), Some(as_yaml.unwrap()), "{text}");
@@ -58,6 +77,11 @@ mod tests {
             r#"{"a":1.0}"#,
             r#"{"a":"\/"}"#,
             r#"{"a":"\ud83d\ude00"}"#,
+            r#"{"a":"\\\/"}"#,
+            r#"{"a\\" :1}"#,
+            "{\"a\":\" \u{85} \"}",
+            "{\"a\":\" \u{2028} \"}",
+            "{\"a\":\"\u{feff}\"}",
             "{a: 1}",
             "{\"a\"\n:1}",
         ] {
