@@ -1,5 +1,6 @@
 //! Sends manifests to the server from inside the process, as an administrator.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -26,7 +27,7 @@ use controllers::leadership::observed_lease::LOAD_FIELD_MANAGER;
 use controllers::{Controller, Controllers};
 use registry::catalog::Catalog;
 use registry::crd_changes::{CrdRequirement, wait_for_crd};
-use registry::objects::metadata;
+use registry::objects::{Abridged, metadata};
 use registry::serving::{self, KindLocation};
 
 /// How long a controller may take to react to a loaded object.
@@ -239,15 +240,15 @@ impl<'a> ManifestLoader<'a> {
 
         let root = if resource.kind.group.is_empty() { "api" } else { "apis" };
         let mut path = format!("/{root}/{api_version}");
-        let mut object = manifest.object.clone();
+        let mut object = Cow::Borrowed(&manifest.object);
         if manifest.group_kind() == API_SERVICE {
-            controllers::crd::take_over_version(&mut object, &served);
+            controllers::crd::take_over_version(object.to_mut(), &served);
         }
         if resource.described.namespaced {
             path +=
                 &format!("/namespaces/{}", encode_path_segment("namespace", manifest.namespace())?);
-        } else {
-            metadata::set(&mut object, "namespace", Value::Null);
+        } else if object["metadata"].get("namespace").is_some() {
+            metadata::set(object.to_mut(), "namespace", Value::Null);
         }
         path += &format!("/{}", resource.described.plural);
 
@@ -290,7 +291,7 @@ impl<'a> ManifestLoader<'a> {
     /// rejected its names.
     pub(super) async fn wait_for_definition(&self, name: &str) {
         let is_decided = || {
-            self.stored_object(CRD.0, "customresourcedefinitions", "", name).is_none_or(|crd| {
+            self.stored_crd(name).is_none_or(|crd| {
                 let conditions = crd.member("status").items("conditions");
                 let has = |name: &str, status: &str| {
                     conditions
@@ -333,8 +334,7 @@ impl<'a> ManifestLoader<'a> {
     /// Fails if the CRD could not be established. Call it after the CRD controller has seen the
     /// CRD.
     fn check_established(&self, name: &str) -> Result<(), ManifestFault> {
-        let crd =
-            self.stored_object(CRD.0, "customresourcedefinitions", "", name).unwrap_or_default();
+        let crd = self.stored_crd(name).unwrap_or_default();
         let conditions = || crd["status"]["conditions"].as_array().into_iter().flatten();
         if conditions()
             .any(|condition| condition["type"] == "Established" && condition["status"] == "True")
@@ -423,6 +423,14 @@ impl<'a> ManifestLoader<'a> {
         };
         let namespace = if resource.described.namespaced { namespace } else { "" };
         self.stored_object(&resource.kind.group, &resource.described.plural, namespace, name)
+    }
+
+    /// The stored CRD, without its versions.
+    fn stored_crd(&self, name: &str) -> Option<Value> {
+        let served = self.catalog.peek();
+        let crds = served.stores.find(CRD.0, "customresourcedefinitions")?;
+        let entry = crds.cache.peek(&crds.resource.key("", name))?;
+        Some(Abridged::of(&entry.object, &crds.resource, controllers::crd::VERSIONS).value)
     }
 
     fn stored_object(

@@ -46,7 +46,7 @@ const GROUP: &str = "apiextensions.k8s.io";
 const PLURAL: &str = "customresourcedefinitions";
 const FIELD_MANAGER: &str = "kube-apiserver";
 /// The field of the `spec` that holds the schemas. It is parsed only to compile a CRD.
-const VERSIONS: &str = "versions";
+pub const VERSIONS: &str = "versions";
 
 /// The delay before retrying a failed pass.
 const RETRY: Duration = Duration::from_secs(1);

@@ -386,8 +386,11 @@ fn validate_schema(
         return;
     }
 
+    // Parse first. The node keeps its patterns compiled, so that the structural check does not
+    // compile a pattern again in each place where it is repeated.
+    let node = Node::parse(schema, context.release).ok();
     let found = structural::validate(schema, &path);
-    let node = if found.is_empty() { Node::parse(schema, context.release).ok() } else { None };
+    let node = node.filter(|_| found.is_empty());
     errors.extend(found);
 
     let found = node.as_ref().map(|node| defaults::validate(node, &path)).unwrap_or_default();

@@ -3,9 +3,10 @@
 //! The singular name, short names, categories, printer columns, selectable fields, deprecation and
 //! a schema's documentation affect no write.
 
+use api::json::{Order, push_object, push_value};
 use kinds::definition::{accepted_names, awaits_ca_bundle};
 use openapi::digest::sha512_hex;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::objects::metadata;
 
@@ -16,56 +17,70 @@ pub(crate) struct WriteRules(String);
 
 impl WriteRules {
     pub(crate) fn of(crd: &Value) -> Self {
-        let mut spec = crd["spec"].clone();
-        if let Some(names) = spec.get_mut("names") {
-            remove_fields(names, &["singular", "shortNames", "categories"]);
-        }
-
-        for version in spec.get_mut("versions").and_then(Value::as_array_mut).into_iter().flatten()
-        {
-            remove_fields(
-                version,
-                &[
-                    "additionalPrinterColumns",
-                    "selectableFields",
-                    "deprecated",
-                    "deprecationWarning",
-                ],
-            );
-            if let Some(schema) = version.pointer_mut("/schema/openAPIV3Schema") {
-                remove_documentation(schema);
-            }
-        }
+        let mut spec = String::new();
+        push_without(&mut spec, &crd["spec"], &[], push_spec_field);
 
         let names = accepted_names(crd);
         let uid = metadata::text(crd, "uid");
-        let inputs = (uid, spec, &names["kind"], &names["listKind"], awaits_ca_bundle(crd));
-        Self(sha512_hex(&serde_json::to_vec(&inputs).unwrap_or_default()))
+        let others = json!([uid, names["kind"], names["listKind"], awaits_ca_bundle(crd)]);
+        Self(sha512_hex(format!("{spec}{others}").as_bytes()))
     }
 }
 
-/// Removes the documentation from a schema. This follows the schema's structure, because a property
-/// or a member of a default can be named like a keyword.
-fn remove_documentation(schema: &mut Value) {
-    remove_fields(schema, &["description", "title", "example", "externalDocs"]);
-    for nested in ["items", "additionalProperties"] {
-        schema.get_mut(nested).into_iter().for_each(remove_documentation);
-    }
-    if let Some(Value::Object(properties)) = schema.get_mut("properties") {
-        properties.values_mut().for_each(remove_documentation);
+/// Appends the value of a field, given its name.
+type PushField = fn(&mut String, &str, &Value);
+
+/// Appends an object without some of its fields. The CRD is too large to copy for that.
+fn push_without(out: &mut String, object: &Value, omitted: &[&str], push_field: PushField) {
+    let Value::Object(fields) = object else { return push_whole(out, "", object) };
+    let kept = fields.iter().filter(|(name, _)| !omitted.contains(&name.as_str()));
+    push_object(out, kept, Order::Kept, push_field);
+}
+
+fn push_whole(out: &mut String, _name: &str, value: &Value) {
+    push_value(out, value, Order::Kept);
+}
+
+fn push_spec_field(out: &mut String, name: &str, value: &Value) {
+    match (name, value) {
+        ("names", _) => {
+            push_without(out, value, &["singular", "shortNames", "categories"], push_whole);
+        }
+        ("versions", Value::Array(versions)) => {
+            let omitted = [
+                "additionalPrinterColumns",
+                "selectableFields",
+                "deprecated",
+                "deprecationWarning",
+            ];
+            for version in versions {
+                push_without(out, version, &omitted, push_version_field);
+            }
+        }
+        _ => push_whole(out, name, value),
     }
 }
 
-fn remove_fields(object: &mut Value, names: &[&str]) {
-    if let Value::Object(members) = object {
-        members.retain(|name, _| !names.contains(&name.as_str()));
+fn push_version_field(out: &mut String, name: &str, value: &Value) {
+    match name {
+        "schema" => push_without(out, value, &[], push_schema),
+        _ => push_whole(out, name, value),
     }
+}
+
+/// Appends a schema without its documentation. This follows the schema's structure, because a
+/// property or a member of a default can be named like a keyword.
+fn push_schema(out: &mut String, _name: &str, schema: &Value) {
+    let documentation = ["description", "title", "example", "externalDocs"];
+    push_without(out, schema, &documentation, |out, keyword, value| match keyword {
+        "items" | "additionalProperties" => push_schema(out, keyword, value),
+        "properties" => push_without(out, value, &[], push_schema),
+        _ => push_whole(out, keyword, value),
+    });
 }
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
-
     use super::*;
     use crate::resources::custom::testing::definition;
 
