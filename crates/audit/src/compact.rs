@@ -2,6 +2,17 @@
 
 use validation::text::json_escape;
 
+/// For each byte, whether [`compact`] must look at it. 0xE2 is the first byte of U+2028 and U+2029.
+static IS_SPECIAL: [bool; 256] = {
+    let mut table = [false; 256];
+    let mut special: &[u8] = b"\"\\ \t\n\r<>&\xE2";
+    while let [byte, rest @ ..] = special {
+        table[*byte as usize] = true;
+        special = rest;
+    }
+    table
+};
+
 /// Removes whitespace outside strings, and escapes `<`, `>`, `&`, U+2028 and U+2029. The input is
 /// not validated.
 pub(crate) fn compact(text: &str) -> String {
@@ -12,15 +23,19 @@ pub(crate) fn compact(text: &str) -> String {
     let mut copied = 0;
     let mut at = 0;
 
-    while at < bytes.len() {
+    loop {
+        while at < bytes.len() && !IS_SPECIAL[usize::from(bytes[at])] {
+            at += 1;
+        }
+        let Some(byte) = bytes.get(at) else { return out + &text[copied..] };
+
         let mut change = None;
-        match bytes[at] {
+        match byte {
             b'"' => in_string = !in_string,
             b'\\' => at += 1,
-            b' ' | b'\t' | b'\n' | b'\r' if !in_string => change = Some(("", 1)),
-            // 0xE2 is the first byte of U+2028 and U+2029.
-            b'<' | b'>' | b'&' | 0xE2 => change = escape_first(&text[at..]),
-            _ => {}
+            b' ' | b'\t' | b'\n' | b'\r' if in_string => {}
+            b' ' | b'\t' | b'\n' | b'\r' => change = Some(("", 1)),
+            _ => change = escape_first(&text[at..]),
         }
         if let Some((replacement, length)) = change {
             out.push_str(&text[copied..at]);
@@ -29,8 +44,6 @@ pub(crate) fn compact(text: &str) -> String {
         }
         at += 1;
     }
-
-    out + &text[copied..]
 }
 
 /// The escape for the text's first character, if it needs one, and that character's length.
