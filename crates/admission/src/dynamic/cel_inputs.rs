@@ -1,5 +1,7 @@
 //! The inputs of a request's CEL expressions.
 
+use std::borrow::Cow;
+
 use api::status::Status;
 use expressions::admission::{ResourceAccess, Subject};
 use serde_json::Value;
@@ -14,7 +16,8 @@ use registry::resources::Resource;
 pub(super) struct CelInputs<'r> {
     sender: &'r Sender<'r>,
     request_resource: ResourceAccess,
-    versioned: VersionedObjects,
+    object: Option<Value>,
+    old: Option<Value>,
     described: Value,
     namespace: Option<Value>,
 }
@@ -29,7 +32,8 @@ impl<'r> CelInputs<'r> {
         Ok(Self {
             sender: &request.sender,
             request_resource: request.request_resource(),
-            versioned,
+            object: versioned.object.map(Cow::into_owned),
+            old: versioned.old.map(Cow::into_owned),
             described: request_variable(request, resource),
             namespace: request.namespace_object(objects).map(namespace_variable),
         })
@@ -37,10 +41,8 @@ impl<'r> CelInputs<'r> {
 
     /// Binds the inputs to CEL variables.
     pub(super) fn subject(&self) -> Result<Subject<'_>, String> {
-        let Self { versioned, described, namespace, .. } = self;
-        let object = versioned.object.as_ref();
-        let old = versioned.old.as_ref();
-        let subject = Subject::new(object, old, described, namespace.as_ref());
+        let Self { object, old, described, namespace, .. } = self;
+        let subject = Subject::new(object.as_ref(), old.as_ref(), described, namespace.as_ref());
         let subject = subject.map_err(|error| error.to_string())?;
         Ok(subject.with_authority(self.sender, self.request_resource.clone()))
     }

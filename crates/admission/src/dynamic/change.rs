@@ -58,9 +58,7 @@ pub(super) async fn to_request_version(
         return Ok((after != *before).then_some(after));
     }
 
-    let mut compared = after.clone();
-    resource.drop_empty(&mut compared);
-    if compared == *before {
+    if *resource.without_empty_fields(&after) == *before {
         return Ok(None);
     }
 
@@ -68,5 +66,5 @@ pub(super) async fn to_request_version(
         return Ok(Some(after));
     }
     let back = request.converted(&after, resource, request.resource).await?;
-    decoded(request.resource, back).map(|(object, _)| Some(object))
+    decoded(request.resource, back.into_owned()).map(|(object, _)| Some(object))
 }

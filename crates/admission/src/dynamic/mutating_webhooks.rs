@@ -55,11 +55,12 @@ pub(crate) async fn mutate(
         let position =
             CallPosition { is_mutating: true, is_second_round: round.is_second(), index };
         let mut call = RecordedCall::start(webhook, request, position);
-        let response = webhook.invoke(request, &resource, objects, &mut call).await?;
+        let response = webhook.invoke(request, &resource, &objects, &mut call).await?;
 
         let mut changed = None;
         if let Some(patch) = response.and_then(|response| response.patch) {
-            let result = patched(webhook, request, &resource, object.as_ref(), &patch, &call).await;
+            let versions = object.as_ref().zip(objects.object.as_deref());
+            let result = patched(webhook, request, &resource, versions, &patch, &call).await;
             changed = result.inspect_err(|error| {
                 call.ending = Some(CallEnding::Internal);
                 let why = format!("its patch cannot be applied: {}", error.message);
@@ -82,12 +83,13 @@ pub(crate) async fn mutate(
     Ok(mutated)
 }
 
-/// The patched object; `None` if it is unchanged.
+/// The patched object; `None` if it is unchanged. `versions` has the request's object, and the
+/// version of it that the webhook got.
 async fn patched(
     webhook: &AdmissionWebhook,
     request: &Request<'_>,
     resource: &Resource,
-    object: Option<&Value>,
+    versions: Option<(&Value, &Value)>,
     patch: &[u8],
     call: &RecordedCall<'_>,
 ) -> Result<Option<Value>, Status> {
@@ -96,11 +98,10 @@ async fn patched(
     if operations.is_empty() {
         return Ok(None);
     }
-    let Some(object) = object else { return Err(webhook.no_object_error()) };
-    let before = request.converted(object, request.resource, resource).await.map_err(failed)?;
+    let Some((object, before)) = versions else { return Err(webhook.no_object_error()) };
     let after = patch::json_patch(before.clone(), api::decode::Tree::List(operations));
     let after = after.map_err(|error| failed(error.to_string()))?.value;
     let (after, _) = change::read(request, resource, after).map_err(failed)?;
     call.note_patch(patch);
-    change::to_request_version(request, resource, object, &before, after).await.map_err(failed)
+    change::to_request_version(request, resource, object, before, after).await.map_err(failed)
 }

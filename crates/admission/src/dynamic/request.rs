@@ -1,5 +1,6 @@
 //! The admission request that webhooks and policies see.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use api::meta::GroupVersionKind;
@@ -244,21 +245,23 @@ impl Request<'_> {
 
     /// Converts an object from version `from` to `to`, in the form that clients get. As in
     /// kube-apiserver, a custom resource is not pruned, and keeps its nulls.
-    pub(super) async fn converted(
+    pub(super) async fn converted<'o>(
         &self,
-        object: &Value,
+        object: &'o Value,
         from: &Resource,
         to: &Resource,
-    ) -> Result<Value, String> {
+    ) -> Result<Cow<'o, Value>, String> {
         if !self.has_resource_kind() {
-            return Ok(object.clone());
+            return Ok(Cow::Borrowed(object));
         }
 
-        let mut object = object.clone();
         // kube-apiserver converts even within one version, which changes the object if the
         // conversion is lossy.
-        if from.kind != to.kind || to.traits.has_lossy_conversion {
-            object = match &to.reviewed {
+        let mut object = if from.kind == to.kind && !to.traits.has_lossy_conversion {
+            to.without_empty_fields(object)
+        } else {
+            let object = object.clone();
+            let mut object = match &to.reviewed {
                 Some(webhook) => {
                     let converted = webhook
                         .to_version(&*self.registry.catalog, object, &to.kind.group_version())
@@ -268,10 +271,13 @@ impl Request<'_> {
                 None if to.is_typed() => to.to_served(from.to_stored(object)),
                 None => object,
             };
-        }
+            to.drop_empty(&mut object);
+            Cow::Owned(object)
+        };
 
-        to.drop_empty(&mut object);
-        to.set_type_meta(&mut object);
+        if object["kind"] != to.kind.kind || object["apiVersion"] != to.kind.group_version() {
+            to.set_type_meta(object.to_mut());
+        }
         Ok(object)
     }
 

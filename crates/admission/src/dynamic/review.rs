@@ -6,7 +6,10 @@
 pub(super) mod fields;
 
 use api::status::Status;
-use serde_json::{Map, Value, json};
+use serde::Serialize;
+use serde_json::{Map, Value};
+
+use super::request::Objects;
 
 /// A version of `AdmissionReview`. Both have the same fields; v1 checks responses more strictly.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -36,10 +39,34 @@ impl Version {
     }
 }
 
-/// The `AdmissionReview` to send.
-pub(super) fn document(version: Version, uid: &str, mut request: Map<String, Value>) -> Value {
-    request.insert("uid".to_owned(), json!(uid));
-    json!({ "kind": "AdmissionReview", "apiVersion": version.api_version(), "request": request })
+/// The `AdmissionReview` to send, in JSON. `described` has the request's other fields.
+pub(super) fn document(
+    version: Version,
+    uid: &str,
+    described: Map<String, Value>,
+    Objects { object, old }: Objects<'_>,
+) -> Vec<u8> {
+    #[derive(Serialize)]
+    #[serde(rename_all = "camelCase")]
+    struct Review<'a> {
+        kind: &'a str,
+        api_version: &'a str,
+        request: Request<'a>,
+    }
+
+    #[derive(Serialize)]
+    #[serde(rename_all = "camelCase")]
+    struct Request<'a> {
+        #[serde(flatten)]
+        described: Map<String, Value>,
+        object: Option<&'a Value>,
+        old_object: Option<&'a Value>,
+        uid: &'a str,
+    }
+
+    let request = Request { described, object, old_object: old, uid };
+    let api_version = version.api_version();
+    codec::json::to_vec(&Review { kind: "AdmissionReview", api_version, request })
 }
 
 /// A webhook's `AdmissionResponse`.
@@ -169,6 +196,7 @@ mod tests {
     use api::status::Reason;
     use base64::Engine as _;
     use base64::engine::general_purpose::STANDARD;
+    use serde_json::json;
 
     use super::*;
 

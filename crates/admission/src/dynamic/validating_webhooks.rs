@@ -36,7 +36,8 @@ pub(crate) async fn validate(
 
     // Convert before any webhook is called, so that none is called if a conversion fails. Webhooks
     // of the same version share the result.
-    let mut due: Vec<(usize, _, &Resource, VersionedObjects)> = Vec::with_capacity(matched.len());
+    let mut due: Vec<(usize, _, &Resource, VersionedObjects<'_>)> =
+        Vec::with_capacity(matched.len());
     for (index, (webhook, resource)) in matched.iter().enumerate() {
         if webhook.skip_if_simulated(request) {
             continue;
@@ -54,7 +55,7 @@ pub(crate) async fn validate(
             super::exemption::check_may_call(webhook)?;
             let position = CallPosition { is_mutating: false, is_second_round: false, index };
             let mut call = RecordedCall::start(webhook, request, position);
-            webhook.invoke(request, resource, versioned, &mut call).await
+            webhook.invoke(request, resource, &versioned, &mut call).await
         });
     }
     join_all(responses).await.into_iter().try_for_each(|response| response.map(drop))

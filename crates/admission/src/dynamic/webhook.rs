@@ -1,5 +1,6 @@
 //! One webhook of a configuration.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -16,7 +17,6 @@ use super::request::{Objects, Request};
 use super::review::{self, Answer, Version};
 use super::user_conditions::UserConditions;
 use crate::observer::CallEnding;
-use codec::json as text;
 use https::log_limit::LogLimit;
 use https::webhook::{ConfigError, CredentialsByHost, Webhook};
 use registry::context::{DependencyWait, WriteDependency};
@@ -162,7 +162,7 @@ impl AdmissionWebhook {
         &self,
         request: &Request<'_>,
         resource: &Resource,
-        objects: VersionedObjects,
+        objects: &VersionedObjects<'_>,
         call: &mut RecordedCall<'_>,
     ) -> Result<Option<Answer>, Status> {
         if !self.allows_call_for(request) {
@@ -230,7 +230,7 @@ impl AdmissionWebhook {
         &self,
         request: &Request<'_>,
         resource: &Resource,
-        objects: VersionedObjects,
+        objects: &VersionedObjects<'_>,
         mutating: bool,
     ) -> Result<Answer, CallFailure> {
         let version = self.version.ok_or_else(|| {
@@ -241,11 +241,9 @@ impl AdmissionWebhook {
         let webhook = webhook
             .map_err(|why| CallFailure::new(500, format!("could not get REST client: {why}")))?;
 
-        let mut fields = request.described(resource);
-        fields.insert("object".to_owned(), objects.object.unwrap_or_default());
-        fields.insert("oldObject".to_owned(), objects.old.unwrap_or_default());
         let uid = uuid::Uuid::new_v4().to_string();
-        let document = text::to_vec(&review::document(version, &uid, fields));
+        let objects = Objects { object: objects.object.as_deref(), old: objects.old.as_deref() };
+        let document = review::document(version, &uid, request.described(resource), objects);
 
         let failed = |why: String| format!("failed to call webhook: {why}");
         let wait = DependencyWait::on(match mutating {
@@ -312,12 +310,12 @@ impl From<String> for CallFailure {
 
 /// The new and old object, converted to the matched version.
 #[derive(Clone)]
-pub(super) struct VersionedObjects {
-    pub(super) object: Option<Value>,
-    pub(super) old: Option<Value>,
+pub(super) struct VersionedObjects<'o> {
+    pub(super) object: Option<Cow<'o, Value>>,
+    pub(super) old: Option<Cow<'o, Value>>,
 }
 
-impl VersionedObjects {
+impl<'o> VersionedObjects<'o> {
     /// Converts both objects to the version of `resource`.
     ///
     /// # Errors
@@ -327,7 +325,7 @@ impl VersionedObjects {
     pub(super) async fn new(
         request: &Request<'_>,
         resource: &Resource,
-        Objects { object, old }: Objects<'_>,
+        Objects { object, old }: Objects<'o>,
     ) -> Result<Self, Status> {
         let mut converted = Vec::with_capacity(2);
         for each in [object, old] {

@@ -358,7 +358,8 @@ impl Resource {
     }
 
     /// The object after [`Self::drop_empty`], copied only if that changes it.
-    pub(crate) fn without_empty_fields<'o>(&self, object: &'o Value) -> Cow<'o, Value> {
+    #[must_use]
+    pub fn without_empty_fields<'o>(&self, object: &'o Value) -> Cow<'o, Value> {
         let dropped = || {
             let mut object = object.clone();
             self.drop_empty(&mut object);

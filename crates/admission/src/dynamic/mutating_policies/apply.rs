@@ -43,7 +43,7 @@ pub(super) async fn changed(
             (merged(&type_def, &before, fields).map_err(ApplyError::Policy)?, false)
         }
         Change::Patch(operations) => {
-            match patch::json_patch(before.clone(), Tree::from(operations)) {
+            match patch::json_patch(Value::clone(&before), Tree::from(operations)) {
                 // Built-in kinds are decoded strictly.
                 Ok(patched) => (patched.value, resource.is_typed()),
                 // A failed `test` operation leaves the object unchanged.
@@ -64,7 +64,7 @@ fn type_of(request: &Request<'_>, resource: &Resource) -> Result<Arc<TypeDef>, A
     if request.has_resource_kind() {
         return Ok(Arc::clone(resource.type_def()));
     }
-    known::type_of(features::Release::default(), &request.kind).ok_or_else(|| {
+    known::type_of(request.release, &request.kind).ok_or_else(|| {
         let kind = &request.kind;
         let why = format!(
             "Resource kind {}, Kind={} not found. There can be a delay between when \
