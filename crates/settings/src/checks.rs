@@ -21,24 +21,12 @@ pub fn check_flags(settings: &Settings) -> Result<(), String> {
     check_address_family(settings)?;
     strict_transport_security(settings)?;
     check_jwks_uri(settings)?;
-    warn_of_split_claim(settings);
     for flag in &settings.with_leading_zero {
         tracing::warn!(
             "--{flag}: a number with a leading zero is decimal here, but octal in kube-apiserver"
         );
     }
     Ok(())
-}
-
-/// Warns about a comma in `--oidc-required-claim`. It is not an error, because released versions
-/// accept a comma-separated list.
-fn warn_of_split_claim(settings: &Settings) {
-    if settings.authentication.splits_required_claim {
-        tracing::warn!(
-            "--oidc-required-claim is split at commas here but not by kube-apiserver, which would \
-             accept other tokens; repeat the flag for each claim"
-        );
-    }
 }
 
 /// Rejects unsupported flags that must not be ignored, and warns about the flags that are ignored.

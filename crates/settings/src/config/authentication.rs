@@ -18,9 +18,6 @@ pub struct AuthenticationSettings {
     pub issuers: IssuerFlags,
     /// `--oidc-jwks-file`: pairs of a JWT issuer's URL and the file with its keys.
     pub issuer_key_files: Vec<(String, PathBuf)>,
-    /// Whether a value of `--oidc-required-claim` has a comma. This server splits the value there,
-    /// but kube-apiserver does not.
-    pub splits_required_claim: bool,
     /// Authenticating front proxies.
     pub front_proxy: Option<FrontProxyFlags>,
     /// Client CAs in addition to the generated one.

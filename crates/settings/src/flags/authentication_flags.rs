@@ -120,9 +120,9 @@ pub(super) static AUTHENTICATION_FLAGS: &[Flag] = &[
     flag(
         AUTHENTICATION,
         "oidc-required-claim",
-        Kind::List,
+        Kind::Array,
         "",
-        "Claims that must have a value, as name=value; repeat the flag for several, because kube-apiserver does not split it at commas",
+        "A claim that must have a value, as name=value; repeat the flag for several",
     ),
     flag(
         AUTHENTICATION,
@@ -232,7 +232,6 @@ pub(super) fn read(reader: &mut Reader<'_>, modes: &[AuthorizationMode]) -> Auth
     let audiences: Vec<_> =
         reader.exact_list("api-audiences").into_iter().map(str::to_owned).collect();
     let public_keys = reader.array("service-account-key-file");
-    let required_claims = reader.given("oidc-required-claim");
 
     AuthenticationSettings {
         // Like kube-apiserver, disable anonymous requests with the AlwaysAllow authorizer.
@@ -241,7 +240,6 @@ pub(super) fn read(reader: &mut Reader<'_>, modes: &[AuthorizationMode]) -> Auth
         anonymous_auth_given: !reader.given("anonymous-auth").is_empty(),
         issuers: issuers(reader),
         issuer_key_files: key_files(reader),
-        splits_required_claim: required_claims.iter().any(|claim| claim.contains(',')),
         front_proxy: front_proxy(reader),
         client_ca_file: reader.path("client-ca-file"),
         bootstrap_tokens: reader.boolean("enable-bootstrap-token-auth"),
@@ -307,10 +305,9 @@ fn oidc(reader: &mut Reader<'_>) -> OidcFlags {
         );
     }
 
-    // `Reader::list` would remove quotes, but here they are part of a claim's name or value.
-    let claims = reader.given("oidc-required-claim").into_iter().flat_map(|text| text.split(','));
-    let claims = claims.map(str::trim).filter(|claim| !claim.is_empty()).collect();
-    flags.required_claims = pairs(reader, "oidc-required-claim", claims);
+    let claims = reader.array("oidc-required-claim");
+    flags.required_claims =
+        pairs(reader, "oidc-required-claim", claims.iter().map(String::as_str).collect());
 
     for name in reader.list("oidc-signing-algs") {
         match name.parse::<SigningAlgorithm>() {

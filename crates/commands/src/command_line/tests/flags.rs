@@ -406,22 +406,6 @@ fn rotated_audit_logs_are_deleted_by_default_only_since_1_36() {
 }
 
 #[test]
-fn a_comma_in_a_required_claim_is_noted_for_a_warning() {
-    for (claim, expected) in [("b=2", false), ("b=2,c=3", true), ("b=2,", true)] {
-        let flags = [
-            "--oidc-issuer-url=https://x",
-            "--oidc-client-id=c",
-            "--oidc-required-claim=a=1",
-            "--oidc-required-claim",
-            claim,
-        ];
-        let settings = parse_temporary(flags.map(OsString::from).into()).unwrap();
-        assert_eq!(settings.authentication.splits_required_claim, expected, "{claim}");
-        assert!(!settings.without_effect.contains(&"oidc-required-claim"));
-    }
-}
-
-#[test]
 fn every_service_account_issuer_is_an_audience_by_default() {
     let flags = ["--service-account-issuer=https://one", "--service-account-issuer=https://two"];
     assert_eq!(read(&flags).unwrap().authentication.api_audiences, ["https://one", "https://two"]);
@@ -445,14 +429,14 @@ fn spaces_in_authentication_lists_are_not_trimmed() {
 #[test]
 fn issuers_come_from_flags_or_from_a_file() {
     let flags = ["--oidc-issuer-url=https://x", "--oidc-client-id=c"];
-    let more = ["--oidc-required-claim=a=1,b=2", "--oidc-required-claim=a=3"];
-    let settings = read(&[flags[0], flags[1], more[0], more[1]]).unwrap();
+    let more = ["a=1", "b=2,c=4", "a=3"].map(|claim| format!("--oidc-required-claim={claim}"));
+    let settings = read(&[flags[0], flags[1], &more[0], &more[1], &more[2]]).unwrap();
     let IssuerFlags::Oidc(oidc) = settings.authentication.issuers else {
         panic!("{:?}", settings.authentication.issuers)
     };
     assert_eq!((oidc.username_claim.as_str(), oidc.signing_algorithms.len()), ("sub", 1));
     let pair = |name: &str, value: &str| (name.to_owned(), value.to_owned());
-    assert_eq!(oidc.required_claims, [pair("b", "2"), pair("a", "3")]);
+    assert_eq!(oidc.required_claims, [pair("b", "2,c=4"), pair("a", "3")]);
     let file = "--authentication-config=authn.yaml";
     assert_eq!(
         read(&[file]).unwrap().authentication.issuers,
