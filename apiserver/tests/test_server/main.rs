@@ -24,6 +24,7 @@ mod isolation;
 mod loopback;
 mod manifests;
 mod mutated_nulls;
+mod mutated_unstored;
 mod own_writes;
 mod owner_permissions;
 mod pod_security_metrics;

@@ -1,7 +1,6 @@
 //! Runs the enabled plugins in order.
 
 use api::decode::{Tree, decode};
-use api::meta::GroupVersionKind;
 use api::status::Status;
 use codec::body::set_type_meta;
 use codec::protobuf::known;
@@ -186,7 +185,7 @@ impl Chain {
             return step.end(Ok(Some(changed).filter(|changed| changed != object)));
         }
         run_mutating_pass(&mut passes, request, &mut changed).await?;
-        step.end(decode_as(request.kind, changed).map(Some))
+        step.end(decode_as(request, changed).map(Some))
     }
 }
 
@@ -225,10 +224,11 @@ async fn run_mutating_pass(
     Ok(mutated)
 }
 
-/// Decodes a document as `kind` after a webhook or policy has patched it, since the patch may have
-/// added unknown fields or values of the wrong type.
-fn decode_as(kind: &GroupVersionKind, document: Value) -> Result<Value, Status> {
-    let Some(type_def) = known::type_of(features::Release::default(), kind) else {
+/// Decodes a document as the request's kind after a webhook or policy has patched it, since the
+/// patch may have added unknown fields or values of the wrong type.
+fn decode_as(request: &Attributes<'_>, document: Value) -> Result<Value, Status> {
+    let kind = request.kind;
+    let Some(type_def) = known::type_of(request.registry.features().release(), kind) else {
         return Ok(document);
     };
     let decoded = decode(&type_def, Tree::from(document));

@@ -60,7 +60,9 @@ pub async fn mutate(
     metadata::set(&mut object, "namespace", request.namespace.into());
     if let Some(manager) = manager {
         let writer = Writer { manager, now: clock.timestamp() };
-        object = track_fields_of_unstored(request.kind, request.subresource, object, writer);
+        let release = request.registry.features().release();
+        object =
+            track_fields_of_unstored(release, request.kind, request.subresource, object, writer);
     }
     admission.restrict(request, &object).await?;
     Ok(admission.mutate_unstored(request, &object).await?.unwrap_or(object))

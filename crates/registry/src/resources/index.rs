@@ -225,7 +225,7 @@ impl Kinds for Resources {
         is_core_list(kind)
             || self.list.iter().any(|resource| known(resource))
             || (!is_in_each_version(&kind.kind)
-                && type_of(features::Release::default(), kind).is_some())
+                && type_of(self.features().release(), kind).is_some())
     }
 }
 

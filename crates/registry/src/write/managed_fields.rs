@@ -109,12 +109,13 @@ impl WriteContext<'_> {
 
 /// Sets managedFields on an object that is returned but never stored.
 pub fn track_fields_of_unstored(
+    release: features::Release,
     kind: &GroupVersionKind,
     subresource: &str,
     object: Value,
     writer: Writer<'_>,
 ) -> Value {
-    let Some(type_def) = known::type_of(features::Release::default(), kind) else { return object };
+    let Some(type_def) = known::type_of(release, kind) else { return object };
     let group_version = kind.group_version();
     let versions = OneVersion { group_version: &group_version, type_def: &type_def };
     let endpoint = Endpoint {

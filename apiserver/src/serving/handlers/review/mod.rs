@@ -236,7 +236,7 @@ fn with_managed_fields(
         members.shift_remove("status");
     }
     let kind = review.group_version_kind();
-    track_fields_of_unstored(&kind, "", question, writer)
+    track_fields_of_unstored(release, &kind, "", question, writer)
 }
 
 async fn token_status(server: &Server, spec: &Value, now: i64) -> Value {

@@ -304,8 +304,10 @@ impl ResourceBuilder<'_> {
 
     fn subresources(&self, version: &Version, type_def: &Arc<TypeDef>) -> Vec<Subresource> {
         let status = version.status.then(|| Subresource::status(&self.shared.names.kind, type_def));
-        let scale =
-            version.scale.as_ref().and_then(|_| recorded::type_in(SCALE_TYPE, Release::default()));
+        let scale = version
+            .scale
+            .as_ref()
+            .and_then(|_| recorded::type_in(SCALE_TYPE, version.schema.release()));
         let scale = scale.map(|type_def| Subresource {
             name: "scale".to_owned(),
             kind: "Scale".to_owned(),

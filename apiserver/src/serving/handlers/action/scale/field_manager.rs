@@ -23,7 +23,7 @@ pub(super) struct FieldManager<'a> {
 impl<'a> FieldManager<'a> {
     pub(super) fn of(context: &'a WriteContext<'_>) -> Result<Self, Status> {
         Ok(Self {
-            type_def: known::type_of(features::Release::default(), &super::kind())
+            type_def: known::type_of(context.registry.features().release(), &super::kind())
                 .ok_or_else(Status::unknown_resource)?,
             writer: Writer {
                 manager: &context.options.manager,

@@ -227,6 +227,7 @@ fn validate_affinity(errors: &mut Errors, spec: &Value, path: &Path) {
 
 /// Upstream: `ValidateServiceClusterIPsRelatedFields`.
 pub(crate) fn addresses(spec: &Value) -> validation::field::ErrorList {
+    // The default gates demand standard notation, which the allocator needs in every release.
     let mut errors = Errors::new(features::Features::default());
     if spec.text("type") != "ExternalName" {
         validate_addresses(&mut errors, spec, &Path::new("spec"));

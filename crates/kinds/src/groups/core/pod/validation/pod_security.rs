@@ -62,7 +62,7 @@ pub(super) fn validate_container(
     ] {
         if escalates {
             let detail = format!("cannot set `allowPrivilegeEscalation` to false and {how}");
-            let shown = checks::shown_as(features::Release::default(), "SecurityContext", context);
+            let shown = checks::shown_as(errors.release(), "SecurityContext", context);
             errors.push(Error::invalid(&path, shown, detail));
         }
     }
@@ -226,11 +226,25 @@ fn host_namespace_field(name: &str) -> Option<&'static str> {
 
 #[cfg(test)]
 mod tests {
+    use features::{Features, Release};
+
     use super::*;
     use crate::common::testing::messages;
 
     fn errors_of(context: &Value) -> Vec<String> {
         messages(|errors| validate(errors, &json!({"securityContext": context}), &Path::default()))
+    }
+
+    #[test]
+    fn a_rejected_context_is_shown_with_the_fields_of_the_release() {
+        let context = json!({ "allowPrivilegeEscalation": false, "privileged": true });
+        let container = json!({ "securityContext": context });
+        for (release, has_field) in [(Release::default(), false), (Release::LATEST, true)] {
+            let mut errors = Errors::new(Features::of(release));
+            validate_container(&mut errors, &container, &json!({}), &Path::default());
+            let message = errors.aggregate().unwrap();
+            assert_eq!(message.contains("CgroupOptions"), has_field, "{message}");
+        }
     }
 
     #[test]
