@@ -19,7 +19,7 @@ use hyper_util::rt::TokioIo;
 use rustls::{ClientConfig, RootCertStore};
 use rustls_pki_types::pem::PemObject as _;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, ServerName};
-use settings::config::Bounds;
+use settings::config::{Bounds, Protocol};
 use system::shutdown::Shutdown;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio::net::TcpStream;
@@ -30,7 +30,7 @@ use tokio_rustls::client::TlsStream;
 
 use super::{
     ClientAuthorities, ConnectionInfo, IncomingBody, LargeBody, RequestHandler, ServerTls,
-    TlsListener,
+    TlsError, TlsListener,
 };
 use crate::identity::pki::{Authority, Pair, PemFile, Subject};
 
@@ -154,9 +154,19 @@ fn file(name: &str, text: &str) -> PemFile {
     PemFile { path: name.into(), text: text.to_owned() }
 }
 
+/// A configuration with the default TLS versions and cipher suites.
+fn server_tls(
+    certificate: &PemFile,
+    key: &PemFile,
+    authorities: ClientAuthorities<'_>,
+) -> Result<ServerTls, TlsError> {
+    let protocol = Protocol::default();
+    ServerTls::new(https::crypto::provider(), &protocol, certificate, key, authorities)
+}
+
 impl TestPki {
     fn tls(&self) -> ServerTls {
-        ServerTls::try_new(
+        server_tls(
             &file("server.crt", &self.server.certificate),
             &file("server.key", &self.server.key),
             ClientAuthorities {

@@ -59,16 +59,6 @@ pub(crate) struct ServerTls {
 }
 
 impl ServerTls {
-    /// A configuration with the default TLS versions and cipher suites.
-    #[cfg(test)]
-    pub(crate) fn try_new(
-        certificate: &PemFile,
-        key: &PemFile,
-        authorities: ClientAuthorities<'_>,
-    ) -> Result<Self, TlsError> {
-        Self::new(https::crypto::provider(), &Protocol::default(), certificate, key, authorities)
-    }
-
     /// Builds a TLS configuration for the TLS versions and cipher suites in `protocol`.
     /// `certificate` holds the serving certificate followed by its chain. Client certificates are
     /// verified against `authorities`.

@@ -41,7 +41,7 @@ async fn untrusted_certificates_pass_the_handshake_but_are_not_verified() {
 #[tokio::test]
 async fn no_certificate_is_verified_without_a_client_ca() {
     let pki = new_pki();
-    let tls = ServerTls::try_new(
+    let tls = server_tls(
         &file("server.crt", &pki.server.certificate),
         &file("server.key", &pki.server.key),
         ClientAuthorities::default(),
@@ -57,7 +57,7 @@ async fn no_certificate_is_verified_without_a_client_ca() {
 async fn front_proxies_have_their_own_ca() {
     let pki = new_pki();
     let proxies = new_pki();
-    let tls = ServerTls::try_new(
+    let tls = server_tls(
         &file("server.crt", &pki.server.certificate),
         &file("server.key", &pki.server.key),
         ClientAuthorities {
@@ -103,14 +103,11 @@ fn errors_name_the_file() {
     }
 
     for (result, begins) in [
-        (ServerTls::try_new(&empty, &key, clients(&authority)), "empty: holds no certificate"),
+        (server_tls(&empty, &key, clients(&authority)), "empty: holds no certificate"),
+        (server_tls(&certificate, &empty, clients(&authority)), "empty: holds no private key"),
+        (server_tls(&certificate, &key, clients(&empty)), "empty: holds no certificate"),
         (
-            ServerTls::try_new(&certificate, &empty, clients(&authority)),
-            "empty: holds no private key",
-        ),
-        (ServerTls::try_new(&certificate, &key, clients(&empty)), "empty: holds no certificate"),
-        (
-            ServerTls::try_new(
+            server_tls(
                 &certificate,
                 &file("other.key", &other.server.key),
                 ClientAuthorities::default(),
@@ -131,7 +128,7 @@ fn tls_with_cas(pki: &TestPki, clients: &str, front_proxies: &str) -> ServerTls 
         ClientAuthorities { clients: Some(&clients), front_proxies: Some(&front_proxies) };
     let certificate = file("crt", &pki.server.certificate);
     let key = file("key", &pki.server.key);
-    ServerTls::try_new(&certificate, &key, authorities).unwrap()
+    server_tls(&certificate, &key, authorities).unwrap()
 }
 
 fn start_with_reloader(tls: ServerTls) -> (RunningListener, crate::connections::TlsReloader) {
@@ -256,7 +253,7 @@ async fn a_non_ca_certificate_in_the_ca_file_cannot_issue_trusted_certificates()
     let forged = Pair { certificate: forged.pem(), key: key.serialize_pem() };
 
     let listed = file("listed.crt", &pki.client.certificate);
-    let tls = ServerTls::try_new(
+    let tls = server_tls(
         &file("server.crt", &pki.server.certificate),
         &file("server.key", &pki.server.key),
         ClientAuthorities { clients: Some(&listed), front_proxies: Some(&listed) },
@@ -280,7 +277,7 @@ fn start_with_openssl_ca(pki: &TestPki) -> RunningListener {
         ClientAuthorities { clients: Some(&file("ca.crt", OPENSSL_CA)), front_proxies: None };
     let certificate = file("crt", &pki.server.certificate);
     let key = file("key", &pki.server.key);
-    RunningListener::start(ServerTls::try_new(&certificate, &key, authorities).unwrap())
+    RunningListener::start(server_tls(&certificate, &key, authorities).unwrap())
 }
 
 #[tokio::test]
@@ -320,11 +317,8 @@ async fn a_certificate_whose_key_is_too_short_to_check_is_never_verified() {
 #[test]
 fn an_x509_v1_serving_certificate_is_accepted_and_unusable_files_are_explained() {
     let serve = |certificate, key| {
-        let tls = ServerTls::try_new(
-            &file("crt", certificate),
-            &file("key", key),
-            ClientAuthorities::default(),
-        );
+        let tls =
+            server_tls(&file("crt", certificate), &file("key", key), ClientAuthorities::default());
         tls.err().map(|error| error.to_string()).unwrap_or_default()
     };
     assert_eq!(serve(VERSION_1, VERSION_1), "");

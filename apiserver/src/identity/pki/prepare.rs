@@ -59,17 +59,6 @@ impl PkiFileGroup {
 }
 
 impl Pki {
-    /// The two steps of a start in one.
-    #[cfg(test)]
-    pub(crate) fn prepare_and_save(
-        settings: &Settings,
-        hosts: &[&str],
-        now: i64,
-    ) -> Result<Self, Error> {
-        let (pki, _, unsaved) = Self::prepare(settings, hosts, now, None, false)?;
-        unsaved.save().map(|()| pki)
-    }
-
     /// Reads the files named by flags, and loads or generates the rest in `--cert-dir`. Generated
     /// files are returned, not written. `now` is in Unix seconds.
     ///

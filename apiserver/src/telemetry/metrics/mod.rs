@@ -159,12 +159,6 @@ impl Metrics {
         ValidationObserver::new(Arc::clone(&self.families))
     }
 
-    /// The metrics that are not read from the stores, for tests without a server.
-    #[cfg(test)]
-    pub(crate) fn text(&self) -> String {
-        self.exposition.text(process::read(self.start_seconds))
-    }
-
     /// All metrics in the Prometheus text format. Some are read from the stores of `served`.
     pub(crate) fn scrape(&self, served: &Served) -> String {
         let mut readings = process::read(self.start_seconds);

@@ -11,6 +11,13 @@ use super::*;
 use crate::serving::target::Target;
 use registry::resources::Resources;
 
+impl Metrics {
+    /// The metrics that are not read from the stores, for tests without a server.
+    pub(crate) fn text(&self) -> String {
+        self.exposition.text(process::read(self.start_seconds))
+    }
+}
+
 fn in_flight() -> Arc<InFlight> {
     Arc::new(InFlight::new(Moment::now()))
 }

@@ -9,6 +9,18 @@ use super::*;
 
 const NOW: i64 = 1_796_000_000;
 
+impl Pki {
+    /// The two steps of a start in one.
+    pub(crate) fn prepare_and_save(
+        settings: &Settings,
+        hosts: &[&str],
+        now: i64,
+    ) -> Result<Self, Error> {
+        let (pki, _, unsaved) = Self::prepare(settings, hosts, now, None, false)?;
+        unsaved.save().map(|()| pki)
+    }
+}
+
 fn settings(data: &Path, flags: &[String]) -> Settings {
     let data = format!("--data-dir={}", data.display());
     let arguments = [data].into_iter().chain(flags.iter().cloned());
