@@ -1,4 +1,4 @@
-//! Describes the mistakes in a Secret's `data` and `stringData` without quoting a value.
+//! Describes the mistakes in a Secret's data without quoting a value.
 //!
 //! kube-apiserver's errors quote a value of the wrong type, and an invalid key, which may be a value
 //! too, as in `{password:text}`. They quote no value of a map from valid keys to strings. So if a
@@ -8,11 +8,14 @@ use api::decode::Tree;
 
 use crate::common::checks::config_key;
 
-/// A part of `data` or `stringData` that is not a valid key with a string.
+/// The fields of a Secret that can be null, besides its data.
+const OTHER_FIELDS: [&str; 3] = ["immutable", "metadata", "type"];
+
+/// A part of a Secret that is not a valid key with a string, and may be a value.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{field}: {message}")]
+#[error("{field}{}{message}", if field.is_empty() { "" } else { ": " })]
 pub struct SecretDataFault {
-    /// The field, with the key if that is valid.
+    /// `data` or `stringData`, with the key if that is valid. Empty for an unknown field.
     pub field: String,
     /// The cause.
     pub message: String,
@@ -29,21 +32,31 @@ pub fn faults(object: &Tree) -> Vec<SecretDataFault> {
     }
 
     let mut faults = Vec::new();
-    for (field, data) in fields.iter().filter(|(name, _)| name == "data" || name == "stringData") {
-        match data {
-            Tree::Null => {}
-            Tree::Object(entries) => {
+    for (field, value) in fields {
+        match (field.as_str(), value) {
+            ("data" | "stringData", Tree::Null) => {}
+            ("data" | "stringData", Tree::Object(entries)) => {
                 faults
                     .extend(entries.iter().filter_map(|(key, value)| of_entry(field, key, value)));
             }
-            other => faults.push(SecretDataFault {
+            ("data" | "stringData", other) => faults.push(SecretDataFault {
                 field: field.clone(),
                 message: format!("must be of type object, not {}", other.kind()),
                 hidden_path: field.clone(),
             }),
+            _ if may_be_unindented_value(field, value) => faults.push(SecretDataFault {
+                field: String::new(),
+                message: "unknown field (not shown, as it may be part of a value)".to_owned(),
+                hidden_path: field.clone(),
+            }),
+            _ => {}
         }
     }
     faults
+}
+
+fn may_be_unindented_value(field: &str, value: &Tree) -> bool {
+    !config_key(field).is_empty() || (*value == Tree::Null && !OTHER_FIELDS.contains(&field))
 }
 
 fn of_entry(field: &str, key: &str, value: &Tree) -> Option<SecretDataFault> {

@@ -138,33 +138,3 @@ fn as_kube_apiserver_it_starts_with_a_read_only_cert_dir() {
     assert!(ready.starts_with("Ready at ") && !ready.contains("kubeconfig"), "{ready}");
     assert_eq!(fs::read_dir(certificates).unwrap().count(), 0);
 }
-
-#[test]
-fn errors_of_load_and_validate_quote_no_value_of_a_secret() {
-    const SECRET: &str = "apiVersion: v1\nkind: Secret\nmetadata: {name: a}\n";
-    const LIST: &str = "apiVersion: v1\nkind: SecretList\nitems:\n- metadata: {name: a}\n  ";
-    let folder = tempfile::tempdir().unwrap();
-    let launch = launch(folder.path(), Backend::Memory);
-
-    for (head, rest, cause) in [
-        (SECRET, "stringData: {a: 1, b: 987654321}", "stringData"),
-        (SECRET, "data: {a: {b: x987654321}}", "data"),
-        (SECRET, "stringData: |\n  a\n  987654321", "stringData"),
-        (LIST, "stringData: [x987654321]", "stringData"),
-        (SECRET, "stringData: {a: *987654321 }", "unknown anchor"),
-        (SECRET, "stringData: {a: !!int x987654321}", "cannot decode"),
-        (SECRET, "stringData: {a: {{x987654321}}}", "invalid map key"),
-        (SECRET, "stringData: {null: x987654321}", "unsupported map key"),
-        (SECRET, "stringData:\n  a: |\n---987654321", "separator"),
-    ] {
-        fs::write(folder.path().join("secret"), [head, rest].concat()).unwrap();
-        for command in
-            [&["run", "-v=4", "--load=secret", "--", "true"][..], &["validate", "secret"]]
-        {
-            let ended = launch.run_to_end(command).unwrap();
-            let output = ended.stdout + &ended.stderr;
-            assert!(!ended.status.success() && output.contains(cause), "{rest}: {output}");
-            assert!(!output.contains("987654321"), "{rest}: {output}");
-        }
-    }
-}

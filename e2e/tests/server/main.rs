@@ -43,6 +43,7 @@ mod releases;
 mod retries;
 mod run;
 mod run_environment;
+mod secret_errors;
 mod sequences;
 mod shell_jobs;
 mod simulated_pods;

@@ -1,12 +1,15 @@
 //! Splits a file into documents: YAML separated by `---`, or a sequence of JSON values.
+//!
+//! No error quotes text that may be a value, because it may be a Secret's.
 
 use std::borrow::Cow;
-use std::cell::LazyCell;
 
 use api::decode::Tree;
 use api::text::{self, EncodingError};
 
 use codec::yaml::{self, Outline};
+
+const INVALID_SEPARATOR: &str = "invalid Yaml document separator: only a comment may follow ---";
 
 /// A file's text.
 pub struct Text<'b> {
@@ -135,7 +138,6 @@ fn newlines(text: &str) -> usize {
 /// line. As in kubectl, every line that begins with `---` is a separator, and only a comment may
 /// follow on that line.
 fn chunks(text: &str) -> Vec<Result<(usize, &str), Remark>> {
-    let may_have_secret = LazyCell::new(|| text.contains("Secret"));
     let mut chunks = Vec::new();
     let mut start = 0;
     let mut start_line = 1;
@@ -144,10 +146,7 @@ fn chunks(text: &str) -> Vec<Result<(usize, &str), Remark>> {
         if let Some(rest) = line.strip_prefix("---").map(str::trim) {
             chunks.push(Ok((start_line, &text[start..at])));
             if !rest.is_empty() && !rest.starts_with('#') {
-                // The line may be part of a Secret's value that lacks its indentation.
-                let rest = if *may_have_secret { "<redacted>" } else { rest };
-                let message = format!("invalid Yaml document separator: {rest}");
-                chunks.push(Err(Remark { line: number, message }));
+                chunks.push(Err(Remark { line: number, message: INVALID_SEPARATOR.to_owned() }));
             }
             start = at + line.len();
             start_line = number + 1;
@@ -185,7 +184,10 @@ fn yaml_document(line: usize, source: &str) -> Document<'_> {
             let written_twice = repeated.into_iter().filter(|key| !key.is_merged);
             let repeated_keys = written_twice.map(|repeated| Remark {
                 line: line + repeated.line,
-                message: format!("key {} already set in map", repeated.key),
+                message: match repeated.has_value {
+                    true => format!("key {} already set in map", repeated.key),
+                    false => "key already set in map".to_owned(),
+                },
             });
             Document {
                 repeated_keys: repeated_keys.collect(),
@@ -285,10 +287,10 @@ mod tests {
 
     #[test]
     fn a_separator_with_more_than_a_comment_is_rejected_as_by_kubectl() {
-        let invalid = |rest: &str| json!(format!("invalid Yaml document separator: {rest}"));
+        let invalid = json!(INVALID_SEPARATOR);
         assert_eq!(
             read("--- {a: 1}\nb: 2\n----\n"),
-            [(1, invalid("{a: 1}")), (2, json!({"b": 2})), (3, invalid("-"))]
+            [(1, invalid.clone()), (2, json!({"b": 2})), (3, invalid)]
         );
     }
 
@@ -334,6 +336,7 @@ mod tests {
             marked.encode_utf16().flat_map(u16::to_le_bytes).collect(),
             marked.encode_utf16().flat_map(u16::to_be_bytes).collect(),
             text.replace('\n', "\r").into_bytes(),
+            format!("\u{feff}{marked}").into_bytes(),
             text.replace("b:", "\u{feff}b:").into_bytes(),
             marked.replace("b:", "\u{feff}b:").encode_utf16().flat_map(u16::to_le_bytes).collect(),
             [text.as_bytes(), b"# Z\xfcrich\n"].concat(),

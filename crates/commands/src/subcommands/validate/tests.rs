@@ -269,6 +269,13 @@ fn places(text: &str) -> Vec<String> {
 const SECRET: &str = "apiVersion: v1\nkind: Secret\nmetadata:\n  name: a\n";
 
 #[test]
+fn a_hidden_key_of_a_secret_has_its_line_and_a_variable_is_not_hidden() {
+    assert_eq!(places(&format!("{SECRET}stringData:\n  a: b\n  c/d: e\n")), ["7 stringData"]);
+    let variable = format!("{SECRET}  labels: {{a: b c}}\nstringData:\n  ${{KEY}}: a\n");
+    assert_eq!(places(&variable), ["5 metadata.labels"]);
+}
+
+#[test]
 fn malformed_quantities_times_and_base64_have_their_field_and_line() {
     let quota = "apiVersion: v1\nkind: LimitRange\nmetadata: {name: a}\nspec:\n  limits:\n  - max:\n      \
                  cpu: 1\n      memory: 512MB\n      x.io/b: [1]\n";

@@ -1,6 +1,9 @@
 //! Validates all inputs: first their CRDs, then everything else.
 
+use api::decode::Tree;
+use features::Features;
 use registry::objects::metadata;
+use registry::resources::Resource;
 use serde_json::Value;
 use system::manifests::documents::{Document, Remark, Text};
 use system::manifests::files::STDIN;
@@ -268,13 +271,8 @@ impl Validator {
         let is_ignored = self.ignores_missing_schemas && matches!(found, Err(NoSchema::Missing(_)));
         let problem = match found {
             Ok(resource) => {
-                let check = |tree| object::validate(resource, tree, schemas.built_in.features());
-                if self.is_strict {
-                    return check(object.tree);
-                }
-                let (outcome, why) = unrendered::validate(resource, object.tree, is_patch, check);
-                entry.unrendered = why;
-                return outcome;
+                let features = schemas.built_in.features();
+                return self.check_as(resource, object.tree, features, is_patch, entry);
             }
             // A patch's kind may be arbitrary, because its kustomization can name the target.
             Err(_) if is_patch => None,
@@ -288,6 +286,33 @@ impl Validator {
         let reason = if is_ignored { SkipReason::Flag } else { SkipReason::PatchOfUnknownKind };
         entry.skipped = problem.is_none().then_some(reason);
         (None, problem.into_iter().collect())
+    }
+
+    /// Validates an object whose resource is known. The errors quote no value of a Secret.
+    fn check_as(
+        &self,
+        resource: &Resource,
+        tree: Tree,
+        features: &Features,
+        is_patch: bool,
+        entry: &mut Entry,
+    ) -> (Option<Value>, Vec<Problem>) {
+        // The last check has valid placeholders for variables, so these do not count as faults.
+        let mut secret_faults = Vec::new();
+        let mut check = |tree| {
+            secret_faults = kinds::secret_data::faults(&tree);
+            object::validate(resource, tree, features)
+        };
+        let ((stored, problems), why) = match self.is_strict {
+            true => (check(tree), None),
+            false => unrendered::validate(resource, tree, is_patch, check),
+        };
+        entry.unrendered = why;
+
+        if problems.is_empty() || secret_faults.is_empty() {
+            return (stored, problems);
+        }
+        (stored, secret_faults.into_iter().map(Problem::from).collect())
     }
 }
 

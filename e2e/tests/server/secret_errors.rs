@@ -1,0 +1,135 @@
+//! The errors of `--load`, `validate` and `convert` quote no value of a Secret.
+//!
+//! `$E2E_RANDOM_SEED` sets the seed of the random mistakes.
+
+use std::fs;
+
+use e2e::rng::SeededRng;
+use e2e::server::Backend;
+
+use crate::support::launch;
+
+/// A part of each value. It is a number or a string, depending on what surrounds it.
+const MARKER: &str = "987654321";
+const SEED: u64 = 1;
+
+const NAMED: &str = "apiVersion: v1\nkind: Secret\nmetadata: {name: a}\n";
+/// `--load` creates this one, and applies the others.
+const GENERATED: &str = "apiVersion: v1\nkind: Secret\nmetadata: {generateName: a}\n";
+const LIST: &str = "apiVersion: v1\nkind: SecretList\nitems:\n- metadata: {name: a}\n  ";
+
+/// Valid data, in which `V` stands for the marker.
+const BODIES: [&str; 6] = [
+    "stringData:\n  user: xV\n  password: 'V'\n",
+    "stringData: {user: xV, password: \"V\"}\n",
+    "data:\n  password: Vabc\n",
+    "data: {\n  user: Vabc,\n  password: Vabc,\n}\n",
+    "stringData:\n  key: |\n    -----BEGIN V-----\n    V\n    -----END V-----\n",
+    "type: kubernetes.io/dockerconfigjson\nstringData:\n  .dockerconfigjson: '{\"auth\": \"V\"}'\n",
+];
+/// Text that a mistake inserts. It lacks `: `, which would turn the value before it into a key.
+const INSERTIONS: [&str; 20] = [
+    " ", "\n", "\t", "\n---\n", "\n---", "*", "&", "!", "!!int ", "? ", "- ", ",", "'", "\"", "#",
+    "|", "@", "=", "${A}", "\\",
+];
+
+const LOAD: [&str; 5] = ["run", "-v=4", "--load=secret", "--", "true"];
+
+#[test]
+fn an_error_names_its_cause_but_no_value() {
+    let folder = tempfile::tempdir().unwrap();
+    let launch = launch(folder.path(), Backend::Memory);
+
+    for (head, rest, cause) in [
+        (NAMED, "stringData: {a: x, b: V}", "stringData[b]: must be of type string, not number"),
+        (NAMED, "stringData: {password:V}", "stringData: invalid key (not shown): a valid config"),
+        (NAMED, "stringData: {a:V, a:V}", "key already set in map"),
+        (NAMED, "stringData: |\n  a\n  V", "stringData: must be of type object, not string"),
+        (NAMED, "stringData:\n  a: x\nV  b: y", "unknown field (not shown"),
+        (NAMED, "stringdata: {a: xV}", "stringdata"),
+        (NAMED, "type:\n  a: xV", "type"),
+        (GENERATED, "data: {a: [V]}", "data[a]: must be of type string, not array"),
+        (LIST, "stringData: [xV]", "stringData: must be of type object, not array"),
+        (NAMED, "stringData:\n---\n  a: *V", "secret:6: yaml: unknown anchor"),
+        (NAMED, "stringData: {a: !!int xV}", "cannot decode a !!str as a !!int"),
+        (NAMED, "stringData: {a: {{xV}}}", "invalid map key"),
+        (NAMED, "stringData: {null: xV}", "unsupported map key"),
+        (NAMED, "stringData:\n  a: |\n---V", "secret:6: invalid Yaml document separator"),
+    ] {
+        fs::write(folder.path().join("secret"), [head, &rest.replace('V', MARKER)].concat())
+            .unwrap();
+        for command in [&LOAD[..], &["validate", "secret"]] {
+            let ended = launch.run_to_end(command).unwrap();
+            let output = ended.stdout + &ended.stderr;
+            assert!(!ended.status.success() && output.contains(cause), "{rest}: {output}");
+            assert!(!output.contains(MARKER), "{rest}: {output}");
+        }
+    }
+}
+
+/// A Secret with up to three mistakes in its data.
+fn mistyped(random: &mut SeededRng) -> String {
+    let mut parts: Vec<String> = random.pick(&BODIES).chars().map(String::from).collect();
+    for _ in 0..=random.below(3) {
+        let at = random.index(parts.len());
+        let wanted = *random.pick(&["V", "V", ":", " ", "\n"]);
+        let at = (at..parts.len()).find(|index| parts[*index] == wanted).unwrap_or(at);
+        match random.below(4) {
+            0 => drop(parts.remove(at)),
+            1 => parts[at] = random.pick(&["[_]", "{_}", "{{_}}"]).replace('_', &parts[at]),
+            _ => parts.insert(at, (*random.pick(&INSERTIONS)).to_owned()),
+        }
+    }
+    [*random.pick(&[NAMED, GENERATED]), &parts.concat().replace('V', MARKER)].concat()
+}
+
+fn seeded() -> SeededRng {
+    SeededRng::new(std::env::var("E2E_RANDOM_SEED").map_or(SEED, |text| text.parse().unwrap()))
+}
+
+#[test]
+fn no_random_mistake_makes_a_command_print_a_value() {
+    const FILES: usize = 2000;
+    let folder = tempfile::tempdir().unwrap();
+    let launch = launch(folder.path(), Backend::Memory);
+    let mut random = seeded();
+    let secrets: Vec<_> = (0..FILES).map(|_| mistyped(&mut random)).collect();
+    fs::create_dir(folder.path().join("all")).unwrap();
+    for (index, secret) in secrets.iter().enumerate() {
+        fs::write(folder.path().join(format!("all/{index}.yaml")), secret).unwrap();
+    }
+
+    for command in [
+        &["validate", "all"][..],
+        &["validate", "--strict", "all"],
+        &["convert", "--output-version=v1", "all"],
+    ] {
+        let ended = launch.run_to_end(command).unwrap();
+        let output = ended.stdout + &ended.stderr;
+        assert!(output.matches(".yaml:").count() > FILES / 10, "{command:?}: {output}");
+        let leaks = output.lines().filter(|line| line.contains(MARKER)).map(|line| {
+            let (index, _) = line.split_once("all/").unwrap().1.split_once('.').unwrap();
+            format!("{line}\n{}", secrets[index.parse::<usize>().unwrap()])
+        });
+        let leaks: Vec<_> = leaks.collect();
+        assert!(leaks.is_empty(), "{command:?}:\n{}", leaks.join("\n"));
+    }
+}
+
+#[test]
+#[ignore = "slow: starts a server for each file"]
+fn no_random_mistake_makes_load_print_a_value() {
+    let folder = tempfile::tempdir().unwrap();
+    let launch = launch(folder.path(), Backend::Memory);
+    let mut random = seeded();
+
+    let mut rejected = 0;
+    for secret in (0..200).map(|_| mistyped(&mut random)) {
+        fs::write(folder.path().join("secret"), &secret).unwrap();
+        let ended = launch.run_to_end(&LOAD).unwrap();
+        rejected += usize::from(!ended.status.success());
+        let output = ended.stdout + &ended.stderr;
+        assert!(!output.contains(MARKER), "{secret}\n{output}");
+    }
+    assert!(rejected > 50, "{rejected}");
+}
