@@ -97,6 +97,16 @@ fn a_crd_of_an_unused_kind_is_checked_only_in_the_input() {
 }
 
 #[test]
+fn a_broken_crd_that_may_be_needed_is_reported() {
+    let without_kind = CRD.replace("kind: Thing", "singular: thing");
+    assert!(with_crds(&without_kind, &thing("1")).contains("spec.names.kind: Required value"));
+    let misspelt = CRD.replace("group: example.com", "group: exmple.com");
+    assert!(with_crds(&misspelt, &thing("1")).contains("metadata.name: Invalid value"));
+    let cut = with_crds(&format!("{CRD}more: [\n"), CONFIG_MAP);
+    assert!(cut.contains("yaml: did not find expected"), "{cut}");
+}
+
+#[test]
 fn the_crd_of_a_used_kind_is_found_however_either_is_written() {
     let listed = r#"{"apiVersion": "example.com/v1", "kind": "\u0054hingList",
         "items": [{"metadata": {"name": "a"}, "spec": {"max": 0}}]}"#;

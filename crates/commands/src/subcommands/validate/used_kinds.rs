@@ -36,7 +36,11 @@ impl UsedKinds {
         }
 
         let groups = group_kinds.iter().map(|(group, _)| group.as_str()).collect();
-        let kinds = group_kinds.iter().map(|(_, kind)| kind.as_str()).collect();
+        // A broken CRD may show its kind only in its name, as in `policies.example.com`.
+        let stem = |(_, kind): &(String, String)| kind.trim_end_matches('y').to_lowercase();
+        let stems: Vec<_> = group_kinds.iter().map(stem).collect();
+        let kinds = group_kinds.iter().map(|(_, kind)| kind).chain(&stems);
+        let kinds = kinds.map(String::as_str).collect();
         let searches = [groups, kinds].into_iter().filter_map(search_for_any).collect();
         Self { group_kinds, searches }
     }
@@ -48,7 +52,11 @@ impl UsedKinds {
 
     /// Whether a CRD defines one of the kinds, or is too broken to tell.
     pub(super) fn may_be_defined_by(&self, crd: &Object) -> bool {
-        schemas::defined_kind(crd).is_none_or(|defined| self.group_kinds.contains(&defined))
+        let Some((group, kind)) = schemas::defined_kind(crd) else { return true };
+        let name = crd.tree.member("metadata").and_then(|metadata| metadata.text_member("name"));
+        let in_name = name.and_then(|name| name.split_once('.')).map(|(_, group)| group.to_owned());
+        let mut groups = in_name.into_iter().chain([group]);
+        groups.any(|group| self.group_kinds.contains(&(group, kind.clone())))
     }
 }
 

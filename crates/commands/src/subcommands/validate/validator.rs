@@ -120,7 +120,11 @@ impl Validator {
         let pass = FilePass::CrdsOf(&used);
         let mut entries: Vec<_> = crds.iter().flat_map(|input| self.file(input, pass)).collect();
         if entries.is_empty() && !crds.iter().any(has_crd) {
-            return vec![Entry::of_file(&first.name, "no CRD in the files of --crds")];
+            // A syntax error may be the reason.
+            entries = crds.iter().flat_map(|input| self.file(input, FilePass::Crds)).collect();
+            if entries.is_empty() {
+                return vec![Entry::of_file(&first.name, "no CRD in the files of --crds")];
+            }
         }
         entries.retain(|entry| !entry.errors.is_empty());
         entries
