@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use api::status::Status;
 use storage::cache::{Entry, Event};
-use tokio::sync::SemaphorePermit;
+use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::{Instant, timeout_at};
 use tuning::Tunable;
 
@@ -92,7 +92,7 @@ impl ConvertingReader<'_> {
             // Readers that want the same objects begin their batches with the same one. So it is
             // enough to claim that object, and no reader waits while it holds a claim.
             let Some(first) = entries.get(next).map(Arc::clone) else { return Ok(entries) };
-            let _claim = self.claim(&first.object, stop_waiting).await;
+            let claim = self.claim(&first.object, stop_waiting).await;
 
             let mut batch = Vec::new();
             let mut bytes = 0;
@@ -114,7 +114,15 @@ impl ConvertingReader<'_> {
 
             work::announce(CpuCost::parsing(bytes)).await;
             let stored = batch.iter().map(|index| Arc::clone(&entries[*index])).collect();
-            let converted = convert(self.registry, self.resource, stored, &mut call_size).await?;
+            let converted = tokio::select! {
+                biased;
+                // The reader that this one has stopped waiting for may still finish first.
+                () = self.converted_by_another(&first.object), if claim.is_none() => {
+                    next = batch[0];
+                    continue;
+                }
+                own = convert(self.registry, self.resource, stored, &mut call_size) => own?,
+            };
             for (index, converted) in batch.into_iter().zip(converted) {
                 self.keep(&entries[index], &converted);
                 entries[index] = converted;
@@ -142,10 +150,27 @@ impl ConvertingReader<'_> {
     /// Waits while another reader calls the webhook for `object`. If that reader fails or is
     /// cancelled, this one gets the permit, and others wait for it in turn.
     async fn claim<'o>(self, object: &'o Object, until: Instant) -> Option<SemaphorePermit<'o>> {
+        timeout_at(until, self.shared_call(object)?.acquire()).await.ok()?.ok()
+    }
+
+    /// Completes only if another reader keeps a conversion of `object` that this one can reuse.
+    async fn converted_by_another(self, object: &Object) {
+        let is_kept = match self.shared_call(object) {
+            Some(converting) => converting.acquire().await.is_err(),
+            None => false,
+        };
+        if !is_kept {
+            std::future::pending::<()>().await;
+        }
+    }
+
+    /// The permit for the webhook call that readers of `object` share. It is closed once the result
+    /// is kept.
+    fn shared_call(self, object: &Object) -> Option<&Semaphore> {
         if self.sharing == Sharing::None || !self.may_call_webhook(object) {
             return None;
         }
-        timeout_at(until, self.place_in(object)?.converting.acquire()).await.ok()?.ok()
+        Some(&self.place_in(object)?.converting)
     }
 
     fn keep(self, stored: &ObjectEntry, converted: &ObjectEntry) {

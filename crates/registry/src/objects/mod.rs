@@ -42,8 +42,8 @@ pub(crate) use kept_versions::{KeptConversion, KeptVersion};
 pub(crate) use shapes::{FieldsText, ManagedFieldsCache};
 pub(crate) use store::CommitConditions;
 pub use store::{ObjectEntry, ObjectStore, StoreOpener, Stores};
-pub(crate) use stored::UnparsedText;
 pub use stored::ObjectDecoder;
+pub(crate) use stored::UnparsedText;
 
 /// The prefix of a resourceVersion that is spliced into stored JSON.
 const VERSION_START: &[u8] = b",\"resourceVersion\":\"";

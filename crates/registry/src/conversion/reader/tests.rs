@@ -167,6 +167,25 @@ async fn a_stalled_reader_does_not_stop_the_others() {
 }
 
 #[tokio::test]
+async fn a_reader_that_has_stopped_waiting_still_takes_the_first_result() {
+    let widgets = ConvertedWidgets::named(&["b"]).await;
+    let slow = widgets.reader(Sharing::WithListsAndWatches);
+    let stored = widgets.store.peek_in("");
+    let converted = as_served(slow.registry, slow.resource, stored.clone()).await.unwrap();
+    let _claim = slow.claim(&stored[0].object, Instant::now()).await.unwrap();
+
+    // The waiting reader's own call would fail.
+    widgets.refuses.store(true, Ordering::Relaxed);
+    let mut waiting = Box::pin(widgets.list(""));
+    assert!((&mut waiting).now_or_never().is_none());
+    tokio::time::sleep(WAIT_FOR_OTHERS_MAX).await;
+    assert!((&mut waiting).now_or_never().is_none());
+
+    slow.keep(&stored[0], &converted[0]);
+    assert_eq!(waiting.await.unwrap().len(), 1);
+}
+
+#[tokio::test]
 async fn a_reader_with_another_definition_of_the_crd_shares_nothing() {
     let widgets = ConvertedWidgets::named(&["a"]).await;
     let recompiled = Compiled::new(&widgets.crd, Release::LATEST).unwrap().serve(false);
