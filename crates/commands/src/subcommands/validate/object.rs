@@ -5,7 +5,9 @@ use api::json::Fields;
 use codec::body::{BODY_BYTES_MAX, too_large};
 use features::Features;
 use serde_json::{Value, json};
+use validation::field::ErrorList;
 use validation::flowcontrol::{Context, Gates};
+use validation::format::{Unit, dns_label};
 use validation::lifecycle::Silent;
 
 use super::report::Problem;
@@ -47,7 +49,9 @@ pub(in crate::subcommands) fn validate(
     resource.strategy.prepare_create(&mut object);
 
     let gates = Gates { declarative_beta: features.enforces_beta_tags() };
-    let errors = resource.strategy.validate_create(&object, Context { gates, observer: &Silent });
+    let mut errors =
+        resource.strategy.validate_create(&object, Context { gates, observer: &Silent });
+    check_namespace(&object, &mut errors);
     let invalid = errors.causes().into_iter().map(|cause| Problem {
         reason: cause.reason,
         field: cause.field,
@@ -65,6 +69,15 @@ pub(in crate::subcommands) fn validate(
     let problems = problems.into_iter().map(|problem| with_successor(resource, problem));
     let problems = problems.map(Problem::whole).chain(dropped).chain(invalid).chain(oversized);
     (Some(object), problems.collect())
+}
+
+/// No namespace can have an invalid name, so a server always rejects the object with a 404.
+fn check_namespace(object: &Value, errors: &mut ErrorList) {
+    const FIELD: &str = "metadata.namespace";
+    let namespace = metadata::text(object, "namespace");
+    if !namespace.is_empty() && errors.iter().all(|error| error.field.as_str() != FIELD) {
+        errors.push_invalid(&FIELD, namespace, dns_label(namespace, Unit::Characters));
+    }
 }
 
 /// Adds a field's new name to the "unknown field" error, for a field that old guides still show.

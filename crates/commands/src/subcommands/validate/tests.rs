@@ -592,6 +592,17 @@ fn an_object_that_the_server_would_reject_for_its_size_fails() {
 }
 
 #[test]
+fn an_object_in_a_namespace_that_cannot_exist_is_invalid() {
+    let with = |namespace: &str| {
+        let text = CONFIG_MAP.replace("name: a", &format!("name: a, namespace: '{namespace}'"));
+        validate(&["-"], &text).text
+    };
+    assert!(with("team_a").contains("metadata.namespace: Invalid value: \"team_a\""));
+    assert_eq!(with("team-a"), "1 object, 0 errors\n");
+    assert!(with("${TEAM}").contains("0 errors"));
+}
+
+#[test]
 fn a_kustomization_names_its_namespace() {
     let namespace = ("n.yaml", "apiVersion: v1\nkind: Namespace\nmetadata: {name: _}\n");
     let with = |text| repository(&[namespace, ("kustomization.yaml", text)], &[]);
