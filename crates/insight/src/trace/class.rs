@@ -1,6 +1,7 @@
 //! Groups requests that flow control cannot tell apart into classes. A million requests typically
 //! fall into a few thousand classes.
 
+use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -25,7 +26,7 @@ pub(crate) struct RequestClass {
 
 /// A request's verb, target and parameters. Omits the object's name, and keeps only `timeout` and
 /// the parameters that affect the request's cost.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
+#[derive(Debug, Clone, Default)]
 pub(crate) struct RequestShape {
     pub(crate) verb: String,
     /// Set only for non-resource requests.
@@ -39,6 +40,20 @@ pub(crate) struct RequestShape {
     pub(crate) selects_single_node: bool,
     pub(crate) query: String,
     pub(crate) timeout: Option<Duration>,
+}
+
+impl PartialEq for RequestShape {
+    fn eq(&self, other: &Self) -> bool {
+        self.key() == other.key()
+    }
+}
+
+impl Eq for RequestShape {}
+
+impl Hash for RequestShape {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.key().hash(state);
+    }
 }
 
 impl RequestClass {
@@ -68,6 +83,26 @@ impl RequestShape {
             subresource: info.subresource,
             namespace: info.namespace,
         }
+    }
+
+    /// All fields, with `None` for an empty text. An empty `String` points to no memory, and glibc's
+    /// `memcmp` for AVX-512 is so slow on such a pointer that it took a fifth of `apf top`'s time.
+    fn key(&self) -> ([Option<&str>; 6], Option<&str>, [bool; 2], Option<Duration>) {
+        let Self {
+            verb,
+            path,
+            api_group,
+            resource,
+            subresource,
+            namespace,
+            has_name,
+            selects_single_node,
+            query,
+            timeout,
+        } = self;
+        let texts = [verb, api_group, resource, subresource, namespace, query];
+        let texts = texts.map(|text| (!text.is_empty()).then_some(text.as_str()));
+        (texts, path.as_deref(), [*has_name, *selects_single_node], *timeout)
     }
 
     /// Formats the resource as in `deployments.apps/scale`. For a non-resource request, returns the
