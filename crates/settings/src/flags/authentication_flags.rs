@@ -305,9 +305,7 @@ fn oidc(reader: &mut Reader<'_>) -> OidcFlags {
         );
     }
 
-    let claims = reader.array("oidc-required-claim");
-    flags.required_claims =
-        pairs(reader, "oidc-required-claim", claims.iter().map(String::as_str).collect());
+    flags.required_claims = pairs(reader, "oidc-required-claim");
 
     for name in reader.list("oidc-signing-algs") {
         match name.parse::<SigningAlgorithm>() {
@@ -321,15 +319,14 @@ fn oidc(reader: &mut Reader<'_>) -> OidcFlags {
 
 /// Reads `--oidc-jwks-file`: pairs of an issuer and the file with its key set.
 fn key_files(reader: &mut Reader<'_>) -> Vec<(String, PathBuf)> {
-    let given = reader.given("oidc-jwks-file");
-    let pairs = pairs(reader, "oidc-jwks-file", given);
+    let pairs = pairs(reader, "oidc-jwks-file");
     pairs.into_iter().map(|(issuer, path)| (issuer, PathBuf::from(path))).collect()
 }
 
 /// Parses `name=value` pairs. If a name is repeated, its last value counts.
-fn pairs(reader: &mut Reader<'_>, flag: &str, given: Vec<&str>) -> Vec<(String, String)> {
+fn pairs(reader: &mut Reader<'_>, flag: &str) -> Vec<(String, String)> {
     let mut pairs: Vec<(String, String)> = Vec::new();
-    for text in given {
+    for text in reader.given(flag) {
         let Some((name, value)) = text.split_once('=') else {
             reader.reject_value(flag, text, "malformed pair, expect string=string");
             continue;

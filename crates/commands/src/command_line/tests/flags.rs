@@ -427,6 +427,16 @@ fn spaces_in_authentication_lists_are_not_trimmed() {
 }
 
 #[test]
+fn an_empty_required_claim_is_refused() {
+    let flags = ["--oidc-issuer-url=https://x", "--oidc-client-id=c", "--oidc-required-claim="];
+    assert_eq!(
+        failure(&flags),
+        "Error: invalid argument \"\" for \"--oidc-required-claim\" flag: malformed pair, expect \
+         string=string\n"
+    );
+}
+
+#[test]
 fn issuers_come_from_flags_or_from_a_file() {
     let flags = ["--oidc-issuer-url=https://x", "--oidc-client-id=c"];
     let more = ["a=1", "b=2,c=4", "a=3"].map(|claim| format!("--oidc-required-claim={claim}"));
