@@ -72,8 +72,9 @@ impl RequestInfo {
         let decoded = decode_path(path)?;
         let mut info = Self { path: decoded.clone().into_owned(), ..Self::default() };
 
-        let trimmed = decoded.trim_matches('/');
-        let segments: Vec<&str> = trimmed.split(['/']).collect();
+        // A namespaced subresource of a named group has eight segments.
+        let mut segments = Vec::with_capacity(8);
+        segments.extend(decoded.trim_matches('/').split('/'));
         let Some(segments) = info.take_group_version(&segments) else {
             info.verb = method.to_ascii_lowercase();
             return Ok(info);

@@ -85,24 +85,17 @@ impl RequestShape {
         }
     }
 
-    /// All fields, with `None` for an empty text. An empty `String` points to no memory, and glibc's
-    /// `memcmp` for AVX-512 is so slow on such a pointer that it took a fifth of `apf top`'s time.
+    /// The verb, the resource or path, and the query, as a part of a map's key.
+    pub(crate) fn operation(&self) -> [Option<&str>; 6] {
+        let Self { verb, api_group, resource, subresource, query, .. } = self;
+        let [verb, api_group, resource, subresource, query] =
+            [verb, api_group, resource, subresource, query].map(|text| non_empty(text));
+        [verb, api_group, resource, subresource, query, self.path.as_deref()]
+    }
+
     fn key(&self) -> ([Option<&str>; 6], Option<&str>, [bool; 2], Option<Duration>) {
-        let Self {
-            verb,
-            path,
-            api_group,
-            resource,
-            subresource,
-            namespace,
-            has_name,
-            selects_single_node,
-            query,
-            timeout,
-        } = self;
-        let texts = [verb, api_group, resource, subresource, namespace, query];
-        let texts = texts.map(|text| (!text.is_empty()).then_some(text.as_str()));
-        (texts, path.as_deref(), [*has_name, *selects_single_node], *timeout)
+        let flags = [self.has_name, self.selects_single_node];
+        (self.operation(), non_empty(&self.namespace), flags, self.timeout)
     }
 
     /// Formats the resource as in `deployments.apps/scale`. For a non-resource request, returns the
@@ -144,6 +137,12 @@ impl RequestShape {
         let Self { verb, api_group, resource, subresource, namespace, .. } = self;
         ResourceTarget { verb, api_group, resource, subresource, namespace, name }
     }
+}
+
+/// Keeps empty strings out of comparisons. They point to no memory, and glibc's `memcmp` for AVX-512
+/// is so slow on such a pointer that it took a quarter of `apf top`'s time.
+fn non_empty(text: &str) -> Option<&str> {
+    (!text.is_empty()).then_some(text)
 }
 
 /// Normalises a list's query without changing its seat estimate. Continue tokens, resource versions

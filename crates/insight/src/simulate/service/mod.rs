@@ -133,9 +133,8 @@ fn group_similar_classes(trace: &Trace, plan: &RoutingPlan<'_>) -> (Vec<usize>, 
             let own = (served >= OWN_GROUP_MIN).then_some(&class.shape.namespace);
             let shape = &*class.shape;
             let level = route.placed.level_index;
-            let resource = (&shape.api_group, &shape.resource, &shape.subresource, &shape.path);
-            let scope = (shape.namespace.is_empty(), shape.has_name, &shape.query);
-            groups.insert_full((level, &shape.verb, resource, scope, own)).0
+            let scope = (shape.namespace.is_empty(), shape.has_name);
+            groups.insert_full((level, shape.operation(), scope, own)).0
         });
     (classes.collect(), groups.len())
 }
