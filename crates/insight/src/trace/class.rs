@@ -93,7 +93,7 @@ impl RequestShape {
         [verb, api_group, resource, subresource, query, self.path.as_deref()]
     }
 
-    fn key(&self) -> ([Option<&str>; 6], Option<&str>, [bool; 2], Option<Duration>) {
+    fn key(&self) -> impl Eq + Hash {
         let flags = [self.has_name, self.selects_single_node];
         (self.operation(), non_empty(&self.namespace), flags, self.timeout)
     }
