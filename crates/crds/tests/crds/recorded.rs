@@ -52,24 +52,6 @@ impl Mismatches {
     }
 }
 
-/// JSON equality that treats `2.0` and `2` as equal, because kube-apiserver writes `2.0` as `2`.
-fn same(left: &Value, right: &Value) -> bool {
-    match (left, right) {
-        (Value::Number(left), Value::Number(right)) => left.as_f64() == right.as_f64(),
-        (Value::Array(left), Value::Array(right)) => {
-            left.len() == right.len()
-                && left.iter().zip(right).all(|(left, right)| same(left, right))
-        }
-        (Value::Object(left), Value::Object(right)) => {
-            left.len() == right.len()
-                && left
-                    .iter()
-                    .all(|(name, left)| right.get(name).is_some_and(|right| same(left, right)))
-        }
-        _ => left == right,
-    }
-}
-
 /// Sets the defaults and `status` that the server gives a CRD before validating it.
 fn defaulted(definition: &Value) -> Value {
     let mut definition = definition.clone();
@@ -180,7 +162,8 @@ fn objects_are_pruned_defaulted_and_validated_as_recorded() {
             if pruned != strings(&case["pruned"]) {
                 ours.push(format!("pruned: {pruned:?}"));
             }
-            if !same(&object, &expected) {
+            // kube-apiserver writes `2.0` as `2`, so numbers are compared by value.
+            if !api::json::equal(&object, &expected) {
                 ours.push(format!("completed: {object}"));
             }
 
