@@ -2,18 +2,13 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use data_encoding::HEXUPPER;
 use sha2::{Digest as _, Sha256, Sha512};
 
 /// SHA-512 in upper-case hex, used for the `hash` parameter of `/openapi/v3` and for ETags.
 #[must_use]
 pub fn sha512_hex(document: &[u8]) -> String {
-    const DIGITS: &[u8; 16] = b"0123456789ABCDEF";
-    let mut hex = String::with_capacity(128);
-    for byte in Sha512::digest(document) {
-        hex.push(DIGITS[usize::from(byte >> 4)].into());
-        hex.push(DIGITS[usize::from(byte & 15)].into());
-    }
-    hex
+    HEXUPPER.encode(&Sha512::digest(document))
 }
 
 /// Kubernetes' `StorageVersionHash`: 8 bytes of the SHA-256 of `group/version/kind`, in base64.

@@ -1,10 +1,10 @@
 //! Metrics of reloading the configuration of authentication and authorization.
 
-use std::fmt::Write as _;
 use std::sync::Arc;
 use std::time::UNIX_EPOCH;
 
 use api::time::Clock;
+use data_encoding::HEXLOWER;
 use ring::digest::{SHA256, digest};
 
 use super::Metrics;
@@ -48,11 +48,7 @@ impl Metrics {
     ) -> ReloadMetrics {
         let hash = |identity: &str| {
             let hash = digest(&SHA256, identity.as_bytes());
-            hash.as_ref().iter().fold("sha256:".to_owned(), |mut text, byte| {
-                // Writing to a `String` cannot fail.
-                let _written = write!(text, "{byte:02x}");
-                text
-            })
+            format!("sha256:{}", HEXLOWER.encode(hash.as_ref()))
         };
         let id_hash = identity.map(hash).unwrap_or_default();
         ReloadMetrics { file, families: Arc::clone(&self.families), clock, id_hash }

@@ -1,10 +1,9 @@
 //! Reads users from client certificates. The caller verifies the certificate chain.
 
-use std::fmt::Write as _;
-
 use aws_lc_rs::digest::{SHA256, digest};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use data_encoding::HEXLOWER;
 
 use super::token::{Known, TokenUser};
 use crate::pkix::{Certificate, Malformed, Name, Request};
@@ -114,12 +113,7 @@ pub(crate) fn credential_id(der: &[u8]) -> String {
 }
 
 pub(crate) fn sha256_hex(bytes: &[u8]) -> String {
-    let mut hex = String::with_capacity(64);
-    for byte in digest(&SHA256, bytes).as_ref() {
-        // Writing into a String cannot fail.
-        let _written = write!(hex, "{byte:02x}");
-    }
-    hex
+    HEXLOWER.encode(digest(&SHA256, bytes).as_ref())
 }
 
 #[cfg(test)]
