@@ -19,7 +19,7 @@
   <description>Uses the server through fabric8's client and the official one, the way operators do</description>
 
   <properties>
-    <maven.compiler.release>17</maven.compiler.release>
+    <maven.compiler.release>25</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
     <fabric8.version>8.0.0</fabric8.version>
     <!-- It needs no client, so the two need not be of one version. -->

@@ -1,7 +1,7 @@
 // Records the validation tags of every release in ../../data/tags, from the comments in k8s.io/api and
 // k8s.io/apimachinery. It parses these modules without compiling them. Run it in this directory:
 //
-//	GOTOOLCHAIN=auto go run . [-check]
+//	go run . [-check]
 package main
 
 import (
