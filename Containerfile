@@ -1,6 +1,6 @@
 # docker build -f Containerfile -t apiserver .     (podman: add --format docker, or it drops the health check)
 # docs/guide/install.md says how to run it.
-FROM rust:1.95-bookworm AS build
+FROM rust:1.100-bookworm AS build
 WORKDIR /src
 COPY . .
 RUN cargo build --locked --profile dist && packaging/notices LICENSES-OF-DEPENDENCIES

@@ -49,7 +49,7 @@ jobs:
           sh /tmp/rustup.sh -y --default-toolchain none
           echo "$HOME/.cargo/bin" >>"$GITHUB_PATH"
       - uses: actions/checkout@v5
-      - run: rustup toolchain install 1.95 --profile minimal && rustup default 1.95
+      - run: rustup toolchain install 1.100 --profile minimal && rustup default 1.100
       - uses: azure/setup-kubectl@v5
       - run: rustup target add "$(uname -m)-unknown-linux-musl"
       # RHEL 9 and Amazon Linux 2023 have this version.
@@ -72,7 +72,7 @@ jobs:
     timeout-minutes: 240
     steps:
       - uses: actions/checkout@v5
-      - run: rustup toolchain install 1.95 --profile minimal && rustup default 1.95
+      - run: rustup toolchain install 1.100 --profile minimal && rustup default 1.100
       - uses: azure/setup-kubectl@v5
       - run: packaging/build
       - run: packaging/check

@@ -19,7 +19,7 @@ jobs:
       - run: sudo rm -rf /usr/local/lib/android /usr/share/dotnet /usr/local/.ghcup
       - uses: actions/checkout@v5
       - run: |
-          rustup toolchain install 1.95 --profile minimal && rustup default 1.95
+          rustup toolchain install 1.100 --profile minimal && rustup default 1.100
           rustup target add x86_64-unknown-linux-musl aarch64-unknown-linux-gnu
       - run: |
           sudo apt-get update

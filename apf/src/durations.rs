@@ -18,7 +18,7 @@ pub(crate) struct ValueDurations<T> {
     value: T,
     since: Moment,
     /// Each value held since the last flush, and for how many nanoseconds.
-    buffer: SmallVec<[(T, u64); 4]>,
+    buffer: SmallVec<(T, u64), 4>,
 }
 
 impl<T: Copy + PartialEq> ValueDurations<T> {

@@ -9,6 +9,7 @@ use std::net::TcpStream;
 
 use apiserver::TestServer;
 use base64::prelude::{BASE64_STANDARD, Engine};
+use rustls::crypto::aws_lc_rs;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
 use rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
@@ -48,7 +49,10 @@ fn get(kubeconfig: &str, path: &str) -> Result<u16, Box<dyn Error>> {
 
     let mut roots = RootCertStore::empty();
     roots.add(CertificateDer::from_pem_slice(&authority)?)?;
-    let config = ClientConfig::builder().with_root_certificates(roots).with_no_client_auth();
+    let config = ClientConfig::builder_with_provider(aws_lc_rs::default_provider().into())
+        .with_safe_default_protocol_versions()?
+        .with_root_certificates(roots)
+        .with_no_client_auth();
     let tls = ClientConnection::new(config.into(), "127.0.0.1".try_into()?)?;
     let mut stream = StreamOwned::new(tls, TcpStream::connect(address)?);
 

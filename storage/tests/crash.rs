@@ -67,7 +67,7 @@ fn change(key: Key, step: u64, current: Option<&KeyValue>) -> Change {
 /// Writes until the process ends. Each change is printed once it is acknowledged:
 /// `ack <revision> <writer> <step> <put or gone>`.
 async fn write(store: Arc<dyn Backend>, writer: u64, first_step: u64) {
-    for step in first_step.. {
+    for step in first_step..u64::MAX {
         let key = key(writer, step);
         let current = store.get(&key, At::Latest).await.unwrap().value;
         let change = change(key, step, current.as_ref());

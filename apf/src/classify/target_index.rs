@@ -24,7 +24,7 @@ pub(super) fn is_too_large_to_index(rule: &PolicyRulesWithSubjects) -> bool {
         .non_resource_rules
         .iter()
         .flat_map(|url_rule| url_rule.verbs.iter().chain(&url_rule.non_resource_urls));
-    let mut bytes = of_resources.chain(of_paths).flat_map(|value| value.bytes().chain([b',']));
+    let mut bytes = of_resources.chain(of_paths).flat_map(|value| value.bytes().chain(*b","));
     rule.subjects.len() > FEW_SUBJECTS && bytes.nth(FEW_VALUE_BYTES).is_some()
 }
 

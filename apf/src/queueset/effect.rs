@@ -6,7 +6,7 @@ use super::RequestId;
 use crate::seat_seconds::SeatSeconds;
 
 /// The events of one operation, in order. There are rarely more than two.
-pub type Effects<T> = SmallVec<[Effect<T>; 2]>;
+pub type Effects<T> = SmallVec<Effect<T>, 2>;
 
 /// Something that happened during a queue set operation. The caller uses it to update metrics and
 /// wake tasks.

@@ -19,7 +19,6 @@ use self::temporary::RestartableServer;
 use crate::start::{KeptState, Ready, offline};
 
 /// Runs the program with the process's arguments.
-#[must_use]
 pub fn main() -> ExitCode {
     commands::main(&Program)
 }

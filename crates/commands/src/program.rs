@@ -24,13 +24,12 @@ use crate::subcommands::{Findings, Subcommand, kind_assets, setup_envtest};
 use crate::{expected_panics, launcher, run, stale_check, view};
 
 /// Runs the program with the process's arguments.
-#[must_use]
 pub fn main(server: &dyn Server) -> ExitCode {
     let parent = Parent::now();
     let arguments: Vec<_> = std::env::args_os().collect();
     if let Some([name, rest @ ..]) = launcher::original(&arguments) {
         let error = launcher::restart_as(name, rest);
-        return print_error(&format!("Error: cannot start as {}: {error}\n", name.display()));
+        return exit_code_of(Err(format!("cannot start as {}: {error}", name.display())));
     }
 
     name_process(&arguments);
@@ -170,16 +169,17 @@ fn print_exit(exit: &Exit, failure: ExitCode) -> ExitCode {
     }
 }
 
-fn print_error(text: &str) -> ExitCode {
+fn print_error(text: &str) {
     // Errors quote files and flags, which must not control the terminal.
     for line in text.lines() {
         drop(writeln!(std::io::stderr(), "{}", api::text::printable(line)));
     }
-    ExitCode::FAILURE
 }
 
 fn exit_code_of(result: Result<(), String>) -> ExitCode {
-    result.map_or_else(|error| print_error(&format!("Error: {error}\n")), |()| ExitCode::SUCCESS)
+    let Err(error) = result else { return ExitCode::SUCCESS };
+    print_error(&format!("Error: {error}\n"));
+    ExitCode::FAILURE
 }
 
 fn announce(Settings { output, .. }: &Settings, url: &str) {

@@ -31,6 +31,7 @@ pub fn install_default() {
 /// That exchange protects against recorded traffic being decrypted later, and loopback traffic
 /// crosses no network.
 pub fn provider_for_loopback() -> CryptoProvider {
+    #[expect(deprecated, reason = "it lacks the post-quantum key exchange, which `provider` adds")]
     let CryptoProvider { kx_groups, secure_random, .. } = ring::default_provider();
     CryptoProvider {
         kx_groups,

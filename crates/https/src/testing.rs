@@ -70,7 +70,7 @@ impl Mock {
         let streamed = broadcast::Sender::new(64);
         let texts = streamed.clone();
         let task = tokio::spawn(async move {
-            for connection in 0.. {
+            for connection in 0..usize::MAX {
                 let (socket, _) = listener.accept().await.unwrap();
                 let respond = Arc::clone(&respond);
                 tokio::spawn(serve(acceptor.clone(), socket, connection, respond, texts.clone()));

@@ -344,6 +344,7 @@ static TLS: LazyLock<Arc<ClientConfig>> =
     LazyLock::new(|| Arc::new(builder().with_no_client_auth()));
 
 fn builder() -> ConfigBuilder<ClientConfig, WantsClientCert> {
+    #[expect(deprecated, reason = "AWS-LC's first random number takes over 100 ms")]
     let provider = Arc::new(ring::default_provider());
     let verifier = Arc::new(AnyCertificate(Arc::clone(&provider)));
     #[expect(clippy::expect_used, reason = "the provider has suites for the default versions")]

@@ -127,7 +127,9 @@ impl<'a> BlockIndex<'a> {
 
 /// The number of equal bytes at the start. Whole blocks are compared first, which is much faster.
 fn common_prefix(left: &[u8], right: &[u8]) -> usize {
-    let blocks = count_equal(left.chunks_exact(BLOCK_BYTES), right.chunks_exact(BLOCK_BYTES));
+    let (left_blocks, _) = left.as_chunks::<BLOCK_BYTES>();
+    let (right_blocks, _) = right.as_chunks::<BLOCK_BYTES>();
+    let blocks = count_equal(left_blocks.iter(), right_blocks.iter());
     let known = blocks * BLOCK_BYTES;
     known + count_equal(left[known..].iter(), right[known..].iter())
 }

@@ -85,7 +85,7 @@ pub(super) fn add_to_sum(sum: &AtomicU64, value: f64) {
     if value != 0.0 {
         let add = |sum: u64| Some((f64::from_bits(sum) + value).to_bits());
         // Cannot fail: `add` always returns `Some`.
-        let _before = sum.fetch_update(Ordering::Relaxed, Ordering::Relaxed, add);
+        let _before = sum.try_update(Ordering::Relaxed, Ordering::Relaxed, add);
     }
 }
 

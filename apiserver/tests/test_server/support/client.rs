@@ -36,6 +36,7 @@ impl Client {
         let mut roots = RootCertStore::empty();
         roots.add(certificate(&cluster["certificate-authority-data"])).unwrap();
         // This panics unless the server's start has installed a default provider.
+        #[expect(deprecated, reason = "users' clients still call it")]
         let config = ClientConfig::builder().with_root_certificates(roots);
         let token = user["token"].as_str().map(str::to_owned);
         let config = match token {

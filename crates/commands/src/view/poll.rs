@@ -144,7 +144,7 @@ async fn follow_faults(upstream: &Upstream, monitor: &Mutex<Monitor>) -> Infalli
         let list = listed.as_deref().ok().and_then(|text| serde_json::from_str(text).ok());
         monitor.lock().rehearse(&list.unwrap_or_default());
         if let Err(FetchError::NotServed(_) | FetchError::Forbidden(_)) = listed {
-            return std::future::pending().await;
+            std::future::pending::<()>().await;
         }
     }
 }

@@ -49,7 +49,8 @@ impl Proxies {
                 .trim_matches(['[', ']']),
         });
         let exceptions = exceptions.collect::<Vec<_>>().join(",");
-        Matcher::builder().https(&self.https).http(&self.http).no(exceptions).build().intercept(url)
+        let proxies = Matcher::builder().https(&self.https).http(&self.http).no(exceptions);
+        proxies.build_lossy().intercept(url)
     }
 }
 

@@ -171,7 +171,7 @@ pub(crate) fn aggregate_requests(
 impl RowTotals<'_> {
     fn row(&mut self, names: Vec<String>, is_timed: bool) -> Row {
         let mut percentile = |percent: usize| {
-            let rank = Some(self.waits.len() * percent / 100).filter(|_| !self.waits.is_empty())?;
+            let rank = (!self.waits.is_empty()).then(|| self.waits.len() * percent / 100)?;
             Some(f64::from(*self.waits.select_nth_unstable(rank).1) / SECOND as f64)
         };
         let level = self.levels.iter().max_by_key(|(_, count)| **count);

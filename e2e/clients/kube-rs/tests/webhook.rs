@@ -36,7 +36,7 @@ async fn mutate(request: Request<Incoming>) -> hyper::Result<Response<Full<Bytes
 async fn start_webhook() -> String {
     let made = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
     let key = made.signing_key.serialize_der().try_into().unwrap();
-    let tls = ServerConfig::builder_with_provider(Arc::new(crypto::ring::default_provider()))
+    let tls = ServerConfig::builder_with_provider(Arc::new(crypto::aws_lc_rs::default_provider()))
         .with_safe_default_protocol_versions()
         .unwrap()
         .with_no_client_auth()

@@ -175,7 +175,7 @@ async fn connect_http2(server: &Running) -> SendRequest<Bytes> {
     let authority = CertificateDer::from_pem_file(server.folder().join("data/pki/ca.crt"));
     let mut roots = RootCertStore::empty();
     roots.add(authority.unwrap()).unwrap();
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
     let mut config = ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .unwrap()

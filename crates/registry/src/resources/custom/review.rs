@@ -31,7 +31,7 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("conversion webhook for {kind} {why}")]
 pub struct ReviewError {
-    kind: GroupVersionKind,
+    kind: Box<GroupVersionKind>,
     why: ConversionFailure,
 }
 
@@ -164,7 +164,7 @@ impl Reviewed {
         let sent = [object];
         let converted = self.call_webhook(services, &sent, api_version).await;
         Ok(converted
-            .map_err(|why| ReviewError { kind: kind_of(&sent), why })?
+            .map_err(|why| ReviewError { kind: Box::new(kind_of(&sent)), why })?
             .pop()
             .unwrap_or_default())
     }
@@ -205,7 +205,8 @@ impl Reviewed {
             let sent: Vec<Value> = indexes.iter().map(|index| objects[*index].clone()).collect();
             let converted =
                 self.convert_in_batches(services, &sent, &wanted.api_version, size).await;
-            let converted = converted.map_err(|why| ReviewError { kind: kind_of(&sent), why });
+            let converted =
+                converted.map_err(|why| ReviewError { kind: Box::new(kind_of(&sent)), why });
             let converted = converted.inspect_err(log_failure)?;
             for (index, object) in indexes.iter().zip(converted) {
                 objects[*index] = object;

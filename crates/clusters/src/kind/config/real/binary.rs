@@ -12,7 +12,8 @@ use object::{Endianness, ReadCache};
 use super::Error;
 
 /// The nodes are containers on this machine, so they have its architecture.
-const MACHINE: u16 = if cfg!(target_arch = "aarch64") { elf::EM_AARCH64 } else { elf::EM_X86_64 };
+const MACHINE: elf::Machine =
+    if cfg!(target_arch = "aarch64") { elf::EM_AARCH64 } else { elf::EM_X86_64 };
 
 /// Why a file cannot run on a node.
 #[derive(Debug, thiserror::Error)]

@@ -196,6 +196,10 @@ impl<'s> Scan<'s> {
             (Pat::Ident(name), value) => self.variables.push((name.ident.to_string(), value)),
             (Pat::Type(inner), value) => self.bind(&inner.pat, value),
             (Pat::Reference(inner), value) => self.bind(&inner.pat, value),
+            (Pat::Guard(guarded), value) => {
+                self.bind(&guarded.pat, value);
+                self.eval(&guarded.guard);
+            }
             (Pat::TupleStruct(some), value) if some.path.is_ident("Some") => {
                 self.bind_all(&some.elems, &[value]);
             }
@@ -336,7 +340,6 @@ impl<'s> Scan<'s> {
                 let arms = branches.arms.iter().map(|arm| {
                     self.scoped(|scan| {
                         scan.bind(&arm.pat, value.clone());
-                        scan.eval_all(arm.guard.iter().map(|(_, guard)| &**guard));
                         scan.eval(&arm.body)
                     })
                 });
