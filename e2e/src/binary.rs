@@ -46,8 +46,9 @@ pub fn server() -> Result<PathBuf, Error> {
 }
 
 fn build(own: &Path) -> Result<PathBuf, Error> {
-    // Test binaries are in `deps`, one level below the other binaries.
-    let mut folders = own.ancestors().skip(1).filter(|folder| !folder.ends_with("deps"));
+    // Programs are in the profile's folder, and tests four levels below it, in `build/e2e/HASH/out`.
+    let is_test = own.parent().is_some_and(|folder| folder.ends_with("out"));
+    let mut folders = own.ancestors().skip(if is_test { 5 } else { 1 });
     let (Some(programs), Some(target)) = (folders.next(), folders.next()) else {
         return Err(Error::program(own.display().to_string(), "is not in a target directory"));
     };
@@ -63,7 +64,7 @@ fn build(own: &Path) -> Result<PathBuf, Error> {
     // Cargo's features depend on the selected targets. Selecting any test (here the smallest)
     // gives the features of `cargo test --workspace`, which has already built the binary. With
     // other features, Cargo would rebuild it.
-    let selection: &[&str] = match own.parent().is_some_and(|folder| folder.ends_with("deps")) {
+    let selection: &[&str] = match is_test {
         true => &["--workspace", "--bin", "apiserver", "--test", "documentation"],
         false => &["--package", "apiserver"],
     };
