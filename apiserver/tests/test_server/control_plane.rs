@@ -50,7 +50,7 @@ struct SigningServer {
 
 impl SigningServer {
     async fn start(flags: &[&str]) -> Self {
-        let key = rcgen::KeyPair::generate().unwrap();
+        let key = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
         let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(&file, key.public_key_pem()).unwrap();
         let key = EcdsaKeyPair::from_pkcs8(&ECDSA_P256_SHA256_FIXED_SIGNING, &key.serialize_der())
