@@ -61,7 +61,7 @@ pub(crate) fn certificate_flags(
 
 /// The flags for the issuer and the signing key of service account tokens.
 pub(crate) fn signing_key_flags(folder: &Path) -> Result<Vec<String>, Error> {
-    let key = rcgen::KeyPair::generate()
+    let key = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)
         .map_err(|why| Error::program("making a key", why.to_string()))?;
     Ok(vec![
         "--service-account-issuer=https://kubernetes.default.svc".to_owned(),

@@ -38,7 +38,9 @@ type MakeContent = fn(&Path, &str) -> Vec<u8>;
 type FileRow = (&'static str, &'static str, &'static str, MakeContent, FileOutcome);
 
 const ENCRYPTED: MakeContent = |_, _| b"$ANSIBLE_VAULT;1.1;AES256\n6231336539\n".to_vec();
-const OWN_KEY: MakeContent = |_, _| rcgen::KeyPair::generate().unwrap().serialize_pem().into();
+const OWN_KEY: MakeContent = |_, _| {
+    rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap().serialize_pem().into()
+};
 const UNCHANGED: MakeContent = |_, ours| ours.into();
 
 fn run(folder: &Path, arguments: &str) -> Output {
@@ -297,7 +299,7 @@ fn a_key_that_does_not_match_its_generated_certificate_gets_a_new_one_and_is_nev
     let [key_file, certificate_file] =
         ["key", "crt"].map(|ending| folder.path().join(format!("data/pki/apiserver.{ending}")));
     assert!(run(folder.path(), START).status.success());
-    let key = rcgen::KeyPair::generate().unwrap();
+    let key = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
     fs::write(&key_file, key.serialize_pem()).unwrap();
 
     for command in [START, RENEW] {

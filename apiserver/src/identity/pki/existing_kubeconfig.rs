@@ -92,7 +92,7 @@ mod tests {
 
     #[test]
     fn a_client_certificate_from_another_ca_marks_a_file_as_generated_only_for_the_developer() {
-        let key = rcgen::KeyPair::generate().unwrap();
+        let key = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
 
         for (name, group, expected) in [
             ("developer", ADMINISTRATORS, true),

@@ -203,7 +203,7 @@ fn an_operators_serving_certificate_in_the_cert_dir_is_used() {
     let data = tempfile::tempdir().unwrap();
     let folder = data.path().join("pki");
     std::fs::create_dir(&folder).unwrap();
-    let key = KeyPair::generate().unwrap();
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
     let signed = rcgen::CertificateParams::new(["localhost".to_owned()]).unwrap();
     let certificate = signed.self_signed(&key).unwrap().pem();
     std::fs::write(folder.join("apiserver.crt"), &certificate).unwrap();
@@ -322,7 +322,8 @@ fn overlapping_client_and_front_proxy_cas_require_allowed_names() {
         params
     };
 
-    let [key, other_key] = [(); 2].map(|()| KeyPair::generate().unwrap());
+    let [key, other_key] =
+        [(); 2].map(|()| KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap());
     let [root, renewed] =
         [1, 2].map(|serial| params("root", serial).self_signed(&key).unwrap().pem());
     let other = params("root", 1).self_signed(&other_key).unwrap().pem();
