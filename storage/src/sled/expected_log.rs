@@ -35,6 +35,8 @@ pub(super) enum LogFault {
     EndsEarly { end: Revision, tip: Revision },
     #[error("the log has other records than its tip describes")]
     OtherDigest,
+    #[error("the file `tip` belongs to an older log, as after an interrupted copy")]
+    OlderTip,
     #[error("the checksum of {} is wrong (move it away if it is a file of your own)", .0.display())]
     DamagedTip(PathBuf),
     #[error("the file `tip` is missing or empty, as in an interrupted copy")]
@@ -117,8 +119,12 @@ impl ExpectedLog {
     fn find_fault_at_end(&self, log: &SledLog, end: Revision, at_tip: Digest) -> Option<LogFault> {
         match self.tip {
             Some(tip) if end < tip.revision => Some(LogFault::EndsEarly { end, tip: tip.revision }),
-            // A rewrite has dropped the records that a tip below the floor describes.
-            Some(tip) if tip.revision < log.floor => None,
+            // An import or a restart under envtest raises the floor before it writes the tip, and
+            // can be killed in between. But no record follows in a flagged log until the tip has
+            // reached the floor.
+            Some(tip) if tip.revision < log.floor => {
+                (log.has_tip && end > log.floor).then_some(LogFault::OlderTip)
+            }
             Some(tip) => tip.digest.filter(|it| *it != at_tip).map(|_| LogFault::OtherDigest),
             None if log.has_tip => Some(LogFault::LostTip),
             None => {

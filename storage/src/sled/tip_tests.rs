@@ -127,6 +127,48 @@ fn a_log_that_does_not_hold_what_its_tip_describes_is_refused_until_the_loss_is_
 }
 
 #[test]
+fn a_restore_of_a_rewritten_log_that_ends_before_the_tip_is_refused_until_the_loss_is_accepted() {
+    let backup = store_with(10, 100);
+    let mut store = TestStore::open(backup.path());
+    store.rewrite();
+    (10..30).for_each(|key| store.write(key, Some(10_000)));
+    drop(store);
+
+    for keys_in_target in [0, 3] {
+        let target = store_with(keys_in_target, 77);
+        let path = target.path();
+        fs::copy(backup.path().join("db"), path.join("db")).unwrap();
+        resize_log(path, 100_000);
+        let error = refusal(path);
+        assert!(error.contains("`tip` belongs to an older log"), "{error}");
+
+        tools::compact_despite_loss(path, Revision(1000)).unwrap();
+        assert!((11..30).contains(&count_keys(path)));
+    }
+}
+
+#[test]
+fn a_tip_below_the_floor_passes_if_no_record_follows_or_the_log_is_not_flagged() {
+    // A restart under envtest was killed after it had raised the floor.
+    let restarted = store_with(3, 100);
+    let mut store = TestStore::open(restarted.path());
+    store.disk.write_log(|log| log.store_revision_and_sync(Revision(5))).unwrap();
+    drop(store);
+    assert_eq!(count_keys(restarted.path()), 3);
+
+    // Older versions did not sync the tip, so a power failure could bring back any earlier one.
+    let older = tempdir().unwrap();
+    append_unflagged(older.path(), 2..5, 100);
+    let directory = StoreDirectory::lock(older.path()).unwrap();
+    let (mut log, _) = opening::open(&directory, OnLoss::Refuse).unwrap();
+    log.store_revision_and_sync(Revision(4)).unwrap();
+    log.append(&[record(5, 100)]).unwrap();
+    drop((log, directory));
+    fs::write(older.path().join("tip"), tip::encode(Revision(3), Digest::default())).unwrap();
+    assert_eq!(count_keys(older.path()), 4);
+}
+
+#[test]
 fn a_copy_that_ended_before_the_log_is_refused_until_the_loss_is_accepted() {
     for script in ["rm db", "rm db tip", ": >db; rm tip"] {
         let folder = store_with(3, 100);
