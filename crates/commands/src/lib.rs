@@ -2,6 +2,7 @@
 //! [`Server`], which the crate `apiserver` implements.
 
 mod command_line;
+pub mod data_directory;
 mod envtest;
 mod expected_panics;
 mod launcher;

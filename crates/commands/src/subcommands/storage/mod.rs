@@ -19,6 +19,7 @@ use system::exit::Exit;
 use system::manifests::files::STDIN;
 
 use super::{Findings, with_help};
+use crate::data_directory;
 
 pub(super) const NAME: &str = "storage";
 const ACCEPT_LOSS: &str = "accept-loss";
@@ -28,10 +29,10 @@ const WRITE_BUFFER_BYTES: usize = 256 << 10;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Arguments {
     task: StorageTask,
-    directory: PathBuf,
+    data_dir: PathBuf,
     /// The file to export to or import from.
     file: String,
-    /// The etcd to use instead of `directory`.
+    /// The etcd to use instead of `data_dir`.
     etcd: Option<EtcdFlags>,
     accepts_loss: bool,
 }
@@ -114,11 +115,10 @@ impl Arguments {
             return Err(Exit::failure([what.to_owned()]));
         };
         let text = |name| matches.try_get_one::<String>(name).ok().flatten().cloned();
-        let folder = PathBuf::from(text("data-dir").unwrap_or_default());
         let file = text("filename").unwrap_or_default();
         Ok(Self {
             task,
-            directory: folder.join(OBJECTS),
+            data_dir: PathBuf::from(text("data-dir").unwrap_or_default()),
             file,
             etcd: etcd::flags(matches),
             accepts_loss: task == StorageTask::Compact && matches.get_flag(ACCEPT_LOSS),
@@ -128,7 +128,7 @@ impl Arguments {
 
 pub(super) fn run(arguments: &Arguments, stdin: &mut dyn Read) -> Result<Findings, Exit> {
     let failed = |why: &dyn std::fmt::Display| Exit::failure([why.to_string()]);
-    let directory = &arguments.directory;
+    let directory = &arguments.data_dir.join(OBJECTS);
     match arguments.task {
         StorageTask::Check => {
             let mut checked = tools::check(directory).map_err(|why| failed(&why))?;
@@ -158,9 +158,7 @@ pub(super) fn run(arguments: &Arguments, stdin: &mut dyn Read) -> Result<Finding
 
             let revision = match &arguments.etcd {
                 Some(flags) => etcd::import(flags, &contents).map_err(|why| failed(&why))?,
-                None => tools::import(directory, &contents)
-                    .map(|()| contents.revision)
-                    .map_err(|why| failed(&why))?,
+                None => import(&arguments.data_dir, &contents).map_err(|why| failed(&why))?,
             };
             let keys = contents.entries.len();
             Ok(Findings { text: format!("{keys} keys imported, revision {revision}\n"), ok: true })
@@ -181,6 +179,16 @@ pub(super) fn run(arguments: &Arguments, stdin: &mut dyn Read) -> Result<Finding
             Ok(Findings { text, ok: true })
         }
     }
+}
+
+/// Creates the store of a data directory, and returns its revision.
+fn import(data_dir: &Path, contents: &Contents) -> Result<Revision, storage::Error> {
+    let is_new = data_directory::is_new(data_dir);
+    tools::import(&data_dir.join(OBJECTS), contents)?;
+    if is_new {
+        data_directory::add_gitignore(data_dir);
+    }
+    Ok(contents.revision)
 }
 
 /// A revision above those of any history that a restore has discarded, whose resourceVersions
