@@ -9,7 +9,7 @@ use settings::files::outgoing;
 use storage::etcd::{Etcd, EtcdCall, EtcdCalls, Waiting, is_empty_prefix};
 use storage::fault::Faults;
 use storage::memory::Memory;
-use storage::sled::{Sled, StartupReserve, ownership_hint};
+use storage::sled::{Sled, StartupReserve, has_store_files, ownership_hint};
 use storage::{Backend, Change, ForeignData, Key};
 use system::output_file;
 use tuning::Tunable;
@@ -38,6 +38,12 @@ pub(crate) enum OpenStoreError {
     ExistingCluster(ForeignData),
     #[error("{0}; to run without etcd, pass --storage-backend=memory")]
     AvoidableEtcd(storage::Error),
+    #[error(
+        "there are two stores, one in {} and one in --etcd-servers: pass --storage-backend=sled to \
+         serve the first, or --storage-backend=etcd to serve the second",
+        .0.display()
+    )]
+    TwoStores(PathBuf),
     #[error(transparent)]
     Flags(#[from] outgoing::Error),
     #[error("the store in {} cannot be used: {}{}", .0.display(), .1, ownership_hint(.0, .1))]
@@ -191,7 +197,7 @@ impl LazyStore {
 }
 
 pub(crate) fn has_sled_store(settings: &Settings) -> bool {
-    has_files(&settings.storage.data_dir.join(OBJECTS))
+    has_store_files(&settings.storage.data_dir.join(OBJECTS))
 }
 
 fn has_files(directory: &Path) -> bool {

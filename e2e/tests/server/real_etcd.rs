@@ -120,6 +120,40 @@ mod etcd {
 
     #[test]
     #[ignore = "needs etcd"]
+    fn etcd3_ignores_other_files_and_does_not_choose_between_two_stores() {
+        let folder = tempfile::tempdir().unwrap();
+        let (_etcd, address) = start_etcd(Path::new("etcd"), folder.path());
+        let servers = format!("--etcd-servers=http://{address}");
+        let etcd3 = on_etcd3(folder.path(), &servers);
+        let with = |flag: &str| etcd3.clone().flag(flag);
+        let serves = |launch: &Launch, name: &str| {
+            names(&launch.start().unwrap().get(CONFIG_MAPS).1).contains(&name)
+        };
+        etcd3.start().unwrap().call_ok("POST", CONFIG_MAPS, named("in-etcd"));
+        fs::create_dir_all(folder.path().join("data/objects/lost+found")).unwrap();
+        assert!(serves(&etcd3, "in-etcd"));
+
+        let sled = with("--storage-backend=sled");
+        sled.start().unwrap().call_ok("POST", CONFIG_MAPS, named("in-sled"));
+        let flags = ["run", "--storage-backend=etcd3", "--data-dir=data", &servers, "--", "true"];
+        let ended = etcd3.run_to_end(&flags).unwrap();
+        assert!(!ended.status.success(), "{ended:?}");
+        for (way_out, name) in
+            [("--storage-backend=sled", "in-sled"), ("--storage-backend=etcd", "in-etcd")]
+        {
+            assert!(ended.stderr.contains(way_out), "{ended:?}");
+            assert!(serves(&with(way_out), name), "{way_out}");
+        }
+
+        // The second start on the empty prefix shows that the first has written nothing there.
+        put(address, "/foreign/format");
+        for prefix in ["/empty", "/empty", "/foreign"] {
+            assert!(serves(&with(&format!("--etcd-prefix={prefix}")), "in-sled"), "{prefix}");
+        }
+    }
+
+    #[test]
+    #[ignore = "needs etcd"]
     fn etcd3_shares_objects_and_names_memory_if_the_prefix_has_foreign_keys() {
         let [one, other, third] = [(); 3].map(|()| tempfile::tempdir().unwrap());
         let (_etcd, address) = start_etcd(Path::new("etcd"), one.path());

@@ -71,8 +71,14 @@ impl EtcdClient {
 
     /// Connects to the next member that serves a linearizable read of `key`. This skips learners
     /// (non-voting members) and members without a leader.
-    pub(super) async fn connect(&self, key: &[u8]) -> Result<Arc<EtcdConnection>, CallError> {
-        let end = Instant::now() + RETRY_TIMEOUT;
+    ///
+    /// Each member is tried once, and again until `retry_timeout` has passed.
+    pub(super) async fn connect(
+        &self,
+        key: &[u8],
+        retry_timeout: Duration,
+    ) -> Result<Arc<EtcdConnection>, CallError> {
+        let end = Instant::now() + retry_timeout;
         let count = self.members.len();
         let mut tried = 0;
         loop {

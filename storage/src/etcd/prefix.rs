@@ -1,15 +1,16 @@
 //! Operations on a whole prefix: initialize, load, export and import.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use tuning::Tunable;
 
 use super::Settings;
-use super::client::{EtcdClient, EtcdConnection};
+use super::client::{EtcdClient, EtcdConnection, RETRY_TIMEOUT};
 use super::failed::{CallError, WriteError};
-use super::layout::{HeadState, KeyLayout, RevisionMapping, format_value};
+use super::layout::{HeadState, KeyLayout, RevisionMapping, format_value, is_own_format};
 use super::scan::scan;
 use super::wire::{Compare, RangeRequest, RequestOp, ResponseHeader, TxnRequest};
 use crate::backend::{Error, KeyValue, Revision};
@@ -58,7 +59,7 @@ impl EtcdPrefix {
     }
 
     pub(super) async fn connect(&self) -> Result<Arc<EtcdConnection>, CallError> {
-        self.client.connect(&self.layout.format_key()).await
+        self.client.connect(&self.layout.format_key(), RETRY_TIMEOUT).await
     }
 
     /// Reads the key `head` at `revision`. Revision 0 means the newest.
@@ -190,6 +191,13 @@ pub(super) async fn is_empty(settings: &Settings) -> Result<bool, Error> {
     let prefix = EtcdPrefix::new(settings)?;
     let etcd = prefix.connect().await?;
     prefix.is_empty(&etcd).await
+}
+
+pub(super) async fn has_store(settings: &Settings) -> Result<bool, Error> {
+    let EtcdPrefix { client, layout } = EtcdPrefix::new(settings)?;
+    let etcd = client.connect(&layout.format_key(), Duration::ZERO).await?;
+    let read = etcd.read(RangeRequest::for_key(layout.format_key())).await?;
+    Ok(read.kvs.first().is_some_and(|format| is_own_format(&format.value)))
 }
 
 /// Reads a store at one revision. Servers may be running.

@@ -276,11 +276,8 @@ impl StoreDirectory {
         chown(Some(log.uid())).or_else(|_| chown(None))
     }
 
-    /// Lists the files that belong to the store, ignoring anything else in its directory.
     pub(super) fn files(&self) -> io::Result<Vec<PathBuf>> {
-        let named = [LOG, SETTINGS, super::tip::NAME].map(|name| self.path.join(name));
-        let named = named.into_iter().filter(|file| file.exists());
-        Ok(named.chain(self.snapshots()?).chain(blob_files(&self.path)?).collect())
+        store_files(&self.path)
     }
 
     /// The size of the store's own files.
@@ -361,6 +358,20 @@ impl StoreDirectory {
     fn legacy_rewritten_log_path(&self) -> PathBuf {
         self.log.with_added_extension("rewritten")
     }
+}
+
+/// Whether the directory has any file of a store. Other files, such as `lost+found`, do not count.
+#[must_use]
+pub fn has_store_files(directory: &Path) -> bool {
+    // A log counts even if the other files cannot be listed. Opening the store reports that.
+    directory.join(LOG).exists() || store_files(directory).is_ok_and(|files| !files.is_empty())
+}
+
+/// Lists the files that belong to a store, ignoring anything else in its directory.
+fn store_files(directory: &Path) -> io::Result<Vec<PathBuf>> {
+    let named = [LOG, SETTINGS, super::tip::NAME].map(|name| directory.join(name));
+    let named = named.into_iter().filter(|file| file.exists());
+    Ok(named.chain(files_in(directory, is_snapshot_name)?).chain(blob_files(directory)?).collect())
 }
 
 /// Parses from a snapshot's file name the log position that it covers. Returns `None` for an

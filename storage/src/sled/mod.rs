@@ -63,6 +63,7 @@ use tools::Contents;
 use writer::{JournalWriter, ReplySender, WriterRequest};
 
 use crate::Options;
+pub use directory::has_store_files;
 pub use errors::UnsyncedOpenError;
 pub use errors::is_catching_damage;
 pub use ownership::ownership_hint;
