@@ -90,6 +90,13 @@ struct Key {
 }
 
 pub(super) fn parse(text: &[u8]) -> Result<EncryptionKeys, String> {
+    let keys = parse_with_kms(text)?;
+    keys.reject_kms()?;
+    Ok(keys)
+}
+
+/// Also accepts KMS providers, so that a reload can tell which resources they are meant for.
+pub(super) fn parse_with_kms(text: &[u8]) -> Result<EncryptionKeys, String> {
     let EncryptionConfiguration { resources: entries, .. } = files::object(text, FILE)?;
     require_non_empty("resources", &entries)?;
     let mut rules: Vec<EncryptionRule> = Vec::new();
@@ -156,7 +163,7 @@ fn parse_providers(
     given: &ProviderConfiguration,
 ) -> Result<Vec<EncryptionProvider>, String> {
     if given.kms.is_some() {
-        return Err(format!("{path}.kms: KMS providers are not supported"));
+        return Ok(vec![EncryptionProvider::Kms { path: path.to_owned() }]);
     }
 
     let lists =

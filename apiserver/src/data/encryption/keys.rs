@@ -17,7 +17,14 @@ const PLAIN_GROUPS: [&str; 4] = ["apps", "autoscaling", "batch", "policy"];
 /// One way to encode stored values: a configured key, or `identity` for no encryption.
 pub(super) enum EncryptionProvider {
     Identity,
-    Key { prefix: String, cipher: Cipher },
+    Key {
+        prefix: String,
+        cipher: Cipher,
+    },
+    /// It can neither read nor write. `path` is its place in the file.
+    Kms {
+        path: String,
+    },
 }
 
 impl EncryptionProvider {
@@ -31,6 +38,7 @@ impl EncryptionProvider {
                 // content.
                 (is_compressed(&plain) || str::from_utf8(&plain).is_ok()).then(|| plain.into())
             }
+            Self::Kms { .. } => None,
         }
     }
 }
@@ -53,6 +61,15 @@ pub(super) struct EncryptionRule {
 pub(super) struct EncryptionKeys(pub(super) Vec<EncryptionRule>);
 
 impl EncryptionKeys {
+    pub(super) fn reject_kms(&self) -> Result<(), String> {
+        for provider in self.0.iter().flat_map(|rule| &rule.providers) {
+            if let EncryptionProvider::Kms { path } = provider {
+                return Err(format!("{path}.kms: KMS providers are not supported"));
+            }
+        }
+        Ok(())
+    }
+
     /// The providers for a storage key. The first one is used for writes.
     fn providers(&self, key: &str) -> Vec<&EncryptionProvider> {
         let naming = |group: &str, plural: &str| {
@@ -78,13 +95,14 @@ impl EncryptionKeys {
 
     /// Encrypts a value for storage, using the first provider that is configured for `key`.
     pub(super) fn store(&self, key: &str, value: &Bytes) -> Result<Bytes, String> {
-        let Some(EncryptionProvider::Key { prefix, cipher }) = self.providers(key).first().copied()
-        else {
-            return Ok(value.clone());
+        let stored = match self.providers(key).first() {
+            None | Some(EncryptionProvider::Identity) => Some(value.clone()),
+            Some(EncryptionProvider::Key { prefix, cipher }) => {
+                cipher.encrypt(key, value).map(|text| [prefix.as_bytes(), &text].concat().into())
+            }
+            Some(EncryptionProvider::Kms { .. }) => None,
         };
-        let text =
-            cipher.encrypt(key, value).ok_or_else(|| format!("{key} cannot be encrypted"))?;
-        Ok([prefix.as_bytes(), &text].concat().into())
+        stored.ok_or_else(|| format!("{key} cannot be encrypted"))
     }
 
     /// Decrypts and decompresses a stored value.

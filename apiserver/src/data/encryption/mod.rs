@@ -1,7 +1,8 @@
 //! Encryption at rest with local keys: `--encryption-provider-config`.
 //!
 //! A configuration is applied only if it can decrypt every served object. Otherwise a controller
-//! could mistake an unreadable object for a missing one, and act on that.
+//! could mistake an unreadable object for a missing one, and act on that. While a valid
+//! configuration is refused, the writes that it would store differently fail.
 
 mod file;
 mod keys;
@@ -13,7 +14,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use arc_swap::ArcSwap;
+use arc_swap::{ArcSwap, ArcSwapOption};
 use bytes::Bytes;
 use registry::objects::ObjectStore;
 use settings::config::EncryptionFlags;
@@ -35,11 +36,29 @@ const CATCH_UP_MAX: Duration = Duration::from_secs(2);
 pub(crate) struct StoreEncryption {
     flags: Option<EncryptionFlags>,
     keys: ArcSwap<EncryptionKeys>,
+    refused: ArcSwapOption<RefusedConfiguration>,
+}
+
+/// The last valid configuration, if it could not be applied. kube-apiserver would write with it, so
+/// the administrator expects no more writes in plain text or with a former key.
+#[derive(Debug)]
+struct RefusedConfiguration {
+    /// These are only compared with values, and never encrypt one.
+    keys: Arc<EncryptionKeys>,
+    why: String,
 }
 
 impl Transformer for StoreEncryption {
     fn store(&self, key: &Key, value: &Bytes) -> Result<Bytes, String> {
-        self.keys.load().store(key.as_str(), value)
+        // A reload sets the keys before it lifts the refusal, so read them in the opposite order.
+        let refused = self.refused.load();
+        let stored = self.keys.load().store(key.as_str(), value)?;
+        match &*refused {
+            Some(refused) if refused.keys.is_stale(key.as_str(), &stored) => {
+                Err(format!("{}: {}", EncryptionConfigFile::FAILURE, refused.why))
+            }
+            _ => Ok(stored),
+        }
     }
 
     fn read(&self, key: &Key, stored: &Bytes) -> Result<Bytes, String> {
@@ -51,7 +70,9 @@ impl Transformer for StoreEncryption {
     }
 
     fn is_stale(&self, key: &Key, stored: &Bytes) -> bool {
+        // Rewriting an unchanged object must not seem to have applied a refused configuration.
         self.keys.load().is_stale(key.as_str(), stored)
+            || self.refused.load().as_ref().is_some_and(|it| it.keys.is_stale(key.as_str(), stored))
     }
 }
 
@@ -59,8 +80,12 @@ impl StoreEncryption {
     /// Reads the keys from `--encryption-provider-config`. Without that flag, nothing is encrypted.
     pub(crate) fn from_flags(flags: Option<&EncryptionFlags>) -> Result<Arc<Self>, String> {
         let Some(flags) = flags else { return Ok(Arc::default()) };
-        let keys = parse(&flags.file, &read(&flags.file)?)?;
-        Ok(Arc::new(Self { flags: Some(flags.clone()), keys: ArcSwap::from_pointee(keys) }))
+        let keys = file::parse(&read(&flags.file)?).map_err(in_file(&flags.file))?;
+        Ok(Arc::new(Self {
+            flags: Some(flags.clone()),
+            keys: ArcSwap::from_pointee(keys),
+            refused: ArcSwapOption::empty(),
+        }))
     }
 
     /// Checks that the stored values can be decrypted, without writing. Undecryptable objects of
@@ -107,16 +132,26 @@ impl StoreEncryption {
         let text = tokio::task::spawn_blocking(move || read(&owned)).await;
         let text = text.map_err(|error| error.to_string())??;
         if text == *in_use && !text.is_empty() {
+            self.refused.store(None);
             return Ok(false);
         }
 
-        let keys = Arc::new(parse(path, &text)?);
-        check_readable(raw, Arc::clone(&keys)).await?.quarantine(raw).await?;
+        // An invalid file changes nothing, as in kube-apiserver.
+        let keys = Arc::new(file::parse_with_kms(&text).map_err(in_file(path))?);
+        let prepared = async {
+            keys.reject_kms().map_err(in_file(path))?;
+            check_readable(raw, Arc::clone(&keys)).await?.quarantine(raw).await
+        };
+        if let Err(why) = prepared.await {
+            self.refused.store(Some(Arc::new(RefusedConfiguration { keys, why: why.clone() })));
+            return Err(why);
+        }
         // Wait for the watch caches before switching keys. They still need the old keys to decrypt
         // the last state of objects that were just deleted.
         caught_up.await;
 
         self.keys.store(keys);
+        self.refused.store(None);
         *in_use = text;
         tracing::info!("loaded the encryption configuration");
 
@@ -196,9 +231,9 @@ fn read(path: &Path) -> Result<Vec<u8>, String> {
     files::read(path).map_err(|error| format!("--encryption-provider-config {error}"))
 }
 
-fn parse(path: &Path, text: &[u8]) -> Result<EncryptionKeys, String> {
-    file::parse(text)
-        .map_err(|why| format!("--encryption-provider-config {}: {why}", path.display()))
+/// Returns a function for `map_err` that names the configuration file.
+fn in_file(path: &Path) -> impl Fn(String) -> String {
+    move |why| format!("--encryption-provider-config {}: {why}", path.display())
 }
 
 async fn check_readable(

@@ -185,6 +185,58 @@ async fn a_reload_rewrites_the_cluster_keys_and_never_drops_a_key_in_use() {
 }
 
 #[tokio::test]
+async fn while_a_reload_is_refused_the_writes_that_it_would_store_differently_fail() {
+    let identity = json!({"identity": {}});
+    let kms = json!({"kms": {"name": "a"}});
+    let [old, new] = ["old", "new"].map(|name| provider_with_key("aescbc", name, SECRET));
+    let other_secret = provider_with_key("aescbc", "old", &[7; 32]);
+    let too_short = provider_with_key("aescbc", "new", &SECRET[..5]);
+
+    for (before, after, is_written) in [
+        (vec![&identity], vec![&new], false),
+        (vec![&identity], vec![&kms, &identity], false),
+        (vec![&old], vec![&new], false),
+        (vec![&old], vec![&other_secret], false),
+        (vec![&old], vec![&identity], false),
+        (vec![&old], vec![&new, &old, &kms], false),
+        (vec![&old], vec![&old, &kms], true),
+        (vec![&old], vec![&too_short, &old], true),
+    ] {
+        let raw = Memory::default();
+        let encryption = StoreEncryption::default();
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let mut in_use = Vec::new();
+        let mut reload = async |providers: &[&Value]| {
+            let providers = Vec::from_iter(providers.iter().copied().cloned());
+            std::fs::write(&file, config_file(&[(&["secrets"], &providers)])).unwrap();
+            encryption.reload(file.path(), &mut in_use, &raw, async {}).await
+        };
+        let secret = Key::new(A_SECRET);
+        let write = || encryption.store(&secret, &PLAIN);
+        reload(&before).await.unwrap();
+        let stored = write().unwrap();
+        create(&raw, A_SECRET, stored.clone()).await;
+
+        // The refusal ends when the former file is back, or when another one is applied.
+        for remedy in [before.clone(), [vec![&new], before].concat()] {
+            let why = reload(&after).await.unwrap_err();
+            // An invalid file does not end it.
+            reload(&[]).await.unwrap_err();
+            match write() {
+                Ok(_) => assert!(is_written, "{after:?}"),
+                Err(error) => assert!(!is_written && error.ends_with(&why), "{after:?}: {error}"),
+            }
+            assert_eq!(encryption.is_stale(&secret, &stored), !is_written, "{after:?}");
+            assert_eq!(encryption.read(&secret, &stored), Ok(PLAIN));
+            assert_eq!(encryption.store(&Key::new(A_WIDGET), &PLAIN), Ok(PLAIN));
+
+            reload(&remedy).await.unwrap();
+            assert!(!encryption.is_stale(&secret, &write().unwrap()));
+        }
+    }
+}
+
+#[tokio::test]
 async fn a_reload_quarantines_only_objects_of_deleted_crds() {
     const CRD: &str = "/registry/apiextensions.k8s.io/customresourcedefinitions/as.example.com";
     let [old, new] = ["old", "new"]
