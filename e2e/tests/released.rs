@@ -36,7 +36,7 @@ struct Released {
     is_encrypted: bool,
 }
 
-const SIMULATED: [Released; 10] = [
+const SIMULATED: [Released; 11] = [
     Released::new("release-0.1.2/simulated", 367, 39),
     Released::new("release-0.1.3/simulated", 422, 42),
     Released::new("release-0.1.4/simulated", 420, 42),
@@ -47,8 +47,9 @@ const SIMULATED: [Released; 10] = [
     Released::new("release-0.1.9/simulated", 420, 42),
     Released::new("release-0.1.10/simulated", 425, 42),
     Released::new("release-0.1.11/simulated", 419, 42),
+    Released::new("release-0.1.12/simulated", 422, 42),
 ];
-const ON_SLED: [Released; 32] = [
+const ON_SLED: [Released; 36] = [
     Released::new("release-0.1.0", 267, 15),
     Released::new("release-0.1.1", 255, 17),
     Released::new("release-0.1.2", 254, 17),
@@ -71,6 +72,9 @@ const ON_SLED: [Released; 32] = [
     Released::new("release-0.1.10/encrypted", 257, 17).encrypted(),
     Released::new("release-0.1.11", 256, 17),
     Released::new("release-0.1.11/encrypted", 256, 17).encrypted(),
+    Released::new("release-0.1.12", 257, 17),
+    Released::new("release-0.1.12/encrypted", 257, 17).encrypted(),
+    Released::new("release-0.1.12/rewritten", 260, 17),
     SIMULATED[0],
     SIMULATED[1],
     SIMULATED[2],
@@ -81,6 +85,7 @@ const ON_SLED: [Released; 32] = [
     SIMULATED[7],
     SIMULATED[8],
     SIMULATED[9],
+    SIMULATED[10],
 ];
 
 impl Released {
@@ -287,7 +292,9 @@ fn assert_export_imports_whole(released: &Released) {
 /// Up to version 0.1.10 the tip was never synced, so a power failure can leave it empty.
 #[test]
 fn a_released_store_opens_whole_with_an_empty_tip() {
-    for released in ON_SLED.iter().filter(|released| !released.directory.contains('/')) {
+    // From version 0.1.12 on, the log records that it has a tip, and is refused without it.
+    let unflagged = ON_SLED.iter().take_while(|released| released.directory != "release-0.1.12");
+    for released in unflagged.filter(|released| !released.directory.contains('/')) {
         let directory = tempfile::tempdir().unwrap();
         let launch = released.launch(directory.path(), &STORE);
         fs::write(directory.path().join("data/objects/tip"), "").unwrap();
@@ -373,6 +380,7 @@ fn every_released_command_has_its_flags() {
         include_str!("../data/release-0.1.9/flags.txt"),
         include_str!("../data/release-0.1.10/flags.txt"),
         include_str!("../data/release-0.1.11/flags.txt"),
+        include_str!("../data/release-0.1.12/flags.txt"),
     ];
 
     let mut commands = BTreeMap::<&str, BTreeSet<&str>>::new();
@@ -404,7 +412,7 @@ mod etcd {
 
     use super::*;
 
-    const ON_ETCD: [Released; 21] = [
+    const ON_ETCD: [Released; 23] = [
         Released::new("release-0.1.1/etcd", 259, 17),
         Released::new("release-0.1.2/etcd", 260, 17),
         Released::new("release-0.1.2/etcd-encrypted", 260, 17).encrypted(),
@@ -427,8 +435,10 @@ mod etcd {
         Released::new("release-0.1.10/etcd-encrypted", 270, 18).encrypted(),
         Released::new("release-0.1.11/etcd", 267, 18),
         Released::new("release-0.1.11/etcd-encrypted", 267, 18).encrypted(),
+        Released::new("release-0.1.12/etcd", 269, 18),
+        Released::new("release-0.1.12/etcd-encrypted", 270, 18).encrypted(),
     ];
-    const IN_CLUSTER_MODE: [Released; 8] = [
+    const IN_CLUSTER_MODE: [Released; 9] = [
         Released::new("release-0.1.4/etcd-cluster", 270, 26),
         Released::new("release-0.1.5/etcd-cluster", 280, 26),
         Released::new("release-0.1.6/etcd-cluster", 278, 26),
@@ -437,6 +447,7 @@ mod etcd {
         Released::new("release-0.1.9/etcd-cluster", 274, 26),
         Released::new("release-0.1.10/etcd-cluster", 271, 26),
         Released::new("release-0.1.11/etcd-cluster", 267, 26),
+        Released::new("release-0.1.12/etcd-cluster", 271, 26),
     ];
 
     /// Starts an etcd from the released snapshot. Returns the process and its client URL.

@@ -12,6 +12,7 @@ fn name(command: &Command) -> &'static str {
         Command::Offline(Subcommand::ExplainValidation(_)) => "explain-validation",
         Command::Offline(Subcommand::EnvtestAssets(_)) => "envtest-assets",
         Command::Offline(Subcommand::Storage(_)) => "storage",
+        Command::Apf(_) => "apf",
         _ => "another command",
     }
 }
