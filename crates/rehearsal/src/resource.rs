@@ -57,7 +57,8 @@ pub fn resource() -> Resource {
 #[expect(clippy::expect_used, reason = "every test of this crate builds the resource")]
 pub(crate) fn resource_with_store(stored: FaultStoreCell) -> Resource {
     let type_def = Arc::clone(Fault::type_def().expect("a Fault is a struct"));
-    let validator = Validator::new(&type_def, CustomRules::default()).expect("its tags are valid");
+    let validator =
+        Validator::of_built_in(&type_def, CustomRules::default()).expect("its tags are valid");
 
     let group_version = GroupVersion::new(GROUP, VERSION);
     let status = Subresource {
@@ -211,6 +212,12 @@ mod tests {
     use validation::lifecycle::Silent;
 
     use super::*;
+
+    #[test]
+    fn the_validator_skips_only_the_apf_tags_of_the_rules() {
+        let error = Validator::new(Fault::type_def().unwrap(), CustomRules::default()).unwrap_err();
+        assert!(error.is_only_about_apf_tags(), "{error}");
+    }
 
     fn fault(mut spec: Value) -> Value {
         let rule = json!({"subjects": [{"kind": "User", "user": {"name": "a"}}],

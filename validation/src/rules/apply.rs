@@ -67,10 +67,9 @@ impl RuleEngine<'_> {
         match self.options.get(option) {
             Some(enabled) if *enabled == wanted => self.apply(payload, node),
             Some(_) => RuleOutcome::default(),
-            // The `ifEnabled` or `ifDisabled` tag names an unknown option, which is normally an
-            // error. But a nested `optional` tag never reports errors, so just skip the field's
-            // remaining rules.
-            None if *payload.unconditional() == Rule::Optional => RuleOutcome::stop(),
+            // An unknown option is normally an error, but as in Kubernetes, `optional` never reports
+            // one. It does not apply then, so the field's other rules run.
+            None if *payload.unconditional() == Rule::Optional => RuleOutcome::default(),
             None => undefined_option_error(option, node.path).into(),
         }
     }

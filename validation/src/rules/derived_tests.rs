@@ -197,9 +197,9 @@ fn a_misplaced_tag_of_a_run_time_type_is_rejected() {
 }
 
 #[test]
-fn apf_tags_are_accepted_only_on_the_flow_control_types() {
+fn apf_tags_are_accepted_only_on_the_built_in_flow_control_types() {
     let flow_schema = api::flowcontrol::v1::FlowSchema::type_def().unwrap();
-    Validator::new(flow_schema, CustomRules::default()).unwrap();
+    Validator::of_built_in(flow_schema, CustomRules::default()).unwrap();
 
     let copied = api::flowcontrol::v1::FlowSchemaSpec::type_def().unwrap().fields.clone();
     let error = Validator::new(&struct_type("T", copied, &[]), CustomRules::default()).unwrap_err();

@@ -4,6 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use validation_tags::model::{Type, TypeId};
 
+use super::UnenforceableTag;
+
 /// What the Rust declarations say about the types of a `Model`.
 #[derive(Debug, Default)]
 pub(super) struct JsonLayout {
@@ -14,6 +16,8 @@ pub(super) struct JsonLayout {
     pub(super) converted: BTreeSet<TypeId>,
     /// `ObjectMeta` and the like. Their tags are Kubernetes' own, which the user cannot change.
     pub(super) metadata: BTreeSet<TypeId>,
+    /// The `apf:` tags of each flow control type and its fields, which the model leaves out.
+    pub(super) apf_tags: BTreeMap<TypeId, Vec<UnenforceableTag>>,
     /// By struct and index of the field.
     pub(super) fields: BTreeMap<(TypeId, usize), FieldLayout>,
 }

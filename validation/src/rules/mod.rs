@@ -61,6 +61,14 @@ pub enum TagError {
     Unenforceable(Vec<UnenforceableTag>),
 }
 
+impl TagError {
+    /// Whether the only fault is that the type has `apf::` tags, which the server runs separately.
+    #[must_use]
+    pub fn is_only_about_apf_tags(&self) -> bool {
+        matches!(self, Self::Unenforceable(tags) if tags.iter().all(|it| it.tag.is_apf()))
+    }
+}
+
 /// The compiled validation tags of one type.
 #[derive(Debug)]
 pub struct Validator {
@@ -76,8 +84,9 @@ impl Validator {
     /// # Errors
     ///
     /// Fails if a tag is misplaced, or cannot be enforced as it is written, such as a union member
-    /// below `ifEnabled`, or a tag on a field that serde skips. The derive macro catches many
-    /// mistakes at compile time, but not all, because it sees only one struct at a time.
+    /// below `ifEnabled`, a tag on a field that serde skips, or an `apf::` tag of a flow control
+    /// type. The derive macro catches many mistakes at compile time, but not all, because it sees
+    /// only one struct at a time.
     pub fn new(type_def: &TypeDef, custom: CustomRules) -> Result<Self, TagError> {
         let ConvertedType { model, layout, mut unenforceable } = type_def::convert(type_def);
         let validator = Self::of_checked(check(&model, &custom)?, layout, TypeId(0), custom);
@@ -91,7 +100,7 @@ impl Validator {
     }
 
     /// Like [`Self::new`], but does not search for tags that cannot be enforced. Tests do that for
-    /// the server's own types, and its users could not change them.
+    /// the server's own types, and its users could not change them. The caller runs the `apf::` tags.
     pub fn of_built_in(type_def: &TypeDef, custom: CustomRules) -> Result<Self, CheckError> {
         let ConvertedType { model, layout, .. } = type_def::convert(type_def);
         Ok(Self::of_checked(check(&model, &custom)?, layout, TypeId(0), custom))

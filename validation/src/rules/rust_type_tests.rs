@@ -1,6 +1,7 @@
 //! Tests of tags on ordinary Rust: serde's attributes, and what else only the derive sees.
 
 use api::Schema;
+use api::flowcontrol::v1::{FlowSchemaSpec, PolicyRulesWithSubjects};
 use api::schema::Described;
 use serde::Serialize;
 use serde_json::{json, to_value};
@@ -322,11 +323,20 @@ fn tags_that_the_table_has_no_place_for_are_refused() {
             #[k8s(value_type(enum, constants("A")), validate(optional))]
             e: BTreeMap<String, String>,
             #[k8s(values("A"), validate(required))] f: Vec<String>,
+            #[k8s(value_type(enum, constants("A", enumExclude: "B")), validate(optional))]
+            g: String,
         }
     }
     assert_eq!(
         unenforceable::<T>(),
-        ["T.a constants", "T.b constants", "T.c maxLength", "e enum", "T.f required",]
+        [
+            "T.a constants",
+            "T.b constants",
+            "T.c maxLength",
+            "T.g constants",
+            "e enum",
+            "T.f required"
+        ]
     );
 }
 
@@ -375,7 +385,8 @@ fn harmless_tags_are_accepted() {
         struct T {
             #[k8s(validate(required))] limit: Limit,
             items_without_keys: Vec<Item>,
-            rules: Vec<api::flowcontrol::v1::PolicyRulesWithSubjects>,
+            #[k8s(validate(optional, eachVal = opaqueType))] rules: Vec<PolicyRulesWithSubjects>,
+            #[k8s(validate(opaqueType, optional))] spec: Option<FlowSchemaSpec>,
         }
     }
     let object = T { limit: Limit { n: 9 }, ..T::default() };
@@ -389,4 +400,50 @@ fn a_type_is_not_taken_for_metadata_because_of_its_name() {
         struct T { items: Vec<ObjectMeta> }
     }
     assert_eq!(unenforceable::<T>(), ["ObjectMeta.uid immutable"]);
+}
+
+#[test]
+fn the_apf_tags_of_a_flow_control_type_are_refused_wherever_it_is() {
+    types! {
+        struct Plain { spec: FlowSchemaSpec }
+        struct Flattened { #[serde(flatten)] spec: Option<FlowSchemaSpec> }
+        struct Nested { specs: BTreeMap<String, Vec<FlowSchemaSpec>> }
+    }
+    for refused in [
+        unenforceable::<FlowSchemaSpec>(),
+        unenforceable::<Plain>(),
+        unenforceable::<Flattened>(),
+        unenforceable::<Nested>(),
+    ] {
+        for tag in ["v1.FlowSchemaSpec.matchingPrecedence apf:atMost", "v1.Subject.kind apf:oneOf"]
+        {
+            assert!(refused.iter().any(|it| it == tag), "{tag} is not in {refused:?}");
+        }
+    }
+}
+
+#[test]
+fn apf_tags_are_refused_in_a_package_that_is_named_like_the_built_in_one() {
+    #[derive(Serialize, Schema)]
+    #[k8s(package = "io.k8s.api.flowcontrol.v1alpha1", validate(apf::order("n")))]
+    struct T {
+        #[k8s(validate(apf::atMost(5)))]
+        n: i32,
+    }
+    assert_eq!(unenforceable::<T>(), ["T apf:order", "T.n apf:atMost"]);
+}
+
+#[test]
+fn an_unknown_option_of_optional_hides_no_other_tag() {
+    types! {
+        struct T {
+            #[k8s(validate(ifEnabled("Unknown") = optional, maximum = 5))] n: i32,
+            #[k8s(validate(ifDisabled("Unknown") = optional))] limit: Option<Limit>,
+        }
+    }
+    assert_eq!(errors(&T { n: 1, limit: None }), [""; 0]);
+    assert_eq!(
+        errors(&T { n: 9, limit: Some(Limit { n: 9 }) }),
+        [format!("n: {TOO_HIGH}"), format!("limit.n: {TOO_HIGH}")]
+    );
 }

@@ -40,6 +40,8 @@ const PRESENCE_TAGS: &[&str] =
 
 const METADATA_PACKAGE: &str = "io.k8s.apimachinery.pkg.apis.meta.v1.";
 
+const FLOW_CONTROL_PACKAGE: &str = "io.k8s.api.flowcontrol.";
+
 const OPENAPI_ATTRIBUTE: &str = "#[k8s(openapi)]";
 
 type FieldWithLayout = (model::Field<Tag>, FieldLayout);
@@ -62,7 +64,8 @@ impl ModelBuilder {
 
     fn add_struct(&mut self, type_def: &TypeDef) -> TypeId {
         let name = short_name(&type_def.openapi_name);
-        let id = self.push(name, engine_tags(&type_def.rules, type_def));
+        let id = self.push(name.clone(), Vec::new());
+        self.types[id.0].rules = self.engine_tags(&type_def.rules, id, type_def, &name);
         if type_def.openapi_name.starts_with(METADATA_PACKAGE) {
             self.layout.metadata.insert(id);
         }
@@ -190,7 +193,7 @@ impl ModelBuilder {
         };
 
         let converted = model::Field {
-            rules: engine_tags(&field.rules, owner),
+            rules: self.engine_tags(&field.rules, owner_id, owner, &place()),
             name,
             value_type,
             default: field.default.as_ref().map(|default| {
@@ -202,6 +205,20 @@ impl ModelBuilder {
             omitted_when_unset: matches!(field.presence, Presence::Optional | Presence::OmitZero),
         };
         Some((converted, layout))
+    }
+
+    /// Sets aside the `apf:` tags of a flow control type, which `validation::flowcontrol` runs.
+    /// Those of any other type are kept, to be rejected as unknown.
+    fn engine_tags(&mut self, tags: &[Tag], id: TypeId, owner: &TypeDef, place: &str) -> Vec<Tag> {
+        let is_flow_control = owner.openapi_name.starts_with(FLOW_CONTROL_PACKAGE);
+        let mut tags = tags.to_vec();
+        for tag in tags.extract_if(.., |tag| is_flow_control && tag.is_apf()) {
+            let reason = "only the server runs `apf::` tags; to leave them out, give the field \
+                          that holds this type the tag `opaqueType`";
+            let set_aside = self.layout.apf_tags.entry(id).or_default();
+            set_aside.push(UnenforceableTag::new(place, &tag, reason));
+        }
+        tags
     }
 
     /// Decoding applies no default inside a flattened `Option`, so those fields can be unset.
@@ -293,13 +310,6 @@ fn is_unset_if_empty(shape: &Shape) -> bool {
         | Shape::Json(_)
         | Shape::Struct(_) => false,
     }
-}
-
-/// Leaves out the `apf:` tags of a flow control type, which `validation::flowcontrol` runs. Those
-/// of any other type are kept, to be rejected as unknown.
-fn engine_tags(tags: &[Tag], owner: &TypeDef) -> Vec<Tag> {
-    let is_flow_control = owner.openapi_name.starts_with("io.k8s.api.flowcontrol.");
-    tags.iter().filter(|tag| !(is_flow_control && tag.is_apf())).cloned().collect()
 }
 
 /// Shortens `io.k8s.api.flowcontrol.v1.FlowSchema` to `v1.FlowSchema`.

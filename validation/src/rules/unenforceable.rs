@@ -80,6 +80,10 @@ impl<'a> TagSearch<'a> {
         if self.plan.layout.metadata.contains(&id) || !self.visited.insert((id, reach)) {
             return;
         }
+        for tag in self.plan.layout.apf_tags.get(&id).into_iter().flatten() {
+            self.add(tag.clone());
+        }
+
         let identity = &plan.checks.identity;
         let target = Target { value_type: &Type::Named(id), identity, reach, field: None };
         self.report(&named.name, &declared.rules, &named.rules, target);
@@ -131,11 +135,14 @@ impl<'a> TagSearch<'a> {
     fn report(&mut self, place: &str, tags: &[Tag], rules: &[Rule], target: Target<'_>) {
         for (tag, rule) in tags.iter().zip(rules) {
             if let Err(reason) = check_rule(self.plan, rule, target) {
-                let found = UnenforceableTag::new(place, tag, &reason);
-                if !self.found.contains(&found) {
-                    self.found.push(found);
-                }
+                self.add(UnenforceableTag::new(place, tag, &reason));
             }
+        }
+    }
+
+    fn add(&mut self, tag: UnenforceableTag) {
+        if !self.found.contains(&tag) {
+            self.found.push(tag);
         }
     }
 }

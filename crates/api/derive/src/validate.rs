@@ -43,7 +43,9 @@ impl ValueType {
             parse_tags(meta)?.into_iter().partition(|spanned| spanned.tag.name == "constants");
         let is_enum = tags.iter().flat_map(|it| it.tag.chain()).any(|tag| tag.name == "enum");
         for SpannedTag { tag, .. } in &constants {
+            let has_named_argument = tag.arguments.iter().any(|argument| argument.name.is_some());
             let reason = match tag.payload {
+                _ if has_named_argument => "constants cannot have names or tags in Rust",
                 Payload::None if is_enum => continue,
                 Payload::None => "constants restrict a value only together with `enum`",
                 Payload::Literal(_) | Payload::Tag(_) => "constants cannot have tags in Rust",

@@ -159,7 +159,9 @@ mod tests {
         for version in features::Release::all().flat_map(of_release) {
             let name = &version.type_def.openapi_name;
             let custom = functions::register(own_tags::all());
-            if let Err(error) = Validator::new(&version.type_def, custom) {
+            if let Err(error) = Validator::new(&version.type_def, custom)
+                && !error.is_only_about_apf_tags()
+            {
                 wrong.push(format!("{name}: {error}"));
             }
             for rule in describe(&version.type_def) {
