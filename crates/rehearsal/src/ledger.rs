@@ -48,13 +48,31 @@ struct WatchedResource {
     resource: String,
 }
 
+/// The objects of a resource that a list or watch covers. An empty text stands for all.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct WatchScope {
+    namespace: String,
+    name: String,
+}
+
+impl WatchScope {
+    fn of(caller: &Caller) -> Self {
+        Self { namespace: caller.info.namespace.clone(), name: caller.info.name.clone() }
+    }
+
+    fn includes(&self, other: &Self) -> bool {
+        (self.namespace.is_empty() || self.namespace == other.namespace)
+            && (self.name.is_empty() || self.name == other.name)
+    }
+}
+
 /// A Fault's spec and status.
 #[derive(Debug, Default)]
 pub(crate) struct FaultLedger {
     pub(crate) spec: FaultSpec,
     pub(crate) status: FaultStatus,
     /// The newest resource version that a watch cannot resume from, until its user lists again.
-    expired: BTreeMap<WatchedResource, Revision>,
+    expired: BTreeMap<WatchedResource, BTreeMap<WatchScope, Revision>>,
 }
 
 impl FaultLedger {
@@ -90,22 +108,27 @@ impl FaultLedger {
     /// Notes that the Fault has ended the caller's watch with a 410, at the version `reached`.
     pub(crate) fn expire(&mut self, caller: &Caller, reached: Revision) {
         if let Some(watched) = self.watched_resource(caller) {
-            let expired = self.expired.entry(watched).or_insert(reached);
+            let scopes = self.expired.entry(watched).or_default();
+            let expired = scopes.entry(WatchScope::of(caller)).or_insert(reached);
             *expired = reached.max(*expired);
         }
     }
 
     /// Whether the caller must list again before it can watch from `version`.
     pub(crate) fn has_expired(&self, caller: &Caller, version: Revision) -> bool {
-        let expired = self.watched_resource(caller).and_then(|watched| self.expired.get(&watched));
+        let scopes = self.watched_resource(caller).and_then(|watched| self.expired.get(&watched));
+        let expired = scopes.and_then(|scopes| scopes.get(&WatchScope::of(caller)));
         expired.is_some_and(|expired| version <= *expired)
     }
 
-    /// Lets the caller watch from any version again. On an idle server, its new list has the very
-    /// version that had expired.
+    /// Lets the caller watch what it has listed from any version again. On an idle server, its new
+    /// list has the very version that had expired.
     pub(crate) fn note_list(&mut self, caller: &Caller) {
-        if let Some(watched) = self.watched_resource(caller) {
-            self.expired.remove(&watched);
+        if let Some(watched) = self.watched_resource(caller)
+            && let Some(scopes) = self.expired.get_mut(&watched)
+        {
+            let listed = WatchScope::of(caller);
+            scopes.retain(|scope, _| !listed.includes(scope));
         }
     }
 
@@ -178,20 +201,39 @@ mod tests {
         ledger.expire(&client, Revision(3));
 
         for other in [
-            caller("b", "/api/v1/events", "mine/1"),
-            caller("a", "/api/v1/pods", "mine/1"),
-            caller("a", "/apis/events.k8s.io/v1/events", "mine/1"),
-            caller("a", "/api/v1/events", "other"),
+            caller("b", "/api/v1/namespaces/x/events", "mine/1"),
+            caller("a", "/api/v1/namespaces/x/pods", "mine/1"),
+            caller("a", "/apis/events.k8s.io/v1/namespaces/x/events", "mine/1"),
+            caller("a", "/api/v1/namespaces/x/events", "other"),
         ] {
             assert!(!ledger.has_expired(&other, Revision(7)), "{other:?}");
             ledger.note_list(&other);
         }
 
-        let in_all_namespaces = caller("a", "/api/v1/events", "mine/1");
-        let expired = [6, 7, 8].map(|at| ledger.has_expired(&in_all_namespaces, Revision(at)));
+        let expired = [6, 7, 8].map(|at| ledger.has_expired(&client, Revision(at)));
         assert_eq!(expired, [true, true, false]);
         ledger.note_list(&client);
         assert!(!ledger.has_expired(&client, Revision(7)));
+    }
+
+    #[test]
+    fn an_expiry_has_the_scope_of_its_watch_and_ends_with_a_list_that_includes_it() {
+        let scopes = ["", "namespaces/x/", "namespaces/y/"].map(|it| format!("/api/v1/{it}pods"));
+        let names = ["a", "b"].map(|name| format!("/api/v1/namespaces/x/pods/{name}"));
+        let callers =
+            Vec::from_iter(scopes.iter().chain(&names).map(|it| caller("a", it, "mine/1")));
+
+        // The index of a watch in `callers`, and those of the lists that end its expiry.
+        for (watch, ending) in [(0, &[0][..]), (1, &[0, 1]), (3, &[0, 1, 3])] {
+            for (index, other) in callers.iter().enumerate() {
+                let mut ledger = ledger();
+                ledger.expire(&callers[watch], Revision(7));
+                assert_eq!(ledger.has_expired(other, Revision(7)), index == watch, "{other:?}");
+                ledger.note_list(other);
+                let has_ended = !ledger.has_expired(&callers[watch], Revision(7));
+                assert_eq!(has_ended, ending.contains(&index), "{watch} after {other:?}");
+            }
+        }
     }
 
     #[test]
