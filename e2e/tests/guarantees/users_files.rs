@@ -182,7 +182,7 @@ fn the_users_entries_stay_and_so_do_their_choices_under_the_same_ca() {
     let text = restart_with(edited);
     assert!(text.contains("current-context: reader\n") && text.contains("chosen"), "{text}");
 
-    for (current, expected) in [("alice", "alice"), ("missing", "admin")] {
+    for (current, expected) in [("alice", "alice"), ("elsewhere", "elsewhere"), ("''", "admin")] {
         let current = format!("current-context: {current}");
         let text = restart_with(text.replace("current-context: reader", &current));
         assert!(text.contains(&format!("current-context: {expected}\n")), "{text}");

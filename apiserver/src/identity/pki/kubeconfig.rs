@@ -87,7 +87,8 @@ impl Kubeconfig {
             file.put("contexts", &entry);
         }
 
-        if !has_same_ca || file.named("contexts", file.current()).is_empty() {
+        // A current context that this file lacks may be in another file of `KUBECONFIG`.
+        if !has_same_ca || file.current().is_empty() {
             file.set("current-context", ours.text("current-context"));
         }
     }
