@@ -19,7 +19,7 @@ struct LabelledWidgets {
     running: Running,
     /// How many objects have been sent to the webhook.
     converted: Arc<AtomicUsize>,
-    _webhook: Webhook,
+    webhook: Webhook,
 }
 
 impl LabelledWidgets {
@@ -43,7 +43,7 @@ impl LabelledWidgets {
             object["spec"]["size"] = json!(size);
             running.call_ok("POST", WIDGETS, object);
         }
-        Self { running, converted, _webhook: webhook }
+        Self { running, converted, webhook }
     }
 }
 
@@ -148,8 +148,8 @@ fn other_webhook_url(running: &Running) -> String {
 }
 
 #[test]
-fn a_binding_selects_its_parameters_by_the_converted_labels() {
-    let LabelledWidgets { running, .. } = &LabelledWidgets::with_sizes(&[1, 2]);
+fn a_binding_selects_its_parameters_by_the_converted_labels_even_if_the_webhook_stops() {
+    let LabelledWidgets { running, webhook, .. } = LabelledWidgets::with_sizes(&[1, 2]);
     let policy = json!({ "metadata": { "name": "a" }, "spec": {
         "paramKind": { "apiVersion": "example.com/v2", "kind": "Widget" },
         "matchConstraints": { "resourceRules": [{ "apiGroups": [""], "apiVersions": ["v1"],
@@ -166,6 +166,10 @@ fn a_binding_selects_its_parameters_by_the_converted_labels() {
         running.send("POST", "/api/v1/namespaces/default/secrets", secret).0
     };
     assert_eq!(["a", "b"].map(create), [201, 422]);
+
+    drop(webhook);
+    assert_eq!(running.get(&format!("{NEWER}/b")).0, 500);
+    assert_eq!(["c", "b"].map(create), [201, 422]);
 }
 
 /// Stores the widget `a` in the first version, and then makes the second the storage version.

@@ -2,8 +2,9 @@
 //!
 //! Upstream: `CollectParams` in `k8s.io/apiserver/pkg/admission/plugin/policy/generic`.
 //!
-//! If parameters need a conversion webhook, each matching request waits for it. With a `selector`,
-//! all objects of their kind in the namespace are converted.
+//! If parameters need a conversion webhook, each revision is converted once, so a policy keeps its
+//! verdicts while that webhook is down. With a `selector`, all objects of their kind in the
+//! namespace are converted.
 
 use std::sync::Arc;
 
@@ -182,7 +183,7 @@ impl ParamKind {
             registry: request.registry,
             store: &store,
             resource: &resource,
-            sharing: Sharing::None,
+            sharing: Sharing::WithListsAndWatches,
         };
         let entries = reader.read(entries).await;
         let mut entries = entries.map_err(|status| ParamError::Unreadable(status.message))?;
