@@ -1,6 +1,6 @@
 //! Recognizes restrictions: failures that are caused by a limit of this server which kube-apiserver
-//! does not have. Authentication and authorization fail closed on them, because kube-apiserver
-//! might have received a denial.
+//! does not have. Authentication, authorization and admission fail closed on them, because
+//! kube-apiserver might have received a denial.
 
 use api::decode::parse_json;
 use codec::yaml::exceeds_yaml_limit;
@@ -62,12 +62,14 @@ pub fn is_certificate_restriction(der: &[u8]) -> bool {
 /// Whether a webhook's response cannot be parsed here, although Go may accept it.
 #[must_use]
 pub fn is_parser_restriction(body: &[u8]) -> bool {
-    if is_json(body) {
-        // `IgnoredAny` checks only the syntax, and has no limit on depth or on the size of numbers.
-        parse_json(body).is_err() && serde_json::from_slice::<IgnoredAny>(body).is_ok()
-    } else {
-        exceeds_yaml_limit(body)
-    }
+    if is_json(body) { is_json_restriction(body) } else { exceeds_yaml_limit(body) }
+}
+
+/// Like [`is_parser_restriction`], for a text that must be JSON.
+#[must_use]
+pub fn is_json_restriction(text: &[u8]) -> bool {
+    // `IgnoredAny` checks only the syntax, and has no limit on depth or on the size of numbers.
+    parse_json(text).is_err() && serde_json::from_slice::<IgnoredAny>(text).is_ok()
 }
 
 #[cfg(test)]

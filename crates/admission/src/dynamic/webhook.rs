@@ -18,6 +18,7 @@ use super::review::{self, Answer, Version};
 use super::user_conditions::UserConditions;
 use crate::observer::CallEnding;
 use https::log_limit::LogLimit;
+use https::restriction::{is_json_restriction, is_parser_restriction};
 use https::webhook::{ConfigError, CredentialsByHost, Webhook};
 use registry::context::{DependencyWait, WriteDependency};
 use registry::own_writes::ControllerUser;
@@ -174,9 +175,9 @@ impl AdmissionWebhook {
         let response = match self.call(request, resource, objects, call.position.is_mutating).await
         {
             Ok(response) => response,
-            Err(CallFailure { code, why, is_unreachable, is_certificate_restriction }) => {
+            Err(CallFailure { code, why, is_unreachable, is_restriction }) => {
                 call.ending = Some(CallEnding::Failed(code));
-                call.fails_closed |= is_certificate_restriction;
+                call.fails_closed |= is_restriction;
                 self.log_failure(&why, call.fails_closed);
                 if call.fails_closed {
                     return Err(self.failure(&why));
@@ -258,11 +259,14 @@ impl AdmissionWebhook {
                 code,
                 why: failed(error.to_string()),
                 is_unreachable: error.is_unreachable(),
-                is_certificate_restriction: error.is_certificate_restriction(),
+                is_restriction: error.is_restriction(),
             }
         })?;
 
-        let review = https::webhook::decode(&response).map_err(failed)?;
+        let review = https::webhook::decode(&response).map_err(|why| CallFailure {
+            is_restriction: is_parser_restriction(&response),
+            ..failed(why).into()
+        })?;
         review::fields::check(&review).map_err(failed)?;
         let patch_type =
             review["response"]["patchType"].as_str().filter(|_| version == Version::V1);
@@ -270,7 +274,10 @@ impl AdmissionWebhook {
         let response = review::read(review, version, &uid, mutating)
             .map_err(|why| format!("received invalid webhook response: {why}"))?;
         let must_decode = request.registry.features().release().includes("1.34");
-        review::check_patch(&response, patch_type.as_deref(), must_decode)?;
+        review::check_patch(&response, patch_type.as_deref(), must_decode).map_err(|why| {
+            let is_restriction = response.patch.as_deref().is_some_and(is_json_restriction);
+            CallFailure { is_restriction, ..why.into() }
+        })?;
         Ok(response)
     }
 
@@ -291,14 +298,14 @@ struct CallFailure {
     /// Whether the TCP connect failed, which excludes a failed DNS lookup. Under `Ignore`, the
     /// client then gets no warning, as with kube-apiserver.
     is_unreachable: bool,
-    /// Whether only this server rejects the webhook's certificate. kube-apiserver might have got a
-    /// denial, so `Ignore` does not apply.
-    is_certificate_restriction: bool,
+    /// Whether only this server rejects the webhook's certificate or response. kube-apiserver might
+    /// have got a denial or a patch, so `Ignore` does not apply.
+    is_restriction: bool,
 }
 
 impl CallFailure {
     fn new(code: u16, why: String) -> Self {
-        Self { code, why, is_unreachable: false, is_certificate_restriction: false }
+        Self { code, why, is_unreachable: false, is_restriction: false }
     }
 }
 

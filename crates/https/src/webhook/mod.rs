@@ -91,10 +91,9 @@ impl CallError {
         matches!(&self.0, CallFailure::Call(error) if matches!(error.cause, Cause::Unreachable { .. }))
     }
 
-    /// Whether the webhook's certificate was rejected, although kube-apiserver may accept it.
-    pub fn is_certificate_restriction(&self) -> bool {
-        matches!(&self.0, CallFailure::Call(error)
-            if matches!(error.cause, Cause::Certificate(_)) && is_client_restriction(error))
+    /// Whether the webhook's certificate or response exceeds a limit that only this server has.
+    pub fn is_restriction(&self) -> bool {
+        matches!(&self.0, CallFailure::Call(error) if is_client_restriction(error))
     }
 }
 

@@ -6,6 +6,7 @@ use e2e::case::Call;
 use serde_json::{Value, json};
 
 use super::DenialTable;
+use super::connections::ONLY_HTTP1;
 use super::deniers::{AdmissionDenier, admission_response, as_user, deny, merged, start_server};
 use super::mock::{MockWebhook, Quirk};
 use super::requests::{NODES, WIDGETS, define_widgets};
@@ -20,6 +21,7 @@ pub(super) fn rows() -> Vec<String> {
     neighbour_rows(&mut table, &mock.client_config());
     webhook_response_rows(&mut table);
     certificate_rows(&mut table, &mock.client_config());
+    limit_rows(&mut table);
     policy_rows(&mut table);
     table.failures
 }
@@ -261,6 +263,47 @@ fn certificate_rows(table: &mut DenialTable, trusted: &Value) {
         for client_config in [&untrusted, &placeholder] {
             denier.install(&table.server, "a", client_config, &Value::Null);
             assert_eq!(table.server.call(&create_in(SECRETS)).0, 201, "{client_config}");
+            denier.remove_all(&table.server);
+        }
+    }
+}
+
+/// `Ignore` covers a refused handshake and a broken response, but not a denial that exceeds only
+/// this server's limits.
+fn limit_rows(table: &mut DenialTable) {
+    let with_many_headers = |body: &str| {
+        let headers = "A: b\r\n".repeat(150);
+        format!("HTTP/1.0 200 OK\r\n{headers}\r\n{body}")
+    };
+    let deep = |review: &Value| {
+        let member = format!("{{\"a\": {}{}, ", "[".repeat(200), "]".repeat(200));
+        deny(review).replacen('{', &member, 1)
+    };
+    let large = |review: &Value| deny(review) + &" ".repeat(64 << 20);
+    let restricted = [
+        (
+            "150 headers",
+            MockWebhook::start(&[ONLY_HTTP1, Quirk::Http1Response(with_many_headers)], deny),
+        ),
+        ("deep nesting", MockWebhook::start(&[], deep)),
+        ("over 64 MiB", MockWebhook::start(&[ONLY_HTTP1], large)),
+    ];
+    let handshake_failure = Quirk::Handshake(&[21, 3, 3, 0, 2, 2, 40]);
+    let broken = [
+        MockWebhook::start(&[handshake_failure], deny),
+        MockWebhook::start(&[], |_| "{".to_owned()),
+    ];
+
+    for denier in AdmissionDenier::WEBHOOKS {
+        for (name, mock) in &restricted {
+            denier.install(&table.server, "a", &mock.client_config(), &Value::Null);
+            let row = format!("{denier:?} with {name}");
+            table.check(&row, &create_in(SECRETS), SECRETS, 500, "failed calling webhook");
+            denier.remove_all(&table.server);
+        }
+        for mock in &broken {
+            denier.install(&table.server, "a", &mock.client_config(), &Value::Null);
+            assert_eq!(table.server.call(&create_in(SECRETS)).0, 201);
             denier.remove_all(&table.server);
         }
     }

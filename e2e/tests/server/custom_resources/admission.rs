@@ -192,12 +192,11 @@ fn mutations_are_defaulted_and_seen_by_reinvoked_webhooks() {
 }
 
 #[test]
-fn ignore_skips_an_undecodable_review_and_since_1_34_an_undecodable_patch() {
+fn ignore_skips_an_undecodable_patch_since_1_34_but_nothing_that_is_only_too_deep() {
     for (version, undecodable) in [("1.33", 500), ("1.34", 201)] {
         let running = Running::with(&[&format!("--emulated-version={version}")]);
         let webhook = start(&running);
-        let cases =
-            [("deep-review", 201), ("deep-patch", undecodable), ("undecodable", undecodable)];
+        let cases = [("deep-review", 500), ("deep-patch", 500), ("undecodable", undecodable)];
         let ignore = json!({ "failurePolicy": "Ignore" });
         let hooks = cases.map(|(name, _)| hook(&webhook, &format!("/{name}"), &ignore));
         configure(&running, "Mutating", &hooks);
