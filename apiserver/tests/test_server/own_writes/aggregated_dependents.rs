@@ -1,4 +1,4 @@
-//! Foreground and orphaning deletions reach the dependents on an aggregated server.
+//! Deletions reach the dependents on an aggregated server.
 
 use std::collections::BTreeMap;
 
@@ -347,6 +347,64 @@ async fn a_foreground_deletion_follows_a_chain_across_servers() {
     admin.delete(&format!("{OWNER}?propagationPolicy=Foreground")).await;
     wait_until_gone(&mut admin, OWNER).await;
     assert!(remote.objects.lock().is_empty());
+}
+
+#[tokio::test]
+async fn the_periodic_list_collects_the_objects_whose_owners_are_gone() {
+    let (remote, _server, mut admin) = MockAggregatedServer::start().await;
+    let gone = local(&mut admin, "owner", &[]).await;
+    let live = local(&mut admin, "live", &[]).await;
+    let unserved = json!({"apiVersion": "a.io/v1", "kind": "A", "name": "a", "uid": "a"});
+    let aggregated = |name, uid| json!({"apiVersion": "a.example.com/v1", "kind": "A", "name": name, "uid": uid});
+    let objects = [
+        ("garbage", json!([gone]), None),
+        ("below-replaced", json!([aggregated("owned", "former")]), None),
+        ("shared", json!([gone, live]), Some(json!([live]))),
+        ("owned", json!([live]), Some(json!([live]))),
+        (
+            "below-owned",
+            json!([aggregated("owned", "owned")]),
+            Some(json!([aggregated("owned", "owned")])),
+        ),
+        ("below-refused", json!([aggregated("403", "a")]), Some(json!([aggregated("403", "a")]))),
+        ("undecided", json!([gone, unserved]), Some(json!([gone, unserved]))),
+    ];
+    let mut expected = BTreeMap::new();
+    for (name, owners, remaining) in objects {
+        remote.add(name, &Vec::from_iter(owners.as_array().unwrap()), &[]);
+        expected.extend(remaining.map(|owners| (name.to_owned(), owners)));
+    }
+    admin.delete(OWNER).await;
+
+    // A new resource makes the collector list at once.
+    remote.register_second_group(&mut admin, "hook").await;
+    let owners_by_name = async || {
+        let objects = remote.objects.lock();
+        BTreeMap::from_iter(
+            objects.iter().map(|(name, it)| (name.clone(), it["ownerReferences"].clone())),
+        )
+    };
+    wait_for("the collection").until_async(owners_by_name, |found| *found == expected).await;
+}
+
+#[tokio::test]
+async fn the_periodic_list_spares_an_object_that_was_orphaned_after_it() {
+    let (remote, _server, mut admin) = MockAggregatedServer::start().await;
+    let gone = json!({"apiVersion": "v1", "kind": "ConfigMap", "name": "gone", "uid": "gone"});
+    remote.add("orphaned", &[], &[]);
+    remote.add("zz-marker", &[&gone], &[]);
+    // The list shows this earlier state too, but a get by that name finds the current one.
+    remote.add("earlier", &[&gone], &[]);
+    for field in ["name", "uid"] {
+        remote.objects.lock().get_mut("earlier").unwrap()[field] = json!("orphaned");
+    }
+
+    remote.register_second_group(&mut admin, "hook").await;
+    let names = async || Vec::from_iter(remote.objects.lock().keys().cloned());
+    let left = wait_for("the marker's deletion")
+        .until_async(names, |names| names.iter().all(|name| name != "zz-marker"))
+        .await;
+    assert_eq!(left, ["earlier", "orphaned"]);
 }
 
 #[tokio::test]

@@ -16,6 +16,7 @@ use super::graph::{DeletedOwners, Dependents, Job, ObjectRef, Task, Uid};
 use super::remote_lists::{RemoteLists, RemoteObject};
 use super::remote_owners::RemoteOwners;
 use super::remote_pass::PassResult;
+use super::remote_sweep::Sweeps;
 use super::verdict::{Candidate, CollectionDecision, OwnerState, judge};
 use crate::Client;
 use crate::client::ResourceClient;
@@ -83,6 +84,7 @@ pub(super) struct Actor {
     pub(super) client: Client,
     pub(super) remote_owners: Arc<RemoteOwners>,
     pub(super) remote_lists: RemoteLists,
+    pub(super) sweeps: Sweeps,
 }
 
 impl Actor {
@@ -91,6 +93,7 @@ impl Actor {
             client: client.clone(),
             remote_owners: RemoteOwners::new(client),
             remote_lists: RemoteLists::new(client),
+            sweeps: Sweeps::default(),
         }
     }
 

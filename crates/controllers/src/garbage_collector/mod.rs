@@ -16,6 +16,7 @@ mod remote_dependents;
 mod remote_lists;
 mod remote_owners;
 mod remote_pass;
+mod remote_sweep;
 #[cfg(test)]
 mod tests;
 mod verdict;
@@ -107,7 +108,9 @@ impl Collector {
         let mut ticks = tokio::time::interval(RETRY);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let actor = Arc::clone(&self.actor);
-        let mut refreshing = Box::pin(actor.remote_lists.keep_refreshing());
+        let mut refreshing = Box::pin(actor.remote_lists.keep_refreshing(|source, objects| {
+            remote_sweep::start(&actor, source, objects);
+        }));
         loop {
             self.start_jobs();
             self.start_surveys();
@@ -271,6 +274,7 @@ impl Collector {
             && serving::holds_api_services(store)
         {
             self.recheck_at = Instant::now() + RECHECK;
+            self.actor.sweeps.note_deleted_api_service(&change.current.object.metadata.name);
         }
         if !matches!(&event, InformerEvent::Changed(store, _) if !serving::holds_api_services(store))
         {

@@ -37,7 +37,7 @@ enum DependentAction {
 }
 
 #[derive(Debug, thiserror::Error)]
-enum StepError {
+pub(super) enum StepError {
     #[error("{}", .0.message)]
     Local(Box<Status>),
     #[error(transparent)]
@@ -54,7 +54,7 @@ impl From<Status> for StepError {
     }
 }
 
-fn references(object: &RemoteObject) -> &[Value] {
+pub(super) fn references(object: &RemoteObject) -> &[Value] {
     object.value.member("metadata").items("ownerReferences")
 }
 
@@ -131,17 +131,36 @@ fn collectors_finalizer(object: &Value) -> Option<&'static str> {
 pub(super) async fn perform(actor: &Actor, steps: Vec<DependentStep>) -> bool {
     let mut is_held = false;
     for step in steps {
-        let source = &step.object.source;
         let is_unfinished = Box::pin(perform_step(actor, &step)).await.unwrap_or_else(|error| {
-            let object = metadata::text(&step.object.value, "name");
-            if actor.remote_lists.log_limit.admit(&source.plural).is_some() {
-                tracing::warn!(%error, resource = source.plural, object, "an aggregated dependent stays");
-            }
+            log_failure(actor, &step.object, &error);
             matches!(error, StepError::Remote(ContentError::Failed(409 | 429)))
         });
         is_held |= step.holds || is_unfinished;
     }
     is_held
+}
+
+pub(super) fn log_failure(actor: &Actor, object: &RemoteObject, error: &StepError) {
+    let resource = &object.source.plural;
+    let object = metadata::text(&object.value, "name");
+    if actor.remote_lists.log_limit.admit(resource).is_some() {
+        tracing::warn!(%error, resource, object, "an aggregated dependent stays");
+    }
+}
+
+/// Judges a listed object outside of a pass. It is read again first, because it may have been
+/// orphaned since the list, and an aggregated server need not check a deletion's preconditions.
+pub(super) async fn judge_afresh(actor: &Actor, listed: &RemoteObject) -> Result<(), StepError> {
+    authorize(&actor.client, "get", listed).await?;
+    let source = &listed.source;
+    let remote = source.at(&actor.client, metadata::text(&listed.value, "namespace"));
+    let current = remote.get(&source.plural, metadata::text(&listed.value, "name")).await?;
+    let Some(value) = current.filter(|it| !metadata::is_being_deleted(it)) else { return Ok(()) };
+
+    // `Unlisted` leaves an object to the pass of an owner that is in foreground deletion.
+    let action = DependentAction::Judge(Dependents::Unlisted);
+    let step = DependentStep { object: RemoteObject::new(source, value), action, holds: false };
+    perform_step(actor, &step).await.map(drop)
 }
 
 /// Performs one step, and returns whether the dependent needs another.
@@ -194,7 +213,7 @@ async fn perform_step(actor: &Actor, step: &DependentStep) -> Result<bool, StepE
     }
 }
 
-async fn owner_states(
+pub(super) async fn owner_states(
     actor: &Actor,
     object: &RemoteObject,
 ) -> Result<Vec<(Uid, OwnerState)>, StepError> {

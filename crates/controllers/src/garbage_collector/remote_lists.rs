@@ -17,6 +17,7 @@ use std::time::Duration;
 
 use api::json::Fields as _;
 use delegation::aggregation::{ContentError, Remote, RemoteNamespace};
+use futures_util::TryFutureExt as _;
 use futures_util::future::{BoxFuture, join_all};
 use https::log_limit::LogLimit;
 use parking_lot::Mutex;
@@ -55,7 +56,7 @@ impl RemoteResource {
         at(client, &self.remote, namespace)
     }
 
-    fn key(&self) -> (String, String) {
+    pub(super) fn key(&self) -> (String, String) {
         (self.api_service.clone(), self.plural.clone())
     }
 }
@@ -77,7 +78,7 @@ pub(super) struct RemoteObject {
 }
 
 impl RemoteObject {
-    fn new(source: &Arc<RemoteResource>, value: Value) -> Self {
+    pub(super) fn new(source: &Arc<RemoteResource>, value: Value) -> Self {
         Self { source: Arc::clone(source), value, is_unreachable: false, is_throttled: false }
     }
 }
@@ -183,8 +184,11 @@ impl RemoteLists {
     }
 
     /// Lists all aggregated resources periodically, and when the set of resources changes, so that
-    /// their objects are known during an outage.
-    pub(super) async fn keep_refreshing(&self) -> Infallible {
+    /// their objects are known during an outage. `on_list` gets each successful list at once.
+    pub(super) async fn keep_refreshing(
+        &self,
+        on_list: impl Fn(&Arc<RemoteResource>, &[Value]) + Sync,
+    ) -> Infallible {
         let mut tried = BTreeSet::new();
         let mut due = Instant::now();
         let mut watches: BoxFuture<'_, Infallible> = Box::pin(pending());
@@ -208,7 +212,8 @@ impl RemoteLists {
 
                 let mut lists = Vec::new();
                 for source in &found.sources {
-                    lists.push(self.list_once(source, "", REFRESH_TIMEOUT));
+                    let list = self.list_once(source, "", REFRESH_TIMEOUT);
+                    lists.push(list.inspect_ok(|objects| on_list(source, objects)));
                 }
 
                 let began = Instant::now();
