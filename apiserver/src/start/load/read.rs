@@ -1,13 +1,12 @@
 //! Reads manifests from files, directories and strings.
 
-mod unrendered;
-
 use std::io;
 use std::path::{Path, PathBuf};
 
 use api::decode::kind_of;
 use serde_json::Value;
 use system::manifests::documents::{Remark, Text};
+use system::manifests::unrendered::Unrendered;
 use system::manifests::{files, objects};
 
 use super::{Location, Manifest, ManifestError, ManifestFault, ManifestSource};
@@ -56,7 +55,8 @@ fn unreadable(file: &Path, error: &io::Error) -> ManifestError {
 /// Lists the manifest files at `path`. Like `kubectl apply -f`, it skips subdirectories.
 fn list(path: &Path) -> Result<Vec<PathBuf>, ManifestError> {
     let listed = files::list(path, false, &|_| false).map_err(|error| unreadable(path, &error))?;
-    if let Some(advice) = unrendered::advice(path, &listed) {
+    if let Some(unrendered) = Unrendered::at(path) {
+        let advice = format!("{} | apiserver … --load -", unrendered.advice);
         return Err(whole_file_location(path).error(ManifestFault::Malformed(advice)));
     }
     if listed.is_empty() {

@@ -74,6 +74,11 @@ impl<'b> Text<'b> {
         self.text.contains(word)
     }
 
+    /// Whether the file's encoding is not supported, so that nothing is known of its text.
+    pub fn has_unsupported_encoding(&self) -> bool {
+        self.unsupported_encoding().is_some()
+    }
+
     /// Parses the documents. Empty documents are skipped, and so is `null`, which a disabled
     /// template renders.
     pub fn documents(&self) -> impl Iterator<Item = Document<'_>> {

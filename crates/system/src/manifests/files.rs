@@ -15,8 +15,19 @@ const BYTES_MAX: u64 = 256 << 20;
 /// Returns the manifest files of a directory, sorted by name, or else the path itself. The list can
 /// be empty.
 ///
-/// As in kubectl, symbolic links to directories are not followed, so no loop is possible.
+/// Hidden files are skipped, because editors, git and macOS put such files beside manifests.
 pub fn list(
+    path: &Path,
+    recursive: bool,
+    is_excluded: &dyn Fn(&Path) -> bool,
+) -> io::Result<Vec<PathBuf>> {
+    list_with_hidden(path, recursive, &|entry| is_hidden(entry) || is_excluded(entry))
+}
+
+/// Like [`list`], but skips only `.git`. These are the files that `kubectl apply` reads.
+///
+/// As in kubectl, symbolic links to directories are not followed, so no loop is possible.
+pub fn list_with_hidden(
     path: &Path,
     recursive: bool,
     is_excluded: &dyn Fn(&Path) -> bool,
@@ -30,7 +41,7 @@ pub fn list(
     entries.sort();
 
     let mut files = Vec::new();
-    for entry in entries.into_iter().filter(|entry| !is_hidden(entry) && !is_excluded(entry)) {
+    for entry in entries.into_iter().filter(|entry| !is_git(entry) && !is_excluded(entry)) {
         if !entry.is_dir() {
             if has_extension(&entry) {
                 files.push(entry);
@@ -38,28 +49,32 @@ pub fn list(
         } else if recursive && !entry.is_symlink() {
             let named =
                 |why: io::Error| io::Error::new(why.kind(), format!("{}: {why}", entry.display()));
-            files.extend(list(&entry, recursive, is_excluded).map_err(named)?);
+            files.extend(list_with_hidden(&entry, recursive, is_excluded).map_err(named)?);
         }
     }
     Ok(files)
 }
 
-/// The directories in `path` that [`list`] reads only if it is recursive, sorted by name. Returns
-/// none for a file or for a directory that cannot be read.
+/// The directories in `path` that [`list_with_hidden`] reads only if it is recursive, sorted by
+/// name. Returns none for a file or for a directory that cannot be read.
 pub fn subdirectories(path: &Path) -> Vec<PathBuf> {
     if path == STDIN {
         return Vec::new();
     }
     let entries = path.read_dir().into_iter().flatten().flatten().map(|entry| entry.path());
     let mut directories =
-        Vec::from_iter(entries.filter(|it| it.is_dir() && !it.is_symlink() && !is_hidden(it)));
+        Vec::from_iter(entries.filter(|it| it.is_dir() && !it.is_symlink() && !is_git(it)));
     directories.sort();
     directories
 }
 
-/// Hidden files are skipped, because editors, git and macOS put such files beside manifests.
-fn is_hidden(path: &Path) -> bool {
+/// Whether the name of a file or directory begins with a dot.
+pub fn is_hidden(path: &Path) -> bool {
     path.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b"."))
+}
+
+fn is_git(path: &Path) -> bool {
+    path.ends_with(".git")
 }
 
 fn has_extension(file: &Path) -> bool {

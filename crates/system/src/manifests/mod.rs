@@ -4,3 +4,4 @@
 pub mod documents;
 pub mod files;
 pub mod objects;
+pub mod unrendered;
