@@ -32,6 +32,7 @@ fn suite(xml: &mut Xml, name: &str, checks: &[Check]) -> io::Result<()> {
         .with_attribute(("name", name))
         .with_attribute(("tests", &*checks.len().to_string()))
         .with_attribute(("failures", &*failed.to_string()))
+        .with_attribute(("errors", "0"))
         .with_attribute(("skipped", &*skipped.to_string()))
         .with_attribute(("time", &*seconds(checks.iter().map(|check| check.took).sum())))
         .write_inner_content(|xml| checks.iter().try_for_each(|check| case(xml, name, check)))

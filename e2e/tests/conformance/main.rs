@@ -124,7 +124,9 @@ fn a_planted_fault_is_reported_with_request_expected_and_actual() {
     ] {
         assert!(report.contains(part), "{part:?} in {report}");
     }
-    assert!(std::fs::read_to_string(junit).unwrap().contains(r#"tests="1" failures="1""#));
+    assert!(
+        std::fs::read_to_string(junit).unwrap().contains(r#"tests="1" failures="1" errors="0""#)
+    );
 }
 
 #[test]
@@ -146,6 +148,15 @@ fn the_list_has_the_checks_of_a_run_and_needs_no_server() {
 
     let (code, message) = conformance(Path::new("/absent"), &["--list", "--only=no-such-check"]);
     assert_eq!(code, Some(2), "{message}");
+}
+
+#[test]
+fn checks_have_distinct_names_as_junit_needs() {
+    let (code, list) = conformance(Path::new("/absent"), &["--list"]);
+    let mut checks: Vec<_> = list.lines().collect();
+    checks.sort_unstable();
+    let repeated: Vec<_> = checks.windows(2).filter(|pair| pair[0] == pair[1]).collect();
+    assert!(code == Some(0) && checks.len() > 100 && repeated.is_empty(), "{repeated:?}");
 }
 
 #[test]
