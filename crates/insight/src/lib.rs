@@ -19,6 +19,7 @@
 //! # Ok::<(), insight::RequestError>(())
 //! ```
 
+mod amount;
 mod audit_log;
 mod configuration;
 pub mod diff;
@@ -44,4 +45,4 @@ pub use metrics::{Metrics, MetricsError};
 pub use objects::{Entry, Objects, Origin};
 pub use request::{Request, RequestError};
 pub use subject::Subject;
-pub use what_if::{Removal, RemovalError};
+pub use what_if::{ObjectNames, Removal, RemovalError};

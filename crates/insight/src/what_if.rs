@@ -1,7 +1,7 @@
 //! Changes to a configuration that no manifest can express: a different total of seats, and the
 //! deletion of objects.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::str::FromStr;
 
 use features::Release;
@@ -86,27 +86,45 @@ impl Configuration {
     }
 }
 
-impl Objects {
-    /// Returns a copy without the objects that the manifests `old` have and `new` lack. A built-in
-    /// object returns to its default instead, because kube-apiserver creates it again.
+/// The names of some FlowSchemas and priority levels.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct ObjectNames {
+    /// The names of the FlowSchemas.
+    pub schemas: BTreeSet<String>,
+    /// The names of the levels.
+    pub levels: BTreeSet<String>,
+}
+
+impl ObjectNames {
+    /// Keeps the names that `objects` lack.
     #[must_use]
-    pub fn without_dropped(&self, old: &Self, new: &Self, release: Release) -> Self {
+    pub fn missing_in(mut self, objects: &Objects) -> Self {
+        self.schemas.retain(|name| !objects.schemas.contains_key(name));
+        self.levels.retain(|name| !objects.levels.contains_key(name));
+        self
+    }
+}
+
+impl Objects {
+    /// Returns a copy without the `dropped` objects. A built-in object returns to its default
+    /// instead, because kube-apiserver creates it again.
+    #[must_use]
+    pub fn without_dropped(&self, dropped: &ObjectNames, release: Release) -> Self {
         let defaults = Self::bootstrap(release);
         Self {
-            schemas: without_dropped(&self.schemas, &old.schemas, &new.schemas, &defaults.schemas),
-            levels: without_dropped(&self.levels, &old.levels, &new.levels, &defaults.levels),
+            schemas: without_dropped(&self.schemas, &dropped.schemas, &defaults.schemas),
+            levels: without_dropped(&self.levels, &dropped.levels, &defaults.levels),
         }
     }
 }
 
 fn without_dropped<T: Clone>(
     base: &BTreeMap<String, Entry<T>>,
-    old: &BTreeMap<String, Entry<T>>,
-    new: &BTreeMap<String, Entry<T>>,
+    dropped: &BTreeSet<String>,
     defaults: &BTreeMap<String, Entry<T>>,
 ) -> BTreeMap<String, Entry<T>> {
     let mut kept = base.clone();
-    for name in old.keys().filter(|name| !new.contains_key(*name)) {
+    for name in dropped {
         // A cluster's own default wins, since a vendor or another version may differ from ours.
         let default = base.get(name).filter(|entry| entry.is_built_in).or(defaults.get(name));
         match default {

@@ -1,11 +1,12 @@
-//! `apiserver apf diff`: its inputs, exit codes and formats, and the job of the guide to CI.
+//! `apiserver apf diff`: its exit codes and formats.
+
+mod inputs;
+mod job;
 
 use std::fs;
 use std::path::Path;
 use std::process::{Command, Output};
 
-use e2e::binary;
-use eventually::skip_without;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
@@ -56,12 +57,17 @@ fn outcome(output: Output) -> (i32, String) {
     (output.status.code().unwrap(), text)
 }
 
-fn diff(files: &[(&str, &str)], arguments: &str) -> (i32, String) {
+/// Runs a shell script in a folder with these files, in which `apiserver` is the program.
+fn shell(files: &[(&str, &str)], script: &str) -> (i32, String) {
     let folder = TempDir::new().unwrap();
     write(folder.path(), files);
-    let mut command = Command::new(server_binary());
-    command.args(["apf", "diff"]).args(arguments.split(' ')).current_dir(&folder);
-    outcome(command.output().unwrap())
+    let mut bash = Command::new("bash");
+    bash.args(["-e", "-c", &format!("apiserver() {{ \"$0\" \"$@\"; }}\n{script}")]);
+    outcome(bash.arg(server_binary()).current_dir(&folder).output().unwrap())
+}
+
+fn diff(files: &[(&str, &str)], arguments: &str) -> (i32, String) {
+    shell(files, &format!("apiserver apf diff {arguments}"))
 }
 
 fn report(files: &[(&str, &str)], arguments: &str) -> Value {
@@ -94,7 +100,7 @@ fn the_exit_code_is_1_for_a_protected_level_and_2_for_invalid_input() {
         ("-R old empty --fail-on node-high", 1, "leave the protected level node-high"),
         ("-R old new --fail-on node-hihg", 2, "no priority level \"node-hihg\""),
         ("-R old invalid.yaml", 2, "invalid.yaml:6"),
-        ("-R invalid.yaml empty", 2, "invalid.yaml:6"),
+        ("-R invalid.yaml empty", 0, "Warning: skipped in OLD: invalid.yaml:6"),
         ("-R missing new", 2, "missing: No such file"),
         ("old new", 2, "-R reads subdirectories"),
         ("old/deep new", 0, "Warning: new/deep: skipped"),
@@ -156,51 +162,52 @@ fn annotations_and_junit_point_at_the_edited_manifest() {
     assert!(run("old.yaml -o junit").contains(r#"tests="1" failures="0""#));
 }
 
-/// Runs the last step of the guide's workflow on a commit that adds the files `new` to `old`.
-fn run_job(old: &[(&str, &str)], new: &[(&str, &str)], label: &str) -> (i32, String) {
-    let guide = fs::read_to_string(binary::home().join("../docs/apf/check-in-ci.md")).unwrap();
-    let step = guide.rsplit_once("- run: |\n").unwrap().1.split_once("```").unwrap().0;
-    let protected = guide.lines().find_map(|line| line.trim().strip_prefix("PROTECTED: ")).unwrap();
-
-    let home = TempDir::new().unwrap();
-    let repository = home.path().join("repository");
-    std::os::unix::fs::symlink(server_binary(), home.path().join("apiserver")).unwrap();
-    let path = format!("{}:{}", home.path().display(), std::env::var("PATH").unwrap());
-    let shell = |script: &str| {
-        let mut bash = Command::new("bash");
-        bash.args(["-e", "-c", script]).current_dir(&repository).env_clear();
-        bash.env("HOME", home.path()).env("PATH", &path);
-        outcome(bash.env("PROTECTED", protected).env("LABEL", label).output().unwrap())
-    };
-
-    for files in [old, new] {
-        write(&repository, files);
-        let (code, text) = shell(
-            "git init -q; git add .; git -c user.name=a -c user.email=a@example.com commit -qm a",
-        );
-        assert_eq!(code, 0, "{text}");
-    }
-    shell(step)
+#[test]
+fn only_levels_that_are_edited_or_change_much_get_an_annotation() {
+    let old = schema("a", "alice", "workload-low");
+    let new = old.clone() + &level("own", "nominalConcurrencyShares: 15");
+    let files = [("old.yaml", &*old), ("new.yaml", &new)];
+    let (_, text) = diff(&files, "old.yaml new.yaml -o github");
+    assert_eq!(text.matches("::notice").count(), 1, "{text}");
+    assert_eq!(report(&files, "old.yaml new.yaml")["levels"].as_array().unwrap().len(), 8);
 }
 
 #[test]
-fn the_guides_job_fails_for_a_protected_level_until_a_reviewer_accepts_the_move() {
-    if skip_without("git") {
-        return;
+fn invalid_input_is_an_error_in_the_report_for_ci() {
+    let invalid = schema("a", "alice", "Not_A_Name");
+    for command in ["diff a.yaml a.yaml", "lint a.yaml"] {
+        let run = |format| {
+            shell(&[("a.yaml", &invalid)], &format!("apiserver apf {command} -o {format} 2>log"))
+        };
+        let (code, xml) = run("junit");
+        assert!(code == 2 && xml.contains(r#"tests="1" failures="0" errors="1">"#), "{xml}");
+        assert!(xml.contains("<error message=") && xml.ends_with("</testsuites>\n"), "{xml}");
+        assert!(run("github").1.starts_with("::error file=a.yaml,line=6,"));
     }
-    let first = schema("a", "alice", "workload-low");
-    let harmless = schema("b", "bob", "workload-low");
-    let protected = schema("b", "bob", "node-high");
-    let dangling = schema("b", "bob", "missing");
-    for (old, added, label, expected, message) in [
-        ("README.md", &harmless, "", 0, "::notice file=apf/teams/b.yaml"),
-        ("apf/a.yaml", &harmless, "", 0, "::notice file=apf/teams/b.yaml"),
-        ("apf/a.yaml", &protected, "", 1, "requests enter the protected level node-high"),
-        ("apf/a.yaml", &protected, "bug", 1, "requests enter the protected level node-high"),
-        ("apf/a.yaml", &protected, "accept-moves", 0, "level global-default -> node-high"),
-        ("apf/a.yaml", &dangling, "accept-moves", 1, "dangling"),
+}
+
+#[test]
+fn a_name_is_never_a_command_for_github() {
+    let named = schema("a", "'##[warning]'", "exempt");
+    let invalid = schema("a", "alice", "'##[warning]'");
+    let files = [("empty.yaml", ""), ("named.yaml", &named), ("invalid.yaml", &invalid)];
+    for command in [
+        "apf diff empty.yaml named.yaml",
+        "apf diff invalid.yaml empty.yaml",
+        "apf diff empty.yaml invalid.yaml",
+        "apf lint named.yaml",
+        "validate invalid.yaml",
     ] {
-        let (code, text) = run_job(&[(old, &first)], &[("apf/teams/b.yaml", added)], label);
-        assert!(code == expected && text.contains(message), "{label}: {code}\n{added}\n{text}");
+        let (_, text) = shell(&files, &format!("apiserver {command} -o github"));
+        assert!(text.contains(r"##\x5bwarning]") && !text.contains("##["), "{command}: {text}");
     }
+}
+
+#[test]
+fn lint_gives_leases_in_bulk_once() {
+    let all =
+        ["a", "b"].map(|it| schema(it, &format!("'system:serviceaccount:ci:{it}'"), "system"));
+    let (code, text) = shell(&[("a.yaml", &all.concat())], "apiserver apf lint a.yaml");
+    assert_eq!((code, text.matches("leases-in-bulk").count()), (0, 1), "{text}");
+    assert!(text.contains("note leases-in-bulk: schemas a, b put lease renewals"), "{text}");
 }

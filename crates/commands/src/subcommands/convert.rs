@@ -215,7 +215,7 @@ mod tests {
 
     fn run_on(text: &str, version: &str) -> Result<String, Exit> {
         let arguments = Arguments {
-            inputs: Inputs { paths: vec!["-".into()], recursive: false },
+            inputs: Inputs { paths: vec!["-".into()], recursive: false, with_hidden: false },
             version: version.to_owned(),
             form: Format::Yaml,
             release: Release::default(),

@@ -1,12 +1,12 @@
 //! The output formats that CI systems read: JSON, JUnit XML and GitHub's annotations.
 
-use std::io;
+mod junit;
 
 use api::text::printable;
-use quick_xml::Writer;
-use quick_xml::events::{BytesDecl, BytesText, Event};
 use serde::Serialize;
 use system::manifests::files::STDIN;
+
+pub(super) use self::junit::junit;
 
 /// The format of a report that can fail a CI job.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
@@ -27,6 +27,8 @@ pub(super) struct Case {
     /// What was checked, such as `FlowSchema "a"`; empty for a whole file.
     pub(super) subject: String,
     pub(super) is_skipped: bool,
+    /// Whether the input could not be checked at all. JUnit calls that an error, not a failure.
+    pub(super) is_unreadable: bool,
     pub(super) annotations: Vec<Annotation>,
 }
 
@@ -95,12 +97,18 @@ pub(super) fn json(report: &impl Serialize) -> String {
     serde_json::to_string_pretty(report).unwrap_or_default() + "\n"
 }
 
-/// Workflow commands, which GitHub Actions shows as annotations on the lines.
-pub(super) fn github(cases: &[Case]) -> String {
+/// Workflow commands, which GitHub Actions shows as annotations on the lines, and then `log`.
+pub(super) fn github(cases: &[Case], log: &str) -> String {
     let commands = cases.iter().flat_map(|case| {
         case.annotations.iter().map(move |annotation| workflow_command(case, annotation))
     });
-    commands.collect()
+    without_log_commands(&(commands.collect::<String>() + log))
+}
+
+/// GitHub's runner also obeys commands such as `##[warning]`, anywhere in a line. The bracket gets
+/// the escape that `printable` gives a control character.
+pub(super) fn without_log_commands(text: &str) -> String {
+    text.replace("##[", r"##\x5b")
 }
 
 fn workflow_command(case: &Case, annotation: &Annotation) -> String {
@@ -124,70 +132,4 @@ fn escape_data(text: &str) -> String {
 
 fn escape_property(text: &str) -> String {
     escape_data(text).replace(':', "%3A").replace(',', "%2C")
-}
-
-type Xml = Writer<Vec<u8>>;
-
-/// A test suite for each run of cases in one file. `command` names the whole report, and the suites
-/// of cases without a file.
-pub(super) fn junit(command: &str, cases: &[Case]) -> String {
-    let mut xml = Writer::new_with_indent(Vec::new(), ' ', 2);
-    let declaration = xml.write_event(Event::Decl(BytesDecl::new("1.0", Some("UTF-8"), None)));
-    let written = declaration.and_then(|()| {
-        group(&mut xml, "testsuites", command, cases, |xml| {
-            cases.chunk_by(|one, next| one.file == next.file).try_for_each(|cases| {
-                let suite = cases[0].file.as_deref().unwrap_or(command);
-                group(xml, "testsuite", suite, cases, |xml| {
-                    cases.iter().try_for_each(|case| test_case(xml, suite, case))
-                })
-            })
-        })
-    });
-    // Writing into memory cannot fail.
-    drop(written);
-    String::from_utf8_lossy(&xml.into_inner()).into_owned() + "\n"
-}
-
-fn group(
-    xml: &mut Xml,
-    element: &str,
-    name: &str,
-    cases: &[Case],
-    content: impl FnOnce(&mut Xml) -> io::Result<()>,
-) -> io::Result<()> {
-    let failures = cases.iter().filter(|case| case.first_error().is_some()).count();
-    let skipped = cases.iter().filter(|case| case.is_skipped).count();
-    xml.create_element(element)
-        .with_attribute(("name", &*printable(name)))
-        .with_attribute(("tests", &*cases.len().to_string()))
-        .with_attribute(("failures", &*failures.to_string()))
-        .with_attribute(("errors", "0"))
-        .with_attribute(("skipped", &*skipped.to_string()))
-        .write_inner_content(content)
-        .map(drop)
-}
-
-fn test_case(xml: &mut Xml, suite: &str, case: &Case) -> io::Result<()> {
-    let element = xml
-        .create_element("testcase")
-        .with_attribute(("name", &*join_parts(&[&case.position(case.line), &case.subject])))
-        .with_attribute(("classname", &*printable(suite)));
-
-    let lines = case.text_lines().join("\n");
-    let written = match case.first_error() {
-        Some(first) => element.write_inner_content(|xml| {
-            xml.create_element("failure")
-                .with_attribute(("message", &*printable(&first.message)))
-                .write_text_content(BytesText::new(&lines))
-                .map(drop)
-        }),
-        None if case.is_skipped => {
-            element.write_inner_content(|xml| xml.create_element("skipped").write_empty().map(drop))
-        }
-        None if lines.is_empty() => element.write_empty(),
-        None => element.write_inner_content(|xml| {
-            xml.create_element("system-out").write_text_content(BytesText::new(&lines)).map(drop)
-        }),
-    };
-    written.map(drop)
 }

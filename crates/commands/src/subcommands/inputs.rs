@@ -13,6 +13,8 @@ use system::manifests::files;
 pub(super) struct Inputs {
     pub(super) paths: Vec<PathBuf>,
     pub(super) recursive: bool,
+    /// Whether hidden files and directories are read too.
+    pub(super) with_hidden: bool,
 }
 
 /// An input file, or the error for a directory that yielded no files.
@@ -28,6 +30,13 @@ impl Input {
     /// Whether the file itself was named on the command line.
     pub(super) fn is_named(&self) -> bool {
         self.directory.is_none()
+    }
+
+    /// Whether the file is hidden, or in a hidden directory below the one on the command line.
+    pub(super) fn is_hidden(&self) -> bool {
+        let below =
+            self.directory.as_ref().and_then(|it| Path::new(&self.name).strip_prefix(it).ok());
+        below.is_some_and(|below| below.ancestors().any(files::is_hidden))
     }
 }
 
@@ -80,7 +89,12 @@ impl Inputs {
                 "no files given; name a file or directory, or - for standard input".to_owned(),
             ]));
         }
-        Ok(Self { paths, recursive: matches.get_flag("recursive") })
+        Ok(Self { paths, recursive: matches.get_flag("recursive"), with_hidden: false })
+    }
+
+    /// The files that `kubectl apply` would read, which include hidden ones.
+    pub(super) fn as_applied(paths: &[PathBuf], recursive: bool) -> Self {
+        Self { paths: paths.to_vec(), recursive, with_hidden: true }
     }
 
     /// The subdirectories that only `-R` would read.
@@ -147,7 +161,8 @@ impl Inputs {
             }
             excluded
         };
-        match files::list(path, self.recursive, &is_excluded)? {
+        let list = if self.with_hidden { files::list_with_hidden } else { files::list };
+        match list(path, self.recursive, &is_excluded)? {
             files if !files.is_empty() || has_excluded.get() => Ok(files),
             _ if self.recursive => Err(InputError::EmptyTree),
             _ => Err(InputError::EmptyDirectory),

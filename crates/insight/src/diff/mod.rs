@@ -1,5 +1,5 @@
-//! Compares two configurations: which requests move to another FlowSchema or priority level, and
-//! which levels get other seats or queues.
+//! Compares two configurations: which requests get another FlowSchema, priority level or
+//! distinguisher, and which levels get other seats or queues.
 
 mod levels;
 mod moves;
@@ -41,7 +41,7 @@ pub struct Location {
 pub struct UnknownLevel(pub String);
 
 /// Compares `old` with `new`. The report fails if requests enter or leave one of the `protected`
-/// levels, or if such a level loses over a tenth of its seats or of its queues' capacity.
+/// levels, or if such a level loses seats, queues or the isolation of its flows, or its cap changes.
 ///
 /// # Errors
 ///
@@ -59,7 +59,7 @@ pub fn diff(
     let (mut moves, further_moves): (Vec<Move>, Vec<Move>) =
         moves::find(old, new).into_iter().partition(|found| !found.subjects.is_empty());
     for found in &mut moves {
-        found.failure = found.failure_for(protected);
+        found.failure = found.failure_for(protected, [old, new]);
     }
     moves.sort_by_key(|found| (!found.changes_level(), found.failure.is_none()));
 

@@ -1,5 +1,7 @@
 //! Splits each rule into *selectors* of one subject and one clause, and builds their users.
 
+use std::collections::BTreeMap;
+
 use apf::classify::SubjectMatcher;
 use api::flowcontrol::v1::FlowSchema;
 use auth::User;
@@ -9,7 +11,7 @@ use kinds::flow_rules::can_match;
 use super::samples::Sample;
 use crate::Configuration;
 use crate::lint::clause::{RuleClause, clauses_of_rule};
-use crate::lint::identity::sample_users_for_subject;
+use crate::lint::identity::{sample_users_for_subject, subjects_matching};
 use crate::request::{digest, user_with_implied_groups};
 
 /// One subject and one clause of a rule.
@@ -20,17 +22,52 @@ pub(super) struct Selector<'c> {
     pub(super) clause: RuleClause<'c>,
 }
 
+/// The selectors of one FlowSchema, which may have thousands of subjects.
+pub(super) struct Selectors<'c> {
+    pub(super) all: Vec<Selector<'c>>,
+    /// Indexes into `all`, by the selector's own subject.
+    by_subject: BTreeMap<SubjectMatcher, Vec<usize>>,
+    /// Indexes into `all`, by each subject that matches the selector's first user.
+    by_wider_subject: BTreeMap<SubjectMatcher, Vec<usize>>,
+}
+
+impl<'c> Selectors<'c> {
+    fn new(all: Vec<Selector<'c>>) -> Self {
+        let mut by_subject = BTreeMap::<_, Vec<usize>>::new();
+        let mut by_wider_subject = BTreeMap::<_, Vec<usize>>::new();
+        for (index, selector) in all.iter().enumerate() {
+            by_subject.entry(selector.subject.clone()).or_default().push(index);
+            for subject in selector.users.first().into_iter().flat_map(subjects_matching) {
+                by_wider_subject.entry(subject).or_default().push(index);
+            }
+        }
+        Self { all, by_subject, by_wider_subject }
+    }
+
+    /// For each subject that matches `user`, the indexes of its selectors.
+    fn applying_to(&self, user: &User) -> impl Iterator<Item = &Vec<usize>> {
+        subjects_matching(user).filter_map(|subject| self.by_subject.get(&subject))
+    }
+
+    /// The indexes of the selectors whose subject may contain that of `other`, or be within it.
+    pub(super) fn nested_with(&self, other: &Selector<'_>) -> impl Iterator<Item = usize> {
+        let wider = other.users.first().into_iter().flat_map(|user| self.applying_to(user));
+        wider.chain(self.by_wider_subject.get(&other.subject)).flatten().copied()
+    }
+}
+
 /// The old or the new configuration.
 pub(super) struct Side<'c> {
     pub(super) configuration: &'c Configuration,
     /// The selectors of each FlowSchema, in matching order.
-    pub(super) selectors: Vec<Vec<Selector<'c>>>,
+    pub(super) selectors: Vec<Selectors<'c>>,
 }
 
 impl<'c> Side<'c> {
     pub(super) fn new(configuration: &'c Configuration, unnamed: &str) -> Self {
         let schemas = configuration.schemas().iter();
-        let selectors = schemas.map(|schema| selectors_of(schema, unnamed)).collect();
+        let selectors =
+            schemas.map(|schema| Selectors::new(selectors_of(schema, unnamed))).collect();
         Self { configuration, selectors }
     }
 
@@ -39,9 +76,12 @@ impl<'c> Side<'c> {
     pub(super) fn classify(&self, user: &User, sample: &Sample) -> (usize, &RuleClause<'c>) {
         let position = self.configuration.classify(&digest(user, &sample.info)).route.position;
         let target = sample.info.flow_control_target();
-        let mut selectors = self.selectors[position].iter();
-        let selector = selectors.find(|it| it.applies_to(user) && it.clause.matches(&target));
-        (position, &selector.expect("a selector of the FlowSchema matches").clause)
+        let selectors = &self.selectors[position];
+        let matching = selectors.applying_to(user).filter_map(|indexes| {
+            indexes.iter().find(|index| selectors.all[**index].clause.matches(&target))
+        });
+        let first = matching.min().expect("a selector of the FlowSchema matches");
+        (position, &selectors.all[*first].clause)
     }
 }
 

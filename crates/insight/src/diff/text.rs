@@ -4,7 +4,7 @@ use std::fmt;
 
 use indexmap::IndexSet;
 
-use super::{Capacity, LevelChange, Move, Report};
+use super::{Capacity, Destination, LevelChange, Move, Report};
 use crate::text::{count_with_noun, join_first_names, row, write_line, write_table};
 
 impl Move {
@@ -22,11 +22,14 @@ impl Move {
     /// Lines that say who moves, and with which request.
     #[must_use]
     pub fn details(&self) -> Vec<String> {
-        vec![
-            format!("who:     {}", join_first_names(&self.subjects)),
-            format!("example: {}", self.example),
-            format!("witness: {}", self.witness.explain_command_arguments()),
-        ]
+        let mut lines = vec![format!("who:     {}", join_first_names(&self.subjects))];
+        let [old, new] = [&self.from, &self.to].map(Destination::describe_distinguisher);
+        if old != new && !self.changes_level() {
+            lines.push(format!("flows:   distinguisherMethod {old} -> {new}"));
+        }
+        lines.push(format!("example: {}", self.example));
+        lines.push(format!("witness: {}", self.witness.explain_command_arguments()));
+        lines
     }
 }
 
@@ -91,11 +94,17 @@ impl fmt::Display for Report {
 
         if !self.levels.is_empty() {
             writeln!(out, "Levels that change:")?;
-            let rows = self
-                .levels
+            let (minor, major): (Vec<_>, Vec<_>) = self.levels.iter().partition(|it| it.is_minor);
+            let rows = major
                 .iter()
                 .map(|level| row![format!("  {} {}", level.mark(), level.name), level.describe()]);
             write_table(out, "<<", &rows.collect::<Vec<_>>())?;
+            if !minor.is_empty() {
+                let names = Vec::from_iter(minor.iter().map(|level| level.name.as_str()));
+                let count = count_with_noun(names.len() as u64, "other level");
+                let names = join_first_names(&names);
+                write_line(out, &format!("  ~ {count}, by under a tenth: {names}"))?;
+            }
             writeln!(out)?;
         }
 

@@ -12,6 +12,7 @@ use auth::user::ServiceAccountName;
 
 use super::clause::{self, RuleClause};
 use super::prober::{ActiveSchema, Probe, Prober};
+use super::report::LEASES_IN_BULK;
 use super::{Finding, Rule, Witness, identity};
 use crate::configuration::LEADER_ELECTION;
 
@@ -158,7 +159,7 @@ impl ResourceRuleCheck<'_> {
             .then_some(renewal)
         })?;
         all_rules.find(|rule| rule.resources.iter().any(|resource| resource != "leases"))?;
-        let what = "puts lease renewals with all other work: under load the leader loses its lease";
+        let what = &format!("puts {LEASES_IN_BULK}");
         let fix =
             "send get, create and update of leases to level leader-election, in an earlier schema";
         Some(self.finding(Rule::LeasesInBulk, what, fix, Some(renewal.witness())))

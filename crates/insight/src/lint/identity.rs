@@ -37,6 +37,16 @@ pub(crate) fn sample_users_for_subject(subject: &Subject, unnamed: &str) -> Vec<
     }
 }
 
+/// All subjects that match a user.
+pub(crate) fn subjects_matching(user: &User) -> impl Iterator<Item = SubjectMatcher> {
+    // As in the classifier, the name after `system:serviceaccount:NAMESPACE:` need not be valid.
+    let prefix = user.name.match_indices(':').nth(2).map(|(at, _)| user.name[..=at].to_owned());
+    [SubjectMatcher::Everybody, SubjectMatcher::User(user.name.clone())]
+        .into_iter()
+        .chain(prefix.map(SubjectMatcher::UserNamePrefix))
+        .chain(user.groups.iter().cloned().map(SubjectMatcher::Group))
+}
+
 /// A member of `group`, with a name such as its real members have.
 pub(crate) fn sample_member(group: &str, unnamed: &str) -> User {
     let account = |namespace| ServiceAccountName { namespace, name: unnamed }.user_name();

@@ -8,6 +8,7 @@ use apf::seating::Allotment;
 use super::report::{LEVEL, LintedObject};
 use super::{Finding, LevelSeats, Rule};
 use crate::Configuration;
+use crate::amount::SeatAmounts;
 use crate::configuration::{LEADER_ELECTION, NODE_HIGH};
 use crate::text::count_with_noun;
 
@@ -126,11 +127,15 @@ fn check_built_in_levels_lose_seats(
     before: &Configuration,
     own: &[(LintedObject<'_>, &Allotment)],
 ) -> Option<Finding> {
+    let [old_rate, new_rate] = [before, configuration].map(Configuration::seats_per_share);
     let losses = configuration.seating.levels().iter().filter_map(|(name, level)| {
         configuration.objects.levels.get(name).filter(|entry| entry.is_built_in)?;
-        let was = before.seating.levels().get(name)?.limits.nominal;
+        let old = before.seating.levels().get(name)?;
+        let nominal = SeatAmounts::of(level, new_rate).nominal;
+        let is_diluted = SeatAmounts::of(old, old_rate).nominal.falls_by_over_a_tenth_to(nominal);
+        let was = old.limits.nominal;
         let is = level.limits.nominal;
-        (is * 10 < was * 9).then(|| (was - is, name, was, is))
+        is_diluted.then(|| (was - is, name, was, is))
     });
     let (_, name, was, is) = losses.max()?;
     let (about, _) = own.iter().max_by_key(|level| added_shares(level, before))?;

@@ -50,6 +50,9 @@ pub struct Finding {
     /// Lines that explain why an expectation does not hold.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub reason: Vec<String>,
+    /// Whether the base alone has this finding, and no manifest defines the object.
+    #[serde(skip)]
+    pub is_of_base: bool,
 }
 
 /// An example request that demonstrates a finding, and how it is classified.
@@ -100,6 +103,10 @@ pub(super) struct LintedObject<'a> {
 pub(super) const SCHEMA: &str = "FlowSchema";
 pub(super) const LEVEL: &str = "PriorityLevelConfiguration";
 
+/// The end of the message of `leases-in-bulk`, for one FlowSchema or for several.
+pub(super) const LEASES_IN_BULK: &str =
+    "lease renewals with all other work: under load the leader loses its lease";
+
 impl LintedObject<'_> {
     pub(super) fn finding(self, rule: Rule, field: &str, message: String, fix: &str) -> Finding {
         Finding {
@@ -114,6 +121,7 @@ impl LintedObject<'_> {
             fix: fix.to_owned(),
             witness: None,
             reason: Vec::new(),
+            is_of_base: false,
         }
     }
 }
@@ -134,12 +142,33 @@ impl Finding {
                 None => "goes to: no schema; it bypasses flow control".to_owned(),
             });
         }
+        if self.is_of_base {
+            lines.push("the base has this finding without your manifests too".to_owned());
+        }
         lines.push(format!("fix: {}", self.fix));
         lines
     }
 }
 
 impl Report {
+    /// Gives `leases-in-bulk` once, because nearly every FlowSchema for a service account has it,
+    /// and one earlier FlowSchema can fix them all.
+    pub fn merge_leases_in_bulk(&mut self) {
+        let in_bulk =
+            self.findings.iter().enumerate().filter(|(_, it)| it.rule == Rule::LeasesInBulk);
+        let names = Vec::from_iter(in_bulk.clone().map(|(_, finding)| finding.name.as_str()));
+        let Some((kept, _)) = in_bulk.min_by_key(|(_, it)| it.is_of_base) else { return };
+        if names.len() == 1 {
+            return;
+        }
+
+        self.findings[kept].message = format!("schemas {} put {LEASES_IN_BULK}", names.join(", "));
+        let findings = std::mem::take(&mut self.findings).into_iter().enumerate();
+        let findings =
+            findings.filter(|(index, it)| *index == kept || it.rule != Rule::LeasesInBulk);
+        self.findings = findings.map(|(_, finding)| finding).collect();
+    }
+
     /// Whether there are no errors and no warnings.
     #[must_use]
     pub fn passes(&self) -> bool {

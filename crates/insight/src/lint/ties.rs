@@ -8,7 +8,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use apf::classify::{ALL, SubjectMatcher};
 use auth::User;
-use auth::user::ServiceAccountName;
 
 use super::clause::{self, RuleClause};
 use super::prober::{ActiveSchema, Prober};
@@ -55,8 +54,8 @@ impl<'c> PrecedenceTieFinder<'c> {
         let (pair, finding) = schema.object.spec.rules.iter().find_map(|rule| {
             identity::sample_users_for_rule(rule, &self.prober.unnamed).iter().find_map(|user| {
                 let precedence = schema.object.spec.matching_precedence;
-                let peers =
-                    subjects_matching(user).filter_map(|it| self.peers.get(&(precedence, it)));
+                let peers = identity::subjects_matching(user)
+                    .filter_map(|it| self.peers.get(&(precedence, it)));
                 let mut peers = peers.filter(|it| it.levels.iter().any(|it| *it != schema.level()));
                 peers.find_map(|peers| {
                     clause::clauses_of_rule(rule)
@@ -112,16 +111,6 @@ fn tie_finding(winner: ActiveSchema<'_>, loser: ActiveSchema<'_>) -> Finding {
     let about = if loser.is_built_in() { winner.linted_object() } else { loser.linted_object() };
     let fix = "give the one that should win a lower matchingPrecedence than the other";
     about.finding(Rule::Tie, "spec.matchingPrecedence", message, fix)
-}
-
-/// All subjects that match a user.
-fn subjects_matching(user: &User) -> impl Iterator<Item = SubjectMatcher> {
-    let account = ServiceAccountName::from_user_name(&user.name);
-    let prefix = account.map(|account| ServiceAccountName { name: "", ..account }.user_name());
-    [SubjectMatcher::Everybody, SubjectMatcher::User(user.name.clone())]
-        .into_iter()
-        .chain(prefix.map(SubjectMatcher::UserNamePrefix))
-        .chain(user.groups.iter().cloned().map(SubjectMatcher::Group))
 }
 
 /// The four lists by which a clause is indexed. Two clauses overlap only if, in every list, they

@@ -109,6 +109,7 @@ fn random_schema(random: &mut Rng) -> Value {
     json!({ "kind": "FlowSchema", "metadata": { "name": name }, "spec": {
         "matchingPrecedence": random.choice([2, 100, 500, 500, 900, 5000, 9500, 10000]),
         "priorityLevelConfiguration": { "name": level },
+        "distinguisherMethod": { "type": pick(random, &["ByUser", "ByNamespace"]) },
         "rules": rules,
     } })
 }
@@ -119,6 +120,7 @@ fn change(random: &mut Rng, items: &mut Vec<Value>) {
         "/metadata/name",
         "/spec/matchingPrecedence",
         "/spec/priorityLevelConfiguration",
+        "/spec/distinguisherMethod",
         "/spec/rules/0/subjects",
         "/spec/rules/0/resourceRules",
         "/spec/rules/0/resourceRules/0/verbs",
@@ -173,9 +175,7 @@ fn router(configuration: &Configuration) -> Router {
 }
 
 fn route(router: &Router, digest: &RequestDigest<'_>) -> Destination {
-    let schema = &router.schemas()[router.route(digest).unwrap().position];
-    let level = schema.spec.priority_level_configuration.name.clone();
-    Destination { schema: schema.metadata.name.clone(), level }
+    Destination::of(&router.schemas()[router.route(digest).unwrap().position])
 }
 
 /// Where `explain` sends a move's witness, given the arguments that the text prints.
@@ -188,7 +188,8 @@ fn explain_witness(configuration: &Configuration, found: &Move) -> Destination {
     let groups: Vec<String> = flags.chunks(2).map(|flag| flag[1].to_owned()).collect();
     let request = Request::new(user, &groups, method, uri).unwrap();
     let placed = explain::request(configuration, &Metrics::default(), &request).placement.unwrap();
-    Destination { schema: placed.schema, level: placed.level }
+    let schema = &configuration.objects().schemas[&placed.schema].object;
+    Destination { level: placed.level, ..Destination::of(schema) }
 }
 
 fn is_named_by(subject: &str, user: &str, groups: &[String]) -> bool {
@@ -259,7 +260,7 @@ fn every_random_request_that_moves_is_listed_and_every_witness_moves() {
     assert!(moved.iter().all(|count| *count > 1000), "{moved:?}");
 }
 
-fn compare(old: &[Value], new: &[Value], protected: &str) -> Report {
+pub(crate) fn compare(old: &[Value], new: &[Value], protected: &str) -> Report {
     let [old, new] = [old, new].map(|items| on_bootstrap(items, Server::default()));
     diff(&old, &new, &[protected.to_owned()]).unwrap()
 }
@@ -306,35 +307,6 @@ fn rewriting_rules_without_changing_what_they_match_moves_nothing() {
 }
 
 #[test]
-fn a_protected_level_may_lose_a_tenth_of_its_seats_and_of_its_queues_capacity() {
-    // 49 of 294 shares are 100 of 600 seats.
-    let with = |field: &str, value: Value| {
-        let mut level = level("own", 49, 0);
-        level["spec"]["limited"]["limitResponse"]["queuing"]["queueLengthLimit"] = json!(50);
-        *level["spec"]["limited"].pointer_mut(field).unwrap() = value;
-        level
-    };
-    let old = with("/lendablePercent", json!(0));
-    for (new, loss) in [
-        (vec![with("/lendablePercent", json!(10))], None),
-        (vec![with("/lendablePercent", json!(11))], Some("least seats (100 -> 89)")),
-        (vec![with("/limitResponse/queuing/queueLengthLimit", json!(45))], None),
-        (vec![with("/limitResponse/queuing/queues", json!(7))], Some("capacity (400 -> 350)")),
-        (vec![with("/limitResponse", json!({ "type": "Reject" }))], Some("capacity (400 -> 0)")),
-        (vec![with("/limitResponse/queuing/handSize", json!(1))], None),
-        (vec![with("/borrowingLimitPercent", json!(null))], None),
-        (vec![old.clone(), level("more", 30, 0)], None),
-        (vec![old.clone(), level("more", 40, 0)], Some("nominal seats (100 -> 89)")),
-        (vec![], Some("nominal seats (100 -> 0)")),
-    ] {
-        let report = compare(std::slice::from_ref(&old), &new, "own");
-        assert!(report.levels.iter().any(|level| level.name == "own"), "{new:?}");
-        assert_eq!(report.passes(), loss.is_none(), "{report}");
-        assert!(report.to_string().contains(loss.unwrap_or_default()), "{report}");
-    }
-}
-
-#[test]
 fn long_lists_are_compared_without_trying_each_combination() {
     let names: Vec<String> = (0..1000).map(|number| format!("n{number}")).collect();
     let mut old = schema("a", "exempt", "*");
@@ -346,4 +318,29 @@ fn long_lists_are_compared_without_trying_each_combination() {
     let report = compare(&[old], &[new], "exempt");
     assert_eq!(report.moves.len(), 1);
     assert!(report.moves[0].witness.uri.ends_with("/n999"), "{report}");
+}
+
+#[test]
+fn thousands_of_subjects_are_compared_without_trying_each_pair() {
+    let accounts = |number| {
+        let account = json!({ "namespace": format!("team-{number}"), "name": "*" });
+        json!({ "kind": "ServiceAccount", "serviceAccount": account })
+    };
+    let groups = |number| json!({ "kind": "Group", "group": { "name": format!("team-{number}") } });
+    // At the new precedence, a default FlowSchema hides all requests of these subjects.
+    for (subjects, precedence, hiding) in [
+        ((0..3000).map(accounts).collect::<Value>(), 9500, "service-accounts"),
+        ((0..3000).map(groups).collect(), 9950, "global-default"),
+    ] {
+        let mut old = schema("tenants", "node-high", "*");
+        old["spec"]["rules"][0]["subjects"] = subjects;
+        let mut new = old.clone();
+        new["spec"]["matchingPrecedence"] = json!(precedence);
+        new["spec"]["priorityLevelConfiguration"]["name"] = json!("system");
+
+        let report = compare(&[old], &[new], "exempt");
+        let moves =
+            Vec::from_iter(report.moves.iter().map(|it| (&*it.to.schema, it.subjects.len())));
+        assert_eq!(moves, [(hiding, 3000)]);
+    }
 }

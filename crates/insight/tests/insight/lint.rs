@@ -7,7 +7,7 @@ use insight::lint::{Policy, Report, Rule, Severity, lint};
 use insight::{Configuration, Server};
 use serde_json::{Value, json};
 
-use crate::support::{cluster, json_lines, level, on_bootstrap, recording, schema};
+use crate::support::{cluster, json_lines, level, objects, on_bootstrap, recording, schema};
 
 fn report(configuration: &Configuration) -> Report {
     lint(
@@ -232,4 +232,41 @@ fn a_rejecting_level_without_seats_is_no_block() {
 #[test]
 fn built_in_levels_that_gain_seats_are_not_diluted() {
     assert_eq!(found(Rule::Dilution, &[level("workload-low", 1, 0)]), None);
+}
+
+#[test]
+fn rounding_alone_dilutes_no_level() {
+    // `catch-all` falls from 8.1 seats to 7.9, and so from 9 to 8.
+    let [base, new] =
+        [125, 135].map(|shares| on_bootstrap(&[level("a", shares, 0)], Server::default()));
+    let findings = lint(Release::default(), &new, &base, &Policy::default()).unwrap().findings;
+    assert!(findings.iter().all(|finding| finding.rule != Rule::Dilution), "{findings:?}");
+}
+
+#[test]
+fn a_finding_of_the_base_is_a_note_unless_the_manifests_define_its_object_or_cause_it() {
+    let dangling = schema("dangling", "missing", "*");
+    let items = [dangling.clone(), schema("t1", "system", "shop"), schema("t2", "system", "shop")];
+    let base = on_bootstrap(&items, Server::default());
+    let severity = |manifest: Value, denied: &[Rule], rule, name: &str| {
+        let new = Configuration::new(base.objects().with(&objects(&[manifest])), Server::default());
+        let policy = Policy { denied: denied.to_vec(), ..Policy::default() };
+        let findings = lint(Release::default(), &new, &base, &policy).unwrap().findings;
+        findings.iter().find(|it| it.rule == rule && it.name == name).unwrap().severity
+    };
+
+    let unrelated = || level("a", 1, 0);
+    assert_eq!(severity(unrelated(), &[], Rule::Dangling, "dangling"), Severity::Note);
+    assert_eq!(
+        severity(unrelated(), &[Rule::Dangling], Rule::Dangling, "dangling"),
+        Severity::Error
+    );
+    assert_eq!(severity(dangling, &[], Rule::Dangling, "dangling"), Severity::Error);
+    assert!(!report(&base).passes());
+
+    // In the base, only a FlowSchema of the same level hides `t2`, which is harmless.
+    for name in ["t1", "t2"] {
+        let first = schema("a", "workload-low", "*");
+        assert_eq!(severity(first, &[], Rule::Shadowed, name), Severity::Error);
+    }
 }

@@ -12,7 +12,7 @@ use system::manifests::files::{self, STDIN};
 use super::error::Error;
 use super::merge::StoredObjects;
 use super::source::{APF_IS_OFF, Base, Source, shows_apf_off};
-use super::{flag_words, objects, vendor};
+use super::{flag_words, objects, unrendered, vendor};
 use crate::remote::{self, Context, Kubectl};
 use crate::subcommands::inputs::Inputs;
 
@@ -155,8 +155,9 @@ impl Flags {
             request_timeout: self.request_timeout.unwrap_or(default.request_timeout),
         };
 
+        unrendered::refuse(&Inputs::as_applied(&self.filename, self.recursive))?;
         let mut load = |paths: &[PathBuf], mut stored, allows_vendor_subjects| {
-            let inputs = Inputs { paths: paths.to_vec(), recursive: self.recursive };
+            let inputs = Inputs::as_applied(paths, self.recursive);
             (!paths.is_empty())
                 .then(|| objects::load(&inputs, &mut stored, allows_vendor_subjects, stdin))
                 .transpose()

@@ -1,18 +1,26 @@
 //! `apiserver apf diff`
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::Read;
 use std::path::{Path, PathBuf};
 
+use api::quote::go_quote;
+use features::Release;
 use insight::diff::{Location, Report, diff};
-use insight::{Configuration, Objects};
+use insight::{Configuration, Entry, ObjectNames, Objects};
+use system::manifests::files::STDIN;
 
 use super::cluster::{self, Cluster};
+use super::error::InputFileError;
 use super::merge::StoredObjects;
-use super::source::warn_of_skipped;
-use super::{Error, objects, vendor};
+use super::objects::{self, LEVEL, Loaded, SCHEMA};
+use super::source::{warn, warn_of_skipped};
+use super::{Error, unrendered, vendor};
 use crate::subcommands::Findings;
 use crate::subcommands::formats::{self, Annotation, Case, Format, Severity};
 use crate::subcommands::inputs::Inputs;
+
+const COMMAND: &str = "apiserver apf diff";
 
 #[derive(Debug, Clone, PartialEq, clap::Args)]
 #[group(skip)]
@@ -23,8 +31,8 @@ pub(crate) struct Arguments {
     /// The manifests after the change
     #[arg(value_name = "NEW")]
     new: PathBuf,
-    /// Exit with 1 if requests enter or leave one of these priority levels, or if it loses over a
-    /// tenth of its seats or of its queues' capacity
+    /// Exit with 1 if requests enter or leave one of these priority levels, or if it loses seats,
+    /// queues or isolation, or its cap changes
     #[arg(long, value_name = "LEVEL,...", value_delimiter = ',')]
     fail_on: Vec<String>,
     #[command(flatten)]
@@ -35,29 +43,45 @@ pub(crate) struct Arguments {
 }
 
 pub(super) fn run(arguments: &Arguments, stdin: &mut dyn Read) -> Result<Findings, Error> {
+    compare(arguments, stdin).inspect_err(|error| error.print_report(COMMAND, arguments.output))
+}
+
+fn compare(arguments: &Arguments, stdin: &mut dyn Read) -> Result<Findings, Error> {
     let Arguments { old, new, fail_on, cluster: flags, output } = arguments;
-    let Cluster { base, new: with_shared, server, mut source, .. } =
+    let Cluster { base: dump, new: with_shared, server, mut source, .. } =
         flags.read([old, new], stdin)?;
-    let base = with_shared.as_ref().unwrap_or(&base).objects();
+    let base = with_shared.as_ref().unwrap_or(&dump).objects();
     let release = flags.emulated_version;
 
     // NEW is applied after OLD, so a field that only OLD sets is removed.
     let mut stored = StoredObjects::of(base, release);
     let allows_vendor_subjects = !source.unknown_subjects.is_empty();
-    let mut load = |path: &Path| {
-        let inputs = Inputs { paths: vec![path.to_owned()], recursive: flags.recursive };
+    let mut load = |path: &PathBuf| {
+        let inputs = Inputs::as_applied(std::slice::from_ref(path), flags.recursive);
+        unrendered::refuse(&inputs)?;
         warn_of_skipped(&inputs.skipped_directories());
-        objects::load(&inputs, &mut stored, allows_vendor_subjects, stdin)
+        objects::load_valid(&inputs, &mut stored, allows_vendor_subjects, stdin)
     };
     // A change may add the first object or remove the last. Two empty sides mean a wrong path.
     let (old, new) = match (load(old), load(new)) {
-        (Err(Error::NoObjects { .. }), new) => (Objects::default(), new?),
-        (old, Err(Error::NoObjects { .. })) => (old?, Objects::default()),
+        (Err(Error::NoObjects { .. }), new) => (Loaded::default(), new?),
+        (old, Err(Error::NoObjects { .. })) => (old?, Loaded::default()),
         (old, new) => (old?, new?),
     };
+    let new = new.without_faults()?;
 
+    // Nobody can correct OLD any more, and this change may be its repair.
+    let Loaded { objects: old, names, faults } = old;
+    for fault in &faults {
+        warn(&format!("skipped in OLD: {}", fault.text()));
+    }
+
+    let dropped = names.missing_in(&new);
+    if !fail_on.is_empty() {
+        refuse_stale_dump(dump.objects(), &dropped, release)?;
+    }
     let before = Configuration::new(base.with(&old), server);
-    let after = Configuration::new(base.without_dropped(&old, &new, release).with(&new), server);
+    let after = Configuration::new(base.without_dropped(&dropped, release).with(&new), server);
     let report = diff(&before, &after, fail_on)?;
 
     source.has_manifests = true;
@@ -67,24 +91,61 @@ pub(super) fn run(arguments: &Arguments, stdin: &mut dyn Read) -> Result<Finding
     let text = match output {
         Format::Text => report.to_string(),
         Format::Json => formats::json(&report),
-        Format::Junit => formats::junit("apiserver apf diff", &cases(&report)),
+        Format::Junit => formats::junit(COMMAND, &cases(&report)),
         // GitHub shows only a step's first ten annotations, so its log gets the whole report.
-        Format::Github => formats::github(&cases(&report)) + &report.to_string(),
+        Format::Github => formats::github(&cases(&report), &report.to_string()),
     };
     Ok(Findings { text, ok: report.passes() })
 }
 
-/// A case for each move and each changed level, or one that passes if there is neither.
+/// A saved dump would bring a removed object back in each later comparison, and hide other changes
+/// behind it. A dump from a pipe is fresh, and the server itself brings default objects back.
+fn refuse_stale_dump(dump: &Objects, dropped: &ObjectNames, release: Release) -> Result<(), Error> {
+    let remaining = dump.without_dropped(dropped, release);
+    let mut faults = stale_entries(SCHEMA, &dropped.schemas, &dump.schemas, &remaining.schemas);
+    faults.extend(stale_entries(LEVEL, &dropped.levels, &dump.levels, &remaining.levels));
+    if faults.is_empty() { Ok(()) } else { Err(Error::Files(faults)) }
+}
+
+fn stale_entries<T>(
+    kind: &str,
+    dropped: &BTreeSet<String>,
+    dump: &BTreeMap<String, Entry<T>>,
+    remaining: &BTreeMap<String, Entry<T>>,
+) -> Vec<InputFileError> {
+    let removed = dropped.iter().filter(|name| !remaining.contains_key(*name));
+    let stale = removed.filter_map(|name| {
+        let origin = dump.get(name)?.origin.as_ref()?;
+        let is_saved = origin.file != STDIN && Path::new(&origin.file).is_file();
+        is_saved.then(|| InputFileError {
+            file: origin.file.clone(),
+            line: Some((origin.line_of)("metadata.name")),
+            message: format!(
+                "the change removes {kind} {}, but this dump keeps it, and would hide later \
+                 changes: remove the object here too, or give a fresh dump with --context or --base -",
+                go_quote(name)
+            ),
+        })
+    });
+    stale.collect()
+}
+
+/// A case for each move and each changed level, or one that passes if there is neither. Levels that
+/// hardly change share a case without an annotation.
 fn cases(report: &Report) -> Vec<Case> {
     let mut cases = Vec::new();
     for found in &report.moves {
         let lines = found.failure.iter().cloned().chain(found.details()).collect();
         cases.push(case(found.headline(), found.location.as_ref(), found.failure.is_some(), lines));
     }
-    for level in &report.levels {
+    for level in report.levels.iter().filter(|level| !level.is_minor) {
         let subject = format!("level {}", level.name);
         let lines = level.failure.iter().cloned().chain([level.describe()]).collect();
         cases.push(case(subject, level.location.as_ref(), level.failure.is_some(), lines));
+    }
+    if report.levels.iter().any(|level| level.is_minor) {
+        let subject = "other levels change by under a tenth".to_owned();
+        cases.push(Case { subject, ..Case::default() });
     }
 
     if cases.is_empty() {
@@ -103,7 +164,7 @@ fn case(subject: String, location: Option<&Location>, fails: bool, mut lines: Ve
         file: location.map(|location| location.file.clone()),
         line,
         subject,
-        is_skipped: false,
         annotations: vec![Annotation { severity, line, message, details: lines }],
+        ..Case::default()
     }
 }

@@ -1,6 +1,10 @@
 //! The errors of `apiserver apf`.
 
+use std::io::{self, Write as _};
+
 use api::text::printable;
+
+use crate::subcommands::formats::{self, Annotation, Case, Format, Severity};
 
 /// The maximum number of file errors that are listed.
 const LISTED_ERRORS_MAX: usize = 20;
@@ -58,13 +62,47 @@ impl Error {
         {
             lines.push(format!("and {} more", faults.len() - LISTED_ERRORS_MAX));
         }
-        lines.iter().map(|line| printable(line).into_owned()).collect()
+        lines.iter().map(|line| formats::without_log_commands(&printable(line))).collect()
+    }
+
+    /// Prints the error in place of the report of `command`, if a CI system waits for that report.
+    pub(super) fn print_report(&self, command: &str, format: Format) {
+        let cases = match self {
+            Self::Files(faults) => faults.iter().map(InputFileError::case).collect(),
+            other => vec![unreadable_case(None, None, other.to_string())],
+        };
+        let report = match format {
+            Format::Junit => formats::junit(command, &cases),
+            Format::Github => formats::github(&cases, ""),
+            Format::Text | Format::Json => return,
+        };
+        drop(write!(io::stdout(), "{report}"));
     }
 }
 
 impl InputFileError {
-    fn text(&self) -> String {
+    fn case(&self) -> Case {
+        unreadable_case(Some(self.file.clone()), self.line, self.message.clone())
+    }
+
+    pub(super) fn text(&self) -> String {
         let line = self.line.map(|line| format!(":{line}")).unwrap_or_default();
         format!("{}{line}: {}", self.file, self.message)
+    }
+}
+
+fn unreadable_case(file: Option<String>, line: Option<usize>, message: String) -> Case {
+    Case {
+        file,
+        line,
+        subject: "invalid input".to_owned(),
+        is_unreadable: true,
+        annotations: vec![Annotation {
+            severity: Severity::Error,
+            line,
+            message,
+            details: Vec::new(),
+        }],
+        ..Case::default()
     }
 }

@@ -15,6 +15,8 @@ use crate::subcommands::Findings;
 use crate::subcommands::formats::{self, Annotation, Case, Format, Severity};
 use crate::subcommands::inputs::Inputs;
 
+const COMMAND: &str = "apiserver apf lint";
+
 #[derive(Debug, Clone, PartialEq, clap::Args)]
 #[group(skip)]
 pub(crate) struct Arguments {
@@ -48,6 +50,10 @@ struct Outcome {
 }
 
 pub(super) fn run(arguments: &Arguments, stdin: &mut dyn Read) -> Result<Findings, Error> {
+    check(arguments, stdin).inspect_err(|error| error.print_report(COMMAND, arguments.output))
+}
+
+fn check(arguments: &Arguments, stdin: &mut dyn Read) -> Result<Findings, Error> {
     let Arguments { paths, mut cluster, expect, allow, deny, output } = arguments.clone();
     cluster.filename.extend(paths);
     if cluster.filename.is_empty() && !cluster.has_base() {
@@ -57,7 +63,7 @@ pub(super) fn run(arguments: &Arguments, stdin: &mut dyn Read) -> Result<Finding
     }
 
     // The warning comes first, because it may explain an error: the objects are all in there.
-    let inputs = Inputs { paths: cluster.filename.clone(), recursive: cluster.recursive };
+    let inputs = Inputs::as_applied(&cluster.filename, cluster.recursive);
     let skipped_directories = inputs.skipped_directories();
     if output == Format::Text {
         warn_of_skipped(&skipped_directories);
@@ -74,7 +80,8 @@ pub(super) fn run(arguments: &Arguments, stdin: &mut dyn Read) -> Result<Finding
         Some(new) => (new, base),
         None => (base, Configuration::new(Objects::bootstrap(release), server)),
     };
-    let report = lint::lint(release, &configuration, &before, &policy)?;
+    let mut report = lint::lint(release, &configuration, &before, &policy)?;
+    report.merge_leases_in_bulk();
 
     // The report already lists unknown subjects, so do not warn about them again.
     source.unknown_subjects.clear();
@@ -94,8 +101,8 @@ impl Outcome {
         match format {
             Format::Text => self.report.to_string(),
             Format::Json => formats::json(self),
-            Format::Junit => formats::junit("apiserver apf lint", &self.cases()),
-            Format::Github => formats::github(&self.cases()) + &self.report.summary() + "\n",
+            Format::Junit => formats::junit(COMMAND, &self.cases()),
+            Format::Github => formats::github(&self.cases(), &(self.report.summary() + "\n")),
         }
     }
 
@@ -129,8 +136,8 @@ fn case_of_finding(finding: &Finding) -> Case {
         file: finding.file.clone(),
         line: finding.line,
         subject: format!("{}: {} {}", finding.rule.id(), finding.kind, go_quote(&finding.name)),
-        is_skipped: false,
         annotations: vec![annotation],
+        ..Case::default()
     }
 }
 

@@ -16,6 +16,7 @@ mod simulate;
 mod source;
 mod suggest;
 mod top;
+mod unrendered;
 mod vendor;
 pub(crate) mod view;
 

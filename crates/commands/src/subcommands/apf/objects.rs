@@ -1,13 +1,13 @@
 //! Loads flow control objects from manifests and dumps, as the server would store them.
 
-use std::io::Read;
+use std::io::{ErrorKind, Read};
 use std::sync::Arc;
 
 use api::flowcontrol::GROUP;
 use api::quote::go_quote;
 use codec::yaml::Outline;
 use features::Features;
-use insight::{Objects, Origin};
+use insight::{ObjectNames, Objects, Origin};
 use registry::RuntimeConfig;
 use registry::resources::Resources;
 use system::manifests::documents::{Document, Remark, Text};
@@ -28,12 +28,20 @@ pub(super) const LEVEL: &str = "PriorityLevelConfiguration";
 const KEPT_FIELD: &str =
     " (kubectl apply keeps this field of the stored object: give it a value, or null to remove it)";
 
+/// The valid objects of some files, and what is wrong with the rest.
+#[derive(Default)]
+pub(super) struct Loaded {
+    pub(super) objects: Objects,
+    /// The names of all objects, also of invalid ones.
+    pub(super) names: ObjectNames,
+    pub(super) faults: Vec<InputFileError>,
+}
+
 struct Loader<'s> {
     resources: Resources,
     stored: &'s mut StoredObjects,
     duplicates: Duplicates,
-    objects: Objects,
-    faults: Vec<InputFileError>,
+    loaded: Loaded,
     allows_vendor_subjects: bool,
 }
 
@@ -45,14 +53,29 @@ pub(super) fn load(
     allows_vendor_subjects: bool,
     stdin: &mut dyn Read,
 ) -> Result<Objects, Error> {
+    load_valid(inputs, stored, allows_vendor_subjects, stdin)?.without_faults()
+}
+
+impl Loaded {
+    pub(super) fn without_faults(self) -> Result<Objects, Error> {
+        if self.faults.is_empty() { Ok(self.objects) } else { Err(Error::Files(self.faults)) }
+    }
+}
+
+/// Like [`load`], but fails only if a path cannot be read, or has nothing about flow control.
+pub(super) fn load_valid(
+    inputs: &Inputs,
+    stored: &mut StoredObjects,
+    allows_vendor_subjects: bool,
+    stdin: &mut dyn Read,
+) -> Result<Loaded, Error> {
     let every_version = RuntimeConfig::parse(["api/all=true"]).unwrap_or_default();
     let resources = Resources::built_in(Features::default(), &every_version);
     let mut loader = Loader {
         resources,
         stored,
         duplicates: Duplicates::default(),
-        objects: Objects::default(),
-        faults: Vec::new(),
+        loaded: Loaded::default(),
         allows_vendor_subjects,
     };
 
@@ -63,35 +86,54 @@ pub(super) fn load(
         return Err(Error::NoObjects { path: name.clone(), why: why.to_string() });
     }
     for file in &files {
-        loader.duplicates.enter(file.directory.as_ref().unwrap_or(&file.name));
-        match &file.bytes {
-            Ok(bytes) => {
-                let text = Text::new(bytes);
-                // Skip unrelated files in directories, which may be templates or not YAML at all.
-                if file.is_named() || [GROUP, SCHEMA, LEVEL].iter().any(|word| text.contains(word))
-                {
-                    for document in text.documents() {
-                        loader.document(&file.name, document);
-                    }
-                }
-            }
-            Err(error) => loader.fault(&file.name, None, error.to_string()),
-        }
+        loader.file(file);
     }
 
+    let loaded = loader.loaded;
+    if files.iter().any(|file| file.is_named() && file.bytes.is_err()) {
+        return Err(Error::Files(loaded.faults));
+    }
     if let Some(path) = inputs.paths.first()
-        && loader.objects.is_empty()
-        && loader.faults.is_empty()
+        && loaded.objects.is_empty()
+        && loaded.faults.is_empty()
     {
-        let why = format!("no {SCHEMA} and no {LEVEL}");
+        let hint = match inputs.skipped_directories().is_empty() {
+            true => "",
+            false => " (-R reads subdirectories)",
+        };
+        let why = format!("no {SCHEMA} and no {LEVEL}{hint}");
         return Err(Error::NoObjects { path: path.display().to_string(), why });
     }
-    if loader.faults.is_empty() { Ok(loader.objects) } else { Err(Error::Files(loader.faults)) }
+    Ok(loaded)
+}
+
+/// Whether a file in a directory is loaded. Unrelated files may be templates, or not YAML at all.
+fn may_have_objects(file: &Input, text: &Text<'_>) -> bool {
+    [GROUP, SCHEMA, LEVEL].iter().any(|word| text.contains(word))
+        || (text.has_unsupported_encoding() && !file.is_hidden())
 }
 
 impl Loader<'_> {
     fn fault(&mut self, file: &str, line: Option<usize>, message: String) {
-        self.faults.push(InputFileError { file: file.to_owned(), line, message });
+        self.loaded.faults.push(InputFileError { file: file.to_owned(), line, message });
+    }
+
+    fn file(&mut self, file: &Input) {
+        self.duplicates.enter(file.directory.as_ref().unwrap_or(&file.name));
+        match &file.bytes {
+            Ok(bytes) => {
+                let text = Text::new(bytes);
+                if file.is_named() || may_have_objects(file, &text) {
+                    for document in text.documents() {
+                        self.document(&file.name, document);
+                    }
+                }
+            }
+            // An editor's lock, such as `.#a.yaml`, is a link to nowhere.
+            Err(InputError::Unreadable(why))
+                if file.is_hidden() && why.kind() == ErrorKind::NotFound => {}
+            Err(error) => self.fault(&file.name, None, error.to_string()),
+        }
     }
 
     fn document(&mut self, file: &str, document: Document<'_>) {
@@ -119,6 +161,12 @@ impl Loader<'_> {
             let items = object.items.clone();
             let name = object.tree.member("metadata").and_then(|it| it.text_member("name"));
             let about = format!("{} {}", object.kind(), go_quote(name.unwrap_or_default()));
+            match objects::intended_type(&object.tree) {
+                [_, SCHEMA] => self.loaded.names.schemas.extend(name.map(str::to_owned)),
+                [_, LEVEL] => self.loaded.names.levels.extend(name.map(str::to_owned)),
+                _ => {}
+            }
+
             let line_of = Arc::new(locator(start, Arc::clone(&outline), items.clone()));
             let origin = Origin { file: file.to_owned(), api_version, line_of, duplicate_of: None };
             for problem in self.object(object, origin).err().unwrap_or_default() {
@@ -160,13 +208,12 @@ impl Loader<'_> {
         origin.duplicate_of =
             self.duplicates.add(if is_schema { SCHEMA } else { LEVEL }, &stored, &origin);
 
-        let added =
-            match is_schema {
-                true => serde_json::from_value(stored)
-                    .map(|it| self.objects.add_schema(it, Some(origin))),
-                false => serde_json::from_value(stored)
-                    .map(|it| self.objects.add_level(it, Some(origin))),
-            };
+        let added = match is_schema {
+            true => serde_json::from_value(stored)
+                .map(|it| self.loaded.objects.add_schema(it, Some(origin))),
+            false => serde_json::from_value(stored)
+                .map(|it| self.loaded.objects.add_level(it, Some(origin))),
+        };
         added.map_err(|why| problem(&why))
     }
 }

@@ -8,6 +8,8 @@ use std::path::PathBuf;
 use api::text::printable;
 use features::Release;
 
+use crate::subcommands::formats::without_log_commands;
+
 pub(super) const APF_IS_OFF: &str = "API Priority and Fairness is off in this cluster: its metrics \
     have no priority level, as with --enable-priority-and-fairness=false";
 
@@ -41,7 +43,7 @@ impl Source {
             drop(writeln!(stderr, "Warning: {APF_IS_OFF}. {effect}"));
         }
         for warning in &self.unknown_subjects {
-            drop(writeln!(stderr, "Warning: {}", printable(warning)));
+            warn(warning);
         }
     }
 
@@ -71,8 +73,13 @@ impl Source {
 
 pub(super) fn warn_of_skipped(directories: &[String]) {
     for directory in directories {
-        drop(writeln!(io::stderr(), "Warning: {}: {SKIPPED}", printable(directory)));
+        warn(&format!("{directory}: {SKIPPED}"));
     }
+}
+
+/// Prints a warning that may quote the user's files.
+pub(super) fn warn(text: &str) {
+    drop(writeln!(io::stderr(), "Warning: {}", without_log_commands(&printable(text))));
 }
 
 /// Whether the metrics come from a server that has APF turned off. With APF, a server reports the

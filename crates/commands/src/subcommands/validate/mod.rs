@@ -1,9 +1,11 @@
 //! `apiserver validate`: checks whether the server would accept the manifests.
 
 mod foreign;
+mod input_file;
 mod layout;
 pub(super) mod lines;
 pub(super) mod object;
+mod parsed;
 mod releases;
 pub(super) mod report;
 mod schemas;
@@ -121,7 +123,7 @@ impl Arguments {
         let releases = if named.is_empty() { &[Release::default()] } else { &named[..] };
 
         Ok(Self {
-            crds: Inputs { paths: inputs::paths(matches, "crds"), recursive: inputs.recursive },
+            crds: Inputs { paths: inputs::paths(matches, "crds"), ..inputs.clone() },
             inputs,
             ignores_missing_schemas: matches.get_flag("ignore-missing-schemas"),
             selection: Selection {

@@ -145,6 +145,7 @@ impl Entry {
             line: self.line,
             subject: self.object().join(": "),
             is_skipped: self.skipped.is_some(),
+            is_unreadable: self.api_version.is_empty() && self.kind.is_empty(),
             annotations: errors.chain(warnings).collect(),
         }
     }
@@ -203,7 +204,7 @@ impl Report {
             }
             Format::Json => formats::json(self),
             Format::Junit => formats::junit("apiserver validate", &cases),
-            Format::Github => formats::github(&cases) + &self.summary(),
+            Format::Github => formats::github(&cases, &self.summary()),
         }
     }
 }

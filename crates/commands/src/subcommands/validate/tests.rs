@@ -97,6 +97,15 @@ fn a_crd_of_an_unused_kind_is_checked_only_in_the_input() {
 }
 
 #[test]
+fn crds_change_neither_the_order_of_errors_nor_which_crd_wins() {
+    let invalid = format!("{CONFIG_MAP}x: 1\n");
+    let input = format!("{invalid}---\n{}---\n{invalid}---\n{CRD}", thing("0"));
+    let text = validate(&["-"], &input).text;
+    assert!(text.ends_with("4 objects, 3 errors\n"), "{text}");
+    assert_eq!(with_crds(&CRD.replace("self.min <= self.max", "self.min > 0"), &input), text);
+}
+
+#[test]
 fn a_broken_crd_that_may_be_needed_is_reported() {
     let without_kind = CRD.replace("kind: Thing", "singular: thing");
     assert!(with_crds(&without_kind, &thing("1")).contains("spec.names.kind: Required value"));
@@ -225,7 +234,7 @@ fn ci_systems_get_annotations_and_test_cases() {
     assert_eq!(
         written("junit"),
         r#"<?xml version="1.0" encoding="UTF-8"?>
-<testsuites name="apiserver validate" tests="3" failures="1" errors="0" skipped="1">
+<testsuites name="apiserver validate" tests="3" failures="1" errors="0">
   <testsuite name="F" tests="3" failures="1" errors="0" skipped="1">
     <testcase name="F:1: ConfigMap &quot;a&quot;" classname="F"/>
     <testcase name="F:5: ConfigMap &quot;a&quot;" classname="F">
@@ -238,6 +247,28 @@ fn ci_systems_get_annotations_and_test_cases() {
 </testsuites>
 "#
     );
+}
+
+#[test]
+fn junit_has_distinct_names_and_an_error_for_unreadable_input() {
+    let object = r#"{"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "a"}}"#;
+    let xml = validate(&["-", "-o", "junit"], &format!("{object}{object}\n---\nkind: [")).text;
+    for part in [
+        r#"tests="3" failures="0" errors="1">"#,
+        r#"name="-:1: ConfigMap &quot;a&quot;" "#,
+        r#"name="-:1: ConfigMap &quot;a&quot; (2)" "#,
+        r#"<error message="yaml: "#,
+    ] {
+        assert!(xml.contains(part), "{part} in {xml}");
+    }
+}
+
+#[test]
+fn a_visible_file_in_an_unsupported_encoding_is_an_error() {
+    let utf_16: String = CONFIG_MAP.chars().flat_map(|it| [it, '\0']).collect();
+    let with = |name| repository(&[("a.yaml", CONFIG_MAP), (name, &utf_16)], &[]);
+    assert!(with("b.yaml").starts_with("b.yaml:1: UTF-16 without a byte order mark is not"));
+    assert_eq!(with(".b.yaml"), "1 object, 0 errors\n");
 }
 
 #[test]

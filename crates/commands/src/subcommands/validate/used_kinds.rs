@@ -4,11 +4,9 @@
 use std::collections::BTreeSet;
 
 use regex::Regex;
-use system::manifests::documents::Text;
-use system::manifests::objects::{self, Object};
+use system::manifests::objects::Object;
 
-use super::schemas::{self, Schemas};
-use crate::subcommands::inputs::Input;
+use super::schemas;
 
 /// Matches YAML or JSON that can spell a name without containing it: an escaped letter, digit, dot
 /// or hyphen, an escaped line break, or base64.
@@ -22,18 +20,10 @@ pub(super) struct UsedKinds {
 }
 
 impl UsedKinds {
-    /// The kinds in `inputs` that at least one of the releases has no schema for.
-    pub(super) fn of(inputs: &[Input], releases: &[Schemas]) -> Self {
-        let mut group_kinds = BTreeSet::new();
-        for bytes in inputs.iter().filter_map(|input| input.bytes.as_ref().ok()) {
-            let text = Text::new(bytes);
-            let trees = text.documents().filter_map(|document| document.content.ok());
-            for object in trees.flat_map(objects::of).filter(|object| object.fault.is_none()) {
-                if releases.iter().any(|schemas| schemas.find(&object).is_err()) {
-                    group_kinds.insert((object.group().to_owned(), object.kind().to_owned()));
-                }
-            }
-        }
+    /// The kinds of `objects`.
+    pub(super) fn of<'o>(objects: impl Iterator<Item = &'o Object>) -> Self {
+        let group_kinds: BTreeSet<_> =
+            objects.map(|object| (object.group().to_owned(), object.kind().to_owned())).collect();
 
         let groups = group_kinds.iter().map(|(group, _)| group.as_str()).collect();
         // A broken CRD may show its kind only in its name, as in `policies.example.com`.

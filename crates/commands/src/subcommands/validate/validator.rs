@@ -1,15 +1,20 @@
 //! Validates all inputs: first their CRDs, then everything else.
 
+use std::cell::LazyCell;
+
 use api::decode::Tree;
+use codec::yaml::Outline;
 use features::Features;
 use registry::objects::metadata;
 use registry::resources::Resource;
 use serde_json::Value;
-use system::manifests::documents::{Document, Remark, Text};
+use system::manifests::documents::Text;
 use system::manifests::files::STDIN;
 use system::manifests::objects::{self, Object};
 
+use super::input_file::{FilePass, InputFile, mentions_crd};
 use super::layout::{FileRole, Layout};
+use super::parsed::{ParsedDocument, Progress};
 use super::report::{Entry, Problem, Report, SkipReason};
 use super::schemas::{self, NoSchema, Schemas};
 use super::selection::Selection;
@@ -31,73 +36,36 @@ pub(super) struct Validator {
     pub(super) is_recursive: bool,
 }
 
-/// Which objects a pass over a file looks at.
-#[derive(Clone, Copy)]
-enum FilePass<'n> {
-    Crds,
-    /// The CRDs of these kinds, in a file of `--crds`.
-    CrdsOf(&'n UsedKinds),
-    All,
-    /// All objects, in a file that a kustomization lists as a patch.
-    Patches,
-    /// All objects, in a file that a kustomization moves into a namespace.
-    InNamespace(&'n str),
-}
-
-impl FilePass<'_> {
-    fn defines_kinds(self) -> bool {
-        matches!(self, Self::Crds | Self::CrdsOf(_))
-    }
-
-    /// Whether a document with this text must be parsed.
-    fn needs_text(self, text: &str) -> bool {
-        match self {
-            Self::Crds => mentions_crd(text),
-            Self::CrdsOf(used) => used.may_be_defined_in(text) && mentions_crd(text),
-            Self::All | Self::Patches | Self::InNamespace(_) => true,
-        }
-    }
-
-    fn needs_object(self, object: &Object) -> bool {
-        match self {
-            Self::Crds => schemas::is_crd(object),
-            Self::CrdsOf(used) => schemas::is_crd(object) && used.may_be_defined_by(object),
-            Self::All | Self::Patches | Self::InNamespace(_) => true,
-        }
-    }
-}
-
 impl Validator {
     /// Validates `inputs`, with further schemas from the files `crds`.
     pub(super) fn run(mut self, crds: &[Input], inputs: &[Input]) -> Report {
-        let mut objects = self.define_used_kinds(crds, inputs);
-
         let layout = if self.is_strict { Layout::default() } else { Layout::around(inputs) };
-        let roles: Vec<_> = inputs.iter().map(|input| (input, layout.role(input))).collect();
-        // A CRD may come after its objects. Its errors are reported in the second pass.
-        for (input, role) in &roles {
-            if matches!(role, None | Some(FileRole::Resource)) {
-                self.file(input, FilePass::Crds);
-            }
-        }
+        let files = Vec::from_iter(inputs.iter().map(|input| InputFile::in_layout(input, &layout)));
+
+        let (mut objects, entries) = match crds.is_empty() {
+            true => (Vec::new(), self.check_files(&files)),
+            false => self.check_files_with_crds(&files, crds),
+        };
+        let mut checked = Vec::from_iter(files.iter().zip(entries));
 
         let before = objects.len();
         let mut skipped_files = Vec::new();
-        for of_path in roles.chunk_by(|(one, _), (next, _)| one.directory == next.directory) {
+        for of_path in
+            checked.chunk_by_mut(|(one, _), (next, _)| one.input.directory == next.input.directory)
+        {
             let start = objects.len();
-            for &(input, role) in of_path {
-                match self.manifests(input, role, layout.namespace(input)) {
-                    None => skipped_files.push(input.name.clone()),
-                    // Empty standard input is an error, because the command before the pipe may
-                    // have failed.
-                    Some(entries) if entries.is_empty() && input.name == STDIN => {
-                        objects.push(Entry::of_file(STDIN, NO_OBJECTS));
-                    }
-                    Some(entries) => objects.extend(entries),
+            for (file, entries) in &mut *of_path {
+                if !self.is_manifest(file, entries) {
+                    skipped_files.push(file.input.name.clone());
+                } else if entries.is_empty() && file.input.name == STDIN {
+                    // The command before the pipe may have failed.
+                    objects.push(Entry::of_file(STDIN, NO_OBJECTS));
+                } else {
+                    objects.append(entries);
                 }
             }
 
-            if let Some(directory) = &of_path[0].0.directory
+            if let Some(directory) = &of_path[0].0.input.directory
                 && objects[start..].iter().all(Entry::is_passed_over)
             {
                 let message = if self.is_recursive { NO_OBJECTS } else { NO_OBJECTS_AT_TOP };
@@ -111,13 +79,58 @@ impl Validator {
         Report { versions, objects, skipped_files }
     }
 
-    /// Defines the kinds that `inputs` use, and returns the errors of their CRDs. Everything else in
-    /// `crds` is ignored, so that an operator's whole install bundle can be passed.
-    fn define_used_kinds(&mut self, crds: &[Input], inputs: &[Input]) -> Vec<Entry> {
-        let Some(first) = crds.first() else { return Vec::new() };
-        let used = UsedKinds::of(inputs, &self.releases);
+    /// Returns the entries of each file.
+    fn check_files(&mut self, files: &[InputFile<'_>]) -> Vec<Vec<Entry>> {
+        self.define_own_kinds(files);
+        files.iter().map(|file| self.finish(file, file.documents())).collect()
+    }
 
-        let pass = FilePass::CrdsOf(&used);
+    /// Returns the errors in `crds`, and the entries of each file. The input decides which CRDs are
+    /// read, so documents with custom resources are kept until all files are parsed.
+    fn check_files_with_crds(
+        &mut self,
+        files: &[InputFile<'_>],
+        crds: &[Input],
+    ) -> (Vec<Entry>, Vec<Vec<Entry>>) {
+        let started: Vec<_> = files.iter().map(|file| self.check_built_in_kinds(file)).collect();
+
+        let unchecked = started.iter().flatten().flat_map(Progress::unchecked);
+        let used = UsedKinds::of(unchecked.filter(|object| self.lacks_schema(object)));
+        let errors = self.define_used_kinds(crds, &used);
+        self.define_own_kinds(files);
+
+        let finished = files.iter().zip(started).map(|(file, it)| self.finish(file, it));
+        (errors, finished.collect())
+    }
+
+    /// Validates the documents that need no CRD, and only parses the others.
+    fn check_built_in_kinds<'f>(&mut self, file: &'f InputFile<'_>) -> Vec<Progress<'f>> {
+        let documents = file.documents().map(|document| {
+            match document.unchecked().iter().any(|object| self.lacks_schema(object)) {
+                true => document,
+                false => Progress::Checked(self.finish(file, [document])),
+            }
+        });
+        documents.collect()
+    }
+
+    fn lacks_schema(&self, object: &Object) -> bool {
+        object.fault.is_none() && self.releases.iter().any(|it| it.find(object).is_err())
+    }
+
+    /// A CRD may come after its objects. Its errors are reported with those of all other objects.
+    fn define_own_kinds(&mut self, files: &[InputFile<'_>]) {
+        for file in files.iter().filter(|it| matches!(it.role, None | Some(FileRole::Resource))) {
+            self.file(file.input, FilePass::Crds);
+        }
+    }
+
+    /// Defines the kinds that the input uses, and returns the errors of their CRDs. Everything else
+    /// in `crds` is ignored, so that an operator's whole install bundle can be passed.
+    fn define_used_kinds(&mut self, crds: &[Input], used: &UsedKinds) -> Vec<Entry> {
+        let Some(first) = crds.first() else { return Vec::new() };
+
+        let pass = FilePass::CrdsOf(used);
         let mut entries: Vec<_> = crds.iter().flat_map(|input| self.file(input, pass)).collect();
         if entries.is_empty() && !crds.iter().any(has_crd) {
             // A syntax error may be the reason.
@@ -130,53 +143,46 @@ impl Validator {
         entries
     }
 
-    /// Validates a file. Returns `None` if it is not a manifest.
-    fn manifests(
-        &mut self,
-        input: &Input,
-        role: Option<FileRole>,
-        namespace: Option<&str>,
-    ) -> Option<Vec<Entry>> {
-        let (pass, may_be_foreign) = match role {
-            Some(FileRole::Data) if !input.is_named() => return None,
-            Some(FileRole::Data | FileRole::Resource) => {
-                (namespace.map_or(FilePass::All, FilePass::InNamespace), false)
-            }
+    /// Whether a file with these entries was meant for a cluster.
+    fn is_manifest(&self, file: &InputFile<'_>, entries: &[Entry]) -> bool {
+        let may_be_foreign = match file.role {
+            Some(FileRole::Data | FileRole::Resource) => false,
             // A JSON patch is a list of operations, which does not look like a manifest.
-            Some(FileRole::Patch) => (FilePass::Patches, true),
-            None => (FilePass::All, !input.is_named() && !self.is_strict),
+            Some(FileRole::Patch) => true,
+            None => !file.input.is_named() && !self.is_strict,
         };
-        let entries = self.file(input, pass);
         let is_foreign = !entries.is_empty() && entries.iter().all(|entry| entry.is_foreign);
-        (!(may_be_foreign && is_foreign)).then_some(entries)
+        !(file.is_data() || (may_be_foreign && is_foreign))
     }
 
     fn file(&mut self, input: &Input, pass: FilePass<'_>) -> Vec<Entry> {
-        match &input.bytes {
-            Ok(bytes) => {
-                let text = Text::new(bytes);
-                let documents = text.documents_where(|text| pass.needs_text(text));
-                documents.flat_map(|document| self.document(&input.name, document, pass)).collect()
-            }
-            Err(error) => vec![Entry::of_file(&input.name, error.to_string())],
-        }
+        let file = InputFile::new(input, None, pass);
+        self.finish(&file, file.documents())
     }
 
-    fn document(&mut self, file: &str, document: Document<'_>, pass: FilePass<'_>) -> Vec<Entry> {
-        let remark =
-            |Remark { line, message }| Problem { line: Some(line), ..Problem::whole(message) };
-        let start = Entry { file: file.to_owned(), line: Some(document.line), ..Entry::default() };
-        let outline = std::cell::LazyCell::new(document.outline());
+    /// Validates the documents of a file that are not checked yet, and returns the entries of all.
+    fn finish<'t>(
+        &mut self,
+        file: &InputFile<'_>,
+        documents: impl IntoIterator<Item = Progress<'t>>,
+    ) -> Vec<Entry> {
+        let entries = documents.into_iter().flat_map(|document| match document {
+            Progress::Checked(entries) => entries,
+            Progress::Parsed(document) => self.document(&file.input.name, document, file.pass),
+        });
+        entries.collect()
+    }
 
-        let tree = match document.content {
-            Ok(tree) => tree,
-            Err(unreadable) => {
-                let is_foreign = !foreign::resembles_manifest(document.source);
-                return vec![Entry { errors: vec![remark(unreadable)], is_foreign, ..start }];
-            }
-        };
+    fn document(
+        &mut self,
+        file: &str,
+        document: ParsedDocument<'_>,
+        pass: FilePass<'_>,
+    ) -> Vec<Entry> {
+        let ParsedDocument { line, source, objects, repeated_keys } = document;
+        let start = Entry { file: file.to_owned(), line: Some(line), ..Entry::default() };
+        let outline = LazyCell::new(|| Outline::of(source));
 
-        let objects = objects::of(tree);
         let mut entries = Vec::new();
         let is_left_out = objects.iter().all(|object| self.selection.skips(object));
         for object in objects {
@@ -188,13 +194,13 @@ impl Validator {
             for problem in entry.errors.iter_mut().chain(&mut entry.warnings) {
                 let within =
                     outline.as_ref().map_or(0, |outline| lines::of(problem, outline, &items));
-                problem.line = Some(document.line + within);
+                problem.line = Some(line + within);
             }
             entries.push(entry);
         }
 
         if let Some(first) = entries.first_mut().filter(|_| !is_left_out) {
-            first.errors.splice(0..0, document.repeated_keys.into_iter().map(remark));
+            first.errors.splice(0..0, repeated_keys);
         }
         entries
     }
@@ -318,10 +324,6 @@ impl Validator {
         }
         (stored, secret_faults.into_iter().map(Problem::from).collect())
     }
-}
-
-fn mentions_crd(text: &str) -> bool {
-    text.contains(schemas::CRD_KIND)
 }
 
 fn has_crd(file: &Input) -> bool {
