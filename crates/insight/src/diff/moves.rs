@@ -195,16 +195,13 @@ fn reaches<'s>(own: &'s Side<'s>, other: &Side<'_>, unnamed: &str) -> Vec<Reach<
         // If the other side has the same rules, no request gets past them there.
         let twin = positions.get(&schema.metadata.name).copied();
         let twin = twin.filter(|at| others[*at].spec.rules == schema.spec.rules);
-        let is_unchanged = twin.is_some_and(|at| others[at].spec == schema.spec);
 
         let selectors = &own.selectors[position];
         let last = Vec::from_iter(selectors.all.iter().map(|selector| {
             selector.users.first()?;
             match twin {
                 // Without this test, all selectors of a hidden FlowSchema would be paired in vain.
-                Some(_) => {
-                    twin.filter(|_| is_unchanged || wins_any(selector, position, own, unnamed))
-                }
+                Some(_) => twin.filter(|_| wins_any(selector, position, own, unnamed)),
                 None => last_position(selector, position, own, other, unnamed),
             }
         }));
