@@ -45,13 +45,6 @@ pub fn forecast(forecast: &Forecast) -> String {
             "<p class=\"{class}\"><b>{verdict}:</b> <code>{expectation}</code> ({reason})</p>\n"
         );
     }
-    if let Some(fix) = forecast.named_level() {
-        body += &format!(
-            "<p class=\"answer\">{}<br><code>{}</code></p>\n",
-            escape(&fix.to_string()),
-            escape(&fix.command())
-        );
-    }
 
     if forecast.is_trusted() {
         body += &render_prediction(forecast);

@@ -5,7 +5,7 @@ use kinds::flow_rules::is_known_user_name;
 
 use super::{Error, Goal, Suggestion, place, size};
 use crate::lint::{self, Policy};
-use crate::simulate::{FixSearch, Forecast, Intent, LogReplayer, RoutingPlan, Simulation};
+use crate::simulate::{Forecast, Intent, LogReplayer, RoutingPlan, Simulation};
 use crate::trace::Trace;
 use crate::{Configuration, Subject};
 
@@ -36,7 +36,6 @@ pub fn suggest(
     given: GivenSize,
     simulation: &Simulation<'_>,
     trace: Option<&Trace>,
-    fix_search: FixSearch,
 ) -> Result<Suggestion, Error> {
     let name = subject.name();
     if name.trim().is_empty() || name.contains('*') {
@@ -78,9 +77,8 @@ pub fn suggest(
         Goal::Jail => Intent::Jail(subject),
         Goal::Protect => Intent::Protect(subject),
     };
-    let forecast = replay.map(|(base, replayer)| {
-        Forecast::of_replay(&simulation, &base, replayer, intent, fix_search)
-    });
+    let forecast =
+        replay.map(|(base, replayer)| Forecast::of_replay(&simulation, &base, replayer, intent));
     Ok(Suggestion {
         goal,
         subject: subject.clone(),

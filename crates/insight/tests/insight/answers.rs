@@ -175,7 +175,7 @@ fn a_protected_user_gains_and_is_warned_of_borrowed_seats() {
 }
 
 #[test]
-fn a_jail_is_trusted_by_the_others_range_and_names_one_size() {
+fn a_jail_is_trusted_by_the_others_range() {
     // The log does not show whether the hog would wait in a queue, so its own range is wide.
     let flood = (0..2000).map(|number| event("hog", f64::from(number) / 20.0, 0.99));
     let others = (0..50).map(|number| event("ann", f64::from(number * number % 97), 0.01));
@@ -185,8 +185,6 @@ fn a_jail_is_trusted_by_the_others_range_and_names_one_size() {
     let range = forecast.range.unwrap();
     assert!(range.most > 2 * range.least + 100 && forecast.report.distrust.is_empty(), "{text}");
     assert!(text.contains("The 429s inside the jail cannot be predicted."), "{text}");
-    assert!(!text.contains("a level of its own"), "{text}");
-    assert_eq!(json!(forecast)["fix"]["user"], "hog", "the JSON keeps the field");
 }
 
 /// Predicts more seats for 24 workers that share three, and sleep for a second after a 429.

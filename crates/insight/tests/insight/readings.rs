@@ -113,7 +113,7 @@ fn an_expectation_must_hold_in_every_reading() {
 }
 
 #[test]
-fn the_named_fix_is_the_queue_that_ended_the_429s() {
+fn a_forecast_advises_no_seats_for_the_user_with_the_most_429s() {
     let load = RecordedLoad::read("kubectl");
     let forecast = Forecast::of_log(
         &simulation(&load.base, None, &load.metrics),
@@ -121,13 +121,10 @@ fn the_named_fix_is_the_queue_that_ended_the_429s() {
         Intent::Unknown,
     )
     .unwrap();
-    let fix = json!({ "user": CLIENT, "seats": 2, "shares": 2, "queueLength": 50 });
-    assert_eq!(json!(forecast)["fix"], fix, "{forecast}");
+    assert_eq!(json!(forecast).get("fix"), None, "{forecast}");
     for text in [forecast.to_string(), page::forecast(&forecast)] {
-        assert!(text.contains("a level of its own with 2 seats (2 shares) and a queue of 50."));
-        assert!(text.contains(&format!("suggest --jail {CLIENT} --shares 2 --queue-length 50")));
+        assert!(text.contains(CLIENT) && !text.contains("suggest"), "{text}");
     }
-    assert_eq!(json!(load.forecast("queue", &[])).get("fix"), None);
 }
 
 #[test]

@@ -2,12 +2,10 @@
 
 use features::Release;
 use insight::lint::{Policy, Rule, lint};
-use insight::simulate::FixSearch;
 use insight::suggest::{Error, GivenSize, Goal};
 use insight::{Metrics, Request, Server, Subject, explain};
 use serde_json::{Value, json};
 
-use crate::answers::with_seats;
 use crate::support::{event, level, lines, on_bootstrap, schema, simulation, suggest, trace};
 
 fn suggested(goal: Goal, user: &str, existing: &[Value]) -> Result<Vec<Value>, Error> {
@@ -106,15 +104,9 @@ fn a_group_gets_one_flow_schema_that_takes_its_members_but_not_vital_requests() 
 
         for goal in [Goal::Jail, Goal::Protect] {
             let simulation = simulation(&base, None, &metrics);
-            let suggestion = insight::suggest::suggest(
-                goal,
-                &subject,
-                GivenSize::default(),
-                &simulation,
-                None,
-                FixSearch::Run,
-            )
-            .unwrap();
+            let suggestion =
+                insight::suggest::suggest(goal, &subject, GivenSize::default(), &simulation, None)
+                    .unwrap();
             assert_eq!(json!(suggestion)["group"], group);
             let [level, _schema] = &suggestion.objects[..] else { panic!("{suggestion}") };
 
@@ -158,28 +150,7 @@ fn a_log_tells_a_group_from_a_user_and_all_members_count_as_jailed() {
             GivenSize::default(),
             &simulation,
             trace,
-            FixSearch::Run,
         );
         assert!(refused.unwrap_err().to_string().contains(cause), "{group}");
     }
-}
-
-#[test]
-fn the_search_for_a_fix_changes_only_the_json() {
-    let base = with_seats(40);
-    let metrics = Metrics::default();
-    let flood = (0..2000).map(|number| event("hog", f64::from(number) / 20.0, 0.99));
-    let others = (0..50).map(|number| event("ann", f64::from(number * number % 97), 0.01));
-    let trace = trace(lines(flood.chain(others)), &metrics);
-    let simulation = simulation(&base, None, &metrics);
-    let hog = Subject::User("hog".to_owned());
-
-    let [run, skipped] = [FixSearch::Run, FixSearch::Skip].map(|search| {
-        let size = GivenSize::default();
-        insight::suggest::suggest(Goal::Jail, &hog, size, &simulation, Some(&trace), search)
-            .unwrap()
-    });
-    assert_eq!(json!(run)["forecast"]["fix"]["user"], "hog");
-    assert_eq!(json!(skipped)["forecast"].get("fix"), None);
-    assert_eq!(run.to_string(), skipped.to_string());
 }

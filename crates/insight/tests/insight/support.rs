@@ -4,7 +4,7 @@ use std::io::Read as _;
 use std::time::Duration;
 
 use features::Release;
-use insight::simulate::{self, FixSearch, Report, Simulation};
+use insight::simulate::{self, Report, Simulation};
 use insight::suggest::{self, GivenSize, Goal, Suggestion};
 use insight::trace::{Builder, Trace};
 use insight::{Configuration, Metrics, Objects, Request, Server, Subject};
@@ -146,6 +146,5 @@ pub(crate) fn suggest(
         GivenSize::default(),
         simulation,
         trace,
-        FixSearch::Run,
     )
 }

@@ -70,7 +70,7 @@ pub(super) fn run(arguments: &Arguments, stdin: &mut dyn Read) -> Result<Finding
         expectations: expect,
         seed: *seed,
     };
-    let mut report = match &arguments.workload {
+    let report = match &arguments.workload {
         Some(path) => {
             let workload = document::read(path, stdin, "a workload", |document, _| {
                 Workload::from_json(document)
@@ -79,7 +79,6 @@ pub(super) fn run(arguments: &Arguments, stdin: &mut dyn Read) -> Result<Finding
         }
         None => Forecast::of_log(&simulation, &logs.read(cluster, stdin)?, Intent::Unknown)?,
     };
-    report.set_input_flags([arguments.cluster.words(metrics), logs.words()].concat());
 
     let text = match arguments.output {
         Format::Text => Output::Text.render(&report, arguments.all),

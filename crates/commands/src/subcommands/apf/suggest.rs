@@ -3,7 +3,7 @@
 use std::io::Read;
 
 use insight::Subject;
-use insight::simulate::{FixSearch, Simulation};
+use insight::simulate::Simulation;
 use insight::suggest::{GivenSize, Goal, Suggestion, suggest};
 
 use super::cluster::{self, Cluster};
@@ -88,8 +88,7 @@ pub(super) fn run(arguments: &Arguments, stdin: &mut dyn Read) -> Result<Finding
     } else {
         Subject::from_name(name, trace.as_ref())
     };
-    let fix_search = if *output == Format::Json { FixSearch::Run } else { FixSearch::Skip };
-    let suggestion = suggest(goal, &subject, size, &simulation, trace.as_ref(), fix_search)?;
+    let suggestion = suggest(goal, &subject, size, &simulation, trace.as_ref())?;
 
     let text = match output {
         Format::Yaml => manifests(&suggestion, *all),

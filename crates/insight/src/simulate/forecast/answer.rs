@@ -47,10 +47,7 @@ impl Forecast {
 
     fn next_step(&self) -> Option<String> {
         let advice = &self.doubts.first()?.advice;
-        match self.named_level() {
-            Some(_) => Some("Try the level that is named below.".to_owned()),
-            None => (!advice.is_empty()).then(|| advice.clone()),
-        }
+        (!advice.is_empty()).then(|| advice.clone())
     }
 
     fn describe_log(&self) -> Option<String> {

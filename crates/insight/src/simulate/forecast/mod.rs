@@ -4,7 +4,6 @@
 mod answer;
 mod change;
 mod disagreement;
-mod fix;
 mod focus;
 mod pools;
 mod text;
@@ -13,7 +12,6 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
-use self::fix::DedicatedLevel;
 use self::focus::Focus;
 use super::habits::{ClientAssumptions, WorkerPool};
 use super::plan::RoutingPlan;
@@ -24,7 +22,6 @@ use super::{Doubt, Error, Expectation, LogReplayer, Report, Simulation, Workload
 use crate::top::{self, Top};
 use crate::trace::{SECOND, Trace};
 pub use change::{Change, Verdict};
-pub use fix::FixSearch;
 pub use focus::Intent;
 pub(crate) use pools::PoolRow;
 
@@ -61,11 +58,6 @@ pub struct Forecast {
     /// The throughput and latency of closed-loop clients, which wait for a response before they
     /// send again.
     pub(crate) worker_pools: Vec<PoolRow>,
-    /// A suggested priority level in which the user with the most 429s would get none.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    fix: Option<DedicatedLevel>,
-    #[serde(skip)]
-    is_of_suggestion: bool,
     /// The log's seat usage, as one table by user and one by resource.
     #[serde(skip)]
     pub(crate) top: Vec<Top>,
@@ -123,7 +115,7 @@ impl Forecast {
     ) -> Result<Self, Error> {
         let base = RoutingPlan::new(simulation.base, simulation.metrics, &trace.classes);
         let replayer = LogReplayer::new(trace, &base, simulation.seed)?;
-        Self::of_replay(simulation, &base, replayer, intent, FixSearch::Run)
+        Self::of_replay(simulation, &base, replayer, intent)
     }
 
     /// Like [`Self::of_log`], for a caller that has already analysed the log under `base`.
@@ -132,7 +124,6 @@ impl Forecast {
         base: &RoutingPlan<'_>,
         mut replayer: LogReplayer<'_>,
         intent: Intent<'_>,
-        fix_search: FixSearch,
     ) -> Result<Self, Error> {
         let trace = replayer.trace;
         let new = simulation.new.map(|new| base.under(new));
@@ -164,9 +155,6 @@ impl Forecast {
         // wide range must not fail an expectation that holds across all of it.
         let pools = replayer.habits.worker_pools();
         let mut forecast = Self::new(report, &runs, &alternatives, &pools, intent);
-        if doubts.is_empty() && fix_search == FixSearch::Run {
-            forecast.fix = DedicatedLevel::find(&replayer, plan, &all_runs);
-        }
 
         // A jail is meant to help the others, so only their range decides whether it is trusted.
         let all_classes = Vec::from_iter(0..plan.classes.len());
@@ -244,7 +232,6 @@ impl Forecast {
             base_seats,
             worker_pools,
             changes: comparison.changes,
-            is_of_suggestion: intent != Intent::Unknown,
             focus: Focus::find(intent, comparison.outside_jail, runs, alternatives),
             ..Self::from_report(report)
         }
@@ -260,8 +247,6 @@ impl Forecast {
             slowdowns: Vec::new(),
             extrapolation: None,
             worker_pools: Vec::new(),
-            fix: None,
-            is_of_suggestion: false,
             top: Vec::new(),
             logged_requests: BTreeMap::new(),
             focus: None,
@@ -278,20 +263,6 @@ impl Forecast {
     #[must_use]
     pub fn passes(&self) -> bool {
         self.passes
-    }
-
-    /// Sets the command-line arguments that describe the cluster and its log. If the report
-    /// proposes a priority level, it appends them to the `apf suggest` command that it prints.
-    pub fn set_input_flags(&mut self, words: Vec<String>) {
-        if let Some(fix) = &mut self.fix {
-            fix.input_flags = words;
-        }
-    }
-
-    /// The dedicated level that the text proposes. `None` in the forecast of a suggestion, which
-    /// already proposes a level, because a second size would confuse the reader.
-    pub(crate) fn named_level(&self) -> Option<&DedicatedLevel> {
-        self.fix.as_ref().filter(|_| !self.is_of_suggestion)
     }
 
     /// The 429s of the other users, if the new configuration jails a user for their sake.

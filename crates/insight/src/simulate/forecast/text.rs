@@ -136,13 +136,10 @@ impl Forecast {
         writeln!(out)
     }
 
-    /// Writes what follows the answer: the reasons for distrust, a level to try, and then either the
-    /// prediction or what the log shows.
+    /// Writes what follows the answer: the reasons for distrust, and then either the prediction or
+    /// what the log shows.
     pub(crate) fn write_summary(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         write_paragraph(out, &self.further_doubts())?;
-        if let Some(fix) = self.named_level() {
-            write_paragraph(out, &[fix.to_string(), format!("    {}", fix.command())])?;
-        }
         writeln!(out, "{}", self.summary_line())?;
 
         if self.is_trusted() {

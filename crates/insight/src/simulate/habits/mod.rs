@@ -196,17 +196,6 @@ impl InferredClients {
         })
     }
 
-    /// Estimates how many calls in `classes` can be in flight at once on a single server. Counts
-    /// only clients whose requests all belong to `classes`.
-    pub(super) fn max_concurrent_calls(&self, classes: &BTreeSet<usize>) -> usize {
-        let sums = self.servers.iter().map(|server| {
-            let own =
-                server.logged_clients.iter().filter(|client| client.classes.is_subset(classes));
-            own.map(LoggedClient::max_concurrent_calls).sum()
-        });
-        sums.max().unwrap_or(0)
-    }
-
     /// Returns the request classes of clients that send in bursts, and wait for all responses
     /// before the next burst.
     pub(super) fn classes_with_dependent_bursts(&self) -> BTreeSet<usize> {

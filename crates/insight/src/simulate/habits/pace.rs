@@ -98,7 +98,7 @@ pub(super) fn pace_with_least_load(calls: &[ClientCall]) -> Pace {
     Pace::LoggedWork(peak_in_flight(calls), ExtraPause::default())
 }
 
-pub(super) fn peak_in_flight(calls: &[ClientCall]) -> usize {
+fn peak_in_flight(calls: &[ClientCall]) -> usize {
     CallTimes::new(calls, ExtraPause::default()).in_flight_percentile(100)
 }
 

@@ -43,7 +43,6 @@ pub(super) struct LoggedClient {
     scripts: [Option<PoolReplayScript>; PACE_CANDIDATES],
     logged_work: Pace,
     shortest_timeout: Option<u64>,
-    peak_in_flight: usize,
     /// Multiplies the number of workers; set by `--scale`.
     factor: f64,
 }
@@ -110,7 +109,6 @@ impl LoggedClient {
             } else {
                 None
             },
-            peak_in_flight: pace::peak_in_flight(&calls),
             calls,
             retries,
             resends_rejected_calls,
@@ -134,16 +132,6 @@ impl LoggedClient {
 
     fn scaled_worker_count(&self, workers: usize) -> usize {
         (workers as f64 * self.factor).ceil() as usize
-    }
-
-    /// The client's peak number of concurrent calls: the logged peak or the largest inferred worker
-    /// count, whichever is higher, multiplied as `--scale` asks.
-    pub(super) fn max_concurrent_calls(&self) -> usize {
-        let workers = self.paces.iter().filter_map(|pace| match pace {
-            Pace::Pool(workers, _) | Pace::Capped(workers) => Some(*workers),
-            _ => None,
-        });
-        self.scaled_worker_count(workers.fold(self.peak_in_flight, usize::max))
     }
 
     /// Whether setting `inverts_retry_guess` could change the result of `run`. It can if the
