@@ -84,6 +84,8 @@ pub struct SenderRow {
     /// The resource and any subresource, such as `pods/status`, or the path of a non-resource
     /// request.
     pub target: String,
+    /// The request's namespace, or empty.
+    pub namespace: String,
 }
 
 impl LevelRow {
@@ -154,10 +156,11 @@ impl SenderRow {
     ///
     /// [`NoDump`] if a column is missing.
     pub fn read(text: &str) -> Result<Vec<Self>, NoDump> {
-        let names =
-            [&REQUEST[..], &["UserName", "Verb", "APIPath", "Resource", "SubResource"]].concat();
-        let names: [_; 12] = std::array::from_fn(|at| names[at]);
-        parse_rows(text, names, |[request @ .., user, verb, path, resource, subresource]| {
+        let details = ["UserName", "Verb", "APIPath", "Namespace", "Resource", "SubResource"];
+        let names = [&REQUEST[..], &details].concat();
+        let names: [_; 13] = std::array::from_fn(|at| names[at]);
+        parse_rows(text, names, |cells| {
+            let [request @ .., user, verb, path, namespace, resource, subresource] = cells;
             let target = match (resource, subresource) {
                 ("", _) => path.to_owned(),
                 (_, "") => resource.to_owned(),
@@ -168,6 +171,7 @@ impl SenderRow {
                 user: user.to_owned(),
                 verb: verb.to_owned(),
                 target,
+                namespace: namespace.to_owned(),
             })
         })
     }

@@ -113,21 +113,21 @@ fn the_old_name_of_the_shares_gets_a_hint_in_each_tool() {
 }
 
 #[test]
-fn the_command_that_a_simulation_names_writes_its_level() {
+fn the_command_that_top_advises_writes_a_jail_of_any_size() {
     let folder = tempfile::tempdir().unwrap();
     let base = folder.path().join("base.json");
-    let recording = std::fs::File::open(root().join(DATA).join("controllers/kubectl.json.gz"));
+    let recording = std::fs::File::open(root().join(DATA).join("controllers/tenants.json.gz"));
     let state: Value = serde_json::from_reader(GzDecoder::new(recording.unwrap())).unwrap();
     std::fs::write(&base, state["objects"].to_string()).unwrap();
     let metrics = state["metrics"].as_str().unwrap();
 
-    let log = format!("{DATA}/controllers/kubectl.audit.jsonl.gz");
-    let simulate = format!("simulate --base {} --metrics - --audit {log}", base.display());
-    let (_, report) = apf(&simulate, metrics);
-    assert!(report.contains("with 2 seats (2 shares) and a queue of 50."), "{report}");
-    let command = report.lines().find_map(|line| line.strip_prefix("    apiserver apf ")).unwrap();
+    let log = format!("{DATA}/controllers/tenants.audit.jsonl.gz");
+    let (_, report) =
+        apf(&format!("top --base {} --metrics - --audit {log}", base.display()), metrics);
+    let command = report.lines().find_map(|line| line.strip_prefix("    apiserver apf "));
+    let command = command.ok_or(&report).unwrap();
 
-    let (code, manifests) = apf(&command.replace("length 50", "length 51"), metrics);
+    let (code, manifests) = apf(&format!("{command} --shares 2 --queue-length 51"), metrics);
     assert_eq!(code, 0, "{manifests}");
     for part in ["to 2 seats on each", "nominalConcurrencyShares: 2\n", "queueLengthLimit: 51\n"] {
         assert!(manifests.contains(part), "{manifests}");
@@ -220,6 +220,10 @@ fn unreadable_input_exits_with_2_and_names_its_cause() {
         ("simulate --audit a --metrics - --seats 9 --new-seats 8", METRICS, "has 30 seats"),
         ("top --audit a --metrics - --seats 9", METRICS, "--seats contradicts the metrics"),
         ("top --audit a --by pod", "", "use one of user, verb"),
+        ("top", "", "name a cluster to sample"),
+        ("top --context a --duration 6m", "", "must be from 1s to 5m"),
+        ("top --context a --seats 9", "", "need --audit"),
+        ("top --context a --sort-by 429s", "", "--sort-by 429s needs --audit"),
         ("suggest --jail a --protect b", "", "name one user"),
         ("", "", "name a command"),
     ] {

@@ -3,10 +3,22 @@
 use std::fmt;
 
 use auth::User;
+use auth::user::NODES_GROUP;
 use kinds::flow_rules::is_known_group_name;
 use serde::Serialize;
 
 use crate::trace::Trace;
+
+/// The users and groups of Kubernetes' own components, and of the control planes of AKS and EKS.
+const KUBERNETES_NAMES: [&str; 5] = [
+    NODES_GROUP,
+    "system:serviceaccounts:kube-system",
+    "system:apiserver",
+    "system:cloud-controller-manager",
+    "aksService",
+];
+const KUBERNETES_PREFIXES: [&str; 4] =
+    ["system:node:", "system:serviceaccount:kube-system:", "system:kube-", "eks:"];
 
 /// One user, or all members of one group.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -37,6 +49,12 @@ impl Subject {
 
     pub(crate) fn is_group(&self) -> bool {
         matches!(self, Self::Group(_))
+    }
+
+    /// Whether these are nodes, the control plane or service accounts of `kube-system`.
+    pub(crate) fn is_part_of_kubernetes(&self) -> bool {
+        KUBERNETES_NAMES.contains(&self.name())
+            || KUBERNETES_PREFIXES.iter().any(|prefix| self.name().starts_with(prefix))
     }
 
     pub(crate) fn includes(&self, user: &User) -> bool {

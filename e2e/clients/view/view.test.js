@@ -218,10 +218,11 @@ test("a missing permission is said", async () => {
   await page.getByText(/FlowSchemas and priority levels cannot be read. A permission is missing/).waitFor();
 });
 
-test("a lost cluster is said", async () => {
+test("a lost cluster is said within sight, and its return is no alert", async () => {
   const data = join(folder, "data");
-  const server = start(process.env.APISERVER_BINARY, ["--secure-port=0", `--data-dir=${data}`], "pipe");
-  await firstLine(server);
+  const serve = (port) => start(process.env.APISERVER_BINARY, [`--secure-port=${port}`, `--data-dir=${data}`], "pipe");
+  const server = serve(0);
+  const [, port] = /127\.0\.0\.1:(\d+)/.exec(await firstLine(server));
   const { page } = await view("--kubeconfig", join(data, "kubeconfig"), "--context", "admin");
   await page.locator(".state.live").waitFor();
   await page.getByLabel("User").fill("alice");
@@ -229,10 +230,72 @@ test("a lost cluster is said", async () => {
   await page.getByText(/by the FlowSchemas of .* UTC/).waitFor();
   const opacity = () => page.evaluate("getComputedStyle(document.getElementById('explanation')).opacity");
   assert.equal(await opacity(), "1");
+
   server.kill();
-  await page.getByText(/The connection to the cluster is lost: .*refused/).first().waitFor();
+  await once(server, "exit");
+  const alert = page.getByText(/The connection to the cluster is lost: .*refused/).first();
+  await alert.waitFor();
   await page.locator(".numbers.stale").waitFor();
   assert.equal(await opacity(), "0.5");
+  assert.ok((await page.evaluate("scrollY")) > 200);
+  assert.ok((await alert.boundingBox()).y >= 0, "the alert is above the window");
+
+  await page.getByLabel("User").press("Enter");
+  await page.getByText("The FlowSchemas cannot be read.").waitFor();
+  serve(port);
+  await page.getByText("the API server restarted, or another server responded").waitFor();
+  await page.locator("#explanation").waitFor({ state: "hidden" });
+  await eventually(async () => assert.equal(await page.locator("#content .alert").count(), 0));
+  assert.match(await page.locator(".state").textContent(), /1 API server seen/);
+});
+
+test("an explanation goes when its question is edited", async () => {
+  const { page } = await view();
+  await page.getByLabel("User").fill("system:node:n1");
+  await page.getByLabel("User").press("Enter");
+  await page.getByText("A real node is in the group system:nodes").waitFor();
+  await page.getByLabel("Request", { exact: true }).fill("");
+  assert.ok(await page.locator("#explanation").isHidden());
+});
+
+test("a click during a pause shows that level, and changes no number", async () => {
+  const { page } = await view();
+  await page.locator('[data-level="system"]').waitFor();
+  await page.getByLabel("Pause").check();
+  const numbers = () => page.locator(".state, dl, .levels").allTextContents();
+  const paused = await numbers();
+  // Another page shows when the program has newer numbers.
+  const running = await browser.newPage();
+  await running.goto(page.url());
+  const first = await running.locator(".state.live").textContent();
+  await eventually(async () => assert.notEqual(await running.locator(".state").textContent(), first));
+
+  await page.locator('[data-level="system"]').click();
+  await page.getByRole("heading", { name: "Level system" }).waitFor();
+  assert.equal(await page.locator(".shown [aria-pressed=true]").textContent(), "system");
+  assert.deepEqual(await numbers(), paused);
+});
+
+test("nothing is cut off on a phone", async (context) => {
+  const name = "long".repeat(15);
+  const spec = { type: "Limited", limited: { limitResponse: { type: "Reject" } } };
+  const level = JSON.stringify({ apiVersion: FLOW_CONTROL, kind: "PriorityLevelConfiguration", metadata: { name }, spec });
+  kubectl(["create", "-f", "-"], level);
+  context.after(() => kubectl(["delete", "-f", "-"], level));
+
+  for (const [args, ready] of [[[], `[data-level="${name}"]`], [["--demo"], ".rejections"]]) {
+    const { child, page } = await view(...args);
+    await page.setViewportSize({ width: 375, height: 667 });
+    await page.locator(ready).waitFor();
+    await page.getByLabel("User").fill("system:serviceaccount:ci:bot");
+    await page.getByLabel("User").press("Enter");
+    await page.getByText(/by the FlowSchemas of/).waitFor();
+    const cut = await page
+      .locator("html, section, pre, .levels td")
+      .evaluateAll((all) => all.filter((it) => it.scrollWidth > it.clientWidth + 1).map((it) => it.textContent));
+    assert.deepEqual(cut, []);
+    child.kill();
+  }
 });
 
 test("the demo overloads a level", async () => {

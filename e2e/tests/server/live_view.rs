@@ -1,10 +1,12 @@
-//! `apiserver apf view` against real servers, without a browser. `e2e/clients/view` tests the
-//! page's script.
+//! `apiserver apf view` and the samples of `apf top` against real servers, without a browser.
+//! `e2e/clients/view` tests the page's script.
 
 use std::fs;
 use std::io::{self, BufRead as _, BufReader};
 use std::net::{Shutdown, TcpListener, TcpStream};
-use std::process::{Child, Stdio};
+use std::os::unix::process::CommandExt as _;
+use std::path::Path;
+use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
 
 use e2e::case::Call;
@@ -27,6 +29,18 @@ const LEVELS: &str = "/apis/flowcontrol.apiserver.k8s.io/v1/prioritylevelconfigu
 const FAULTS: &str = "/apis/rehearsal.apiserver.test/v1alpha1/faults";
 const EXPLAIN_ALICE: &str = "/explain?user=alice&request=GET+/api/v1/pods";
 
+/// An `apf` command for the server on `port`, with its kubeconfig and temporary files in `folder`.
+fn apf_command(name: &str, port: u16, user: &Value, folder: &Path) -> Command {
+    let server = format!("https://127.0.0.1:{port}");
+    let cluster = json!({"server": server, "insecure-skip-tls-verify": true});
+    let kubeconfig = folder.join("kubeconfig");
+    fs::write(&kubeconfig, kubeconfig_for(&cluster, user).to_string()).unwrap();
+
+    let mut command = with_default_signals(server_binary());
+    command.args(["apf", name, "--kubeconfig"]).arg(kubeconfig).env("TMPDIR", folder);
+    command
+}
+
 /// A running `apf view`.
 struct View {
     process: Child,
@@ -38,13 +52,7 @@ struct View {
 impl View {
     fn start(port: u16, user: &Value) -> Self {
         let folder = tempfile::tempdir().unwrap();
-        let server = format!("https://127.0.0.1:{port}");
-        let cluster = json!({"server": server, "insecure-skip-tls-verify": true});
-        let kubeconfig = folder.path().join("kubeconfig");
-        fs::write(&kubeconfig, kubeconfig_for(&cluster, user).to_string()).unwrap();
-
-        let mut command = with_default_signals(server_binary());
-        command.args(["apf", "view", "--kubeconfig"]).arg(kubeconfig).env("TMPDIR", folder.path());
+        let mut command = apf_command("view", port, user, folder.path());
         let mut process = command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
 
         let url = BufReader::new(process.stdout.take().unwrap()).lines().next().unwrap().unwrap();
@@ -160,7 +168,10 @@ fn schema_for_alice(level: &str) -> Value {
 
 /// A server whose level `jail` rejects all of alice's requests for pods.
 fn server_with_full_jail() -> Running {
-    let server = Running::with(&["--enable-rehearsal"]);
+    with_full_jail(Running::with(&["--enable-rehearsal"]))
+}
+
+fn with_full_jail(server: Running) -> Running {
     let spec = json!({"type": "Limited", "limited": {"limitResponse": {"type": "Reject"}}});
     server.create(LEVELS, json!({"metadata": {"name": "jail"}, "spec": spec}));
     server.create(SCHEMAS, schema_for_alice("jail"));
@@ -339,4 +350,58 @@ fn a_signal_ends_kubectl_too() {
         assert!(UnixStream::connect(&socket).is_err(), "kubectl still listens after {signal:?}");
         assert!(!private.exists(), "{signal:?}");
     }
+}
+
+#[test]
+fn top_reports_the_429s_up_to_a_ctrl_c() {
+    if skip_without("kubectl") {
+        return;
+    }
+    let folder = tempfile::tempdir().unwrap();
+    let policy = folder.path().join("policy.yaml");
+    let rules = "omitStages: [RequestReceived]\nrules: [{level: Metadata}]\n";
+    fs::write(&policy, format!("apiVersion: audit.k8s.io/v1\nkind: Policy\n{rules}")).unwrap();
+    let log = folder.path().join("audit.log");
+    let server = with_full_jail(Running::with(&[
+        "--enable-rehearsal",
+        &format!("--audit-policy-file={}", policy.display()),
+        &format!("--audit-log-path={}", log.display()),
+    ]));
+    reject(&server, 20);
+
+    let admin = json!({"token": "admintoken"});
+    let mut command = apf_command("top", port_of(&server), &admin, folder.path());
+    command.args(["--duration=5m", "-o", "json"]).stdout(Stdio::piped()).process_group(0);
+    let top = command.spawn().unwrap();
+
+    // The fourth dump belongs to the second sample, so the first one is complete.
+    wait_for("top's second sample").until(
+        || fs::read_to_string(&log).unwrap().matches("\"requestURI\":\"/debug/").count(),
+        |dumps| *dumps > 3,
+    );
+    reject(&server, 3);
+
+    // As a terminal does, signal kubectl too.
+    let group = format!("-{}", top.id());
+    assert!(Command::new("sh").args(["-c", "kill -INT $0", &group]).status().unwrap().success());
+    let output = top.wait_with_output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+    let report: Value = serde_json::from_slice(&output.stdout).unwrap();
+    let reasons = json!([{"schema": "alice", "reason": "concurrency-limit", "rejected": 3}]);
+    assert_eq!(report["levels"][0]["reasons"], reasons, "{report}");
+    assert!(!report["limits"].to_string().contains("cannot be read"), "{report}");
+}
+
+#[test]
+fn top_fails_without_waiting_if_it_may_read_nothing() {
+    if skip_without("kubectl") {
+        return;
+    }
+    let server = Running::new();
+    let folder = tempfile::tempdir().unwrap();
+    let mut top =
+        apf_command("top", port_of(&server), &json!({"token": "bobtoken"}), folder.path());
+    let output = top.arg("--duration=5m").output().unwrap();
+    let error = String::from_utf8(output.stderr).unwrap();
+    assert!(output.status.code() == Some(2) && error.contains("permission is missing"), "{error}");
 }

@@ -11,7 +11,7 @@ const EXAMPLES: [(&str, &str); 14] = [
     ("apf lint", "--context prod -f jail.yaml"),
     ("apf diff", "-R main/apf apf --fail-on exempt,leader-election"),
     ("apf simulate", "--context prod -f jail.yaml --audit audit.log"),
-    ("apf top", "--context prod --audit audit.log"),
+    ("apf top", "--context prod"),
     ("apf suggest", "--context prod --audit audit.log --jail bot"),
     ("apf view", "--demo"),
     ("validate", "-R deploy --crds config/crd"),

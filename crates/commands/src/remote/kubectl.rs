@@ -11,6 +11,8 @@ pub(crate) enum KubectlError {
     Missing(#[from] io::Error),
     #[error("kubectl failed: {0}")]
     Failed(String),
+    #[error("cannot create a temporary directory: {0}")]
+    Directory(#[source] io::Error),
     /// A request failed, and kubectl has printed the reason to standard error.
     #[error("cannot read {0}")]
     Unread(&'static str),

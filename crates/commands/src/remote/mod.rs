@@ -1,12 +1,18 @@
-//! Another cluster, reached through kubectl, for `apf view` and `--context`.
+//! Another cluster, reached through kubectl, for `apf view`, `apf top` and `--context`.
 
 mod kubectl;
+pub(crate) mod login;
+pub(crate) mod poll;
+pub(crate) mod proxy;
+mod survey;
+pub(crate) mod upstream;
 
 use insight::Objects;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
 pub(crate) use self::kubectl::{Context, Kubectl, KubectlError};
+pub(crate) use self::survey::{Survey, SurveyError};
 
 pub(crate) const METRICS: &str = "/metrics";
 pub(crate) const SCHEMAS: &str = "/apis/flowcontrol.apiserver.k8s.io/v1/flowschemas";

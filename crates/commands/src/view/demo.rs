@@ -9,7 +9,7 @@ use settings::config::ManifestSource;
 use settings::flags::parse_temporary;
 use tokio::time::{Instant, sleep};
 
-use super::upstream::Upstream;
+use crate::remote::upstream::Upstream;
 use crate::server::{Server, ServerError, TemporaryServer};
 
 /// The path that the clients list. A Fault makes these requests slow.

@@ -5,10 +5,6 @@
 //! identifies the server process that it comes from.
 
 mod demo;
-mod login;
-mod poll;
-mod proxy;
-mod upstream;
 mod web;
 
 use std::io;
@@ -21,7 +17,8 @@ use system::output_file::private_directory;
 use tokio::net::TcpListener;
 
 use self::demo::Demo;
-use self::proxy::Proxy;
+use crate::remote::poll::{self, now};
+use crate::remote::proxy::Proxy;
 use crate::remote::{Kubectl, KubectlError};
 use crate::server::{Server, ServerError};
 use crate::subcommands::apf::view::Arguments;
@@ -32,8 +29,6 @@ pub(crate) enum Error {
     Listen(u16, #[source] io::Error),
     #[error(transparent)]
     Kubectl(#[from] KubectlError),
-    #[error("cannot create a temporary directory: {0}")]
-    Directory(#[source] io::Error),
     #[error("the system has no random numbers for a token")]
     Token,
     #[error(transparent)]
@@ -51,20 +46,17 @@ pub(crate) async fn serve(
         TcpListener::bind((Ipv4Addr::LOCALHOST, arguments.port)).await.map_err(cannot_listen)?;
     let address = listener.local_addr().map_err(cannot_listen)?;
 
-    // The directory is private, because anyone who can reach the proxy's socket in it can read the
-    // cluster with the user's credentials.
-    let directory = private_directory("apf-view-").map_err(Error::Directory)?;
-    let demo = match arguments.demo {
-        true => Some(Demo::start(server, directory.path())?),
-        false => None,
-    };
+    // The directory is private, because it has the demo's keys.
+    let directory = arguments.demo.then(|| private_directory("apf-view-"));
+    let directory = directory.transpose().map_err(KubectlError::Directory)?;
+    let demo = directory.as_ref().map(|it| Demo::start(server, it.path())).transpose()?;
 
     let kubeconfig = demo.as_ref().map(|demo| &demo.kubeconfig).or(arguments.kubeconfig.as_ref());
     let kubectl = Kubectl { kubeconfig: kubeconfig.cloned(), context: arguments.context.clone() };
     let context = kubectl.resolve()?;
     let cluster = format!("{} at {}", context.name, context.server);
     let paths = poll::PATHS.into_iter().chain(demo.is_some().then_some(demo::PATH));
-    let mut proxy = Proxy::start(&kubectl, directory.path(), paths).await?;
+    let mut proxy = Proxy::start(&kubectl, paths).await?;
     let upstream = Arc::new(proxy.upstream());
 
     let monitor = Arc::new(Mutex::new(Monitor::new(now())));
@@ -83,10 +75,4 @@ pub(crate) async fn serve(
         () = demo::traffic(&upstream), if demo.is_some() => Ok(()),
         error = proxy.ended() => Err(error.into()),
     }
-}
-
-/// Seconds since 1970.
-fn now() -> u64 {
-    use api::time::Clock as _;
-    api::time::SystemClock.now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default().as_secs()
 }

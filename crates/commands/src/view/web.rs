@@ -13,8 +13,8 @@ use insight::live::Monitor;
 use insight::page::live;
 use parking_lot::Mutex;
 
-use super::upstream::Upstream;
-use super::{now, poll};
+use crate::remote::poll::{self, now};
+use crate::remote::upstream::Upstream;
 
 /// The accepted `Host` names. The port is ignored, so that the page works through an SSH tunnel.
 const HOSTS: [&str; 3] = ["127.0.0.1", "localhost", "[::1]"];
@@ -49,6 +49,7 @@ pub(super) fn router(page: Page) -> Router {
     let asset = |media_type, text| get(async move || ([(header::CONTENT_TYPE, media_type)], text));
     Router::new()
         .route("/content", get(content))
+        .route("/details", get(details))
         .route("/explain", get(explain))
         .route("/login", get(async |State(page): State<Arc<Page>>| page.upstream.login.ask_again()))
         .route_layer(from_fn_with_state(Arc::clone(&page), require_token))
@@ -93,6 +94,10 @@ async fn content(State(page): State<Arc<Page>>, RawQuery(query): RawQuery) -> Ht
     Html(live::content(&page.monitor.lock(), &page.cluster, &level, now()))
 }
 
+async fn details(State(page): State<Arc<Page>>) -> Html<String> {
+    Html(live::details(&page.monitor.lock()))
+}
+
 async fn explain(State(page): State<Arc<Page>>, RawQuery(query): RawQuery) -> (StatusCode, String) {
     let [user, groups, request] =
         ["user", "groups", "request"].map(|name| parameter(query.as_deref(), name));
@@ -121,7 +126,7 @@ mod tests {
     use tower::ServiceExt as _;
 
     use super::*;
-    use crate::view::login::Login;
+    use crate::remote::login::Login;
 
     #[tokio::test]
     async fn only_get_requests_to_loopback_with_the_token_read_the_cluster() {
@@ -139,6 +144,7 @@ mod tests {
             ("GET", "/content", "localhost", "right", 200),
             ("GET", "/content", "localhost:1", "wrong", 401),
             ("GET", "/content", "localhost:1", "", 401),
+            ("GET", "/details", "localhost:1", "", 401),
             ("GET", "/login", "localhost:1", "", 401),
             ("GET", "/explain", "localhost:1", "righ", 401),
             ("GET", "/explain?user=a&request=pods", "localhost:1", "right", 400),

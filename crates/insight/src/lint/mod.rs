@@ -19,6 +19,7 @@ mod run;
 mod ties;
 mod values;
 
+pub(crate) use self::objects::IF_THE_CLUSTER_HAS_IT;
 pub use self::run::lint;
 pub use expectation::{Checked, Expectation};
 pub use report::{Finding, LevelSeats, Report, Witness};

@@ -7,6 +7,7 @@ mod rejections;
 mod servers;
 #[cfg(test)]
 mod tests;
+mod totals;
 
 use std::collections::BTreeMap;
 
@@ -14,15 +15,18 @@ use apf::config::{EXEMPT, LevelKind};
 use apf::dump::{LevelRow, NoDump, QueueRow, RequestRow, SenderRow};
 use api::json::Fields as _;
 use features::Release;
+use jiff::Timestamp;
 use serde_json::Value;
 
 use self::flows::FlowSamples;
 pub(crate) use self::flows::FlowUsage;
 use self::history::{LevelHistory, LevelLoad};
-use self::rejections::Rejections;
+pub(crate) use self::rejections::describe_reason;
+use self::rejections::{Rejections, spread_evenly};
 use self::servers::ScrapedServers;
+pub(crate) use self::totals::{SampleTotals, SenderKey, SenderLoad};
 use crate::lint::lint;
-use crate::lint::{Finding, Policy};
+use crate::lint::{Finding, IF_THE_CLUSTER_HAS_IT, Policy};
 use crate::metrics::{LevelMetrics, RejectionLabels};
 use crate::{Configuration, Metrics, Objects, Request, Server, explain};
 
@@ -90,14 +94,15 @@ impl Linted {
             &Configuration::new(Objects::bootstrap(release), server),
             &Policy::default(),
         );
-        Self {
-            configuration,
-            findings: report.map(|it| it.findings).map_err(|why| why.to_string()),
+        let mut findings = report.map(|it| it.findings).map_err(|why| why.to_string());
+        for finding in findings.iter_mut().flatten() {
+            finding.fix = finding.fix.replace(IF_THE_CLUSTER_HAS_IT, "");
         }
+        Self { configuration, findings }
     }
 }
 
-fn cluster_configuration(objects: Objects, seats: Option<u64>) -> Configuration {
+pub(crate) fn cluster_configuration(objects: Objects, seats: Option<u64>) -> Configuration {
     let server = Server::default();
     let server = Server { seats: seats.unwrap_or(server.seats), ..server };
     Configuration::new(objects.into_cluster(), server)
@@ -133,7 +138,7 @@ pub(crate) struct LevelState {
     pub(crate) history: LevelHistory,
 }
 
-/// The state of the live page.
+/// The state of the live page, or of the samples of `apf top`.
 #[derive(Default)]
 pub struct Monitor {
     /// When the monitor was created. All times here are seconds since 1970.
@@ -142,6 +147,13 @@ pub struct Monitor {
     pub(crate) rejections: Rejections,
     flows: FlowSamples,
     users: FlowSamples,
+    /// Only in a monitor from [`Self::summing`].
+    pub(crate) totals: Option<SampleTotals>,
+    /// By how much the 429 counter of each level in the dumps has risen in each second since the last
+    /// scrape. `None` if the dumps have a gap, or come from several servers.
+    counter_rises: Option<BTreeMap<String, BTreeMap<u64, u64>>>,
+    /// Whether a 429 counter has been compared with an earlier one of the same server.
+    has_compared_counters: bool,
     pub(crate) servers: ScrapedServers,
     /// Whether the debug dumps have shown a new level or a changed 429 counter since `/metrics` was
     /// last scraped.
@@ -170,11 +182,24 @@ impl Monitor {
         Self { watching_since: now, ..Self::default() }
     }
 
+    /// Like [`Self::new`], but sums all samples and lets no 429 expire, for one report at the end.
+    #[must_use]
+    pub fn summing(now: u64) -> Self {
+        Self { totals: Some(SampleTotals::default()), ..Self::new(now) }
+    }
+
     /// Records why a source cannot be read. Its earlier data is kept.
     pub fn fail(&mut self, source: Source, why: String) {
         let sampled = if self.is_sampled_from_metrics { Source::Metrics } else { Source::Dumps };
         self.is_interrupted |= source == sampled;
+        self.counter_rises.take_if(|_| source != Source::Objects);
         self.problems.insert(source, why);
+    }
+
+    /// Whether the dumps, or the metrics in their place, have been read.
+    #[must_use]
+    pub fn has_sampled(&self) -> bool {
+        self.sampled.is_some()
     }
 
     /// Whether the last sample still describes the server at `now`.
@@ -187,26 +212,35 @@ impl Monitor {
     }
 
     /// Records the dumps that were read at `now`.
-    pub fn sample(&mut self, now: u64, Sample { levels, queues, requests, senders }: Sample) {
+    pub fn sample(&mut self, now: u64, sample: Sample) {
+        let Sample { levels, queues, requests, mut senders } = sample;
         if let Some(why) = self.problems.remove(&Source::Dumps) {
             // A lost connection or login gave every source this error, and is over for all.
             self.problems.retain(|_, other| *other != why);
             self.are_metrics_stale = true;
         }
 
+        // Use the latest arrival time as the server's current time. This works because the dump
+        // includes our own request for the dump.
+        let present = requests.iter().map(|request| request.arrived).max().unwrap_or_default();
+
         self.compare_rejection_counters(now, &levels);
         self.replace_levels(levels.into_iter().map(|row| LevelState { row, ..Default::default() }));
-        self.record_seats_and_waits(queues, &requests);
+        self.record_seats_and_waits(present, queues, &requests);
         self.extend_histories(now);
         self.is_sampled_from_metrics = false;
 
         let flow = |it: &RequestRow| [&it.level, &it.schema, &it.distinguisher].map(String::clone);
         self.flows.add(now, requests.iter().map(|request| (flow(request), request)));
 
-        let senders = senders.iter().filter(|it| !it.target.starts_with(DUMPS));
+        senders.retain(|sender| !sender.target.starts_with(DUMPS));
+        if let Some(totals) = &mut self.totals {
+            totals.extend_to(now);
+            totals.add(present, &senders);
+        }
         self.users.add(
             now,
-            senders.map(|SenderRow { request, user, verb, target, .. }| {
+            senders.iter().map(|SenderRow { request, user, verb, target, .. }| {
                 (
                     [
                         user.clone(),
@@ -219,25 +253,42 @@ impl Monitor {
         );
     }
 
-    /// Notes whether the 429 counters in the dumps have changed. Without metrics, their rise is
-    /// also the count of 429s.
+    /// Notes whether and when the 429 counters in the dumps have changed. Without metrics, their
+    /// rise is also the count of 429s.
     fn compare_rejection_counters(&mut self, now: u64, rows: &[LevelRow]) {
         let counts_dumps = !self.can_identify_servers() && !self.is_sampled_from_metrics;
         let elapsed = self.sampled.map(|sampled| now.saturating_sub(sampled));
+        self.counter_rises.take_if(|_| elapsed.is_some_and(|it| it > DUMPS_FRESH_SECONDS));
+
         for row in rows {
             let known = self.levels.get(&row.level).map(|level| level.row.rejected);
             self.are_metrics_stale |= known != Some(row.rejected);
 
-            let Some(elapsed) = elapsed.filter(|_| counts_dumps) else { continue };
-            match row.rejected.checked_sub(known.unwrap_or(0)) {
-                Some(count) => {
-                    let labels = RejectionLabels { level: row.level.clone(), ..Default::default() };
-                    self.rejections.add(labels, count, now, elapsed);
+            let Some(elapsed) = elapsed else { continue };
+            let Some(rise) = row.rejected.checked_sub(known.unwrap_or(0)) else {
+                self.counter_rises = None;
+                if counts_dumps {
+                    self.server_changed = Some(now);
                 }
-                None => self.server_changed = Some(now),
+                continue;
+            };
+            if counts_dumps {
+                let labels = RejectionLabels { level: row.level.clone(), ..Default::default() };
+                self.rejections.add(labels, rise, now, elapsed);
+                self.has_compared_counters = true;
+            } else if let Some(rises) = &mut self.counter_rises
+                && rise > 0
+            {
+                spread_evenly(rises.entry(row.level.clone()).or_default(), rise, now, elapsed);
             }
         }
-        self.rejections.expire(now);
+        self.expire_rejections(now);
+    }
+
+    fn expire_rejections(&mut self, now: u64) {
+        if self.totals.is_none() {
+            self.rejections.expire(now);
+        }
     }
 
     /// Replaces the levels by those of a new sample, which inherit their histories.
@@ -284,6 +335,11 @@ impl Monitor {
             || self.server_changed.is_none_or(|time| Some(time + WINDOW) <= self.sampled)
     }
 
+    /// Whether the count of 429s says anything. It does not if each server has answered only once.
+    pub(crate) fn has_counted_rejections(&self) -> bool {
+        self.has_compared_counters && self.has_reliable_rejection_counts()
+    }
+
     /// Whether the caller should scrape `/metrics` now, because they stand in for the debug dumps,
     /// or the dumps have changed. A changed 429 counter means new 429s or a different server, and
     /// only the metrics can tell these cases apart.
@@ -293,16 +349,18 @@ impl Monitor {
             && !self.problems.contains_key(&Source::Metrics)
     }
 
-    fn record_seats_and_waits(&mut self, queues: Vec<QueueRow>, requests: &[RequestRow]) {
+    fn record_seats_and_waits(
+        &mut self,
+        present: Timestamp,
+        queues: Vec<QueueRow>,
+        requests: &[RequestRow],
+    ) {
         for queue in queues {
             if let Some(level) = self.levels.get_mut(&queue.level) {
                 level.seats += queue.seats;
                 level.queues.push(queue);
             }
         }
-        // Use the latest arrival time as the server's current time. This works because the dump
-        // includes our own request for the dump.
-        let present = requests.iter().map(|request| request.arrived).max().unwrap_or_default();
         for request in requests {
             let Some(level) = self.levels.get_mut(&request.level) else { continue };
             if !request.is_executing {
@@ -319,12 +377,21 @@ impl Monitor {
         self.problems.remove(&Source::Metrics);
         self.are_metrics_stale = false;
         match (self.metrics.started, metrics.started) {
-            (None, Some(_)) => self.rejections = Rejections::default(),
-            (before, after) if before != after => self.server_changed = Some(now),
+            (None, Some(_)) => {
+                self.rejections = Rejections::default();
+                self.has_compared_counters = false;
+            }
+            (before, after) if before != after => {
+                self.server_changed = Some(now);
+                self.counter_rises = None;
+            }
             _ => {}
         }
         let delta = self.servers.record_scrape(self.watching_since, now, &metrics);
         self.metrics = metrics;
+        if let Some(totals) = &mut self.totals {
+            totals.extend_to(now);
+        }
 
         // One failed request for a dump is no reason to take the queues and users off the page.
         let has_dumps = !self.is_sampled_from_metrics
@@ -333,13 +400,22 @@ impl Monitor {
             self.sample_metrics(now);
         }
 
+        // The metrics say how many 429s there were, and the dumps in which seconds.
+        let rises = self.counter_rises.replace(BTreeMap::new());
+        let rises = rises.filter(|_| has_dumps);
         // Otherwise these 429s were already counted from the dumps.
         if self.can_identify_servers() || self.is_sampled_from_metrics {
+            self.has_compared_counters |= delta.is_known;
             for (labels, count) in delta.rejections {
-                self.rejections.add(labels, count, now, delta.seconds);
+                match rises.as_ref().map(|rises| rises.get(&labels.level)) {
+                    None => self.rejections.add(labels, count, now, delta.seconds),
+                    Some(Some(rises)) => self.rejections.add_in_proportion(labels, count, rises),
+                    // They came after the last dump.
+                    Some(None) => self.rejections.add(labels, count, now, 1),
+                }
             }
         }
-        self.rejections.expire(now);
+        self.expire_rejections(now);
 
         for (name, level) in &mut self.levels {
             if let Some(limits) = self.metrics.levels.get(name) {

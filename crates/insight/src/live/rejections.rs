@@ -19,11 +19,26 @@ impl Rejections {
         if count == 0 || seconds >= WINDOW {
             return;
         }
-        let seconds = seconds.max(1);
+        spread_evenly(self.counts.entry(labels).or_default(), count, now, seconds);
+    }
+
+    /// Spreads `count` 429s over the seconds that are the keys of `weights`.
+    pub(super) fn add_in_proportion(
+        &mut self,
+        labels: RejectionLabels,
+        mut count: u64,
+        weights: &BTreeMap<u64, u64>,
+    ) {
+        if count == 0 {
+            return;
+        }
         let by_second = self.counts.entry(labels).or_default();
-        for age in 0..seconds.min(count) {
-            let share = count / seconds + u64::from(age < count % seconds);
-            *by_second.entry(now.saturating_sub(age)).or_default() += share;
+        let mut remaining_weight: u64 = weights.values().sum();
+        for (second, weight) in weights {
+            let share = (count as f64 * (*weight as f64 / remaining_weight as f64)).round() as u64;
+            *by_second.entry(*second).or_default() += share;
+            count -= share;
+            remaining_weight -= weight;
         }
     }
 
@@ -55,5 +70,31 @@ impl Rejections {
     fn seconds_of_level(&self, level: &str) -> impl Iterator<Item = &BTreeMap<u64, u64>> {
         let of_level = self.counts.iter().filter(move |(labels, _)| labels.level == level);
         of_level.map(|(_, by_second)| by_second)
+    }
+}
+
+/// Adds `count` to the `seconds` up to `now`. No second gets an entry of zero.
+pub(super) fn spread_evenly(
+    by_second: &mut BTreeMap<u64, u64>,
+    count: u64,
+    now: u64,
+    seconds: u64,
+) {
+    let seconds = seconds.max(1);
+    for age in 0..seconds.min(count) {
+        let share = count / seconds + u64::from(age < count % seconds);
+        *by_second.entry(now.saturating_sub(age)).or_default() += share;
+    }
+}
+
+/// A sentence for the metric's label `reason`.
+pub(crate) fn describe_reason(reason: &str) -> &'static str {
+    match reason {
+        "concurrency-limit" => "The level's seats were taken, and it has no queues.",
+        "queue-full" => "The level's seats were taken, and the flow's queues were full.",
+        "time-out" => "The requests waited too long for a seat, or their clients gave up.",
+        "cancelled" => "The clients gave up while their requests waited for a seat.",
+        "" => "The reason is only in the metrics.",
+        _ => "",
     }
 }

@@ -19,6 +19,10 @@ pub(crate) struct ScrapedServer {
     pub(crate) scraped: u64,
     /// The 429s that were counted for this server, also those before the window.
     pub(crate) rejected: u64,
+    /// For how long they were counted.
+    pub(crate) counted_seconds: u64,
+    /// Whether a process that has just started responded next, as after a restart.
+    may_have_restarted: bool,
     levels: BTreeMap<String, LevelMetrics>,
     rejections: BTreeMap<RejectionLabels, f64>,
 }
@@ -26,6 +30,8 @@ pub(crate) struct ScrapedServer {
 /// What happened on one server between two scrapes of `/metrics`.
 #[derive(Debug, Default)]
 pub(super) struct ScrapeDelta {
+    /// `false` at a server's first scrape, which is only a baseline.
+    pub(super) is_known: bool,
     pub(super) seconds: u64,
     pub(super) rejections: Vec<(RejectionLabels, u64)>,
     /// By level.
@@ -36,10 +42,14 @@ pub(super) struct ScrapeDelta {
 pub(crate) struct ScrapedServers {
     /// Ordered by the time of the latest response, oldest first.
     pub(crate) known: VecDeque<ScrapedServer>,
-    pub(crate) seen: u64,
 }
 
 impl ScrapedServers {
+    /// How many servers have responded. A restarted server counts once.
+    pub(crate) fn count(&self) -> usize {
+        self.known.iter().filter(|server| !server.may_have_restarted).count()
+    }
+
     /// Records a scrape, and returns the change since that server's previous scrape. The first
     /// scrape of a server is only a baseline, unless the server started after `watching_since`.
     pub(super) fn record_scrape(
@@ -50,16 +60,18 @@ impl ScrapedServers {
     ) -> ScrapeDelta {
         let position = self.known.iter().position(|server| server.started == metrics.started);
         let before = position.and_then(|position| self.known.remove(position));
-        self.seen += u64::from(before.is_none());
 
+        let started = metrics.started.map(|started| started as u64);
         let before = before.or_else(|| {
-            let started = metrics.started? as u64;
-            let at_start = ScrapedServer { scraped: started, ..ScrapedServer::default() };
-            (started > watching_since).then_some(at_start)
+            let started = started.filter(|started| *started > watching_since)?;
+            if let Some(previous) = self.known.back_mut() {
+                previous.may_have_restarted = true;
+            }
+            Some(ScrapedServer { scraped: started, ..ScrapedServer::default() })
         });
         let delta =
             before.as_ref().map(|server| server.change_to(now, metrics)).unwrap_or_default();
-        let counted = before.map_or(0, |server| server.rejected);
+        let before = before.unwrap_or_default();
         let added = delta.rejections.iter().map(|(_, count)| *count);
 
         if self.known.len() == SERVERS_MAX {
@@ -68,7 +80,9 @@ impl ScrapedServers {
         self.known.push_back(ScrapedServer {
             started: metrics.started,
             scraped: now,
-            rejected: added.fold(counted, u64::saturating_add),
+            rejected: added.fold(before.rejected, u64::saturating_add),
+            counted_seconds: before.counted_seconds + delta.seconds,
+            may_have_restarted: false,
             levels: metrics.levels.clone(),
             rejections: metrics.rejections.clone(),
         });
@@ -92,6 +106,7 @@ impl ScrapedServer {
         });
 
         ScrapeDelta {
+            is_known: true,
             // A start time is by the server's clock, which may be ahead.
             seconds: now.abs_diff(self.scraped),
             rejections: rejections.collect(),

@@ -175,10 +175,10 @@ fn heaviest_users_are_listed_even_if_flows_are_by_namespace() {
     let row =
         |details: &str| format!("tight, all, shop, {time}, 2, 0, {time}, {USER}, {details}\n");
     let requests = "PriorityLevelName, FlowSchemaName, FlowDistingsher, ArriveTime, InitialSeats, \
-                    FinalSeats, StartTime, UserName, Verb, APIPath, Resource, SubResource\n"
+                    FinalSeats, StartTime, UserName, Verb, APIPath, Namespace, Resource, SubResource\n"
         .to_owned()
-        + &row("list, /api/v1/pods, pods, ").repeat(2)
-        + &row(&format!("get, {DUMPS}dump_requests, , "));
+        + &row("list, /api/v1/pods, , pods, ").repeat(2)
+        + &row(&format!("get, {DUMPS}dump_requests, , , "));
     let mut monitor = Monitor::default();
     monitor.sample(
         100,
@@ -337,4 +337,54 @@ fn findings_look_outdated_until_a_lost_connection_is_back() {
     let page = content(&monitor, "", "", 102);
     assert!(!page.contains("outdated") && !page.contains("refused"), "{page}");
     assert!(monitor.wants_scrape());
+}
+
+#[test]
+fn a_burst_of_429s_is_charted_in_the_seconds_in_which_the_dumps_saw_it() {
+    let mut monitor = Monitor::new(100);
+    monitor.scrape(100, metrics_with_rejections(1.0, &[]));
+    for (now, total) in (100..).zip([0, 0, 0, 0, 0, 0, 0, 0, 120, 200]) {
+        monitor.sample(now, dumps_with_rejections(total));
+    }
+    monitor.scrape(109, metrics_with_rejections(1.0, &[("tight", "a", "queue-full", 200)]));
+    let charted = [107, 108, 109].map(|second| monitor.rejections.in_second("tight", second));
+    assert_eq!(charted, [0, 120, 80]);
+}
+
+#[test]
+fn a_restart_is_mentioned_briefly_and_is_no_second_server() {
+    let mut monitor = Monitor::new(100);
+    for (now, started) in [(100, 1.0), (110, 108.0)] {
+        monitor.sample(now, dumps_with_rejections(0));
+        monitor.scrape(now, metrics_with_rejections(started, &[]));
+    }
+    assert_shows(&monitor, 110, "1 API server seen At 00:01:50 UTC, the API server restarted, or");
+    assert!(!content(&monitor, "", "", 110).contains("class=\"alert\""));
+    assert!(!page_text(&monitor, 150).contains("restarted"));
+
+    // The first server is still there after all.
+    monitor.scrape(111, metrics_with_rejections(1.0, &[]));
+    assert_shows(&monitor, 111, "2 API servers seen");
+}
+
+#[test]
+fn the_findings_name_no_flag_of_lint() {
+    let mut objects = Objects::bootstrap(Release::default());
+    let spec = serde_json::json!({ "priorityLevelConfiguration": { "name": "missing" } });
+    let schema = serde_json::json!({ "metadata": { "name": "a" }, "spec": spec });
+    objects.add_schema(serde_json::from_value(schema).unwrap(), None);
+    let findings = Linted::new(objects, None).findings.unwrap();
+    let dangling = findings.iter().find(|finding| finding.rule == crate::lint::Rule::Dangling);
+    assert_eq!(dangling.unwrap().fix, "create the level or correct its name");
+}
+
+#[test]
+fn a_node_without_its_group_is_pointed_to_that_group() {
+    for (groups, is_pointed) in [(vec![], true), (vec!["system:nodes".to_owned()], false)] {
+        let request = Request::new("system:node:n1", &groups, "GET", "/api/v1/pods").unwrap();
+        let explained =
+            Monitor::default().explain(Objects::bootstrap(Release::default()), &request);
+        let text = crate::page::live::explanation(&explained, 0);
+        assert_eq!(text.contains("is in the group system:nodes"), is_pointed, "{text}");
+    }
 }

@@ -72,6 +72,10 @@ impl<'a> RoutingPlan<'a> {
         self.route(class).placed.level_name()
     }
 
+    pub(crate) fn schema_name(&self, class: u32) -> &'a str {
+        self.route(class).placed.schema_name()
+    }
+
     pub(super) fn simulated_request(&self, request: &LoggedRequest) -> SimulatedRequest {
         let LoggedRequest { class, service, seats: logged_seats, .. } = *request;
         let watchers =

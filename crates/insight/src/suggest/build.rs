@@ -79,11 +79,18 @@ pub fn suggest(
     };
     let forecast =
         replay.map(|(base, replayer)| Forecast::of_replay(&simulation, &base, replayer, intent));
+    let warning = (goal == Goal::Jail && subject.is_part_of_kubernetes()).then(|| {
+        format!(
+            "the cluster depends on {subject}. A jail can stall its controllers, nodes, DNS or \
+             network. Raise the shares of its level instead, or use --protect for those who suffer."
+        )
+    });
     Ok(Suggestion {
         goal,
         subject: subject.clone(),
         objects: draft.manifests(shares),
         seats: draft.seats(&new),
+        warning,
         notes,
         forecast: forecast.transpose()?,
     })

@@ -43,7 +43,10 @@ pub struct Suggestion {
     pub objects: Vec<Value>,
     /// The level's nominal seats on each server.
     pub seats: u64,
-    /// Warnings to read before the objects are applied.
+    /// Set if the objects would harm the cluster itself.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub warning: Option<String>,
+    /// Remarks to read before the objects are applied.
     pub notes: Vec<String>,
     /// The objects' effect on the logged traffic; `None` without a log.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -95,6 +98,10 @@ fn similar_user_hint(similar: Option<&str>) -> String {
 
 impl fmt::Display for Suggestion {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if let Some(warning) = &self.warning {
+            write_line(out, &format!("WARNING: {warning}"))?;
+        }
+
         let subject = &self.subject;
         let seats = count_with_noun(self.seats, "seat");
         let title = match self.goal {

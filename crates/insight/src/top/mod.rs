@@ -1,6 +1,11 @@
-//! Sums an audit log's seat usage by user, resource or another property, for `apiserver apf top`.
+//! Sums seat usage by user, resource or another property, for `apiserver apf top`. This file does
+//! that for an audit log, and [`SampledTop`] for samples of a running cluster.
 
+mod diagnosis;
+mod logged_trouble;
+mod next_step;
 mod query;
+mod sampled;
 mod text;
 
 use std::collections::BTreeMap;
@@ -10,10 +15,12 @@ use indexmap::IndexSet;
 use jiff::Timestamp;
 use serde::Serialize;
 
+use self::diagnosis::{Diagnosis, Evidence};
 use crate::simulate::{self, RoutingPlan};
 use crate::trace::{Outcome, Reading, SECOND, Trace};
 use crate::{Configuration, Metrics};
 pub use query::{By, Moment, Order, Query, QueryError};
+pub use sampled::SampledTop;
 
 /// A table of a log's requests, grouped by properties such as user or resource.
 #[derive(Debug, Clone, PartialEq, Serialize)]
@@ -26,6 +33,8 @@ pub struct Top {
     pub start: Timestamp,
     /// When the last counted request arrived.
     pub end: Timestamp,
+    #[serde(flatten)]
+    diagnosis: Diagnosis,
     /// The groups, sorted as the query asks.
     pub rows: Vec<Row>,
     /// The totals over all rows. Its `names` are empty.
@@ -90,7 +99,11 @@ pub fn log(
     }
 
     let plan = RoutingPlan::new(configuration, metrics, &trace.classes);
-    let mut top = aggregate_requests(trace, &plan, &simulate::execution_times(trace, &plan), query);
+    let executed = simulate::execution_times(trace, &plan);
+    let mut top = aggregate_requests(trace, &plan, &executed, query);
+    let troubled = logged_trouble::troubled_levels(trace, &plan, &executed, &window);
+    top.diagnosis =
+        Diagnosis::new(troubled, Evidence::Log, Some(configuration), &query.input_flags);
 
     if let Some(cause) = trace.untimed_streaming_lists_warning(configuration, &window) {
         top.limits.insert(0, format!("The shares may be wrong: {cause}"));
@@ -159,6 +172,7 @@ pub(crate) fn aggregate_requests(
         by: query.by.clone(),
         start: timestamp_at_offset(trace, span.0),
         end: timestamp_at_offset(trace, span.1),
+        diagnosis: Diagnosis::default(),
         rows,
         total: Row { level: String::new(), ..total.row(Vec::new(), is_timed) },
         log: trace.reading.clone(),

@@ -25,6 +25,8 @@ pub struct Query {
     pub after: Option<Moment>,
     /// Counts only requests that arrived before this time.
     pub before: Option<Moment>,
+    /// The arguments that name the cluster and its log, for the command that the report advises.
+    pub input_flags: Vec<String>,
 }
 
 /// A property of a request.
@@ -85,13 +87,25 @@ pub enum QueryError {
     /// The period has no request. Holds the times of the log's first and last request.
     #[error("no request arrived in that time: the log is from {0:.0} to {1:.0}")]
     Empty(Timestamp, Timestamp),
+    /// A flag asks for something that samples lack. Holds the flag, and what they lack.
+    #[error("{0} needs --audit, because samples of a cluster show no {1}")]
+    NeedsLog(&'static str, &'static str),
+    /// Neither the dumps nor the metrics could be read. Holds the reason.
+    #[error("cannot sample the cluster. {0}")]
+    NoSample(String),
 }
 
 impl Query {
     /// A query for the whole log, sorted by seat time.
     #[must_use]
     pub fn new(by: By) -> Self {
-        Self { by: vec![by], order: Order::Seats, after: None, before: None }
+        Self {
+            by: vec![by],
+            order: Order::Seats,
+            after: None,
+            before: None,
+            input_flags: Vec::new(),
+        }
     }
 
     /// The selected period, in microseconds from the log's start.

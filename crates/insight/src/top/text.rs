@@ -2,12 +2,33 @@
 
 use std::fmt;
 
-use super::{Row, Top};
+use super::{By, Row, Top};
 use crate::text::{count_with_noun, format_seconds, row, write_line, write_table};
 use crate::trace::Reading;
 
 /// How many rows are listed, unless the format is `{:#}`.
-const ROWS: usize = 20;
+pub(super) const ROWS: usize = 20;
+
+/// Writes a table with the first `most` rows, or all if the format is `{:#}`. Each row starts with
+/// `names` names and a level.
+pub(super) fn write_first_rows(
+    out: &mut fmt::Formatter<'_>,
+    names: usize,
+    header: Vec<String>,
+    rows: impl ExactSizeIterator<Item = Vec<String>>,
+    total: Option<Vec<String>>,
+    most: usize,
+) -> fmt::Result {
+    let shown = if out.alternate() { rows.len() } else { rows.len().min(most) };
+    let hidden = rows.len() - shown;
+    let alignment = "<".repeat(names + 1) + &">".repeat(header.len() - names - 1);
+    let table: Vec<_> = [header].into_iter().chain(rows.take(shown)).chain(total).collect();
+    write_table(out, &alignment, &table)?;
+    if hidden > 0 {
+        writeln!(out, "{}; --all shows them", count_with_noun(hidden as u64, "more row"))?;
+    }
+    Ok(())
+}
 
 impl Top {
     pub(crate) fn columns(&self) -> Vec<String> {
@@ -42,22 +63,21 @@ impl Top {
 
     /// Writes the first `most` rows, or all if the format is `{:#}`.
     pub(crate) fn write_rows(&self, out: &mut fmt::Formatter<'_>, most: usize) -> fmt::Result {
-        let shown = if out.alternate() { self.rows.len() } else { self.rows.len().min(most) };
-        let mut rows = vec![self.columns()];
-        rows.extend(self.rows[..shown].iter().chain([&self.total]).map(|row| self.cells(row)));
-        write_table(out, &format!("{}<>>>>>>", "<".repeat(self.by.len())), &rows)?;
-        if let hidden @ 1.. = self.rows.len() - shown {
-            writeln!(out, "{}; --all shows them", count_with_noun(hidden as u64, "more row"))?;
-        }
-        Ok(())
+        let rows = self.rows.iter().map(|row| self.cells(row));
+        let total = Some(self.cells(&self.total));
+        write_first_rows(out, self.by.len(), self.columns(), rows, total, most)
     }
 
     /// Names the row that has more than half of the seat time, or warns instead if some seat times
-    /// are unknown. Returns `None` for a table with a single row.
+    /// are unknown. Returns `None` for a table with a single row, and if the headline has already
+    /// named the heaviest user of each troubled level.
     fn describe_heaviest(&self) -> Option<String> {
         let all = self.total.seat_seconds.filter(|_| self.rows.len() > 1)?;
         if self.has_unknown_seat_time {
             return Some("The shares of the seat time may be wrong; see below.".to_owned());
+        }
+        if self.by == [By::User] && !self.diagnosis.levels.is_empty() {
+            return None;
         }
         let (row, own) = self
             .rows
@@ -79,14 +99,18 @@ impl fmt::Display for Top {
             self.start, self.end
         )?;
         self.describe_heaviest().iter().try_for_each(|text| write_line(out, text))?;
+        self.diagnosis.write_headline(out)?;
         writeln!(out)?;
 
         self.write_rows(out, ROWS)?;
-        writeln!(out)?;
 
         // The events that never reached flow control are counted only for the whole log.
         let bypassed = if self.has_window { 0 } else { self.log.bypassed };
         let notes = Reading { bypassed, ..self.log.clone() }.notes_on_input();
-        notes.iter().chain(&self.limits).try_for_each(|note| write_line(out, note))
+        if !(notes.is_empty() && self.limits.is_empty()) {
+            writeln!(out)?;
+        }
+        notes.iter().chain(&self.limits).try_for_each(|note| write_line(out, note))?;
+        self.diagnosis.write_next_step(out)
     }
 }

@@ -160,7 +160,7 @@ impl LoggedWatches<'_> {
 impl ServiceTimeSource {
     /// Whether a watch's service time from this source includes the time spent sending initial
     /// events.
-    fn includes_initial_events(self) -> bool {
+    pub(crate) fn includes_initial_events(self) -> bool {
         matches!(self, Self::ServerLog | Self::WatchMetrics)
     }
 }

@@ -12,6 +12,7 @@ mod envelopes;
 mod explain;
 mod exports;
 mod forecast;
+mod incidents;
 mod isolation;
 mod lint;
 mod manual;

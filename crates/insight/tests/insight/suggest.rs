@@ -154,3 +154,20 @@ fn a_log_tells_a_group_from_a_user_and_all_members_count_as_jailed() {
         assert!(refused.unwrap_err().to_string().contains(cause), "{group}");
     }
 }
+
+#[test]
+fn a_jail_for_a_part_of_kubernetes_gets_a_warning() {
+    let base = on_bootstrap(&[], Server::default());
+    let metrics = Metrics::default();
+    for (goal, name, is_warned) in [
+        (Goal::Jail, "system:serviceaccounts:kube-system", true),
+        (Goal::Jail, "system:serviceaccount:kube-system:coredns", true),
+        (Goal::Jail, "system:nodes", true),
+        (Goal::Jail, "system:kube-controller-manager", true),
+        (Goal::Jail, "system:serviceaccounts:kube-system-test", false),
+        (Goal::Protect, "system:serviceaccounts:kube-system", false),
+    ] {
+        let suggestion = suggest(goal, name, &simulation(&base, None, &metrics), None).unwrap();
+        assert_eq!(suggestion.to_string().starts_with("WARNING: "), is_warned, "{suggestion}");
+    }
+}

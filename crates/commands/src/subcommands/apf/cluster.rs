@@ -90,7 +90,7 @@ struct Fetched {
     scrape: Option<Scrape>,
 }
 
-fn duration(text: &str) -> Result<Duration, String> {
+pub(super) fn duration(text: &str) -> Result<Duration, String> {
     match api::time::parse_go_duration(text).map_err(|why| why.to_string())? {
         nanos @ 1.. => Ok(Duration::from_nanos(nanos.unsigned_abs())),
         _ => Err("must be above zero".to_owned()),
@@ -103,10 +103,8 @@ impl Flags {
         !self.base.is_empty() || self.is_remote()
     }
 
-    /// These flags as arguments for another `apf` command. `--seats` is left out if it contradicts
-    /// the metrics, because `top` and `suggest` refuse to read an audit log with such a value.
-    pub(super) fn words(&self, metrics: &Metrics) -> Vec<String> {
-        let seats = self.seats.filter(|given| metrics.seats().is_none_or(|it| it == *given));
+    /// These flags as arguments for another `apf` command.
+    pub(super) fn words(&self) -> Vec<String> {
         let timeout = self.request_timeout.map(|timeout| format!("{}s", timeout.as_secs_f64()));
         let version = Some(self.emulated_version).filter(|it| *it != Release::default());
         [
@@ -115,12 +113,27 @@ impl Flags {
             flag_words("base", self.base.iter().map(|path| path.display())),
             flag_words("filename", self.filename.iter().map(|path| path.display())),
             Vec::from_iter(self.recursive.then(|| "--recursive".to_owned())),
-            flag_words("seats", seats),
+            flag_words("seats", self.seats),
             flag_words("metrics", self.metrics.iter().map(|path| path.display())),
             flag_words("request-timeout", timeout),
             flag_words("emulated-version", version),
         ]
         .concat()
+    }
+
+    /// The cluster to sample. Fails for flags that describe another state than the cluster's own.
+    pub(super) fn cluster_to_sample(&self) -> Result<Kubectl, Error> {
+        if !self.is_remote() {
+            return Err(Error::Usage(
+                "name a cluster to sample with --context or --kubeconfig, or give a log with --audit",
+            ));
+        }
+        let has_numbers =
+            self.seats.is_some() || self.metrics.is_some() || self.request_timeout.is_some();
+        if has_numbers || !self.filename.is_empty() {
+            return Err(Error::Usage("-f, --seats, --metrics and --request-timeout need --audit"));
+        }
+        Ok(Kubectl { kubeconfig: self.kubeconfig.clone(), context: self.context.clone() })
     }
 
     fn is_remote(&self) -> bool {

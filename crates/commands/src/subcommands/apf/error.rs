@@ -32,6 +32,8 @@ pub(super) enum Error {
     #[error(transparent)]
     Top(#[from] insight::top::QueryError),
     #[error(transparent)]
+    Survey(#[from] crate::remote::SurveyError),
+    #[error(transparent)]
     Suggestion(#[from] insight::suggest::Error),
     #[error("--seats contradicts the metrics, in which the server has {0} seats")]
     Seats(u64),

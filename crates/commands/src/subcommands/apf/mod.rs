@@ -54,7 +54,7 @@ pub(crate) enum Report {
     Diff(diff::Arguments),
     /// Predict 429s and waits under another configuration, from an audit log or a workload
     Simulate(simulate::Arguments),
-    /// Show who uses the seats in an audit log, and who waits and gets 429s
+    /// Show who holds the seats and who gets 429s, from samples of a cluster or from an audit log
     Top(top::Arguments),
     /// Print the FlowSchemas and the priority level that jail or protect a user or a group; changes no cluster
     Suggest(suggest::Arguments),
@@ -87,7 +87,7 @@ fn common_flags(command: &str) -> &'static [&'static str] {
         "lint" => &["filename", "context", "recursive", "expect", "allow", "deny", "output"],
         "diff" => &["fail-on", "recursive", "context", "base", "output"],
         "simulate" => &["filename", "context", "audit", "workload", "expect", "output"],
-        "top" => &["audit", "by", "sort-by", "context", "output"],
+        "top" => &["context", "duration", "audit", "by", "sort-by", "output"],
         "suggest" => {
             &["jail", "protect", "jail-group", "protect-group", "context", "audit", "output"]
         }

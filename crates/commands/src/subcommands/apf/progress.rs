@@ -1,6 +1,7 @@
-//! Shows on a terminal how much of a large file has been read.
+//! Shows on a terminal how much of a large file has been read, or how long sampling will last.
 
 use std::io::{self, IsTerminal as _, Read, Write as _};
+use std::time::Duration;
 
 /// The number of bytes between two updates. Smaller files show no progress.
 const STEP_BYTES: u64 = 4 << 20;
@@ -49,5 +50,29 @@ impl<R> Drop for Progress<R> {
         if self.name.is_some() && self.read >= STEP_BYTES {
             drop(write!(io::stderr(), "{CLEAR_LINE}"));
         }
+    }
+}
+
+/// A line that says for how long a cluster has been sampled. Dropping this clears it.
+pub(super) struct SamplingProgress {
+    pub(super) duration: Duration,
+}
+
+impl SamplingProgress {
+    pub(super) fn show(&self, elapsed: Duration) {
+        let [elapsed, all] = [elapsed, self.duration].map(|time| time.as_secs());
+        replace_line(&format!("sampling: {elapsed} of {all} s; Ctrl-C reports now"));
+    }
+}
+
+impl Drop for SamplingProgress {
+    fn drop(&mut self) {
+        replace_line("");
+    }
+}
+
+fn replace_line(text: &str) {
+    if io::stderr().is_terminal() {
+        drop(write!(io::stderr(), "{CLEAR_LINE}{text}"));
     }
 }

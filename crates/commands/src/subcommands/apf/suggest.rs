@@ -1,6 +1,6 @@
 //! `apiserver apf suggest`
 
-use std::io::Read;
+use std::io::{self, Read, Write as _};
 
 use insight::Subject;
 use insight::simulate::Simulation;
@@ -95,6 +95,10 @@ pub(super) fn run(arguments: &Arguments, stdin: &mut dyn Read) -> Result<Finding
         Format::Json => Output::Json.render(&suggestion, *all),
     };
     cluster.source.print(false);
+    // The manifests usually go to a file or to kubectl, where nobody reads their comment.
+    if let Some(warning) = &suggestion.warning {
+        drop(writeln!(io::stderr(), "Warning: {}", api::text::printable(warning)));
+    }
     Ok(Findings { text, ok: true })
 }
 

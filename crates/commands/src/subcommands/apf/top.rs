@@ -1,17 +1,25 @@
 //! `apiserver apf top`
 
-use std::io::Read;
+use std::io::{self, Read, Write as _};
+use std::time::Duration;
 
-use insight::top::{self, By, Moment, Order, Query};
+use insight::top::{self, By, Moment, Order, Query, SampledTop};
 
+use super::progress::SamplingProgress;
 use super::{Error, Output, cluster, logs};
+use crate::remote::{Survey, SurveyError};
 use crate::subcommands::Findings;
+
+const DEFAULT_DURATION: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Clone, PartialEq, clap::Args)]
 #[group(skip)]
 pub(crate) struct Arguments {
     #[command(flatten)]
     logs: logs::TimedFlags,
+    /// Without --audit, sample the cluster for this long, from 1s to 5m [10s]
+    #[arg(long, value_name = "DURATION", value_parser = sampling_time, conflicts_with = "audit")]
+    duration: Option<Duration>,
     /// Group the rows by user, verb, resource, namespace, user-agent, or several of them
     #[arg(long, value_name = "KEY,...", value_delimiter = ',', default_value = "user")]
     by: Vec<By>,
@@ -34,22 +42,54 @@ pub(crate) struct Arguments {
     output: Output,
 }
 
+fn sampling_time(text: &str) -> Result<Duration, String> {
+    let allowed = Duration::from_secs(1)..=Duration::from_mins(5);
+    let duration = Some(cluster::duration(text)?).filter(|duration| allowed.contains(duration));
+    duration.ok_or_else(|| "must be from 1s to 5m".to_owned())
+}
+
 pub(super) fn run(arguments: &Arguments, stdin: &mut dyn Read) -> Result<Findings, Error> {
-    let Arguments { logs, by, sort_by, after, before, cluster, all, output } = arguments.clone();
-    if logs.is_empty()? {
-        return Err(Error::Usage("give a log with --audit"));
+    let Arguments { logs, by, sort_by, after, before, cluster, .. } = arguments;
+    let mut query = Query::new(By::User);
+    query.by.clone_from(by);
+    query.order = *sort_by;
+    query.after = *after;
+    query.before = *before;
+    query.input_flags = [cluster.words(), logs.words()].concat();
+
+    let text = match logs.is_empty()? {
+        true => report_on_samples(arguments, &query)?,
+        false => report_on_log(arguments, &query, stdin)?,
+    };
+    Ok(Findings { text, ok: true })
+}
+
+fn report_on_samples(arguments: &Arguments, query: &Query) -> Result<String, Error> {
+    let kubectl = arguments.cluster.cluster_to_sample()?;
+    SampledTop::check(query)?;
+    let context = kubectl.resolve().map_err(SurveyError::from)?;
+    if arguments.output == Output::Text {
+        let note = format!("Sampling context {} at {}.", context.name, context.server);
+        drop(writeln!(io::stderr(), "{}", api::text::printable(&note)));
     }
 
-    let cluster = cluster.read(logs.files(), stdin)?;
-    let mut query = Query::new(By::User);
-    query.by = by;
-    query.order = sort_by;
-    query.after = after;
-    query.before = before;
+    let duration = arguments.duration.unwrap_or(DEFAULT_DURATION);
+    let progress = SamplingProgress { duration };
+    let survey = Survey::take(&kubectl, duration, |elapsed| progress.show(elapsed))?;
+    let top = SampledTop::new(&survey.monitor, survey.objects, query)?;
+    Ok(arguments.output.render(&top, arguments.all))
+}
 
+fn report_on_log(
+    arguments: &Arguments,
+    query: &Query,
+    stdin: &mut dyn Read,
+) -> Result<String, Error> {
+    let Arguments { logs, cluster, all, output, .. } = arguments;
+    let cluster = cluster.read(logs.files(), stdin)?;
     let configuration = cluster.new.as_ref().unwrap_or(&cluster.base);
     let trace = logs.read_under(configuration, &cluster, stdin)?;
-    let top = top::log(&trace, configuration, &cluster.metrics, &query)?;
-    cluster.source.print(output == Output::Text);
-    Ok(Findings { text: output.render(&top, all), ok: true })
+    let top = top::log(&trace, configuration, &cluster.metrics, query)?;
+    cluster.source.print(*output == Output::Text);
+    Ok(output.render(&top, *all))
 }

@@ -39,10 +39,11 @@ pub(super) fn render_level_detail(monitor: &Monitor, level: &LevelState) -> Stri
     });
 
     format!(
-        "<h2>Level {}</h2><section id=\"detail\"><p class=\"about\">{response}{}</p><div class=\"sides\">{charts}</div>{}</section>",
-        escape(name),
+        "<div data-detail=\"{name}\"><h2>Level {name}</h2><section id=\"detail\">\
+         <p class=\"about\">{response}{}</p><div class=\"sides\">{charts}</div>{}</section></div>",
         limits.unwrap_or_default(),
         render_queues(&level.queues, length_limit),
+        name = escape(name),
     )
 }
 

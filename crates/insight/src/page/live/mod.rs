@@ -6,6 +6,8 @@ mod levels;
 mod rejections;
 mod tables;
 
+use auth::user::{NODES_GROUP, node_name};
+
 use super::escape;
 use crate::explain::Explanation;
 use crate::live::{Monitor, Source};
@@ -19,6 +21,8 @@ pub const SCRIPT: &str = include_str!("view.js");
 pub const STYLE: &str = concat!(include_str!("../style.css"), include_str!("view.css"));
 
 const SERVER_CHANGE_SHOWN_SECONDS: u64 = 300;
+/// A restart has no lasting effect on the numbers, so it is mentioned only briefly.
+const RESTART_SHOWN_SECONDS: u64 = 30;
 
 /// Renders the dynamic part of the page at the time `now`. The detail view shows the priority level
 /// named `chosen`, or the most overloaded level if there is no such level.
@@ -40,7 +44,7 @@ pub fn content(monitor: &Monitor, cluster: &str, chosen: &str, now: u64) -> Stri
     };
 
     let servers = match monitor.can_identify_servers() {
-        true => format!(", {} seen", count_with_noun(monitor.servers.seen, "API server")),
+        true => format!(", {} seen", count_with_noun(monitor.servers.count() as u64, "API server")),
         false => String::new(),
     };
 
@@ -72,10 +76,21 @@ pub fn content(monitor: &Monitor, cluster: &str, chosen: &str, now: u64) -> Stri
     )
 }
 
+/// The charts and queues of every level. The script keeps them during a pause.
+#[must_use]
+pub fn details(monitor: &Monitor) -> String {
+    monitor.levels.values().map(|level| detail::render_level_detail(monitor, level)).collect()
+}
+
 /// The text for the form "Explain a request". It stays on the page, so it says how old it is.
 #[must_use]
 pub fn explanation(explanation: &Explanation, now: u64) -> String {
-    format!("{explanation}by the FlowSchemas of {}\n", format_time_of_day(now))
+    let Explanation { user, groups, .. } = explanation;
+    let hint = match node_name(user).is_some() && !groups.iter().any(|it| it == NODES_GROUP) {
+        true => format!("A real node is in the group {NODES_GROUP}: add that to the groups.\n"),
+        false => String::new(),
+    };
+    format!("{explanation}by the FlowSchemas of {}\n{hint}", format_time_of_day(now))
 }
 
 fn format_time_of_day(time: u64) -> String {
@@ -112,17 +127,26 @@ fn render_alerts(monitor: &Monitor, now: u64) -> String {
         Source::Objects => notice("FlowSchemas and priority levels cannot be read.", why),
     });
 
-    let changed = monitor.server_changed.filter(|time| now < time + SERVER_CHANGE_SHOWN_SECONDS);
-    let changed = changed.map(|time| {
-        let counts = match monitor.can_identify_servers() {
-            true => "429s are summed over all that were read.",
-            false => "429s cannot be counted.",
-        };
-        let what = format!("Another API server responded at {}.", format_time_of_day(time));
-        notice(&what, &format!("Seats, limits and queues are of one server at a time; {counts}"))
-    });
+    problems.chain(render_server_change(monitor, now)).collect()
+}
 
-    problems.chain(changed).collect()
+fn render_server_change(monitor: &Monitor, now: u64) -> Option<String> {
+    let changed = monitor.server_changed?;
+    let time = format_time_of_day(changed);
+    let restarted = format!("At {time}, the API server restarted, or another server responded.");
+
+    let (class, seconds, text) = if !monitor.can_identify_servers() {
+        ("alert", SERVER_CHANGE_SHOWN_SECONDS, format!("{restarted} 429s cannot be counted."))
+    } else if monitor.servers.count() > 1 {
+        let text = format!(
+            "Another API server responded at {time}. Seats, limits and queues are of one server at \
+             a time; 429s are summed over all that were read."
+        );
+        ("answer", SERVER_CHANGE_SHOWN_SECONDS, text)
+    } else {
+        ("answer", RESTART_SHOWN_SECONDS, restarted)
+    };
+    (now < changed + seconds).then(|| format!("<p class=\"{class}\">{text}</p>"))
 }
 
 fn render_totals(monitor: &Monitor) -> String {

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 
 use super::{escape, format_history_length};
-use crate::live::Monitor;
+use crate::live::{Monitor, describe_reason};
 use crate::metrics::RejectionLabels;
 
 const ROWS: usize = 10;
@@ -40,16 +40,4 @@ fn render_row(RejectionLabels { level, schema, reason }: &RejectionLabels, count
         describe_reason(reason),
         escape(reason),
     )
-}
-
-/// A sentence for the metric's label `reason`.
-fn describe_reason(reason: &str) -> &'static str {
-    match reason {
-        "concurrency-limit" => "The level's seats were taken, and it has no queues.",
-        "queue-full" => "The level's seats were taken, and the flow's queues were full.",
-        "time-out" => "The requests waited too long for a seat, or their clients gave up.",
-        "cancelled" => "The clients gave up while their requests waited for a seat.",
-        "" => "The reason is only in the metrics.",
-        _ => "",
-    }
 }

@@ -41,7 +41,7 @@ pub(super) fn render_servers(monitor: &Monitor) -> String {
         Some(format!("<tr><td>{started}</td><td>{read}</td><td>{}</td></tr>", server.rejected))
     });
     let mut rows: Vec<_> = rows.collect();
-    if rows.len() < 2 {
+    if monitor.servers.count() < 2 {
         return String::new();
     }
     rows.sort();

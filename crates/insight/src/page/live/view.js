@@ -23,8 +23,12 @@ const explanation = element("explanation", HTMLPreElement);
 
 /** The level that was clicked; without one the program chooses. */
 let level = "";
-/** How many explanations were asked for. */
+/** The charts of all levels, as they were when the pause began. */
+let pausedDetails = Promise.resolve("");
+/** How often the form was sent or edited. */
 let questions = 0;
+/** Whether the explanation is an error message. */
+let hasFailed = false;
 
 /**
  * @param {string} path
@@ -112,10 +116,11 @@ async function refresh() {
     const template = document.createElement("template");
     const requested = level;
     template.innerHTML = await get("content", { level });
-    // A late response must not undo a click.
-    if (requested !== level) return;
+    // A late response must not undo a click or a pause.
+    if (requested !== level || pause.checked) return;
+    const wasDown = content.matches(".lost, :has(.state.stale)");
     patchChildren(content, template.content);
-    showPause();
+    if (wasDown && hasFailed && content.querySelector(".state.live")) explanation.hidden = true;
     lost.hidden = true;
   } catch (error) {
     lost.textContent = message(error);
@@ -124,13 +129,29 @@ async function refresh() {
   content.classList.toggle("lost", !lost.hidden);
 }
 
-pause.addEventListener("change", showPause);
+/** @returns {Promise<void>} */
+async function showPausedLevel() {
+  const template = document.createElement("template");
+  template.innerHTML = await pausedDetails;
+  const wanted = template.content.querySelector(`[data-detail="${CSS.escape(level)}"]`);
+  if (!wanted) return;
+  content.querySelector("[data-detail]")?.replaceWith(wanted);
+  for (const row of content.querySelectorAll("[data-level]")) {
+    const isShown = row.classList.toggle("shown", levelOf(row) === level);
+    row.querySelector("button")?.setAttribute("aria-pressed", String(isShown));
+  }
+}
+
+pause.addEventListener("change", () => {
+  if (pause.checked) pausedDetails = get("details", {}).catch(() => "");
+  showPause();
+});
 
 content.addEventListener("click", async ({ target }) => {
   const row = target instanceof Element ? target.closest("[data-level]") : null;
   if (!row) return;
   level = row.getAttribute("data-level") ?? "";
-  await refresh();
+  await (pause.checked ? showPausedLevel() : refresh());
   document.getElementById("detail")?.scrollIntoView({ block: "nearest" });
 });
 
@@ -144,14 +165,22 @@ function showExplanation(text) {
   explanation.scrollIntoView({ block: "end" });
 }
 
+form.addEventListener("input", () => {
+  questions++;
+  explanation.hidden = true;
+});
+
 form.addEventListener("submit", async (event) => {
   event.preventDefault();
   const fields = [...new FormData(form)].map(([name, value]) => [name, String(value)]);
   const question = ++questions;
+  hasFailed = false;
   showExplanation("Reading the FlowSchemas…");
   // The program waits for the cluster, and has its own timeout for that.
-  const answer = await get("explain", Object.fromEntries(fields), null).catch(message);
-  if (question === questions) showExplanation(answer);
+  const answer = await get("explain", Object.fromEntries(fields), null).catch((error) => new Error(message(error)));
+  if (question !== questions) return;
+  hasFailed = answer instanceof Error;
+  showExplanation(message(answer));
 });
 
 // A failed login waits for somebody to load the page. `refresh` shows any error.

@@ -8,9 +8,8 @@ use insight::{Metrics, Objects};
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};
 
-use super::now;
 use super::upstream::{FetchError, Upstream};
-use crate::remote::{self, LEVELS, METRICS, SCHEMAS};
+use super::{LEVELS, METRICS, SCHEMAS};
 
 const DUMP_LEVELS: &str = "/debug/api_priority_and_fairness/dump_priority_levels";
 const DUMP_QUEUES: &str = "/debug/api_priority_and_fairness/dump_queues";
@@ -19,10 +18,10 @@ const DUMP_REQUESTS: &str =
 const FAULTS: &str = "/apis/rehearsal.apiserver.test/v1alpha1/faults";
 
 /// Every path that is polled.
-pub(super) const PATHS: [&str; 7] =
+pub(crate) const PATHS: [&str; 7] =
     [DUMP_LEVELS, DUMP_QUEUES, DUMP_REQUESTS, METRICS, SCHEMAS, LEVELS, FAULTS];
 
-const FAST_INTERVAL: Duration = Duration::from_secs(1);
+pub(super) const FAST_INTERVAL: Duration = Duration::from_secs(1);
 /// APF adjusts its seat limits this often. Scrapes are rare, because each one has megabytes.
 const SLOW_INTERVAL: Duration = Duration::from_secs(10);
 /// Before an early scrape, wait this many times as long as the last one took, to spare a busy
@@ -31,34 +30,9 @@ const PAUSE_PER_SCRAPE: u32 = 20;
 
 type Failure = Box<dyn std::error::Error + Send + Sync>;
 
-pub(super) async fn run(upstream: &Upstream, monitor: &Mutex<Monitor>) -> Infallible {
+pub(crate) async fn run(upstream: &Upstream, monitor: &Mutex<Monitor>) -> Infallible {
     // Scrape first, because this is the baseline from which 429s are counted.
-    let mut took = scrape(upstream, monitor).await;
-
-    let metrics = async {
-        loop {
-            let last = Instant::now();
-            sleep((took * PAUSE_PER_SCRAPE).clamp(2 * FAST_INTERVAL, SLOW_INTERVAL)).await;
-            while last.elapsed() < SLOW_INTERVAL && !monitor.lock().wants_scrape() {
-                sleep(FAST_INTERVAL / 4).await;
-            }
-            took = scrape(upstream, monitor).await;
-        }
-    };
-
-    let dumps = async {
-        let mut ticks = ticks(FAST_INTERVAL);
-        loop {
-            ticks.tick().await;
-            // Read the time before the request, so that an occasional slow response skips no
-            // second.
-            let second = now();
-            match sample(upstream).await {
-                Ok(sample) => monitor.lock().sample(second, sample),
-                Err(why) => monitor.lock().fail(Source::Dumps, why.to_string()),
-            }
-        }
-    };
+    let took = scrape(upstream, monitor).await;
 
     let objects = async {
         let mut ticks = ticks(SLOW_INTERVAL);
@@ -74,10 +48,40 @@ pub(super) async fn run(upstream: &Upstream, monitor: &Mutex<Monitor>) -> Infall
     };
 
     tokio::select! {
-        never = dumps => never,
-        never = metrics => never,
+        never = follow_load(upstream, monitor, took) => never,
         never = objects => never,
         never = follow_faults(upstream, monitor) => never,
+    }
+}
+
+/// Polls the dumps and the metrics. `took` is how long the first scrape took.
+pub(super) async fn follow_load(
+    upstream: &Upstream,
+    monitor: &Mutex<Monitor>,
+    mut took: Duration,
+) -> Infallible {
+    let metrics = async {
+        loop {
+            let last = Instant::now();
+            sleep((took * PAUSE_PER_SCRAPE).clamp(2 * FAST_INTERVAL, SLOW_INTERVAL)).await;
+            while last.elapsed() < SLOW_INTERVAL && !monitor.lock().wants_scrape() {
+                sleep(FAST_INTERVAL / 4).await;
+            }
+            took = scrape(upstream, monitor).await;
+        }
+    };
+
+    let dumps = async {
+        let mut ticks = ticks(FAST_INTERVAL);
+        loop {
+            ticks.tick().await;
+            sample(upstream, monitor).await;
+        }
+    };
+
+    tokio::select! {
+        never = dumps => never,
+        never = metrics => never,
     }
 }
 
@@ -87,7 +91,16 @@ fn ticks(period: Duration) -> tokio::time::Interval {
     ticks
 }
 
-async fn sample(upstream: &Upstream) -> Result<Sample, Failure> {
+pub(super) async fn sample(upstream: &Upstream, monitor: &Mutex<Monitor>) {
+    // Read the time before the request, so that an occasional slow response skips no second.
+    let second = now();
+    match read_dumps(upstream).await {
+        Ok(sample) => monitor.lock().sample(second, sample),
+        Err(why) => monitor.lock().fail(Source::Dumps, why.to_string()),
+    }
+}
+
+async fn read_dumps(upstream: &Upstream) -> Result<Sample, Failure> {
     // The dumps are requested one at a time, so that they occupy only one seat.
     let levels = upstream.get(DUMP_LEVELS, &[]).await?;
     let queues = upstream.get(DUMP_QUEUES, &[]).await?;
@@ -95,7 +108,7 @@ async fn sample(upstream: &Upstream) -> Result<Sample, Failure> {
 }
 
 /// Returns how long the response took.
-async fn scrape(upstream: &Upstream, monitor: &Mutex<Monitor>) -> Duration {
+pub(super) async fn scrape(upstream: &Upstream, monitor: &Mutex<Monitor>) -> Duration {
     let start = Instant::now();
     let response = upstream.get(METRICS, &[]).await;
     let took = start.elapsed();
@@ -107,10 +120,10 @@ async fn scrape(upstream: &Upstream, monitor: &Mutex<Monitor>) -> Duration {
 }
 
 /// Fetches the FlowSchemas and priority levels.
-pub(super) async fn read_objects(upstream: &Upstream) -> Result<Objects, Failure> {
+pub(crate) async fn read_objects(upstream: &Upstream) -> Result<Objects, Failure> {
     let schemas = upstream.get(SCHEMAS, &[]).await?;
     let levels = upstream.get(LEVELS, &[]).await?;
-    Ok(remote::objects(&schemas, &levels)?)
+    Ok(super::objects(&schemas, &levels)?)
 }
 
 /// The server's number of seats, and the resourceVersions of all flow control objects.
@@ -147,4 +160,10 @@ async fn follow_faults(upstream: &Upstream, monitor: &Mutex<Monitor>) -> Infalli
             std::future::pending::<()>().await;
         }
     }
+}
+
+/// Seconds since 1970.
+pub(crate) fn now() -> u64 {
+    use api::time::Clock as _;
+    api::time::SystemClock.now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default().as_secs()
 }

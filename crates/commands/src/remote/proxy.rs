@@ -1,35 +1,40 @@
 //! `kubectl proxy`, which adds the user's credentials to this process's requests to the cluster.
 
 use std::io::{BufRead as _, BufReader, Read, Write as _};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::{Child, Stdio};
 use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use system::output_file::private_directory;
+use tempfile::TempDir;
 
 use super::login::Login;
 use super::upstream::Upstream;
-use crate::remote::{Kubectl, KubectlError};
+use super::{Kubectl, KubectlError};
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(50);
 
 /// A `kubectl proxy` on a Unix socket. Dropping this kills it.
-pub(super) struct Proxy {
+pub(crate) struct Proxy {
     child: Child,
     socket: PathBuf,
+    _directory: TempDir,
     /// The last line that kubectl wrote to standard error.
     last_error_line: Arc<Mutex<String>>,
 }
 
 impl Proxy {
     /// Starts a proxy that rejects writes and accepts only `paths`, and waits until it listens.
-    pub(super) async fn start(
+    pub(crate) async fn start(
         kubectl: &Kubectl,
-        directory: &Path,
         paths: impl Iterator<Item = &'static str>,
     ) -> Result<Self, KubectlError> {
-        let socket = directory.join("proxy");
+        // The directory is private, because anyone who can reach the socket in it can read the
+        // cluster with the user's credentials.
+        let directory = private_directory("apf-proxy-").map_err(KubectlError::Directory)?;
+        let socket = directory.path().join("proxy");
         let paths = paths.filter_map(|path| path.split('?').next());
         let paths: Vec<_> = paths.map(|path| format!("^{}$", regex::escape(path))).collect();
 
@@ -48,7 +53,8 @@ impl Proxy {
             let last_error_line = Arc::clone(&last_error_line);
             std::thread::spawn(move || relay(errors, &last_error_line));
         }
-        let mut proxy = Self { child, socket: socket.clone(), last_error_line };
+        let mut proxy =
+            Self { child, socket: socket.clone(), _directory: directory, last_error_line };
 
         let listens = async {
             while tokio::net::UnixStream::connect(&socket).await.is_err() {
@@ -61,11 +67,11 @@ impl Proxy {
         }
     }
 
-    pub(super) fn upstream(&self) -> Upstream {
+    pub(crate) fn upstream(&self) -> Upstream {
         Upstream { socket: self.socket.clone(), login: Login::default() }
     }
 
-    pub(super) async fn ended(&mut self) -> KubectlError {
+    pub(crate) async fn ended(&mut self) -> KubectlError {
         while matches!(self.child.try_wait(), Ok(None)) {
             tokio::time::sleep(CHECK_INTERVAL).await;
         }

@@ -18,14 +18,14 @@ const LOGIN_FAILURES: [&str; 4] =
 const BODY_BYTES_MAX: usize = 64 << 20;
 const MESSAGE_CHARACTERS_MAX: usize = 400;
 
-/// Why a request failed. The page shows the message.
+/// Why a request failed. The page or the report shows the message.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum FetchError {
+pub(crate) enum FetchError {
     #[error("The connection to the cluster is lost: {0}")]
     Unreachable(String),
     #[error("The cluster did not respond within {} seconds.", .0.as_secs())]
     Timeout(Duration),
-    #[error("The login failed: {0}. Reload this page to try again.")]
+    #[error("The login failed: {0}. To try again, reload the page or repeat the command.")]
     Login(String),
     #[error("A permission is missing: {0}")]
     Forbidden(String),
@@ -35,13 +35,13 @@ pub(super) enum FetchError {
     Failed(StatusCode, String),
 }
 
-pub(super) struct Upstream {
-    pub(super) socket: PathBuf,
-    pub(super) login: Login,
+pub(crate) struct Upstream {
+    pub(crate) socket: PathBuf,
+    pub(crate) login: Login,
 }
 
 impl Upstream {
-    pub(super) async fn get(
+    pub(crate) async fn get(
         &self,
         path: &'static str,
         headers: &[(&str, &str)],

@@ -29,14 +29,14 @@ enum LoginState {
 }
 
 #[derive(Default)]
-pub(super) struct Login {
+pub(crate) struct Login {
     state: Mutex<LoginState>,
     is_asked_for: AtomicBool,
 }
 
 impl Login {
     /// Allows one more attempt, if the last has failed.
-    pub(super) fn ask_again(&self) {
+    pub(crate) fn ask_again(&self) {
         let has_failed =
             self.state.try_lock().is_ok_and(|it| matches!(*it, LoginState::Failed { .. }));
         self.is_asked_for.store(has_failed, Ordering::Relaxed);
@@ -44,7 +44,7 @@ impl Login {
 
     /// Sends a request, unless the login has failed and no retry is due. Requests are sent one at a
     /// time until one ends with neither a login failure nor a timeout.
-    pub(super) async fn guard<T>(
+    pub(crate) async fn guard<T>(
         &self,
         request: impl Future<Output = Result<T, FetchError>>,
     ) -> Result<T, FetchError> {
