@@ -69,7 +69,7 @@ impl Background {
         added.push("\n--simulate-state=shell-commands");
         let mut settings = flags::parse_cluster(&self.flags, &added)?;
         if let Some(simulation) = &mut settings.simulation {
-            simulation.has_local_paths = true;
+            simulation.is_of_kind = true;
         }
         settings.serving.server_names.clone_from(&topology.server_names);
         let release = settings.features.release();

@@ -89,8 +89,11 @@ pub struct Simulation {
     pub has_heartbeats: bool,
     /// `--simulate-pod-events`
     pub has_pod_events: bool,
-    /// Whether the default StorageClass is the local-path class of a `kind` cluster.
-    pub has_local_paths: bool,
+    /// `--simulate-missing-config`
+    pub awaits_missing_config: bool,
+    /// Whether this is a `kind` cluster, which has the local-path StorageClass, and in which pods
+    /// expect kubeadm's ConfigMaps.
+    pub is_of_kind: bool,
 }
 
 impl Simulation {

@@ -7,6 +7,7 @@
 //! takes several plans.
 
 mod cluster;
+pub mod config;
 pub mod credentials;
 mod kubelet;
 mod network;

@@ -46,6 +46,7 @@ mod run_environment;
 mod secret_errors;
 mod sequences;
 mod shell_jobs;
+mod simulated_config;
 mod simulated_pods;
 mod stale_check;
 #[path = "../support/mod.rs"]

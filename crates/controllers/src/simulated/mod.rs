@@ -1,6 +1,8 @@
 //! Runs the controllers of crate [`simulation`]: feeds them from the watch caches, and makes their
 //! writes. Each run of a controller on an object yields a *plan*, which is a list of writes.
 
+mod accounts;
+mod config;
 mod devices;
 mod events;
 mod pace;
@@ -21,9 +23,11 @@ use api::status::Status;
 use registry::Subresource;
 use registry::objects::metadata;
 use serde_json::Value;
+use simulation::config::ConfigStore;
 use simulation::credentials::Signer;
 use simulation::{CONTROLLERS, Cluster, ClusterOptions, Millis, Resource};
 
+use self::config::CachedConfig;
 use self::runner::Runner;
 
 use crate::Client;
@@ -49,8 +53,13 @@ pub fn start<'a>(
     Box::pin(async move {
         let rules = settings.rules.parse().map_err(Error::SimulationRules)?;
         let has_all_pod_events = settings.has_pod_events;
-        let options = ClusterOptions { rules, signer, has_all_pod_events, has_ipv6 };
-        let cluster = Cluster::new(*client.features(), options);
+        let cached_config = Arc::new(CachedConfig::new(client));
+        let config = settings
+            .awaits_missing_config
+            .then(|| Arc::clone(&cached_config) as Arc<dyn ConfigStore>);
+        let options = ClusterOptions { rules, signer, config, has_all_pod_events, has_ipv6 };
+        let mut cluster = Cluster::new(*client.features(), options);
+        cluster.suppliers = accounts::initial_suppliers(client, settings.is_of_kind);
 
         for resource in Resource::all().filter(|resource| !resource.is_optional()) {
             client_for(client, resource)?;
@@ -70,7 +79,7 @@ pub fn start<'a>(
             write_or_postpone(&nodes, &name, &postponed, write).await.map_err(failed)?;
         }
 
-        let new_class = if settings.has_local_paths {
+        let new_class = if settings.is_of_kind {
             simulation::volumes::new_local_path_class
         } else {
             simulation::new_storage_class
@@ -100,7 +109,8 @@ pub fn start<'a>(
         }
 
         let has_heartbeats = settings.has_heartbeats;
-        client.spawn(Runner::new(client, cluster, enabled, has_heartbeats, rescale).run());
+        let runner = Runner::new(client, cluster, cached_config, enabled, has_heartbeats, rescale);
+        client.spawn(runner.run());
         Ok(())
     })
 }

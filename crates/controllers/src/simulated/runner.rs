@@ -18,6 +18,8 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 use tuning::Tunable;
 
+use super::accounts::{self, StartedAccounts};
+use super::config::{self, CachedConfig};
 use super::events::Events;
 use super::pace::Pace;
 use super::queue::{Key, Queue};
@@ -53,6 +55,8 @@ pub(super) struct Runner {
     users: UserCache,
     informer: Informer,
     cluster: Cluster,
+    config: Arc<CachedConfig>,
+    accounts: StartedAccounts,
     queue: Queue,
     waves: Waves,
     /// Write-locked to pause the running plans while watchers catch up.
@@ -88,6 +92,7 @@ impl Runner {
     pub(super) fn new(
         client: &Client,
         cluster: Cluster,
+        config: Arc<CachedConfig>,
         enabled: Vec<usize>,
         has_heartbeats: bool,
         rescale: Rescale,
@@ -98,11 +103,15 @@ impl Runner {
                 resource_of(store).is_some()
                     || devices::kind_of(store).is_some()
                     || references::kind_of(store).is_some()
+                    || config::is_config(store)
+                    || accounts::is_policy(store)
             }),
             rescale,
             events: Arc::default(),
             users: UserCache::default(),
             cluster,
+            config,
+            accounts: StartedAccounts::default(),
             has_heartbeats,
             queue: Queue::default(),
             waves: Waves::default(),
@@ -146,6 +155,10 @@ impl Runner {
             for (key, run, time) in ended.drain(..).flatten() {
                 self.finish_at(key, run, time);
             }
+
+            let read = self.accounts.read_rights(&self.client, &*self.config, &mut self.cluster);
+            let waiting = read.await;
+            self.enqueue(waiting, None);
 
             self.sweep_memories();
             self.choose_active();
@@ -191,6 +204,9 @@ impl Runner {
             self.enqueue(affected.ids, None);
         }
 
+        self.accounts.observe(&event);
+        self.enqueue(self.config.observe(&self.cluster, &event), None);
+
         match event {
             InformerEvent::Changed(store, event) => {
                 let Some(resource) = resource_of(&store) else { return };
@@ -229,7 +245,15 @@ impl Runner {
     }
 
     fn replace(&mut self, id: &Id, source: Option<Source>) {
+        if id.resource == Resource::Namespace && source.is_none() {
+            self.accounts.forget_namespace(&id.name);
+            self.cluster.suppliers.forget(&id.name);
+        }
+
         let affected = self.cluster.set(id, source);
+        if let Some(account) = affected.started_account {
+            self.accounts.add(account);
+        }
         self.rounds.is_wanted |= affected.may_fit;
         self.enqueue(affected.ids, affected.workload.as_ref());
     }

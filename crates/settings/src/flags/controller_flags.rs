@@ -44,6 +44,13 @@ pub(super) static CONTROLLER_FLAGS: &[Flag] = &[
     ),
     flag(
         CONTROLLERS,
+        "simulate-missing-config",
+        Kind::Bool,
+        "true",
+        "With false, a simulated pod starts although a Secret, ConfigMap or key that it requires is missing",
+    ),
+    flag(
+        CONTROLLERS,
         "simulate-heartbeats",
         Kind::Bool,
         "false",
@@ -109,7 +116,8 @@ fn simulation(reader: &mut Reader<'_>) -> Option<Simulation> {
         rules: reader.array("simulate-state").join(";"),
         has_heartbeats: reader.boolean("simulate-heartbeats"),
         has_pod_events: reader.boolean("simulate-pod-events"),
-        has_local_paths: false,
+        awaits_missing_config: reader.boolean("simulate-missing-config"),
+        is_of_kind: false,
     };
     if let Err(why) = simulation.rules.parse::<simulation::steering::Rules>() {
         reader.add_error(format!("--simulate-state: {why}"));

@@ -7,6 +7,7 @@ use api::json::Fields;
 use crate::cluster::object::{Id, Object, Resource};
 use crate::cluster::references::ReferenceKind;
 use crate::cluster::{Cluster, Index};
+use crate::config::missing;
 use crate::nodes::{node, outage};
 use crate::scheduler::placement;
 use crate::steering::state;
@@ -23,6 +24,8 @@ pub struct Affected {
     pub may_fit: bool,
     /// The workload that the changed object belongs to.
     pub workload: Option<Id>,
+    /// The ServiceAccount of a pod whose first container has started with this change.
+    pub started_account: Option<Id>,
 }
 
 pub(crate) fn by_change(cluster: &Cluster, old: Option<&Object>, new: Option<&Object>) -> Affected {
@@ -125,7 +128,9 @@ pub(crate) fn by_change(cluster: &Cluster, old: Option<&Object>, new: Option<&Ob
     found.sort_by_key(|object| &object.id);
     found.dedup_by_key(|object| &object.id);
     let ids = found.into_iter().map(|object| object.id.clone()).collect();
-    Affected { ids, may_fit, workload: Some(cluster.workload_of(object)) }
+    let started = new.filter(|new| new.pod.has_run && has_changed(&|old, _| !old.pod.has_run));
+    let started_account = started.map(missing::account_of);
+    Affected { ids, may_fit, workload: Some(cluster.workload_of(object)), started_account }
 }
 
 /// Returns what must be reconciled or rescheduled after an object of this kind has changed.

@@ -25,6 +25,7 @@ use self::object::{Id, Object, Resource};
 
 use crate::Controller;
 use crate::Plan;
+use crate::config::{ConfigStore, Suppliers};
 use crate::credentials::{self, Signer};
 use crate::network::address;
 use crate::nodes::allocatable;
@@ -73,6 +74,8 @@ pub(crate) enum Index {
     Grouped(Arc<str>, String),
     /// Pods by the namespace and name of each PersistentVolumeClaim that they mount.
     Mounting(Arc<str>, String),
+    /// Pods that wait for config, by the name of each Secret or ConfigMap that may end the wait.
+    AwaitingConfig(Arc<str>, String),
     /// Claims whose phase is not `Bound`, and volumes that name no claim.
     Unbound(Resource),
     /// Volumes by the claim that they name.
@@ -100,6 +103,10 @@ pub struct Cluster {
     pub(crate) has_ipv6: bool,
     /// Signs tokens and certificates. It is unwind-safe because signing mutates no state.
     pub(crate) signer: AssertUnwindSafe<Option<Arc<dyn Signer>>>,
+    /// The Secrets and ConfigMaps. Without them, no pod waits for one.
+    pub(crate) config: AssertUnwindSafe<Option<Arc<dyn ConfigStore>>>,
+    /// The config that no pod waits for, which the caller keeps up to date.
+    pub suppliers: Suppliers,
     /// The objects. The indexes refer to an object by its position (slot) here. An update keeps the
     /// slot, so most updates leave the indexes unchanged.
     slots: Vec<Option<Box<Object>>>,
@@ -130,6 +137,8 @@ pub struct ClusterOptions {
     pub rules: Rules,
     /// Signs tokens and certificates.
     pub signer: Option<Arc<dyn Signer>>,
+    /// The Secrets and ConfigMaps. Without them, no pod waits for one.
+    pub config: Option<Arc<dyn ConfigStore>>,
     /// Whether routine pod events are recorded however many pods there are.
     pub has_all_pod_events: bool,
     /// Whether pods also get an IPv6 address.
@@ -140,9 +149,10 @@ impl Cluster {
     /// Creates an empty cluster with this emulated Kubernetes version and these feature gates.
     #[must_use]
     pub fn new(features: Features, options: ClusterOptions) -> Self {
-        let ClusterOptions { rules, signer, has_all_pod_events, has_ipv6 } = options;
+        let ClusterOptions { rules, signer, config, has_all_pod_events, has_ipv6 } = options;
         let signer = AssertUnwindSafe(signer);
-        Self { features, rules, signer, has_all_pod_events, has_ipv6, ..Self::default() }
+        let config = AssertUnwindSafe(config);
+        Self { features, rules, signer, config, has_all_pod_events, has_ipv6, ..Self::default() }
     }
 
     /// Adds, replaces or removes an object, and returns the objects whose controllers must run. The
@@ -186,6 +196,22 @@ impl Cluster {
     #[must_use]
     pub fn unscheduled_count(&self) -> usize {
         self.pod_count_on("")
+    }
+
+    /// The pods that may wait for the Secret or ConfigMap with this name.
+    #[must_use]
+    pub fn pods_awaiting(&self, namespace: &str, name: &str) -> Vec<Id> {
+        let pods = self.find(&Index::AwaitingConfig(namespace.into(), name.to_owned()));
+        pods.map(|pod| pod.id.clone()).collect()
+    }
+
+    /// The pods that wait for config in a namespace, or in all if it is empty. A pod may repeat.
+    pub fn pods_awaiting_any<'a>(&'a self, namespace: &'a str) -> impl Iterator<Item = Id> {
+        let keys = self.index.range(Index::AwaitingConfig(namespace.into(), String::new())..);
+        let keys = keys.map(|(key, _)| key).take_while(move |key| {
+            matches!(key, Index::AwaitingConfig(own, _) if namespace.is_empty() || **own == *namespace)
+        });
+        keys.flat_map(|key| self.find(key)).map(|pod| pod.id.clone())
     }
 
     pub(crate) fn replace(&mut self, id: &Id, content: Option<LazyJson>) -> Affected {
@@ -596,6 +622,8 @@ impl Cluster {
                 keys.extend(
                     object.claims().map(|claim| Index::Mounting(namespace(), claim.to_owned())),
                 );
+                let awaited = object.pod.awaited_config.iter().flat_map(|it| &it.names);
+                keys.extend(awaited.map(|name| Index::AwaitingConfig(namespace(), name.clone())));
                 if let Some(group) = object.pod.group.as_deref().filter(|_| !object.has_ended) {
                     keys.push(Index::Grouped(namespace(), group.to_owned()));
                 }

@@ -10,7 +10,8 @@ use serde_json::Value;
 
 use crate::cluster::labels::TextMap;
 use crate::cluster::object::{Resource, controller_of, number};
-use crate::kubelet::resize;
+use crate::config::awaited::AwaitedConfig;
+use crate::kubelet::{container_events, resize};
 use crate::network::address;
 use crate::nodes::eviction;
 use crate::reconcile::conditions;
@@ -126,6 +127,9 @@ pub(crate) struct PodSummary {
     /// Whether the condition `DisruptionTarget` holds.
     pub(crate) is_disrupted: bool,
     pub(crate) awaits_resize: bool,
+    pub(crate) awaited_config: Option<Box<AwaitedConfig>>,
+    /// Whether any of its containers has started.
+    pub(crate) has_run: bool,
     /// The restarts of all its containers, including init containers.
     pub(crate) restarts: i64,
     /// When the last of its containers ended. Init containers count only if the pod has failed.
@@ -166,6 +170,12 @@ impl PodSummary {
             is_unschedulable: scheduled.text("reason") == "Unschedulable",
             is_disrupted: conditions::is_true(status, eviction::TARGET),
             awaits_resize: conditions::is_true(status, resize::PENDING),
+            awaited_config: AwaitedConfig::of(namespace, pod),
+            has_run: matches!(status.text("phase"), "Running" | "Succeeded")
+                || containers
+                    .iter()
+                    .chain(status.items("initContainerStatuses"))
+                    .any(container_events::has_run),
             restarts: containers
                 .iter()
                 .chain(status.items("initContainerStatuses"))

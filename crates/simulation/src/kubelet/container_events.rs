@@ -56,7 +56,8 @@ pub(crate) fn add_for_status(pass: &mut ReconcilePass<'_>, status: &Value) {
     }
 }
 
-fn has_run(container: &Value) -> bool {
+/// Whether the container with this status runs, has ended or is crashing.
+pub(crate) fn has_run(container: &Value) -> bool {
     let waiting = container["state"].get("waiting");
     !container.is_null()
         && container["state"]["terminated"]["reason"] != NEVER_RAN

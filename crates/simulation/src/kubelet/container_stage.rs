@@ -6,6 +6,7 @@ use api::json::Fields;
 use serde_json::Value;
 
 use crate::cluster::object::{Object, number};
+use crate::config::missing::{self, Need};
 use crate::kubelet::CONTAINER_LISTS;
 use crate::kubelet::{failed_pull, non_root};
 use crate::steering::state::{ANNOTATION, INVALID_STATE, Outcome, PodOutcome, State};
@@ -13,19 +14,27 @@ use crate::{ReconcilePass, time};
 
 /// The reason of a container that waits for an earlier init container.
 pub(crate) const INITIALIZING: &str = "PodInitializing";
+pub(crate) const CREATING: &str = "ContainerCreating";
+pub(crate) const CONFIG_ERROR: &str = "CreateContainerConfigError";
 pub(crate) const CRASHING: &str = "CrashLoopBackOff";
 /// The reason of a container whose pod has stopped before the container could start.
 pub(crate) const NEVER_RAN: &str = "ContainerStatusUnknown";
+/// At most this many volumes or containers of a pod get an event about missing config.
+const CONFIG_EVENTS_MAX: usize = 8;
 
 /// What a container is doing.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum ContainerStage<'a> {
     AwaitingInit,
+    /// A volume lacks config, in a pod without init containers.
+    AwaitingVolumes,
     /// `is_restart` says that the container has run with another image.
     Pulling {
         reason: Option<&'a str>,
         is_restart: bool,
     },
+    /// A variable lacks this config.
+    AwaitingConfig(Need<'a>),
     /// The container would run as root, which its `runAsNonRoot` forbids.
     RefusedAsRoot,
     Running {
@@ -80,6 +89,8 @@ pub(crate) struct Container<'a> {
     /// Whether it is taken for a server, which does not end unless a state says so.
     runs_by_default: bool,
     is_refused_as_root: bool,
+    /// What its variables lack, if it has yet to run. It is set together with the stage.
+    missing_config: Option<Need<'a>>,
 }
 
 impl<'a> Container<'a> {
@@ -107,6 +118,7 @@ impl<'a> Container<'a> {
                     restart_policy,
                     runs_by_default: restart_policy == "Always" || pod_policy == "Always",
                     is_refused_as_root: non_root::is_violated(pod, spec),
+                    missing_config: None,
                 });
             }
         }
@@ -167,7 +179,7 @@ impl<'a> Container<'a> {
 
     /// A container that an earlier version of this server has started stays as it is.
     fn cannot_start(&self) -> bool {
-        self.is_refused_as_root && !self.has_run()
+        self.missing_config.is_some() || (self.is_refused_as_root && !self.has_run())
     }
 
     fn old_exit(&self) -> Option<Exit<'a>> {
@@ -211,8 +223,9 @@ fn is_restarted(policy: &str, exit: Exit<'_>) -> bool {
 pub(crate) fn stop<'a>(containers: &mut [Container<'a>], exit: Exit<'a>) {
     for (index, container) in containers.iter_mut().enumerate() {
         // The kubelet gives an end to an init container that never ran only if it is the first.
-        let stays_waiting = container.old["state"]["waiting"]["reason"] == INITIALIZING
-            || (container.role != ContainerRole::Regular && container.was("waiting") && index > 0);
+        let stays_waiting = index > 0
+            && (container.old["state"]["waiting"]["reason"] == INITIALIZING
+                || (container.role != ContainerRole::Regular && container.was("waiting")));
         container.stage = match container.old_exit() {
             Some(earlier) => ContainerStage::Ended(earlier),
             None if container.was("running") => ContainerStage::Ended(exit),
@@ -225,12 +238,49 @@ pub(crate) fn stop<'a>(containers: &mut [Container<'a>], exit: Exit<'a>) {
     }
 }
 
+/// If a volume lacks config, makes all containers wait, and returns true.
+/// Upstream: `WaitForAttachAndMount`.
+pub(crate) fn await_volumes(
+    pass: &mut ReconcilePass<'_>,
+    containers: &mut [Container<'_>],
+) -> bool {
+    let errors = missing::mount_errors(pass.cluster, pass.object);
+    if errors.is_empty() {
+        return false;
+    }
+    for error in errors.into_iter().take(CONFIG_EVENTS_MAX) {
+        pass.warn("FailedMount", error);
+    }
+
+    let has_init = containers.iter().any(|it| it.role != ContainerRole::Regular);
+    for container in containers {
+        container.stage =
+            if has_init { ContainerStage::AwaitingInit } else { ContainerStage::AwaitingVolumes };
+    }
+    true
+}
+
+/// Records the event of each container whose variables lack config.
+pub(crate) fn warn_about_variables<'a>(
+    pass: &mut ReconcilePass<'_>,
+    missing: impl Iterator<Item = Need<'a>>,
+) {
+    for need in missing.take(CONFIG_EVENTS_MAX) {
+        pass.warn("Failed", format!("Error: {}", need.variable_error(&pass.object.id.namespace)));
+    }
+}
+
 /// Sets the stages that `outcomes` asks for now. Upstream: `computePodActions`.
 pub(crate) fn advance<'a>(
     pass: &mut ReconcilePass<'_>,
     containers: &mut [Container<'a>],
     outcomes: &'a PodOutcome,
 ) {
+    for container in containers.iter_mut().filter(|it| !it.has_run()) {
+        container.missing_config =
+            missing::for_variables(pass.cluster, pass.object, container.spec);
+    }
+
     let mut steerings = Vec::new();
     for (index, outcome) in outcomes.0.iter().enumerate() {
         // An outcome has one timer, which follows its first regular container that can still run.
@@ -251,7 +301,10 @@ pub(crate) fn advance<'a>(
         };
         is_blocked |= match (container.role, container.stage) {
             (ContainerRole::Init, _) => !container.is_ready(),
-            (ContainerRole::Sidecar, ContainerStage::RefusedAsRoot) => true,
+            (
+                ContainerRole::Sidecar,
+                ContainerStage::AwaitingConfig(_) | ContainerStage::RefusedAsRoot,
+            ) => true,
             (ContainerRole::Sidecar, ContainerStage::Pulling { .. }) => {
                 steering.is_some_and(|it| it.names_container)
             }
@@ -275,11 +328,13 @@ fn next_stage<'a>(
     steering: Option<&Steering<'a>>,
 ) -> ContainerStage<'a> {
     match steering {
-        // The image is pulled before the user is checked.
+        // The image is pulled first, then the variables are read, and then the user is checked.
         _ if container.cannot_start()
             && !steering.is_some_and(|it| matches!(it.state, State::ImageError(_))) =>
         {
-            ContainerStage::RefusedAsRoot
+            container
+                .missing_config
+                .map_or(ContainerStage::RefusedAsRoot, ContainerStage::AwaitingConfig)
         }
         Some(steering) => steering.stage_of(pass, container),
         None => container.default_stage(),
@@ -400,6 +455,12 @@ fn warn_about_failures(pass: &mut ReconcilePass<'_>, containers: &[Container<'_>
         pass.warn("BackOff", "Back-off restarting failed container");
     }
 
+    let missing = containers.iter().filter_map(|it| match it.stage {
+        ContainerStage::AwaitingConfig(need) => Some(need),
+        _ => None,
+    });
+    warn_about_variables(pass, missing);
+
     if let Some(container) = containers.iter().find(|it| it.stage == ContainerStage::RefusedAsRoot)
     {
         pass.warn("Failed", format!("Error: {}", non_root::error(pass.object, container.name())));
@@ -422,6 +483,8 @@ pub(crate) fn phase(containers: &[Container<'_>]) -> &'static str {
         matches!(
             it.stage,
             ContainerStage::AwaitingInit
+                | ContainerStage::AwaitingVolumes
+                | ContainerStage::AwaitingConfig(_)
                 | ContainerStage::RefusedAsRoot
                 | ContainerStage::Pulling { is_restart: false, .. }
         )

@@ -8,8 +8,10 @@ use serde_json::{Value, json};
 
 use crate::ReconcilePass;
 use crate::cluster::object::{Object, number};
+use crate::config::{awaited, missing};
 use crate::kubelet::container_stage::{
-    CRASHING, Container, ContainerRole, ContainerStage, Exit, INITIALIZING, NEVER_RAN,
+    self, CONFIG_ERROR, CRASHING, CREATING, Container, ContainerRole, ContainerStage, Exit,
+    INITIALIZING, NEVER_RAN,
 };
 use crate::kubelet::{container_id, failed_pull, non_root, resize};
 
@@ -56,7 +58,10 @@ fn of_container(
     }
 
     let has_id = match stage {
-        ContainerStage::AwaitingInit | ContainerStage::Abandoned(None) => false,
+        ContainerStage::AwaitingInit
+        | ContainerStage::AwaitingVolumes
+        | ContainerStage::AwaitingConfig(_)
+        | ContainerStage::Abandoned(None) => false,
         ContainerStage::Pulling { .. } | ContainerStage::RefusedAsRoot => {
             container.last_exit().is_some() || !suffix.is_empty()
         }
@@ -88,9 +93,13 @@ fn reported_image<'a>(
 }
 
 /// Sets the statuses of the ephemeral containers, which run until the pod ends.
-pub(crate) fn set_ephemeral(pass: &ReconcilePass<'_>, status: &mut Value) {
+pub(crate) fn set_ephemeral(pass: &mut ReconcilePass<'_>, status: &mut Value) {
     const STATUSES: &str = "ephemeralContainerStatuses";
     let pod = pass.object;
+    if !pod.spec().has("ephemeralContainers") || awaited::lacks_sandbox(status) {
+        return;
+    }
+
     let has_ended = matches!(status.text("phase"), "Succeeded" | "Failed");
     let stage = if has_ended {
         ContainerStage::Ended(Exit::KILLED)
@@ -100,12 +109,20 @@ pub(crate) fn set_ephemeral(pass: &ReconcilePass<'_>, status: &mut Value) {
 
     let old: BTreeMap<_, _> =
         pod.status().items(STATUSES).iter().map(|old| (old.text("name"), old)).collect();
+    let mut missing_config = Vec::new();
     let each = pod.spec().items("ephemeralContainers").iter().map(|spec| {
         let old = old.get(spec.text("name")).copied().unwrap_or_default();
-        if old.is_null() && non_root::is_violated(pod, spec) {
+        let is_new =
+            old.is_null() || (!has_ended && awaited::lacks_variable(&pod.id.namespace, spec, old));
+        if is_new && let Some(need) = missing::for_variables(pass.cluster, pod, spec) {
+            missing_config.push(need);
+            let stage = ContainerStage::AwaitingConfig(need);
+            return for_stage(pod, spec, "", old, stage, &pass.timestamp());
+        }
+        if is_new && non_root::is_violated(pod, spec) {
             return for_stage(pod, spec, "", old, ContainerStage::RefusedAsRoot, &pass.timestamp());
         }
-        if !old.is_null() && (!has_ended || non_root::is_reported(pod, old)) {
+        if !is_new && (!has_ended || old["state"]["waiting"]["reason"] == CONFIG_ERROR) {
             return old.clone();
         }
 
@@ -115,9 +132,8 @@ pub(crate) fn set_ephemeral(pass: &ReconcilePass<'_>, status: &mut Value) {
         status
     });
 
-    if pod.spec().has("ephemeralContainers") {
-        status.set(STATUSES, Value::from_iter(each));
-    }
+    status.set(STATUSES, Value::from_iter(each));
+    container_stage::warn_about_variables(pass, missing_config.into_iter());
 }
 
 fn for_stage(
@@ -139,6 +155,11 @@ fn for_stage(
 
     let state = match stage {
         ContainerStage::AwaitingInit => json!({ "waiting": { "reason": INITIALIZING } }),
+        ContainerStage::AwaitingVolumes => json!({ "waiting": { "reason": CREATING } }),
+        ContainerStage::AwaitingConfig(need) => {
+            let message = need.variable_error(&pod.id.namespace);
+            json!({ "waiting": { "reason": CONFIG_ERROR, "message": message } })
+        }
         ContainerStage::Pulling { reason, .. } => {
             failed_pull::state(spec.text("image"), reason, old)
         }

@@ -1,8 +1,8 @@
 //! Writes the status of a bound pod as if its containers ran.
 
-mod container_events;
+pub(crate) mod container_events;
 mod container_id;
-mod container_stage;
+pub(crate) mod container_stage;
 mod container_status;
 mod failed_pull;
 mod new_image;
@@ -17,6 +17,7 @@ use serde_json::{Value, json};
 use self::container_stage::{Container, ContainerRole, ContainerStage, Exit};
 use self::new_image::StoppedContainers;
 use crate::cluster::object::{Object, Resource, number};
+use crate::config::awaited::HeldUp;
 use crate::network::address;
 use crate::nodes::outage;
 use crate::reconcile::plan::is_same;
@@ -73,7 +74,7 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
         let Some(outcome) = read_outcome(pass) else { return };
         start_new_images(pass, node, &mut status, &stopped, &outcome);
     } else if let Some(outcome) = desired_outcome(pass) {
-        apply_outcome(pass, node, &mut status, pod.status(), &outcome, has_started(pod));
+        apply_outcome(pass, node, &mut status, pod.status(), &outcome, has_read_rules(pod));
     } else {
         maintain_unsteered_pod(pass, node, &mut status);
     }
@@ -163,15 +164,29 @@ fn exit_once_stopped(pass: &mut ReconcilePass<'_>) -> Option<Exit<'static>> {
     Some(if is_graceful { Exit::SUCCESS } else { Exit::KILLED })
 }
 
+fn held_up(pod: &Object) -> Option<HeldUp> {
+    pod.pod.awaited_config.as_ref().map(|awaited| awaited.held_up)
+}
+
+/// Whether the pod has got past the mounting of its volumes.
 fn has_started(pod: &Object) -> bool {
-    pod.status().has("startTime") || pod.status().text("phase") != "Pending"
+    (pod.status().has("startTime") || pod.status().text("phase") != "Pending")
+        && held_up(pod) != Some(HeldUp::Pod)
+}
+
+/// Whether the rules have had their say. A container that waits for config has no ID to keep their
+/// result in, so they are read again, unless another container has kept it.
+fn has_read_rules(pod: &Object) -> bool {
+    has_started(pod)
+        && (held_up(pod) != Some(HeldUp::Container)
+            || container_id::stored_outcome(pod.status()).is_some())
 }
 
 /// Returns the pod's simulated behaviour. `None` means that the annotation is invalid, or that the
 /// pod has started and its container IDs encode no outcome.
 fn desired_outcome(pass: &mut ReconcilePass<'_>) -> Option<PodOutcome> {
     let pod = pass.object;
-    if has_started(pod) && pod.annotation(ANNOTATION).is_none() {
+    if has_read_rules(pod) && pod.annotation(ANNOTATION).is_none() {
         let stored = container_id::stored_outcome(pod.status());
         return stored.filter(|outcomes| outcomes.0.iter().all(|it| it.fits(pod.value())));
     }
@@ -213,6 +228,9 @@ fn apply_outcome(
 ) {
     let pod = pass.object;
     let mut containers = Container::all(pod, old);
+    if !has_started(pod) && container_stage::await_volumes(pass, &mut containers) {
+        return describe_containers(pass, node, status, &containers, "", Sandbox::NeverCreated);
+    }
     container_stage::advance(pass, &mut containers, outcome);
 
     let is_by_rule = pod.annotation(ANNOTATION).is_none();
@@ -223,7 +241,7 @@ fn apply_outcome(
     let suffix =
         if is_by_rule && must_store { container_id::suffix(outcome) } else { String::new() };
     status.set("phase", container_stage::phase(&containers));
-    describe_containers(pass, node, status, &containers, &suffix);
+    describe_containers(pass, node, status, &containers, &suffix, Sandbox::Created);
     failed_pull::back_off(pass, status, Some(outcome));
 }
 
@@ -235,7 +253,16 @@ fn end_pod(pass: &mut ReconcilePass<'_>, node: &Object, status: &mut Value, exit
 
     let has_succeeded = container_stage::phase(&containers) == "Succeeded";
     status.set("phase", if has_succeeded { "Succeeded" } else { "Failed" });
-    describe_containers(pass, node, status, &containers, "");
+    let sandbox =
+        if held_up(pod) == Some(HeldUp::Pod) { Sandbox::NeverCreated } else { Sandbox::Created };
+    describe_containers(pass, node, status, &containers, "", sandbox);
+}
+
+/// A pod gets its sandbox, and with it its address, once its volumes are mounted.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Sandbox {
+    NeverCreated,
+    Created,
 }
 
 /// Fills in a status whose phase is set.
@@ -245,13 +272,18 @@ fn describe_containers(
     status: &mut Value,
     containers: &[Container<'_>],
     id_suffix: &str,
+    sandbox: Sandbox,
 ) {
     let pod = pass.object;
     let now = pass.timestamp();
     status.set_absent("startTime", now.clone());
 
     let host = address::of(node).map(str::to_owned);
-    let own = if pod.spec().flag("hostNetwork") { host.clone() } else { address::assign(pass) };
+    let own = match sandbox {
+        _ if pod.spec().flag("hostNetwork") => host.clone(),
+        Sandbox::Created => address::assign(pass),
+        Sandbox::NeverCreated => None,
+    };
     for (one, all, address) in [("hostIP", "hostIPs", host), ("podIP", "podIPs", own)] {
         if address.is_some() && !status.has(one) {
             status.set(all, json!([{ "ip": address }]));
@@ -260,7 +292,7 @@ fn describe_containers(
     }
 
     container_status::set_all(pass, status, containers, id_suffix, &now);
-    set_conditions(pod, node, status, containers, &now);
+    set_conditions(pod, node, status, containers, sandbox, &now);
 }
 
 fn set_conditions(
@@ -268,6 +300,7 @@ fn set_conditions(
     node: &Object,
     status: &mut Value,
     containers: &[Container<'_>],
+    sandbox: Sandbox,
     now: &Value,
 ) {
     let unready = containers.iter().filter(|it| it.role != ContainerRole::Init && !it.is_ready());
@@ -285,7 +318,12 @@ fn set_conditions(
     let has_ended = matches!(reason, "PodCompleted" | "PodFailed");
     let readiness = |kind| conditions::new(kind, reason.is_empty(), reason, &message);
     for condition in [
-        conditions::new("PodReadyToStartContainers", !has_ended, "", ""),
+        conditions::new(
+            "PodReadyToStartContainers",
+            sandbox == Sandbox::Created && !has_ended,
+            "",
+            "",
+        ),
         initialized_condition(containers, status.text("phase")),
         if reason.is_empty() { ready_condition_from_gates(pod, node) } else { readiness("Ready") },
         readiness("ContainersReady"),

@@ -7,8 +7,9 @@ use serde_json::{Value, json};
 
 use crate::ReconcilePass;
 use crate::cluster::object::{Object, number};
+use crate::config::awaited;
 use crate::kubelet::CONTAINER_LISTS;
-use crate::kubelet::container_stage::{CRASHING, Exit, INITIALIZING};
+use crate::kubelet::container_stage::{CRASHING, CREATING, Exit, INITIALIZING};
 use crate::kubelet::{container_id, container_status, failed_pull, non_root};
 use crate::reconcile::generation;
 
@@ -46,7 +47,7 @@ impl<'a> StoppedContainers<'a> {
                 let is_left_running = list == "initContainerStatuses"
                     && spec["restartPolicy"] != "Always"
                     && container["state"].has("running");
-                if !is_left_running && has_other_image(pod, container, image, is_steered) {
+                if !is_left_running && has_other_image(pod, container, spec, is_steered) {
                     stop(pass, container);
                     positions.push((list, index, image));
                 }
@@ -74,7 +75,8 @@ impl<'a> StoppedContainers<'a> {
 
 /// Whether the simulation wrote this container's status for another image. A container that has
 /// ended does not run again.
-fn has_other_image(pod: &Object, status: &Value, image: &str, is_steered: bool) -> bool {
+fn has_other_image(pod: &Object, status: &Value, spec: &Value, is_steered: bool) -> bool {
+    let image = spec.text("image");
     if let Some(awaited) = failed_pull::awaited_image(status) {
         // The errors are compared because they shorten a very long name.
         return failed_pull::error(awaited) != failed_pull::error(image);
@@ -90,7 +92,10 @@ fn has_other_image(pod: &Object, status: &Value, image: &str, is_steered: bool) 
         Some(_) => short_name(reported) != short_name(image),
         None => {
             let awaits_init = is_steered && status["state"]["waiting"]["reason"] == INITIALIZING;
-            reported != image && (awaits_init || non_root::is_reported(pod, status))
+            reported != image
+                && (awaits_init
+                    || non_root::is_reported(pod, status)
+                    || awaited::lacks_variable(&pod.id.namespace, spec, status))
         }
     }
 }
@@ -109,5 +114,5 @@ fn stop(pass: &ReconcilePass<'_>, status: &mut Value) {
         let ended = container_status::terminated(Exit::SUCCESS, id, status, &pass.timestamp());
         status.set("lastState", ended);
     }
-    status.set("state", json!({ "waiting": { "reason": "ContainerCreating" } }));
+    status.set("state", json!({ "waiting": { "reason": CREATING } }));
 }

@@ -4,8 +4,7 @@ use api::json::Fields;
 use serde_json::{Value, json};
 
 use crate::cluster::object::Object;
-
-const REASON: &str = "CreateContainerConfigError";
+use crate::kubelet::container_stage::CONFIG_ERROR;
 
 /// Upstream: `verifyRunAsNonRoot`.
 pub(crate) fn is_violated(pod: &Object, container: &Value) -> bool {
@@ -21,7 +20,7 @@ pub(crate) fn error(pod: &Object, container: &str) -> String {
 
 /// The state in which such a container waits.
 pub(crate) fn state(pod: &Object, container: &str) -> Value {
-    json!({ "waiting": { "reason": REASON, "message": error(pod, container) } })
+    json!({ "waiting": { "reason": CONFIG_ERROR, "message": error(pod, container) } })
 }
 
 /// Whether the container with this status waits because it would run as root.

@@ -9,6 +9,7 @@ mod hard_rules;
 mod job_failures;
 mod large;
 mod limits;
+mod missing_config;
 mod named_containers;
 mod outages;
 mod references;

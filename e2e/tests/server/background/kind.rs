@@ -107,6 +107,24 @@ fn a_single_node_takes_pods_and_the_variable_overrides_the_image() {
 }
 
 #[test]
+fn a_pod_waits_for_a_missing_config_map_unless_it_is_one_of_kubeadm() {
+    const PODS: &str = "/api/v1/namespaces/kube-system/pods";
+    let home = Home::new();
+    let (_, get) = create(&home, "", "");
+    let target = Target::new(Address::parse(&home.listed("SERVER")).unwrap(), TOKENS);
+    for (name, phase) in [("kubeadm-config", "Running"), ("kubeadm-typo", "Pending")] {
+        let sources = json!([{ "configMapRef": { "name": name } }]);
+        let containers = json!([{ "name": "main", "image": "app", "envFrom": sources }]);
+        let spec = json!({ "serviceAccountName": "coredns", "containers": containers });
+        let pod = json!({ "metadata": { "name": name }, "spec": spec });
+        assert_eq!(crate::support::send(&target, "POST", PODS, &pod).0, 201);
+        let pod = wait_for("the kubelet's status")
+            .until(|| get(&format!("{PODS}/{name}")), |pod| pod["status"]["startTime"].is_string());
+        assert_eq!(pod["status"]["phase"], phase);
+    }
+}
+
+#[test]
 fn names_and_flags_are_read_as_by_kind() {
     let home = Home::new();
     home.write("config", &format!("{HEAD}name: 135\nnodes: [{{role: ''}}]"));

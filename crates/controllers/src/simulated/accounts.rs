@@ -1,0 +1,180 @@
+//! Tells the simulation which Secrets and ConfigMaps its programs might have written, so that no
+//! pod waits for those.
+//!
+//! An account's rights are read when one of its pods starts, and again while any pod waits. Neither
+//! is repeated unless roles or bindings have changed.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use auth::authorize::rbac::Binding;
+use auth::user::ServiceAccountName;
+use registry::objects::{ObjectEntry, ObjectStore};
+use simulation::config::{ConfigKind, ConfigStore, Suppliers, WriteRights};
+use simulation::{Cluster, Id, Resource};
+use storage::EventKind;
+use tokio::time::Instant;
+
+use super::client_for;
+use super::config::user_of;
+use crate::Client;
+use crate::informer::InformerEvent;
+use crate::runtime::pause::pause_after;
+
+/// How long the simulation waits for changed roles to be in force, before it goes on and retries.
+const ROLES_WAIT: Duration = Duration::from_secs(1);
+
+const WORKLOADS: [Resource; 8] = [
+    Resource::Pod,
+    Resource::Deployment,
+    Resource::ReplicaSet,
+    Resource::ReplicationController,
+    Resource::StatefulSet,
+    Resource::DaemonSet,
+    Resource::Job,
+    Resource::CronJob,
+];
+
+/// The ConfigMaps that a real kind cluster has and ours lacks, by namespace.
+const OF_KUBEADM: [(&str, &[&str]); 2] = [
+    ("kube-system", &["kubeadm-config", "kubelet-config", "kube-proxy"]),
+    ("kube-public", &["cluster-info"]),
+];
+
+/// The config that no pod waits for from the start. If a namespace already has a workload, nobody
+/// knows which hooks ran there, or which Secrets a dump has left out.
+pub(super) fn initial_suppliers(client: &Client, is_of_kind: bool) -> Suppliers {
+    let mut suppliers = Suppliers::default();
+    for workloads in WORKLOADS.iter().filter_map(|it| client_for(client, *it).ok()) {
+        let list = workloads.store.cache.peek_list();
+        let namespaces = list.entries.iter().map(|entry| &entry.object.metadata.namespace);
+        for namespace in namespaces.collect::<BTreeSet<_>>() {
+            suppliers.add(namespace, WriteRights::all());
+        }
+    }
+
+    for (namespace, names) in OF_KUBEADM.iter().filter(|_| is_of_kind) {
+        let mut rights = WriteRights::default();
+        rights.add(ConfigKind::ConfigMap, names);
+        suppliers.add(namespace, rights);
+    }
+    suppliers
+}
+
+pub(super) fn is_policy(store: &ObjectStore) -> bool {
+    store.resource.kind.group == "rbac.authorization.k8s.io" && store.resource.is_typed()
+}
+
+/// The ServiceAccounts of the pods that have started.
+#[derive(Default)]
+pub(super) struct StartedAccounts {
+    all: BTreeSet<Id>,
+    /// The accounts whose rights have been read since the last change of a role or a binding.
+    up_to_date: BTreeSet<Id>,
+    /// The accounts whose rights are to be read.
+    due: BTreeSet<Id>,
+    /// For a user or a group, the namespaces in which a RoleBinding has named it. An account's own
+    /// namespace may be left out.
+    bound_in: BTreeMap<String, BTreeSet<String>>,
+    /// The end of the pause after the rights of all accounts were read.
+    next_review: Option<Instant>,
+}
+
+impl StartedAccounts {
+    pub(super) fn add(&mut self, account: Id) {
+        if !self.up_to_date.contains(&account) {
+            self.all.insert(account.clone());
+            self.due.insert(account);
+        }
+    }
+
+    pub(super) fn forget_namespace(&mut self, namespace: &str) {
+        for accounts in [&mut self.all, &mut self.up_to_date, &mut self.due] {
+            // The second bound comes after all accounts of the namespace, and before any other.
+            let [first, end] = [namespace, &format!("{namespace}\0")]
+                .map(|namespace| Resource::ServiceAccount.id(namespace, ""));
+            accounts.extract_if(first..end, |_| true).for_each(drop);
+        }
+        self.bound_in.retain(|_, namespaces| {
+            namespaces.remove(namespace);
+            !namespaces.is_empty()
+        });
+    }
+
+    pub(super) fn observe(&mut self, event: &InformerEvent) {
+        let (store, is_deletion) = match event {
+            InformerEvent::Changed(store, event) => (store, event.kind != EventKind::Put),
+            InformerEvent::All(store, _) => (store, false),
+            InformerEvent::Unserved(_) => return,
+        };
+        if is_deletion || !is_policy(store) {
+            return;
+        }
+        self.up_to_date.clear();
+        if store.resource.kind.kind == "RoleBinding" {
+            for entry in event.entries() {
+                self.note_subjects(entry);
+            }
+        }
+    }
+
+    fn note_subjects(&mut self, entry: &ObjectEntry) {
+        let place = &entry.object.metadata.namespace;
+        for subject in entry.object.parse::<Binding>().unwrap_or_default().subjects {
+            let name = match (subject.kind.as_str(), subject.namespace.as_str()) {
+                ("ServiceAccount", home) if home.is_empty() || home == place => continue,
+                ("ServiceAccount", namespace) => {
+                    ServiceAccountName { namespace, name: &subject.name }.user_name()
+                }
+                _ if subject.name.starts_with("system:") => subject.name,
+                _ => continue,
+            };
+            self.bound_in.entry(name).or_default().insert(place.clone());
+        }
+    }
+
+    /// Reads the rights that are due into the cluster's suppliers. Returns the pods whose wait this
+    /// may end.
+    pub(super) async fn read_rights(
+        &mut self,
+        client: &Client,
+        store: &impl ConfigStore,
+        cluster: &mut Cluster,
+    ) -> Vec<Id> {
+        let is_review = self.up_to_date.len() < self.all.len()
+            && self.next_review.is_none_or(|time| time <= Instant::now())
+            && cluster.pods_awaiting_any("").next().is_some();
+        if (self.due.is_empty() && !is_review)
+            || client.roles.in_force.wait(Instant::now() + ROLES_WAIT).await.is_err()
+        {
+            return Vec::new();
+        }
+
+        let begun = Instant::now();
+        if is_review {
+            self.due.extend(self.all.difference(&self.up_to_date).cloned());
+        }
+        let mut widened = BTreeSet::new();
+        for account in std::mem::take(&mut self.due) {
+            for namespace in self.namespaces_of(&account) {
+                let rights = store.rights(&account, namespace).unwrap_or_default();
+                if cluster.suppliers.add(namespace, rights) {
+                    widened.insert(namespace.to_owned());
+                }
+            }
+            self.up_to_date.insert(account);
+        }
+        if is_review {
+            self.next_review = Some(Instant::now() + pause_after(begun.elapsed()));
+        }
+        widened.iter().flat_map(|namespace| cluster.pods_awaiting_any(namespace)).collect()
+    }
+
+    /// Where an account may have rights. The empty name stands for rights in all namespaces.
+    fn namespaces_of<'a>(&'a self, account: &'a Id) -> BTreeSet<&'a str> {
+        let user = user_of(account);
+        let subjects = user.groups.iter().chain([&user.name]);
+        let others = subjects.filter_map(|subject| self.bound_in.get(subject)).flatten();
+        others.map(String::as_str).chain(["", &account.namespace]).collect()
+    }
+}

@@ -1,0 +1,60 @@
+//! The config that a simulated program might have written, had it really run.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{ConfigId, ConfigKind};
+
+/// Stands for every name, or for every namespace.
+const ALL: &str = "";
+
+/// The Secrets and ConfigMaps of one namespace that may be created, updated or patched.
+#[derive(Debug, Default, Clone)]
+pub struct WriteRights(BTreeSet<(ConfigKind, String)>);
+
+impl WriteRights {
+    /// The right to write every Secret and ConfigMap.
+    #[must_use]
+    pub fn all() -> Self {
+        Self(ConfigKind::ALL.map(|kind| (kind, ALL.to_owned())).into())
+    }
+
+    /// Adds the objects with these names. As in a role, no names mean all objects of the kind.
+    pub fn add(&mut self, kind: ConfigKind, names: &[impl AsRef<str>]) {
+        if names.is_empty() {
+            self.0.insert((kind, ALL.to_owned()));
+        }
+        let names = names.iter().map(AsRef::as_ref).filter(|name| *name != ALL);
+        self.0.extend(names.map(|name| (kind, name.to_owned())));
+    }
+
+    pub(super) fn covers(&self, id: ConfigId<'_>) -> bool {
+        [ALL, id.name].iter().any(|name| self.0.contains(&(id.kind, (*name).to_owned())))
+    }
+}
+
+/// The rights that programs have ever had, by namespace. They outlive their roles, because Helm
+/// deletes a hook's role before it creates the pods that need the hook's Secret.
+#[derive(Debug, Default)]
+pub struct Suppliers(BTreeMap<String, WriteRights>);
+
+impl Suppliers {
+    /// Adds rights in a namespace, or in all if it is empty. Returns whether any of them is new.
+    pub fn add(&mut self, namespace: &str, rights: WriteRights) -> bool {
+        if rights.0.is_empty() {
+            return false;
+        }
+        let known = &mut self.0.entry(namespace.to_owned()).or_default().0;
+        let before = known.len();
+        known.extend(rights.0);
+        known.len() > before
+    }
+
+    /// Forgets the rights in a deleted namespace, because what was written there is gone.
+    pub fn forget(&mut self, namespace: &str) {
+        self.0.remove(namespace);
+    }
+
+    pub(super) fn covers(&self, id: ConfigId<'_>) -> bool {
+        [ALL, id.namespace].iter().filter_map(|it| self.0.get(*it)).any(|rights| rights.covers(id))
+    }
+}
