@@ -33,7 +33,6 @@ use self::reconcile::budget::WriteBudget;
 pub use self::reconcile::event::Event;
 use self::reconcile::plan::ReconcilePass;
 pub use self::reconcile::plan::{Failure, Plan, Verb, Write};
-pub use self::steering::state::LOG_ANNOTATION;
 pub use self::time::{Millis, backoff};
 pub use self::volumes::volume::new_storage_class;
 use self::volumes::{ephemeral, reclaim, volume};

@@ -84,6 +84,24 @@ fn a_log_is_followed_over_a_web_socket() {
 }
 
 #[test]
+fn shell_commands_log_the_leading_echos_of_each_container() {
+    let server = start();
+    let containers = json!([
+        { "name": "first", "image": "app", "command": ["echo", "one"] },
+        { "name": "second", "image": "app", "command": ["sh", "-c", "echo two; echo $HOME"] },
+    ]);
+    let spec = json!({ "restartPolicy": "Never", "containers": containers });
+    server.create(PODS, json!({ "metadata": { "name": "a" }, "spec": spec }));
+    server.until(&format!("{PODS}/a"), |_, pod| pod["status"]["phase"] == "Succeeded");
+    let log = |name| server.text(&Call::of("GET", format!("{PODS}/a/log?container={name}"))).1;
+    assert_eq!(log("first"), "");
+
+    let annotations = json!({ "metadata": { "annotations": { STATE: "shell-commands" } } });
+    server.call_ok("PATCH", "/api/v1/namespaces/default", annotations);
+    assert_eq!(["first", "second"].map(log), ["one\n", "two\n"]);
+}
+
+#[test]
 fn the_rule_of_the_guide_triggers_a_pod_failure_policy_by_container_name() {
     const JOBS: &str = "/apis/batch/v1/namespaces/default/jobs";
     let guide = include_str!("../../../docs/guide/simulation.md");

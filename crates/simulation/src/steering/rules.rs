@@ -55,6 +55,12 @@ struct Candidate<'a> {
     texts: OnceCell<[String; 2]>,
 }
 
+impl Rules {
+    pub(crate) fn has_shell_commands(&self) -> bool {
+        self.0.iter().any(|entry| matches!(entry, Entry::ShellCommands))
+    }
+}
+
 impl FromStr for Rules {
     type Err = StateError;
 

@@ -95,7 +95,7 @@ pub(crate) fn unconditional_failure(command: &str, runs_to_completion: bool) -> 
 
 /// Whether this is a command line up to the `c` of a shell's options, as in `bash -o pipefail -ec`.
 /// The shell can also be the image's entry point.
-fn is_shell_call(text: &str) -> bool {
+pub(crate) fn is_shell_call(text: &str) -> bool {
     let words: Vec<_> = text.split(' ').collect();
     let Some((option, before)) = words.split_last() else { return false };
     option.starts_with('-') && (before.is_empty() || before.iter().any(|it| it.ends_with("sh")))

@@ -11,8 +11,6 @@ use validation::format::{Unit, dns_label};
 use crate::Millis;
 
 pub(crate) const ANNOTATION: &str = "simulation.apiserver.test/state";
-/// The annotation whose value is a pod's log.
-pub const LOG_ANNOTATION: &str = "simulation.apiserver.test/log";
 
 /// The reason of the Warning event about a state that cannot be simulated.
 pub(crate) const INVALID_STATE: &str = "InvalidSimulationState";

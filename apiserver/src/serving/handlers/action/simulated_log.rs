@@ -1,4 +1,4 @@
-//! Serves the log of a simulated pod. The log's text comes from an annotation on the pod.
+//! Serves the log of a simulated pod. The log's text comes from the pod's annotation or command.
 //!
 //! For `--since` and `--timestamps`, existing lines are dated at the container's start. Lines that
 //! are added during `--follow` are dated when they arrive. `--previous` gives the same text if the
@@ -15,6 +15,7 @@ use futures_util::stream;
 use registry::objects::Object;
 use registry::resources::Resource;
 use serde_json::Value;
+use simulation::steering::LogReader;
 use storage::EventKind;
 use storage::cache::{Attribute, Filter, Subscription};
 use tuning::Tunable;
@@ -60,14 +61,16 @@ pub(super) fn of(call: &ResourceRequest, mut pod: Value) -> Result<Body, Status>
     };
 
     let started = run["startedAt"].as_str().unwrap_or(pod["metadata"].text("creationTimestamp"));
-    let text = log_text(&pod);
+    let reader = log_reader(call);
+    let text = reader.text(&pod, status);
     let mut log = SimulatedLog {
         server: Arc::clone(&call.server),
         pods: Arc::clone(&call.resource),
         container: container.to_owned(),
+        reader,
         changes: if may_log_more(&pod, container) { changes } else { None },
         sent: text.split_inclusive('\n').rev().skip(limit("tailLines")).map(str::len).sum(),
-        text: text.to_owned(),
+        text: text.into_owned(),
         stamp: is_set("timestamps").then(|| timestamp_prefix(started)),
         bytes_left: limit("limitBytes"),
         since: since_unix_seconds(call),
@@ -105,6 +108,7 @@ struct SimulatedLog {
     server: Arc<Server>,
     pods: Arc<Resource>,
     container: String,
+    reader: LogReader,
     /// The subscription to the pod's changes for `follow=true`. `None` if no more lines can come.
     changes: Option<Subscription<Object>>,
     text: String,
@@ -157,10 +161,11 @@ impl SimulatedLog {
         if change.kind != EventKind::Put || !may_log_more(&pod, &self.container) {
             self.changes = None;
         }
-        if !log_text(&pod).starts_with(&self.text) {
+        let text = self.reader.text(&pod, container_status(&pod, &self.container));
+        if !text.starts_with(&self.text) {
             self.sent = 0;
         }
-        log_text(&pod).clone_into(&mut self.text);
+        self.text = text.into_owned();
         let now = self.server.registry.clock.timestamp();
         self.skip_filtered_text(now);
         if let Some(time) = &mut self.stamp {
@@ -170,8 +175,11 @@ impl SimulatedLog {
     }
 }
 
-fn log_text(pod: &Value) -> &str {
-    pod["metadata"]["annotations"].text(simulation::LOG_ANNOTATION)
+fn log_reader(call: &ResourceRequest) -> LogReader {
+    let rules = call.server.settings.simulation.as_ref().map_or("", |it| &it.rules);
+    let namespace =
+        call.server.registry.catalog.peek().object("", "namespaces", "", &call.namespace);
+    LogReader::new(rules, &namespace.unwrap_or_default())
 }
 
 fn container_status<'a>(pod: &'a Value, container: &str) -> &'a Value {
