@@ -310,7 +310,8 @@ fn parse_body(
         MediaType::Protobuf => {
             let envelope = protobuf::Envelope::open(text)?;
             let kind = envelope.kind(expected)?;
-            let decoded = protobuf::decode_tree(&envelope, expected, &protobuf::known::wire_type);
+            let lookup = |kind: &GroupVersionKind| protobuf::known::wire_type(kind).cloned();
+            let decoded = protobuf::decode_tree(&envelope, expected, &lookup);
             let (_kind, tree) = decoded.map_err(|error| match error {
                 DecodeError::NoKind(kind) => {
                     ParseError { why: no_kind(&kind), kind: Some(kind), lacks_encoding: true }

@@ -6,8 +6,7 @@ use api::schema::TypeDef;
 use serde_json::{Value, json};
 
 use super::protobuf::generate::{RandomSource, object};
-use super::protobuf::transcode::message_of_text;
-use super::protobuf::{known, message};
+use super::protobuf::{MetadataMessage, known, message, message_of_parts, message_of_text};
 use super::{MediaType, body, json, yaml};
 use api::meta::GroupVersionKind;
 
@@ -142,15 +141,16 @@ fn text_gives_the_same_message_as_its_value() {
     let mut transcoded = 0;
     let mut declined = 0;
 
-    for (kind, type_def) in known::kinds() {
-        let of_text = |value: &Value| message_of_text(&type_def, &json::to_vec(value));
+    for (kind, _) in known::kinds() {
+        let type_def = known::wire_type(&kind).unwrap();
+        let of_text = |value: &Value| message_of_text(type_def, &json::to_vec(value));
         for seed in 0..OBJECTS {
-            let mut value = canonical(&kind, &type_def, seed);
-            assert_eq!(of_text(&value), Some(message(&type_def, &value, None)), "{value}");
+            let mut value = canonical(&kind, type_def, seed);
+            assert_eq!(of_text(&value), Some(message(type_def, &value, None)), "{value}");
             mutate_randomly(&mut value, &mut source, 5 << (seed / 2));
             match of_text(&value) {
                 Some(found) => {
-                    assert_eq!(found, message(&type_def, &value, None), "{value}");
+                    assert_eq!(found, message(type_def, &value, None), "{value}");
                     transcoded += 1;
                 }
                 None => declined += 1,
@@ -162,12 +162,55 @@ fn text_gives_the_same_message_as_its_value() {
 }
 
 #[test]
+fn metadata_and_content_give_the_same_message_as_their_value() {
+    let mut joined = 0;
+    for (kind, _) in known::kinds() {
+        let type_def = known::wire_type(&kind).unwrap();
+        for seed in 0..OBJECTS {
+            let value = canonical(&kind, type_def, seed);
+            let mut content = value.clone();
+            let text = json::to_vec(&content["metadata"].take());
+            let Some(encoded) = MetadataMessage::of(&text, "") else { continue };
+            let mut metadata = Vec::new();
+            encoded.push(&text, &mut metadata);
+
+            let found = message_of_parts(type_def, &metadata, &json::to_vec(&content));
+            assert_eq!(found, Some(message(type_def, &value, None)), "{value}");
+            joined += 1;
+        }
+    }
+    assert!(joined > 500, "{joined}");
+}
+
+#[test]
+fn bytes_of_any_length_are_decoded_and_invalid_base64_gives_none() {
+    use base64::prelude::{BASE64_STANDARD, Engine as _};
+
+    let type_def = known::wire_type(&GroupVersionKind::new("", "v1", "Secret")).unwrap();
+    let round_trip = |text: &str| {
+        let json = json::to_vec(&json!({ "data": { "a": text }, "type": "Opaque" }));
+        let kind = GroupVersionKind::new("", "v1", "Secret");
+        let sealed = super::protobuf::seal(&kind, &message_of_text(type_def, &json).unwrap());
+        known::read(&sealed, None).unwrap().1["data"]["a"].take()
+    };
+
+    let mut source = RandomSource::new(1);
+    for length in (0..200).chain([16_383, 16_384]) {
+        let bytes: Vec<u8> = (0..length).map(|_| source.next() as u8).collect();
+        let text = BASE64_STANDARD.encode(bytes);
+        assert_eq!(round_trip(&text), text);
+        assert_eq!(round_trip(&format!("{text}A")), "");
+        assert_eq!(round_trip(&format!("{text}A!==")), "");
+    }
+}
+
+#[test]
 fn transcoding_handles_escaped_field_sets_and_declines_unsorted_maps() {
     let type_def = known::wire_type(&GroupVersionKind::new("", "v1", "ConfigMap")).unwrap();
-    let of_text = |value: &Value| message_of_text(&type_def, &json::to_vec(value));
+    let of_text = |value: &Value| message_of_text(type_def, &json::to_vec(value));
     for key in ["f:a", "k:{\"name\":\"a\"}", "f:<&>\u{2028}", "f:\u{1}"] {
         let value = json!({"metadata": {"managedFields": [{"fieldsV1": {key: {}}}]}});
-        assert_eq!(of_text(&value), Some(message(&type_def, &value, None)), "{key}");
+        assert_eq!(of_text(&value), Some(message(type_def, &value, None)), "{key}");
     }
     assert_eq!(of_text(&json!({"data": {"b": "", "a": ""}})), None);
 }

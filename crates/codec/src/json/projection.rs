@@ -45,6 +45,17 @@ impl Projection {
         }
     }
 
+    /// Whether anything at or below a path of field names is kept or counted.
+    #[must_use]
+    pub fn reads(&self, path: &[&str]) -> bool {
+        match (self, path) {
+            (Self::Fields(fields), [name, rest @ ..]) => {
+                fields.get(*name).is_some_and(|field| field.reads(rest))
+            }
+            _ => true,
+        }
+    }
+
     /// Finds or adds the node for a path; `None` if an ancestor is kept whole or counted.
     fn node_at<'p>(&mut self, path: impl IntoIterator<Item = &'p str>) -> Option<&mut Self> {
         path.into_iter().take(DEPTH_MAX).try_fold(self, |parent, name| match parent {
@@ -207,6 +218,14 @@ mod tests {
         let json = r#"{"a":{"x":"long","y":{}},"b":["c"],"c":{},"d":null}"#;
         let counted = project(&[], &["a", "b", "c", "d"], json);
         assert_eq!(counted.unwrap(), r#"{"a":[0,0],"b":[0],"c":[],"d":null}"#);
+    }
+
+    #[test]
+    fn a_path_is_read_if_it_leads_to_or_through_a_kept_field() {
+        let mut projection = Projection::default();
+        projection.keep(["a", "b"]);
+        let paths: [&[_]; 5] = [&["a"], &["a", "b"], &["a", "b", "c"], &["a", "c"], &["b"]];
+        assert_eq!(paths.map(|path| projection.reads(path)), [true, true, true, false, false]);
     }
 
     #[test]

@@ -69,21 +69,21 @@ pub fn kinds() -> impl Iterator<Item = (GroupVersionKind, Arc<TypeDef>)> {
 
 /// The type of a built-in kind in a release.
 pub fn type_of(release: Release, kind: &GroupVersionKind) -> Option<Arc<TypeDef>> {
-    find(TYPES.get(release), kind)
+    find(TYPES.get(release), kind).cloned()
 }
 
 /// The type of a built-in kind for protobuf, with the fields of all releases.
-pub fn wire_type(kind: &GroupVersionKind) -> Option<Arc<TypeDef>> {
+pub fn wire_type(kind: &GroupVersionKind) -> Option<&'static Arc<TypeDef>> {
     find(&WIRE_TYPES, kind)
 }
 
-fn find(types: &Types, kind: &GroupVersionKind) -> Option<Arc<TypeDef>> {
+fn find(types: &'static Types, kind: &GroupVersionKind) -> Option<&'static Arc<TypeDef>> {
     if kind.kind == "DeleteOptions" {
         // Every group version accepts DeleteOptions.
-        return recorded::type_of_any_release(DELETE_OPTIONS).map(Arc::clone);
+        return recorded::type_of_any_release(DELETE_OPTIONS);
     }
     let key = (kind.group.clone(), kind.version.clone(), kind.kind.clone());
-    types.get(&key).map(Arc::clone)
+    types.get(&key)
 }
 
 /// Decodes an object of any built-in kind; missing parts of its kind come from `expected`.
@@ -95,7 +95,7 @@ pub fn read(
     bytes: &[u8],
     expected: Option<&GroupVersionKind>,
 ) -> Result<(GroupVersionKind, Value), DecodeError> {
-    decode(bytes, expected, &wire_type)
+    decode(bytes, expected, &|kind| wire_type(kind).cloned())
 }
 
 /// Converts JSON text to protobuf; `None` if its kind has no protobuf encoding.
@@ -133,11 +133,11 @@ pub fn write(document: &Value) -> Option<Vec<u8>> {
             Some(encode_list(item, &kind, &document["metadata"], items))
         }
         (_, name) => match (wire_type(&kind), name.strip_suffix("List")) {
-            (Some(type_def), _) => Some(encode(&type_def, &kind, document)),
+            (Some(type_def), _) => Some(encode(type_def, &kind, document)),
             (None, Some(item)) => {
                 let item = wire_type(&of(item))?;
                 let items = document["items"].as_array()?;
-                Some(encode_list(&item, &kind, &document["metadata"], items))
+                Some(encode_list(item, &kind, &document["metadata"], items))
             }
             (None, None) => None,
         },

@@ -8,11 +8,13 @@ mod any;
 pub(crate) mod envelope;
 #[cfg(test)]
 pub(super) mod generate;
+mod json_reader;
 pub mod known;
 mod layout;
 pub(crate) mod list;
 pub(crate) mod metadata;
 pub(crate) mod partial;
+mod plan;
 mod raw;
 mod read;
 mod repeated;
@@ -38,7 +40,7 @@ pub use metadata::MetadataMessage;
 pub use partial::leading_metadata;
 pub use partial::partial_object_metadata;
 pub use read::Lookup;
-pub use transcode::message_of_text;
+pub use transcode::{message_of_parts, message_of_text};
 pub use wire::WireError;
 
 /// The prefix of every object: `k8s` and a zero byte.

@@ -1,203 +1,198 @@
 //! Encodes JSON text as a message in one pass, without building its value.
 //!
 //! It writes the same bytes as [`super::write`], but copies `fieldsV1` as it is stored. It fails if
-//! a string, struct, list or map field has a value of another type, or if a map is not sorted; the
-//! caller must then use `write`.
+//! the text is not compact, if a string, bytes, struct, list or map field has a value of another
+//! type, or if a map is not sorted; the caller must then use `write`.
 
-use std::fmt;
 use std::ops::Range;
 
 use api::schema::{Json, Shape, TypeDef};
-use serde::Deserialize;
-use serde::de::{self, DeserializeSeed, Deserializer, IgnoredAny, MapAccess, SeqAccess, Visitor};
 use serde_json::Value;
-use serde_json::value::RawValue;
 
-use super::layout::{FIELDS_V1, Layout, is_wrapped_list};
-use super::wire::{put_bytes, put_message};
-use super::write::{put_absent, put_slots, put_value};
-use crate::json::Name;
+use super::LEVELS_MAX;
+use super::json_reader::JsonReader;
+use super::layout::FIELDS_V1;
+use super::plan::{FieldPlan, StructPlan};
+use super::wire::{begin_message, end_message, put_bytes, put_message};
+use super::write::{put_base64, put_slots, put_value};
 
 /// Encodes an object's stored JSON as a message. On `None`, the caller must parse the JSON and use
 /// [`super::message`].
 #[must_use]
-pub fn message_of_text(type_def: &TypeDef, json: &[u8]) -> Option<Vec<u8>> {
-    let mut out = Vec::with_capacity(2 * json.len());
-    let mut json = serde_json::Deserializer::from_str(str::from_utf8(json).ok()?);
-    json.deserialize_map(StructWriter { out: &mut out, type_def }).ok()?;
-    Some(out)
+pub fn message_of_text(type_def: &'static TypeDef, json: &[u8]) -> Option<Vec<u8>> {
+    // Copied, so that a cached message has no spare capacity.
+    Some(transcode(StructPlan::of(type_def), json)?.as_slice().into())
 }
 
-/// Writes a JSON value as the field `number`. For `null` it writes nothing and returns `false`.
-struct FieldWriter<'a> {
-    out: &'a mut Vec<u8>,
-    number: u32,
-    shape: &'a Shape,
+/// Like [`message_of_text`], for an object whose metadata is `null` in `content`. `metadata` is
+/// that field in protobuf, as [`super::MetadataMessage`] writes it.
+#[must_use]
+pub fn message_of_parts(
+    type_def: &'static TypeDef,
+    metadata: &[u8],
+    content: &[u8],
+) -> Option<Vec<u8>> {
+    let plan = StructPlan::of(type_def);
+    let (index, _) = plan.layout.field(1).filter(|(_, field)| field.name == "metadata")?;
+    let message = transcode(plan, content)?;
+    Some([metadata, message.strip_prefix(&*plan.fields[index].absent)?].concat())
 }
 
-impl<'de> DeserializeSeed<'de> for FieldWriter<'_> {
-    type Value = bool;
+fn transcode(plan: &'static StructPlan, json: &[u8]) -> Option<Vec<u8>> {
+    let mut transcoder = Transcoder {
+        out: Vec::with_capacity(json.len() + json.len() / 4),
+        ordered: Vec::with_capacity(json.len()),
+        written: Vec::with_capacity(128),
+        depth: 0,
+    };
+    transcoder.put_fields(&mut JsonReader::new(json), plan)?;
+    Some(transcoder.out)
+}
 
-    fn deserialize<D: Deserializer<'de>>(self, json: D) -> Result<bool, D::Error> {
-        let value = match self.shape {
-            Shape::String(_) | Shape::Struct(_) | Shape::List(_) | Shape::Map(_) => {
-                return json.deserialize_any(self);
-            }
-            Shape::Json(name) if *name == FIELDS_V1 => {
-                let text = <&RawValue>::deserialize(json)?.get();
-                // The stored text escapes `<`, `>` and `&`, and the message does not.
-                if text != "null" && !text.contains("\\u") {
-                    put_message(self.out, self.number, |out| put_bytes(out, 1, text.as_bytes()));
-                    return Ok(true);
-                }
-                api::json::parse(text.as_bytes()).ok_or_else(unsupported)?
-            }
-            _ => Json::deserialize(json)?.0,
-        };
-        if !value.is_null() {
-            put_value(self.out, self.number, self.shape, &value);
+struct Transcoder {
+    out: Vec<u8>,
+    /// Room in which the fields of a struct are put in order.
+    ordered: Vec<u8>,
+    /// Where each field of each open struct lies in `out`. The range of an absent field is empty.
+    written: Vec<Range<usize>>,
+    /// The number of open structs.
+    depth: usize,
+}
+
+impl Transcoder {
+    /// Writes the fields of a struct in the order of the JSON, and then rearranges the bytes.
+    fn put_fields(&mut self, json: &mut JsonReader<'_>, plan: &'static StructPlan) -> Option<()> {
+        if self.depth == LEVELS_MAX {
+            return None;
         }
-        Ok(!value.is_null())
-    }
-}
+        self.depth += 1;
+        let start = self.out.len();
+        let first = self.written.len();
+        self.written.resize(first + plan.fields.len(), 0..0);
 
-impl<'de> Visitor<'de> for FieldWriter<'_> {
-    type Value = bool;
-
-    fn expecting(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        out.write_str("a value of the field's type")
-    }
-
-    fn visit_unit<E>(self) -> Result<bool, E> {
-        Ok(false)
-    }
-
-    fn visit_str<E: de::Error>(self, text: &str) -> Result<bool, E> {
-        let Shape::String(_) = self.shape else { return Err(unsupported()) };
-        put_bytes(self.out, self.number, text.as_bytes());
-        Ok(true)
-    }
-
-    fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<bool, A::Error> {
-        let Self { out, number, shape: Shape::List(list) } = self else {
-            return Err(unsupported());
-        };
-        let shape = &list.item;
-        while let Some(is_written) = items.next_element_seed(FieldWriter { out, number, shape })? {
-            if !is_written {
-                put_value(out, number, shape, &Value::Null);
-            }
-        }
-        Ok(true)
-    }
-
-    fn visit_map<A: MapAccess<'de>>(self, fields: A) -> Result<bool, A::Error> {
-        let Self { out, number, shape } = self;
-        match shape {
-            Shape::Struct(type_def) => {
-                try_message(out, number, |out| StructWriter { out, type_def }.visit_map(fields))?;
-            }
-            Shape::Map(shape) => put_entries(out, number, shape, fields)?,
-            _ => return Err(unsupported()),
-        }
-        Ok(true)
-    }
-}
-
-/// Writes the fields of a struct.
-struct StructWriter<'a> {
-    out: &'a mut Vec<u8>,
-    type_def: &'a TypeDef,
-}
-
-impl<'de> Visitor<'de> for StructWriter<'_> {
-    type Value = ();
-
-    fn expecting(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        out.write_str("an object")
-    }
-
-    /// Encodes the fields in the order of the JSON, then rearranges the bytes by field number.
-    fn visit_map<A: MapAccess<'de>>(self, mut members: A) -> Result<(), A::Error> {
-        let Self { out, type_def } = self;
-        let start = out.len();
-        let layout = Layout::of(type_def);
-        let mut fields = type_def.cursor();
-        let mut written: Vec<Option<Range<usize>>> = vec![None; type_def.fields.len()];
-
-        while let Some(Name(name)) = members.next_key()? {
-            let found = fields.find(&name);
-            let found =
-                found.and_then(|(index, field)| Some((index, field, layout.number_of(index)?)));
-            let Some((index, field, number)) = found else {
-                members.next_value::<IgnoredAny>()?;
-                continue;
+        let mut next_index = 0;
+        json.object(|json, name| {
+            let Some(index) = plan.find(&name, next_index) else {
+                return json.value_text().map(drop);
             };
-
-            // Only discovery documents have a wrapped list, and they are never stored.
-            if is_wrapped_list(type_def, field) {
-                return Err(unsupported());
+            next_index = index + 1;
+            let field = &plan.fields[index];
+            let from = self.out.len();
+            if !json.skip_null() {
+                // Only discovery documents have a wrapped list, and they are never stored.
+                if field.is_wrapped_list {
+                    return None;
+                }
+                self.put_value(json, field.number, field.shape, field)?;
             }
-
-            let from = out.len();
-            let is_written =
-                members.next_value_seed(FieldWriter { out, number, shape: &field.shape })?;
-            written[index] = is_written.then_some(from..out.len());
-        }
-
-        let unordered = start..out.len();
-        put_slots(out, &layout, &|out, number, index, field| match written[index].clone() {
-            Some(bytes) => out.extend_from_within(bytes),
-            None => put_absent(out, number, type_def, field),
-        });
-        out.drain(unordered);
-        Ok(())
-    }
-}
-
-/// Writes a map, whose keys must be in order.
-fn put_entries<'de, A: MapAccess<'de>>(
-    out: &mut Vec<u8>,
-    number: u32,
-    shape: &Shape,
-    mut entries: A,
-) -> Result<(), A::Error> {
-    let mut previous = None;
-    while let Some(Name(key)) = entries.next_key()? {
-        if previous.is_some_and(|previous| previous >= key) {
-            return Err(unsupported());
-        }
-
-        let mut put = |out: &mut Vec<u8>, number| {
-            if !entries.next_value_seed(FieldWriter { out, number, shape })? {
-                put_value(out, number, shape, &Value::Null);
-            }
-            Ok(())
-        };
-
-        try_message(out, number, |out| {
-            put_bytes(out, 1, key.as_bytes());
-            match shape {
-                Shape::List(_) => try_message(out, 2, |out| put(out, 1)),
-                _ => put(out, 2),
-            }
+            self.written[first + index] = from..self.out.len();
+            Some(())
         })?;
 
-        previous = Some(key);
+        self.arrange(plan, start, first);
+        self.written.truncate(first);
+        self.depth -= 1;
+        Some(())
     }
-    Ok(())
-}
 
-fn try_message<E>(
-    out: &mut Vec<u8>,
-    number: u32,
-    write: impl FnOnce(&mut Vec<u8>) -> Result<(), E>,
-) -> Result<(), E> {
-    let mut result = Ok(());
-    put_message(out, number, |out| result = write(out));
-    result
-}
+    /// Sorts a struct's fields by number, and adds those that Go writes even if they are absent.
+    /// The fields begin at `start` in `out`, and at `first` in `written`.
+    fn arrange(&mut self, plan: &StructPlan, start: usize, first: usize) {
+        let Self { out, ordered, written, .. } = self;
+        let written = &written[first..];
+        if plan.is_arranged(written, start..out.len()) {
+            return;
+        }
 
-fn unsupported<E: de::Error>() -> E {
-    E::custom("this text cannot be encoded in one pass")
+        ordered.clear();
+        put_slots(ordered, &plan.layout, &|ordered, _, index, _| {
+            let range = written[index].clone();
+            let bytes = if range.is_empty() { &plan.fields[index].absent } else { &out[range] };
+            if !bytes.is_empty() {
+                ordered.extend_from_slice(bytes);
+            }
+        });
+        out.truncate(start);
+        out.extend_from_slice(ordered);
+    }
+
+    /// Writes a value that is not `null` as the field `number`. It belongs to `field`, directly or
+    /// as an item or entry.
+    fn put_value(
+        &mut self,
+        json: &mut JsonReader<'_>,
+        number: u32,
+        shape: &'static Shape,
+        field: &'static FieldPlan,
+    ) -> Option<()> {
+        match shape {
+            Shape::String(_) => put_bytes(&mut self.out, number, &json.string()?),
+            Shape::Bytes => put_base64(&mut self.out, number, &json.string()?),
+            Shape::Struct(type_ref) => {
+                let start = begin_message(&mut self.out, number);
+                self.put_fields(json, field.inner(type_ref))?;
+                end_message(&mut self.out, start);
+            }
+            Shape::List(list) => {
+                json.sequence(b'[', b']', |json| self.put_item(json, number, &list.item, field))?;
+            }
+            Shape::Map(shape) => self.put_entries(json, number, shape, field)?,
+            Shape::Json(name) if *name == FIELDS_V1 => {
+                let text = str::from_utf8(json.value_text()?).ok()?;
+                // The stored text escapes `<`, `>` and `&`, and the message does not.
+                if text.contains("\\u") {
+                    put_value(&mut self.out, number, shape, &api::json::parse(text.as_bytes())?);
+                } else {
+                    put_message(&mut self.out, number, |out| put_bytes(out, 1, text.as_bytes()));
+                }
+            }
+            _ => put_value(&mut self.out, number, shape, &json.value::<Json>()?.0),
+        }
+        Some(())
+    }
+
+    /// Like [`Self::put_value`], but writes the zero value for `null`.
+    fn put_item(
+        &mut self,
+        json: &mut JsonReader<'_>,
+        number: u32,
+        shape: &'static Shape,
+        field: &'static FieldPlan,
+    ) -> Option<()> {
+        if json.skip_null() {
+            put_value(&mut self.out, number, shape, &Value::Null);
+            return Some(());
+        }
+        self.put_value(json, number, shape, field)
+    }
+
+    /// Writes a map, whose keys must be in order. `shape` is that of its values.
+    fn put_entries(
+        &mut self,
+        json: &mut JsonReader<'_>,
+        number: u32,
+        shape: &'static Shape,
+        field: &'static FieldPlan,
+    ) -> Option<()> {
+        let mut previous = None;
+        json.object(|json, key| {
+            if previous.as_ref().is_some_and(|previous| *previous >= key) {
+                return None;
+            }
+            let entry = begin_message(&mut self.out, number);
+            put_bytes(&mut self.out, 1, &key);
+            previous = Some(key);
+
+            if let Shape::List(_) = shape {
+                // An entry has a single value, so a list is wrapped in a message.
+                let list = begin_message(&mut self.out, 2);
+                self.put_item(json, 1, shape, field)?;
+                end_message(&mut self.out, list);
+            } else {
+                self.put_item(json, 2, shape, field)?;
+            }
+            end_message(&mut self.out, entry);
+            Some(())
+        })
+    }
 }

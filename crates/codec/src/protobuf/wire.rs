@@ -195,9 +195,21 @@ impl<'b> Cursor<'b> {
 /// Appends a message field whose content is written by `append`. Unlike
 /// [`api::protobuf::put_message`], this needs no temporary buffer.
 pub(super) fn put_message(out: &mut Vec<u8>, number: u32, append: impl FnOnce(&mut Vec<u8>)) {
-    put_bytes(out, number, &[]);
-    let start = out.len();
+    let start = begin_message(out, number);
     append(out);
+    end_message(out, start);
+}
+
+/// Appends the start of a message field, and returns the offset that [`end_message`] needs.
+#[inline]
+pub(super) fn begin_message(out: &mut Vec<u8>, number: u32) -> usize {
+    put_length(out, number, 0);
+    out.len()
+}
+
+/// Makes the bytes from `start` on the content of the message that begins there.
+#[inline]
+pub(super) fn end_message(out: &mut Vec<u8>, start: usize) {
     // Replace the placeholder length 0 with the real length, as a varint.
     let mut at = start - 1;
     let mut length = out.len() - start;
@@ -216,6 +228,7 @@ fn wire_type_of_tag(wire: u64) -> u8 {
 pub(super) const DOUBLE: u8 = FIXED64;
 
 /// Appends the tag and the length of a field whose bytes the caller appends.
+#[inline]
 pub(super) fn put_length(out: &mut Vec<u8>, number: u32, length: usize) {
     // An integer field has the same bytes, except for the wire type in the tag's low bits.
     let tag = out.len();

@@ -1,14 +1,24 @@
 //! Encodes values as messages.
 
+use std::sync::LazyLock;
+
 use api::json::find;
 use api::schema::{Field, Shape, TypeDef};
 use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
+use base64::engine::general_purpose;
 use serde_json::Value;
 
 use super::layout::{Layout, Slot, is_wrapped_list, is_written_when_absent};
-use super::wire::{put_bytes, put_double, put_integer, put_message};
+use super::wire::{put_bytes, put_double, put_integer, put_length, put_message};
 use super::{any, scalar};
+
+/// Decodes with vector instructions, which is several times faster for large Secrets.
+#[cfg(any(target_arch = "x86_64", target_arch = "aarch64"))]
+static BASE64: LazyLock<base64::engine::Simd> =
+    LazyLock::new(|| base64::engine::Simd::standard(general_purpose::PAD));
+#[cfg(not(any(target_arch = "x86_64", target_arch = "aarch64")))]
+static BASE64: LazyLock<general_purpose::GeneralPurpose> =
+    LazyLock::new(|| general_purpose::STANDARD);
 
 /// Writes the fields of a struct. A value that is not an object is written as the zero struct.
 pub(super) fn message(out: &mut Vec<u8>, type_def: &TypeDef, value: &Value) {
@@ -55,10 +65,7 @@ pub(super) fn put_value(out: &mut Vec<u8>, number: u32, shape: &Shape, value: &V
             put_integer(out, number, value.as_i64().unwrap_or_default());
         }
         Shape::Double => put_double(out, number, value.as_f64().unwrap_or_default()),
-        Shape::Bytes => {
-            let text = value.as_str().unwrap_or_default();
-            put_bytes(out, number, &STANDARD.decode(text).unwrap_or_default());
-        }
+        Shape::Bytes => put_base64(out, number, value.as_str().unwrap_or_default().as_bytes()),
         Shape::Time => put_message(out, number, |out| scalar::put_time(out, value, false)),
         Shape::MicroTime => put_message(out, number, |out| scalar::put_time(out, value, true)),
         Shape::Quantity => put_message(out, number, |out| scalar::put_quantity(out, value)),
@@ -73,6 +80,17 @@ pub(super) fn put_value(out: &mut Vec<u8>, number: u32, shape: &Shape, value: &V
             }
         }
         Shape::Map(shape) => put_entries(out, number, shape, value),
+    }
+}
+
+/// Writes the bytes that a base64 text stands for, or no bytes if the text is invalid.
+pub(super) fn put_base64(out: &mut Vec<u8>, number: u32, text: &[u8]) {
+    let start = out.len();
+    let padding = text.iter().rev().take(2).filter(|byte| **byte == b'=').count();
+    put_length(out, number, (text.len() / 4 * 3).saturating_sub(padding));
+    if BASE64.decode_vec(text, out).is_err() {
+        out.truncate(start);
+        put_length(out, number, 0);
     }
 }
 

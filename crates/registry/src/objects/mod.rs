@@ -4,6 +4,7 @@ mod abridged;
 mod barrier;
 mod cached_metadata;
 mod encoded_cells;
+mod excerpts;
 mod field_values;
 mod in_flight;
 mod kept_versions;
@@ -18,12 +19,14 @@ mod summary;
 pub mod undo;
 
 use std::borrow::Cow;
+use std::ops::Range;
 use std::sync::{Arc, OnceLock};
 
+use api::schema::TypeDef;
 use bytes::Bytes;
 use codec::json::{self, Members};
 use codec::protobuf;
-use codec::protobuf::message_of_text;
+use codec::protobuf::{message_of_parts, message_of_text};
 use codec::raw::RawTexts;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -276,10 +279,8 @@ impl Object {
         let write = || {
             let type_def = protobuf::known::wire_type(&resource.kind)?;
             let of_value =
-                || protobuf::message(&type_def, &self.value(resource), self.raw.as_deref());
-            let text = (resource.is_stored_as_served() && self.raw.is_none())
-                .then(|| self.json_with_prefix("{"));
-            Some(text.and_then(|text| message_of_text(&type_def, &text)).unwrap_or_else(of_value))
+                || protobuf::message(type_def, &self.value(resource), self.raw.as_deref());
+            Some(self.transcode(type_def, resource).unwrap_or_else(of_value))
         };
         if resource.is_stored_as_served() {
             self.message.get_or_init(|| write().map(Box::from)).as_deref().map(Cow::Borrowed)
@@ -288,6 +289,19 @@ impl Object {
         } else {
             write().map(Cow::Owned)
         }
+    }
+
+    /// Encodes the object as protobuf without parsing it into a value, if that is possible.
+    fn transcode(&self, type_def: &'static TypeDef, resource: &Resource) -> Option<Vec<u8>> {
+        if !resource.is_stored_as_served() || self.raw.is_some() {
+            return None;
+        }
+        // The encoder for metadata copies managedFields without parsing them.
+        let Some(metadata) = parts::ordinary_metadata_message(self, resource) else {
+            return message_of_text(type_def, &self.json_with_prefix("{"));
+        };
+        let content = self.json_replacing("{", self.metadata_range(), "null");
+        message_of_parts(type_def, &metadata, &content)
     }
 
     /// The length of the object's JSON as a list item in the storage version. Built-in kinds omit
@@ -406,17 +420,16 @@ impl Object {
     fn push(&self, head: &str, out: &mut Vec<u8>) {
         let is_empty = self.json == "{}";
         out.extend_from_slice(if is_empty { head.trim_end_matches(',') } else { head }.as_bytes());
-        self.push_from(1, out);
+        self.push_range(1..self.json.len(), out);
     }
 
-    /// Appends the JSON from byte `start` on, with the resourceVersion inserted. `start` must lie
-    /// before the metadata.
-    fn push_from(&self, start: usize, out: &mut Vec<u8>) {
-        let Some(at) = self.resource_version_offset else {
-            return out.extend_from_slice(&self.json[start..]);
+    /// Appends a part of the JSON, with the resourceVersion if it belongs there.
+    fn push_range(&self, Range { start, end }: Range<usize>, out: &mut Vec<u8>) {
+        let Some(at) = self.resource_version_offset.filter(|at| (start..end).contains(at)) else {
+            return out.extend_from_slice(&self.json[start..end]);
         };
         let version = self.metadata.resource_version.as_bytes();
-        for part in [&self.json[start..at], VERSION_START, version, b"\"", &self.json[at..]] {
+        for part in [&self.json[start..at], VERSION_START, version, b"\"", &self.json[at..end]] {
             out.extend_from_slice(part);
         }
     }

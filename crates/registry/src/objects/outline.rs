@@ -67,12 +67,11 @@ impl ServedShape {
         if object.is_of_former_version || object.is_outdated() {
             return None;
         }
-        let start = object.metadata.json.as_ptr().addr() - object.json.as_ptr().addr();
         Some(Self {
             layout: object.layout,
             json_bytes: object.json.len(),
             resource_version_offset,
-            metadata: start..start + object.metadata.json.len(),
+            metadata: object.metadata_range(),
         })
     }
 }

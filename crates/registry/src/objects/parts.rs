@@ -12,7 +12,7 @@ use codec::protobuf::{
 };
 use serde_json::Value;
 
-use super::{Object, VERSION_START};
+use super::Object;
 use crate::resources::{Layout, Resource};
 use crate::work;
 
@@ -47,16 +47,22 @@ pub fn metadata_message<'o>(object: &'o Object, resource: &Resource) -> Option<C
     if let Some(metadata) = whole.and_then(leading_metadata) {
         return Some(metadata.into());
     }
-    if let Some(message) = prepare_metadata_message(object, resource) {
-        let mut out = Vec::with_capacity(message.encoded_len());
-        push_metadata_message(object, &message, &mut out);
-        return Some(out.into());
+    if let Some(message) = ordinary_metadata_message(object, resource) {
+        return Some(message.into());
     }
     let mut json = Vec::with_capacity(object.metadata.json.len() + 64);
     json.extend_from_slice(br#"{"metadata":"#);
     object.push_stored_metadata(&mut json);
     json.push(b'}');
     message_of_text(partial_object_metadata(), &json).map(Cow::Owned)
+}
+
+/// [`metadata_message`] in the cases that [`prepare_metadata_message`] covers.
+pub(super) fn ordinary_metadata_message(object: &Object, resource: &Resource) -> Option<Vec<u8>> {
+    let message = prepare_metadata_message(object, resource)?;
+    let mut out = Vec::with_capacity(message.encoded_len());
+    push_metadata_message(object, &message, &mut out);
+    Some(out)
 }
 
 /// Encodes the small parts of [`metadata_message`], which gives its length without copying
@@ -131,20 +137,9 @@ impl Object {
         resource.shows_stored_metadata && !self.metadata.json.is_empty()
     }
 
-    /// Returns the byte offset of the metadata within `self.json`. Both share the same buffer.
-    fn metadata_start(&self) -> usize {
-        self.metadata.json.as_ptr().addr() - self.json.as_ptr().addr()
-    }
-
     /// Appends the metadata's text, with the resourceVersion.
     fn push_stored_metadata(&self, out: &mut Vec<u8>) {
-        let json = &self.metadata.json;
-        let Some(at) = self.resource_version_offset else { return out.extend_from_slice(json) };
-        let (before, after) = json.split_at(at - self.metadata_start());
-        let version = self.metadata.resource_version.as_bytes();
-        for part in [before, VERSION_START, version, b"\"", after] {
-            out.extend_from_slice(part);
-        }
+        self.push_range(self.metadata_range(), out);
     }
 
     fn stored_metadata(&self) -> Option<String> {
@@ -184,15 +179,14 @@ impl Object {
         let stored_end = HEAD.len() + rest.iter().position(|byte| *byte == b'"')?;
         out.extend_from_slice(HEAD);
         out.extend_from_slice(resource.api_version().as_bytes());
-        self.push_from(stored_end, out);
+        self.push_range(stored_end..self.json.len(), out);
         Some(())
     }
 
     /// Appends the object, pruned by the target version's schema. The metadata is copied as text,
     /// because conversion does not change it and it is often the larger part.
     fn push_pruned_to_version(&self, resource: &Resource, out: &mut Vec<u8>) -> Option<()> {
-        let (before, rest) = self.json.split_at(self.metadata_start());
-        let content = [before, b"{}", &rest[self.metadata.json.len()..]].concat();
+        let content = self.json_replacing("{", self.metadata_range(), "{}");
         let content = work::parse_stored(content.len(), || api::json::parse(&content))?;
         let content = resource.to_served(content);
         let metadata = self.stored_metadata()?;
@@ -235,17 +229,10 @@ pub(crate) fn split_off_managed_fields<'o>(
     object: &'o Object,
     resource: &Resource,
 ) -> Option<(Value, &'o [u8])> {
-    let members = Members::parse(str::from_utf8(&object.metadata.json).ok()?)?;
-    let fields = members.get("managedFields")?.as_bytes();
-    let offset = fields.as_ptr().addr() - object.json.as_ptr().addr();
-    if offset <= object.resource_version_offset? {
+    let fields = object.managed_fields_range()?;
+    if fields.start <= object.resource_version_offset? {
         return None;
     }
-
-    // Compute the position from the end. `text` has the resourceVersion inserted, so only the part
-    // after it lines up with the stored JSON.
-    let mut text = object.json_with_prefix(object.json_prefix(resource));
-    let start = text.len() - (object.json.len() - offset);
-    text.splice(start..start + fields.len(), *b"[]");
-    Some((resource.to_served(super::parse(&text)?), fields))
+    let text = object.json_replacing(object.json_prefix(resource), fields.clone(), "[]");
+    Some((resource.to_served(super::parse(&text)?), &object.json[fields]))
 }

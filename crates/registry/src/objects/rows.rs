@@ -91,7 +91,7 @@ fn encoded_cells<'o>(
         return Some(Cow::Borrowed(kept));
     }
 
-    let json = resource.row_fields.as_ref()?.apply(&object.json_with_prefix("{"))?;
+    let json = object.project(resource.row_fields.as_ref()?)?;
     let cells = EncodedCells::of(&super::parse(json.as_bytes())?, &*resource.printer, now);
     let bytes_max = SMALL_ROW_BYTES.get().max(object.json.len() / MIN_OBJECT_TO_CELLS_RATIO.get());
     if cells.bytes() > bytes_max {
@@ -143,7 +143,7 @@ fn row_fields(object: &Object, resource: &Resource) -> Option<Value> {
     if let Some(kept) = object.cached_row_fields(resource) {
         return parse(kept);
     }
-    let json = projection.apply(&object.json_with_prefix("{"))?;
+    let json = object.project(projection)?;
     let fields = work::parse_stored(json.len(), || parse(&json));
     if json.len() <= SMALL_ROW_BYTES.get().max(object.json.len() / MIN_OBJECT_TO_ROW_RATIO.get()) {
         let kept = CachedRow::Fields { projection: Arc::clone(projection), json: json.into() };

@@ -5,13 +5,12 @@
 //! parse that text, and copies it only into the response. For unusual metadata it returns `None`,
 //! and the caller uses the general encoder.
 
-mod reader;
 #[cfg(test)]
 mod tests;
 
 use std::ops::Range;
 
-use self::reader::{JsonReader, Text};
+use super::json_reader::{JsonReader, Text};
 use super::wire::{bytes_field_len, put_bytes, put_integer, put_length, put_message};
 
 /// A `PartialObjectMetadata` message whose `fieldsV1` texts are still in the stored JSON.

@@ -1,12 +1,12 @@
-//! Reads stored metadata, which is valid and compact JSON. Unlike `serde_json`, this reader can
-//! skip `fieldsV1` without parsing it.
+//! Reads stored objects, which are valid and compact JSON. That lets this reader do much less than
+//! `serde_json`, and it can skip `fieldsV1` without parsing it.
 
 use std::borrow::Cow;
 use std::ops::Range;
 
 use jiff::civil::DateTime;
 use jiff::tz::Offset;
-use serde::de::DeserializeOwned;
+use serde::de::{DeserializeOwned, IgnoredAny};
 
 /// The size of the blocks in which a long text is searched or copied.
 const BLOCK_BYTES: usize = 32;
@@ -38,10 +38,23 @@ impl<'a> JsonReader<'a> {
         Some(value)
     }
 
+    /// Reads a value of any type, and returns its text.
+    pub(super) fn value_text(&mut self) -> Option<&'a [u8]> {
+        let before = self.rest;
+        self.value::<IgnoredAny>()?;
+        Some(&before[..before.len() - self.rest.len()])
+    }
+
+    /// Skips `null`, and returns whether that was the next value.
+    #[inline]
+    pub(super) fn skip_null(&mut self) -> bool {
+        self.rest.strip_prefix(b"null").map(|rest| self.rest = rest).is_some()
+    }
+
     #[inline(always)]
     pub(super) fn string(&mut self) -> Option<Text<'a>> {
         let content = self.rest.strip_prefix(b"\"")?;
-        let end = content.iter().position(|byte| matches!(byte, b'"' | b'\\'))?;
+        let end = find_quote_or_backslash(content)?;
         if content[end] == b'\\' {
             return self.string_with_escapes().map(Cow::Owned);
         }
@@ -106,6 +119,7 @@ impl<'a> JsonReader<'a> {
     }
 
     /// Reads an object. `read_value` is given the name of each field, and must read its value.
+    #[inline]
     pub(super) fn object(
         &mut self,
         mut read_value: impl FnMut(&mut Self, Text<'a>) -> Option<()>,
@@ -152,7 +166,8 @@ impl<'a> JsonReader<'a> {
     }
 
     /// Reads comma-separated items between two brackets.
-    fn sequence(
+    #[inline]
+    pub(super) fn sequence(
         &mut self,
         open: u8,
         close: u8,
@@ -170,10 +185,32 @@ impl<'a> JsonReader<'a> {
         }
     }
 
+    #[inline]
     fn skip(&mut self, byte: u8) -> Option<()> {
         self.rest = self.rest.strip_prefix(&[byte])?;
         Some(())
     }
+}
+
+/// Searches eight bytes at a time. Most strings are too short for vector instructions to pay.
+#[inline]
+fn find_quote_or_backslash(text: &[u8]) -> Option<usize> {
+    const ONES: u64 = u64::from_le_bytes([1; 8]);
+    // The lowest bit that is set in the result lies in the first byte of `word` that equals `byte`.
+    let marks = |word: u64, byte: u8| {
+        let difference = word ^ (ONES * u64::from(byte));
+        difference.wrapping_sub(ONES) & !difference & (ONES << 7)
+    };
+
+    let (words, rest) = text.as_chunks();
+    for (index, word) in words.iter().enumerate() {
+        let word = u64::from_le_bytes(*word);
+        let found = marks(word, b'"') | marks(word, b'\\');
+        if found != 0 {
+            return Some(8 * index + found.trailing_zeros() as usize / 8);
+        }
+    }
+    Some(8 * words.len() + rest.iter().position(|byte| matches!(byte, b'"' | b'\\'))?)
 }
 
 /// Whether the search for the end of `fieldsV1` stops at `byte`. It stops at whatever can delimit
