@@ -2,14 +2,15 @@
 //!
 //! Upstream: `Plugin.Validate` in `plugin/pkg/admission/security/podsecurity`.
 
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use api::quote::go_quote;
 use api::status::Status;
+use codec::json::Projection;
 use kinds::admission::pod_security::{
     ANNOTATION_PREFIX, NamespaceVerdict, Place, PodSecurity, Policy, Standard, Verdict,
-    first_of_each,
+    first_of_each, read_fields, tested_fields,
 };
 use registry::admission::{Admitting, Attributes, Operation, Phase, Plugin, Recorder};
 use registry::errors;
@@ -21,6 +22,18 @@ use crate::observer::{PodSecurityCounter, PodSecurityEvent, PodSecurityRequest};
 
 /// The time limit for checking a namespace's existing pods when its enforced standard changes.
 const EXISTING_PODS_TIME_MAX: Duration = Duration::from_secs(1);
+
+/// The part of an existing pod that is parsed and checked.
+static CHECKED: LazyLock<Projection> = LazyLock::new(|| {
+    let mut projection = Projection::default();
+    for path in read_fields() {
+        projection.keep(path.split('.'));
+    }
+    for path in tested_fields() {
+        projection.count(path.split('.'));
+    }
+    projection
+});
 
 /// The kinds that have a pod template.
 pub(super) const WORKLOADS: [(&str, &str); 8] = [
@@ -130,7 +143,9 @@ impl Enforcer {
         let Some(store) = served.stores.find("", "pods") else { return Vec::new() };
         let pods = first_of_each(store.peek_in(namespace), controller);
         let deadline = Instant::now() + EXISTING_PODS_TIME_MAX;
-        let pods = pods.iter().map(|pod| pod.object.value(&store.resource));
+        let pods = pods.iter().map(|pod| {
+            (pod.object.metadata.name.as_str(), pod.object.project(&CHECKED).unwrap_or_default())
+        });
         self.config.existing(
             request.registry.features().release(),
             namespace,

@@ -1,6 +1,8 @@
 //! Replays kube-apiserver's PodSecurity results for pods at both levels and every version.
 
-use kinds::admission::pod_security::{Pod, Standard, Version, check, details};
+use kinds::admission::pod_security::{
+    Pod, Standard, Version, check, details, read_fields, reasons, tested_fields,
+};
 use serde_json::{Value, json};
 
 use crate::recorded::{defaulted, prepare, resource_of};
@@ -47,4 +49,45 @@ fn every_check_of_every_version_matches_kube_apiserver() {
         }
     }
     assert!(count >= 180, "{count}");
+}
+
+/// Removes all that is not at or below one of `paths`.
+fn keep_only(value: &mut Value, paths: &[&str]) {
+    match value {
+        _ if paths.contains(&"") => {}
+        Value::Array(items) => items.iter_mut().for_each(|item| keep_only(item, paths)),
+        Value::Object(fields) => fields.retain(|name, field| {
+            let steps = paths.iter().map(|path| path.split_once('.').unwrap_or((path, "")));
+            let below: Vec<_> = steps.filter(|step| step.0 == name).map(|step| step.1).collect();
+            keep_only(field, &below);
+            !below.is_empty()
+        }),
+        _ => {}
+    }
+}
+
+#[test]
+fn the_listed_fields_decide_which_checks_a_pod_fails() {
+    let paths: Vec<_> = read_fields().chain(tested_fields()).collect();
+    let paths: Vec<_> = paths.iter().map(String::as_str).collect();
+    for line in include_str!("../data/pod-security.jsonl").lines() {
+        let case: Value = serde_json::from_str(line).unwrap();
+        let whole = pod(&case["pod"]);
+        let mut part = whole.clone();
+        keep_only(&mut part, &paths);
+
+        for level in ["baseline", "restricted"] {
+            for version in (0..=LAST_MINOR).map(Version::Minor) {
+                let standard = Standard { level: level.parse().unwrap(), version };
+                let [expected, found] = [&whole, &part].map(|pod| {
+                    reasons(&check(
+                        features::Release::LATEST,
+                        standard,
+                        Pod::of("Pod", pod).unwrap(),
+                    ))
+                });
+                assert_eq!(found, expected, "{standard}: {}", case["name"]);
+            }
+        }
+    }
 }

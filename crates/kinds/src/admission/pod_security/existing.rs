@@ -3,10 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use api::json::Fields;
 use api::quote::go_quote;
 use features::Release;
-use serde_json::Value;
 
 use super::check::{check, reasons};
 use super::level::Standard;
@@ -40,27 +38,34 @@ pub fn first_of_each<T>(pods: Vec<T>, controller: impl Fn(&T) -> Option<&str>) -
 impl PodSecurity {
     /// Returns warnings about the pods of a namespace that violate a new standard. `is_late` is
     /// called after each pod, and ends the check early by returning true.
-    pub fn existing(
+    ///
+    /// A pod is given as its name and its JSON, which needs only [`super::read_fields`] and
+    /// [`super::tested_fields`]. Replicas then have equal texts, and a run of them is checked once.
+    pub fn existing<'a>(
         &self,
         release: Release,
         namespace: &str,
         standard: Standard,
-        pods: impl ExactSizeIterator<Item = Value>,
+        pods: impl ExactSizeIterator<Item = (&'a str, String)>,
         mut is_late: impl FnMut() -> bool,
     ) -> Vec<String> {
         let mut found = BTreeMap::<String, ViolatingPods>::new();
         let mut checked = 0;
         let mut count = pods.len();
-        for pod in pods.take(EXISTING_PODS_MAX) {
-            let Some(pod) = Pod::of("Pod", &pod).filter(|pod| !self.has_exempt_class(*pod)) else {
+        let mut last_json = String::new();
+        let mut last_reasons = None;
+        for (name, json) in pods.take(EXISTING_PODS_MAX) {
+            if json != last_json {
+                last_reasons = self.reasons_of_text(release, standard, &json);
+                last_json = json;
+            }
+            let Some(reasons) = &last_reasons else {
                 count -= 1;
                 continue;
             };
             checked += 1;
-            let findings = check(release, standard, pod);
-            if !findings.is_empty() {
-                let group = found.entry(reasons(&findings)).or_default();
-                group.add(pod.metadata.text("name"));
+            if !reasons.is_empty() {
+                found.entry(reasons.clone()).or_default().add(name);
             }
             if is_late() {
                 break;
@@ -88,6 +93,13 @@ impl PodSecurity {
         warnings.extend(summary);
         warnings
     }
+
+    /// Why a pod violates a standard: an empty text if it does not, and `None` if it is exempt.
+    fn reasons_of_text(&self, release: Release, standard: Standard, json: &str) -> Option<String> {
+        let pod = api::json::parse(json.as_bytes())?;
+        let pod = Pod::of("Pod", &pod).filter(|pod| !self.has_exempt_class(*pod))?;
+        Some(reasons(&check(release, standard, pod)))
+    }
 }
 
 impl ViolatingPods {
@@ -110,15 +122,15 @@ impl ViolatingPods {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use serde_json::{Value, json};
 
     use super::*;
     use crate::admission::pod_security::level::{Level, Version};
 
     const BASELINE: Standard = Standard { level: Level::Baseline, version: Version::Latest };
 
-    fn pod(name: &str, spec: &Value) -> Value {
-        json!({ "metadata": { "name": name }, "spec": spec })
+    fn pod<'a>(name: &'a str, spec: &Value) -> (&'a str, String) {
+        (name, json!({ "spec": spec }).to_string())
     }
 
     #[test]

@@ -6,6 +6,7 @@
 mod check;
 mod checks;
 mod existing;
+mod fields;
 mod level;
 mod plugin;
 mod pod;
@@ -13,6 +14,7 @@ mod policy;
 
 pub use check::{Finding, check, details, reasons};
 pub use existing::first_of_each;
+pub use fields::{read_fields, tested_fields};
 pub use level::{Level, NoLevel, NoVersion, Standard, Version};
 pub use plugin::{ANNOTATION_PREFIX, NamespaceVerdict, Place, PodSecurity, Verdict};
 pub use pod::Pod;

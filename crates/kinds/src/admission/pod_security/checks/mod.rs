@@ -1,11 +1,13 @@
 //! The table of all Pod Security checks of Kubernetes 1.38, with their revisions.
+//!
+//! A field that a check reads must also be listed in [`super::fields`].
 
 mod capabilities;
 mod host;
 mod privileges;
 mod profiles;
 mod users;
-mod volumes;
+pub(super) mod volumes;
 
 use super::check::{Check, Finding};
 use super::level::Level::{Baseline, Restricted};

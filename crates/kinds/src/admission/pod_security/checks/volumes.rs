@@ -10,7 +10,7 @@ use super::host::uses;
 use crate::admission::pod_security::pod::{Pod, counted, plural, quoted};
 
 /// The volume types that the restricted level allows.
-const ALLOWED: [&str; 9] = [
+pub(crate) const ALLOWED: [&str; 9] = [
     "configMap",
     "csi",
     "downwardAPI",
