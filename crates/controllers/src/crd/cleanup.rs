@@ -16,6 +16,7 @@ use super::{FIELD_MANAGER, PLURAL, write_status};
 use crate::client::ResourceClient;
 use crate::client::write::{self, Write, unless_gone, unless_outdated};
 use crate::error::Error;
+use crate::informer::emptied::until_emptied;
 use crate::runtime::isolation::unless_rejected;
 use crate::runtime::work_queue::back_off;
 use registry::Subresource;
@@ -26,7 +27,7 @@ use registry::write::Deletion;
 use registry::write::UpdatedObject;
 use tuning::Tunable;
 
-/// The retry interval while objects remain.
+/// The retry interval while objects remain. The last one's removal ends the wait early.
 const RETRY: Duration = Duration::from_secs(1);
 /// Concurrent deletions, so that they share a disk sync.
 const CONCURRENCY: Tunable = Tunable::new(64);
@@ -101,7 +102,8 @@ impl Cleanup {
         };
         self.crds.client.catalog.wait_for_writes_of_crd(&self.name).await;
         while !self.delete_all(&self.current_store(store)).await? {
-            tokio::time::sleep(RETRY).await;
+            let store = self.current_store(store);
+            let _elapsed = tokio::time::timeout(RETRY, until_emptied(&store, "")).await;
         }
         self.write_condition(Progress::Done).await
     }
@@ -248,6 +250,35 @@ mod tests {
             }
         };
         tokio::time::timeout(Duration::from_secs(60), finished).await.expect("nobody polls it");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_cleanup_ends_as_soon_as_its_last_object_is_gone() {
+        let (crds, created) = terminating_crd().await;
+        let maps = ResourceClient::find(&crds.client, "", "configmaps").unwrap();
+        let map = json!({
+            "apiVersion": "v1", "kind": "ConfigMap",
+            "metadata": { "name": "a", "namespace": "default", "finalizers": ["example.com/f"] },
+        });
+        maps.create_missing(&maps.context("test", "default", "", Subresource::NONE), &map)
+            .await
+            .unwrap();
+        let cleanup = Cleanup {
+            crds: Arc::new(crds),
+            name: NAME.to_owned(),
+            uid: metadata::text(&created, "uid").to_owned(),
+            store: Some(Arc::clone(&maps.store)),
+            state_without_store: Progress::Overlapping,
+            slots: DeletionSlots::default(),
+        };
+        let cleanup = tokio::spawn(Box::pin(cleanup.run()));
+        tokio::time::sleep(RETRY * 5 / 2).await;
+        assert!(!cleanup.is_finished());
+
+        let release = |map: &mut Value| write::remove_finalizer(map, "example.com/f");
+        let context = maps.context("test", "default", "a", Subresource::NONE);
+        Write::edit(&release).send(&context).await.unwrap();
+        tokio::time::timeout(RETRY / 100, cleanup).await.unwrap().unwrap();
     }
 
     #[tokio::test]

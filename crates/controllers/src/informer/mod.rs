@@ -1,5 +1,6 @@
 //! An informer over the watch caches of many resources, including ones served later.
 
+pub(crate) mod emptied;
 pub(crate) mod follower;
 pub(crate) mod in_force;
 pub(crate) mod watch;

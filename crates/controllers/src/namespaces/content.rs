@@ -1,6 +1,7 @@
 //! Deletes the content of a terminating namespace, here and on aggregated API servers.
 
 use std::collections::BTreeSet;
+use std::mem::take;
 use std::sync::Arc;
 
 use api::json::Fields as _;
@@ -27,6 +28,13 @@ use crate::client::write::may_deletion_wait;
 use crate::error::Error;
 use crate::runtime::Slot;
 
+/// What a pass leaves in a namespace.
+pub(super) struct Leftovers {
+    pub(super) remains: Remains,
+    /// The stores in which deleted objects wait for their finalizers or grace period.
+    pub(super) occupied: Vec<Arc<ObjectStore>>,
+}
+
 /// Deletes a namespace's content, and returns what remains. Pods are deleted first, because they
 /// may need the other objects to shut down cleanly. `slot` is released before waiting for a
 /// webhook, an aggregated server or a slow watcher.
@@ -34,8 +42,14 @@ pub(super) async fn empty(
     namespaces: &ResourceClient,
     namespace: &str,
     slot: &Slot,
-) -> Result<Remains, Error> {
-    let content = ContentDeleter { namespaces, namespace, slot, remains: Mutex::default() };
+) -> Result<Leftovers, Error> {
+    let content = ContentDeleter {
+        namespaces,
+        namespace,
+        slot,
+        remains: Mutex::default(),
+        occupied: Mutex::default(),
+    };
     let served = namespaces.client.served();
     let (pods, others): (Vec<_>, Vec<_>) = served
         .stores
@@ -51,7 +65,7 @@ pub(super) async fn empty(
         content.delete_all(resource, store).await?;
     }
     if content.remains.lock().has_objects() {
-        return Ok(content.remains.into_inner());
+        return Ok(content.take_leftovers());
     }
 
     let mut delayed = Vec::new();
@@ -71,8 +85,7 @@ pub(super) async fn empty(
     let (delayed, aggregated) =
         tokio::join!(join_all(delayed), Box::pin(content.delete_aggregated(&served)));
     delayed.into_iter().chain([result, aggregated]).collect::<Result<(), _>>()?;
-    let remains = std::mem::take(&mut *content.remains.lock());
-    Ok(remains)
+    Ok(content.take_leftovers())
 }
 
 /// One pass over a namespace.
@@ -81,9 +94,17 @@ struct ContentDeleter<'a> {
     namespace: &'a str,
     slot: &'a Slot,
     remains: Mutex<Remains>,
+    occupied: Mutex<Vec<Arc<ObjectStore>>>,
 }
 
 impl ContentDeleter<'_> {
+    fn take_leftovers(&self) -> Leftovers {
+        Leftovers {
+            remains: take(&mut self.remains.lock()),
+            occupied: take(&mut self.occupied.lock()),
+        }
+    }
+
     fn may_wait(&self, resource: &Arc<Resource>) -> bool {
         may_deletion_wait(&self.namespaces.client, resource, (self.namespace, ""))
     }
@@ -147,8 +168,11 @@ impl ContentDeleter<'_> {
             return Ok(());
         }
 
-        let wait_for =
-            |object: &Object| self.remains.lock().add(plural, group, &object.metadata.finalizers);
+        let mut is_occupied = false;
+        let mut wait_for = |object: &Object| {
+            is_occupied = true;
+            self.remains.lock().add(plural, group, &object.metadata.finalizers);
+        };
         entries.sort_unstable_by(|one, other| one.key.as_str().cmp(other.key.as_str()));
         for entry in entries {
             if is_waiting(store, &entry.object) {
@@ -178,6 +202,9 @@ impl ContentDeleter<'_> {
                     }
                 }
             }
+        }
+        if is_occupied {
+            self.occupied.lock().push(Arc::clone(store));
         }
         Ok(())
     }

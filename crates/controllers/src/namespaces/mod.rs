@@ -14,12 +14,13 @@ use tasks::Backoff;
 use tokio::time::Instant;
 use tuning::Tunable;
 
-use self::content::empty;
+use self::content::{Leftovers, empty};
 use self::remains::Remains;
 use crate::Client;
 use crate::client::ResourceClient;
 use crate::client::write::Write;
 use crate::error::Error;
+use crate::informer::emptied::until_emptied;
 use crate::informer::{InformerEvent, holds};
 use crate::runtime::pause::pause_after;
 use crate::runtime::{self, Attempt, Failure, Options, Outcome, Queue, Reconciler, Reconciling};
@@ -109,7 +110,7 @@ async fn empty_and_finalize(
 
     namespaces.client.catalog.wait_for_creates(name).await;
     namespaces.client.rules.catch_up().await?;
-    let remains = empty(namespaces, name, &attempt.slot).await?;
+    let Leftovers { remains, occupied } = empty(namespaces, name, &attempt.slot).await?;
 
     if remains.is_empty() {
         let finalized = finalize(namespaces, name, &uid).await;
@@ -125,7 +126,17 @@ async fn empty_and_finalize(
         return Err(Failure::Blocked(causes));
     }
     let retry_at = Instant::now() + delay(attempt.earlier_attempts, begun.elapsed());
-    Ok(Outcome::Unfinished { retry_at })
+    // The objects of aggregated servers are only polled.
+    if occupied.is_empty() {
+        return Ok(Outcome::Unfinished { retry_at });
+    }
+    let name = name.to_owned();
+    let ready = Box::pin(async move {
+        for store in occupied {
+            until_emptied(&store, &name).await;
+        }
+    });
+    Ok(Outcome::Waiting { retry_at, ready })
 }
 
 /// Reports the remaining content in the namespace's conditions.
@@ -189,6 +200,32 @@ mod tests {
         let delays = (0..8).map(|passes| delay(passes, Duration::ZERO).as_millis());
         assert_eq!(Vec::from_iter(delays), [20, 40, 80, 160, 320, 640, 1000, 1000]);
         assert_eq!(delay(0, Duration::from_millis(200)), Duration::from_millis(1800));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_namespace_goes_as_soon_as_its_last_object_is_gone() {
+        let test = TestCluster::start().await;
+        let namespace =
+            json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": { "name": "held" } });
+        test.create(&namespace).await.unwrap();
+        let metadata = json!({ "namespace": "held", "name": "a", "finalizers": ["example.com/f"] });
+        for kind in ["ConfigMap", "Secret"] {
+            let object = json!({ "apiVersion": "v1", "kind": kind, "metadata": metadata });
+            test.create(&object).await.unwrap();
+        }
+        test.delete(&namespace, &Default::default()).await.unwrap();
+        let client = Client::for_test(Arc::new(test.registry));
+        start(&client).unwrap();
+
+        for (plural, remains) in [("secrets", true), ("configmaps", false)] {
+            tokio::time::sleep(5 * DELAY_MAX).await;
+            let objects = ResourceClient::find(&client, "", plural).unwrap();
+            let release = |object: &mut Value| object["metadata"]["finalizers"] = json!([]);
+            let context = objects.context("test", "held", "a", Subresource::NONE);
+            Write::edit(&release).send(&context).await.unwrap();
+            tokio::time::sleep(DELAY_FIRST / 2).await;
+            assert_eq!(client.served().object("", "namespaces", "", "held").is_some(), remains);
+        }
     }
 
     #[tokio::test]

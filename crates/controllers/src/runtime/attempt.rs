@@ -22,6 +22,9 @@ pub(crate) enum Outcome {
     Done,
     /// The next attempt is at `retry_at`, even if events arrive earlier.
     Unfinished { retry_at: Instant },
+    /// Like `Unfinished`, but the next attempt begins earlier if `ready` ends. The wait does not
+    /// count as an attempt in flight.
+    Waiting { retry_at: Instant, ready: BoxFuture<'static, ()> },
 }
 
 /// Why an attempt has failed, which decides when the next one is.

@@ -23,7 +23,7 @@ use futures_util::{FutureExt as _, StreamExt as _};
 use parking_lot::Mutex;
 use registry::objects::ObjectStore;
 use tokio::sync::{Notify, Semaphore};
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 pub(crate) use self::attempt::{Attempt, Failure, Outcome, Slot};
 use self::hot_loops::HotLoops;
@@ -242,6 +242,15 @@ impl Runtime {
         let (error, limit) = match outcome {
             Ok(Outcome::Done) | Err(Failure::Outdated) => return keys.lock().done(&key),
             Ok(Outcome::Unfinished { retry_at }) => return keys.lock().pause(&key, retry_at),
+            Ok(Outcome::Waiting { retry_at, ready }) => {
+                keys.lock().pause(&key, retry_at);
+                let queue = Arc::clone(&self.queue);
+                return self.client.spawn(async move {
+                    if timeout_at(retry_at, ready).await.is_ok() {
+                        queue.resume(&key);
+                    }
+                });
+            }
             Err(Failure::Rejected(status)) => {
                 isolation::log_rejection(self.options.name, &key, &status);
                 return keys.lock().done(&key);
