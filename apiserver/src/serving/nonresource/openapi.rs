@@ -2,11 +2,12 @@
 
 use std::sync::Arc;
 
+use api::time::Timestamp;
 use axum::Extension;
 use axum::body::Body;
 use bytes::Bytes;
 use codec::{accept, json};
-use http::header::{CACHE_CONTROL, ETAG, HeaderValue, LOCATION, VARY};
+use http::header::{CACHE_CONTROL, ETAG, EXPIRES, HeaderValue, LOCATION, VARY};
 use http::{Response, StatusCode};
 use registry::documents::{Encoding, Rendered, kept};
 
@@ -112,8 +113,17 @@ pub(crate) async fn v3(
     let mut response = file.answer(&request.parts.headers, content_type);
     if requested_hash.is_some() {
         insert(response.headers_mut(), CACHE_CONTROL, "public, immutable");
+        // kubectl's cache ignores `immutable`, and would ask again each time.
+        insert(response.headers_mut(), EXPIRES, &expiry(now));
     }
     Ok(reply_with_vary(response, &["Accept"]))
+}
+
+/// A year after `now`. kube-apiserver writes `UTC` where HTTP wants `GMT`, and Go reads both.
+fn expiry(now: Timestamp) -> String {
+    let now = jiff::Timestamp::from_second(now.unix_seconds()).unwrap_or_default();
+    let expiry = jiff::tz::Offset::UTC.to_datetime(now).saturating_add(jiff::Span::new().years(1));
+    expiry.strftime("%a, %d %b %Y %H:%M:%S UTC").to_string()
 }
 
 fn negotiate(

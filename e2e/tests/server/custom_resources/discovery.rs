@@ -151,6 +151,19 @@ fn unserved_paths_get_a_plain_404_and_tables_have_default_columns() {
 }
 
 #[test]
+fn an_openapi_document_expires_next_year_only_if_it_is_requested_by_its_hash() {
+    let running = Running::new();
+    let head = |path: &str| running.response(&Call::of("GET", path)).head;
+    assert_eq!(head("/openapi/v3/version").header("expires"), None);
+
+    let (_, index) = running.get("/openapi/v3");
+    let hashed = head(index["paths"]["version"]["serverRelativeURL"].as_str().unwrap());
+    let [expires, modified] = ["expires", "last-modified"].map(|name| hashed.header(name).unwrap());
+    let year = |date: &str| date.split(' ').nth(3).unwrap().parse::<u32>().unwrap();
+    assert!(year(expires) > year(modified) && expires.ends_with(" UTC"), "{expires}");
+}
+
+#[test]
 fn openapi_names_the_selectable_fields_of_a_kind_and_its_list() {
     let running = Running::new();
     let mut definition = widgets();
