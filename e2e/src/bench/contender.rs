@@ -60,6 +60,12 @@ impl Running {
         self.kilobytes("VmRSS")
     }
 
+    /// The part of [`Self::resident_kilobytes`] that no file backs, so that a second server cannot
+    /// share it. It is zero unless the system is Linux.
+    pub(super) fn private_kilobytes(&self) -> u64 {
+        self.kilobytes("RssAnon")
+    }
+
     /// The sum of the processes' peak resident memory, in kilobytes.
     pub(super) fn peak_kilobytes(&self) -> u64 {
         self.kilobytes("VmHWM")

@@ -14,6 +14,8 @@ pub struct Report {
     pub starts: Vec<Duration>,
     /// Resident memory when it is ready and idle, in kilobytes.
     pub idle_kilobytes: u64,
+    /// The part of `idle_kilobytes` that other processes cannot share; zero if it is unknown.
+    pub private_kilobytes: u64,
     /// Peak resident memory, in kilobytes.
     pub peak_kilobytes: u64,
     /// The result of each kind of load, in the order in which they ran.
@@ -56,6 +58,9 @@ impl fmt::Display for Report {
         let starts = self.starts.len();
         writeln!(f, "  start to ready   {median} median of {starts} ({least} to {most})")?;
         writeln!(f, "  memory, idle     {}", megabytes(self.idle_kilobytes))?;
+        if self.private_kilobytes > 0 {
+            writeln!(f, "  of that, private {}", megabytes(self.private_kilobytes))?;
+        }
         writeln!(f, "  memory, peak     {}", megabytes(self.peak_kilobytes))?;
         for load in &self.loads {
             let [p50, p99] = [50, 99].map(|p| milliseconds(percentile(&load.latencies, p)));
@@ -90,6 +95,7 @@ mod tests {
             name: "a server",
             starts: vec![Duration::from_millis(40)],
             idle_kilobytes: 20 * 1_024,
+            private_kilobytes: 8 * 1_024,
             peak_kilobytes: 25 * 1_024 + 512,
             loads: vec![load],
         };
@@ -98,6 +104,7 @@ mod tests {
             "a server\n\
              \x20 start to ready   40.00 ms median of 1 (40.00 ms to 40.00 ms)\n\
              \x20 memory, idle     20.0 MB\n\
+             \x20 of that, private 8.0 MB\n\
              \x20 memory, peak     25.5 MB\n\
              \x20 GET              1234 per second, p50 1.50 ms, p99 1.50 ms\n"
         );
@@ -109,6 +116,7 @@ mod tests {
             name,
             starts: vec![Duration::from_millis(start_milliseconds)],
             idle_kilobytes,
+            private_kilobytes: 0,
             peak_kilobytes: 0,
             loads: vec![Load { name: "GET", per_second, latencies: Vec::new() }],
         };

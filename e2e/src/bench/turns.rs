@@ -87,6 +87,7 @@ impl Contender {
             name: program.name(),
             starts,
             idle_kilobytes: running.resident_kilobytes(),
+            private_kilobytes: running.private_kilobytes(),
             peak_kilobytes: running.peak_kilobytes(),
             loads: Vec::new(),
         };

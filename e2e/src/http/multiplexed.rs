@@ -76,7 +76,7 @@ impl Multiplexed {
     }
 
     /// Sends a request, and reads the response's headers.
-    pub(crate) fn open(&self, message: Message) -> io::Result<(Head, Box<dyn Read>)> {
+    pub(crate) fn open(&self, message: Message) -> io::Result<(Head, Box<dyn Read + Send>)> {
         let Message { method, path, mut headers, body } = message;
         if let Some(body) = &body {
             headers.push(("content-length".to_owned(), body.len().to_string()));

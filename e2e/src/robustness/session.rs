@@ -169,7 +169,9 @@ impl<'a> Session<'a> {
                 return Ok((head, Box::new(body)));
             }
             let connection = self.shared.connections.of(self, &target.address, epoch)?;
-            connection.open(target.message(&user_call)?).map_err(Error::io("HTTP/2"))
+            let opened = connection.open(target.message(&user_call)?);
+            let (head, body) = opened.map_err(Error::io("HTTP/2"))?;
+            Ok((head, body))
         };
 
         let (head, mut stream) =

@@ -9,6 +9,7 @@ use e2e::bench::cluster::{self, Encoding, Size, Table, Unit};
 use crate::support::server_binary;
 
 const SIZE: Size = Size { pods: 24, nodes: 5 };
+const SURVEY_HEADER: [&str; 3] = ["request", "sent by", "default start, ms"];
 
 #[cfg(test)]
 fn plan() -> Plan {
@@ -145,9 +146,19 @@ fn every_load_runs_beside_a_victim_that_is_not_refused() {
 #[ignore = "slow: runs a benchmark"]
 fn every_shape_of_the_survey_gets_the_expected_response() {
     let rows = rows_of("survey", &[]);
-    assert_eq!(rows[0], ["request", "sent by", "default start, ms"]);
-    assert!(rows.len() > 100, "{rows:?}");
-    assert!(rows[1..].iter().all(|row| row[2].parse::<f64>().is_ok()), "{rows:?}");
+    let tables: Vec<_> = rows.split(|row| *row == SURVEY_HEADER).collect();
+    let [[], first, repeated] = tables[..] else { panic!("{rows:?}") };
+    assert!(first.len() > 50 && repeated.len() > 100, "{rows:?}");
+    assert!(first.iter().chain(repeated).all(|row| row[2].parse::<f64>().is_ok()), "{rows:?}");
+}
+
+#[test]
+fn a_list_is_measured_as_a_first_and_as_a_repeated_request() {
+    let list = "list Deployments for an informer: protobuf";
+    let rows = rows_of("survey", &[&format!("--row={list}"), "--row=renew a Lease"]);
+    let mut names: Vec<_> = rows.iter().map(|row| row[0].as_str()).collect();
+    names[3..].sort_unstable();
+    assert_eq!(names, ["request", list, "request", list, "renew a Lease: protobuf"]);
 }
 
 #[test]

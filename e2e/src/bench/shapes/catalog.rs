@@ -10,7 +10,7 @@ use super::form::{
 };
 use super::objects::{self, GROUPS};
 use super::session::{PAGE, unique_marker};
-use super::shape::{Shape, Stored};
+use super::shape::{NONE, Shape, Stored};
 use super::stored::{CUSTOM_WRITES, Collection, LEASES, WRITES};
 use crate::case::Body;
 use crate::harness::{MERGE_PATCH, STRATEGIC_PATCH};
@@ -19,10 +19,6 @@ const KUBECTL_GET: &str = "kubectl get";
 const RUNTIME: &str = "controller-runtime";
 const MANAGER: &str = "controller manager";
 const CONTROL_PLANE: &str = "controller manager, scheduler";
-
-/// Marks a request that no surveyed client sends. It is measured because it is expensive, or
-/// completes a comparison.
-const NONE: &str = "none surveyed";
 
 /// All rows, for a server with `pods` pods. Reads come first, since writes enlarge the objects.
 pub(super) fn all(pods: usize) -> Vec<Shape> {
@@ -48,8 +44,6 @@ fn metadata_lists(count: usize) -> Vec<Shape> {
     let stored = |collection| Stored::new(collection, count);
     let pods = stored(Collection::Pods);
     let mut shapes = vec![
-        pods.list(METADATA_LIST).first_request().by(NONE),
-        pods.stream(METADATA).first_request().by(RUNTIME),
         pods.list(METADATA_LIST).by(NONE),
         pods.informer_list(METADATA_LIST.gzip()).by(RUNTIME),
         pods.list(JSON_METADATA_LIST).by(NONE),
@@ -111,6 +105,7 @@ fn built_in_lists(pods: usize) -> Vec<Shape> {
 
     vec![
         stored(Collection::Deployments).page(TABLE.gzip()).by(KUBECTL_GET),
+        stored(Collection::Deployments).informer_list(PROTOBUF).by(MANAGER),
         stored(Collection::Nodes).page(TABLE.gzip()).by(KUBECTL_GET),
         stored(Collection::Nodes).informer_list(PROTOBUF).by(CONTROL_PLANE),
         stored(Collection::Definitions).page(TABLE.gzip()).by(KUBECTL_GET),

@@ -1,7 +1,7 @@
 //! A client that sends one request at a time. It checks every status code, and discards response
 //! bodies unless it is asked to check them or needs them for its next request.
 
-use std::io::{self, Read as _};
+use std::io::{self, Read};
 use std::sync::LazyLock;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
@@ -16,7 +16,7 @@ use crate::bench::common::version;
 use crate::case::{Body, Call, Sender};
 use crate::error::Error;
 use crate::harness::{APPLY_PATCH, MERGE_PATCH};
-use crate::http::{BodyReader, Head, Response};
+use crate::http::{BodyReader, Head, Multiplexed, Response};
 use crate::target::Target;
 
 /// The size of kubectl's pages.
@@ -47,7 +47,10 @@ pub(super) struct Session {
     pub(super) remembered: Option<Vec<u8>>,
     target: Target,
     user: Sender,
+    uses_http_2: bool,
+    /// The open connection, in one of the two protocols.
     wire: Option<Wire>,
+    multiplexed: Option<Multiplexed>,
     watches: Vec<Stream>,
 }
 
@@ -60,14 +63,21 @@ impl Session {
             remembered: None,
             target: target.clone(),
             user: Sender::Named(user.to_owned()),
+            uses_http_2: false,
             wire: None,
+            multiplexed: None,
             watches: Vec::new(),
         }
+    }
+
+    pub(super) fn over_http_2(self) -> Self {
+        Self { uses_http_2: true, ..self }
     }
 
     /// Closes the connection, so that the next request opens a new one.
     pub(super) fn disconnect(&mut self) {
         self.wire = None;
+        self.multiplexed = None;
     }
 
     /// Sends a request that must succeed, and discards the response's body.
@@ -124,8 +134,9 @@ impl Session {
         Ok(())
     }
 
-    /// Reads a streaming list on a new connection, up to the end of its initial events.
-    pub(super) fn stream(&self, path: &str, form: Form, objects: usize) -> Result<(), Error> {
+    /// Reads a streaming list up to the end of its initial events. With HTTP/1.1 that takes a new
+    /// connection.
+    pub(super) fn stream(&mut self, path: &str, form: Form, objects: usize) -> Result<(), Error> {
         let query = "allowWatchBookmarks=true&resourceVersionMatch=NotOlderThan\
                      &sendInitialEvents=true&watch=true";
         let (head, mut stream) = self.open_watch(&format!("{path}?{query}"), form)?;
@@ -187,6 +198,7 @@ impl Session {
     }
 
     /// Opens `count` watches from the current resourceVersion, unless the session has them already.
+    /// Each stands for another client, so it has a connection of its own.
     pub(super) fn keep_watching(
         &mut self,
         path: &str,
@@ -197,8 +209,12 @@ impl Session {
             let list = self.fetch_json(JSON.request("GET", &format!("{path}?limit=1")))?;
             let now = version(&list).unwrap_or_default();
             let path = format!("{path}?resourceVersion={now}&watch=true");
-            let watches = (0..count).map(|_| Ok(self.open_watch(&path, form)?.1));
+            let watches = (0..count).map(|_| {
+                self.disconnect();
+                Ok(self.open_watch(&path, form)?.1)
+            });
             self.watches = watches.collect::<Result<_, Error>>()?;
+            self.disconnect();
         }
         Ok(())
     }
@@ -213,32 +229,58 @@ impl Session {
         Ok(())
     }
 
-    fn open_watch(&self, path: &str, form: Form) -> Result<(Head, Stream), Error> {
-        let mut wire = Wire::connect(&self.target)?;
-        let head =
-            wire.request(&self.target, &form.request("GET", path).sent_by(self.user.clone()))?;
+    fn open_watch(&mut self, path: &str, form: Form) -> Result<(Head, Stream), Error> {
+        let call = form.request("GET", path).sent_by(self.user.clone());
+        let (head, body) = if self.uses_http_2 {
+            self.open_http_2(&call)?
+        } else {
+            let mut wire = Wire::connect(&self.target)?;
+            let head = wire.request(&self.target, &call)?;
+            let body: Box<dyn Read + Send> = Box::new(BodyReader::new(wire, &head, "GET")?);
+            (head, body)
+        };
+
         let media_type = head.header("content-type").unwrap_or_default();
         if head.status != 200 || !media_type.starts_with(form.media_type) {
             return Err(Error::Http(format!("{} {media_type} for {path}", head.status)));
         }
-        Stream::new(wire, &head).map(|stream| (head, stream))
+        let stream = Stream::new(body, &head);
+        Ok((head, stream))
+    }
+
+    fn open_http_2(&mut self, call: &Call) -> Result<(Head, Box<dyn Read + Send>), Error> {
+        let connect = || Multiplexed::connect(&self.target.address, Duration::ZERO);
+        let connection = self.multiplexed.take().map_or_else(connect, Ok);
+        let connection = self.multiplexed.insert(connection.map_err(Error::io("connecting"))?);
+        connection.open(self.target.message(call)?).map_err(Error::io("sending"))
+    }
+
+    /// Reads a whole body, and returns its first `kept_bytes`.
+    fn read_body(&self, mut reader: impl Read, kept_bytes: u64) -> Result<Vec<u8>, Error> {
+        std::thread::sleep(self.read_delay);
+        let mut body = Vec::new();
+        let failed = Error::io("reading a body");
+        reader.by_ref().take(kept_bytes).read_to_end(&mut body).map_err(&failed)?;
+        io::copy(&mut reader, &mut io::sink()).map_err(&failed)?;
+        Ok(body)
     }
 
     /// Reads the whole response, and keeps the first `kept_bytes` of its body.
     fn exchange(&mut self, call: Call, kept_bytes: u64) -> Result<Response, Error> {
         let call = call.sent_by(self.user.clone());
-        let mut wire = self.wire.take().map_or_else(|| Wire::connect(&self.target), Ok)?;
-        let head = wire.request(&self.target, &call)?;
-        std::thread::sleep(self.read_delay);
-
-        let mut reader = BodyReader::new(&mut wire, &head, &call.method)?;
-        let mut body = Vec::new();
-        let failed = Error::io("reading a body");
-        reader.by_ref().take(kept_bytes).read_to_end(&mut body).map_err(&failed)?;
-        io::copy(&mut reader, &mut io::sink()).map_err(&failed)?;
-        if head.header("connection") != Some("close") {
-            self.wire = Some(wire);
-        }
+        let (head, body) = if self.uses_http_2 {
+            let (head, reader) = self.open_http_2(&call)?;
+            (head, self.read_body(reader, kept_bytes)?)
+        } else {
+            let mut wire = self.wire.take().map_or_else(|| Wire::connect(&self.target), Ok)?;
+            let head = wire.request(&self.target, &call)?;
+            let body =
+                self.read_body(BodyReader::new(&mut wire, &head, &call.method)?, kept_bytes)?;
+            if head.header("connection") != Some("close") {
+                self.wire = Some(wire);
+            }
+            (head, body)
+        };
 
         if !(200..300).contains(&head.status) {
             let start = String::from_utf8_lossy(&body[..body.len().min(400)]);

@@ -4,7 +4,13 @@ use super::form::Form;
 use super::objects::name;
 use super::session::{PAGE, Session};
 use super::stored::Collection;
+use crate::bench::common::USER;
 use crate::error::Error;
+use crate::target::Target;
+
+/// The clients of a request that no surveyed client sends. It is measured because it is expensive,
+/// or completes a comparison.
+pub(super) const NONE: &str = "none surveyed";
 
 /// The number of watches that receive each event in the shapes that watch.
 const WATCHES: usize = 10;
@@ -19,8 +25,6 @@ pub(super) struct Shape {
     /// The collection that must be stored before this shape is sent.
     pub(super) needs: Option<Collection>,
     pub(super) is_list: bool,
-    /// Whether the survey measures only its first request.
-    pub(super) is_sent_once: bool,
     send: Box<Requests>,
 }
 
@@ -29,14 +33,7 @@ impl Shape {
         name: impl Into<String>,
         send: impl Fn(&mut Session) -> Result<(), Error> + Sync + 'static,
     ) -> Self {
-        Self {
-            name: name.into(),
-            clients: "",
-            needs: None,
-            is_list: false,
-            is_sent_once: false,
-            send: Box::new(send),
-        }
+        Self { name: name.into(), clients: "", needs: None, is_list: false, send: Box::new(send) }
     }
 
     /// A GET of a document, such as discovery or OpenAPI. The response must contain `mark`.
@@ -54,10 +51,10 @@ impl Shape {
         Self { clients, ..self }
     }
 
-    /// Makes the survey measure only the first request. The other list benchmarks skip this shape.
-    pub(super) fn first_request(self) -> Self {
-        let name = format!("{}, first request", self.name);
-        Self { name, is_list: false, is_sent_once: true, ..self }
+    /// A session with the protocol of the shape's clients. All surveyed clients use HTTP/2.
+    pub(super) fn session(&self, target: &Target) -> Session {
+        let session = Session::new(target, USER, 0);
+        if self.clients == NONE { session } else { session.over_http_2() }
     }
 
     pub(super) fn needing(self, collection: Collection) -> Self {

@@ -8,7 +8,7 @@ use super::session::Session;
 use super::shape::Shape;
 use super::side::Started;
 use super::{Failures, Mode, Print, Shapes, catalog, stored};
-use crate::bench::common::{USER, median};
+use crate::bench::common::median;
 use crate::clock::Deadline;
 use crate::error::Error;
 use crate::harness::Running;
@@ -24,7 +24,8 @@ const PAUSES_MAX: usize = 20;
 type Costs = Vec<Option<f64>>;
 
 impl Shapes {
-    /// Measures the CPU time of each shape on all servers, which take turns.
+    /// Measures the CPU time of each shape on all servers, which take turns. A list is also
+    /// measured as a first request, which finds nothing in the caches.
     ///
     /// # Errors
     ///
@@ -44,16 +45,52 @@ impl Shapes {
         }
 
         let mut failures = Failures::default();
+        let mut first_rows = Vec::new();
+        for shape in shapes.iter().filter(|shape| shape.is_list) {
+            let costs = self.first_costs(shape, &mut servers, own, &mut failures)?;
+            first_rows.push(SurveyRow { shape, costs, own });
+        }
+        if !first_rows.is_empty() {
+            restart(&mut servers, own, &shapes)?;
+        }
         let row =
             |shape| SurveyRow { shape, costs: self.costs(shape, &servers, &mut failures), own };
         let rows = shapes.iter().map(row).collect();
 
         let names: Vec<_> = sides.iter().map(|side| side.name.as_str()).collect();
         print(&stored::describe(self.objects));
-        let title =
-            format!("CPU time of one request, with etcd; runs for each median: {}", self.runs);
-        print(&report(&title, &names, own, rows));
+        for (which, rows) in [("first", first_rows), ("repeated", rows)] {
+            let runs = self.runs;
+            let title =
+                format!("CPU time of a {which} request, with etcd; runs for each median: {runs}");
+            if !rows.is_empty() {
+                print(&report(&title, &names, own, rows));
+            }
+        }
         failures.into_result()
+    }
+
+    /// The median cost on each server of a shape's first request since the server's start.
+    fn first_costs(
+        &self,
+        shape: &Shape,
+        servers: &mut Vec<Started<'_>>,
+        own: usize,
+        failures: &mut Failures,
+    ) -> Result<Costs, Error> {
+        let mut costs: Vec<_> = servers.iter().map(|_| Vec::new()).collect();
+        for _ in 0..self.runs.get() {
+            restart(servers, own, std::slice::from_ref(shape))?;
+            for (server, costs) in servers.iter().zip(&mut costs) {
+                costs.push(first_cost(shape, &server.running, self.each.unwrap_or(EACH)));
+            }
+        }
+
+        let note = |(server, costs): (&Started<'_>, Vec<_>)| {
+            let cost = costs.into_iter().collect::<Result<_, Error>>().map(median);
+            failures.note(&shape.name, &server.side.name, cost)
+        };
+        Ok(servers.iter().zip(costs).map(note).collect())
     }
 
     /// The median cost of a shape on each server.
@@ -64,16 +101,8 @@ impl Shapes {
         failures: &mut Failures,
     ) -> Costs {
         let each = self.each.unwrap_or(EACH);
-        if shape.is_sent_once {
-            let measure = |server: &Started<'_>| {
-                let cost = first_cost(shape, &server.running, each);
-                failures.note(&shape.name, &server.side.name, cost)
-            };
-            return servers.iter().map(measure).collect();
-        }
-
         let begin = |server: &Started<'_>| {
-            let mut session = Session::new(server.running.target(), USER, 0);
+            let mut session = shape.session(server.running.target());
             shape.check(&mut session).map(|()| (session, Vec::new()))
         };
         let mut measurements: Vec<_> = servers.iter().map(begin).collect();
@@ -96,15 +125,26 @@ impl Shapes {
     }
 }
 
+/// Restarts the first `own` servers, so that they forget the encodings that they have cached, and
+/// waits until they serve the objects of `shapes`. kube-apiserver caches no encodings for lists.
+fn restart(servers: &mut Vec<Started<'_>>, own: usize, shapes: &[Shape]) -> Result<(), Error> {
+    for number in 0..own {
+        let server = servers.remove(number).restart()?;
+        for collection in shapes.iter().filter_map(|shape| shape.needs) {
+            collection.wait_until_served(server.running.target())?;
+        }
+        servers.insert(number, server);
+    }
+    Ok(())
+}
+
 /// Returns the milliseconds of CPU time of a shape's first request, on a connection that is already
-/// open.
+/// open. The response is checked later, when the request is repeated.
 fn first_cost(shape: &Shape, running: &Running, pause: Duration) -> Result<f64, Error> {
-    let mut session = Session::new(running.target(), USER, 0);
+    let mut session = shape.session(running.target());
     session.send(TEXT.request("GET", "/livez/ping"))?;
     wait_until_idle(running, pause)?;
-    let cost = cost(shape, running, &mut session, Duration::ZERO)?;
-    shape.check(&mut session)?;
-    Ok(cost)
+    cost(shape, running, &mut session, Duration::ZERO)
 }
 
 /// Waits until the server uses less than a tenth of a core during one `pause`. Otherwise work that
@@ -179,12 +219,13 @@ fn report(title: &str, names: &[&str], own: usize, mut rows: Vec<SurveyRow<'_>>)
         let below = |limit| ratios.iter().filter(|ratio| **ratio < limit).count();
         text += &format!(
             "\n{name}: of {} rows, {} cost more than on kube-apiserver, {} more than a third, \
-             and {} more than a tenth. The worst ratio is {}.\n",
+             and {} more than a tenth. The worst ratio is {}, and the median {}.\n",
             ratios.len(),
             below(1.0),
             below(3.0),
             below(10.0),
             number(ratios.iter().copied().fold(f64::INFINITY, f64::min)),
+            number(median(ratios.clone())),
         );
     }
     text
@@ -216,7 +257,7 @@ mod tests {
                 "| a | x | 9.00 | 45.0 | 5.00 |",
                 "",
                 "ours: of 2 rows, 1 cost more than on kube-apiserver, 1 more than a third, and 2 \
-                 more than a tenth. The worst ratio is 0.500.",
+                 more than a tenth. The worst ratio is 0.500, and the median 2.75.",
             ]
         );
     }

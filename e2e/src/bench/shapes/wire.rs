@@ -9,7 +9,7 @@ use regex::bytes::Regex;
 
 use crate::case::Call;
 use crate::error::Error;
-use crate::http::{BodyReader, Connection, Head, Timeouts, read_head};
+use crate::http::{Connection, Head, Timeouts, read_head};
 use crate::target::{Target, send};
 
 /// The timeout of a read. It is longer than the servers' own request timeout.
@@ -76,9 +76,8 @@ pub(super) struct Stream {
 }
 
 impl Stream {
-    pub(super) fn new(wire: Wire, head: &Head) -> Result<Self, Error> {
-        let body = BodyReader::new(wire, head, "GET")?;
-        Ok(if is_compressed(head) { Self::of(MultiGzDecoder::new(body)) } else { Self::of(body) })
+    pub(super) fn new(body: Box<dyn Read + Send>, head: &Head) -> Self {
+        if is_compressed(head) { Self::of(MultiGzDecoder::new(body)) } else { Self::of(body) }
     }
 
     fn of(body: impl Read + Send + 'static) -> Self {

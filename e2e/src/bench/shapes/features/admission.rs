@@ -1,4 +1,4 @@
-//! Writes that pass admission webhooks and policies.
+//! Writes that pass admission webhooks, policies and Pod Security.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -12,7 +12,7 @@ use crate::bench::shapes::side::Started;
 use crate::bench::shapes::stored::Collection;
 use crate::case::Call;
 use crate::error::Error;
-use crate::harness::{items, retry};
+use crate::harness::{MERGE_PATCH, items, retry};
 use crate::http::serve_json_over_tls;
 
 const ADMISSION: &str = "/apis/admissionregistration.k8s.io/v1";
@@ -23,6 +23,7 @@ pub(super) fn all() -> Vec<Feature> {
         Feature::new("create a Deployment under {} mutating webhooks, ms", 10, webhooks),
         Feature::new("create a Deployment under {} validating policy, ms", 1, policies),
         Feature::new("create a Deployment under {} validating policies, ms", 100, policies),
+        Feature::new("a Pod Security label over {} pods, ms", 1_000, pod_security_label),
     ]
 }
 
@@ -41,6 +42,16 @@ fn create(deployment: &Value) -> Call {
 fn measure(trial: &Trial<'_>, server: &Started<'_>) -> Result<f64, Error> {
     let call = create(&objects::deployment("web"));
     trial.repeated(server, move |session| session.send(call.clone()).map(drop))
+}
+
+fn pod_security_label(trial: &Trial<'_>) -> Result<f64, Error> {
+    let server = trial.start(&[])?;
+    Collection::Pods.fill(server.running.target(), 0..trial.count, trial.count)?;
+    let labels = json!({ "pod-security.kubernetes.io/enforce": "restricted" });
+    let patch = json!({ "metadata": { "labels": labels } }).to_string();
+    trial.once(&server, |session| {
+        session.write("PATCH", "/api/v1/namespaces/default", MERGE_PATCH, patch)
+    })
 }
 
 fn webhooks(trial: &Trial<'_>) -> Result<f64, Error> {
