@@ -1,14 +1,14 @@
 //! Protobuf encoding of kube-apiserver's built-in kinds.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, LazyLock};
+use std::sync::{Arc, LazyLock, OnceLock};
 
 use api::meta::aggregated::ApiGroupDiscoveryList;
 use api::meta::discovery::{ApiGroup, ApiGroupList, ApiResourceList, ApiVersions};
 use api::meta::status::Status;
 use api::schema::{Described, TypeDef};
 use features::{PerRelease, Release};
-use openapi::recorded;
+use openapi::recorded::{self, RecordedVersion};
 use openapi::resource::Serves;
 use serde_json::Value;
 
@@ -33,30 +33,51 @@ static TYPES: PerRelease<Types> = PerRelease::new(|release| load(release, Arc::c
 /// from a protobuf body in a later step, as they are from a JSON body.
 static WIRE_TYPES: LazyLock<Types> = LazyLock::new(|| load(Release::LATEST, recorded::wire_type));
 
-fn load(release: Release, adapt: fn(&Arc<TypeDef>) -> Arc<TypeDef>) -> Types {
-    let mut types = BTreeMap::new();
-    for recorded in recorded::group_versions() {
-        let key = recorded.group_version();
-        for mut resource in recorded.resources(release) {
-            resource.type_def = adapt(&resource.type_def);
-            for (key, alias) in older_versions::aliases(key, &resource) {
-                types.insert((key.group, key.version, alias.kind), alias.type_def);
-            }
-            for subresource in resource.subresources {
-                let Serves::Object(type_def) = subresource.serves else { continue };
-                let key = subresource.foreign.as_ref().unwrap_or(key);
-                let name = (key.group.clone(), key.version.clone(), subresource.kind);
-                types.insert(name, adapt(&type_def));
-            }
-            let name = (key.group.clone(), key.version.clone(), resource.kind);
-            types.insert(name, resource.type_def);
-        }
-    }
+type Adapt = fn(&Arc<TypeDef>) -> Arc<TypeDef>;
 
+fn load(release: Release, adapt: Adapt) -> Types {
+    let versions = recorded::group_versions().iter();
+    let mut types = Types::new();
+    types.extend(versions.flat_map(|version| load_version(version, release, adapt)));
     for (key, resource) in older_versions::flow_control() {
         types.insert((key.group, key.version, resource.kind), resource.type_def);
     }
     types
+}
+
+/// The types of a group version's resources, and of their aliases and subresources.
+fn load_version(recorded: &RecordedVersion, release: Release, adapt: Adapt) -> Types {
+    let mut types = BTreeMap::new();
+    let key = recorded.group_version();
+    for mut resource in recorded.resources(release) {
+        resource.type_def = adapt(&resource.type_def);
+        for (key, alias) in older_versions::aliases(key, &resource) {
+            types.insert((key.group, key.version, alias.kind), alias.type_def);
+        }
+        for subresource in resource.subresources {
+            let Serves::Object(type_def) = subresource.serves else { continue };
+            let key = subresource.foreign.as_ref().unwrap_or(key);
+            let name = (key.group.clone(), key.version.clone(), subresource.kind);
+            types.insert(name, adapt(&type_def));
+        }
+        let name = (key.group.clone(), key.version.clone(), resource.kind);
+        types.insert(name, resource.type_def);
+    }
+    types
+}
+
+/// The part of [`WIRE_TYPES`] that a kind's own group version defines. It has nearly every kind,
+/// and spares a server's first protobuf request the loading of all other groups.
+fn wire_types_of_version(kind: &GroupVersionKind) -> Option<&'static Types> {
+    static BY_VERSION: LazyLock<Vec<OnceLock<Types>>> =
+        LazyLock::new(|| vec![OnceLock::new(); recorded::group_versions().len()]);
+
+    let (version, types) =
+        recorded::group_versions().iter().zip(&*BY_VERSION).find(|(version, _)| {
+            let key = version.group_version();
+            key.group == kind.group && key.version == kind.version
+        })?;
+    Some(types.get_or_init(|| load_version(version, Release::LATEST, recorded::wire_type)))
 }
 
 /// Every kind, in the order of group, version and kind.
@@ -74,7 +95,8 @@ pub fn type_of(release: Release, kind: &GroupVersionKind) -> Option<Arc<TypeDef>
 
 /// The type of a built-in kind for protobuf, with the fields of all releases.
 pub fn wire_type(kind: &GroupVersionKind) -> Option<&'static Arc<TypeDef>> {
-    find(&WIRE_TYPES, kind)
+    let own = wire_types_of_version(kind).and_then(|types| find(types, kind));
+    own.or_else(|| find(&WIRE_TYPES, kind))
 }
 
 fn find(types: &'static Types, kind: &GroupVersionKind) -> Option<&'static Arc<TypeDef>> {
@@ -146,4 +168,17 @@ pub fn write(document: &Value) -> Option<Vec<u8>> {
 
 fn encode_as<T: Described>(kind: &GroupVersionKind, document: &Value) -> Option<Vec<u8>> {
     T::type_def().map(|type_def| encode(type_def, kind, document))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_kind_has_the_same_type_in_its_own_group_version_as_among_all() {
+        for ((group, version, kind), expected) in &*WIRE_TYPES {
+            let found = wire_type(&GroupVersionKind::new(group, version, kind));
+            assert!(found == Some(expected), "{group}/{version} {kind}");
+        }
+    }
 }
