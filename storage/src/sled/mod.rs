@@ -19,6 +19,7 @@ pub(crate) mod errors;
 mod expected_log;
 mod faulty;
 mod foreign;
+mod gathering;
 mod grouping;
 mod healing;
 mod inspection;

@@ -10,12 +10,12 @@
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
-use std::time::Duration;
 
 use tokio::sync::{mpsc, oneshot};
 use tuning::Tunable;
 
 use super::errors::catch_panic;
+use super::gathering::gather;
 use super::grouping::{fills_a_group, take_oldest, take_small};
 use super::healing::{DiskFailure, REQUEST_POLL};
 use super::journal::{Durability, Journal, MaintenanceCause};
@@ -31,8 +31,6 @@ const WAITING_MAX: Tunable = Tunable::new(1024);
 /// If two consecutive group commits total this many changes, the writer assumes concurrent clients,
 /// and waits briefly for more changes before it syncs.
 const CONCURRENT_MIN: Tunable = Tunable::new(5);
-const GATHER_PAUSE: Duration = Duration::from_micros(400);
-const GATHER_ROUNDS_MAX: usize = 5;
 
 /// A request to the writer.
 pub(super) enum WriterRequest {
@@ -83,16 +81,20 @@ impl<J: Journal> JournalWriter<J> {
     fn serve(&mut self, requests: &mut mpsc::Receiver<WriterRequest>) {
         let mut waiting = Vec::new();
         let mut last = 0;
+        let mut clients = 0;
         let syncs = self.journal.durability() == Durability::Synced;
         let mut has_work = self.maintain(MaintenanceCause::Routine);
         while self.receive(requests, &mut waiting, has_work) {
             if !waiting.is_empty() {
                 if syncs && last + waiting.len() >= CONCURRENT_MIN.get() {
-                    wait_for_more_requests(requests, &mut waiting);
+                    gather(requests, &mut waiting, clients.min(WAITING_MAX.get()), fills_a_group);
+                    receive_queued(requests, &mut waiting);
                 }
                 last = waiting.len();
             }
             has_work = self.run_round(requests, &mut waiting);
+            // The clients that were just answered probably write again, and join those that wait.
+            clients = last + requests.len();
             self.check_disk();
         }
     }
@@ -303,25 +305,6 @@ impl CommitGroup {
         }
         self.records.push(record);
         self.changes.push((change, reply));
-    }
-}
-
-/// Waits briefly for more requests, so that they share one flush. A flush wakes sled's threads and
-/// syncs the file, so even a small flush costs more than the rest of a write.
-fn wait_for_more_requests(
-    requests: &mut mpsc::Receiver<WriterRequest>,
-    waiting: &mut Vec<WriterRequest>,
-) {
-    for _ in 0..GATHER_ROUNDS_MAX {
-        if fills_a_group(waiting) {
-            return;
-        }
-        let before = waiting.len();
-        std::thread::sleep(GATHER_PAUSE);
-        receive_queued(requests, waiting);
-        if waiting.len() == before {
-            return;
-        }
     }
 }
 
