@@ -48,7 +48,7 @@ impl Release {
     }
 
     /// Whether this release is `version` or newer. It is meant for versions that come from data,
-    /// such as the `1.36` in a validation tag.
+    /// such as the `1.36` in a validation tag. Code uses [`Self::has`], which the compiler checks.
     #[must_use]
     pub fn includes(self, version: &str) -> bool {
         version

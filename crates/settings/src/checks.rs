@@ -5,7 +5,7 @@ use std::path::Path;
 
 use api::json::Fields as _;
 use controllers::system_objects::may_be_endpoint;
-use features::Gate;
+use features::{Availability, Gate};
 use http::{HeaderValue, Uri};
 use registry::resources::Resources;
 
@@ -123,18 +123,16 @@ pub fn warn_of_unmet_dependencies(settings: &Settings) {
 /// kube-apiserver, the plugin would wait forever for its list of policies.
 fn warn_of_unserved_mutating_policies(settings: &Settings) {
     const GROUP: &str = "admissionregistration.k8s.io";
+    const POLICIES: &str = "mutatingadmissionpolicies";
     let features = settings.features;
     let enabled = &settings.generic.runtime_config;
-    let version = match features.release() {
-        release if release.includes("1.36") => "v1",
-        release if release.includes("1.34") => "v1beta1",
-        _ => "v1alpha1",
-    };
+    let version = ["v1", "v1beta1"]
+        .into_iter()
+        .find(|version| features.availability(GROUP, version, POLICIES) != Availability::Absent)
+        .unwrap_or("v1alpha1");
 
-    let is_enabled_by_name = || {
-        let resources = Resources::built_in(features, enabled);
-        resources.find(GROUP, version, "mutatingadmissionpolicies").is_some()
-    };
+    let is_enabled_by_name =
+        || Resources::built_in(features, enabled).find(GROUP, version, POLICIES).is_some();
 
     if features.on(Gate::MutatingAdmissionPolicy)
         && settings.admission.options.plugins.has("MutatingAdmissionPolicy")

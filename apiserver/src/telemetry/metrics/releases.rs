@@ -201,11 +201,6 @@ pub(super) fn deprecated_version(release: Release, metric: &str) -> &'static str
     known.find(|(name, ..)| *name == metric).map_or("", |(_, version, ..)| version)
 }
 
-/// Whether the SLI duration includes dry runs.
-pub(super) fn sli_has_dry_runs(release: Release) -> bool {
-    !release.includes("1.35")
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

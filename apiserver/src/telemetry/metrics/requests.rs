@@ -14,14 +14,15 @@ use std::time::Duration;
 use auth::authenticate::{AuthenticationError, Outcome};
 use auth::authorize::{Decision, Verdict};
 use auth::request_info::RequestInfo;
+use features::Change;
 use parking_lot::{MappedMutexGuard, Mutex, MutexGuard};
 use tokio::time::Instant;
 
 use super::endpoint::Endpoint;
 use super::families::{LazySeries, MetricFamilies, MetricLabels, SERIES_MAX, labels};
+use super::float;
 use super::instruments::{Counter, Gauge, Histogram};
 use super::per_thread::PerThread;
-use super::{float, releases};
 
 const REJECTED: u16 = 429;
 const TIMED_OUT: u16 = 504;
@@ -129,7 +130,7 @@ impl EndpointSeries {
     fn new(families: &MetricFamilies, endpoint: &Endpoint) -> Self {
         let histogram = |name| families.histogram(name, endpoint.route_labels());
         let has_sli = !endpoint.is_watch()
-            && (!endpoint.is_dry_run() || releases::sli_has_dry_runs(families.release));
+            && !(endpoint.is_dry_run() && families.release.has(Change::SliWithoutDryRuns));
         let deprecated = |labels| families.gauge("apiserver_requested_deprecated_apis", labels);
         Self {
             durations: histogram("apiserver_request_duration_seconds"),

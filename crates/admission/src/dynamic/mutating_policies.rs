@@ -9,6 +9,7 @@ use std::sync::Arc;
 use api::status::{Cause, Reason, Status};
 use expressions::admission::{Mutations, Subject};
 use expressions::own_limit::is_own_limit;
+use features::Change;
 use serde_json::Value;
 use tokio::time::Instant;
 
@@ -21,9 +22,6 @@ use super::stored::ParsedObjects;
 use crate::observer::PolicyCheck;
 use registry::admission::{Mutated, Operation};
 use registry::resources::Resource;
-
-/// The first Kubernetes release that has metrics for mutating policies.
-const COUNTED_SINCE: &str = "1.34";
 
 /// The policies that have a binding, sorted by name.
 #[derive(Debug, Default)]
@@ -262,7 +260,7 @@ impl PolicyInvocation<'_> {
                 Err(why) => Err(ApplyError::Policy(why)),
             };
 
-            if request.release.includes(COUNTED_SINCE) {
+            if request.release.has(Change::MutatingPolicyMetrics) {
                 let error = changed.as_ref().err().map(|error| match error {
                     ApplyError::Policy(why) => why.as_str(),
                     ApplyError::Object(status) => status.message.as_str(),

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use api::status::{Reason, Status};
 use expressions::admission::Conditions;
+use features::Change;
 use serde_json::Value;
 
 use super::call::{RecordedCall, UNAVAILABLE};
@@ -273,7 +274,7 @@ impl AdmissionWebhook {
         let patch_type = patch_type.map(str::to_owned);
         let response = review::read(review, version, &uid, mutating)
             .map_err(|why| format!("received invalid webhook response: {why}"))?;
-        let must_decode = request.registry.features().release().includes("1.34");
+        let must_decode = request.registry.features().has(Change::UndecodablePatchFailsCall);
         review::check_patch(&response, patch_type.as_deref(), must_decode).map_err(|why| {
             let is_restriction = response.patch.as_deref().is_some_and(is_json_restriction);
             CallFailure { is_restriction, ..why.into() }

@@ -108,6 +108,19 @@ changes! {
     36 UndeclaredCpuResize "A node need not declare that it can resize the CPU of a Guaranteed pod.";
     37 CelRootNames "In CEL, a name with a leading dot never means the variable of a macro.";
     38 RevisedShards "An invalid shardSelector is 400, not 500. Lists of custom resources and of metadata have shardInfo.";
+    34 MutatingPolicyMetrics "Mutating admission policies have metrics.";
+    34 UndecodablePatchFailsCall "A webhook's undecodable patch is a failed call, to which failurePolicy applies.";
+    34 UnlistedReinvocationPolicies "OpenAPI drops the enum of a webhook's reinvocationPolicy, until it lists all enums.";
+    35 SliWithoutDryRuns "The SLI duration of requests leaves out dry runs.";
+    36 AuditLogRetention "Rotated audit logs are deleted by age and count, also without a flag.";
+    36 EnforcedValidationTags "Kubernetes' validation tags can be enforced, and not only compared.";
+    36 KindWritesV1beta4 "kind writes kubeadm's configuration as v1beta4, whose extraArgs are lists.";
+    36 StaticPolicyNames "An admission policy or webhook configuration gets a warning for a reserved name.";
+    36 TaintEffectResetsTime "A new effect of a DeviceTaintRule renews its timeAdded.";
+    37 AllPolicyFailuresAudited "An audit event lists more than the first failure of a validating policy.";
+    37 CapacityRangeBounds "The values of a device capacity's validRange must fit an int64, and not be negative.";
+    37 OnDeleteFinishes "A StatefulSet's update with OnDelete finishes once all pods are replaced.";
+    37 UnavailablePodsReplacedFirst "maxUnavailable does not delay replacing a StatefulSet's unavailable pods.";
 }
 
 /// CEL functions, by the release that added their library.

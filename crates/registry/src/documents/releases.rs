@@ -125,9 +125,8 @@ fn undo_newer_schema_changes(types: &mut Value, release: Release) {
                 schema.set("x-kubernetes-list-type", "atomic");
             }
         }
-        // Kubernetes 1.33 publishes the enum values of `reinvocationPolicy`, but 1.34 does not.
         let name = "admissionregistration.v1.MutatingWebhook";
-        if release.includes("1.34")
+        if release.has(Change::UnlistedReinvocationPolicies)
             && let Some(schema) = property(types, KINDS, name, "reinvocationPolicy")
         {
             schema.take_member("enum");

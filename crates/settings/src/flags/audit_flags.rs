@@ -1,6 +1,6 @@
 //! Defines and reads the flags of the audit log and the audit webhook.
 
-use features::Release;
+use features::{Change, Release};
 
 use super::flag::{AUDIT, Flag, Kind, flag};
 use super::reader::Reader;
@@ -341,9 +341,12 @@ fn rotation(reader: &mut Reader<'_>, release: Release) -> Option<Rotation> {
         number.max(0)
     };
 
-    // Before 1.36, kube-apiserver deletes rotated files only if a flag asks for it.
     let mut limit = |flag: &str| {
-        if release.includes("1.36") || reader.is_set(flag) { natural(reader, flag) } else { 0 }
+        if release.has(Change::AuditLogRetention) || reader.is_set(flag) {
+            natural(reader, flag)
+        } else {
+            0
+        }
     };
     let age_days_max = limit("audit-log-maxage").min(36_500);
     let backups_max = usize::try_from(limit("audit-log-maxbackup")).unwrap_or(usize::MAX);

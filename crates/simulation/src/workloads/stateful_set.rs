@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use api::json::Fields;
-use features::Gate;
+use features::{Change, Gate};
 use serde_json::{Value, json};
 
 use crate::cluster::object::{Object, Resource, Round, count, number, resolve_int_or_percent};
@@ -150,9 +150,7 @@ impl StatefulSetPods<'_> {
             .filter(|(ordinal, _)| **ordinal >= first)
             .map(|(_, pod)| *pod)
             .filter(|pod| pod.is_active() && revisions::of_pod(pod) != self.update.name());
-        // Before Kubernetes 1.37, `maxUnavailable` also delays replacing pods that are already
-        // unavailable.
-        let replaced = if pass.cluster.features.release().includes("1.37") {
+        let replaced = if pass.cluster.features.has(Change::UnavailablePodsReplacedFirst) {
             revisions::next_to_replace(pass, outdated.collect(), spare)
         } else {
             outdated.take(usize::try_from(spare).unwrap_or(0)).collect()
@@ -308,9 +306,8 @@ impl StatefulSetPods<'_> {
         };
         let replicas = count(pods(), |_| true);
         let ready = count(pods(), |pod| pod.is_ready());
-        // Before Kubernetes 1.37, an update with `OnDelete` never finishes.
         let is_rolled = (self.uses_rolling_update()
-            || pass.cluster.features.release().includes("1.37"))
+            || pass.cluster.features.has(Change::OnDeleteFinishes))
             && [replicas, ready, of(self.update)] == [self.set.replicas(); 3];
         let current = if is_rolled { self.update } else { self.current };
         json!({

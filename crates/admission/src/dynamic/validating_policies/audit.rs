@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use features::Change;
 use serde::Serialize;
 
 use super::super::request::Request;
@@ -10,8 +11,6 @@ use codec::json;
 const FAILURES_KEY: &str = "validation.policy.admission.k8s.io/validation_failure";
 /// The most failures recorded for one request.
 const FAILURES_MAX: usize = 50;
-/// Earlier releases record only the first failure.
-const ALL_FAILURES_SINCE: &str = "1.37";
 /// Annotation values are truncated to this length.
 const VALUE_BYTES_MAX: usize = 10 * 1024;
 
@@ -31,7 +30,7 @@ pub(super) fn annotate_failures(request: &Request<'_>, failures: &[AuditedFailur
     if failures.is_empty() {
         return;
     }
-    let most = if request.release.includes(ALL_FAILURES_SINCE) { FAILURES_MAX } else { 1 };
+    let most = if request.release.has(Change::AllPolicyFailuresAudited) { FAILURES_MAX } else { 1 };
     let recorded = &failures[..failures.len().min(most)];
     let text = String::from_utf8_lossy(&json::to_vec(&recorded)).into_owned();
     request.annotate(FAILURES_KEY.to_owned(), text);

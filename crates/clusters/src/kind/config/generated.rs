@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use api::json::Fields as _;
-use features::Release;
+use features::{Change, Release};
 use serde_json::{Value, json};
 
 use super::file::{Config, NodeConfig, text};
@@ -153,7 +153,7 @@ impl Generator<'_> {
     }
 
     fn uses_flag_lists(&self) -> bool {
-        self.release.includes("1.36")
+        self.release.has(Change::KindWritesV1beta4)
     }
 
     fn has_proxy(&self) -> bool {

@@ -2,7 +2,7 @@
 //! loaded from manifest files.
 
 use api::json::Fields;
-use features::Gate;
+use features::{Change, Gate};
 use serde_json::Value;
 use validation::field::{Error, Path};
 
@@ -25,7 +25,7 @@ pub(super) fn validate(errors: &mut Errors, object: &Value) {
 }
 
 pub(super) fn warn(object: &Value, _old: Option<&Value>, warnings: &mut Warnings) {
-    if warnings.features.release().includes("1.36") && reserved_name(object).is_some() {
+    if warnings.features.has(Change::StaticPolicyNames) && reserved_name(object).is_some() {
         warnings.at(&Path::new("metadata").child("name"), RESERVED);
     }
 }

@@ -2,7 +2,7 @@
 
 use api::json::Fields;
 use api::time::Timestamp;
-use features::Features;
+use features::{Change, Features};
 use serde_json::Value;
 
 pub(super) fn default_resource_claim(claim: &mut Value) {
@@ -27,7 +27,7 @@ pub(super) fn stamp_updated_taints(
 ) {
     let before = old.member("spec").member("taint");
     if let Some(taint) = object.pointer_mut("/spec/taint")
-        && features.release().includes("1.36")
+        && features.has(Change::TaintEffectResetsTime)
         && taint["effect"] != before["effect"]
         && taint["timeAdded"] == before["timeAdded"]
     {

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use api::json::Fields;
 use api::quantity::{Quantity, quantity_as_spelled, quantity_digits, quantity_of_integer};
-use features::Gate;
+use features::{Change, Gate};
 use serde_json::Value;
 use validation::field::{Error, Path};
 
@@ -166,7 +166,7 @@ fn validate_range(
 
     let most = quantity_of_integer(i64::MAX);
     let are_in_bounds = given().all(|(_, value)| (Quantity::ZERO..=most).contains(&value));
-    if features.release().includes("1.37") && !in_millis && !are_in_bounds {
+    if features.has(Change::CapacityRangeBounds) && !in_millis && !are_in_bounds {
         for (field, value) in given() {
             let detail = "must be greater than or equal to 0";
             check(value < Quantity::ZERO, field, value, detail.to_owned());

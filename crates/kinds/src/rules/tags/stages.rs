@@ -10,7 +10,7 @@ use std::sync::{Arc, OnceLock};
 use api::json::Fields;
 use api::schema::tag::Tag;
 use api::schema::{Field, Shape, TypeDef};
-use features::{Features, Gate, Release};
+use features::{Change, Features, Gate, Release};
 use openapi::recorded::{group_versions, tag_options};
 use openapi::resource::Serves;
 use serde_json::{Value, json};
@@ -74,7 +74,9 @@ struct TagChecker {
 impl TagChecker {
     fn stage(&self, name: &str, tag: &Tag) -> Level {
         match tag.name.as_str() {
-            _ if !self.release.includes("1.36") || self.contradicted.contains_key(name) => {
+            _ if !self.release.has(Change::EnforcedValidationTags)
+                || self.contradicted.contains_key(name) =>
+            {
                 Level::Alpha
             }
             "alpha" => Level::Alpha,

@@ -20,7 +20,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use api::json::Fields as _;
-use features::Release;
+use features::Change;
 use serde_json::{Value, json};
 use settings::config::Settings;
 use system::manifests::files;
@@ -161,9 +161,8 @@ fn check_planes(
 
 /// kind writes v1beta4 from Kubernetes 1.36 on, but only since its own version 0.32.
 fn formats(image: &str) -> &'static [&'static str] {
-    let is_older = |release: Release| !release.includes("1.36");
     match release_of(image) {
-        Ok(Some(release)) if is_older(release) => &[V1BETA3],
+        Ok(Some(release)) if !release.has(Change::KindWritesV1beta4) => &[V1BETA3],
         _ => &[V1BETA3, V1BETA4],
     }
 }

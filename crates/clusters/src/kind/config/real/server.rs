@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use features::Release;
+use features::{Change, Release};
 use serde_json::Value;
 use settings::config::Settings;
 use settings::{checks, flags};
@@ -227,7 +227,8 @@ impl Server {
 }
 
 fn release_of_patches(config: &Config, first: usize, format: &str) -> Option<Release> {
-    let of_format = Release::all().filter(|it| it.includes("1.36") == (format == V1BETA4));
+    let of_format =
+        Release::all().filter(|it| it.has(Change::KindWritesV1beta4) == (format == V1BETA4));
     // Two releases are tried, because a patch that sets the generated version looks like no change.
     of_format.take(2).find_map(|release| {
         let mut warnings = Warnings::default();

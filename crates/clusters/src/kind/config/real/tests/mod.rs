@@ -5,6 +5,7 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 
 use apiserver::offline::check_files;
+use features::Release;
 use system::exit::Exit;
 use tempfile::TempDir;
 
