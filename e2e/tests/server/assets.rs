@@ -94,22 +94,6 @@ fn copying_the_assets_onto_the_users_kubectl_leaves_it_intact() {
     assert_eq!(home.run("cmp c/setup-envtest \"$BIN/apiserver\""), "");
 }
 
-/// Makes the directories `a` and `k` as version 0.1.4 did.
-const OLD_LINKS: &str = r#"mkdir a k
-    ln -s "$BIN/apiserver" a/kube-apiserver; ln -s "$BIN/apiserver" a/etcd; ln -s "$BIN/apiserver" k/kind
-    ln -s "$BIN/kubectl" a/kubectl; ln -s kube-apiserver a/setup-envtest; touch -h -t 202601010000 a/*"#;
-
-#[test]
-fn the_links_of_an_earlier_version_are_replaced() {
-    let home = Home::new();
-    home.run(OLD_LINKS);
-    home.run("PATH=$HOME/a:$PATH; apiserver envtest-assets a; apiserver kind-assets k");
-    assert_eq!(home.run("find a k -type l"), "");
-    assert_eq!(home.run("a/kubectl 'a b' ''"), "own kubectl [a b] []");
-    home.run("overwrite a; overwrite k");
-    home.assert_programs_are_intact();
-}
-
 #[test]
 fn the_script_for_kubectl_of_an_earlier_version_becomes_a_copy() {
     let home = Home::new();
@@ -129,9 +113,8 @@ fn the_script_for_kubectl_of_an_earlier_version_becomes_a_copy() {
 #[test]
 fn the_users_own_links_are_kept() {
     let home = Home::new();
-    home.run(OLD_LINKS);
     home.run(
-        r#"rm a/kubectl; mkdir b c d
+        r#"mkdir a b c d
         ln -s "$BIN/kubectl" a/kubectl; ln -s "$BIN/kubectl" b/kubectl; ln -s "$BIN/apiserver" b/kind
         ln -s "../my 'bin'/kubectl" c/kubectl; ln -s "$BIN/apiserver" c/kube-apiserver
         ln -s /not/mounted/kubectl d/kubectl; ln -s /not/mounted/setup-envtest d/setup-envtest"#,
@@ -141,6 +124,8 @@ fn the_users_own_links_are_kept() {
         home.run("find a b c d -type l | sort | xargs"),
         "a/kubectl b/kind b/kubectl c/kube-apiserver c/kubectl d/kubectl d/setup-envtest\n"
     );
+    let note = home.run("apiserver envtest-assets c 2>&1");
+    assert!(note.contains("0.1.4 or older made this directory, remove the directory"), "{note}");
     let error = home.run("mkdir e; ln -s gone e/etcd; apiserver envtest-assets e 2>&1 || :");
     assert!(error.contains("etcd is a broken symbolic link and is not replaced"), "{error}");
 }

@@ -1,7 +1,5 @@
 //! `apiserver envtest-assets`: makes a folder for `KUBEBUILDER_ASSETS`.
 
-pub(super) mod old_links;
-
 use std::fs;
 use std::io::{self, Write as _};
 use std::os::unix::fs::PermissionsExt as _;
@@ -78,31 +76,28 @@ pub(crate) fn install(
     copy: bool,
     release: Option<Release>,
 ) -> Result<PathBuf, Exit> {
-    let old_links = old_links::of_envtest(folder);
-    let folder = install_as(&Persona::NAMES.map(|(name, _)| name), folder, copy, &old_links)?;
+    let folder = install_as(&Persona::NAMES.map(|(name, _)| name), folder, copy)?;
     let file = folder.join(release::FILE);
     release::write(&file, release).map_err(failed(&file))?;
     let kubectl = folder.join(KUBECTL);
-    install_kubectl(&kubectl, &old_links).map_err(failed(&kubectl))?;
+    install_kubectl(&kubectl).map_err(failed(&kubectl))?;
     // Keep a real setup-envtest that a Makefile has installed here.
     let setup = folder.join(setup_envtest::NAME);
-    let is_users = is_users_link(&setup, &old_links);
-    if !is_users && !is_another_program(&setup, &own_path()?).map_err(failed(&setup))? {
-        install_as(&[setup_envtest::NAME], &folder, copy, &old_links)?;
+    if !setup.is_symlink() && !is_another_program(&setup, &own_path()?).map_err(failed(&setup))? {
+        install_as(&[setup_envtest::NAME], &folder, copy)?;
     }
     Ok(folder)
 }
 
-/// Copies the user's kubectl into the folder, unless the folder has one that is not a link or
-/// script of an earlier version. Only a copy is safe: copying a program onto a link would overwrite
-/// the user's kubectl, and a script that is copied onto the user's kubectl would run itself
-/// forever.
-fn install_kubectl(asset: &Path, old_links: &[&str]) -> io::Result<()> {
-    if is_users_link(asset, old_links) {
+/// Copies the user's kubectl into the folder, unless the folder has one that is not a script of an
+/// earlier version. Only a copy is safe: copying a program onto a link would overwrite the user's
+/// kubectl, and a script that is copied onto the user's kubectl would run itself forever.
+fn install_kubectl(asset: &Path) -> io::Result<()> {
+    if asset.is_symlink() {
         note_kept_link(asset);
         return Ok(());
     }
-    let is_outdated = asset.is_symlink() || launcher::target(asset).is_some();
+    let is_outdated = launcher::target(asset).is_some();
     if asset.exists() && !is_outdated {
         return Ok(());
     }
@@ -122,23 +117,18 @@ pub(crate) fn real_kubectl(file: &Path) -> Option<PathBuf> {
     (is_real && fs::File::open(&program).is_ok()).then_some(program)
 }
 
-fn is_users_link(asset: &Path, old_links: &[&str]) -> bool {
-    asset.is_symlink() && !old_links.iter().any(|name| asset.ends_with(name))
-}
-
 fn note_kept_link(asset: &Path) {
-    let risk = "a program that is copied onto it would overwrite its target";
-    drop(writeln!(io::stderr(), "Note: the symbolic link {} is kept; {risk}", asset.display()));
+    drop(writeln!(
+        io::stderr(),
+        "Note: the symbolic link {} is kept; a program that is copied onto it would overwrite its \
+         target. If version 0.1.4 or older made this directory, remove the directory first.",
+        asset.display()
+    ));
 }
 
-/// Puts this program into a folder under each name, and returns the folder's absolute path. Of the
-/// symbolic links, only `old_links` are replaced.
-pub(super) fn install_as(
-    names: &[&str],
-    folder: &Path,
-    copy: bool,
-    old_links: &[&str],
-) -> Result<PathBuf, Exit> {
+/// Puts this program into a folder under each name, and returns the folder's absolute path.
+/// Symbolic links are the user's, and are kept.
+pub(super) fn install_as(names: &[&str], folder: &Path, copy: bool) -> Result<PathBuf, Exit> {
     fs::create_dir_all(folder).map_err(failed(folder))?;
     let folder = fs::canonicalize(folder).map_err(failed(folder))?;
     let own = own_path()?;
@@ -148,19 +138,19 @@ pub(super) fn install_as(
 
     let assets: Vec<_> = names.iter().map(|name| folder.join(name)).collect();
     for asset in &assets {
-        let what = if is_users_link(asset, old_links) && !asset.exists() {
-            "a broken symbolic link"
+        let why = if asset.is_symlink() && !asset.exists() {
+            "is a broken symbolic link and is not replaced: remove it, or the whole directory if \
+             version 0.1.4 or older made it"
         } else if is_another_program(asset, &own).map_err(failed(asset))? {
-            "another program"
+            "is another program and is not replaced: remove it, or name another folder"
         } else {
             continue;
         };
-        let why = format!("is {what} and is not replaced: remove it, or name another folder");
         return Err(Exit::failure([format!("{} {why}", asset.display())]));
     }
 
     for asset in assets.iter().filter(|asset| **asset != own) {
-        let written = if is_users_link(asset, old_links) {
+        let written = if asset.is_symlink() {
             note_kept_link(asset);
             continue;
         } else if copy {
@@ -197,14 +187,6 @@ pub(crate) fn put_copy(program: &Path, asset: &Path) -> io::Result<()> {
 
 /// Replaces `asset` atomically, so that a concurrent start finds either the old or the new program.
 fn put(asset: &Path, write: impl FnOnce(&Path) -> io::Result<()>) -> io::Result<()> {
-    if let Ok(target) = fs::read_link(asset) {
-        let link = asset.display();
-        let target = target.display();
-        drop(writeln!(
-            io::stderr(),
-            "Note: replacing {link}, an earlier version's link to {target}"
-        ));
-    }
     let draft = asset.with_extension(format!("{}.draft", std::process::id()));
     let replaced = write(&draft)
         .and_then(|()| fs::set_permissions(&draft, fs::Permissions::from_mode(0o755)))

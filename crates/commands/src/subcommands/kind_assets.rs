@@ -31,11 +31,6 @@ pub(crate) fn read(matches: &ArgMatches) -> Result<PathBuf, Exit> {
 }
 
 pub(crate) fn run(folder: &Path) -> Result<Findings, Exit> {
-    envtest_assets::install_as(
-        &["kind"],
-        folder,
-        false,
-        &envtest_assets::old_links::of_kind(folder),
-    )?;
+    envtest_assets::install_as(&["kind"], folder, false)?;
     Ok(Findings { text: format!("export PATH={}:\"$PATH\"\n", shell::quoted(folder)), ok: true })
 }
