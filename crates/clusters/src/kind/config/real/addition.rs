@@ -14,7 +14,8 @@ use super::super::flags::format;
 use super::super::kubeadm::{self, CLUSTER, Flags, V1BETA4};
 use super::super::mounts::FileFormat;
 use super::Error;
-use super::server::{RELEASE, Server};
+use super::server::Server;
+use super::server_flags::RELEASE;
 
 /// The directory of our mounts, on a node and in the server's container.
 const MOUNTS: &str = "/opt/apiserver";

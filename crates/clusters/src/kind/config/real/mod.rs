@@ -12,6 +12,8 @@ pub mod command_line;
 mod error;
 mod local_files;
 mod server;
+mod server_flags;
+mod start_check;
 #[cfg(test)]
 mod tests;
 mod token_keys;

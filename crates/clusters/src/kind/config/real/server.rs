@@ -1,40 +1,18 @@
-//! The API server's pod as kubeadm would write it, and whether this program would start in it.
+//! Reads what a kind configuration says about the API server's pod.
 
-use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use features::{Change, Release};
 use serde_json::Value;
-use settings::config::Settings;
-use settings::{checks, flags};
+use settings::flags;
 
-use super::super::error::FileError;
 use super::super::file::Config;
-use super::super::flags::{FRONT_PROXY, KEYS};
 use super::super::generated::Generator;
-use super::super::kubeadm::{self, CLUSTER, Document, Flags, INIT, JOIN, V1BETA4};
+use super::super::kubeadm::{CLUSTER, Document, Flags, INIT, JOIN, V1BETA4};
 use super::super::mounts::Mounts;
 use super::super::{
     ConfigError, KEYS_DIRECTORY, Warnings, configure, default_if_empty, patched_release,
 };
-use super::local_files::LocalFiles;
-use super::{CheckFiles, Error, token_keys};
-
-pub(super) const RELEASE: &str = "emulated-version";
-const ADMISSION: &str = "admission-control-config-file";
-
-/// kubeadm's default flags that matter to the checks. `Server::all_flags` adds the key files, the
-/// Service range and `FRONT_PROXY`.
-const KUBEADM_FLAGS: [(&str, &str); 4] = [
-    ("allow-privileged", "true"),
-    ("enable-admission-plugins", "NodeRestriction"),
-    ("etcd-servers", "https://127.0.0.1:2379"),
-    ("service-account-issuer", "https://kubernetes.default.svc.cluster.local"),
-];
-const KUBELET_KEYS: [(&str, &str); 2] = [
-    ("kubelet-client-certificate", "apiserver-kubelet-client.crt"),
-    ("kubelet-client-key", "apiserver-kubelet-client.key"),
-];
 
 pub(super) struct Server {
     /// `apiServer.extraArgs`, with each flag's name in its canonical spelling.
@@ -45,22 +23,13 @@ pub(super) struct Server {
     /// The supported release that a patch of `kubernetesVersion` names.
     pub(super) release: Option<Release>,
     /// kubeadm's `certificatesDir`.
-    keys: PathBuf,
+    pub(super) keys: PathBuf,
     /// `networking.serviceSubnet`
-    services: String,
+    pub(super) services: String,
     /// Whether etcd is the user's own, and so may have objects before the first start.
-    has_external_etcd: bool,
+    pub(super) has_external_etcd: bool,
     /// Whether `patches.directory` is set, whose patches may add volumes.
-    has_pod_patches: bool,
-}
-
-/// The findings of a check that the server has passed.
-pub(super) struct CheckedServer {
-    /// See [`LocalFiles::needed`].
-    pub(super) needed: BTreeMap<PathBuf, String>,
-    pub(super) warning: Option<&'static str>,
-    /// A warning for each file that the container may lack.
-    pub(super) unseen: Vec<String>,
+    pub(super) has_pod_patches: bool,
 }
 
 impl Server {
@@ -125,105 +94,6 @@ impl Server {
             has_pod_patches,
         })
     }
-
-    /// The value that a flag has from the file, or else from kubeadm.
-    pub(super) fn value(&self, name: &str) -> &str {
-        let usual = KUBEADM_FLAGS.iter().find(|usual| usual.0 == name).map(|usual| usual.1);
-        kubeadm::last(&self.flags, name).or(usual).unwrap_or_default()
-    }
-
-    /// Checks that the server would start. Without `--emulated-version`, only the node knows the
-    /// release, so it is enough that the flags and files suit any supported release.
-    pub(super) fn check(&mut self, check_files: CheckFiles) -> Result<CheckedServer, Error> {
-        let mut error = match self.check_with(None, check_files) {
-            Ok(checked) => return Ok(checked),
-            Err(error) => error,
-        };
-        if kubeadm::last(&self.flags, RELEASE).is_some() {
-            return Err(error);
-        }
-        for release in Release::all() {
-            let other = match self.check_with(Some(release), check_files) {
-                Ok(checked) => return Ok(checked),
-                Err(other) => other,
-            };
-            // Prefer a file error: this release accepts the flags, so the real fault is in a file.
-            if matches!((&error, &other), (Error::Flags(_), Error::File(_))) {
-                error = other;
-            }
-        }
-        Err(error)
-    }
-
-    fn check_with(
-        &mut self,
-        release: Option<Release>,
-        check_files: CheckFiles,
-    ) -> Result<CheckedServer, Error> {
-        let flags = self.all_flags(release);
-        let mut settings = parse(&flags)?;
-        // The egress selector configuration is the only file that `check_flags` reads.
-        let egress = settings.egress_selectors.take();
-        settings.egress_selectors =
-            egress.and_then(|path| Some(self.mounts.in_container(&path).ok()?.path));
-        checks::check_flags(&settings).map_err(|error| match &settings.egress_selectors {
-            Some(path)
-                if checks::refused_flag(&settings) == Some("egress-selector-config-file") =>
-            {
-                Error::File(format!("{}: {error}", path.display()))
-            }
-            _ => Error::Flags(vec![error]),
-        })?;
-
-        let mut files = LocalFiles::new(&mut self.mounts, &self.keys)?;
-        let local = files.translate(&flags)?;
-        // kubeadm also mounts the directories of an external etcd's certificates.
-        let has_other_volumes = self.has_pod_patches || self.has_external_etcd;
-        let mut unseen = Vec::new();
-        for (flag, error) in std::mem::take(&mut files.unseen) {
-            // The server starts without these paths.
-            let name = flag.trim_start_matches('-');
-            if name == "cert-dir" || settings.without_effect.contains(&name) {
-                continue;
-            }
-            if matches!(error, FileError::NoVolume(_)) && !has_other_volumes {
-                return Err(Error::File(format!(
-                    "{flag}: {error}, so its container cannot see it"
-                )));
-            }
-            unseen.push(format!(
-                "Warning: {flag}: {error}. The server will not start unless something else puts \
-                 that file there."
-            ));
-        }
-
-        // Whether a manifest is accepted depends on the stored objects, the other manifests
-        // and admission, so the manifests are tried only if all three are known here.
-        let is_store_new =
-            !self.has_external_etcd && kubeadm::last(&self.flags, "etcd-servers").is_none();
-        let count = |flags: &Flags, name| flags.iter().filter(|flag| flag.0 == name).count();
-        let is_mounted = |name| count(&local, name) == count(&flags, name);
-        let applies_manifests = is_store_new && is_mounted("load") && is_mounted(ADMISSION);
-        check_files(parse(&local)?, applies_manifests)
-            .map_err(|error| Error::File(files.with_user_paths(error)))?;
-
-        let may_mismatch = token_keys::may_mismatch(&flags, &files.mounted, &self.keys);
-        let warning = may_mismatch.then_some(token_keys::WARNING);
-        Ok(CheckedServer { needed: files.needed, warning, unseen })
-    }
-
-    /// kubeadm's default flags, overridden by the file's `extraArgs`.
-    fn all_flags(&self, release: Option<Release>) -> Flags {
-        let usual = KUBEADM_FLAGS.into_iter().chain(FRONT_PROXY);
-        let usual = usual.chain([("service-cluster-ip-range", self.services.as_str())]);
-        let usual = usual.map(|(name, value)| (name, value.to_owned()));
-        let keys = KEYS.into_iter().chain(KUBELET_KEYS);
-        let keys = keys.map(|(name, file)| (name, self.keys.join(file).display().to_string()));
-        let kept = usual.chain(keys).filter(|(name, _)| kubeadm::last(&self.flags, name).is_none());
-        let kept = kept.map(|(name, value)| (name.to_owned(), value));
-        let release = release.map(|release| (RELEASE.to_owned(), release.to_string()));
-        kept.chain(self.flags.clone()).chain(release).collect()
-    }
 }
 
 fn release_of_patches(config: &Config, first: usize, format: &str) -> Option<Release> {
@@ -236,9 +106,4 @@ fn release_of_patches(config: &Config, first: usize, format: &str) -> Option<Rel
         let mut nodes = configure(&generator, &mut warnings).ok()?;
         patched_release(&mut nodes[first].take(CLUSTER), release, &mut warnings)
     })
-}
-
-fn parse(flags: &Flags) -> Result<Settings, Error> {
-    let words = flags.iter().map(|(name, value)| format!("--{name}={value}").into());
-    flags::parse_real_cluster(words.collect()).map_err(Error::Flags)
 }
