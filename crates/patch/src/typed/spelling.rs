@@ -94,8 +94,11 @@ fn collect_quantities(
             for (key, entry) in entries {
                 collect_quantities(key, shape, entry, is_atomic, found);
             }
-            for each in &mut found[start..] {
-                each.is_in_map |= each.pointer.matches('/').count() <= 2;
+            // The pointers are still relative to the map, and each `/` begins one step: `/KEY` is
+            // a value of the map, and `/KEY/FIELD` is a field of that value.
+            for quantity in &mut found[start..] {
+                let steps_below_map = quantity.pointer.matches('/').count();
+                quantity.is_in_map |= steps_below_map <= 2;
             }
         }
         (Shape::List(list), Value::Array(items)) => {
