@@ -12,6 +12,22 @@ use crate::authorize::ResourceTarget;
 /// permission is the signer's name, with `:` in place of `/`.
 const SIGNER_VERB: &str = "request-serviceaccounts-podcertificate-signer";
 
+/// A kind of object that a request names.
+struct NamedKind {
+    resource: &'static str,
+    singular: &'static str,
+    /// What kube-apiserver's error calls it.
+    in_errors: &'static str,
+}
+
+const NODE: NamedKind = NamedKind { resource: "nodes", singular: "node", in_errors: "node" };
+const POD: NamedKind = NamedKind { resource: "pods", singular: "pod", in_errors: "pod" };
+const SERVICE_ACCOUNT: NamedKind = NamedKind {
+    resource: "serviceaccounts",
+    singular: "serviceaccount",
+    in_errors: "service account",
+};
+
 pub(super) fn check(node: &str, write: &Write<'_>, lookup: &dyn Lookup) -> Result<(), String> {
     match write.operation {
         Operation::Create => {}
@@ -38,13 +54,13 @@ pub(super) fn check(node: &str, write: &Write<'_>, lookup: &dyn Lookup) -> Resul
         ))
     };
 
-    let own = find(lookup, "node", "", node)?;
+    let own = find(lookup, &NODE, "", node)?;
     agrees(
         "nodeUID",
         &own["metadata"]["uid"],
         ["names node UID ", ", inconsistent with the running node (", ")"],
     )?;
-    let pod = find(lookup, "pod", namespace, text(&spec["podName"]))?;
+    let pod = find(lookup, &POD, namespace, text(&spec["podName"]))?;
     agrees(
         "podUID",
         &pod["metadata"]["uid"],
@@ -63,7 +79,7 @@ pub(super) fn check(node: &str, write: &Write<'_>, lookup: &dyn Lookup) -> Resul
         &pod["spec"]["serviceAccountName"],
         ["contains serviceAccountName (", ") that differs from running pod (", ")"],
     )?;
-    let account = find(lookup, "service account", namespace, text(&spec["serviceAccountName"]))?;
+    let account = find(lookup, &SERVICE_ACCOUNT, namespace, text(&spec["serviceAccountName"]))?;
     agrees(
         "serviceAccountUID",
         &account["metadata"]["uid"],
@@ -78,12 +94,17 @@ pub(super) fn check(node: &str, write: &Write<'_>, lookup: &dyn Lookup) -> Resul
     Ok(())
 }
 
-fn find(lookup: &dyn Lookup, kind: &str, namespace: &str, name: &str) -> Result<Value, String> {
-    let singular = kind.replace(' ', "");
-    lookup.find("", &format!("{singular}s"), namespace, name).ok_or_else(|| {
+fn find(
+    lookup: &dyn Lookup,
+    kind: &NamedKind,
+    namespace: &str,
+    name: &str,
+) -> Result<Value, String> {
+    let NamedKind { resource, singular, in_errors } = kind;
+    lookup.find("", resource, namespace, name).ok_or_else(|| {
         let key = go_quote(format!("{namespace}/{name}").trim_start_matches('/'));
         let cause = format!("{singular} {} not found", go_quote(name));
-        format!("while retrieving {kind} {key} named in the PodCertificateRequest: {cause}")
+        format!("while retrieving {in_errors} {key} named in the PodCertificateRequest: {cause}")
     })
 }
 
