@@ -1,6 +1,7 @@
 //! Helpers that read fields directly from a decoded JSON object, without copying. Handwritten rules
 //! use them because deserializing an object into Rust types would cost more than validating it.
 
+use api::json::Fields as _;
 use serde::Serialize;
 use serde_json::{Map, Value};
 
@@ -26,25 +27,9 @@ macro_rules! fields {
 
 pub(crate) use fields;
 
-/// The field `name` of an object, or `null` if it is absent.
-pub(crate) fn get_field<'a>(object: &'a Value, name: &str) -> &'a Value {
-    let Value::Object(fields) = object else { return &NULL };
-    api::json::find(fields, name).unwrap_or(&NULL)
-}
-
-/// The value as a string, or the empty string.
-pub(crate) fn string(value: &Value) -> &str {
-    value.as_str().unwrap_or_default()
-}
-
 /// The value as an `i32`, or 0.
 pub(crate) fn int32(value: &Value) -> i32 {
     value.as_i64().and_then(|number| i32::try_from(number).ok()).unwrap_or_default()
-}
-
-/// The items of a list, or an empty slice if the value is not a list.
-pub(crate) fn items(value: &Value) -> &[Value] {
-    value.as_array().map_or(&[], Vec::as_slice)
 }
 
 /// The value, or `None` if it is `null`.
@@ -59,11 +44,11 @@ pub(crate) struct StringList<'a>(&'a [Value]);
 
 impl<'a> StringList<'a> {
     pub(crate) fn of(value: &'a Value) -> Self {
-        Self(items(value))
+        Self(value.as_items())
     }
 
     pub(crate) fn iter(self) -> impl Iterator<Item = &'a str> {
-        self.0.iter().map(string)
+        self.0.iter().map(Value::as_text)
     }
 
     pub(crate) fn len(self) -> usize {
@@ -85,7 +70,7 @@ impl<'a> StringMap<'a> {
     }
 
     pub(crate) fn iter(self) -> impl Iterator<Item = (&'a str, &'a str)> {
-        self.0.into_iter().flatten().map(|(key, value)| (key.as_str(), string(value)))
+        self.0.into_iter().flatten().map(|(key, value)| (key.as_str(), value.as_text()))
     }
 
     pub(crate) fn contains_key(self, key: &str) -> bool {
@@ -110,9 +95,9 @@ mod tests {
 
     #[test]
     fn absent_values_read_as_empty() {
-        let absent = get_field(&Value::Null, "a");
+        let absent = Value::Null.member("a");
         assert!(optional(absent).is_none());
-        assert_eq!((string(absent), int32(absent), items(absent).len()), ("", 0, 0));
+        assert_eq!((absent.as_text(), int32(absent), absent.as_items().len()), ("", 0, 0));
         assert_eq!(StringList::of(absent).len(), 0);
         assert_eq!(StringMap::of(absent).iter().count(), 0);
     }

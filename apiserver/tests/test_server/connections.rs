@@ -1,5 +1,6 @@
 //! `log`, `exec`, `attach`, `portforward` and `proxy`, with a kubelet of the test's own on loopback.
 
+use api::json::Fields as _;
 use apiserver::{TestServer, TestServerBuilder};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -155,7 +156,7 @@ async fn assert_counted(cluster: &MockKubeletCluster, lines: &[&str]) {
 
 async fn failure(client: &mut Client, path: &str) -> (u16, String) {
     let (code, status) = client.get(path).await;
-    (code, status["message"].as_str().unwrap_or_default().to_owned())
+    (code, status.text("message").to_owned())
 }
 
 #[tokio::test]

@@ -1,5 +1,6 @@
 //! The errors of custom resources and CRDs as kube-apiserver 1.33.4 words them.
 
+use api::json::Fields as _;
 use apiserver::TestServer;
 use eventually::wait_for;
 use serde_json::{Value, json};
@@ -15,7 +16,7 @@ fn crd(schema: &Value) -> Value {
 
 async fn assert_rejected(admin: &mut Client, path: &str, body: &Value, expected: &str) {
     let status = admin.call("POST", path, body).await.1;
-    let message = status["message"].as_str().unwrap_or_default();
+    let message = status.text("message");
     assert!(message.contains(expected), "{expected} is not in {status}");
 }
 

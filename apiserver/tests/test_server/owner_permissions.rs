@@ -1,5 +1,6 @@
 //! The admission plugin OwnerReferencesPermissionEnforcement.
 
+use api::json::Fields as _;
 use apiserver::{TestServer, TestServerBuilder};
 use https::testing::{Mock, response};
 use serde_json::{Value, json};
@@ -44,7 +45,7 @@ async fn denial(server: &TestServer, groups: &[&str], method: &str, owners: &Val
     let mut user = connect_as(server, "a", groups).await;
     let (code, body) = user.call(method, &format!("{path}?dryRun=All"), &object).await;
     assert!(matches!(code, 200 | 201 | 403), "{body}");
-    body["message"].as_str().unwrap_or_default().replace("configmaps \"a\" is forbidden: ", "")
+    body.text("message").replace("configmaps \"a\" is forbidden: ", "")
 }
 
 #[tokio::test]

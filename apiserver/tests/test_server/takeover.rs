@@ -1,6 +1,7 @@
 //! When an APIService takes over a version of a CRD, the server must not treat the CRD's stored
 //! objects as the objects of that version.
 
+use api::json::Fields as _;
 use apiserver::{TestServer, TestServerBuilder};
 use https::testing::{Mock, response};
 use serde_json::{Value, json};
@@ -186,7 +187,7 @@ fn with_policy(
 async fn rejection(builder: TestServerBuilder) -> String {
     let (_server, mut admin) = start_from(builder).await;
     let (_, body) = admin.call("POST", CONFIG_MAPS, &owned("a", &[])).await;
-    body["message"].as_str().unwrap_or_default().to_owned()
+    body.text("message").to_owned()
 }
 
 async fn warning(builder: TestServerBuilder) -> String {

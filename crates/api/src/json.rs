@@ -37,6 +37,10 @@ fn find_mut<'a>(fields: &'a mut Map<String, Value>, name: &str) -> Option<&'a mu
 
 /// Reads and writes the fields of a JSON object by name.
 pub trait Fields {
+    /// The value itself if it is a string, or `""`. Use it for the items of lists and maps.
+    fn as_text(&self) -> &str;
+    /// The items of the value itself, if it is a list.
+    fn as_items(&self) -> &[Value];
     /// The field, or `null`.
     fn member(&self, name: &str) -> &Value;
     /// A string field, or `""`.
@@ -80,13 +84,23 @@ pub trait Fields {
 
 impl Fields for Value {
     #[inline]
+    fn as_text(&self) -> &str {
+        self.as_str().unwrap_or_default()
+    }
+
+    #[inline]
+    fn as_items(&self) -> &[Value] {
+        self.as_array().map(Vec::as_slice).unwrap_or_default()
+    }
+
+    #[inline]
     fn member(&self, name: &str) -> &Value {
         self.as_object().and_then(|fields| find(fields, name)).unwrap_or(&NOTHING)
     }
 
     #[inline]
     fn text(&self, name: &str) -> &str {
-        self.member(name).as_str().unwrap_or_default()
+        self.member(name).as_text()
     }
 
     #[inline]
@@ -101,7 +115,7 @@ impl Fields for Value {
 
     #[inline]
     fn items(&self, name: &str) -> &[Value] {
-        self.member(name).as_array().map(Vec::as_slice).unwrap_or_default()
+        self.member(name).as_items()
     }
 
     fn texts(&self, name: &str) -> Vec<String> {

@@ -6,6 +6,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::json::Fields as _;
+
 use serde_json::Value;
 
 /// The labels of an object.
@@ -65,16 +67,13 @@ impl Selector {
     /// Reads a `LabelSelector` without validating it. `null` reads as the empty selector.
     #[must_use]
     pub fn from_json(selector: &Value) -> Self {
-        fn text(value: &Value) -> &str {
-            value.as_str().unwrap_or_default()
-        }
         let labels = selector["matchLabels"].as_object().into_iter().flatten();
-        let labels = labels.map(|(key, value)| Requirement::new(key, "In", [text(value)]));
+        let labels = labels.map(|(key, value)| Requirement::new(key, "In", [value.as_text()]));
 
         let expressions = selector["matchExpressions"].as_array().into_iter().flatten();
         let expressions = expressions.map(|expression| {
-            let values = expression["values"].as_array().into_iter().flatten().map(text);
-            Requirement::new(text(&expression["key"]), text(&expression["operator"]), values)
+            let values = expression.items("values").iter().map(Value::as_text);
+            Requirement::new(expression.text("key"), expression.text("operator"), values)
         });
 
         labels.chain(expressions).collect()

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use api::json::Fields as _;
 use api::status::Status;
 use api::time::MicroTime;
 use auth::User;
@@ -119,7 +120,7 @@ impl ObjectRef {
             (&mut self.resource_version, "resourceVersion"),
         ] {
             if field.is_empty() {
-                metadata[name].as_str().unwrap_or_default().clone_into(field);
+                metadata.text(name).clone_into(field);
             }
         }
     }

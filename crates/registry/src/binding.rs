@@ -1,5 +1,6 @@
 //! Handles a Binding, which assigns a pod to a node.
 
+use api::json::Fields as _;
 use api::meta::GroupVersionKind;
 use api::status::{GroupResource, Status};
 use features::{Features, Gate};
@@ -92,11 +93,10 @@ fn binding_errors(binding: &Value) -> ErrorList {
     let mut errors = ErrorList::default();
     let path = Path::new("target");
     let target = &binding["target"];
-    let text = |member: &str| target[member].as_str().unwrap_or_default();
-    if !matches!(text("kind"), "" | "Node") {
-        errors.push(Error::not_supported(&path.child("kind"), text("kind"), &KINDS));
+    if !matches!(target.text("kind"), "" | "Node") {
+        errors.push(Error::not_supported(&path.child("kind"), target.text("kind"), &KINDS));
     }
-    if text("name").is_empty() {
+    if target.text("name").is_empty() {
         errors.push(Error::required(&path.child("name"), ""));
     }
     errors
@@ -105,7 +105,7 @@ fn binding_errors(binding: &Value) -> ErrorList {
 /// Returns the reason why the pod cannot be bound, if any.
 fn why_pod_cannot_be_bound(pod: &Value) -> Option<String> {
     let name = metadata::text(pod, "name");
-    let node = pod["spec"]["nodeName"].as_str().unwrap_or_default();
+    let node = pod["spec"].text("nodeName");
     if metadata::is_being_deleted(pod) {
         return Some(format!("pod {name} is being deleted, cannot be assigned to a host"));
     }

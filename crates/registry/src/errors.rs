@@ -1,5 +1,6 @@
 //! Maps storage, validation and patch errors to Statuses.
 
+use api::json::Fields as _;
 use api::status::{Cause, Details, GroupResource, Reason, Status};
 use patch::PatchError;
 use patch::managed::ApplyError;
@@ -70,9 +71,8 @@ pub(crate) fn invalid_object(
     if resource.is_typed() {
         return invalid(resource, name, errors);
     }
-    let text = |field: &str| object[field].as_str().unwrap_or_default();
-    let (group, _) = text("apiVersion").split_once('/').unwrap_or_default();
-    invalid_as(GroupResource { group, resource: text("kind") }, name, errors)
+    let (group, _) = object.text("apiVersion").split_once('/').unwrap_or_default();
+    invalid_as(GroupResource { group, resource: object.text("kind") }, name, errors)
 }
 
 /// Like [`invalid`], for a body whose kind differs from the resource's kind, such as a Scale.

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
+use api::json::Fields as _;
 use features::Gate;
 use serde_json::Value;
 
@@ -87,7 +88,7 @@ impl Catalog {
         };
 
         if service["spec"]["type"] == "ExternalName" {
-            let host = service["spec"]["externalName"].as_str().unwrap_or_default();
+            let host = service["spec"].text("externalName");
             return Ok(ServiceBackend::Addresses(vec![format!("{host}:{port}")]));
         }
 
@@ -142,7 +143,7 @@ fn port_name(service: &Value, port: u16) -> Option<&str> {
     let mut ports = service["spec"]["ports"].as_array().into_iter().flatten();
     let found = ports.find(|known| known["port"] == port);
     match found {
-        Some(found) => Some(found["name"].as_str().unwrap_or_default()),
+        Some(found) => Some(found.text("name")),
         // An ExternalName Service accepts any port.
         None => (service["spec"]["type"] == "ExternalName").then_some(""),
     }
@@ -150,25 +151,23 @@ fn port_name(service: &Value, port: u16) -> Option<&str> {
 
 /// Returns the ready addresses in `EndpointSlice`s or `Endpoints`, without duplicates.
 fn ready_addresses(objects: &[Value], port_name: &str) -> Vec<SocketAddr> {
-    fn items(list: &Value) -> impl Iterator<Item = &Value> {
-        list.as_array().into_iter().flatten()
-    }
-
     let socket = |address: &Value, ports: &Value| {
-        let named = |port: &&Value| port["name"].as_str().unwrap_or_default() == port_name;
-        let port = u16::try_from(items(ports).find(named)?["port"].as_u64()?).ok()?;
+        let named = |port: &&Value| port.text("name") == port_name;
+        let port = u16::try_from(ports.as_items().iter().find(named)?["port"].as_u64()?).ok()?;
         Some(SocketAddr::new(address.as_str()?.parse::<IpAddr>().ok()?, port))
     };
 
     let mut found = Vec::new();
     for object in objects {
-        let ready =
-            items(&object["endpoints"]).filter(|endpoint| endpoint["conditions"]["ready"] != false);
+        let ready = object
+            .items("endpoints")
+            .iter()
+            .filter(|endpoint| endpoint["conditions"]["ready"] != false);
         found.extend(
             ready.filter_map(|endpoint| socket(&endpoint["addresses"][0], &object["ports"])),
         );
-        for subset in items(&object["subsets"]) {
-            let ready = items(&subset["addresses"]);
+        for subset in object.items("subsets") {
+            let ready = subset.items("addresses").iter();
             found.extend(ready.filter_map(|address| socket(&address["ip"], &subset["ports"])));
         }
     }

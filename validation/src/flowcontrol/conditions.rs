@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use api::json::Fields as _;
 use serde_json::Value;
 
 use crate::field::{Error, ErrorList, PathRef, Shown};
-use crate::view::{get_field, items, string};
 
 /// Checks that every condition has a type and that no type is repeated.
 pub(super) fn validate(object: &Value) -> ErrorList {
@@ -13,9 +13,9 @@ pub(super) fn validate(object: &Value) -> ErrorList {
     let path = path.child("conditions");
     let mut errors = ErrorList::default();
     let mut seen = BTreeSet::new();
-    let conditions = items(get_field(get_field(object, "status"), "conditions"));
+    let conditions = object.member("status").items("conditions");
     for (index, condition) in conditions.iter().enumerate() {
-        let condition_type = string(get_field(condition, "type"));
+        let condition_type = condition.text("type");
         let path = path.index(index);
         let path = path.child("type");
         if !seen.insert(condition_type) {

@@ -7,6 +7,7 @@ use std::sync::LazyLock;
 
 use api::flowcontrol::bootstrap;
 use api::flowcontrol::v1::{FlowSchemaSpec, PolicyRulesWithSubjects};
+use api::json::Fields as _;
 use api::schema::Shape;
 use serde_json::Value;
 
@@ -14,7 +15,7 @@ use super::walk::{CrossFieldRules, StructRules};
 use super::{conditions, fixed_spec, go_format};
 use crate::field::{Error, ErrorList, PathRef};
 use crate::object_meta::{self, Metadata, NameRule};
-use crate::view::{get_field, int32, items, string};
+use crate::view::int32;
 
 pub(super) const CROSS_FIELD_RULES: CrossFieldRules = &[
     ("PolicyRulesWithSubjects", require_some_rule),
@@ -32,9 +33,9 @@ pub(super) fn validate(metadata: &Metadata<'_>, object: &Value, spec_shape: &Sha
     errors.extend(object_meta::validate_finalizer_names(metadata));
 
     let name = metadata.name;
-    let spec = get_field(object, "spec");
+    let spec = object.member("spec");
     let path = PathRef::new("spec");
-    if int32(get_field(spec, "matchingPrecedence")) == 1 && name != "exempt" {
+    if int32(spec.member("matchingPrecedence")) == 1 && name != "exempt" {
         let detail = "only the schema named 'exempt' may have matchingPrecedence 1";
         errors.push(Error::invalid(&path.child("matchingPrecedence"), 1, detail));
     }
@@ -66,9 +67,7 @@ pub fn validate_rules(rules: &[Value]) -> ErrorList {
 }
 
 fn require_some_rule(errors: &mut ErrorList, rule: &Value, path: &PathRef<'_>) {
-    if items(get_field(rule, "resourceRules")).is_empty()
-        && items(get_field(rule, "nonResourceRules")).is_empty()
-    {
+    if rule.items("resourceRules").is_empty() && rule.items("nonResourceRules").is_empty() {
         let detail = "at least one of resourceRules and nonResourceRules has to be non-empty";
         errors.push(Error::required(path, detail));
     }
@@ -79,12 +78,12 @@ fn forbid_members_of_other_kinds(errors: &mut ErrorList, subject: &Value, path: 
         [("serviceAccount", "ServiceAccount"), ("user", "User"), ("group", "Group")];
 
     // A subject of an unknown kind gets only the error for its kind.
-    let selected = string(get_field(subject, "kind"));
+    let selected = subject.text("kind");
     if MEMBERS.iter().all(|(_, kind)| *kind != selected) {
         return;
     }
     for (member, kind) in MEMBERS {
-        if kind != selected && !get_field(subject, member).is_null() {
+        if kind != selected && !subject.member(member).is_null() {
             let detail = format!("{member} is forbidden when subject kind is not '{kind}'");
             errors.push(Error::forbidden(&path.child(member), detail));
         }
@@ -92,8 +91,8 @@ fn forbid_members_of_other_kinds(errors: &mut ErrorList, subject: &Value, path: 
 }
 
 fn require_some_scope(errors: &mut ErrorList, rule: &Value, path: &PathRef<'_>) {
-    let is_cluster_scoped = get_field(rule, "clusterScope").as_bool().unwrap_or_default();
-    if !is_cluster_scoped && items(get_field(rule, "namespaces")).is_empty() {
+    let is_cluster_scoped = rule.member("clusterScope").as_bool().unwrap_or_default();
+    if !is_cluster_scoped && rule.items("namespaces").is_empty() {
         let detail =
             "resource rules that are not cluster scoped must supply at least one namespace";
         errors.push(Error::required(&path.child("namespaces"), detail));

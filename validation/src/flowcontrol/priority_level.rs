@@ -11,6 +11,7 @@ use std::sync::LazyLock;
 
 use api::flowcontrol::bootstrap;
 use api::flowcontrol::v1::PriorityLevelConfigurationSpec;
+use api::json::Fields as _;
 use api::schema::Shape;
 use serde::Deserialize as _;
 use serde_json::Value;
@@ -19,7 +20,7 @@ use super::walk::{CrossFieldRules, StructRules};
 use super::{conditions, fixed_spec, go_format};
 use crate::field::{Error, ErrorList, PathRef, Shown};
 use crate::object_meta::{self, Metadata, NameRule};
-use crate::view::{get_field, int32, optional, string};
+use crate::view::{int32, optional};
 
 /// An annotation that only has a meaning in v1beta3, and is forbidden in v1.
 const PRESERVE_ZERO: &str = "flowcontrol.k8s.io/v1beta3-preserve-zero-concurrency-shares";
@@ -44,7 +45,7 @@ pub(super) fn validate(metadata: &Metadata<'_>, object: &Value, spec_shape: &Sha
     }
 
     let path = PathRef::new("spec");
-    let spec_json = get_field(object, "spec");
+    let spec_json = object.member("spec");
     match parse_spec(spec_json) {
         Ok(spec) => {
             validate_exempt_name(&mut errors, &spec, metadata.name, &path);
@@ -104,9 +105,9 @@ fn validate_spec_twins(
 }
 
 fn validate_response_twins(errors: &mut ErrorList, response: &Value, path: &PathRef<'_>) {
-    let has_queuing = !get_field(response, "queuing").is_null();
+    let has_queuing = !response.member("queuing").is_null();
     // Both error messages wrongly say `Limited` instead of `Queue`, to match kube-apiserver.
-    let error = match string(get_field(response, "type")) {
+    let error = match response.text("type") {
         "" => Error::required(&path.child("type"), ""),
         "Reject" if has_queuing => Error::forbidden(
             &path.child("queuing"),
@@ -122,8 +123,8 @@ fn validate_response_twins(errors: &mut ErrorList, response: &Value, path: &Path
 }
 
 fn validate_hand_size(errors: &mut ErrorList, queuing: &Value, path: &PathRef<'_>) {
-    let queues = int32(get_field(queuing, "queues"));
-    let hand_size = int32(get_field(queuing, "handSize"));
+    let queues = int32(queuing.member("queues"));
+    let hand_size = int32(queuing.member("handSize"));
     if hand_size <= 0 {
         // The field's tag has reported it.
         return;

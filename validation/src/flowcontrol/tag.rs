@@ -1,5 +1,6 @@
 //! The `apf:` tags: how each is written, what it checks, and how it is explained.
 
+use api::json::Fields as _;
 use api::schema::tag::Literal::{self, Int, Text};
 use api::schema::tag::Tag;
 use serde_json::{Value, json};
@@ -7,7 +8,7 @@ use serde_json::{Value, json};
 use crate::field::{Error, ErrorList, PathRef, Shown};
 use crate::format::{Unit, dns_label};
 use crate::value_checks;
-use crate::view::{StringList, get_field, string};
+use crate::view::StringList;
 
 /// A parsed `apf:` tag. A field's tags run in the order in which they are written, until one fails
 /// or skips the rest. The rules inside the field run only after all its tags.
@@ -87,15 +88,15 @@ impl ApfTag {
     pub(super) fn skips_rest(&self, value: &Value, parent: &Value) -> bool {
         match self {
             Self::WildcardAlone(_) => StringList::of(value).contains("*"),
-            Self::SkipIf(skipped) => string(value) == skipped,
-            Self::SkipUnless(sibling, wanted) => string(get_field(parent, sibling)) != wanted,
+            Self::SkipIf(skipped) => value.as_text() == skipped,
+            Self::SkipUnless(sibling, wanted) => parent.text(sibling) != wanted,
             _ => false,
         }
     }
 
     /// Adds an error for each way in which `value` violates the tag.
     pub(super) fn check(&self, errors: &mut ErrorList, value: &Value, path: &PathRef<'_>) {
-        let text = string(value);
+        let text = value.as_text();
         let list = StringList::of(value);
         match (self, value.as_i64()) {
             (Self::Required(detail), _) if is_empty(value) => {

@@ -3,6 +3,7 @@
 
 use api::decode::{Tree, decode};
 use api::flowcontrol::v1::{FlowSchema, PriorityLevelConfiguration};
+use api::json::Fields as _;
 use api::schema::{Described, TypeDef};
 use serde_json::{Map, Value, json};
 
@@ -273,7 +274,7 @@ fn errors_match_the_http_responses_of_kube_apiserver() {
     let mut checked = 0;
     for case in &cases(HTTP) {
         let details = &case["status"]["details"];
-        let kind = details["kind"].as_str().unwrap_or_default();
+        let kind = details.text("kind");
         let known = ["FlowSchema", "PriorityLevelConfiguration"].contains(&kind);
         if case["code"] != 422 || case["request"]["method"] == "PATCH" || !known {
             continue;

@@ -4,13 +4,14 @@
 //! handwritten code, so the errors must come in the order of that code, and an update must check
 //! unchanged values too.
 
+use api::json::Fields as _;
 use api::schema::tag::Tag;
 use api::schema::{Described, Field, Presence, Shape, TypeDef};
 use serde_json::Value;
 
 use super::tag::ApfTag;
 use crate::field::{ErrorList, PathRef};
-use crate::view::{get_field, optional};
+use crate::view::optional;
 
 /// A rule that involves several fields of a struct. It runs after the tags of those fields.
 type CrossFieldRule = fn(&mut ErrorList, &Value, &PathRef<'_>);
@@ -81,7 +82,7 @@ impl FieldRules {
     }
 
     fn validate(&self, errors: &mut ErrorList, parent: &Value, path: &PathRef<'_>) {
-        let value = optional(get_field(parent, &self.name)).unwrap_or(&self.absent);
+        let value = optional(parent.member(&self.name)).unwrap_or(&self.absent);
         let errors_before = errors.iter().len();
         for tag in &self.tags {
             tag.check(errors, value, path);

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::mpsc::{SyncSender, sync_channel};
 
+use api::json::Fields as _;
 use serde_json::Value;
 
 use super::*;
@@ -43,7 +44,7 @@ impl Observer for SyncSender<ObserverReport> {
 }
 
 fn text<'a>(value: &'a Value, name: &str) -> &'a str {
-    value[name].as_str().unwrap_or_default()
+    value.text(name)
 }
 
 fn error(recorded: &Value) -> Error {

@@ -1,8 +1,9 @@
 //! Borrowed views of `ObjectMeta`.
 
+use api::json::Fields as _;
 use serde_json::Value;
 
-use crate::view::{StringList, StringMap, fields, get_field, items, string};
+use crate::view::{StringList, StringMap, fields};
 
 /// A borrowed view of a decoded object's metadata. The timestamps and the deletion grace period are
 /// not parsed: they are compared and printed as JSON values.
@@ -27,7 +28,7 @@ impl<'a> Metadata<'a> {
     /// Borrows the metadata of `object`.
     #[must_use]
     pub fn of(object: &'a Value) -> Self {
-        let metadata = get_field(object, "metadata");
+        let metadata = object.member("metadata");
         fields!(metadata =>
             name: "name",
             generate_name: "generateName",
@@ -45,19 +46,19 @@ impl<'a> Metadata<'a> {
         );
 
         Self {
-            name: string(name),
-            generate_name: string(generate_name),
-            namespace: string(namespace),
-            uid: string(uid),
+            name: name.as_text(),
+            generate_name: generate_name.as_text(),
+            namespace: namespace.as_text(),
+            uid: uid.as_text(),
             generation: generation.as_i64().unwrap_or(0),
             creation_timestamp,
             deletion_timestamp,
             deletion_grace_period_seconds,
             labels: StringMap::of(labels),
             annotations: StringMap::of(annotations),
-            owner_references: items(owner_references),
+            owner_references: owner_references.as_items(),
             finalizers: StringList::of(finalizers),
-            managed_fields: items(managed_fields),
+            managed_fields: managed_fields.as_items(),
         }
     }
 }
@@ -81,10 +82,10 @@ impl<'a> From<&'a Value> for OwnerReference<'a> {
             controller: "controller",
         );
         Self {
-            api_version: string(api_version),
-            kind: string(kind),
-            name: string(name),
-            uid: string(uid),
+            api_version: api_version.as_text(),
+            kind: kind.as_text(),
+            name: name.as_text(),
+            uid: uid.as_text(),
             is_controller: controller.as_bool() == Some(true),
         }
     }
@@ -108,10 +109,10 @@ impl<'a> From<&'a Value> for ManagedFieldsEntry<'a> {
             subresource: "subresource",
         );
         Self {
-            name: string(name),
-            operation: string(operation),
-            fields_type: string(fields_type),
-            subresource: string(subresource),
+            name: name.as_text(),
+            operation: operation.as_text(),
+            fields_type: fields_type.as_text(),
+            subresource: subresource.as_text(),
         }
     }
 }

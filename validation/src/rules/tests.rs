@@ -2,6 +2,7 @@
 
 use std::sync::LazyLock;
 
+use api::json::Fields as _;
 use proptest::prelude::*;
 use serde_json::Value;
 use validation_tags::model::{Constant, Default, Definition, Field, NamedType};
@@ -120,13 +121,12 @@ fn summarize_error(error: &Error) -> ErrorSummary {
 }
 
 fn summarize_recorded_error(error: &Value) -> ErrorSummary {
-    let text = |name: &str| error[name].as_str().unwrap_or_default().to_owned();
     (
-        text("reason"),
-        text("field"),
-        text("message"),
-        text("origin"),
-        text("level"),
+        error.text("reason").to_owned(),
+        error.text("field").to_owned(),
+        error.text("message").to_owned(),
+        error.text("origin").to_owned(),
+        error.text("level").to_owned(),
         error["shortCircuit"] == true,
     )
 }

@@ -1,5 +1,6 @@
 //! Typed views of JSON values with Go's semantics: an absent field has its zero value.
 
+use api::json::Fields as _;
 use api::quantity::Quantity;
 use serde_json::{Map, Value};
 use validation_tags::model::{Kind, Model, Type};
@@ -7,7 +8,6 @@ use validation_tags::{Literal, Rule};
 
 use super::layout::JsonLayout;
 use crate::field::Shown;
-use crate::view::get_field;
 
 /// A JSON value that corresponds to a non-nil value in Go. The inner `Option` is `None` if the
 /// field is absent or `null`. The accessors then return Go's zero value, such as `0` or `""`.
@@ -95,7 +95,7 @@ impl<'a> TypedValues<'a> {
         if self.layout.is_embedded(field_type) {
             return self.embedded(field_type, parent?);
         }
-        self.element(field_type, parent?.0.map(|object| get_field(object, name)))
+        self.element(field_type, parent?.0.map(|object| object.member(name)))
     }
 
     /// A flattened struct, which is read from the object of its parent. An optional one is nil if

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use api::json::Fields as _;
 use api::time::Timestamp;
 use auth::authenticate::service_account::{LiveObject, ObjectKind, ObjectLookup};
 use auth::authenticate::{BOOTSTRAP_TOKEN_NAMESPACE, SecretLookup, StoredSecret};
@@ -49,7 +50,7 @@ impl SecretLookup for StoredObjects {
         let data = data
             .filter_map(|(key, value)| Some((key.clone(), STANDARD.decode(value.as_str()?).ok()?)));
         Some(StoredSecret {
-            secret_type: secret["type"].as_str().unwrap_or_default().to_owned(),
+            secret_type: secret.text("type").to_owned(),
             is_being_deleted: found.object.metadata.deletion_timestamp.is_some(),
             data: data.collect(),
         })

@@ -1,5 +1,6 @@
 //! The responses of `/`, `/version`, aggregated discovery and OIDC discovery.
 
+use api::json::Fields as _;
 use axum::body::Body;
 use bytes::Bytes;
 use features::Release;
@@ -59,9 +60,7 @@ pub(crate) fn build_info(release: Release) -> Vec<(&'static str, String)> {
         ("minor", "minor"),
         ("platform", "platform"),
     ];
-    labels
-        .map(|(label, member)| (label, version[member].as_str().unwrap_or_default().to_owned()))
-        .into()
+    labels.map(|(label, member)| (label, version.text(member).to_owned())).into()
 }
 
 /// Builds the response for an aggregated discovery document. If `cache` is given, the encoded body

@@ -1,6 +1,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use api::json::Fields as _;
 use auth::request_info::RequestInfo;
 use fastrand::Rng;
 use features::Release;
@@ -204,7 +205,7 @@ async fn an_object_is_created_only_where_it_was_authorized() {
             serde_json::from_slice(&body.collect().await.unwrap().to_bytes()).unwrap();
         let kind = created["kind"].as_str().unwrap();
         let resource = kind.strip_prefix("Of").map_or(kind.to_lowercase() + "s", str::to_owned);
-        let namespace = created["metadata"]["namespace"].as_str().unwrap_or_default();
+        let namespace = created["metadata"].text("namespace");
         let authorized = (&*info.verb, &*info.resource, &*info.namespace, &*info.subresource);
         assert_eq!(authorized, ("create", &*resource, namespace, ""), "{path}");
         created_count += 1;

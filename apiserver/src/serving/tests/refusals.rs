@@ -1,5 +1,6 @@
 //! Requests that must not issue a token or change an object.
 
+use api::json::Fields as _;
 use serde_json::{Value, json};
 
 use super::{CONFIG_MAPS, PausedServer, SECRETS, named, testing, text};
@@ -31,7 +32,7 @@ async fn no_token_is_issued_for_another_name_a_replaced_object_or_too_long_a_tim
     ] {
         let (code, response) = server.call("POST", &format!("{ACCOUNTS}/a/token"), &request).await;
         assert_eq!(code, expected, "{request}");
-        assert!(response["message"].as_str().unwrap_or_default().contains(why), "{response}");
+        assert!(response.text("message").contains(why), "{response}");
     }
 }
 

@@ -194,9 +194,7 @@ fn affected_by_limit_range(namespace: &str, change: &ObjectChange) -> Vec<HeldRe
 
 fn labels(object: &Value) -> BTreeMap<String, String> {
     let labels = object["metadata"].entries("labels");
-    labels
-        .map(|(key, value)| (key.clone(), value.as_str().unwrap_or_default().to_owned()))
-        .collect()
+    labels.map(|(key, value)| (key.clone(), value.as_text().to_owned())).collect()
 }
 
 /// Returns what a policy and its binding require of a namespace's name, which is the usual way to

@@ -160,11 +160,11 @@ pub(crate) struct Manifest {
 
 impl Manifest {
     fn api_version(&self) -> &str {
-        self.object["apiVersion"].as_str().unwrap_or_default()
+        self.object.text("apiVersion")
     }
 
     fn kind(&self) -> &str {
-        self.object["kind"].as_str().unwrap_or_default()
+        self.object.text("kind")
     }
 
     fn group_kind(&self) -> (&str, &str) {

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::ops::Deref;
 use std::sync::Arc;
 
+use api::json::Fields as _;
 use api::status::Status;
 use serde_json::Value;
 
@@ -170,7 +171,7 @@ impl PolicyBinding {
         Self {
             name: name(binding).to_owned(),
             origin: RuleOrigin::of(binding),
-            policy_name: spec["policyName"].as_str().unwrap_or_default().to_owned(),
+            policy_name: spec.text("policyName").to_owned(),
             criteria: matched.is_object().then(|| MatchCriteria::of_binding(matched)),
             params: ParamRef::of(&spec["paramRef"]),
             actions: actions.filter_map(Value::as_str).map(str::to_owned).collect(),

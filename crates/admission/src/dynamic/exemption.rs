@@ -6,6 +6,7 @@
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 
+use api::json::Fields as _;
 use api::status::Status;
 use serde_json::Value;
 
@@ -66,7 +67,7 @@ pub(super) struct RuleOrigin((String, String));
 
 impl RuleOrigin {
     pub(super) fn of(object: &Value) -> Self {
-        let kind = object["kind"].as_str().unwrap_or_default();
+        let kind = object.text("kind");
         Self((kind.to_owned(), super::name(object).to_owned()))
     }
 

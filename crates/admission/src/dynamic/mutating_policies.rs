@@ -6,6 +6,7 @@ mod apply;
 
 use std::sync::Arc;
 
+use api::json::Fields as _;
 use api::status::{Cause, Reason, Status};
 use expressions::admission::{Mutations, Subject};
 use expressions::own_limit::is_own_limit;
@@ -169,7 +170,7 @@ async fn invocations<'p>(
 }
 
 fn namespace_and_name(params: &Value) -> (String, String) {
-    let text = |field: &str| params["metadata"][field].as_str().unwrap_or_default().to_owned();
+    let text = |field: &str| params["metadata"].text(field).to_owned();
     (text("namespace"), text("name"))
 }
 

@@ -5,6 +5,7 @@
 
 pub(super) mod fields;
 
+use api::json::Fields as _;
 use api::status::Status;
 use serde::Serialize;
 use serde_json::{Map, Value};
@@ -95,9 +96,8 @@ pub fn read(
     uid: &str,
     mutating: bool,
 ) -> Result<Answer, String> {
-    let text = |field: &str| review[field].as_str().unwrap_or_default().to_owned();
-    let api_version = text("apiVersion");
-    let kind = text("kind");
+    let api_version = review.text("apiVersion").to_owned();
+    let kind = review.text("kind").to_owned();
     let mut response = review.get_mut("response").map(Value::take).unwrap_or_default();
     if !response.is_object() {
         return Err("webhook response was absent".to_owned());
@@ -107,7 +107,7 @@ pub fn read(
     let patch_type = response["patchType"].as_str();
 
     if version == Version::V1 {
-        let given = response["uid"].as_str().unwrap_or_default();
+        let given = response.text("uid");
         if given != uid {
             return Err(format!("expected response.uid={uid:?}, got {given:?}"));
         }
@@ -178,15 +178,14 @@ pub(super) fn check_patch(
 /// The Status of a rejection: the webhook's own, forced to be a failure.
 #[must_use]
 pub fn refusal(webhook: &str, result: &Value) -> Status {
-    let text = |field: &str| result[field].as_str().unwrap_or_default();
     let code = result["code"].as_u64().and_then(|code| u16::try_from(code).ok());
     let code = code.filter(|code| (400..1000).contains(code)).unwrap_or(400);
     let denied = format!("admission webhook {webhook:?} denied the request");
-    let message = match (text("message"), text("reason")) {
+    let message = match (result.text("message"), result.text("reason")) {
         ("", "") => format!("{denied} without explanation"),
         ("", why) | (why, _) => format!("{denied}: {why}"),
     };
-    let mut status = Status::relayed(code, text("reason"), message);
+    let mut status = Status::relayed(code, result.text("reason"), message);
     status.details = serde_json::from_value(result["details"].clone()).unwrap_or_default();
     status
 }

@@ -4,6 +4,7 @@ use std::borrow::Cow;
 use std::sync::Arc;
 use std::time::Duration;
 
+use api::json::Fields as _;
 use api::status::{Reason, Status};
 use expressions::admission::Conditions;
 use features::Change;
@@ -63,7 +64,7 @@ impl AdmissionWebhook {
         let effects = webhook["sideEffects"].as_str();
 
         Self {
-            name: webhook["name"].as_str().unwrap_or_default().to_owned(),
+            name: webhook.text("name").to_owned(),
             configuration: super::name(configuration).to_owned(),
             origin: RuleOrigin::of(configuration),
             criteria: MatchCriteria::of_webhook(webhook),

@@ -1,6 +1,7 @@
 //! CertificateApproval, CertificateSigning, ClusterTrustBundleAttest and
 //! CertificateSubjectRestriction: who may act in the name of a signer.
 
+use api::json::Fields as _;
 use api::quote::go_quote;
 use api::status::Status;
 use auth::authenticate::requested_subject;
@@ -98,9 +99,7 @@ pub(crate) fn subject_restriction() -> Box<dyn Plugin> {
             if request.old.is_some() || object["spec"]["signerName"] != CLIENT_SIGNER {
                 return Ok(());
             }
-            let why = match requests_masters_group(
-                object["spec"]["request"].as_str().unwrap_or_default(),
-            ) {
+            let why = match requests_masters_group(object["spec"].text("request")) {
                 Ok(false) => return Ok(()),
                 Ok(true) => {
                     format!("use of {CLIENT_SIGNER} signer with {MASTERS} group is not allowed")
@@ -120,7 +119,7 @@ fn authorize(
     object: &Value,
     action: &str,
 ) -> Result<(), Status> {
-    let signer = object["spec"]["signerName"].as_str().unwrap_or_default();
+    let signer = object["spec"].text("signerName");
     if allows_signer(signer, |target| may(verb, target)) {
         return Ok(());
     }
@@ -130,7 +129,7 @@ fn authorize(
 
 /// The conditions; an absent list equals an empty one.
 fn conditions(status: &Value) -> &[Value] {
-    status["conditions"].as_array().map(Vec::as_slice).unwrap_or_default()
+    status.items("conditions")
 }
 
 /// Whether a CSR (base64 of PEM) requests the group `system:masters`.

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock, OnceLock};
 
+use api::json::Fields as _;
 use api::meta::aggregated::ApiGroupDiscoveryList;
 use api::meta::discovery::{ApiGroup, ApiGroupList, ApiResourceList, ApiVersions};
 use api::meta::status::Status;
@@ -128,9 +129,9 @@ pub fn write_text(text: &[u8]) -> Option<Vec<u8>> {
 
 /// The kind that a document declares.
 fn kind_of(document: &Value) -> GroupVersionKind {
-    let text = |member: &str| document[member].as_str().unwrap_or_default();
-    let (group, version) = text("apiVersion").rsplit_once('/').unwrap_or(("", text("apiVersion")));
-    GroupVersionKind::new(group, version, text("kind"))
+    let (group, version) =
+        document.text("apiVersion").rsplit_once('/').unwrap_or(("", document.text("apiVersion")));
+    GroupVersionKind::new(group, version, document.text("kind"))
 }
 
 /// Encodes a document as the kind it declares; `None` if that has no protobuf encoding.

@@ -2,7 +2,7 @@
 
 use std::sync::LazyLock;
 
-use api::json::find;
+use api::json::{Fields as _, find};
 use api::schema::{Field, Shape, TypeDef};
 use base64::Engine as _;
 use base64::engine::general_purpose;
@@ -59,13 +59,13 @@ pub(super) fn put_absent(out: &mut Vec<u8>, number: u32, type_def: &TypeDef, fie
 /// Writes a field; `null` stands for the zero value.
 pub(super) fn put_value(out: &mut Vec<u8>, number: u32, shape: &Shape, value: &Value) {
     match shape {
-        Shape::String(_) => put_bytes(out, number, value.as_str().unwrap_or_default().as_bytes()),
+        Shape::String(_) => put_bytes(out, number, value.as_text().as_bytes()),
         Shape::Bool => put_integer(out, number, i64::from(value.as_bool().unwrap_or_default())),
         Shape::Int32 | Shape::Int64 => {
             put_integer(out, number, value.as_i64().unwrap_or_default());
         }
         Shape::Double => put_double(out, number, value.as_f64().unwrap_or_default()),
-        Shape::Bytes => put_base64(out, number, value.as_str().unwrap_or_default().as_bytes()),
+        Shape::Bytes => put_base64(out, number, value.as_text().as_bytes()),
         Shape::Time => put_message(out, number, |out| scalar::put_time(out, value, false)),
         Shape::MicroTime => put_message(out, number, |out| scalar::put_time(out, value, true)),
         Shape::Quantity => put_message(out, number, |out| scalar::put_quantity(out, value)),

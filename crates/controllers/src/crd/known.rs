@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use api::json::Fields as _;
 use kinds::definition::{self, TakenNames, awaits_ca_bundle};
 use kinds::deletion::CLEANUP;
 use ring::digest::{Context, SHA256};
@@ -71,7 +72,7 @@ fn summary(crd: &Value) -> Value {
 }
 
 fn group(crd: &Value) -> &str {
-    crd["spec"]["group"].as_str().unwrap_or_default()
+    crd["spec"].text("group")
 }
 
 impl CachedCrd {

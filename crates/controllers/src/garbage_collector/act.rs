@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::UNIX_EPOCH;
 
+use api::json::Fields as _;
 use api::meta::OwnerReference;
 use api::status::Status;
 use futures_util::{StreamExt as _, stream};
@@ -406,7 +407,7 @@ impl Actor {
 
 fn event(found: &MissingOwners, owner: &MissingOwner, now: &str, nanos: u128) -> Value {
     let metadata = &found.object["metadata"];
-    let name = metadata["name"].as_str().unwrap_or_default();
+    let name = metadata.text("name");
     let namespace = if found.namespace.is_empty() { "default" } else { &found.namespace };
 
     let reference = format!(
@@ -475,7 +476,7 @@ async fn release(
     change(resource_client, uid, object_ref, |object| {
         let references = object["metadata"]["ownerReferences"].as_array();
         let kept = references.into_iter().flatten().filter(|reference| {
-            let of = reference["uid"].as_str().unwrap_or_default();
+            let of = reference.text("uid");
             !owners.contains(of)
         });
         let kept: Vec<Value> = kept.cloned().collect();
@@ -495,7 +496,7 @@ async fn unblock(
     change(resource_client, uid, object_ref, |object| {
         let references = object["metadata"]["ownerReferences"].as_array_mut();
         for reference in references.into_iter().flatten() {
-            let owner = reference["uid"].as_str().unwrap_or_default();
+            let owner = reference.text("uid");
             if owners.contains(owner) && reference["blockOwnerDeletion"] == true {
                 reference["blockOwnerDeletion"] = json!(false);
             }

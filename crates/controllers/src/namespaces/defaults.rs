@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use api::json::Fields as _;
 use serde_json::{Value, json};
 use storage::cache::Freshness;
 
@@ -65,7 +66,7 @@ pub(crate) fn publish_root_certificate(client: &Client, pem: &str) -> Result<(),
 /// Returns the corrected ConfigMap, or `None` if it is correct: its `data` holds only the
 /// certificate, and it has any non-empty description.
 fn corrected_config_map(live: &Value, wanted: &Value) -> Option<Value> {
-    let described = live["metadata"]["annotations"][DESCRIPTION].as_str().unwrap_or_default();
+    let described = live["metadata"]["annotations"].text(DESCRIPTION);
     if live["data"] == wanted["data"] && !described.is_empty() {
         return None;
     }

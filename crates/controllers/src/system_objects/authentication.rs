@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use api::json::Fields as _;
 use api::status::Status;
 use auth::authenticate::FrontProxy;
 use auth::pem::{self, Block};
@@ -129,10 +130,9 @@ async fn publish(
 
 /// The ConfigMap's stored data, merged with this server's settings.
 fn merged(stored: &Value, proxy: &FrontProxy, cas: &TrustedCas, now: i64) -> Map<String, Value> {
-    let text = |key: &str| stored[key].as_str().unwrap_or_default();
     let mut data = Map::new();
     for (key, own) in [(CLIENT_CA, &cas.clients), (FRONT_PROXY_CA, &cas.front_proxies)] {
-        let bundle = certificates([text(key), own], now);
+        let bundle = certificates([stored.text(key), own], now);
         if !bundle.is_empty() {
             data.insert(key.to_owned(), bundle.into());
         }
@@ -149,7 +149,7 @@ fn merged(stored: &Value, proxy: &FrontProxy, cas: &TrustedCas, now: i64) -> Map
         (UID_HEADERS, &proxy.uid_headers),
         ("requestheader-username-headers", &proxy.username_headers),
     ] {
-        let stored: Vec<String> = serde_json::from_str(text(key)).unwrap_or_default();
+        let stored: Vec<String> = serde_json::from_str(stored.text(key)).unwrap_or_default();
         let mut seen = BTreeSet::new();
         let names: Vec<_> = stored.iter().chain(own).filter(|name| seen.insert(*name)).collect();
         if key != UID_HEADERS || !names.is_empty() {

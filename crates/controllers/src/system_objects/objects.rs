@@ -2,6 +2,7 @@
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
 
+use api::json::Fields as _;
 use features::Gate;
 use kinds::services::Network;
 use serde_json::{Value, json};
@@ -40,7 +41,7 @@ pub(super) struct SystemObject {
 
 impl SystemObject {
     pub(super) fn new(group: &'static str, plural: &'static str, object: Value) -> Self {
-        let name = object["metadata"]["name"].as_str().unwrap_or_default().to_owned();
+        let name = object["metadata"].text("name").to_owned();
         Self { group, plural, namespace: "", name, object, kept: &[] }
     }
 

@@ -45,7 +45,7 @@ pub(super) fn validate(errors: &mut ErrorList, names: &Value, path: &Path) {
 
     let list = |errors: &mut ErrorList, key: &str| {
         for (index, name) in names.items(key).iter().enumerate() {
-            label(errors, name.as_str().unwrap_or_default(), &path.child(key).index(index));
+            label(errors, name.as_text(), &path.child(key).index(index));
         }
     };
     list(errors, "shortNames");

@@ -132,13 +132,12 @@ fn columns(columns: &[Value]) -> Vec<Column> {
     }
 
     let column = |column: &Value| {
-        let text = |key| column.text(key).to_owned();
-        let described = Some(text("description")).filter(|text| !text.is_empty());
+        let described = Some(column.text("description").to_owned()).filter(|text| !text.is_empty());
         let path = column.text("jsonPath");
         Column {
-            name: text("name"),
-            column_type: text("type"),
-            format: text("format"),
+            name: column.text("name").to_owned(),
+            column_type: column.text("type").to_owned(),
+            format: column.text("format").to_owned(),
             description: described.unwrap_or_else(|| {
                 format!("Custom resource definition column (in JSONPath format): {path}")
             }),

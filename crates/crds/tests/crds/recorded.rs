@@ -6,6 +6,7 @@ use std::fs;
 use std::path::Path;
 use std::sync::Arc;
 
+use api::json::Fields as _;
 use crds::definition::validate_create;
 use crds::schema::{KindName, Schema};
 use expressions::cel::Dialect;
@@ -56,11 +57,11 @@ impl Mismatches {
 fn defaulted(definition: &Value) -> Value {
     let mut definition = definition.clone();
     let names = &mut definition["spec"]["names"];
-    let kind = names["kind"].as_str().unwrap_or_default().to_owned();
-    if names["singular"].as_str().unwrap_or_default().is_empty() {
+    let kind = names.text("kind").to_owned();
+    if names.text("singular").is_empty() {
         names["singular"] = json!(kind.to_lowercase());
     }
-    if names["listKind"].as_str().unwrap_or_default().is_empty() && !kind.is_empty() {
+    if names.text("listKind").is_empty() && !kind.is_empty() {
         names["listKind"] = json!(format!("{kind}List"));
     }
     if definition["spec"]["conversion"].is_null() {

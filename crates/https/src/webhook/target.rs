@@ -1,5 +1,6 @@
 //! The target and CAs of a webhook's `clientConfig`.
 
+use api::json::Fields as _;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use http::Uri;
@@ -61,14 +62,13 @@ impl Target {
         }
 
         let service = &client_config["service"];
-        let text = |member: &str| service[member].as_str().unwrap_or_default().to_owned();
-        let namespace = text("namespace");
-        let name = text("name");
+        let namespace = service.text("namespace").to_owned();
+        let name = service.text("name").to_owned();
         if namespace.is_empty() || name.is_empty() {
             return Err(wrong("neither a url nor a service is named"));
         }
         let port = service["port"].as_u64().unwrap_or(HTTPS_PORT.into());
-        let path = text("path");
+        let path = service.text("path").to_owned();
         Ok(Self {
             host: Host::Service { namespace, name },
             port: Some(u16::try_from(port).map_err(|_| wrong("the port is none"))?),

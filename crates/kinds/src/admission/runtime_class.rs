@@ -67,7 +67,7 @@ fn set_scheduling(spec: &mut Value, scheduling: &Value) -> Result<(), Refusal> {
             return Err(Refusal(format!(
                 "conflict: runtimeClass.scheduling.nodeSelector[{key}] = {}; \
                  pod.spec.nodeSelector[{key}] = {own}",
-                value.as_str().unwrap_or_default()
+                value.as_text()
             )));
         }
     }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use api::json::Fields as _;
 use api::time::Timestamp;
 use serde_json::{Map, Value};
 
@@ -58,7 +59,7 @@ pub(crate) fn labels(labels: Option<&Map<String, Value>>) -> String {
     let mut pairs: Vec<_> = labels
         .into_iter()
         .flatten()
-        .map(|(name, value)| format!("{name}={}", value.as_str().unwrap_or_default()))
+        .map(|(name, value)| format!("{name}={}", value.as_text()))
         .collect();
     pairs.sort();
     if pairs.is_empty() { NONE.to_owned() } else { pairs.join(",") }

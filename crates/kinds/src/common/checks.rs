@@ -110,7 +110,7 @@ pub(crate) fn qualified_name(errors: &mut ErrorList, path: &impl Display, text: 
 
 /// The strings in a list, with their indexes.
 pub(crate) fn strings<'a>(parent: &'a Value, list: &str) -> impl Iterator<Item = (usize, &'a str)> {
-    parent.items(list).iter().map(|item| item.as_str().unwrap_or_default()).enumerate()
+    parent.items(list).iter().map(|item| item.as_text()).enumerate()
 }
 
 /// Requires the list or map in `field` to have at most `max` items, and returns whether it does.
@@ -393,7 +393,7 @@ pub(crate) fn labels(errors: &mut ErrorList, object: &Value, path: &Path, field:
     let path = path.child(field);
     for (key, value) in object.entries(field) {
         errors.push_invalid(&path, key, format::qualified_name(key));
-        let value = value.as_str().unwrap_or_default();
+        let value = value.as_text();
         errors.push_invalid(&path, value, format::label_value(value));
     }
 }

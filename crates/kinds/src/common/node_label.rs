@@ -53,7 +53,7 @@ pub(crate) fn of_term(term: &Value, check_values: bool, path: &Path, warnings: &
             continue;
         }
         for (index, value) in expression.items("values").iter().enumerate() {
-            let value = value.as_str().unwrap_or_default();
+            let value = value.as_text();
             for message in label_value(value) {
                 let path = path.child("values").index(index);
                 warnings.at(&path, format!("{value} is invalid, {message}"));

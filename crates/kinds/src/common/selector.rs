@@ -43,7 +43,7 @@ fn validate_requirement(errors: &mut ErrorList, requirement: &Value, path: &Path
     let key = requirement.text("key");
     errors.push_invalid(&path.child("key"), key, format::qualified_name(key));
     for (index, value) in requirement.items("values").iter().enumerate() {
-        let value = value.as_str().unwrap_or_default();
+        let value = value.as_text();
         let path = path.child("values").index(index);
         errors.push_invalid(&path, value, format::label_value(value));
     }

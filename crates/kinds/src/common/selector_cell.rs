@@ -1,5 +1,6 @@
 //! Formats label selectors for Table cells, Scales and access reviews.
 
+use api::json::Fields as _;
 use serde_json::Value;
 
 use super::cells::NONE;
@@ -16,9 +17,8 @@ pub struct InvalidSelector;
 /// An operator is unknown, or does not fit the number of values.
 pub fn format_selector(selector: &Value) -> Result<String, InvalidSelector> {
     let labels = map(selector, "/matchLabels").into_iter().flatten();
-    let mut requirements: Vec<(&str, String)> = labels
-        .map(|(key, value)| (key.as_str(), format!("{key}={}", value.as_str().unwrap_or_default())))
-        .collect();
+    let mut requirements: Vec<(&str, String)> =
+        labels.map(|(key, value)| (key.as_str(), format!("{key}={}", value.as_text()))).collect();
     for expression in list(selector, "/matchExpressions") {
         let key = string(expression, "/key");
         let operator = string(expression, "/operator");
@@ -64,7 +64,7 @@ pub(crate) fn dump(selector: &Value) -> String {
     let mut labels: Vec<_> = map(selector, "/matchLabels")
         .into_iter()
         .flatten()
-        .map(|(key, value)| format!("{key}: {},", value.as_str().unwrap_or_default()))
+        .map(|(key, value)| format!("{key}: {},", value.as_text()))
         .collect();
     labels.sort();
     let expression = |expression: &Value| {

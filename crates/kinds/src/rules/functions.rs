@@ -2,6 +2,7 @@
 
 use std::sync::LazyLock;
 
+use api::json::Fields as _;
 use expressions::pattern::Pattern;
 use serde_json::Value;
 use validation::field::{Error, ErrorList, PathRef};
@@ -27,7 +28,7 @@ fn transition_time(path: &PathRef<'_>, new: &Value, _: Option<&Value>) -> ErrorL
 }
 
 fn responder_name(path: &PathRef<'_>, new: &Value, _: Option<&Value>) -> ErrorList {
-    let name = new.as_str().unwrap_or_default();
+    let name = new.as_text();
     let domain = name.split('/').next().unwrap_or_default().trim().to_lowercase();
     let mut labels = domain.trim_end_matches('.').rsplit('.');
     let is_reserved =
@@ -43,7 +44,7 @@ fn responder_priority(path: &PathRef<'_>, new: &Value, _: Option<&Value>) -> Err
 }
 
 fn profile_reference(path: &PathRef<'_>, new: &Value, _: Option<&Value>) -> ErrorList {
-    let text = new.as_str().unwrap_or_default();
+    let text = new.as_text();
     if text.is_empty() || text.chars().count() > REFERENCE_CHARACTERS_MAX {
         return ErrorList::default();
     }

@@ -1,6 +1,7 @@
 //! The `own:` validation tags. They express checks that kube-apiserver writes by hand for many
 //! fields, with messages that no Kubernetes tag produces.
 
+use api::json::Fields as _;
 use api::schema::tag::{Literal, Tag};
 use serde_json::Value;
 use validation::field::{Error, ErrorList, PathRef};
@@ -46,13 +47,13 @@ const TAGS: &[OwnTag] = &[
     OwnTag {
         name: "own:label",
         meaning: "Must be a DNS-1123 label.",
-        check: |errors, path, value, _| checks::label(errors, path, text(value)),
+        check: |errors, path, value, _| checks::label(errors, path, value.as_text()),
     },
     OwnTag {
         name: "own:oneOf",
         meaning: "Must be one of these values.",
         check: |errors, path, value, tag| {
-            one_of(errors, path, text(value), strings(tag), || value.clone());
+            one_of(errors, path, value.as_text(), strings(tag), || value.clone());
         },
     },
     OwnTag {
@@ -63,18 +64,14 @@ const TAGS: &[OwnTag] = &[
     OwnTag {
         name: "own:qualifiedName",
         meaning: "Must be a name with an optional DNS prefix, like the key of a label.",
-        check: |errors, path, value, _| checks::qualified_name(errors, path, text(value)),
+        check: |errors, path, value, _| checks::qualified_name(errors, path, value.as_text()),
     },
     OwnTag {
         name: "own:subdomain",
         meaning: "Must be a DNS-1123 subdomain.",
-        check: |errors, path, value, _| checks::subdomain(errors, path, text(value)),
+        check: |errors, path, value, _| checks::subdomain(errors, path, value.as_text()),
     },
 ];
-
-fn text(value: &Value) -> &str {
-    value.as_str().unwrap_or_default()
-}
 
 /// The tag's string arguments.
 fn strings(tag: &Tag) -> impl Iterator<Item = &str> + Clone {

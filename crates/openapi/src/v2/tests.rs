@@ -1,5 +1,7 @@
 use std::collections::BTreeSet;
 
+use api::json::Fields as _;
+
 use super::*;
 use crate::testing::{self, FLOWCONTROL};
 use crate::v3;
@@ -72,7 +74,7 @@ fn the_operations_are_those_of_the_recorded_paths() {
 
 /// The names of these parameters, with `$ref`s resolved.
 fn names(document: &Value, parameters: &Value) -> BTreeSet<String> {
-    let parameters = parameters.as_array().map(Vec::as_slice).unwrap_or_default();
+    let parameters = parameters.as_items();
     parameters
         .iter()
         .map(|parameter| {

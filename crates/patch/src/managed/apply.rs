@@ -6,13 +6,14 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use api::decode::decode_in_place;
+use api::json::Fields as _;
 use api::schema::TypeDef;
 use serde_json::Value;
 
 use super::conflict::Conflicts;
 use super::entries::{Entries, EntryIdentity, Operation, OwnedFields};
 use super::last_applied::{KUBECTL, fields_of_last_applied, update_last_applied};
-use super::metadata::{copy_without_managed_fields, managed_fields, text, with_managed_fields};
+use super::metadata::{copy_without_managed_fields, managed_fields, with_managed_fields};
 use super::ownership::NEVER_OWNED;
 use super::versions::{ObjectChange, converted};
 use super::{BEFORE_FIRST_APPLY, Endpoint, Writer};
@@ -170,8 +171,8 @@ fn check_types(
 
 /// Names an object in errors: `<namespace>/<name>; <group>/<version>, Kind=<kind>`.
 fn object_text(endpoint: &Endpoint<'_>, object: &Value) -> String {
-    let namespace = text(object, "namespace");
-    let name = text(object, "name");
+    let namespace = object.member("metadata").text("namespace");
+    let name = object.member("metadata").text("name");
     let kind = group_version_kind(endpoint.group_version, endpoint.kind);
     format!("{namespace}/{name}; {kind}")
 }

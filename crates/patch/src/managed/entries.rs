@@ -190,19 +190,18 @@ impl Entries {
 }
 
 fn decode_entry(index: usize, entry: &Value) -> Result<(EntryIdentity, OwnedFields), EntryError> {
-    let text = |name: &str| entry.text(name);
-    let operation = match text("operation") {
+    let operation = match entry.text("operation") {
         "Apply" => Operation::Apply,
         "Update" => Operation::Update,
         _ => return Err(EntryError::Operation),
     };
 
-    let group_version = text("apiVersion");
+    let group_version = entry.text("apiVersion");
     if group_version.is_empty() {
         return Err(EntryError::GroupVersion);
     }
 
-    match text("fieldsType") {
+    match entry.text("fieldsType") {
         FIELDS_V1 => {}
         "" => return Err(EntryError::MissingFieldsType(index)),
         other => return Err(EntryError::FieldsType(index, other.to_owned())),
@@ -215,9 +214,13 @@ fn decode_entry(index: usize, entry: &Value) -> Result<(EntryIdentity, OwnedFiel
         None => FieldSet::new(),
     };
 
-    let identity =
-        EntryIdentity::new(text("manager"), operation, group_version, text("subresource"));
-    let time = text("time").parse().ok();
+    let identity = EntryIdentity::new(
+        entry.text("manager"),
+        operation,
+        group_version,
+        entry.text("subresource"),
+    );
+    let time = entry.text("time").parse().ok();
     Ok((identity, OwnedFields { fields, group_version: group_version.to_owned(), time }))
 }
 

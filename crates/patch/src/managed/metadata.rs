@@ -54,12 +54,3 @@ pub(super) fn with_managed_fields(object: Value, entries: Vec<Value>) -> Value {
     }
     object
 }
-
-/// A string field of the metadata; empty if unset.
-pub(super) fn text<'v>(object: &'v Value, name: &str) -> &'v str {
-    object
-        .get("metadata")
-        .and_then(|metadata| metadata.get(name))
-        .and_then(Value::as_str)
-        .unwrap_or_default()
-}

@@ -5,12 +5,13 @@ use std::sync::LazyLock;
 
 use super::conflict::{Conflict, Conflicts};
 use super::entries::{Entries, EntryIdentity, Operation, OwnedFields};
-use super::metadata::{managed_fields, text};
+use super::metadata::managed_fields;
 use super::versions::{ObjectChange, converted};
 use super::{ANCIENT_CHANGES, Endpoint, UPDATE_ENTRIES_MAX, Writer};
 use crate::fieldset::{FieldSet, Path};
 use crate::typed::{Comparison, are_valid, with_whole_atomics};
 
+use api::json::Fields as _;
 use serde_json::Value;
 
 /// The limit on the total size of the paths in a conflict error.
@@ -184,5 +185,5 @@ pub(super) fn base_of_update(endpoint: &Endpoint<'_>, live: &Value, new: &Value)
 
 /// Whether the object is not stored yet.
 pub(super) fn is_new(live: &Value) -> bool {
-    text(live, "uid").is_empty()
+    live.member("metadata").text("uid").is_empty()
 }

@@ -2,6 +2,7 @@
 
 use super::server::{GROUP_VERSION, Kind, Server, Target, Write};
 use api::decode::{Tree, decode_value};
+use api::json::Fields as _;
 use patch::fieldset::{FieldSet, Path, PathElement};
 use patch::strategic::strategic;
 use patch::typed::{compare, field_set, merge, remove};
@@ -229,7 +230,7 @@ fn check_apply(step: &WriteStep, before: Option<&Value>, after: &Value) {
         .find(|entry| {
             entry["manager"] == step.manager
                 && entry["operation"] == "Apply"
-                && entry["subresource"].as_str().unwrap_or_default() == step.subresource
+                && entry.text("subresource") == step.subresource
         })
         .map(fields_of)
         .unwrap_or_default();

@@ -3,6 +3,7 @@
 
 use super::server::{GROUP_VERSION, Kind, Refusal, Server, Target, Write};
 use api::decode::{Tree, parse_json};
+use api::json::Fields as _;
 use api::time::Timestamp;
 use serde_json::{Value, json};
 
@@ -26,7 +27,7 @@ impl<'s> Request<'s> {
         };
         let mut parts = path.strip_prefix(&format!("/apis/{GROUP_VERSION}/")).unwrap().split('/');
         let kind = Kind::of_plural(parts.next().unwrap());
-        let body_name = step["body"]["metadata"]["name"].as_str().unwrap_or_default();
+        let body_name = step["body"]["metadata"].text("name");
         let user_agent = step["headers"]["User-Agent"].as_str().unwrap_or("conformance/1.0");
         Self {
             kind,
@@ -57,7 +58,7 @@ impl<'s> Request<'s> {
             Value::String(text) => parse_json(text.as_bytes()).ok()?,
             _ => Tree::from(self.step["body"].clone()),
         };
-        let content_type = self.step["headers"]["Content-Type"].as_str().unwrap_or_default();
+        let content_type = self.step["headers"].text("Content-Type");
         let media_type = content_type.split(';').next().unwrap();
         Some(match (self.step["method"].as_str().unwrap(), media_type) {
             ("POST", _) => Write::Create(body.into_value()),

@@ -1,6 +1,7 @@
 //! Checks that a user who sets the parameters of an admission policy is allowed to read the
 //! parameter objects, because a policy can leak them in its messages.
 
+use api::json::Fields as _;
 use api::status::Status;
 use auth::User;
 use auth::authorize::{Authorizer, ResourceTarget};
@@ -63,7 +64,7 @@ impl ResourceHook for PolicyParameters {
         let error = rejection.map(|why| Error::forbidden(&Path::new("spec").child(field), why));
         errors::invalid(
             write.resource,
-            string_field(&object["metadata"], "name"),
+            object["metadata"].text("name"),
             &error.into_iter().collect(),
         )
     }
@@ -82,8 +83,8 @@ fn param_kind_rejection(
             "user {} must have \"get\" permission on all objects of the referenced paramKind \
                  (kind={}, apiVersion={})",
             format_user(user),
-            string_field(kind, "kind"),
-            string_field(kind, "apiVersion")
+            kind.text("kind"),
+            kind.text("apiVersion")
         )
     })
 }
@@ -94,15 +95,14 @@ fn param_ref_rejection(
     user: &User,
     binding: &Value,
 ) -> Option<String> {
-    let policy_name = string_field(binding, "policyName");
+    let policy_name = binding.text("policyName");
     let policy = bound_policy(write, policy_name);
     let kind = policy.as_ref().map(|policy| &policy["spec"]["paramKind"]);
     let kind = kind.filter(|kind| kind.is_object());
     let parameters =
         kind.map_or(ParameterResource::UNKNOWN, |kind| resolve_param_kind(write, kind));
 
-    let [namespace, name] =
-        ["namespace", "name"].map(|field| string_field(&binding["paramRef"], field));
+    let [namespace, name] = ["namespace", "name"].map(|field| binding["paramRef"].text(field));
     let verb = if name.is_empty() { "list" } else { "get" };
     if authorizer.allows(user, verb, parameters.target(namespace, name)) {
         return None;
@@ -112,11 +112,7 @@ fn param_ref_rejection(
     let unable = match (&policy, kind) {
         (None, _) => format!("get policy {policy_name}"),
         (_, Some(kind)) if parameters.plural.is_none() => {
-            format!(
-                "resolve paramKind &{{{} {}}}",
-                string_field(kind, "apiVersion"),
-                string_field(kind, "kind")
-            )
+            format!("resolve paramKind &{{{} {}}}", kind.text("apiVersion"), kind.text("kind"))
         }
         _ => return Some(format!("{lacks} on the object referenced by paramRef")),
     };
@@ -134,15 +130,10 @@ fn bound_policy(write: &WriteContext<'_>, name: &str) -> Option<Value> {
 }
 
 fn resolve_param_kind<'k>(write: &WriteContext<'_>, kind: &'k Value) -> ParameterResource<'k> {
-    let api_version = string_field(kind, "apiVersion");
+    let api_version = kind.text("apiVersion");
     let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
-    let mapping =
-        serving::mapping(&write.registry.catalog, api_version, string_field(kind, "kind"));
+    let mapping = serving::mapping(&write.registry.catalog, api_version, kind.text("kind"));
     ParameterResource { group, version, plural: mapping.map(|found| found.plural) }
-}
-
-fn string_field<'v>(object: &'v Value, field: &str) -> &'v str {
-    object[field].as_str().unwrap_or_default()
 }
 
 /// Formats a user as Go prints the struct.

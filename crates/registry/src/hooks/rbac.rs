@@ -82,7 +82,7 @@ fn check_binding(
     user: &User,
     binding: &Value,
 ) -> Result<(), Status> {
-    let name = binding["roleRef"]["name"].as_str().unwrap_or_default();
+    let name = binding["roleRef"].text("name");
     let (plural, namespace) = match binding["roleRef"]["kind"].as_str() {
         Some("Role") => ("roles", write.namespace),
         _ => ("clusterroles", ""),

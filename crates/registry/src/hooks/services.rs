@@ -605,7 +605,7 @@ fn reread_services_and_ip_addresses(
 
 /// The namespace and name of an IPAddress's Service.
 fn parent(claimed: &Value) -> (&str, &str) {
-    let text = |field| claimed["spec"]["parentRef"][field].as_str().unwrap_or_default();
+    let text = |field| claimed["spec"]["parentRef"].text(field);
     (text("namespace"), text("name"))
 }
 

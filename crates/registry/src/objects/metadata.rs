@@ -123,7 +123,7 @@ pub fn drop_repeated_owners(object: &mut Value, when: &str) -> Option<String> {
         if seen.insert(owner.to_string()) {
             kept.push(owner.clone());
         } else {
-            repeated.insert(owner["uid"].as_str().unwrap_or_default().to_owned());
+            repeated.insert(owner.text("uid").to_owned());
         }
     }
     if repeated.is_empty() {

@@ -217,17 +217,16 @@ fn audiences(call: &ResourceRequest, spec: &Value) -> Vec<String> {
 impl ResourceRequest {
     /// Resolves `boundObjectRef`: the object whose deletion invalidates the token.
     fn resolve_bound_object(&self, reference: &Value) -> Result<Option<BoundObject>, Status> {
-        let text = |member: &str| reference[member].as_str().unwrap_or_default();
         if !reference.is_object() {
             return Ok(None);
         }
 
-        let name = text("name");
-        let wanted = text("uid");
-        let version = text("apiVersion");
+        let name = reference.text("name");
+        let wanted = reference.text("uid");
+        let version = reference.text("apiVersion");
         // These kinds have only one version, so the given version is not checked.
         let (group, version) = version.split_once('/').unwrap_or(("", version));
-        let (plural, namespace) = match (group, text("kind")) {
+        let (plural, namespace) = match (group, reference.text("kind")) {
             ("", "Pod") => ("pods", self.namespace.as_str()),
             ("", "Secret") => ("secrets", self.namespace.as_str()),
             ("", "Node") => ("nodes", ""),
@@ -256,7 +255,7 @@ impl ResourceRequest {
                  record. The object might have been deleted and then recreated"
             );
             return Err(Status::conflict(
-                GroupResource { group: "", resource: text("kind") },
+                GroupResource { group: "", resource: reference.text("kind") },
                 name,
                 &why,
             ));

@@ -1,5 +1,6 @@
 //! Validates review objects, such as TokenReviews and SubjectAccessReviews.
 
+use api::json::Fields as _;
 use api::status::{GroupResource, Status};
 use features::{Change, Release};
 use kinds::rules::TaggedPart;
@@ -38,7 +39,7 @@ pub(super) fn validate(
         return Err(Status::invalid(group, "", &aggregate, errors.causes()));
     }
 
-    let lacks = |field| text(&object["spec"], field).is_empty();
+    let lacks = |field| object["spec"].text(field).is_empty();
     Err(Status::bad_request(match review {
         ReviewKind::Token if lacks("token") => {
             "token is required for TokenReview in authentication"
@@ -77,7 +78,7 @@ fn check(review: &ReviewKind, object: &Value, release: Release) -> ErrorList {
         errors.push(Error::invalid(&path, attributes_for_error(other), detail));
     }
 
-    let is_nobody = text(spec, "user").is_empty() && !spec["groups"].is_array();
+    let is_nobody = spec.text("user").is_empty() && !spec["groups"].is_array();
     if *review != ReviewKind::SelfSubjectAccess && is_nobody {
         let why = "at least one of user or group must be specified";
         errors.push(Error::invalid(&Path::new("spec.user"), "", why));
@@ -89,7 +90,7 @@ fn check(review: &ReviewKind, object: &Value, release: Release) -> ErrorList {
     check_metadata(namespace, &object["metadata"], &mut errors);
 
     if let Some(namespace) = namespace {
-        if let Some(named) = resource.map(|resource| text(resource, "namespace"))
+        if let Some(named) = resource.map(|resource| resource.text("namespace"))
             && named != namespace
         {
             let path = Path::new("spec.resourceAttributes.namespace");
@@ -127,7 +128,7 @@ fn check_selectors(resource: &Value, errors: &mut ErrorList) {
     for name in ["fieldSelector", "labelSelector"] {
         let Some(selector) = object_field(resource, name) else { continue };
         let path = Path::new("spec.resourceAttributes").child(name);
-        let raw = text(selector, "rawSelector");
+        let raw = selector.text("rawSelector");
         let requirements = selector["requirements"].as_array().map_or(&[][..], Vec::as_slice);
         if !raw.is_empty() && !requirements.is_empty() {
             let why = "may not specified at the same time as requirements";
@@ -149,7 +150,7 @@ fn check_selectors(resource: &Value, errors: &mut ErrorList) {
 
 /// Validates a selector requirement. Unknown operators are allowed, for newer clients.
 fn check_requirement(of_labels: bool, requirement: &Value, path: &Path, errors: &mut ErrorList) {
-    let key = text(requirement, "key");
+    let key = requirement.text("key");
     let key_path = path.child("key");
     let values = requirement["values"].as_array();
     let values_path = path.child("values");
@@ -158,7 +159,7 @@ fn check_requirement(of_labels: bool, requirement: &Value, path: &Path, errors: 
     }
 
     let has_values = values.is_some_and(|values| !values.is_empty());
-    match text(requirement, "operator") {
+    match requirement.text("operator") {
         "In" | "NotIn" if !has_values => {
             let why = "must be specified when `operator` is 'In' or 'NotIn'";
             errors.push(Error::required(&values_path, why));
@@ -177,7 +178,7 @@ fn check_requirement(of_labels: bool, requirement: &Value, path: &Path, errors: 
         errors.push(Error::invalid(&key_path, key, why));
     }
     for (index, value) in values.into_iter().flatten().enumerate() {
-        let value = value.as_str().unwrap_or_default();
+        let value = value.as_text();
         for why in format::label_value(value) {
             errors.push(Error::invalid(&values_path.index(index), value, why));
         }
@@ -188,18 +189,14 @@ pub(super) fn object_field<'v>(object: &'v Value, name: &str) -> Option<&'v Valu
     object.get(name).filter(|value| value.is_object())
 }
 
-pub(super) fn text<'v>(object: &'v Value, name: &str) -> &'v str {
-    object[name].as_str().unwrap_or_default()
-}
-
 /// Formats `nonResourceAttributes` as the invalid value in a field error, with the field names of
 /// kube-apiserver's internal type.
 fn attributes_for_error(attributes: Option<&Value>) -> Shown {
     match attributes {
         None => Shown::json(&Value::Null),
         Some(attributes) => {
-            let path = text(attributes, "path");
-            let verb = text(attributes, "verb");
+            let path = attributes.text("path");
+            let verb = attributes.text("verb");
             Shown::json(&json!({ "Path": path, "Verb": verb }))
         }
     }

@@ -5,6 +5,7 @@ mod selectors;
 
 use std::sync::Arc;
 
+use api::json::Fields as _;
 use api::meta::GroupVersionKind;
 use api::status::{Reason, Status};
 use auth::User;
@@ -204,7 +205,7 @@ async fn evaluate_review(
             access_status(server, &subject(spec), spec).await
         }
         ReviewKind::SelfSubjectRules => {
-            let namespace = spec["namespace"].as_str().unwrap_or_default();
+            let namespace = spec.text("namespace");
             return json!({
                 "kind": review.kind(),
                 "apiVersion": review.group_version(),
@@ -240,7 +241,7 @@ fn with_managed_fields(
 }
 
 async fn token_status(server: &Server, spec: &Value, now: i64) -> Value {
-    let token = spec["token"].as_str().unwrap_or_default();
+    let token = spec.text("token");
     match server.access.review_token(token, &string_items(&spec["audiences"]), now).await {
         Ok(found) => json!({
             "authenticated": true,
@@ -279,28 +280,24 @@ fn verb_and_target<'s>(
     spec: &'s Value,
     selectors: &'s selectors::SelectorStrings,
 ) -> (&'s str, Target<'s>) {
-    fn text<'a>(value: &'a Value, member: &str) -> &'a str {
-        value[member].as_str().unwrap_or_default()
-    }
-
     let Some(resource) = spec.get("resourceAttributes") else {
         let other = &spec["nonResourceAttributes"];
-        return (text(other, "verb"), Target::NonResource { path: text(other, "path") });
+        return (other.text("verb"), Target::NonResource { path: other.text("path") });
     };
 
     let target = ResourceTarget {
-        group: text(resource, "group"),
-        version: Some(text(resource, "version"))
+        group: resource.text("group"),
+        version: Some(resource.text("version"))
             .filter(|version| !version.is_empty())
             .unwrap_or("*"),
-        resource: text(resource, "resource"),
-        subresource: text(resource, "subresource"),
-        namespace: text(resource, "namespace"),
-        name: text(resource, "name"),
+        resource: resource.text("resource"),
+        subresource: resource.text("subresource"),
+        namespace: resource.text("namespace"),
+        name: resource.text("name"),
         field_selector: &selectors.fields,
         label_selector: &selectors.labels,
     };
-    (text(resource, "verb"), Target::Resource(target))
+    (resource.text("verb"), Target::Resource(target))
 }
 
 /// The strings in a JSON array.
@@ -312,8 +309,8 @@ fn string_items(list: &Value) -> Vec<String> {
 fn subject(spec: &Value) -> User {
     let extra = spec["extra"].as_object().into_iter().flatten();
     User {
-        name: spec["user"].as_str().unwrap_or_default().to_owned(),
-        uid: spec["uid"].as_str().unwrap_or_default().to_owned(),
+        name: spec.text("user").to_owned(),
+        uid: spec.text("uid").to_owned(),
         groups: string_items(&spec["groups"]),
         extra: extra.map(|(key, values)| (key.clone(), string_items(values))).collect(),
     }

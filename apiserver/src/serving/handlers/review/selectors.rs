@@ -8,7 +8,7 @@ use kinds::common::format_requirement;
 use serde_json::Value;
 use validation::label_selector::LabelSelector;
 
-use super::check::{object_field, text};
+use super::check::object_field;
 
 /// A review's selectors in query string syntax, such as `a=b,c!=d`, which authorizers expect.
 pub(super) struct SelectorStrings {
@@ -20,7 +20,7 @@ pub(super) struct SelectorStrings {
 pub(super) fn to_selector_strings(resource: &Value) -> SelectorStrings {
     let write = |name: &str, term: fn(&Value) -> Option<String>| {
         let selector = &resource[name];
-        match text(selector, "rawSelector") {
+        match selector.text("rawSelector") {
             "" => Vec::from_iter(selector.items("requirements").iter().filter_map(term)).join(","),
             raw => raw.to_owned(),
         }
@@ -32,13 +32,13 @@ pub(super) fn to_selector_strings(resource: &Value) -> SelectorStrings {
 }
 
 fn field_term(requirement: &Value) -> Option<String> {
-    let key = text(requirement, "key");
+    let key = requirement.text("key");
     // Selector syntax has no escaping for keys. So skip a key that would be parsed as an operator
     // or as several terms.
     if !is_valid_field_requirement(requirement) || key.contains([',', '=', '!', '\\']) {
         return None;
     }
-    let operator = if text(requirement, "operator") == "In" { "==" } else { "!=" };
+    let operator = if requirement.text("operator") == "In" { "==" } else { "!=" };
     let value = requirement["values"][0].as_str()?;
     let value = value.replace('\\', r"\\").replace(',', r"\,").replace('=', r"\=");
     Some(format!("{key}{operator}{value}"))
@@ -47,9 +47,9 @@ fn field_term(requirement: &Value) -> Option<String> {
 /// Formats one label requirement in selector syntax. Validation has ensured that its key and values
 /// need no escaping.
 fn label_term(requirement: &Value) -> Option<String> {
-    let key = text(requirement, "key");
+    let key = requirement.text("key");
     let values = BTreeSet::from_iter(requirement.items("values").iter().filter_map(Value::as_str));
-    format_requirement(key, text(requirement, "operator"), Vec::from_iter(values)).ok()
+    format_requirement(key, requirement.text("operator"), Vec::from_iter(values)).ok()
 }
 
 /// The evaluation errors for invalid selectors.
@@ -82,7 +82,7 @@ fn ignored_selector_wording(
     is_selector: impl Fn(&str) -> bool,
     is_requirement: impl Fn(&Value) -> bool,
 ) -> Option<&'static str> {
-    let raw = text(selector, "rawSelector");
+    let raw = selector.text("rawSelector");
     if !raw.is_empty() {
         return (!is_selector(raw)).then_some("ignored");
     }
@@ -98,11 +98,11 @@ fn ignored_selector_wording(
 /// Whether a requirement is valid for a field selector, which supports only (in)equality.
 fn is_valid_field_requirement(requirement: &Value) -> bool {
     let values = requirement["values"].as_array().map_or(0, Vec::len);
-    matches!(text(requirement, "operator"), "In" | "NotIn") && values == 1
+    matches!(requirement.text("operator"), "In" | "NotIn") && values == 1
 }
 
 fn is_valid_label_requirement(requirement: &Value) -> bool {
-    matches!(text(requirement, "operator"), "In" | "NotIn" | "Exists" | "DoesNotExist")
+    matches!(requirement.text("operator"), "In" | "NotIn" | "Exists" | "DoesNotExist")
 }
 
 #[cfg(test)]

@@ -8,6 +8,7 @@
 
 use std::sync::Arc;
 
+use api::json::Fields as _;
 use api::meta::GroupVersionKind;
 use api::selector::Selector;
 use serde_json::Value;
@@ -113,13 +114,12 @@ impl ParamError {
 
 impl ParamRef {
     pub(in crate::dynamic) fn of(reference: &Value) -> Option<Self> {
-        let text = |field: &str| reference[field].as_str().unwrap_or_default().to_owned();
         let selection = match reference["selector"].is_object() {
             true => ParamSelection::Selected(Selector::from_json(&reference["selector"])),
-            false => ParamSelection::Named(text("name")),
+            false => ParamSelection::Named(reference.text("name").to_owned()),
         };
         reference.is_object().then(|| Self {
-            namespace: text("namespace"),
+            namespace: reference.text("namespace").to_owned(),
             selection,
             allows_none: reference["parameterNotFoundAction"] == "Allow",
         })
@@ -128,8 +128,10 @@ impl ParamRef {
 
 impl ParamKind {
     pub(in crate::dynamic) fn of(kind: &Value) -> Option<Self> {
-        let text = |field: &str| kind[field].as_str().unwrap_or_default().to_owned();
-        kind.is_object().then(|| Self { api_version: text("apiVersion"), kind: text("kind") })
+        kind.is_object().then(|| Self {
+            api_version: kind.text("apiVersion").to_owned(),
+            kind: kind.text("kind").to_owned(),
+        })
     }
 
     /// The served resource of this kind.

@@ -1,5 +1,6 @@
 //! Derives the edges of the node authorizer's graph from objects.
 
+use api::json::Fields as _;
 use serde_json::Value;
 
 use super::graph::{Edge, Vertex, VertexKind};
@@ -83,7 +84,8 @@ impl GraphSource {
             VertexKind::Pod => pod(&own, namespace, name, object),
             VertexKind::Volume => volume(&own, spec),
             _ => Vec::from_iter(
-                text(&spec["nodeName"]).map(|node| (own, Vertex::new(VertexKind::Node, "", node))),
+                non_empty(&spec["nodeName"])
+                    .map(|node| (own, Vertex::new(VertexKind::Node, "", node))),
             ),
         }
     }
@@ -91,7 +93,7 @@ impl GraphSource {
 
 fn pod(own: &Vertex, namespace: &str, name: &str, pod: &Value) -> Vec<Edge> {
     let spec = &pod["spec"];
-    let Some(node) = text(&spec["nodeName"]) else { return Vec::new() };
+    let Some(node) = non_empty(&spec["nodeName"]) else { return Vec::new() };
     let mut edges = vec![(own.clone(), Vertex::new(VertexKind::Node, "", node))];
     if !pod["metadata"]["annotations"][MIRROR_ANNOTATION].is_null() {
         return edges;
@@ -113,25 +115,28 @@ pub(super) fn needs(name: &str, pod: &Value) -> PodReferences {
     let spec = &pod["spec"];
     let mut needs = Vec::new();
     need(&mut needs, VertexKind::ServiceAccount, &spec["serviceAccountName"]);
-    for secret in items(&spec["imagePullSecrets"]) {
+    for secret in spec.items("imagePullSecrets") {
         need(&mut needs, VertexKind::Secret, &secret["name"]);
     }
 
     for list in ["initContainers", "containers", "ephemeralContainers"] {
-        for container in items(&spec[list]) {
+        for container in spec.items(list) {
             add_env_references(&mut needs, container);
         }
     }
 
-    for volume in items(&spec["volumes"]) {
+    for volume in spec.items("volumes") {
         add_volume_references(&mut needs, volume);
-        if let (Some(volume), true) = (text(&volume["name"]), volume["ephemeral"].is_object()) {
+        if let (Some(volume), true) = (non_empty(&volume["name"]), volume["ephemeral"].is_object())
+        {
             needs.push((VertexKind::Claim, format!("{name}-{volume}")));
         }
     }
 
-    for claim in items(&spec["resourceClaims"])
-        .chain(items(&pod["status"]["resourceClaimStatuses"]))
+    for claim in spec
+        .items("resourceClaims")
+        .iter()
+        .chain(pod["status"].items("resourceClaimStatuses"))
         .chain([&pod["status"]["extendedResourceClaimStatus"]])
     {
         need(&mut needs, VertexKind::ResourceClaim, &claim["resourceClaimName"]);
@@ -140,15 +145,15 @@ pub(super) fn needs(name: &str, pod: &Value) -> PodReferences {
 }
 
 fn need(needs: &mut PodReferences, kind: VertexKind, name: &Value) {
-    needs.extend(text(name).map(|name| (kind, name.to_owned())));
+    needs.extend(non_empty(name).map(|name| (kind, name.to_owned())));
 }
 
 fn add_env_references(needs: &mut PodReferences, container: &Value) {
-    for source in items(&container["envFrom"]) {
+    for source in container.items("envFrom") {
         need(needs, VertexKind::Secret, &source["secretRef"]["name"]);
         need(needs, VertexKind::ConfigMap, &source["configMapRef"]["name"]);
     }
-    for variable in items(&container["env"]) {
+    for variable in container.items("env") {
         let source = &variable["valueFrom"];
         need(needs, VertexKind::Secret, &source["secretKeyRef"]["name"]);
         need(needs, VertexKind::ConfigMap, &source["configMapKeyRef"]["name"]);
@@ -164,7 +169,7 @@ fn add_volume_references(needs: &mut PodReferences, volume: &Value) {
     }
     need(needs, VertexKind::ConfigMap, &volume["configMap"]["name"]);
     need(needs, VertexKind::Claim, &volume["persistentVolumeClaim"]["claimName"]);
-    for source in items(&volume["projected"]["sources"]) {
+    for source in volume["projected"].items("sources") {
         need(needs, VertexKind::Secret, &source["secret"]["name"]);
         need(needs, VertexKind::ConfigMap, &source["configMap"]["name"]);
     }
@@ -172,14 +177,15 @@ fn add_volume_references(needs: &mut PodReferences, volume: &Value) {
 
 fn volume(own: &Vertex, spec: &Value) -> Vec<Edge> {
     let claim = &spec["claimRef"];
-    let (Some(namespace), Some(name)) = (text(&claim["namespace"]), text(&claim["name"])) else {
+    let (Some(namespace), Some(name)) = (non_empty(&claim["namespace"]), non_empty(&claim["name"]))
+    else {
         return Vec::new();
     };
 
     let mut edges = vec![(own.clone(), Vertex::new(VertexKind::Claim, namespace, name))];
     let mut secret = |reference: &Value, name: &str, place: &str| {
-        let Some(name) = text(&reference[name]) else { return };
-        let namespace = text(&reference[place]).unwrap_or(namespace);
+        let Some(name) = non_empty(&reference[name]) else { return };
+        let namespace = non_empty(&reference[place]).unwrap_or(namespace);
         edges.push((Vertex::new(VertexKind::Secret, namespace, name), own.clone()));
     };
 
@@ -193,10 +199,6 @@ fn volume(own: &Vertex, spec: &Value) -> Vec<Edge> {
     edges
 }
 
-fn items(list: &Value) -> impl Iterator<Item = &Value> {
-    list.as_array().into_iter().flatten()
-}
-
-fn text(value: &Value) -> Option<&str> {
+fn non_empty(value: &Value) -> Option<&str> {
     value.as_str().filter(|text| !text.is_empty())
 }

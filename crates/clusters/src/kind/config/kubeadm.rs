@@ -76,9 +76,7 @@ impl Document {
 
     fn pairs(&self, path: &str, flags: Value) -> Result<Flags, ConfigError> {
         let pair = |name: &str, value: &Value| match value {
-            Value::Null | Value::String(_) => {
-                Ok((name.to_owned(), value.as_str().unwrap_or_default().to_owned()))
-            }
+            Value::Null | Value::String(_) => Ok((name.to_owned(), value.as_text().to_owned())),
             _ => Err(self.mistyped(&format!("{path}.{name}"), "a string: put it in quotes")),
         };
         match (flags, self.generated["apiVersion"] == V1BETA4) {

@@ -1,5 +1,6 @@
 //! Tests of the protobuf encoding of discovery documents.
 
+use api::json::Fields as _;
 use openapi::discovery;
 use openapi::resource::GroupVersion;
 
@@ -11,7 +12,7 @@ fn round_trip<T: Described>(document: &impl serde::Serialize) {
     let written = known::write(&document).unwrap();
     let envelope = Envelope::open(&written).unwrap();
     assert_eq!(envelope.kind, document["kind"]);
-    assert_eq!(envelope.api_version, document["apiVersion"].as_str().unwrap_or_default());
+    assert_eq!(envelope.api_version, document.text("apiVersion"));
     let mut expected = document;
     expected.as_object_mut().unwrap().retain(|name, _| name != "kind" && name != "apiVersion");
     let read = read_raw(T::type_def().unwrap(), &envelope.raw).unwrap();

@@ -7,6 +7,7 @@ pub(crate) mod planned;
 
 use std::sync::Arc;
 
+use api::json::Fields as _;
 use api::status::Status;
 use auth::authorize::rbac::bootstrap::BootstrapError;
 use auth::authorize::rbac::{PolicyChange, PolicyObjects, RbacAuthorizer};
@@ -149,7 +150,7 @@ fn client_of<'a>(
     clients: &'a [ResourceClient],
     object: &Value,
 ) -> Result<&'a ResourceClient, Error> {
-    let kind = object["kind"].as_str().unwrap_or_default();
+    let kind = object.text("kind");
     let found = clients.iter().find(|client| client.store.resource.kind.kind == kind);
     found.ok_or_else(|| Error::NotPolicy(kind.to_owned()))
 }

@@ -65,7 +65,7 @@ impl<'a> Pod<'a> {
 
     pub(super) fn annotations(self) -> impl Iterator<Item = (&'a str, &'a str)> {
         let entries = self.metadata.member("annotations").as_object().into_iter().flatten();
-        entries.map(|(key, value)| (key.as_str(), value.as_str().unwrap_or_default()))
+        entries.map(|(key, value)| (key.as_str(), value.as_text()))
     }
 
     pub(super) fn is_windows(self) -> bool {

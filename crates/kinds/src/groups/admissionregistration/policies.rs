@@ -173,7 +173,7 @@ fn check_named_rule(errors: &mut Errors, rule: &Value, path: &Path) {
     let mut seen = BTreeSet::new();
     for (index, name) in names.iter().enumerate() {
         let path = path.child("resourceNames").index(index);
-        let text = name.as_str().unwrap_or_default();
+        let text = name.as_text();
         errors.push_invalid(&path, text, format::path_segment(text));
         if !seen.insert(text) {
             errors.push(Error::duplicate(&path, text));

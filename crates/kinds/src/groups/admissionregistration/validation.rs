@@ -151,7 +151,7 @@ fn validate_resources(errors: &mut Errors, rule: &Value, path: &Path) {
     let mut wildcard_subresources = BTreeSet::new();
     let mut has_plain = false;
     for (index, item) in items.iter().enumerate() {
-        let text = item.as_str().unwrap_or_default();
+        let text = item.as_text();
         let path = path.index(index);
         if text.is_empty() {
             errors.push(Error::required(&path, ""));

@@ -47,7 +47,7 @@ fn validate_config_map(errors: &mut Errors, object: &Value) {
 
 /// The decoded length of a base64 string.
 pub(crate) fn decoded_bytes(value: &Value) -> usize {
-    let text = value.as_str().unwrap_or_default();
+    let text = value.as_text();
     let padding = text.bytes().rev().take(2).filter(|byte| *byte == b'=').count();
     (text.len() / 4 * 3).saturating_sub(padding)
 }

@@ -318,7 +318,7 @@ fn roles(node: &Value) -> String {
     let labels = map(node, "/metadata/labels").into_iter().flatten();
     let role = |(label, value): (&'_ String, &'_ Value)| match label.strip_prefix(ROLE_PREFIX) {
         Some(role) => role.to_owned(),
-        None if label == ROLE_LABEL => value.as_str().unwrap_or_default().to_owned(),
+        None if label == ROLE_LABEL => value.as_text().to_owned(),
         None => String::new(),
     };
     let roles: BTreeSet<_> = labels.map(role).filter(|role| !role.is_empty()).collect();

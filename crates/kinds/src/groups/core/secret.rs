@@ -37,7 +37,7 @@ fn fill_secret(secret: &mut Value) {
     }
     if let Value::Object(data) = secret.ensure("data") {
         for (key, text) in texts {
-            data.insert(key, STANDARD.encode(text.as_str().unwrap_or_default()).into());
+            data.insert(key, STANDARD.encode(text.as_text()).into());
         }
         data.sort_keys();
     }

@@ -409,14 +409,13 @@ pub(super) fn validate_service_cidr(errors: &mut Errors, object: &Value) {
     }
 
     for (index, cidr) in cidrs.iter().enumerate() {
-        let cidr = cidr.as_str().unwrap_or_default();
+        let cidr = cidr.as_text();
         if let Err(why) = cidr::canonical(cidr) {
             errors.push(Error::invalid(&path.index(index), cidr, why));
         }
     }
 
-    let families: Vec<_> =
-        cidrs.iter().map(|cidr| cidr::family(cidr.as_str().unwrap_or_default())).collect();
+    let families: Vec<_> = cidrs.iter().map(|cidr| cidr::family(cidr.as_text())).collect();
     if let [Some(first), Some(second)] = families[..]
         && first == second
     {
@@ -442,7 +441,7 @@ pub(super) fn validate_service_cidr_update(errors: &mut Errors, object: &Value, 
     }
     for (index, (now, before)) in cidrs.iter().zip(old_cidrs).enumerate() {
         if now != before {
-            let now = now.as_str().unwrap_or_default();
+            let now = now.as_text();
             errors.push(Error::invalid(&path.index(index), now, checks::IMMUTABLE));
         }
     }

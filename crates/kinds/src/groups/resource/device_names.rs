@@ -84,7 +84,7 @@ pub(super) fn set<'a>(
     let mut seen = BTreeSet::new();
     let reported = key.filter(|_| !errors.features.has(Change::DeviceValidationTags));
     for (index, item) in checked_items(errors, parent.items(list), max).iter().enumerate() {
-        let name = key.map_or(item, |key| item.member(key)).as_str().unwrap_or_default();
+        let name = key.map_or(item, |key| item.member(key)).as_text();
         if !seen.insert(name) {
             let path = path.child(list).index(index);
             errors
@@ -134,7 +134,7 @@ pub(super) fn binding_conditions(errors: &mut Errors, device: &Value, path: &Pat
     const LISTS: [&str; 2] = ["bindingConditions", "bindingFailureConditions"];
     for list in LISTS {
         set(errors, device, path, (list, None, BINDING_CONDITIONS_MAX), |errors, name, path| {
-            checks::qualified_name(errors, path, name.as_str().unwrap_or_default());
+            checks::qualified_name(errors, path, name.as_text());
         });
     }
 

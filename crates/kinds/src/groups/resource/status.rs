@@ -168,7 +168,7 @@ fn validate_network(errors: &mut Errors, network: &Value, path: &Path) {
         }
     }
     set(errors, network, path, ("ips", None, ADDRESSES_MAX), |errors, address, path| {
-        let text = address.as_str().unwrap_or_default();
+        let text = address.as_text();
         if cidr::lenient_network(text).is_none() {
             let detail =
                 "must be a valid address in CIDR form, (e.g. 10.9.8.7/24 or 2001:db8::1/64)";

@@ -131,7 +131,7 @@ pub(super) fn validate_references(
     path: &Path,
 ) {
     set(errors, parent, path, ("requests", None, ITEMS_MAX), |errors, name, path| {
-        validate_reference(errors, name.as_str().unwrap_or_default(), names, path);
+        validate_reference(errors, name.as_text(), names, path);
     });
 }
 

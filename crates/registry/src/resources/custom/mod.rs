@@ -17,6 +17,7 @@ mod versions;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
+use api::json::Fields as _;
 use api::meta::GroupVersionKind;
 use api::schema::TypeDef;
 use codec::json::Projection;
@@ -104,15 +105,14 @@ impl AcceptedNames {
     /// Reads the CRD's accepted names. The names in its spec may already belong to another CRD.
     fn accepted(crd: &Value) -> Self {
         let names = definition::accepted_names(crd);
-        let text = |name: &str| names[name].as_str().unwrap_or_default().to_owned();
         let texts = |name: &str| {
             let items = names[name].as_array().into_iter().flatten();
             items.filter_map(Value::as_str).map(str::to_owned).collect()
         };
         Self {
-            singular: text("singular"),
-            kind: text("kind"),
-            list_kind: text("listKind"),
+            singular: names.text("singular").to_owned(),
+            kind: names.text("kind").to_owned(),
+            list_kind: names.text("listKind").to_owned(),
             short_names: texts("shortNames"),
             categories: texts("categories"),
         }

@@ -195,7 +195,7 @@ impl Reviewed {
     ) -> Result<Vec<Value>, ReviewError> {
         let mut others: BTreeMap<String, Vec<usize>> = BTreeMap::new();
         for (index, object) in objects.iter().enumerate() {
-            let api_version = object["apiVersion"].as_str().unwrap_or_default();
+            let api_version = object.text("apiVersion");
             if api_version != wanted.api_version {
                 others.entry(api_version.to_owned()).or_default().push(index);
             }
@@ -308,7 +308,7 @@ fn check_v1_response(reply: &Value, uid: &str) -> Result<(), String> {
             "expected webhook response of {V1}, Kind=ConversionReview, got {given}"
         ));
     }
-    match reply["response"]["uid"].as_str().unwrap_or_default() {
+    match reply["response"].text("uid") {
         given if given == uid || !reply.has("response") => Ok(()),
         given => Err(format!("expected response.uid={uid:?}, got {given:?}")),
     }
@@ -458,7 +458,7 @@ mod tests {
         {
             assert_eq!(object["apiVersion"], "example.com/v1");
             assert_eq!(object["metadata"]["finalizers"], json!(["a/b"]));
-            assert_eq!(object["metadata"]["labels"]["from"].as_str().unwrap_or_default(), label);
+            assert_eq!(object["metadata"]["labels"].text("from"), label);
             let spec = if label.is_empty() {
                 json!({ "size": 1, "color": "blue" })
             } else {

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use api::decode::{Decoded, Tree};
+use api::json::Fields as _;
 use api::meta::GroupVersionKind;
 use api::schema::TypeDef;
 use crds::definition::{FieldPath, Scale};
@@ -227,7 +228,7 @@ impl CustomStrategy {
         let wanted = [("kind", self.kind.kind.as_str()), ("apiVersion", group_version.as_str())];
         let wrong = wanted.into_iter().find(|(field, wanted)| object[*field] != **wanted);
         let error = wrong.map(|(field, wanted)| {
-            let found = object[field].as_str().unwrap_or_default();
+            let found = object.text(field);
             Error::invalid(&Path::new(field), found, format!("must be {wanted}"))
         });
         error.into_iter().collect()

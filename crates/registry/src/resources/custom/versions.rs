@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use api::json::Fields as _;
 use api::schema::TypeDef;
 use crds::definition::Scale;
 use serde_json::Value;
@@ -53,7 +54,7 @@ impl CrdVersions {
 
     /// Prunes and defaults an object, using the schema of the version that it is stored in.
     pub(crate) fn decode(&self, stored: &mut Value) -> Result<(), RemovedVersion> {
-        let api_version = stored["apiVersion"].as_str().unwrap_or_default();
+        let api_version = stored.text("apiVersion");
         let own =
             self.find(api_version).ok_or_else(|| RemovedVersion::Stored(api_version.to_owned()))?;
         own.schema.read_stored(stored);

@@ -1,11 +1,12 @@
 //! Kubelets may create only mirror pods, which must not reference other objects.
 
+use api::json::Fields as _;
 use api::quote::go_quote;
 use serde_json::Value;
 
 use super::super::edges::{MIRROR_ANNOTATION, needs};
 use super::super::graph::VertexKind;
-use super::{Lookup, Refusal, Write, items};
+use super::{Lookup, Refusal, Write};
 
 /// The volume sources and projected sources that need API objects other than Secrets and
 /// ConfigMaps, each with its description for the error message.
@@ -40,10 +41,8 @@ pub(super) fn check(node: &str, write: &Write<'_>, lookup: &dyn Lookup) -> Resul
         return Err(format!("node {quoted} can not create pods that reference {what}").into());
     }
 
-    for volume in items(&pod["spec"]["volumes"]) {
-        if items(&volume["projected"]["sources"])
-            .iter()
-            .any(|source| source["downwardAPI"].is_null())
+    for volume in pod["spec"].items("volumes") {
+        if volume["projected"].items("sources").iter().any(|source| source["downwardAPI"].is_null())
         {
             let why = format!("unknown source for projected volume {}", volume["name"]);
             return Err(format!("error checking mirror pod for API references: {why}").into());
@@ -66,13 +65,13 @@ fn first_api_reference(pod: &Value) -> Option<&'static str> {
         }
     }
 
-    if !items(&pod["spec"]["resourceClaims"]).is_empty() {
+    if !pod["spec"].items("resourceClaims").is_empty() {
         return Some("resourceclaims");
     }
 
-    let volumes = items(&pod["spec"]["volumes"]).iter();
+    let volumes = pod["spec"].items("volumes").iter();
     let mut sources =
-        volumes.flat_map(|volume| items(&volume["projected"]["sources"]).iter().chain([volume]));
+        volumes.flat_map(|volume| volume["projected"].items("sources").iter().chain([volume]));
     let found =
         sources.find_map(|source| API_SOURCES.iter().find(|(field, _)| source[field].is_object()));
     found.map(|(_, what)| *what)
@@ -104,9 +103,8 @@ fn owner(node: &str, pod: &Value, lookup: &dyn Lookup) -> Result<(), Refusal> {
 
     let found = lookup.find("", "nodes", "", node);
     let found = found.ok_or_else(|| Refusal::NotFound("node", node.to_owned()))?;
-    let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
-    let claimed = text(&owner["uid"]);
-    let actual = text(&found["metadata"]["uid"]);
+    let claimed = owner.text("uid");
+    let actual = found["metadata"].text("uid");
     if claimed != actual {
         let why = format!("node {node} UID mismatch: expected {claimed} got {actual}");
         return Err(why.into());

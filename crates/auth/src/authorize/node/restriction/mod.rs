@@ -7,6 +7,7 @@ mod token;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use api::json::Fields as _;
 use api::quote::go_quote;
 use serde_json::Value;
 
@@ -242,10 +243,6 @@ fn check_own_node(node: &str, write: &Write<'_>) -> Result<(), Refusal> {
     }
 }
 
-fn items(list: &Value) -> &[Value] {
-    list.as_array().map(Vec::as_slice).unwrap_or_default()
-}
-
 fn labels(object: &Value) -> BTreeMap<&str, &Value> {
     let labels = object["metadata"]["labels"].as_object().into_iter().flatten();
     labels.map(|(key, value)| (key.as_str(), value)).collect()
@@ -311,7 +308,7 @@ fn check_resource_slice(node: &str, write: &Write<'_>) -> Result<(), Refusal> {
 }
 
 fn check_signing_request(node: &str, write: &Write<'_>) -> Result<(), Refusal> {
-    let text = |member: &str| write.object["spec"][member].as_str().unwrap_or_default();
+    let text = |member: &str| write.object["spec"].text(member);
     if write.operation != Operation::Create || !KUBELET_SIGNERS.contains(&text("signerName")) {
         return Ok(());
     }

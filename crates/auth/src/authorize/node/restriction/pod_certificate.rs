@@ -1,11 +1,12 @@
 //! Restricts a kubelet's PodCertificateRequests to its own pods, because signers trust the pod,
 //! node and service account that a request names.
 
+use api::json::Fields as _;
 use api::quote::go_quote;
 use serde_json::Value;
 
 use super::super::edges::MIRROR_ANNOTATION;
-use super::{Lookup, Operation, Write, items};
+use super::{Lookup, Operation, Write};
 use crate::authorize::ResourceTarget;
 
 /// The verb that lets a kubelet use a signer that the pod does not name. The resource of that
@@ -38,14 +39,14 @@ pub(super) fn check(node: &str, write: &Write<'_>, lookup: &dyn Lookup) -> Resul
     let spec = &write.object["spec"];
     let quoted = go_quote(node);
     if spec["nodeName"] != node {
-        let named = go_quote(text(&spec["nodeName"]));
+        let named = go_quote(spec.text("nodeName"));
         return Err(format!(
             "PodCertificateRequest.Spec.NodeName={named}, which is not the requesting node {quoted}"
         ));
     }
-    let pod_name = go_quote(&format!("{namespace}/{}", text(&spec["podName"])));
+    let pod_name = go_quote(&format!("{namespace}/{}", spec.text("podName")));
     let agrees = |field: &str, actual: &Value, [before, between, after]: [&str; 3]| {
-        let [given, actual] = [&spec[field], actual].map(|value| go_quote(text(value)));
+        let [given, actual] = [&spec[field], actual].map(|value| go_quote(value.as_text()));
         if given == actual {
             return Ok(());
         }
@@ -60,7 +61,7 @@ pub(super) fn check(node: &str, write: &Write<'_>, lookup: &dyn Lookup) -> Resul
         &own["metadata"]["uid"],
         ["names node UID ", ", inconsistent with the running node (", ")"],
     )?;
-    let pod = find(lookup, &POD, namespace, text(&spec["podName"]))?;
+    let pod = find(lookup, &POD, namespace, spec.text("podName"))?;
     agrees(
         "podUID",
         &pod["metadata"]["uid"],
@@ -79,14 +80,14 @@ pub(super) fn check(node: &str, write: &Write<'_>, lookup: &dyn Lookup) -> Resul
         &pod["spec"]["serviceAccountName"],
         ["contains serviceAccountName (", ") that differs from running pod (", ")"],
     )?;
-    let account = find(lookup, &SERVICE_ACCOUNT, namespace, text(&spec["serviceAccountName"]))?;
+    let account = find(lookup, &SERVICE_ACCOUNT, namespace, spec.text("serviceAccountName"))?;
     agrees(
         "serviceAccountUID",
         &account["metadata"]["uid"],
         ["names service account UID ", ", which differs from the running service account (", ")"],
     )?;
     if !may_use_signer(write, &pod, lookup) {
-        let signer = go_quote(text(&spec["signerName"]));
+        let signer = go_quote(spec.text("signerName"));
         return Err(format!(
             "pod {pod_name} does not mount a podCertificate projected volume for signer {signer}"
         ));
@@ -110,21 +111,17 @@ fn find(
 
 fn may_use_signer(write: &Write<'_>, pod: &Value, lookup: &dyn Lookup) -> bool {
     let spec = &write.object["spec"];
-    let signer = text(&spec["signerName"]);
-    let volumes = items(&pod["spec"]["volumes"]).iter();
-    let mut sources = volumes.flat_map(|volume| items(&volume["projected"]["sources"]));
+    let signer = spec.text("signerName");
+    let volumes = pod["spec"].items("volumes").iter();
+    let mut sources = volumes.flat_map(|volume| volume["projected"].items("sources"));
     let permission = ResourceTarget {
         group: write.resource.0,
         version: "v1",
         resource: &signer.replace('/', ":"),
         namespace: write.namespace,
-        name: text(&spec["serviceAccountName"]),
+        name: spec.text("serviceAccountName"),
         ..ResourceTarget::default()
     };
     sources.any(|source| source["podCertificate"]["signerName"] == signer)
         || lookup.may(SIGNER_VERB, permission)
-}
-
-fn text(value: &Value) -> &str {
-    value.as_str().unwrap_or_default()
 }

@@ -1,11 +1,12 @@
 //! Restricts a kubelet's TokenRequests to its own pods, and to the audiences that the pod uses or
 //! that the kubelet has been granted.
 
+use api::json::Fields as _;
 use api::quote::go_quote;
 use serde_json::Value;
 
 use super::super::NODE_PREFIX;
-use super::{Lookup, Refusal, Write, items};
+use super::{Lookup, Refusal, Write};
 use crate::authorize::ResourceTarget;
 
 /// The verb that lets a kubelet request tokens for an audience that the pod does not name. The
@@ -25,23 +26,25 @@ const CSI_MIGRATED_SOURCES: [(&str, &str); 7] = [
 
 pub(super) fn check(node: &str, write: &Write<'_>, lookup: &dyn Lookup) -> Result<(), Refusal> {
     let bound = &write.object["spec"]["boundObjectRef"];
-    let text = |member: &str| bound[member].as_str().unwrap_or_default();
-    if text("apiVersion") != "v1" || text("kind") != "Pod" || text("name").is_empty() {
+    if bound.text("apiVersion") != "v1"
+        || bound.text("kind") != "Pod"
+        || bound.text("name").is_empty()
+    {
         return Err("node requested token not bound to a pod".to_owned().into());
     }
 
-    if text("uid").is_empty() {
+    if bound.text("uid").is_empty() {
         let why = "node requested token with a pod binding without a uid";
         return Err(why.to_owned().into());
     }
 
-    let pod = lookup.find("", "pods", write.namespace, text("name"));
-    let pod = pod.ok_or_else(|| Refusal::NotFound("pod", text("name").to_owned()))?;
-    if pod["metadata"]["uid"] != text("uid") {
+    let pod = lookup.find("", "pods", write.namespace, bound.text("name"));
+    let pod = pod.ok_or_else(|| Refusal::NotFound("pod", bound.text("name").to_owned()))?;
+    if pod["metadata"]["uid"] != bound.text("uid") {
         let why = format!(
             "the UID in the bound object reference ({}) does not match the UID in record. The \
              object might have been deleted and then recreated",
-            text("uid")
+            bound.text("uid")
         );
         return Err(why.into());
     }
@@ -60,20 +63,20 @@ fn check_audience(
     pod: &Value,
     lookup: &dyn Lookup,
 ) -> Result<(), Refusal> {
-    let audience = match items(&write.object["spec"]["audiences"]) {
+    let audience = match write.object["spec"].items("audiences") {
         // The server's default audience.
         [] => "",
-        [audience] => audience.as_str().unwrap_or_default(),
+        [audience] => audience.as_text(),
         _ => return Err("node may only request 0 or 1 audiences".to_owned().into()),
     };
 
     let wants = |volume: &Value| {
         let driver = driver(pod, volume, lookup).unwrap_or_default();
-        let sources = items(&volume["projected"]["sources"]).iter();
+        let sources = volume["projected"].items("sources").iter();
         let projected = sources.map(|source| &source["serviceAccountToken"]);
-        projected.chain(items(&driver["spec"]["tokenRequests"])).any(|token| {
-            token.is_object() && token["audience"].as_str().unwrap_or_default() == audience
-        })
+        projected
+            .chain(driver["spec"].items("tokenRequests"))
+            .any(|token| token.is_object() && token.text("audience") == audience)
     };
 
     let Write { namespace, name, .. } = *write;
@@ -84,7 +87,7 @@ fn check_audience(
         name,
         ..ResourceTarget::default()
     };
-    if items(&pod["spec"]["volumes"]).iter().any(wants) || lookup.may(AUDIENCE_VERB, right) {
+    if pod["spec"].items("volumes").iter().any(wants) || lookup.may(AUDIENCE_VERB, right) {
         return Ok(());
     }
 
@@ -105,7 +108,7 @@ fn driver(pod: &Value, volume: &Value, lookup: &dyn Lookup) -> Option<Value> {
         lookup.find("storage.k8s.io", "csidrivers", "", name)
     };
 
-    let own = |member: &str| pod["metadata"][member].as_str().unwrap_or_default();
+    let own = |member: &str| pod["metadata"].text(member);
     let claim = match volume["persistentVolumeClaim"]["claimName"].as_str() {
         Some(claim) => claim.to_owned(),
         None if volume["ephemeral"].is_object() => {

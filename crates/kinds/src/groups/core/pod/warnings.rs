@@ -275,7 +275,7 @@ impl PodOrTemplate<'_> {
         let servers = self.spec().member("dnsConfig").items("nameservers");
         for (index, server) in servers.iter().enumerate() {
             let path = self.at(&["dnsConfig", "nameservers"]).index(index);
-            address_warnings::of_ip(server.as_str().unwrap_or_default(), &path, warnings);
+            address_warnings::of_ip(server.as_text(), &path, warnings);
         }
         for (index, alias) in self.spec().items("hostAliases").iter().enumerate() {
             let path = self.at(&["hostAliases"]).index(index).child("ip");

@@ -99,7 +99,7 @@ fn validate(errors: &mut Errors, spec: &Value, annotations: &Value, path: &Path)
 
     for (index, address) in spec.items("externalIPs").iter().enumerate() {
         let path = path.child("externalIPs").index(index);
-        let text = address.as_str().unwrap_or_default();
+        let text = address.as_text();
         if let Some(address) = checks::address(errors, &path, text) {
             checks::reachable(errors, &path, text, address);
         }
@@ -256,7 +256,7 @@ fn validate_addresses(errors: &mut Errors, spec: &Value, path: &Path) {
     validate_families(errors, spec, path);
     let before = errors.iter().count();
     for (index, address) in addresses.iter().enumerate() {
-        match (index, address.as_str().unwrap_or_default()) {
+        match (index, address.as_text()) {
             (0, "None") if addresses.len() > 1 => {
                 errors.push(of_list("'None' must be the first and only value"));
             }
@@ -289,7 +289,7 @@ fn validate_addresses(errors: &mut Errors, spec: &Value, path: &Path) {
         if family != Some(wanted) && matches!(wanted, "IPv4" | "IPv6") {
             let detail =
                 format!("expected an {wanted} value as indicated by `ipFamilies[{index}]`");
-            let shown = address.as_str().unwrap_or_default();
+            let shown = address.as_text();
             errors.push(Error::invalid(&list.index(index), shown, detail));
         }
     }

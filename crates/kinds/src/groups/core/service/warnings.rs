@@ -55,7 +55,7 @@ pub(super) fn of(service: &Value, warnings: &mut Warnings) {
     }
     for (index, range) in spec.items("loadBalancerSourceRanges").iter().enumerate() {
         let path = path.child("loadBalancerSourceRanges").index(index);
-        address_warnings::of_cidr(range.as_str().unwrap_or_default(), &path, warnings);
+        address_warnings::of_cidr(range.as_text(), &path, warnings);
     }
 
     if external && external_ips {
@@ -74,6 +74,6 @@ pub(super) fn of(service: &Value, warnings: &mut Warnings) {
 fn of_ips(spec: &Value, field: &str, path: &Path, warnings: &mut Warnings) {
     for (index, ip) in spec.items(field).iter().enumerate() {
         let path = path.child(field).index(index);
-        address_warnings::of_ip(ip.as_str().unwrap_or_default(), &path, warnings);
+        address_warnings::of_ip(ip.as_text(), &path, warnings);
     }
 }

@@ -156,7 +156,7 @@ fn validate_label_keys(errors: &mut Errors, parent: &Value, path: &Path, fields:
             continue;
         }
         for (index, key) in parent.items(field).iter().enumerate() {
-            let text = key.as_str().unwrap_or_default();
+            let text = key.as_text();
             let path = path.index(index);
             errors.push_invalid(&path, text, format::qualified_name(text));
         }

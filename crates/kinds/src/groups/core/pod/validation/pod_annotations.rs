@@ -20,7 +20,7 @@ pub(crate) fn validate(errors: &mut Errors, pod: &Value, path: &Path) {
     let spec = pod.member("spec");
     let mut containers: Option<BTreeSet<&str>> = None;
     for (key, value) in pod.member("metadata").entries("annotations") {
-        let value = value.as_str().unwrap_or_default();
+        let value = value.as_text();
         if key == MIRROR && spec.is_blank("nodeName") {
             let detail = "must set spec.nodeName if mirror pod annotation is set";
             errors.push(Error::invalid(&path.key(key), value, detail));
