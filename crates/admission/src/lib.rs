@@ -38,7 +38,6 @@ pub struct Config {
 
 /// Further admission settings beside [`Config`]. The default restricts nothing.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Restrictions {
     /// `--allow-privileged=false`
     pub denies_privileged: bool,

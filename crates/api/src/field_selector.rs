@@ -7,7 +7,6 @@ pub use matching::FieldSelector;
 
 /// A requirement such as `spec.nodeName=a`.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Term {
     /// The field's path.
     pub field: String,

@@ -13,7 +13,6 @@ const DASHES: &str = "-----";
 
 /// A PEM block.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Block {
     /// The block's type, such as `CERTIFICATE`.
     pub label: String,
@@ -26,7 +25,6 @@ pub struct Block {
 /// A block with a malformed begin line, without a matching end line, or with invalid base64.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("the PEM block that begins in line {line} is cut off or is no base64")]
-#[non_exhaustive]
 pub struct BrokenBlock {
     /// The line number, from 1.
     pub line: usize,

@@ -12,7 +12,6 @@ use crate::{Features, Gate, Release};
 
 /// An invalid flag value. Where kube-apiserver rejects it too, the message follows its wording.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 #[expect(missing_docs, reason = "the messages describe the variants")]
 pub enum FlagError {
     #[error("could not parse {} as version", go_quote(.0))]

@@ -5,7 +5,6 @@ use crate::{Features, Gate, Release};
 
 /// Whether a version of a resource is served.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Availability {
     /// Served unless `--runtime-config` disables it.
     ByDefault,
@@ -19,7 +18,6 @@ pub enum Availability {
 
 /// Resources of one group version that not every release serves by default.
 #[derive(Debug, Clone, Copy)]
-#[non_exhaustive]
 pub struct ResourceHistory {
     /// The API group.
     pub group: &'static str,

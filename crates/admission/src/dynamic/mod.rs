@@ -143,7 +143,6 @@ fn name(object: &Value) -> &str {
 
 /// The credentials with which each of the two webhook plugins calls its webhooks.
 #[derive(Debug, Default)]
-#[non_exhaustive]
 pub struct WebhookCredentials {
     /// The credentials of the MutatingAdmissionWebhook plugin.
     pub mutating: CredentialsByHost,

@@ -12,7 +12,6 @@ use super::resource_quota::may_change_usage;
 
 /// One entry of `limitedResources`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct LimitedResource {
     /// The API group of the resource.
     pub group: String,

@@ -16,7 +16,6 @@ use crate::user::User;
 
 /// An authorization decision, with the error of a webhook that failed while it was made.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Verdict {
     /// The decision.
     pub authorization: Authorization,

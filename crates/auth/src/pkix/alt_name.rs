@@ -11,7 +11,6 @@ const ADDRESS: u8 = PRIMITIVE + 7;
 
 /// A subject alternative name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum AltName<'a> {
     /// A host name. Parsing only checks that it is ASCII.
     Dns(&'a str),
@@ -32,7 +31,6 @@ pub enum AltName<'a> {
 
 /// The set of names that a name constraint covers.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Subtree<'a> {
     /// Host names in a domain.
     Dns(&'a str),
@@ -50,7 +48,6 @@ pub enum Subtree<'a> {
 
 /// An email address of RFC 5321.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Mailbox<'a> {
     /// The part before the `@`, without quotes and escapes.
     pub local: String,

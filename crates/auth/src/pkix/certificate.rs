@@ -5,7 +5,6 @@ use super::{Extensions, KeyInfo, Malformed, Name, Signed, time};
 
 /// A parsed certificate. Parsing does not verify it.
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub struct Certificate<'a> {
     /// The X.509 version: 1, 2 or 3. Only version 3 has extensions.
     pub version: u64,

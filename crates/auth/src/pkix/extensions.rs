@@ -19,7 +19,6 @@ const CLIENT_AUTH: &[u8] = &[0x2b, 6, 1, 5, 5, 7, 3, 2];
 
 /// A certificate's parsed extensions. OIDs are DER-encoded, without tag and length.
 #[derive(Debug, Clone, Default)]
-#[non_exhaustive]
 pub struct Extensions<'a> {
     /// Whether the basic constraints mark the certificate as a CA.
     pub is_ca: bool,
@@ -45,7 +44,6 @@ pub struct Extensions<'a> {
 
 /// The purposes that the extended key usages allow.
 #[derive(Debug, Clone, Copy)]
-#[non_exhaustive]
 pub struct Purposes {
     /// Whether the certificate may authenticate a TLS client.
     pub client: bool,
@@ -55,7 +53,6 @@ pub struct Purposes {
 
 /// The names that may and may not occur below a CA.
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub struct NameConstraints<'a> {
     /// If any of these subtrees has a name's type, the name must be in one of them.
     pub permitted: Vec<Subtree<'a>>,
@@ -66,7 +63,6 @@ pub struct NameConstraints<'a> {
 /// A certificate's policies and policy constraints. The number in a constraint says how many
 /// further certificates may follow in the chain before the constraint takes effect.
 #[derive(Debug, Clone, Default)]
-#[non_exhaustive]
 pub struct Policies<'a> {
     /// The policies under which the certificate was issued.
     pub own: BTreeSet<&'a [u8]>,

@@ -18,7 +18,6 @@ const P224: &[u8] = &[0x2b, 0x81, 4, 0, 33];
 
 /// A `SubjectPublicKeyInfo`.
 #[derive(Debug, Clone, Copy)]
-#[non_exhaustive]
 pub struct KeyInfo<'a> {
     /// The whole DER encoding.
     pub der: &'a [u8],
@@ -28,7 +27,6 @@ pub struct KeyInfo<'a> {
 
 /// A public key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Key<'a> {
     /// RSA.
     Rsa {
@@ -47,7 +45,6 @@ pub enum Key<'a> {
 
 /// An elliptic curve.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 #[allow(missing_docs, reason = "the names are NIST's")]
 pub enum Curve {
     P256,

@@ -17,7 +17,6 @@ const BMP: u8 = 0x1e;
 
 /// A distinguished name.
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub struct Name<'a> {
     /// The DER encoding. Names are compared by these bytes.
     pub der: &'a [u8],
@@ -27,7 +26,6 @@ pub struct Name<'a> {
 
 /// An attribute of a name: an OID and a string.
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub struct Attribute<'a> {
     oid: &'a [u8],
     tag: u8,

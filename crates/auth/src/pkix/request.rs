@@ -11,7 +11,6 @@ const MALFORMED: &str = "malformed certificate request";
 
 /// Why a certificate request is invalid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum RequestError {
     /// The first PEM block is missing, broken or not a certificate request.
     #[error("PEM block type must be CERTIFICATE REQUEST")]
@@ -26,7 +25,6 @@ pub enum RequestError {
 
 /// A well-formed request for a certificate.
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub struct Request<'a> {
     /// The requested subject.
     pub subject: Name<'a>,

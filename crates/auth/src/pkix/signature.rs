@@ -18,7 +18,6 @@ const ECDSA_FAILURE: &str = "x509: ECDSA verification failure";
 
 /// Why a signature is rejected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum SignatureError {
     /// The hash algorithm is insecure.
     #[error("x509: cannot verify signature: insecure algorithm {0}")]

@@ -7,7 +7,6 @@ macro_rules! changes {
     ($($since:literal $name:ident $description:literal;)*) => {
         /// A change that a release made without a feature gate.
         #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-        #[non_exhaustive]
         pub enum Change {
             $(#[doc = $description] $name,)*
         }

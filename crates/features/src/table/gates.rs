@@ -28,7 +28,6 @@ macro_rules! gates {
     ($($name:ident: $support:expr, $($since:literal $spec:ident),+;)*) => {
         /// A feature gate that kube-apiserver accepts in some release.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-        #[non_exhaustive]
         pub enum Gate {
             $(#[doc = concat!("`", stringify!($name), "`")] $name,)*
         }

@@ -98,7 +98,7 @@ impl<'a> Certificate<'a> {
                 issuer.check_key().err().unwrap_or(ChainError::UnknownAlgorithm)
             }
             // A CA with the issuer's name but another key.
-            _ => ChainError::UnknownAuthority,
+            SignatureError::Wrong(_) => ChainError::UnknownAuthority,
         })
     }
 }

@@ -60,7 +60,7 @@ fn check_name(constraints: &NameConstraints<'_>, name: &AltName<'_>) -> Result<(
         }
         AltName::Uri { text, host } => ("URI", text, host_name(host).map(ComparableName::UriHost)),
         AltName::Address(ip) => ("IP address", &*ip.to_string(), Some(ComparableName::Address(ip))),
-        _ => return Ok(()),
+        AltName::Other => return Ok(()),
     };
     let rejected = |why: &str| Err(format!("{kind} {text:?} {why}"));
     let Some(compared) = compared else { return rejected("cannot be matched against constraints") };

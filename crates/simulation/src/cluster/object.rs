@@ -17,7 +17,6 @@ macro_rules! resources {
     ($($name:ident $api_version:literal $kind:literal $plural:literal;)*) => {
         /// A resource that the simulation reads.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-        #[non_exhaustive]
         pub enum Resource { $(#[doc = $kind] $name),* }
 
         const NAMES: &[(Resource, &str, &str, &str)] =

@@ -14,7 +14,6 @@ use crate::authenticate::recent::RecentValues;
 
 /// The endpoint from which a distributed claim is fetched.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct ClaimSource {
     /// The claim's name.
     pub claim: String,

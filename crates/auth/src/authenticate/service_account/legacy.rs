@@ -21,7 +21,6 @@ pub const INVALID_SINCE: &str = "kubernetes.io/legacy-token-invalid-since";
 
 /// The Secret and the service account that a legacy token names in its claims.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct SecretClaims {
     /// The namespace of the Secret and the service account.
     pub namespace: String,

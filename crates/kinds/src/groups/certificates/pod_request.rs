@@ -102,7 +102,7 @@ fn stub_error(der: &[u8]) -> Option<Error> {
             }
         }
         Key::Ecdsa(..) | Key::Ed25519(_) => {}
-        _ => {
+        Key::Other => {
             return invalid(
                 path,
                 "unknown public key type; supported types are Ed25519, ECDSA, and RSA",

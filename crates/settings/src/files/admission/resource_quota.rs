@@ -94,10 +94,10 @@ fn check_limited_resource(index: usize, given: Limited) -> Result<LimitedResourc
         return Err(format!("limitedResources[{index}]: the scope {name:?} is not supported"));
     }
 
-    let mut limited = LimitedResource::default();
-    limited.group = given.api_group;
-    limited.resource = given.resource;
-    limited.match_contains = given.match_contains;
-    limited.match_scopes = given.match_scopes.iter().map(|scope| json!(scope)).collect();
-    Ok(limited)
+    Ok(LimitedResource {
+        group: given.api_group,
+        resource: given.resource,
+        match_contains: given.match_contains,
+        match_scopes: given.match_scopes.iter().map(|scope| json!(scope)).collect(),
+    })
 }
