@@ -2,7 +2,7 @@
 
 use clap::{Arg, ArgMatches, Command};
 use settings::flags;
-use settings::flags::help::{server_help, with_help};
+use settings::flags::help::{CommandHelp as _, server_help, with_help};
 use system::exit::Exit;
 
 /// The name of the command.
@@ -34,6 +34,7 @@ pub fn parser() -> Command {
     let file = Arg::new("kubeconfig").long("kubeconfig").value_name("PATH");
     let create = Command::new("create")
         .about("Start a cluster, and make it kubectl's current context")
+        .example("apiserver cluster create dev --emulated-version=1.34")
         .arg(&name)
         .arg(
             file.clone()

@@ -1,6 +1,5 @@
 //! Reads the whole command line: a command, or the flags of a server.
 
-mod examples;
 pub(crate) mod parser;
 pub(crate) mod stale_check;
 #[cfg(test)]

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use clap::{Arg, ArgAction, Command, value_parser};
 use clap_complete::Shell;
-use settings::flags::help::{server_help, with_help};
+use settings::flags::help::{CommandHelp as _, server_help, with_help};
 use settings::flags::{self, OUTPUT, temporary_default};
 
 use super::trailing_command;
@@ -32,7 +32,6 @@ pub(crate) fn program() -> Command {
         .subcommands(subcommands::parsers())
         .subcommand(completions())
         .subcommand(with_help(Command::new(VERSION).about("Print the version")))
-        .mut_subcommands(|command| super::examples::with_examples(command, ""))
         .arg(server_help())
         .arg(version.help("Print the version and exit").hide_short_help(true))
         .arg(health_check())
@@ -69,6 +68,7 @@ fn run() -> Command {
              with its exit code. Signals are forwarded to COMMAND. Objects are kept in memory, \
              or on disk with --data-dir.",
         )
+        .example("apiserver run --load config/crd -- go test ./...")
         .override_usage("apiserver run [--load PATH]... [flags] -- COMMAND [ARGUMENT]...")
         // Deferred, because otherwise every start of the program would build all flags twice.
         .defer(|run| {

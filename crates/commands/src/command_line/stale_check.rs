@@ -4,7 +4,7 @@ use std::ffi::{OsStr, OsString};
 use std::path::PathBuf;
 
 use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
-use settings::flags::help::with_help;
+use settings::flags::help::{CommandHelp as _, with_help};
 use settings::flags::{self, variable};
 use system::exit::Exit;
 
@@ -48,6 +48,7 @@ pub(crate) fn parser() -> Command {
              is suspected, 2 for an error, 3 if the suite fails without the delay, 4 if the \
              check is incomplete, and 5 if the suite fails with the delay but no write is suspect.",
         )
+        .example("apiserver stale-check -- make test")
         .override_usage("apiserver stale-check [flags] -- COMMAND [ARGUMENT]...")
         .arg(lag.help(format!(
             "Which watch events are delayed in the second run, and by how much [{DEFAULT_LAG}]"

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 use clap::{Arg, ArgAction, ArgMatches, Command};
 use features::Release;
+use settings::flags::help::CommandHelp as _;
 use settings::flags::persona::Persona;
 use settings::flags::release;
 use system::exit::Exit;
@@ -35,7 +36,8 @@ pub(super) fn parser() -> Command {
         .long_about(
             "Create a directory for KUBEBUILDER_ASSETS, from which envtest starts this server",
         )
-        .arg(Arg::new("folder").value_name("DIR").help("The directory; created if it is missing"))
+        .example("apiserver envtest-assets bin/k8s")
+.arg(Arg::new("folder").value_name("DIR").help("The directory; created if it is missing"))
         .arg(
             release
                 .value_parser(Release::containing)

@@ -69,12 +69,12 @@ fn known_resources(features: Features, config: &RuntimeConfig) -> Resources {
     Resources::built_in(features, config).with([Arc::new(rehearsal::resource())].iter())
 }
 
-/// Hides all flags except the `common` ones from `-h`, so that it fits a screen.
-fn with_common_flags(parser: Command, common: &[&str]) -> Command {
-    parser.mut_args(|arg| {
-        let is_rare = arg.get_long().is_some_and(|name| !common.contains(&name));
-        arg.hide_short_help(is_rare)
-    })
+/// Lists names as `a, b or c`.
+fn alternatives(names: &[&str]) -> String {
+    match names {
+        [others @ .., last] if !others.is_empty() => format!("{} or {last}", others.join(", ")),
+        _ => names.concat(),
+    }
 }
 
 /// Returns the format of the last `-o`, or the first of `forms` by default.
@@ -84,12 +84,11 @@ fn output<T: Copy>(matches: &ArgMatches, forms: &[(&str, T)]) -> Result<T, Exit>
     };
     let found = forms.iter().find(|(name, _)| name == asked);
     found.map(|(_, form)| *form).ok_or_else(|| {
-        let mut names: Vec<_> = forms.iter().map(|(name, _)| *name).collect();
-        let last = names.pop().unwrap_or_default();
+        let names: Vec<_> = forms.iter().map(|(name, _)| *name).collect();
         Exit::failure([format!(
-            "invalid argument {} for \"-o, --output\" flag: must be {} or {last}",
+            "invalid argument {} for \"-o, --output\" flag: must be {}",
             go_quote(asked),
-            names.join(", ")
+            alternatives(&names)
         )])
     })
 }

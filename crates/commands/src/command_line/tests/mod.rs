@@ -1,4 +1,5 @@
 mod cluster_mode;
+mod examples;
 mod flags;
 mod reference;
 mod released;

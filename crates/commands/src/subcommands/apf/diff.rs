@@ -8,6 +8,7 @@ use api::quote::go_quote;
 use features::Release;
 use insight::diff::{Location, Report, diff};
 use insight::{Configuration, Entry, ObjectNames, Objects};
+use settings::flags::help::CommandHelp as _;
 use system::manifests::files::STDIN;
 
 use super::cluster::{self, Cluster};
@@ -22,7 +23,10 @@ use crate::subcommands::inputs::Inputs;
 
 const COMMAND: &str = "apiserver apf diff";
 
+/// Show whose requests a change of manifests moves, and which levels get other seats or queues
 #[derive(Debug, Clone, PartialEq, clap::Args)]
+#[command(example = "apiserver apf diff -R main/apf apf --fail-on exempt,leader-election")]
+#[command(common_flags = &["fail-on", "recursive", "context", "base", "output"])]
 #[group(skip)]
 pub(crate) struct Arguments {
     /// The manifests before the change: a file or a directory; - is standard input

@@ -3,6 +3,7 @@
 use std::io::Read;
 
 use insight::{Request, explain};
+use settings::flags::help::CommandHelp as _;
 
 use super::cluster::{self, Cluster};
 use super::{Error, Output, logs};
@@ -10,7 +11,10 @@ use crate::subcommands::Findings;
 
 const USAGE: &str = "give a request, such as --as alice GET /api/v1/pods, or a log with --audit";
 
+/// Show which FlowSchema matches a request and why, or classify the requests of an audit log
 #[derive(Debug, Clone, PartialEq, clap::Args)]
+#[command(example = "apiserver apf explain --context prod --as bot GET /api/v1/pods")]
+#[command(common_flags = &["as", "filename", "context", "audit", "output"])]
 #[group(skip)]
 pub(crate) struct Arguments {
     /// The request, such as GET /api/v1/pods?limit=500; the method may be left out

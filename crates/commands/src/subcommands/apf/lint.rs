@@ -7,6 +7,7 @@ use api::quote::go_quote;
 use insight::lint::{self, Checked, Expectation, Finding, Policy, Report, Rule};
 use insight::{Configuration, Objects};
 use serde::Serialize;
+use settings::flags::help::CommandHelp as _;
 
 use super::cluster::{self, Cluster};
 use super::source::{SKIPPED, warn_of_skipped};
@@ -17,7 +18,10 @@ use crate::subcommands::inputs::Inputs;
 
 const COMMAND: &str = "apiserver apf lint";
 
+/// Find mistakes in FlowSchemas and priority levels
 #[derive(Debug, Clone, PartialEq, clap::Args)]
+#[command(example = "apiserver apf lint --context prod -f jail.yaml")]
+#[command(common_flags = &["filename", "context", "recursive", "expect", "allow", "deny", "output"])]
 #[group(skip)]
 pub(crate) struct Arguments {
     /// The same as -f

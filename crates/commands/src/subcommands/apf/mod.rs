@@ -28,7 +28,7 @@ use serde::Serialize;
 use system::exit::Exit;
 
 use self::error::Error;
-use super::{Findings, formats, with_common_flags, with_help};
+use super::{Findings, alternatives, formats, with_help};
 
 pub(crate) const NAME: &str = "apf";
 
@@ -39,24 +39,17 @@ pub(crate) const UNREADABLE: u8 = 2;
 pub(crate) enum Apf {
     #[command(flatten)]
     Report(Box<Report>),
-    /// Serve a live page of a cluster's seats, queues and 429s; needs kubectl
     View(view::Arguments),
 }
 
 /// The commands that print a report and exit. Unlike `view`, they serve nothing.
 #[derive(Debug, Clone, PartialEq, clap::Subcommand)]
 pub(crate) enum Report {
-    /// Show which FlowSchema matches a request and why, or classify the requests of an audit log
     Explain(explain::Arguments),
-    /// Find mistakes in FlowSchemas and priority levels
     Lint(lint::Arguments),
-    /// Show whose requests a change of manifests moves, and which levels get other seats or queues
     Diff(diff::Arguments),
-    /// Predict 429s and waits under another configuration, from an audit log or a workload
     Simulate(simulate::Arguments),
-    /// Show who holds the seats and who gets 429s, from samples of a cluster or from an audit log
     Top(top::Arguments),
-    /// Print the FlowSchemas and the priority level that jail or protect a user or a group; changes no cluster
     Suggest(suggest::Arguments),
 }
 
@@ -73,35 +66,16 @@ pub(crate) fn parser() -> Command {
         .after_help(
             "Exits with 1 for findings or unmet expectations, and with 2 for unreadable input.",
         )
-        .mut_subcommands(|command| {
-            let common = common_flags(command.get_name());
-            with_help(with_common_flags(command, common)).args_override_self(true)
-        });
+        .mut_subcommands(|command| with_help(command).args_override_self(true));
     with_help(parser)
-}
-
-/// The flags that a command's `-h` lists.
-fn common_flags(command: &str) -> &'static [&'static str] {
-    match command {
-        "explain" => &["as", "filename", "context", "audit", "output"],
-        "lint" => &["filename", "context", "recursive", "expect", "allow", "deny", "output"],
-        "diff" => &["fail-on", "recursive", "context", "base", "output"],
-        "simulate" => &["filename", "context", "audit", "workload", "expect", "output"],
-        "top" => &["context", "duration", "audit", "by", "sort-by", "output"],
-        "suggest" => {
-            &["jail", "protect", "jail-group", "protect-group", "context", "audit", "output"]
-        }
-        "view" => &["kubeconfig", "context", "port", "demo"],
-        _ => &[],
-    }
 }
 
 impl Apf {
     pub(crate) fn read(matches: &ArgMatches) -> Result<Self, Exit> {
         if matches.subcommand().is_none() {
-            return Err(Exit::failure([
-                "name a command: explain, lint, diff, simulate, top, suggest or view".to_owned(),
-            ]));
+            let parser = parser();
+            let names: Vec<_> = parser.get_subcommands().map(Command::get_name).collect();
+            return Err(Exit::failure([format!("name a command: {}", alternatives(&names))]));
         }
         Self::from_arg_matches(matches).map_err(|error| Exit::from_parser(&error))
     }

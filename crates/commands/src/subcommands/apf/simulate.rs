@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use insight::Removal;
 use insight::simulate::Intent;
 use insight::simulate::{Expectation, Forecast, Scale, Simulation, Workload};
+use settings::flags::help::CommandHelp as _;
 
 use super::cluster::{self, Cluster};
 use super::{Error, Output, document, logs};
@@ -14,7 +15,10 @@ use crate::subcommands::Findings;
 /// The same limit as for `--seats`.
 const SEATS_MAX: u64 = 1_000_000;
 
+/// Predict 429s and waits under another configuration, from an audit log or a workload
 #[derive(Debug, Clone, PartialEq, clap::Args)]
+#[command(example = "apiserver apf simulate --context prod -f jail.yaml --audit audit.log")]
+#[command(common_flags = &["filename", "context", "audit", "workload", "expect", "output"])]
 #[group(skip)]
 pub(crate) struct Arguments {
     #[command(flatten)]

@@ -5,6 +5,7 @@ use std::io::{self, Read, Write as _};
 use insight::Subject;
 use insight::simulate::Simulation;
 use insight::suggest::{GivenSize, Goal, Suggestion, suggest};
+use settings::flags::help::CommandHelp as _;
 
 use super::cluster::{self, Cluster};
 use super::{Error, Output, logs};
@@ -16,7 +17,10 @@ const SIZE_MAX: i64 = 10_000_000;
 const USAGE: &str =
     "name one user or group, with --jail, --protect, --jail-group or --protect-group";
 
+/// Print the FlowSchemas and the priority level that jail or protect a user or a group; changes no cluster
 #[derive(Debug, Clone, PartialEq, clap::Args)]
+#[command(example = "apiserver apf suggest --context prod --audit audit.log --jail bot")]
+#[command(common_flags = &["jail", "protect", "jail-group", "protect-group", "context", "audit", "output"])]
 #[group(skip)]
 pub(crate) struct Arguments {
     /// Limit this user to a few seats, such as system:serviceaccount:ci:bot

@@ -4,6 +4,7 @@ use std::io::{self, Read, Write as _};
 use std::time::Duration;
 
 use insight::top::{self, By, Moment, Order, Query, SampledTop};
+use settings::flags::help::CommandHelp as _;
 
 use super::progress::SamplingProgress;
 use super::{Error, Output, cluster, logs};
@@ -12,7 +13,10 @@ use crate::subcommands::Findings;
 
 const DEFAULT_DURATION: Duration = Duration::from_secs(10);
 
+/// Show who holds the seats and who gets 429s, from samples of a cluster or from an audit log
 #[derive(Debug, Clone, PartialEq, clap::Args)]
+#[command(example = "apiserver apf top --context prod")]
+#[command(common_flags = &["context", "duration", "audit", "by", "sort-by", "output"])]
 #[group(skip)]
 pub(crate) struct Arguments {
     #[command(flatten)]

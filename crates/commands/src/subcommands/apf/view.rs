@@ -2,7 +2,12 @@
 
 use std::path::PathBuf;
 
+use settings::flags::help::CommandHelp as _;
+
+/// Serve a live page of a cluster's seats, queues and 429s; needs kubectl
 #[derive(Debug, Clone, PartialEq, clap::Args)]
+#[command(example = "apiserver apf view --demo")]
+#[command(common_flags = &["kubeconfig", "context", "port", "demo"])]
 #[group(skip)]
 pub(crate) struct Arguments {
     /// The kubeconfig [kubectl's default]

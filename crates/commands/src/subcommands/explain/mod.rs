@@ -9,6 +9,7 @@ use clap::{Arg, ArgMatches, Command};
 use features::{Features, Gate, Release};
 use registry::RuntimeConfig;
 use registry::resources::Resource;
+use settings::flags::help::CommandHelp as _;
 use system::exit::Exit;
 use validation::rules::{DescribedRule, describe};
 
@@ -32,6 +33,7 @@ pub(crate) struct Arguments {
 pub(super) fn parser() -> Command {
     Command::new(NAME)
         .about("Show the declarative validation rules of a kind")
+        .example("apiserver explain-validation PriorityLevelConfiguration")
         .arg(Arg::new("kind").value_name("KIND").help("A kind or resource, such as FlowSchema"))
         .arg(release::argument())
 }

@@ -13,6 +13,7 @@ use std::time::UNIX_EPOCH;
 use api::time::{Clock as _, SystemClock};
 use clap::{Arg, ArgAction, ArgMatches, Command};
 use settings::config::{EtcdFlags, OBJECTS};
+use settings::flags::help::CommandHelp as _;
 use storage::Revision;
 use storage::sled::tools::{self, Checked, Contents};
 use system::exit::Exit;
@@ -75,7 +76,10 @@ impl StorageTask {
 
         let folder = Arg::new("data-dir").long("data-dir").value_name("DIR").default_value("data");
         let folder = folder.help("The server's --data-dir");
-        let command = with_help(Command::new(self.name()).about(about).arg(folder));
+        let mut command = with_help(Command::new(self.name()).about(about).arg(folder));
+        if self == Self::Export {
+            command = command.example("apiserver storage export --data-dir data -f objects.jsonl");
+        }
         match file {
             None if self == Self::Compact => command.arg(
                 Arg::new(ACCEPT_LOSS).long(ACCEPT_LOSS).action(ArgAction::SetTrue).help(

@@ -24,6 +24,7 @@ use features::{Features, Release};
 use registry::RuntimeConfig;
 use schemas::Schemas;
 use selection::Selection;
+use settings::flags::help::CommandHelp as _;
 use system::exit::Exit;
 use validator::Validator;
 
@@ -67,7 +68,8 @@ pub(super) fn parser() -> Command {
              manifests are skipped. Kustomize patches, SOPS files and objects with ${VARIABLES} are \
              checked as far as they are known. Exits with 1 if there is an error, or nothing to check.",
         )
-        .args(inputs::arguments())
+        .example("apiserver validate -R deploy --crds config/crd")
+.args(inputs::arguments())
         .arg(inputs::path_argument("crds").long("crds").help("A file or directory with CRDs; may be repeated"))
         .arg(
             option("ignore-missing-schemas")
@@ -99,7 +101,7 @@ pub(super) fn parser() -> Command {
         ));
 
     let common = ["recursive", "crds", "ignore-missing-schemas", "output", "emulated-version"];
-    super::with_common_flags(parser, &common)
+    parser.common_flags(&common)
 }
 
 impl Arguments {
