@@ -73,7 +73,6 @@ pub struct RequestRow {
 
 /// A row of `dump_requests?includeRequestDetails=1`: who sent a request, and for what.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct SenderRow {
     /// The columns that are present with or without request details.
     pub request: RequestRow,

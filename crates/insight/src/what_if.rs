@@ -18,7 +18,6 @@ pub struct Removal {
 
 /// Why an object cannot be removed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum RemovalError {
     /// The text is not of the form `KIND/NAME`, or the kind is unknown.
     #[error("write flowschema/NAME or prioritylevelconfiguration/NAME")]

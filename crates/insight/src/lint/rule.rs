@@ -22,7 +22,6 @@ macro_rules! rules {
     ($($name:ident $id:literal $severity:ident $about:literal)*) => {
         /// A kind of finding. `docs/reference/apf.md` describes each.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-        #[non_exhaustive]
         pub enum Rule {
             $(#[doc = $about] $name,)*
         }

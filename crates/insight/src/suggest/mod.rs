@@ -21,7 +21,6 @@ pub use self::build::{GivenSize, suggest};
 /// The purpose of giving a user or a group a dedicated priority level.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub enum Goal {
     /// Keeps the user from harming others: its level is small and borrows nothing.
     Jail,
@@ -32,7 +31,6 @@ pub enum Goal {
 /// The suggested manifests and their predicted effect. `Display` prints a description for the user.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct Suggestion {
     /// Whether the objects throttle or protect the user.
     pub goal: Goal,
@@ -55,7 +53,6 @@ pub struct Suggestion {
 
 /// Why there is no suggestion.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum Error {
     /// The name is blank or contains `*`.
     #[error("{0:?} is not the name of one user or group, such as system:serviceaccount:ci:bot")]

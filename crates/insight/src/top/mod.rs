@@ -25,7 +25,6 @@ pub use sampled::SampledTop;
 /// A table of a log's requests, grouped by properties such as user or resource.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct Top {
     /// The properties by which requests are grouped.
     pub by: Vec<By>,
@@ -54,7 +53,6 @@ pub struct Top {
 /// The totals of one group of requests. Times are `None` if the log has no durations.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct Row {
     /// The group's value for each property in [`Top::by`], such as the user's name.
     pub names: Vec<String>,

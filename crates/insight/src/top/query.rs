@@ -15,7 +15,6 @@ const DAY: i64 = 86_400_000_000;
 
 /// Selects the requests to count, and how to group and sort them.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Query {
     /// The properties to group by. Each combination of values gets a row.
     pub by: Vec<By>,
@@ -32,7 +31,6 @@ pub struct Query {
 /// A property of a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum By {
     /// The impersonated user if there is one, and otherwise the authenticated user.
     User,
@@ -48,7 +46,6 @@ pub enum By {
 
 /// A column to sort by.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Order {
     /// Seats multiplied by the time for which they were held.
     Seats,
@@ -62,7 +59,6 @@ pub enum Order {
 
 /// The start or end of a query's period. A time without a time zone is taken as UTC.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Moment {
     /// A full timestamp, such as `2026-03-02T10:15:00Z`.
     At(Timestamp),
@@ -73,7 +69,6 @@ pub enum Moment {
 
 /// Why a query cannot be read or answered.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum QueryError {
     /// The name of a property or a sort order is unknown. Holds the valid names.
     #[error("use one of {}", .0.join(", "))]

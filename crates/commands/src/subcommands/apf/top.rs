@@ -54,12 +54,13 @@ fn sampling_time(text: &str) -> Result<Duration, String> {
 
 pub(super) fn run(arguments: &Arguments, stdin: &mut dyn Read) -> Result<Findings, Error> {
     let Arguments { logs, by, sort_by, after, before, cluster, .. } = arguments;
-    let mut query = Query::new(By::User);
-    query.by.clone_from(by);
-    query.order = *sort_by;
-    query.after = *after;
-    query.before = *before;
-    query.input_flags = [cluster.words(), logs.words()].concat();
+    let query = Query {
+        by: by.clone(),
+        order: *sort_by,
+        after: *after,
+        before: *before,
+        input_flags: [cluster.words(), logs.words()].concat(),
+    };
 
     let text = match logs.is_empty()? {
         true => report_on_samples(arguments, &query)?,

@@ -19,7 +19,6 @@ const REJECTED_FACTOR_MIN: f64 = 1.1;
 
 /// What the new configuration does to one user's requests in one flow.
 #[derive(Debug, Clone, PartialEq, Serialize)]
-#[non_exhaustive]
 pub struct Change {
     /// Whether the user gains or loses.
     pub verdict: Verdict,
@@ -73,7 +72,6 @@ pub(super) struct UserComparison {
 /// if that rate hardly changes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub enum Verdict {
     /// The user is worse off.
     Loses,

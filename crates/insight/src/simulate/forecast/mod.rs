@@ -78,7 +78,6 @@ pub struct Forecast {
 
 /// The lowest and highest number of 429s that are consistent with the log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct Range {
     /// The 429s under the most favourable assumptions about service times and clients, minus a
     /// margin for random variation.
@@ -90,7 +89,6 @@ pub struct Range {
 /// How one kind of request slows down: its service time at the lowest and the highest concurrency
 /// in the log.
 #[derive(Debug, Clone, PartialEq, Serialize)]
-#[non_exhaustive]
 pub struct Slowed {
     /// A label such as `list pods by alice`. The user is included only if one user sent all the
     /// requests.
