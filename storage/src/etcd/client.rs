@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use futures_util::{StreamExt as _, stream};
+use futures_util::{StreamExt as _, future, stream};
 use http::uri::PathAndQuery;
 use parking_lot::Mutex;
 use prost::Message;
@@ -71,14 +71,8 @@ impl EtcdClient {
 
     /// Connects to the next member that serves a linearizable read of `key`. This skips learners
     /// (non-voting members) and members without a leader.
-    ///
-    /// Each member is tried once, and again until `retry_timeout` has passed.
-    pub(super) async fn connect(
-        &self,
-        key: &[u8],
-        retry_timeout: Duration,
-    ) -> Result<Arc<EtcdConnection>, CallError> {
-        let end = Instant::now() + retry_timeout;
+    pub(super) async fn connect(&self, key: &[u8]) -> Result<Arc<EtcdConnection>, CallError> {
+        let end = Instant::now() + RETRY_TIMEOUT;
         let count = self.members.len();
         let mut tried = 0;
         loop {
@@ -87,13 +81,9 @@ impl EtcdClient {
             // If every member has timed out, the network is probably slow. Double the timeout after
             // each full pass over the members, up to three times.
             let rounds = self.timeouts.load(Ordering::Relaxed) / count;
-            let connected = async {
-                let idle_timeout = IDLE_TIMEOUT_MIN * (1 << rounds.min(3));
-                let connection = EtcdConnection::open(member, &self.tls, idle_timeout).await?;
-                connection.read(RangeRequest::for_key(key.to_vec())).await?;
-                Ok::<_, CallError>(Arc::new(connection))
-            };
-            let connected = connected.await;
+            let idle_timeout = IDLE_TIMEOUT_MIN * (1 << rounds.min(3));
+            let read = self.connect_and_read(member, key, idle_timeout).await;
+            let connected = read.map(|(connection, _)| connection);
             tried += 1;
 
             match &connected {
@@ -109,6 +99,24 @@ impl EtcdClient {
             }
             sleep(RETRY_PAUSE).await;
         }
+    }
+
+    /// Asks all members for `key` at once, without retries, and returns the first answer.
+    pub(super) async fn read_from_any(&self, key: &[u8]) -> Result<RangeResponse, CallError> {
+        let ask = |member| Box::pin(self.connect_and_read(member, key, IDLE_TIMEOUT_MIN));
+        let ((_, response), _) = future::select_ok(self.members.iter().map(ask)).await?;
+        Ok(response)
+    }
+
+    async fn connect_and_read(
+        &self,
+        member: &EtcdMember,
+        key: &[u8],
+        idle_timeout: Duration,
+    ) -> Result<(Arc<EtcdConnection>, RangeResponse), CallError> {
+        let connection = EtcdConnection::open(member, &self.tls, idle_timeout).await?;
+        let response = connection.read(RangeRequest::for_key(key.to_vec())).await?;
+        Ok((Arc::new(connection), response))
     }
 }
 

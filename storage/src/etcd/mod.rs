@@ -89,8 +89,8 @@ pub fn is_empty_prefix(settings: &Settings) -> BoxFuture<'_, Result<bool, Error>
     Box::pin(async { prefix::is_empty(settings).await.map_err(outage_as_unreachable) })
 }
 
-/// Whether the prefix holds a store of this server. Asks each member at most once, and writes
-/// nothing.
+/// Whether the prefix holds a store of this server. Asks all members at the same time, without
+/// retries, and writes nothing.
 ///
 /// # Errors
 ///

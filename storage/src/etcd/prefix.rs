@@ -1,14 +1,13 @@
 //! Operations on a whole prefix: initialize, load, export and import.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use tuning::Tunable;
 
 use super::Settings;
-use super::client::{EtcdClient, EtcdConnection, RETRY_TIMEOUT};
+use super::client::{EtcdClient, EtcdConnection};
 use super::failed::{CallError, WriteError};
 use super::layout::{HeadState, KeyLayout, RevisionMapping, format_value, is_own_format};
 use super::scan::scan;
@@ -59,7 +58,7 @@ impl EtcdPrefix {
     }
 
     pub(super) async fn connect(&self) -> Result<Arc<EtcdConnection>, CallError> {
-        self.client.connect(&self.layout.format_key(), RETRY_TIMEOUT).await
+        self.client.connect(&self.layout.format_key()).await
     }
 
     /// Reads the key `head` at `revision`. Revision 0 means the newest.
@@ -195,8 +194,7 @@ pub(super) async fn is_empty(settings: &Settings) -> Result<bool, Error> {
 
 pub(super) async fn has_store(settings: &Settings) -> Result<bool, Error> {
     let EtcdPrefix { client, layout } = EtcdPrefix::new(settings)?;
-    let etcd = client.connect(&layout.format_key(), Duration::ZERO).await?;
-    let read = etcd.read(RangeRequest::for_key(layout.format_key())).await?;
+    let read = client.read_from_any(&layout.format_key()).await?;
     Ok(read.kvs.first().is_some_and(|format| is_own_format(&format.value)))
 }
 

@@ -1,4 +1,4 @@
-//! These tests run against a real etcd, which must be on the `PATH`: `cargo test -- --ignored
+//! The ignored tests run against a real etcd, which must be on the `PATH`: `cargo test -- --ignored
 //! etcd`.
 
 mod links;
@@ -80,12 +80,7 @@ impl EtcdProcess {
     }
 
     fn settings(&self, prefix: &str) -> Settings {
-        let tls = rustls::ClientConfig::builder_with_provider(Arc::new(
-            rustls::crypto::aws_lc_rs::default_provider(),
-        ));
-        let tls = tls.with_safe_default_protocol_versions().unwrap();
-        let tls = tls.with_root_certificates(rustls::RootCertStore::empty()).with_no_client_auth();
-        Settings { members: vec![self.urls[0].parse().unwrap()], prefix: prefix.to_owned(), tls }
+        settings_of(&self.urls[..1], prefix)
     }
 
     async fn open(&self, prefix: &str) -> Etcd {
@@ -114,6 +109,16 @@ impl Drop for EtcdProcess {
     fn drop(&mut self) {
         self.kill_immediately();
     }
+}
+
+fn settings_of(urls: &[String], prefix: &str) -> Settings {
+    let tls = rustls::ClientConfig::builder_with_provider(Arc::new(
+        rustls::crypto::aws_lc_rs::default_provider(),
+    ));
+    let tls = tls.with_safe_default_protocol_versions().unwrap();
+    let tls = tls.with_root_certificates(rustls::RootCertStore::empty()).with_no_client_auth();
+    let members = urls.iter().map(|url| url.parse().unwrap()).collect();
+    Settings { members, prefix: prefix.to_owned(), tls }
 }
 
 async fn wait_until_caught_up(store: &Etcd) {
@@ -450,4 +455,15 @@ async fn asking_for_the_request_limit_writes_nothing() {
     assert_eq!(store.takes_request_of(9_900).await, Ok(true));
     assert_eq!(store.takes_request_of(10_100).await, Ok(false));
     assert_eq!(revision().await, before);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_search_for_a_store_waits_for_all_silent_members_together() {
+    let silent = [(); 5].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
+    let urls = silent.each_ref().map(|it| format!("http://{}", it.local_addr().unwrap()));
+    let begin = tokio::time::Instant::now();
+    let found = has_store(&settings_of(&urls, "/a")).await;
+    assert!(matches!(found, Err(Error::Unreachable(_))), "{found:?}");
+    // Connecting and reading have one timeout each.
+    assert!(begin.elapsed() <= 2 * client::IDLE_TIMEOUT_MIN, "{:?}", begin.elapsed());
 }
