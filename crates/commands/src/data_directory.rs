@@ -7,7 +7,8 @@ use std::{fs, io};
 use settings::config::OBJECTS;
 use system::output_file;
 
-const GITIGNORE: &str = "# These hold Secrets and private keys.\nobjects\npki\nkubeconfig\n";
+/// Without the slash, git would also hide a folder `objects` of the user's further down.
+const GITIGNORE: &str = "# These hold Secrets and private keys.\n/objects\npki\nkubeconfig\n";
 
 /// Whether the directory is missing, or holds only what an import or kubectl can have put there
 /// before the first start. Any other directory may be one of the user's own.

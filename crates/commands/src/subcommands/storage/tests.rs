@@ -75,7 +75,7 @@ fn an_import_keeps_only_a_new_data_directory_out_of_git() {
         }
         import(&data, &contents).unwrap();
         let text = std::fs::read_to_string(data.join(".gitignore")).unwrap_or_default();
-        assert_eq!(text.ends_with("\nobjects\npki\nkubeconfig\n"), expected, "{own_file:?}");
+        assert_eq!(text.ends_with("\n/objects\npki\nkubeconfig\n"), expected, "{own_file:?}");
     }
 }
 
