@@ -12,7 +12,7 @@ use crate::steering::shell_commands::is_shell_call;
 use crate::steering::state::ANNOTATION;
 
 const LOG_ANNOTATION: &str = "simulation.apiserver.test/log";
-/// A script must be among this many first words of a command, as in `env bash -o pipefail -c …`.
+/// A shell's `-c` must be among this many first words, as in `env bash -o pipefail -c …`.
 const SHELL_WORDS_MAX: usize = 8;
 
 /// Reads the logs of the pods in one namespace.
@@ -54,11 +54,8 @@ fn output_of(command: &[String]) -> String {
     if let Some(line) = echoed(command) {
         return line;
     }
-    let is_script =
-        |index: &usize| command[..*index].join(" ").strip_suffix('c').is_some_and(is_shell_call);
-    let script = (1..command.len().min(SHELL_WORDS_MAX)).find(is_script);
-    let mut rest = script.map_or("", |index| &command[index]);
 
+    let mut rest = script_of(command).unwrap_or_default();
     let mut output = String::new();
     while let Some((statement, after)) = split_literal_statement(rest)
         && let Some(words) = shlex::split(statement)
@@ -68,6 +65,16 @@ fn output_of(command: &[String]) -> String {
         rest = after;
     }
     output
+}
+
+/// The script that a shell is given: the first operand after its option `c`, as in `sh -ce -- …`.
+fn script_of(command: &[String]) -> Option<&str> {
+    let is_script_option = |index: &usize| {
+        let letters = command[*index].strip_prefix('-').filter(|it| !it.starts_with('-'));
+        letters.is_some_and(|it| it.contains('c')) && is_shell_call(&command[..=*index].join(" "))
+    };
+    let option = (0..command.len().min(SHELL_WORDS_MAX)).find(is_script_option)?;
+    command[option..].iter().map(String::as_str).find(|word| !word.starts_with('-'))
 }
 
 /// What these words print, if they call `echo` in a way that all shells agree on.
@@ -145,6 +152,10 @@ mod tests {
             (&["/bin/echo", "a;  $b", ">"][..], "a;  $b >\n"),
             (&["echo", "$(NAME)"], ""),
             (&["bash", "-o", "pipefail", "-ec", "echo a", "b"], "a\n"),
+            (&["sh", "-ce", "echo a"], "a\n"),
+            (&["bash", "--norc", "-c", "--", "echo a"], "a\n"),
+            (&["-c", "echo a"], "a\n"),
+            (&["bash", "--norc", "echo a"], ""),
             (&["sh", "-c", "echo", "b"], "\n"),
             (&["python", "-c", "echo a"], ""),
             (&[], ""),
