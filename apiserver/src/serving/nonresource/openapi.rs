@@ -7,7 +7,7 @@ use axum::Extension;
 use axum::body::Body;
 use bytes::Bytes;
 use codec::{accept, json};
-use http::header::{CACHE_CONTROL, ETAG, EXPIRES, HeaderValue, LOCATION, VARY};
+use http::header::{CACHE_CONTROL, ETAG, EXPIRES, HeaderValue, IF_MODIFIED_SINCE, LOCATION, VARY};
 use http::{Response, StatusCode};
 use registry::documents::{Encoding, Rendered, kept};
 
@@ -77,10 +77,12 @@ pub(crate) async fn v3_index(
         aggregated::add_to_openapi(&server, &mut index);
         json::to_vec(&index).into()
     };
+    // The index can change twice in a second. A client that kept the first would take outdated
+    // documents from its cache.
+    let mut headers = request.parts.headers.clone();
+    headers.remove(IF_MODIFIED_SINCE);
     let index = StaticDocument::new(text, String::new(), now);
-    Ok(HandlerReply::Raw(Box::new(
-        index.answer(&request.parts.headers, "text/plain; charset=utf-8"),
-    )))
+    Ok(HandlerReply::Raw(Box::new(index.answer(&headers, "text/plain; charset=utf-8"))))
 }
 
 /// `/openapi/v3/KEY`. A request with an outdated hash is redirected.

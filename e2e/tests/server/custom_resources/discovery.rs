@@ -164,6 +164,13 @@ fn an_openapi_document_expires_next_year_only_if_it_is_requested_by_its_hash() {
 }
 
 #[test]
+fn the_openapi_index_is_sent_whatever_the_date_of_the_clients_copy() {
+    let since = "Fri, 01 Jan 2100 00:00:00 GMT";
+    let call = Call::of("GET", "/openapi/v3").with_header("If-Modified-Since", since);
+    assert_eq!(Running::new().response(&call).head.status, 200);
+}
+
+#[test]
 fn openapi_names_the_selectable_fields_of_a_kind_and_its_list() {
     let running = Running::new();
     let mut definition = widgets();
