@@ -30,6 +30,8 @@ pub(crate) enum SurveyError {
 /// What was read from a cluster.
 pub(crate) struct Survey {
     pub(crate) monitor: Monitor,
+    /// The time from the first sample to the last scrape. On a slow server, it exceeds the duration.
+    pub(crate) covered: Duration,
     /// `None` if the FlowSchemas and priority levels cannot be read.
     pub(crate) objects: Option<Objects>,
 }
@@ -75,7 +77,7 @@ impl Survey {
         // Nothing can be read, so there is nothing to wait for.
         let has_metrics = monitor.lock().seats().is_some();
         if !has_metrics && !monitor.lock().has_sampled() {
-            return Ok(Self { monitor: monitor.into_inner(), objects });
+            return Ok(Self { monitor: monitor.into_inner(), covered: Duration::ZERO, objects });
         }
 
         let start = Instant::now();
@@ -99,6 +101,7 @@ impl Survey {
         }
 
         // Without a last scrape, the 429s of up to ten seconds would be missing.
+        let mut covered = start.elapsed();
         let finish = async {
             let upstream = if shutdown.initiated.is_cancelled() {
                 // A terminal sends Ctrl-C to kubectl too.
@@ -108,6 +111,7 @@ impl Survey {
                 upstream
             };
             poll::sample(&upstream, &monitor).await;
+            covered = start.elapsed();
             poll::scrape(&upstream, &monitor).await;
             Ok::<_, SurveyError>(())
         };
@@ -115,7 +119,7 @@ impl Survey {
         let next_signal = if is_interrupted { &shutdown.immediate } else { &shutdown.initiated };
         next_signal.run_until_cancelled(finish).await.transpose()?;
 
-        Ok(Self { monitor: monitor.into_inner(), objects })
+        Ok(Self { monitor: monitor.into_inner(), covered, objects })
     }
 }
 

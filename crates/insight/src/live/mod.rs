@@ -235,7 +235,6 @@ impl Monitor {
 
         senders.retain(|sender| !sender.target.starts_with(DUMPS));
         if let Some(totals) = &mut self.totals {
-            totals.extend_to(now);
             totals.add(present, &senders);
         }
         self.users.add(
@@ -389,9 +388,6 @@ impl Monitor {
         }
         let delta = self.servers.record_scrape(self.watching_since, now, &metrics);
         self.metrics = metrics;
-        if let Some(totals) = &mut self.totals {
-            totals.extend_to(now);
-        }
 
         // One failed request for a dump is no reason to take the queues and users off the page.
         let has_dumps = !self.is_sampled_from_metrics

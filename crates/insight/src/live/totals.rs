@@ -34,8 +34,6 @@ pub(crate) struct SenderLoad {
 
 #[derive(Default)]
 pub(crate) struct SampleTotals {
-    /// The first and the last second in which the cluster's load was read.
-    span: Option<(u64, u64)>,
     pub(crate) samples: u64,
     pub(crate) senders: BTreeMap<SenderKey, SenderLoad>,
     /// The arrival times of the last sample's requests, by which they are recognised again.
@@ -43,14 +41,6 @@ pub(crate) struct SampleTotals {
 }
 
 impl SampleTotals {
-    pub(super) fn extend_to(&mut self, now: u64) {
-        self.span = Some((self.span.map_or(now, |(first, _)| first), now));
-    }
-
-    pub(crate) fn seconds(&self) -> u64 {
-        self.span.map_or(0, |(first, last)| last.saturating_sub(first))
-    }
-
     /// Adds a sample that the server took at `present`.
     pub(super) fn add(&mut self, present: Timestamp, senders: &[SenderRow]) {
         self.samples += 1;

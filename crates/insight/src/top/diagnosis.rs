@@ -7,6 +7,7 @@ use std::fmt;
 use auth::user::ServiceAccountName;
 use serde::Serialize;
 
+use super::Query;
 use super::next_step::NextStep;
 use crate::live::describe_reason;
 use crate::text::{count_with_noun, write_line};
@@ -105,12 +106,11 @@ pub(super) struct Diagnosis {
 }
 
 impl Diagnosis {
-    /// `input_flags` name the cluster and the log in the command that is advised.
     pub(super) fn new(
         mut troubled: Vec<LevelTraffic<'_>>,
         evidence: Evidence,
         configuration: Option<&Configuration>,
-        input_flags: &[String],
+        query: &Query,
     ) -> Self {
         for LevelTraffic { level, usages } in &mut troubled {
             level.holder = find_holder(usages).filter(|_| level.is_seat_time_known);
@@ -124,7 +124,7 @@ impl Diagnosis {
         victims.sort_by(|a, b| a.load.total_cmp(&b.load));
         victims.truncate(VICTIMS_MAX);
 
-        let next = NextStep::choose(&troubled, evidence, configuration, input_flags);
+        let next = NextStep::choose(&troubled, evidence, configuration, query);
         let levels = troubled.into_iter().map(|traffic| traffic.level).collect();
         Self { levels, victims, next, evidence }
     }

@@ -100,8 +100,7 @@ pub fn log(
     let executed = simulate::execution_times(trace, &plan);
     let mut top = aggregate_requests(trace, &plan, &executed, query);
     let troubled = logged_trouble::troubled_levels(trace, &plan, &executed, &window);
-    top.diagnosis =
-        Diagnosis::new(troubled, Evidence::Log, Some(configuration), &query.input_flags);
+    top.diagnosis = Diagnosis::new(troubled, Evidence::Log, Some(configuration), query);
 
     if let Some(cause) = trace.untimed_streaming_lists_warning(configuration, &window) {
         top.limits.insert(0, format!("The shares may be wrong: {cause}"));

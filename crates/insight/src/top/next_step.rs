@@ -3,12 +3,14 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
+use apf::bootstrap::AUTOUPDATE_ANNOTATION;
 use apf::classify::SubjectMatcher;
 use apf::config::Queuing;
 use api::flowcontrol::v1::FlowSchema;
 use api::text::shell_quote;
 use serde::Serialize;
 
+use super::Query;
 use super::diagnosis::{Evidence, LevelTraffic, SeatHolder, Usage};
 use crate::Configuration;
 use crate::configuration::level_name;
@@ -40,7 +42,7 @@ struct Adviser<'a> {
     evidence: Evidence,
     /// `None` if the cluster's objects cannot be read.
     configuration: Option<&'a Configuration>,
-    input_flags: &'a [String],
+    query: &'a Query,
 }
 
 impl NextStep {
@@ -50,11 +52,11 @@ impl NextStep {
         troubled: &[LevelTraffic<'_>],
         evidence: Evidence,
         configuration: Option<&Configuration>,
-        input_flags: &[String],
+        query: &Query,
     ) -> Option<Self> {
         let steps = troubled
             .iter()
-            .map(|traffic| Adviser { traffic, evidence, configuration, input_flags }.advise());
+            .map(|traffic| Adviser { traffic, evidence, configuration, query }.advise());
         steps.min_by_key(|step| step.action == Action::FixClient)
     }
 }
@@ -85,7 +87,10 @@ impl Adviser<'_> {
                  see what it sends:",
                 level.name
             );
-            let command = self.command("top --by user,verb,resource");
+            let mut command = self.command("top --by user,verb,resource");
+            for (flag, moment) in [("after", self.query.after), ("before", self.query.before)] {
+                command.extend(moment.map(|moment| format!(" --{flag} {moment}")));
+            }
             return self.step(Action::FixClient, text, Some(command));
         }
 
@@ -123,7 +128,21 @@ impl Adviser<'_> {
             ),
             false => format!("raise `nominalConcurrencyShares` of level {name}."),
         };
-        self.step(Action::Tune, format!("{preface}{change}"), None)
+        let level = self.configuration.and_then(|it| it.objects.levels.get(name));
+        let text = if name == "catch-all" {
+            format!(
+                "{preface}add a FlowSchema that sends these requests to another level, because \
+                 {name} cannot be changed."
+            )
+        } else if level.is_some_and(|level| level.is_built_in) {
+            format!(
+                "{preface}{change} Also set its annotation `{AUTOUPDATE_ANNOTATION}: \"false\"`, \
+                 or the server reverts the change."
+            )
+        } else {
+            format!("{preface}{change}")
+        };
+        self.step(Action::Tune, text, None)
     }
 
     /// Advises to split the level's busiest FlowSchema into flows, if that would keep its users apart.
@@ -202,7 +221,7 @@ impl Adviser<'_> {
     }
 
     fn command(&self, start: &str) -> String {
-        let flags = self.input_flags.iter().map(|word| format!(" {}", shell_quote(word)));
+        let flags = self.query.input_flags.iter().map(|word| format!(" {}", shell_quote(word)));
         format!("apiserver apf {start}{}", flags.collect::<String>())
     }
 

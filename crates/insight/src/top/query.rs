@@ -1,5 +1,6 @@
 //! The options of `apiserver apf top`: the period, the grouping and the sort order.
 
+use std::fmt;
 use std::ops::Range;
 use std::str::FromStr;
 
@@ -175,6 +176,15 @@ impl FromStr for Order {
             ("429s", Self::Rejected),
         ];
         parse_keyword(text, &all)
+    }
+}
+
+impl fmt::Display for Moment {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::At(time) => time.fmt(out),
+            Self::OfDay(time) => time.fmt(out),
+        }
     }
 }
 

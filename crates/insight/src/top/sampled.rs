@@ -73,14 +73,15 @@ impl SampledTop {
         }
     }
 
-    /// Reports on a monitor from [`Monitor::summing`]. `objects` are the cluster's, if they can be
-    /// read.
+    /// Reports on a monitor from [`Monitor::summing`] that has sampled for `seconds`. `objects` are
+    /// the cluster's, if they can be read.
     ///
     /// # Errors
     ///
     /// [`QueryError::NoSample`]
     pub fn new(
         monitor: &Monitor,
+        seconds: u64,
         objects: Option<Objects>,
         query: &Query,
     ) -> Result<Self, QueryError> {
@@ -93,18 +94,13 @@ impl SampledTop {
         let troubled = troubled_levels(monitor, totals);
         Ok(Self {
             by: query.by.clone(),
-            seconds: totals.seconds(),
+            seconds,
             samples: totals.samples,
             servers: monitor.can_identify_servers().then(|| monitor.servers.count()),
             rejected: monitor.has_counted_rejections().then(|| monitor.rejections.total()),
-            diagnosis: Diagnosis::new(
-                troubled,
-                Evidence::Samples,
-                configuration.as_ref(),
-                &query.input_flags,
-            ),
+            diagnosis: Diagnosis::new(troubled, Evidence::Samples, configuration.as_ref(), query),
             rows: rows(totals, query),
-            limits: limits(monitor, totals.seconds()),
+            limits: limits(monitor, seconds),
         })
     }
 }

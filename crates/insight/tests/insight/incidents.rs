@@ -112,6 +112,38 @@ fn the_next_step_fits_the_level_and_spares_kubernetes() {
     }
 }
 
+/// The next step for a log in which each user gets a 429 between slow lists.
+fn next_step(items: &[Value], users: &[&str], query: &Query) -> Value {
+    let events = users
+        .iter()
+        .flat_map(|user| [event(user, 0.0, 0.5), rejected(user, 0.25), event(user, 1.0, 0.5)]);
+    let metrics = Metrics::default();
+    let trace = trace(lines(events), &metrics);
+    let top = top::log(&trace, &on_bootstrap(items, Server::default()), &metrics, query);
+    json!(top.unwrap())["next"].take()
+}
+
+#[test]
+fn the_advised_report_keeps_the_period() {
+    let mut query = Query::new(By::User);
+    query.after = Some("2001-02-03T04:05:06+01:00".parse().unwrap());
+    query.before = Some("11:00".parse().unwrap());
+    assert_eq!(
+        next_step(&[], &["hog"], &query)["command"],
+        "apiserver apf top --by user,verb,resource --after 2001-02-03T03:05:06Z --before 11:00:00"
+    );
+}
+
+#[test]
+fn the_advised_change_of_a_level_is_one_that_the_server_keeps() {
+    let text = |items: &[Value]| {
+        next_step(items, &["ann", "bob", "eve"], &Query::new(By::User))["text"].to_string()
+    };
+    assert!(text(&[]).contains("level global-default. Also set its annotation"), "{}", text(&[]));
+    assert!(text(&tenants(8, true)).ends_with("of level tenants.\""));
+    assert!(text(&[schema("shared", "catch-all", "*")]).contains("cannot be changed"));
+}
+
 fn metrics(started: u64, rejected: u64) -> Metrics {
     Metrics::parse(&format!(
         "process_start_time_seconds {started}\n\
@@ -161,7 +193,7 @@ fn sampled(seconds: u64, sample: &Sample) -> Monitor {
 
 fn report(monitor: &Monitor, items: &[Value]) -> SampledTop {
     let objects = Objects::bootstrap(features::Release::default()).with(&objects(items));
-    SampledTop::new(monitor, Some(objects), &Query::new(By::User)).unwrap()
+    SampledTop::new(monitor, 10, Some(objects), &Query::new(By::User)).unwrap()
 }
 
 #[test]
@@ -198,7 +230,7 @@ fn samples_are_grouped_and_sorted_as_far_as_the_dumps_allow() {
     query.by.push(By::Verb);
     for (order, first) in [(Order::Seats, ["shop", "list"]), (Order::Wait, ["own", "get"])] {
         query.order = order;
-        let top = json!(SampledTop::new(&monitor, None, &query).unwrap());
+        let top = json!(SampledTop::new(&monitor, 2, None, &query).unwrap());
         assert_eq!(top["rows"][0]["names"], json!(first));
     }
 
@@ -257,7 +289,7 @@ fn a_quiet_report_names_its_servers_and_an_unknown_count_is_not_zero() {
 fn a_source_that_cannot_be_read_is_named() {
     let mut monitor = Monitor::summing(100);
     monitor.fail(Source::Dumps, "Forbidden.".to_owned());
-    let refusal = SampledTop::new(&monitor, None, &Query::new(By::User));
+    let refusal = SampledTop::new(&monitor, 0, None, &Query::new(By::User));
     assert_eq!(refusal, Err(QueryError::NoSample("Forbidden.".to_owned())));
 
     monitor.scrape(100, metrics(1, 5));

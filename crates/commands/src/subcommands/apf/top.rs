@@ -81,7 +81,7 @@ fn report_on_samples(arguments: &Arguments, query: &Query) -> Result<String, Err
     let duration = arguments.duration.unwrap_or(DEFAULT_DURATION);
     let progress = SamplingProgress { duration };
     let survey = Survey::take(&kubectl, duration, |elapsed| progress.show(elapsed))?;
-    let top = SampledTop::new(&survey.monitor, survey.objects, query)?;
+    let top = SampledTop::new(&survey.monitor, survey.covered.as_secs(), survey.objects, query)?;
     Ok(arguments.output.render(&top, arguments.all))
 }
 
