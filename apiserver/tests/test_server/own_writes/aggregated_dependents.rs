@@ -92,9 +92,13 @@ impl MockAggregatedServer {
 
     /// Makes the mock serve `b.example.com` too, behind the named Service.
     async fn register_second_group(&self, admin: &mut Client, service: &str) {
-        let spec = json!({"group": "b.example.com", "version": "v1", "groupPriorityMinimum": 1, "versionPriority": 1,
+        self.register_group(admin, "b.example.com", service).await;
+    }
+
+    async fn register_group(&self, admin: &mut Client, group: &str, service: &str) {
+        let spec = json!({"group": group, "version": "v1", "groupPriorityMinimum": 1, "versionPriority": 1,
             "insecureSkipTLSVerify": true, "service": {"namespace": "default", "name": service, "port": self.mock.port}});
-        create(admin, API_SERVICES, "v1.b.example.com", json!({"spec": spec})).await;
+        create(admin, API_SERVICES, &format!("v1.{group}"), json!({"spec": spec})).await;
     }
 
     fn calls(&self, part: &str) -> usize {
@@ -355,6 +359,7 @@ async fn the_periodic_list_collects_the_objects_whose_owners_are_gone() {
     let gone = local(&mut admin, "owner", &[]).await;
     let live = local(&mut admin, "live", &[]).await;
     let unserved = json!({"apiVersion": "a.io/v1", "kind": "A", "name": "a", "uid": "a"});
+    let nameless = json!({"apiVersion": "v1", "kind": "ConfigMap", "uid": live["uid"]});
     let aggregated = |name, uid| json!({"apiVersion": "a.example.com/v1", "kind": "A", "name": name, "uid": uid});
     let objects = [
         ("garbage", json!([gone]), None),
@@ -367,6 +372,7 @@ async fn the_periodic_list_collects_the_objects_whose_owners_are_gone() {
             Some(json!([aggregated("owned", "owned")])),
         ),
         ("below-refused", json!([aggregated("403", "a")]), Some(json!([aggregated("403", "a")]))),
+        ("below-nameless", json!([nameless]), Some(json!([nameless]))),
         ("undecided", json!([gone, unserved]), Some(json!([gone, unserved]))),
     ];
     let mut expected = BTreeMap::new();
@@ -405,6 +411,28 @@ async fn the_periodic_list_spares_an_object_that_was_orphaned_after_it() {
         .until_async(names, |names| names.iter().all(|name| name != "zz-marker"))
         .await;
     assert_eq!(left, ["earlier", "orphaned"]);
+}
+
+/// Until the APIService is back, the owner would be looked up among the CRD's objects.
+#[tokio::test]
+async fn the_periodic_list_spares_an_object_while_its_owners_api_service_is_replaced() {
+    let (remote, _server, mut admin) = MockAggregatedServer::start().await;
+    remote.register_second_group(&mut admin, "hook").await;
+    create(&mut admin, CRDS, "bs.b.example.com", crd("bs")).await;
+    admin.delete(&format!("{API_SERVICES}/v1.b.example.com")).await;
+    wait_for_code(&mut admin, "/apis/b.example.com/v1/bs", 200).await;
+
+    // A sweep judges objects in the order of their owner references, so the marker comes last.
+    let hidden = json!({"apiVersion": "b.example.com/v1", "kind": "B", "name": "b", "uid": "b"});
+    let gone = json!({"apiVersion": "v1", "kind": "ConfigMap", "name": "gone", "uid": "gone"});
+    remote.add("kept", &[&hidden], &[]);
+    remote.add("marker", &[&gone], &[]);
+    remote.register_group(&mut admin, "c.example.com", "hook").await;
+    let names = async || Vec::from_iter(remote.objects.lock().keys().cloned());
+    let left = wait_for("the marker's deletion")
+        .until_async(names, |names| names.iter().all(|name| name != "marker"))
+        .await;
+    assert_eq!(left, ["kept"]);
 }
 
 #[tokio::test]

@@ -223,6 +223,8 @@ pub(super) async fn owner_states(
     for reference in references(object) {
         let owner: OwnerReference = serde_json::from_value(reference.clone())?;
         let state = match serving::locate(&served, &owner.api_version, &owner.kind) {
+            // An aggregated server need not validate references. This one cannot be looked up.
+            _ if owner.name.is_empty() => OwnerState::Unknown,
             KindLocation::Aggregated(name) => {
                 actor.remote_owners.current_state(&name, &owner, namespace).await
             }
