@@ -403,6 +403,22 @@ fn a_type_is_not_taken_for_metadata_because_of_its_name() {
 }
 
 #[test]
+fn a_type_is_not_taken_for_metadata_because_of_its_package() {
+    #[derive(Serialize, Schema)]
+    #[k8s(package = "io.k8s.apimachinery.pkg.apis.meta.v1")]
+    struct ObjectMeta {
+        #[k8s(validate(optional, immutable))]
+        uid: String,
+    }
+    #[derive(Serialize, Schema)]
+    #[k8s(package = "example.v1alpha1")]
+    struct T {
+        items: Vec<ObjectMeta>,
+    }
+    assert_eq!(unenforceable::<T>(), ["v1.ObjectMeta.uid immutable"]);
+}
+
+#[test]
 fn the_apf_tags_of_a_flow_control_type_are_refused_wherever_it_is() {
     types! {
         struct Plain { spec: FlowSchemaSpec }

@@ -3,9 +3,11 @@
 
 use std::collections::BTreeMap;
 
+use api::meta::{ManagedFieldsEntry, ObjectMeta, OwnerReference};
 use api::schema::tag::Tag;
 use api::schema::{
-    Declaration, Field, IgnoredTag, Presence, Serialization, Shape, TypeDef, ValueType,
+    Declaration, Described as _, Field, IgnoredTag, Presence, Serialization, Shape, TypeDef,
+    ValueType,
 };
 use validation_tags::Model;
 use validation_tags::model::{self, Constant, Definition, Int, NamedType, Type, TypeId};
@@ -66,7 +68,7 @@ impl ModelBuilder {
         let name = short_name(&type_def.openapi_name);
         let id = self.push(name.clone(), Vec::new());
         self.types[id.0].rules = self.engine_tags(&type_def.rules, id, type_def, &name);
-        if type_def.openapi_name.starts_with(METADATA_PACKAGE) {
+        if is_built_in_metadata(type_def) {
             self.layout.metadata.insert(id);
         }
 
@@ -283,6 +285,17 @@ impl ModelBuilder {
             }
         }
     }
+}
+
+/// Whether the type is one of the metadata types that have Kubernetes' own tags. The package alone
+/// does not show that, because a user's type can name it too.
+fn is_built_in_metadata(type_def: &TypeDef) -> bool {
+    let tagged =
+        [ObjectMeta::type_def(), OwnerReference::type_def(), ManagedFieldsEntry::type_def()];
+    // The types of a release are built at run time, without Rust declarations.
+    let is_of_release = type_def.openapi_name.starts_with(METADATA_PACKAGE)
+        && type_def.fields.iter().all(|field| field.declaration.is_none());
+    is_of_release || tagged.into_iter().flatten().any(|it| std::ptr::eq(&raw const **it, type_def))
 }
 
 fn is_string_or_strings(shape: &Shape) -> bool {
