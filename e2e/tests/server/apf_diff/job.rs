@@ -13,6 +13,9 @@ use crate::support::server_binary;
 
 type Files = Vec<(&'static str, String)>;
 
+const KUSTOMIZE: &str = "kubectl kustomize apf";
+const HELM: &str = "helm template --include-crds apf";
+
 fn guide() -> String {
     fs::read_to_string(binary::home().join("../docs/apf/check-in-ci.md")).unwrap()
 }
@@ -83,6 +86,11 @@ fn the_job_checks_plain_files() {
     }
     let to = |level: &str| vec![("apf/teams/b.yaml", schema("b", "bob", level))];
     check_job("", to, &vec![("apf/b.yaml", "# kind: FlowSchema".to_owned())]);
+
+    let mention = "{apiVersion: v1, kind: ConfigMap, metadata: {name: a}, data: {a: FlowSchema}}";
+    let (code, text) = run_job(&to("system"), &vec![("apf/a.yaml", mention.to_owned())], "", "");
+    assert_eq!(code, 0, "{text}");
+
     let (_, text) = run_job(&to("workload-low"), &to("system"), "", "");
     assert!(text.contains("::notice file=apf/teams/b.yaml,"), "{text}");
 }
@@ -103,7 +111,7 @@ fn the_job_checks_a_kustomization() {
         ]
     };
     let emptied = vec![("apf/kustomization.yaml", "resources: []".to_owned())];
-    check_job("kubectl kustomize apf", to, &emptied);
+    check_job(KUSTOMIZE, to, &emptied);
 }
 
 #[test]
@@ -119,7 +127,36 @@ fn the_job_checks_a_helm_chart() {
             ("apf/templates/b.yaml", schema("b", "bob", " {{ .Values.level }} ")),
         ]
     };
-    check_job("helm template apf", to, &to("system")[..2].to_vec());
+    check_job(HELM, to, &to("system")[..2].to_vec());
+
+    // Helm installs each manifest in `crds`, whatever its kind.
+    let old = to("workload-low");
+    let new = [old.clone(), vec![("apf/crds/c.yaml", schema("c", "carol", "node-high"))]].concat();
+    let (code, text) = run_job(&old, &new, HELM, "");
+    assert!(code == 1 && text.contains("enter the protected level node-high"), "{text}");
+}
+
+#[test]
+fn a_target_branch_that_does_not_render_is_read_as_plain_files() {
+    if skip_without("git") || skip_without("kubectl") {
+        return;
+    }
+    let plain = vec![
+        ("apf/a.yaml", schema("a", "alice", "workload-low")),
+        ("apf/b.yaml", schema("b", "bob", "node-high")),
+    ];
+    let listing = |resources: &str| {
+        let kustomization = ("apf/kustomization.yaml", format!("resources: [{resources}]"));
+        [plain.clone(), vec![kustomization]].concat()
+    };
+    for old in [&plain, &listing("a.yaml, b.yaml, missing.yaml")] {
+        for (resources, expected, message) in
+            [("a.yaml, b.yaml", 0, "0 moves"), ("a.yaml", 1, "leave the protected level node-high")]
+        {
+            let (code, text) = run_job(old, &listing(resources), KUSTOMIZE, "");
+            assert!(code == expected && text.contains(message), "{old:?}\n{code}: {text}");
+        }
+    }
 }
 
 #[test]
