@@ -161,7 +161,7 @@ impl Inputs {
             }
             excluded
         };
-        let list = if self.with_hidden { files::list_with_hidden } else { files::list };
+        let list = if self.with_hidden { files::list_as_applied } else { files::list };
         match list(path, self.recursive, &is_excluded)? {
             files if !files.is_empty() || has_excluded.get() => Ok(files),
             _ if self.recursive => Err(InputError::EmptyTree),

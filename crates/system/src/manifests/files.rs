@@ -21,13 +21,25 @@ pub fn list(
     recursive: bool,
     is_excluded: &dyn Fn(&Path) -> bool,
 ) -> io::Result<Vec<PathBuf>> {
-    list_with_hidden(path, recursive, &|entry| is_hidden(entry) || is_excluded(entry))
+    walk(path, recursive, &|entry| is_hidden(entry) || is_excluded(entry))
 }
 
-/// Like [`list`], but skips only `.git`. These are the files that `kubectl apply` reads.
-///
+/// Like [`list`], for the files that `kubectl apply` reads: also hidden ones outside `.git`, but
+/// none with a capital letter in its extension.
+pub fn list_as_applied(
+    path: &Path,
+    recursive: bool,
+    is_excluded: &dyn Fn(&Path) -> bool,
+) -> io::Result<Vec<PathBuf>> {
+    let is_skipped = |entry: &Path| {
+        let extension = entry.extension().unwrap_or_default();
+        !entry.is_dir() && EXTENSIONS.iter().all(|known| extension != *known)
+    };
+    walk(path, recursive, &|entry| is_excluded(entry) || is_skipped(entry))
+}
+
 /// As in kubectl, symbolic links to directories are not followed, so no loop is possible.
-pub fn list_with_hidden(
+fn walk(
     path: &Path,
     recursive: bool,
     is_excluded: &dyn Fn(&Path) -> bool,
@@ -49,13 +61,13 @@ pub fn list_with_hidden(
         } else if recursive && !entry.is_symlink() {
             let named =
                 |why: io::Error| io::Error::new(why.kind(), format!("{}: {why}", entry.display()));
-            files.extend(list_with_hidden(&entry, recursive, is_excluded).map_err(named)?);
+            files.extend(walk(&entry, recursive, is_excluded).map_err(named)?);
         }
     }
     Ok(files)
 }
 
-/// The directories in `path` that [`list_with_hidden`] reads only if it is recursive, sorted by
+/// The directories in `path` that [`list_as_applied`] reads only if it is recursive, sorted by
 /// name. Returns none for a file or for a directory that cannot be read.
 pub fn subdirectories(path: &Path) -> Vec<PathBuf> {
     if path == STDIN {

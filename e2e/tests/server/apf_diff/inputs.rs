@@ -36,6 +36,20 @@ fn a_kustomization_or_chart_with_flow_control_objects_must_be_rendered() {
 }
 
 #[test]
+fn a_file_that_is_renamed_to_an_extension_that_kubectl_skips_is_removed() {
+    let kept = schema("a", "alice", "workload-low");
+    let exempt = schema("b", "bob", "exempt");
+    let files = [
+        ("old/a.yaml", &*kept),
+        ("old/b.yaml", &exempt),
+        ("new/a.yaml", &kept),
+        ("new/b.YAML", &exempt),
+    ];
+    let (code, text) = shell(&files, "apiserver apf diff old new --fail-on exempt");
+    assert_eq!(code, 1, "{text}");
+}
+
+#[test]
 fn hidden_files_count_and_a_visible_one_must_have_a_supported_encoding() {
     let kept = schema("a", "alice", "workload-low");
     let exempt = schema("b", "bob", "exempt");
@@ -44,6 +58,7 @@ fn hidden_files_count_and_a_visible_one_must_have_a_supported_encoding() {
         ("new/.b.yaml", &*exempt, 1),
         ("new/.team/b.yaml", &exempt, 1),
         ("new/.git/b.yaml", &exempt, 0),
+        ("new/b.YAML", &exempt, 0),
         ("new/._a.yaml", "\0\u{5}\u{16}\u{7}\0\u{2}", 0),
         ("new/b.yaml", &utf_16, 2),
         ("new/.team/b.yaml", &utf_16, 0),
