@@ -55,7 +55,7 @@ pub(super) async fn serve<IO>(
     let waiver = WriteTimeoutWaiver::default();
     let handshake = async {
         let stream = ReadAhead::new(WriteTimeout::new(stream, waiver.clone()));
-        let accepting = tls.borrow().accept(stream);
+        let accepting = tls.borrow().clone().accept(stream);
         let stream = Box::new(accepting.await?);
         let current = tls.borrow_and_update().clone();
         let sent = stream.get_ref().1.peer_certificates().unwrap_or_default();

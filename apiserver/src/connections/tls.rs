@@ -1,20 +1,23 @@
 //! TLS: the serving certificate and client certificate verification.
 
-use std::fmt;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::{fmt, io};
 
 use https::log_limit::LogLimit;
 use rustls::client::danger::HandshakeSignatureValid;
 use rustls::crypto::CryptoProvider;
-use rustls::server::ServerConfig;
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
+use rustls::server::{Acceptor, ServerConfig};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
-use rustls::{DigitallySignedStruct, DistinguishedName, InconsistentKeys, SignatureScheme};
+use rustls::{
+    DigitallySignedStruct, DistinguishedName, InconsistentKeys, NamedGroup, SignatureScheme,
+};
 use rustls_pki_types::{CertificateDer, UnixTime};
 use settings::config::Protocol;
 use tokio::io::{AsyncRead, AsyncWrite};
-use tokio_rustls::{Accept, TlsAcceptor};
+use tokio_rustls::LazyConfigAcceptor;
+use tokio_rustls::server::TlsStream;
 
 use crate::identity::pki::{self, CaBundle, Certificate, ChainError, PemFile, Usage, signature};
 
@@ -51,7 +54,10 @@ pub(crate) struct ClientAuthorities<'a> {
 /// The serving certificate and the trusted client CAs.
 #[derive(Clone)]
 pub(crate) struct ServerTls {
-    acceptor: TlsAcceptor,
+    /// rustls prefers P-384, for which clients send no key share. It would cost them another round
+    /// trip and a much slower key exchange, so only a client without a faster group is offered it.
+    without_p384: Arc<ServerConfig>,
+    with_p384: Arc<ServerConfig>,
     clients: Arc<ClientVerifier>,
     /// Front proxy CAs that are configured, but that a reload refused to trust, for example because
     /// they overlap with a client CA. kube-apiserver would trust them.
@@ -69,17 +75,25 @@ impl ServerTls {
         key: &PemFile,
         authorities: ClientAuthorities<'_>,
     ) -> Result<Self, TlsError> {
-        let certified = certified_key(&provider, certificate, key)?;
+        let certified = Arc::new(certified_key(&provider, certificate, key)?);
         let clients = Arc::new(ClientVerifier::try_new(authorities)?);
-        let mut config = ServerConfig::builder_with_provider(Arc::new(protocol.restrict(provider)))
-            .with_protocol_versions(protocol.versions())
-            .map_err(|source| unusable_error(certificate, source))?
-            .with_client_cert_verifier(Arc::clone(&clients) as Arc<dyn ClientCertVerifier>)
-            .with_cert_resolver(Arc::new(SingleCertAndKey::from(certified)));
-        config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
-        config.ignore_client_order = true;
+        let config_with = |provider| {
+            let provider = Arc::new(protocol.restrict(provider));
+            let mut config = ServerConfig::builder_with_provider(provider)
+                .with_protocol_versions(protocol.versions())
+                .map_err(|source| unusable_error(certificate, source))?
+                .with_client_cert_verifier(Arc::clone(&clients) as Arc<dyn ClientCertVerifier>)
+                .with_cert_resolver(Arc::new(SingleCertAndKey::from(Arc::clone(&certified))));
+            config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
+            config.ignore_client_order = true;
+            Ok::<_, TlsError>(Arc::new(config))
+        };
+
+        let mut fast = provider.clone();
+        fast.kx_groups.retain(|group| group.name() != NamedGroup::secp384r1);
         Ok(Self {
-            acceptor: TlsAcceptor::from(Arc::new(config)),
+            without_p384: config_with(fast)?,
+            with_p384: config_with(provider)?,
             clients,
             refused_proxy_cas: Arc::default(),
         })
@@ -87,9 +101,9 @@ impl ServerTls {
 
     /// Offers HTTP/1.1 only.
     pub(crate) fn without_http2(mut self) -> Self {
-        let mut config = ServerConfig::clone(self.acceptor.config());
-        config.alpn_protocols.retain(|protocol| protocol != b"h2");
-        self.acceptor = TlsAcceptor::from(Arc::new(config));
+        for config in [&mut self.without_p384, &mut self.with_p384] {
+            Arc::make_mut(config).alpn_protocols.retain(|protocol| protocol != b"h2");
+        }
         self
     }
 
@@ -105,8 +119,15 @@ impl ServerTls {
     }
 
     /// Performs the handshake.
-    pub(super) fn accept<IO: AsyncRead + AsyncWrite + Unpin>(&self, stream: IO) -> Accept<IO> {
-        self.acceptor.accept(stream)
+    pub(super) async fn accept<IO>(self, stream: IO) -> io::Result<TlsStream<IO>>
+    where
+        IO: AsyncRead + AsyncWrite + Unpin,
+    {
+        let started = LazyConfigAcceptor::new(Acceptor::default(), stream).await?;
+        let groups = started.client_hello().named_groups().unwrap_or_default();
+        let has_fast_group =
+            [NamedGroup::X25519, NamedGroup::secp256r1].iter().any(|fast| groups.contains(fast));
+        started.into_stream(if has_fast_group { self.without_p384 } else { self.with_p384 }).await
     }
 
     /// Whether both configurations have the same client, front proxy and refused front proxy CAs.

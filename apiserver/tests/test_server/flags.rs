@@ -15,7 +15,7 @@ use https::testing::{Mock, response};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
 use ring::rand::SystemRandom;
 use ring::signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair, KeyPair as _};
-use rustls::{CipherSuite, ClientConfig};
+use rustls::{CipherSuite, ClientConfig, HandshakeKind, NamedGroup};
 use serde_json::{Value, json};
 use tempfile::NamedTempFile;
 use tokio::net::TcpStream;
@@ -64,6 +64,34 @@ fn tls_1_2_with(suite: CipherSuite) -> ClientConfig {
         .dangerous()
         .with_custom_certificate_verifier(Arc::new(Roots::Unverified))
         .with_no_client_auth()
+}
+
+fn offering(groups: &[NamedGroup]) -> ClientConfig {
+    let mut provider = https::crypto::provider();
+    provider.kx_groups.retain(|offered| groups.contains(&offered.name()));
+    ClientConfig::builder_with_provider(Arc::new(provider))
+        .with_safe_default_protocol_versions()
+        .unwrap()
+        .dangerous()
+        .with_custom_certificate_verifier(Arc::new(Roots::Unverified))
+        .with_no_client_auth()
+}
+
+#[tokio::test]
+async fn the_key_exchange_is_the_clients_first_and_needs_no_second_hello() {
+    use NamedGroup::{X25519, secp256r1, secp384r1};
+    let server = start(&[]).await;
+    for (client, expected) in [
+        (unverified(), X25519),
+        (offering(&[X25519, secp384r1]), X25519),
+        (offering(&[secp256r1, secp384r1]), secp256r1),
+        (offering(&[secp384r1]), secp384r1),
+    ] {
+        let stream = handshake(&server, client, "localhost").await.unwrap();
+        let session = stream.get_ref().1;
+        let group = session.negotiated_key_exchange_group().unwrap().name();
+        assert_eq!((group, session.handshake_kind()), (expected, Some(HandshakeKind::Full)));
+    }
 }
 
 fn trusting(server: &TestServer) -> ClientConfig {

@@ -10,7 +10,8 @@ use std::sync::Arc;
 use ::ring::rand::SystemRandom;
 use ::ring::signature::{ECDSA_P256_SHA256_ASN1_SIGNING, EcdsaKeyPair};
 use rcgen::{KeyPair, PublicKeyData, SignatureAlgorithm};
-use rustls::crypto::{CryptoProvider, KeyProvider, aws_lc_rs, ring};
+use rustls::client::{KeyShareSelection, KeyShareSelector};
+use rustls::crypto::{CryptoProvider, KeyProvider, SupportedKxGroup, aws_lc_rs, ring};
 use rustls::sign::SigningKey;
 use rustls_pki_types::PrivateKeyDer;
 
@@ -32,12 +33,32 @@ pub fn install_default() {
 /// crosses no network.
 pub fn provider_for_loopback() -> CryptoProvider {
     #[expect(deprecated, reason = "it lacks the post-quantum key exchange, which `provider` adds")]
-    let CryptoProvider { kx_groups, secure_random, .. } = ring::default_provider();
+    let CryptoProvider { secure_random, .. } = ring::default_provider();
     CryptoProvider {
-        kx_groups,
+        kx_groups: vec![
+            ring::kx_group::X25519,
+            ring::kx_group::SECP256R1,
+            ring::kx_group::SECP384R1,
+        ],
         secure_random,
         key_provider: &RingFirst,
         ..aws_lc_rs::default_provider()
+    }
+}
+
+/// Makes a client send a key share only for the provider's first group. rustls would add a
+/// post-quantum share, and so wait for AWS-LC's first random number even if the server has no use
+/// for it.
+#[derive(Debug)]
+pub(crate) struct FirstGroup;
+
+impl KeyShareSelector for FirstGroup {
+    fn select_key_shares(
+        &self,
+        hint: Option<usize>,
+        _: &[&'static dyn SupportedKxGroup],
+    ) -> KeyShareSelection {
+        KeyShareSelection::new().with(hint.unwrap_or(0))
     }
 }
 

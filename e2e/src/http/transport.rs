@@ -345,7 +345,11 @@ static TLS: LazyLock<Arc<ClientConfig>> =
 
 fn builder() -> ConfigBuilder<ClientConfig, WantsClientCert> {
     #[expect(deprecated, reason = "AWS-LC's first random number takes over 100 ms")]
-    let provider = Arc::new(ring::default_provider());
+    let mut provider = ring::default_provider();
+    // The first gets the key share. This is the order of Go's classical groups.
+    provider.kx_groups =
+        vec![ring::kx_group::X25519, ring::kx_group::SECP256R1, ring::kx_group::SECP384R1];
+    let provider = Arc::new(provider);
     let verifier = Arc::new(AnyCertificate(Arc::clone(&provider)));
     #[expect(clippy::expect_used, reason = "the provider has suites for the default versions")]
     let builder = ClientConfig::builder_with_provider(provider)

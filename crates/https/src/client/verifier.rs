@@ -50,6 +50,7 @@ pub fn client_config(roots: Roots, identity: Option<Identity>) -> Result<ClientC
         None => builder.with_no_client_auth(),
     };
     config.alpn_protocols = vec![b"http/1.1".to_vec()];
+    config.kx_selector = &crypto::FirstGroup;
     // A resumed session would skip the check that the certificate is still valid.
     config.resumption = rustls::client::Resumption::disabled();
     Ok(config)
