@@ -228,8 +228,18 @@ impl StoreEngine {
         let mut fits = index.history_bytes() <= bytes_max;
         drop(index);
         while !fits {
-            fits = self.index.write().trim_step(bytes_max - bytes_max / TRIM_DIVISOR, STEP.get());
+            fits = self
+                .in_step(|index| index.trim_step(bytes_max - bytes_max / TRIM_DIVISOR, STEP.get()));
         }
+    }
+
+    /// Runs one step of a long operation, and hands the lock to those who wait for it. After a plain
+    /// unlock, the next step could take it first.
+    fn in_step<T>(&self, step: impl FnOnce(&mut Index) -> T) -> T {
+        let mut index = self.index.write();
+        let result = step(&mut index);
+        RwLockWriteGuard::unlock_fair(index);
+        result
     }
 
     /// Replaces the index, and returns the old one, which may take long to free. Watches end as if
@@ -300,7 +310,7 @@ impl StoreEngine {
 
     /// Compacts the history in small steps, and yields to other tasks after each step.
     pub(crate) async fn compact(&self, up_to: Revision) -> Result<(), Error> {
-        while !self.index.write().compact_step(up_to, STEP.get())? {
+        while !self.in_step(|index| index.compact_step(up_to, STEP.get()))? {
             tokio::task::yield_now().await;
         }
         Ok(())
