@@ -21,7 +21,7 @@ pub fn list(
     recursive: bool,
     is_excluded: &dyn Fn(&Path) -> bool,
 ) -> io::Result<Vec<PathBuf>> {
-    walk(path, recursive, &|entry| is_hidden(entry) || is_excluded(entry))
+    list_all(path, recursive, &|entry| is_hidden(entry) || is_excluded(entry))
 }
 
 /// Like [`list`], for the files that `kubectl apply` reads: also hidden ones outside `.git`, but
@@ -35,11 +35,13 @@ pub fn list_as_applied(
         let extension = entry.extension().unwrap_or_default();
         !entry.is_dir() && EXTENSIONS.iter().all(|known| extension != *known)
     };
-    walk(path, recursive, &|entry| is_excluded(entry) || is_skipped(entry))
+    list_all(path, recursive, &|entry| is_excluded(entry) || is_skipped(entry))
 }
 
+/// Like [`list`], but skips only `.git`.
+///
 /// As in kubectl, symbolic links to directories are not followed, so no loop is possible.
-fn walk(
+pub fn list_all(
     path: &Path,
     recursive: bool,
     is_excluded: &dyn Fn(&Path) -> bool,
@@ -61,7 +63,7 @@ fn walk(
         } else if recursive && !entry.is_symlink() {
             let named =
                 |why: io::Error| io::Error::new(why.kind(), format!("{}: {why}", entry.display()));
-            files.extend(walk(&entry, recursive, is_excluded).map_err(named)?);
+            files.extend(list_all(&entry, recursive, is_excluded).map_err(named)?);
         }
     }
     Ok(files)

@@ -37,7 +37,7 @@ fn check(directory: &Path, recursive: bool, faults: &mut Vec<InputFileError>) {
 
 /// The tools read subdirectories without `-R`, and a chart's templates may have any extension.
 fn is_about_flow_control(directory: &Path, marker: &Path) -> bool {
-    let manifests = files::list_as_applied(directory, true, &|_| false).unwrap_or_default();
+    let manifests = files::list_all(directory, true, &|_| false).unwrap_or_default();
     let templates = directory.join("templates").read_dir().into_iter().flatten().flatten();
     let others = templates.map(|entry| entry.path()).chain([PathBuf::from(marker)]);
 
