@@ -37,7 +37,7 @@ pub(super) fn parser() -> Command {
             "Create a directory for KUBEBUILDER_ASSETS, from which envtest starts this server",
         )
         .example("apiserver envtest-assets bin/k8s")
-.arg(Arg::new("folder").value_name("DIR").help("The directory; created if it is missing"))
+        .arg(Arg::new("folder").value_name("DIR").help("The directory; created if it is missing"))
         .arg(
             release
                 .value_parser(Release::containing)

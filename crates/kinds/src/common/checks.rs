@@ -110,7 +110,7 @@ pub(crate) fn qualified_name(errors: &mut ErrorList, path: &impl Display, text: 
 
 /// The strings in a list, with their indexes.
 pub(crate) fn strings<'a>(parent: &'a Value, list: &str) -> impl Iterator<Item = (usize, &'a str)> {
-    parent.items(list).iter().map(|item| item.as_text()).enumerate()
+    parent.items(list).iter().map(Value::as_text).enumerate()
 }
 
 /// Requires the list or map in `field` to have at most `max` items, and returns whether it does.

@@ -69,7 +69,7 @@ pub(super) fn parser() -> Command {
              checked as far as they are known. Exits with 1 if there is an error, or nothing to check.",
         )
         .example("apiserver validate -R deploy --crds config/crd")
-.args(inputs::arguments())
+        .args(inputs::arguments())
         .arg(inputs::path_argument("crds").long("crds").help("A file or directory with CRDs; may be repeated"))
         .arg(
             option("ignore-missing-schemas")

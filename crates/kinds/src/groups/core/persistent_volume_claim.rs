@@ -244,7 +244,7 @@ fn may_set_storage_class(errors: &mut Errors, claim: &Value, old: &Value) -> boo
     let is_unnamed = !old.member("spec").has("storageClassName");
     let takes_over =
         is_unnamed && !had.is_null() && claim.member("spec").member("storageClassName") == had;
-    let [text, before] = [annotation, had].map(|value| value.as_text());
+    let [text, before] = [annotation, had].map(Value::as_text);
     if text != before && !(takes_over && annotation.is_null()) {
         let path = Path::new("metadata").child("annotations").child(OLD_STORAGE_CLASS);
         errors.push(Error::invalid(&path, text, checks::IMMUTABLE));
