@@ -194,7 +194,7 @@ kubectl                       0       0        2
         let xml = String::from_utf8(junit::document(&mixed()).unwrap()).unwrap();
         for part in [
             r#"<testsuites name="a &lt;server&gt;">"#,
-            r#"<testsuite name="watches" tests="2" failures="1" skipped="0" time="#,
+            r#"<testsuite name="watches" tests="2" failures="1" errors="0" skipped="0" time="#,
             r#"<skipped message="needs kubectl">"#,
             "Accept: &quot;a&quot;",
             "/status = 200\u{fffd}\n</failure>",
