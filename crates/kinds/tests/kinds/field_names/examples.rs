@@ -25,7 +25,12 @@ fn the_scan_knows_every_accessor() {
     for item in fields.unwrap().items {
         if let syn::TraitItem::Fn(method) = item {
             let name = method.sig.ident.to_string();
-            assert!(scan::is_among(scan::ACCESSORS, &name), "add `{name}` to ACCESSORS");
+            let takes_name = method.sig.inputs.len() > 1;
+            let (known, list) = match takes_name {
+                true => (scan::ACCESSORS, "ACCESSORS"),
+                false => (scan::TRANSPARENT, "TRANSPARENT"),
+            };
+            assert!(scan::is_among(known, &name), "add `{name}` to {list}");
         }
     }
 }

@@ -23,9 +23,9 @@ pub(super) const ACCESSORS: &str = "member text int flag items texts entries sor
     set set_default set_absent take_member ensure present_mut items_mut add_missing push_item get \
     get_mut contains_key remove shift_remove swap_remove entry";
 /// Methods that return their receiver, or some of its items.
-const TRANSPARENT: &str = "iter iter_mut into_iter flatten as_array as_array_mut as_object \
-    as_object_mut as_ref as_mut as_slice as_str clone cloned copied to_owned filter find first \
-    last rev skip take unwrap_or_default into to_string collect";
+pub(super) const TRANSPARENT: &str = "iter iter_mut into_iter flatten as_array as_array_mut \
+    as_items as_object as_object_mut as_ref as_mut as_slice as_str as_text clone cloned copied \
+    to_owned filter find first last rev skip take unwrap_or_default into to_string collect";
 /// Methods that call their last argument with each item and return the results.
 const MAPPING: &str = "map flat_map filter_map find_map and_then";
 /// Other methods that call their last argument with each item.
