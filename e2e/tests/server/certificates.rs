@@ -117,7 +117,7 @@ fn a_running_server_asks_for_a_restart_if_a_generated_certificate_has_expired() 
 
     // The server regards a certificate with this issuer, subject and key type (P-256) as one that
     // it generated.
-    let key = rcgen::KeyPair::generate().unwrap();
+    let key = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
     let mut expired = rcgen::CertificateParams::default();
     expired.distinguished_name.push(rcgen::DnType::CommonName, "apiserver-ca");
     expired.not_after = rcgen::date_time_ymd(2001, 1, 1);
