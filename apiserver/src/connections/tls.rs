@@ -54,8 +54,8 @@ pub(crate) struct ClientAuthorities<'a> {
 /// The serving certificate and the trusted client CAs.
 #[derive(Clone)]
 pub(crate) struct ServerTls {
-    /// rustls prefers P-384, for which clients send no key share. It would cost them another round
-    /// trip and a much slower key exchange, so only a client without a faster group is offered it.
+    /// rustls prefers P-384, but a client sends a key share only for its own first choice. Any other
+    /// group costs another round trip, so P-384 is offered only to a client that lists it first.
     without_p384: Arc<ServerConfig>,
     with_p384: Arc<ServerConfig>,
     clients: Arc<ClientVerifier>,
@@ -89,10 +89,10 @@ impl ServerTls {
             Ok::<_, TlsError>(Arc::new(config))
         };
 
-        let mut fast = provider.clone();
-        fast.kx_groups.retain(|group| group.name() != NamedGroup::secp384r1);
+        let mut narrowed = provider.clone();
+        narrowed.kx_groups.retain(|group| group.name() != NamedGroup::secp384r1);
         Ok(Self {
-            without_p384: config_with(fast)?,
+            without_p384: config_with(narrowed)?,
             with_p384: config_with(provider)?,
             clients,
             refused_proxy_cas: Arc::default(),
@@ -125,9 +125,14 @@ impl ServerTls {
     {
         let started = LazyConfigAcceptor::new(Acceptor::default(), stream).await?;
         let groups = started.client_hello().named_groups().unwrap_or_default();
-        let has_fast_group =
-            [NamedGroup::X25519, NamedGroup::secp256r1].iter().any(|fast| groups.contains(fast));
-        started.into_stream(if has_fast_group { self.without_p384 } else { self.with_p384 }).await
+        let first_choice = groups.iter().find(|group| {
+            matches!(group, NamedGroup::X25519 | NamedGroup::secp256r1 | NamedGroup::secp384r1)
+        });
+        let config = match first_choice {
+            Some(NamedGroup::secp384r1) => self.with_p384,
+            _ => self.without_p384,
+        };
+        started.into_stream(config).await
     }
 
     /// Whether both configurations have the same client, front proxy and refused front proxy CAs.

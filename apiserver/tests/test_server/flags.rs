@@ -69,6 +69,7 @@ fn tls_1_2_with(suite: CipherSuite) -> ClientConfig {
 fn offering(groups: &[NamedGroup]) -> ClientConfig {
     let mut provider = https::crypto::provider();
     provider.kx_groups.retain(|offered| groups.contains(&offered.name()));
+    provider.kx_groups.sort_by_key(|offered| groups.iter().position(|it| *it == offered.name()));
     ClientConfig::builder_with_provider(Arc::new(provider))
         .with_safe_default_protocol_versions()
         .unwrap()
@@ -85,6 +86,7 @@ async fn the_key_exchange_is_the_clients_first_and_needs_no_second_hello() {
         (unverified(), X25519),
         (offering(&[X25519, secp384r1]), X25519),
         (offering(&[secp256r1, secp384r1]), secp256r1),
+        (offering(&[secp384r1, secp256r1, X25519]), secp384r1),
         (offering(&[secp384r1]), secp384r1),
     ] {
         let stream = handshake(&server, client, "localhost").await.unwrap();

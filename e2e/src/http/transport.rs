@@ -346,7 +346,7 @@ static TLS: LazyLock<Arc<ClientConfig>> =
 fn builder() -> ConfigBuilder<ClientConfig, WantsClientCert> {
     #[expect(deprecated, reason = "AWS-LC's first random number takes over 100 ms")]
     let mut provider = ring::default_provider();
-    // The first gets the key share. This is the order of Go's classical groups.
+    // The first gets the key share. ring's own list begins with P-384, which is much slower.
     provider.kx_groups =
         vec![ring::kx_group::X25519, ring::kx_group::SECP256R1, ring::kx_group::SECP384R1];
     let provider = Arc::new(provider);
