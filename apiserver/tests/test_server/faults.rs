@@ -282,23 +282,27 @@ async fn the_versions_up_to_the_last_event_stay_expired_until_the_fault_is_delet
 
 #[tokio::test]
 async fn each_kind_of_list_makes_an_expired_version_valid_again() {
-    let mut stage = RehearsalServer::new().await;
-    let version = stage.create("a").await;
-    stage.create("b").await;
-
-    stage.expire(&version).await;
-    assert_eq!(stage.user().await.get(CONFIG_MAPS).await.0, 200);
-    assert_eq!(stage.resume(&version).await, "ADDED");
-    stage.delete().await;
-
-    let streaming = format!(
-        "sendInitialEvents=true&resourceVersionMatch=NotOlderThan&resourceVersion={version}"
-    );
-    for query in ["", "resourceVersion=0", &streaming] {
+    // Each row has its own server. A watch of an earlier row could still be open there, and use up
+    // the next Fault.
+    for kind in ["list", "watch", "watch from 0", "streaming list"] {
+        let mut stage = RehearsalServer::new().await;
+        let version = stage.create("a").await;
+        stage.create("b").await;
         stage.expire(&version).await;
-        assert_eq!(first_event(stage.user().await, query).await, "ADDED", "{query}");
-        assert_eq!(stage.resume(&version).await, "ADDED", "{query}");
-        stage.delete().await;
+
+        let mut user = stage.user().await;
+        let streaming = "sendInitialEvents=true&resourceVersionMatch=NotOlderThan";
+        let query = match kind {
+            "list" => None,
+            "watch" => Some(String::new()),
+            "watch from 0" => Some("resourceVersion=0".to_owned()),
+            _ => Some(format!("{streaming}&resourceVersion={version}")),
+        };
+        match query {
+            None => assert_eq!(user.get(CONFIG_MAPS).await.0, 200),
+            Some(query) => assert_eq!(first_event(user, &query).await, "ADDED", "{kind}"),
+        }
+        assert_eq!(stage.resume(&version).await, "ADDED", "{kind}");
     }
 }
 
