@@ -6,7 +6,7 @@ use std::path::PathBuf;
 
 use commands::{Console, Parent, StubDirectoryError, stub_directory};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
-use settings::config::{EtcdStubFlags, OBJECTS};
+use settings::config::{EtcdFlags, OBJECTS};
 use storage::sled::{Sled, UnsyncedOpenError};
 
 const NOT_KEPT: &str = "objects will not outlast this API server, and no other shares them";
@@ -26,7 +26,7 @@ enum EnvtestStoreError {
 ///
 /// Fails if an existing store does not open, so that a test does not go on without its objects.
 pub(super) fn open_if_possible(
-    flags: &EtcdStubFlags,
+    flags: &EtcdFlags,
 ) -> Result<Option<(Sled, PathBuf)>, storage::Error> {
     match open(flags) {
         Ok(opened) => Ok(Some(opened)),
@@ -38,8 +38,9 @@ pub(super) fn open_if_possible(
     }
 }
 
-fn open(flags: &EtcdStubFlags) -> Result<(Sled, PathBuf), EnvtestStoreError> {
-    let stores = stub_directory(&flags.server)?.ok_or(EnvtestStoreError::NoStub)?;
+fn open(flags: &EtcdFlags) -> Result<(Sled, PathBuf), EnvtestStoreError> {
+    let server = flags.servers.first().ok_or(EnvtestStoreError::NoStub)?;
+    let stores = stub_directory(server)?.ok_or(EnvtestStoreError::NoStub)?;
     // Each etcd key prefix gets its own directory, because prefixes separate clusters in etcd.
     let prefix = utf8_percent_encode(flags.prefix.trim_matches('/'), NON_ALPHANUMERIC);
     let directory = stores.join(format!("prefix-{prefix}")).join(OBJECTS);

@@ -1,6 +1,6 @@
 //! Decides whether `--etcd-servers` is used although no flag says `--storage-backend=etcd`.
 
-use settings::config::{EtcdFlags, OBJECTS, Settings, Storage};
+use settings::config::{EtcdChoice, EtcdFlags, EtcdRole, OBJECTS, Settings};
 use settings::files::outgoing;
 
 use super::store::{OpenStoreError, has_sled_store};
@@ -12,11 +12,17 @@ use super::store::{OpenStoreError, has_sled_store};
 /// An address that does not answer counts as a real etcd, which may still be starting. Storing
 /// elsewhere would lose the objects at the next start.
 pub(crate) async fn choose(settings: &Settings) -> Result<Option<Settings>, OpenStoreError> {
-    let Some(etcd) = &settings.storage.etcd_unless_stub else { return Ok(None) };
+    let Some(EtcdChoice {
+        flags: etcd,
+        role: role @ (EtcdRole::Implied | EtcdRole::ImpliedByEnvtest { .. }),
+    }) = &settings.storage.etcd_choice
+    else {
+        return Ok(None);
+    };
     let Some(server) = etcd.servers.first().cloned() else { return Ok(None) };
-    if settings.storage.backend == Storage::Sled && has_sled_store(settings) {
+    if settings.storage.is_in_sled() && has_sled_store(settings) {
         // The stub would answer an etcd call by telling the user to get a real etcd.
-        let is_stub = settings.storage.etcd_stub.is_some()
+        let is_stub = *role != EtcdRole::Implied
             && tokio::task::spawn_blocking(move || commands::is_running_stub(&server)).await?;
         if !is_stub && is_store_found_in(etcd).await {
             return Err(OpenStoreError::TwoStores(settings.storage.data_dir.join(OBJECTS)));

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::{fs, io};
 
-use settings::config::{OBJECTS, Settings, Storage};
+use settings::config::{EtcdRole, LocalStore, OBJECTS, Settings};
 use settings::files::outgoing;
 use storage::etcd::{Etcd, EtcdCall, EtcdCalls, Waiting, is_empty_prefix};
 use storage::fault::Faults;
@@ -101,10 +101,12 @@ impl LazyStore {
             return Ok(store);
         }
 
-        let location = match &settings.storage.backend {
-            Storage::Etcd(flags) => StoreLocation::Etcd(Box::new(outgoing::etcd(flags)?)),
-            Storage::Sled => StoreLocation::Sled(settings.storage.data_dir.join(OBJECTS)),
-            Storage::Memory => StoreLocation::Memory(memory),
+        let location = match (settings.storage.etcd(), settings.storage.local_store) {
+            (Some(flags), _) => StoreLocation::Etcd(Box::new(outgoing::etcd(flags)?)),
+            (None, LocalStore::Sled) => {
+                StoreLocation::Sled(settings.storage.data_dir.join(OBJECTS))
+            }
+            (None, LocalStore::Memory) => StoreLocation::Memory(memory),
         };
 
         let exists = match &location {
@@ -131,13 +133,12 @@ impl LazyStore {
     /// the settings do not ask for that, if the server's own data directory already has a store, or
     /// if the stub's directory cannot be used.
     async fn open_under_envtest(settings: &Settings) -> Result<Option<Self>, OpenStoreError> {
-        let Some(flags) = settings.storage.etcd_stub.clone().filter(|stub| stub.keeps_objects)
-        else {
+        let Some(flags) = settings.storage.etcd_if(EtcdRole::stub_keeps_objects).cloned() else {
             return Ok(None);
         };
         // Keep using an existing store in the old place: with `--storage-backend=etcd3`, versions
         // up to 0.1.8 kept it under `--cert-dir`.
-        if settings.storage.backend == Storage::Sled && has_sled_store(settings) {
+        if settings.storage.is_in_sled() && has_sled_store(settings) {
             return Ok(None);
         }
         let opened = tokio::task::spawn_blocking(move || envtest_store::open_if_possible(&flags));
@@ -216,7 +217,7 @@ async fn open_sled(directory: PathBuf) -> Result<Sled, OpenStoreError> {
 
 /// Returns advice for the user if the sled store's disk is too full for the server to start.
 pub(crate) fn full_disk_hint(settings: &Settings) -> Option<String> {
-    if settings.storage.backend != Storage::Sled {
+    if !settings.storage.is_in_sled() {
         return None;
     }
     storage::sled::full_disk_hint(&settings.storage.data_dir.join(OBJECTS))

@@ -17,7 +17,7 @@ use registry::catalog::{Catalog, CatalogOptions};
 use registry::documents::AboutServer;
 use registry::hooks::{Hooks, services::ServiceNetwork};
 use registry::resources::Resources;
-use settings::config::Settings;
+use settings::config::{EtcdRole, Settings};
 use settings::files::outgoing;
 use storage::Backend;
 use storage::etcd::ETCD_REQUEST_BYTES_MAX;
@@ -95,8 +95,10 @@ impl RequestLogs {
 
 /// Under envtest, returns the request size limit that the suite has given to the etcd stub.
 async fn limit_of_etcd_stub(settings: &Settings) -> Option<usize> {
-    let stub = settings.storage.etcd_stub.clone().filter(|_| settings.storage.etcd().is_none())?;
-    tokio::task::spawn_blocking(move || commands::stub_request_limit(&stub.server)).await.ok()?
+    let may_be_stub =
+        |role| matches!(role, EtcdRole::ImpliedByEnvtest { .. } | EtcdRole::OnlyRequestLimit);
+    let server = settings.storage.etcd_if(may_be_stub)?.servers.first()?.clone();
+    tokio::task::spawn_blocking(move || commands::stub_request_limit(&server)).await.ok()?
 }
 
 /// Builds a server on a store: first the catalog of resources, then flow control, the metrics,

@@ -19,7 +19,7 @@ use controllers::{
 };
 use features::Gate;
 use registry::resources::Resource;
-use settings::config::{OBJECTS, Settings, Storage};
+use settings::config::{OBJECTS, Settings};
 use settings::files::outgoing;
 use simulation::credentials::{Signed, Signer};
 use tokio::sync::watch;
@@ -367,11 +367,11 @@ impl Signer for SimulationKeys {
 /// Where the store has its files; `None` if it is in memory, or if no etcd client can be built from
 /// the flags.
 fn store_files(settings: &Settings) -> Option<StoreFiles> {
-    match &settings.storage.backend {
-        Storage::Etcd(flags) => Some(StoreFiles::Etcd(Box::new(outgoing::etcd(flags).ok()?))),
-        Storage::Sled => Some(StoreFiles::Directory(settings.storage.data_dir.join(OBJECTS))),
-        Storage::Memory => None,
+    if let Some(flags) = settings.storage.etcd() {
+        return Some(StoreFiles::Etcd(Box::new(outgoing::etcd(flags).ok()?)));
     }
+    let objects = settings.storage.data_dir.join(OBJECTS);
+    settings.storage.is_in_sled().then_some(StoreFiles::Directory(objects))
 }
 
 /// Starts enforcing the stored FlowSchemas and priority levels, and starts seat borrowing between

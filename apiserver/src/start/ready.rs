@@ -148,21 +148,15 @@ pub(super) fn spawn_background_tasks(
 
 #[cfg(test)]
 mod tests {
-    use settings::config::{EtcdFlags, Storage};
     use settings::flags::parse_temporary;
 
     use super::*;
 
     #[test]
     fn the_description_of_etcd_has_no_password() {
-        let mut settings = parse_temporary(Vec::new()).unwrap();
-        settings.storage.backend = Storage::Etcd(EtcdFlags {
-            servers: vec!["https://user:p@ss@a.invalid".to_owned(), "b.invalid:2379".to_owned()],
-            prefix: "/registry".to_owned(),
-            ca_file: None,
-            cert_file: None,
-            key_file: None,
-        });
+        let servers = "--etcd-servers=https://user:p@ss@a.invalid,b.invalid:2379";
+        let flags = ["--storage-backend=etcd", servers].map(Into::into);
+        let settings = parse_temporary(flags.into()).unwrap();
         assert_eq!(
             describe_store(&settings, None),
             "etcd at a.invalid,b.invalid:2379 with the prefix /registry"

@@ -9,7 +9,7 @@ use features::{Availability, Gate};
 use http::{HeaderValue, Uri};
 use registry::resources::Resources;
 
-use crate::config::{IssuerFlags, Settings};
+use crate::config::{EtcdRole, IssuerFlags, Settings};
 use crate::files;
 use crate::flags;
 
@@ -34,7 +34,7 @@ fn check_without_effect(settings: &Settings) -> Result<(), String> {
     for flag in &settings.without_effect {
         match cause(flag, settings) {
             Some(cause) => return Err(format!("--{flag}: {cause}")),
-            None if settings.storage.etcd_stub.as_ref().is_some_and(|stub| stub.keeps_objects)
+            None if settings.storage.etcd_if(EtcdRole::stub_keeps_objects).is_some()
                 && matches!(*flag, "etcd-servers" | "etcd-prefix") => {}
             None if *flag == "min-compatibility-version" => {
                 tracing::warn!(

@@ -34,7 +34,7 @@ pub use self::others::{
 pub use self::output::{LoggingFormat, OutputSettings};
 pub use self::serving::ServingSettings;
 pub use self::storage::{
-    EncryptionFlags, EtcdStubFlags, ManifestSource, OBJECTS, Storage, StorageSettings,
+    EncryptionFlags, EtcdChoice, EtcdRole, LocalStore, ManifestSource, OBJECTS, StorageSettings,
 };
 pub use self::tls::{CipherSuites, MinVersion, Protocol};
 pub use self::watch_lag::{Lag, Lagging, Lags};

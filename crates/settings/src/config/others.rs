@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use delegation::Version;
 
-/// The `--etcd-*` flags, which apply with `--storage-backend=etcd`.
+/// The `--etcd-*` flags.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct EtcdFlags {
     /// The client URLs of etcd's members.

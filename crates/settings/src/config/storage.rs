@@ -13,13 +13,10 @@ pub const OBJECTS: &str = "objects";
 pub struct StorageSettings {
     /// The data directory.
     pub data_dir: PathBuf,
-    /// Where objects are stored.
-    pub backend: Storage,
-    /// Set under envtest, if `--etcd-servers` is given.
-    pub etcd_stub: Option<EtcdStubFlags>,
-    /// The etcd to store in, unless it turns out to be the stub or the server has a sled store. Set
-    /// if `--etcd-servers` is given, and `--storage-backend` is as kube-apiserver would have it.
-    pub etcd_unless_stub: Option<EtcdFlags>,
+    /// Where objects are stored, unless they are in [`Self::etcd`].
+    pub local_store: LocalStore,
+    /// What `--etcd-servers` is used for; `None` if the flag has no effect.
+    pub etcd_choice: Option<EtcdChoice>,
     /// How often the store is compacted. An old revision stays readable for one to two intervals.
     /// Zero disables periodic compaction.
     pub compaction_interval: Duration,
@@ -45,34 +42,64 @@ impl StorageSettings {
     /// The etcd that objects are stored in, if any.
     #[must_use]
     pub fn etcd(&self) -> Option<&EtcdFlags> {
-        match &self.backend {
-            Storage::Etcd(flags) => Some(flags),
-            Storage::Sled | Storage::Memory => None,
-        }
+        self.etcd_if(|role| matches!(role, EtcdRole::Required | EtcdRole::Found))
+    }
+
+    /// The `--etcd-*` flags, if their role passes the test.
+    pub fn etcd_if(&self, is_wanted: impl FnOnce(EtcdRole) -> bool) -> Option<&EtcdFlags> {
+        self.etcd_choice.as_ref().filter(|etcd| is_wanted(etcd.role)).map(|etcd| &etcd.flags)
+    }
+
+    /// Whether objects are stored in [`OBJECTS`] of the data directory.
+    #[must_use]
+    pub fn is_in_sled(&self) -> bool {
+        self.etcd().is_none() && self.local_store == LocalStore::Sled
     }
 }
 
-/// The store of `--storage-backend`.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Storage {
+/// A store in the server's own process.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum LocalStore {
     /// On disk, in [`OBJECTS`] of the data directory.
     Sled,
     /// In memory; gone when the process ends.
     Memory,
-    /// In etcd.
-    Etcd(EtcdFlags),
 }
 
-/// The `--etcd-*` flags of a server under envtest. They usually point to this program's etcd stub.
+/// The etcd of `--etcd-servers`, and what it is used for.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct EtcdStubFlags {
-    /// The first item of `--etcd-servers`.
-    pub server: String,
-    /// `--etcd-prefix`
-    pub prefix: String,
-    /// Whether the server tries to store objects in the etcd stub's data directory.
-    /// `--storage-backend` and `--data-dir` can choose another place.
-    pub keeps_objects: bool,
+pub struct EtcdChoice {
+    /// How to connect to it.
+    pub flags: EtcdFlags,
+    /// What it is used for.
+    pub role: EtcdRole,
+}
+
+/// What `--etcd-servers` is used for. Under envtest, it usually points to this program's etcd stub.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum EtcdRole {
+    /// The flags say that objects are stored in etcd.
+    Required,
+    /// kube-apiserver would store in etcd. So does this server, unless a start finds the stub
+    /// there, or a sled store in the data directory.
+    Implied,
+    /// Like `Implied`, under envtest, where the stub sets the limit of a request's size.
+    ImpliedByEnvtest {
+        /// Whether objects are stored in the stub's data directory. `--data-dir` can prevent that.
+        stub_keeps_objects: bool,
+    },
+    /// Under envtest, `--storage-backend` has chosen a local store. The stub only sets the limit.
+    OnlyRequestLimit,
+    /// A start has chosen the implied etcd.
+    Found,
+}
+
+impl EtcdRole {
+    /// Whether objects are stored in the data directory of envtest's etcd stub.
+    #[must_use]
+    pub fn stub_keeps_objects(self) -> bool {
+        self == Self::ImpliedByEnvtest { stub_keeps_objects: true }
+    }
 }
 
 /// The settings of encryption at rest (`--encryption-provider-config*`).

@@ -3,7 +3,7 @@
 use super::flag::{Flag, Kind, STORAGE, flag};
 use super::persona::Persona;
 use super::reader::{Mode, Reader};
-use crate::config::{EtcdFlags, EtcdStubFlags, Settings, Storage};
+use crate::config::{EtcdChoice, EtcdFlags, EtcdRole, Settings};
 
 pub(super) static ETCD_FLAGS: &[Flag] = &[
     flag(
@@ -24,50 +24,59 @@ pub(crate) fn needs_etcd(name: &str) -> bool {
     ETCD_FLAGS.iter().any(|flag| flag.name == name)
 }
 
-fn uses_etcd(reader: &Reader<'_>) -> bool {
-    reader.mode == Mode::Cluster
-        || reader.text("storage-backend") == "etcd"
-        // Without a data directory, the server could store nowhere else.
-        || (implies_etcd(reader) && !reader.writes_to("data-dir"))
-}
+/// What the flags say that `--etcd-servers` is for; `None` if it has no effect.
+fn role(reader: &Reader<'_>) -> Option<EtcdRole> {
+    let backend = reader.given("storage-backend").last().copied();
+    if reader.mode == Mode::Cluster || backend == Some("etcd") {
+        return Some(EtcdRole::Required);
+    }
+    if reader.list("etcd-servers").is_empty() {
+        return None;
+    }
 
-/// Whether kube-apiserver would take these flags to mean that objects go to `--etcd-servers`.
-fn implies_etcd(reader: &Reader<'_>) -> bool {
-    let is_upstreams_backend = match reader.given("storage-backend").last() {
-        Some(backend) => matches!(*backend, "etcd3" | ""),
-        None => reader.mode == Mode::Program(Persona::KubeApiserver),
-    };
-    is_upstreams_backend && !reader.list("etcd-servers").is_empty()
+    let is_envtest = reader.mode == Mode::Program(Persona::KubeApiserver);
+    match backend {
+        None if is_envtest => Some(EtcdRole::ImpliedByEnvtest { stub_keeps_objects: true }),
+        Some("etcd3" | "") if is_envtest => {
+            let stub_keeps_objects = reader.given("data-dir").is_empty();
+            Some(EtcdRole::ImpliedByEnvtest { stub_keeps_objects })
+        }
+        Some("etcd3" | "") if reader.writes_to("data-dir") => Some(EtcdRole::Implied),
+        // Without a data directory, the server could store nowhere else.
+        Some("etcd3" | "") => Some(EtcdRole::Required),
+        _ => is_envtest.then_some(EtcdRole::OnlyRequestLimit),
+    }
 }
 
 /// The flags of `ETCD_FLAGS` that were given although etcd is not used. envtest, for example,
 /// always passes `--etcd-servers`.
 pub(super) fn without_effect(reader: &Reader<'_>) -> impl Iterator<Item = &'static str> {
+    let is_used = role(reader) == Some(EtcdRole::Required);
     let names = ETCD_FLAGS.iter().map(|flag| flag.name);
-    names.filter(|name| !uses_etcd(reader) && reader.has_meaningful_value(name))
+    names.filter(move |name| !is_used && reader.has_meaningful_value(name))
 }
 
-pub(super) fn etcd(reader: &mut Reader<'_>) -> Option<EtcdFlags> {
-    if !uses_etcd(reader) {
-        return None;
-    }
-    if reader.list("etcd-servers").is_empty() {
+pub(super) fn read(reader: &mut Reader<'_>) -> Option<EtcdChoice> {
+    let role = role(reader)?;
+    let flags = EtcdFlags {
+        servers: reader.list("etcd-servers").into_iter().map(str::to_owned).collect(),
+        prefix: reader.text("etcd-prefix").to_owned(),
+        ca_file: reader.path("etcd-cafile"),
+        cert_file: reader.path("etcd-certfile"),
+        key_file: reader.path("etcd-keyfile"),
+    };
+    if flags.servers.is_empty() {
         reader.add_error("--etcd-servers must be specified");
     }
-    Some(connection(reader))
-}
-
-pub(super) fn etcd_unless_stub(reader: &Reader<'_>) -> Option<EtcdFlags> {
-    (implies_etcd(reader) && !uses_etcd(reader)).then(|| connection(reader))
+    Some(EtcdChoice { flags, role })
 }
 
 impl Settings {
-    /// Stores in `storage.etcd_unless_stub`, as if `--storage-backend=etcd` had been given.
+    /// Stores in the implied etcd, as if `--storage-backend=etcd` had been given.
     #[must_use]
     pub fn with_real_etcd(mut self) -> Self {
-        if let Some(etcd) = &self.storage.etcd_unless_stub {
-            self.storage.backend = Storage::Etcd(etcd.clone());
-            self.storage.etcd_stub = None;
+        if let Some(etcd) = &mut self.storage.etcd_choice {
+            etcd.role = EtcdRole::Found;
             self.without_effect.retain(|flag| !needs_etcd(flag));
         }
         self
@@ -76,35 +85,6 @@ impl Settings {
     /// Whether these settings are the result of [`Self::with_real_etcd`].
     #[must_use]
     pub fn has_found_real_etcd(&self) -> bool {
-        self.storage.etcd_unless_stub.is_some() && self.storage.etcd().is_some()
+        self.storage.etcd_if(|role| role == EtcdRole::Found).is_some()
     }
-}
-
-fn connection(reader: &Reader<'_>) -> EtcdFlags {
-    EtcdFlags {
-        servers: reader.list("etcd-servers").into_iter().map(str::to_owned).collect(),
-        prefix: reader.text("etcd-prefix").to_owned(),
-        ca_file: reader.path("etcd-cafile"),
-        cert_file: reader.path("etcd-certfile"),
-        key_file: reader.path("etcd-keyfile"),
-    }
-}
-
-/// Reads the flags that lead to the etcd stub. Returns `None` outside envtest, or if
-/// `--etcd-servers` is not given.
-pub(super) fn stub(reader: &Reader<'_>) -> Option<EtcdStubFlags> {
-    let keeps_objects = match reader.given("storage-backend").last().copied() {
-        None => true,
-        Some("etcd3" | "") => reader.given("data-dir").is_empty(),
-        Some(_) => false,
-    };
-    if reader.mode != Mode::Program(Persona::KubeApiserver) {
-        return None;
-    }
-    let server = reader.list("etcd-servers").into_iter().next()?;
-    Some(EtcdStubFlags {
-        server: server.to_owned(),
-        prefix: reader.text("etcd-prefix").to_owned(),
-        keeps_objects,
-    })
 }

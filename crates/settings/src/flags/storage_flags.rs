@@ -6,7 +6,9 @@ use super::etcd_flags;
 use super::flag::{Flag, Kind, STORAGE, flag};
 use super::persona::Persona;
 use super::reader::{Mode, Reader};
-use crate::config::{EncryptionFlags, Lag, Lags, ManifestSource, Storage, StorageSettings};
+use crate::config::{
+    EncryptionFlags, EtcdRole, Lag, Lags, LocalStore, ManifestSource, StorageSettings,
+};
 
 const ENCRYPTION: &str = "encryption-provider-config";
 const RELOAD: &str = "encryption-provider-config-automatic-reload";
@@ -100,11 +102,12 @@ pub(super) static STORAGE_FLAGS: &[Flag] = &[
 ];
 
 pub(super) fn read(reader: &mut Reader<'_>) -> StorageSettings {
+    let etcd_choice = etcd_flags::read(reader);
+    let requires_etcd = etcd_choice.as_ref().is_some_and(|etcd| etcd.role == EtcdRole::Required);
     StorageSettings {
         data_dir: data_dir(reader),
-        backend: backend(reader),
-        etcd_stub: etcd_flags::stub(reader),
-        etcd_unless_stub: etcd_flags::etcd_unless_stub(reader),
+        local_store: if requires_etcd { LocalStore::Memory } else { local_store(reader) },
+        etcd_choice,
         compaction_interval: reader.duration("etcd-compaction-interval"),
         count_objects_period: reader.duration("etcd-count-metric-poll-period"),
         load: load(reader),
@@ -135,22 +138,19 @@ pub(super) fn cert_dir_as_data_dir(reader: &Reader<'_>) -> Option<PathBuf> {
     })
 }
 
-fn backend(reader: &mut Reader<'_>) -> Storage {
-    if let Some(etcd) = etcd_flags::etcd(reader) {
-        return Storage::Etcd(etcd);
-    }
+fn local_store(reader: &mut Reader<'_>) -> LocalStore {
     match reader.text("storage-backend") {
         // `etcd3` and the empty value are kube-apiserver's. A start may still choose etcd for them.
         "sled" | "etcd3" | "" => {
             if !reader.writes_to("data-dir") {
                 reader.add_error("a temporary server needs --data-dir to store objects on disk");
             }
-            Storage::Sled
+            LocalStore::Sled
         }
-        "memory" => Storage::Memory,
+        "memory" => LocalStore::Memory,
         name => {
             reader.reject_value("storage-backend", name, "must be sled, memory or etcd");
-            Storage::Memory
+            LocalStore::Memory
         }
     }
 }

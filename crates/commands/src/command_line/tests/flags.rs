@@ -48,7 +48,7 @@ fn without_flags_everything_has_a_default() {
     assert_eq!(settings.generic.service_address(), Some(IpAddr::from([10, 0, 0, 1])));
     assert_eq!(settings.authentication.service_account_issuers, ["https://kubernetes.default.svc"]);
     assert_eq!(settings.authentication.api_audiences, ["https://kubernetes.default.svc"]);
-    assert_eq!(settings.storage.backend, Storage::Sled);
+    assert_eq!(settings.storage.local_store, LocalStore::Sled);
     assert_eq!(settings.storage.data_dir, PathBuf::from("data"));
     assert_eq!(settings.serving.cert_dir, PathBuf::from("data/pki"));
     assert_eq!(settings.output.kubeconfig_out, PathBuf::from("data/kubeconfig"));
@@ -641,10 +641,14 @@ fn a_temporary_server_writes_only_where_flags_say() {
             settings.serving.secure_port == 0
                 && settings.controllers.has(Controller::GarbageCollector)
         );
-        (settings.storage.backend, settings.serving.keeps_pki, settings.output.writes_kubeconfig)
+        (
+            settings.storage.local_store,
+            settings.serving.keeps_pki,
+            settings.output.writes_kubeconfig,
+        )
     };
-    assert_eq!(writes("-v=0"), (Storage::Memory, false, false));
-    assert_eq!(writes("--cert-dir=c"), (Storage::Memory, true, false));
-    assert_eq!(writes("--kubeconfig-out=k"), (Storage::Memory, false, true));
-    assert_eq!(writes("--data-dir=d"), (Storage::Sled, true, true));
+    assert_eq!(writes("-v=0"), (LocalStore::Memory, false, false));
+    assert_eq!(writes("--cert-dir=c"), (LocalStore::Memory, true, false));
+    assert_eq!(writes("--kubeconfig-out=k"), (LocalStore::Memory, false, true));
+    assert_eq!(writes("--data-dir=d"), (LocalStore::Sled, true, true));
 }
