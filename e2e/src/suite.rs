@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use crate::binary::home;
 use crate::case;
+use crate::conformance::RECORDED_VERSION;
 use crate::error::Error;
 use crate::replay::{self, CaseOutcome, Options};
 use crate::server::{Backend, Launch, Server};
@@ -90,7 +91,8 @@ impl Suite {
     ///
     /// See [`Launch::start`].
     pub fn start(&self, binary: &Path, folder: &Path) -> Result<Server, Error> {
-        let launch = Launch::new(binary, folder, self.backend);
+        let launch = Launch::new(binary, folder, self.backend)
+            .flag(format!("--emulated-version={RECORDED_VERSION}"));
         self.flags.iter().fold(launch, |launch, flag| launch.flag(*flag)).start()
     }
 

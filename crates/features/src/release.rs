@@ -25,9 +25,7 @@ impl Default for Release {
 
 impl Release {
     pub(crate) const OLDEST: Self = Self(RELEASES[0].0);
-    /// The release that is served without `--emulated-version`. Users rely on it, so it does not
-    /// change when a newer Kubernetes release is added.
-    pub(crate) const DEFAULT: Self = Self(37);
+    pub(crate) const DEFAULT: Self = Self(crate::default_minor!());
     /// The newest release, which need not be [`Self::default`].
     pub const LATEST: Self = Self(RELEASES[RELEASES.len() - 1].0);
 

@@ -26,6 +26,7 @@ pub use check::Area;
 pub use command::Command;
 pub use progress::Progress;
 pub use record::{Summary, record};
+pub use recordings::RECORDED_VERSION;
 pub use subject::{Subject, Version};
 
 use self::recordings::Recording;

@@ -39,7 +39,7 @@ impl fmt::Display for Summary {
 }
 
 /// Records the responses of a kube-apiserver. Case files that were recorded from its Kubernetes
-/// version are updated in place. For the files of the default version, the differences go into the
+/// version are updated in place. For the files of the recorded version, the differences go into the
 /// overlay of the server's version. A file whose recording fails stays unchanged.
 ///
 /// # Errors

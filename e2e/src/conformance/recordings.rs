@@ -14,8 +14,8 @@ use crate::error::Error;
 use crate::replay::Tool;
 use crate::suite::{self, SUITES};
 
-/// The version that this project's server has by default, and that most cases come from.
-pub(super) const DEFAULT_VERSION: Version = Version(37);
+/// The version that most case files were recorded from.
+pub const RECORDED_VERSION: Version = Version(37);
 
 /// A case file.
 #[derive(Debug)]
@@ -48,10 +48,10 @@ pub(super) struct Notes {
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) enum Origin {
-    /// The default version. An overlay has the responses in which another version differs.
+    /// [`RECORDED_VERSION`]. An overlay has the responses in which another version differs.
     #[default]
     Default,
-    /// An earlier version. The behaviour has not changed up to the default version.
+    /// An earlier version. The behaviour has not changed up to [`RECORDED_VERSION`].
     Since(Version),
     /// An earlier version, whose beta API has since been removed. This project's server can still
     /// serve that API.
@@ -78,10 +78,10 @@ impl Recording {
     }
 
     /// Loads the file's cases. The steps in `varyingSteps` are compared only on this project's
-    /// server at the default version.
+    /// server at [`RECORDED_VERSION`].
     pub(super) fn cases(&self, subject: &Subject) -> Result<Vec<Case>, Error> {
         let mut cases = case::load(&self.file())?;
-        if !subject.is_ours() || subject.version != DEFAULT_VERSION {
+        if !subject.is_ours() || subject.version != RECORDED_VERSION {
             for case in &mut cases {
                 for number in self.notes.varying_steps.get(&case.name).into_iter().flatten() {
                     if let Some(step) = case.steps.get_mut(*number) {
@@ -113,7 +113,7 @@ impl Recording {
     /// The version whose responses are in the file itself.
     pub(super) fn version(&self) -> Version {
         match self.notes.origin {
-            Origin::Default => DEFAULT_VERSION,
+            Origin::Default => RECORDED_VERSION,
             Origin::Since(version) | Origin::Removed(version) => version,
         }
     }
@@ -123,8 +123,8 @@ impl Recording {
         match self.notes.origin {
             _ if subject.version == self.version() => true,
             Origin::Default => false,
-            Origin::Since(first) => (first..=DEFAULT_VERSION).contains(&subject.version),
-            Origin::Removed(_) => subject.is_ours() && subject.version == DEFAULT_VERSION,
+            Origin::Since(first) => (first..=RECORDED_VERSION).contains(&subject.version),
+            Origin::Removed(_) => subject.is_ours() && subject.version == RECORDED_VERSION,
         }
     }
 

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use super::check::{Check, CheckResult, Failure, describe};
 use super::difference;
 use super::overlay::Overlay;
-use super::recordings::{DEFAULT_VERSION, Origin, Recording};
+use super::recordings::{Origin, RECORDED_VERSION, Recording};
 use super::subject::Subject;
 use super::{Plan, Progress};
 use crate::binary::home;
@@ -70,7 +70,7 @@ pub(super) fn check(
 fn why_not_expected(subject: &Subject, recording: &Recording) -> String {
     match recording.notes.origin {
         Origin::Default => format!("not recorded from Kubernetes {}", subject.version),
-        Origin::Since(first) => format!("holds only for Kubernetes {first} to {DEFAULT_VERSION}"),
+        Origin::Since(first) => format!("holds only for Kubernetes {first} to {RECORDED_VERSION}"),
         Origin::Removed(_) => format!("Kubernetes {} has no beta flowcontrol API", subject.version),
     }
 }

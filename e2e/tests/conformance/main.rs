@@ -20,6 +20,8 @@ mod unattended;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use e2e::conformance::RECORDED_VERSION;
+
 use crate::support::{kubectl_or_skip, server_binary, write_program};
 
 /// The Kubernetes versions that the deliberately broken servers emulate.
@@ -57,9 +59,15 @@ fn conformance(server: &Path, arguments: &[&str]) -> (Option<i32>, String) {
     (output.status.code(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
 }
 
+/// Unless `arguments` name a version, the server runs as the recorded one, which has all checks.
 #[track_caller]
 fn assert_passes(arguments: &[&str]) -> String {
-    let (code, report) = conformance(&server_binary(), &[&["--verbose"], arguments].concat());
+    let recorded = format!("--kubernetes-version={RECORDED_VERSION}");
+    let mut arguments = [&["--verbose"], arguments].concat();
+    if !arguments.iter().any(|argument| argument.starts_with("--kubernetes-version")) {
+        arguments.push(&recorded);
+    }
+    let (code, report) = conformance(&server_binary(), &arguments);
     assert_eq!(code, Some(0), "{report}");
     let skipped = report.lines().filter_map(|line| line.strip_prefix("Skipped "));
     for reason in skipped.filter(|line| !line.contains(": known difference: ")) {

@@ -1,5 +1,5 @@
-//! How the metrics differ between Kubernetes versions. `table` declares the metrics as the default
-//! version has them, plus the metrics that later versions add.
+//! How the metrics differ between Kubernetes versions. `table` declares the metrics as 1.37
+//! has them, plus the metrics that later versions add.
 
 use apf::metrics::{Kind, Metric, Stability};
 use features::Release;
@@ -91,7 +91,7 @@ const CHANGES: &[(&str, &str, PreviousMetricDefinition)] = &[
     ("1.34", etcd::REQUESTS, TYPE),
 ];
 
-/// Metrics that became beta after the default Kubernetes version: the version, the metric, and its
+/// Metrics that became beta after Kubernetes 1.37: the version, the metric, and its
 /// upstream help text, which a beta metric must match.
 const PROMOTIONS: &[(&str, &str, &str)] = &[
     (

@@ -41,7 +41,7 @@ pub(super) fn parser() -> Command {
         .arg(
             release
                 .value_parser(Release::containing)
-                .help("The Kubernetes version to serve, such as 1.34 or v1.34.x; 1.37 by default"),
+                .help(format!("The Kubernetes version to serve, such as 1.34 or v1.34.x; {} by default", Release::default())),
         )
         .arg(
             Arg::new("copy").long("copy").action(ArgAction::SetTrue).help(

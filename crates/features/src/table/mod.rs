@@ -24,3 +24,12 @@ pub(crate) mod resources;
 
 /// Each minor version, and the patch release that it stands for.
 pub(crate) const RELEASES: [(u8, u8); 6] = [(33, 4), (34, 3), (35, 7), (36, 3), (37, 2), (38, 0)];
+
+/// The minor version that is served without `--emulated-version`. Users rely on it, so it does not
+/// change when a newer release is added. It is a macro so that `concat!` can put it into help texts.
+#[macro_export]
+macro_rules! default_minor {
+    () => {
+        37
+    };
+}

@@ -1,6 +1,6 @@
 //! Parses the lines of `data/types.jsonl` into the [`TypeDef`]s of a release.
 //! `data/removed-types.jsonl` adds the types and fields that only earlier releases have, and
-//! each release after the default one has a file with the types that it adds or changes.
+//! each release after that of `types.jsonl` has a file with the types that it adds or changes.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock, OnceLock};
@@ -18,7 +18,7 @@ use serde_json::Value;
 use super::{describe, tags};
 use crate::marks::{self, MapType};
 
-/// The recorded type files of the releases that are newer than the default release, oldest first.
+/// The recorded type files of the releases after that of `types.jsonl`, oldest first.
 const LATER: [(&str, &str); 1] = [("1.38", include_str!("../../data/types-1.38.jsonl"))];
 
 /// Selects the Kubernetes releases whose fields a type has.

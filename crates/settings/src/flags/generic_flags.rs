@@ -83,7 +83,11 @@ pub(super) static GENERIC_FLAGS: &[Flag] = &[
         "emulated-version",
         Kind::List,
         "",
-        "The Kubernetes version to serve, such as 1.34; 1.37 by default",
+        concat!(
+            "The Kubernetes version to serve, such as 1.34; 1.",
+            features::default_minor!(),
+            " by default"
+        ),
     )
     .common("The Kubernetes version, such as 1.34"),
     flag(GENERIC, "feature-gates", Kind::List, "", "Feature gates to set, as name=true|false"),

@@ -5,7 +5,7 @@ use std::rc::Rc;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::super::recordings::DEFAULT_VERSION;
+use super::super::recordings::RECORDED_VERSION;
 use super::checker::{Checker, Outcome, Reply};
 use super::{Needs, Scenario};
 use crate::binary::home;
@@ -60,14 +60,14 @@ enum Operation {
 }
 
 pub(super) fn scenarios() -> Result<Vec<Scenario>, Error> {
-    let mut scenarios = in_versions(&["v1"], Needs::Exactly(DEFAULT_VERSION))?;
+    let mut scenarios = in_versions(&["v1"], Needs::Exactly(RECORDED_VERSION))?;
     scenarios.push(Scenario::new("a-wrong-fields-type-is-not-stored", fields_type_is_not_stored));
     scenarios.push(Scenario::new("a-wrong-embedded-fields-type-is-rejected", embedded_fields_type));
     Ok(scenarios)
 }
 
 pub(super) fn beta_scenarios() -> Result<Vec<Scenario>, Error> {
-    in_versions(&["v1beta3", "v1beta2"], Needs::BetaVersions(DEFAULT_VERSION))
+    in_versions(&["v1beta3", "v1beta2"], Needs::BetaVersions(RECORDED_VERSION))
 }
 
 fn in_versions(versions: &[&'static str], needs: Needs) -> Result<Vec<Scenario>, Error> {
