@@ -2,6 +2,7 @@
 
 mod members;
 pub(crate) mod projection;
+mod reader;
 
 use std::io;
 
@@ -10,9 +11,8 @@ use serde_json::ser::{CharEscape, CompactFormatter, Formatter, PrettyFormatter, 
 use validation::text::json_escape;
 
 pub use members::Members;
-pub(crate) use members::Name;
-
 pub use projection::Projection;
+pub(crate) use reader::{JsonReader, Text};
 
 /// Compact JSON without a newline at the end.
 #[must_use]

@@ -6,7 +6,9 @@ use api::schema::TypeDef;
 use serde_json::{Value, json};
 
 use super::protobuf::generate::{RandomSource, object};
-use super::protobuf::{MetadataMessage, known, message, message_of_parts, message_of_text};
+use super::protobuf::{
+    known, message, message_of_stored, message_of_text, partial_object_metadata,
+};
 use super::{MediaType, body, json, yaml};
 use api::meta::GroupVersionKind;
 
@@ -135,51 +137,97 @@ fn decoding_in_place_gives_the_same_object_problems_and_error() {
     assert!(accepted > 100 && rejected > 50, "{accepted} {rejected}");
 }
 
+/// The message of a value's JSON text; `None` if the transcoder declines it.
+fn transcoded(type_def: &'static TypeDef, value: &Value) -> Option<Vec<u8>> {
+    let message = message_of_text(type_def, &json::to_vec(value).into())?;
+    let bytes = message.to_vec();
+    assert_eq!(message.encoded_len(), bytes.len(), "{value}");
+    Some(bytes)
+}
+
+/// Lengthens about half of the strings, so that they stay in the JSON. Base64 stays valid.
+fn lengthen_strings(value: &mut Value, source: &mut RandomSource) {
+    match value {
+        Value::Object(fields) => fields.values_mut().for_each(|it| lengthen_strings(it, source)),
+        Value::Array(items) => items.iter_mut().for_each(|it| lengthen_strings(it, source)),
+        Value::String(text) if source.below(2) == 0 => {
+            text.insert_str(0, &"abcd".repeat(120 + source.below(20)));
+        }
+        _ => {}
+    }
+}
+
 #[test]
 fn text_gives_the_same_message_as_its_value() {
     let mut source = RandomSource::new(1);
-    let mut transcoded = 0;
+    let mut accepted = 0;
     let mut declined = 0;
 
     for (kind, _) in known::kinds() {
         let type_def = known::wire_type(&kind).unwrap();
-        let of_text = |value: &Value| message_of_text(type_def, &json::to_vec(value));
+        let of_text = |value: &Value| transcoded(type_def, value);
         for seed in 0..OBJECTS {
             let mut value = canonical(&kind, type_def, seed);
             assert_eq!(of_text(&value), Some(message(type_def, &value, None)), "{value}");
+            if seed % 2 == 0 {
+                lengthen_strings(&mut value, &mut source);
+                assert_eq!(of_text(&value), Some(message(type_def, &value, None)), "{value}");
+            }
             mutate_randomly(&mut value, &mut source, 5 << (seed / 2));
             match of_text(&value) {
                 Some(found) => {
                     assert_eq!(found, message(type_def, &value, None), "{value}");
-                    transcoded += 1;
+                    accepted += 1;
                 }
                 None => declined += 1,
             }
         }
     }
 
-    assert!(transcoded > 300 && declined > 50, "{transcoded} {declined}");
+    assert!(accepted > 300 && declined > 50, "{accepted} {declined}");
 }
 
 #[test]
-fn metadata_and_content_give_the_same_message_as_their_value() {
-    let mut joined = 0;
+fn a_stored_object_and_its_metadata_give_the_same_messages_as_their_values() {
+    let mut source = RandomSource::new(1);
+    let mut accepted = 0;
     for (kind, _) in known::kinds() {
         let type_def = known::wire_type(&kind).unwrap();
         for seed in 0..OBJECTS {
-            let value = canonical(&kind, type_def, seed);
-            let mut content = value.clone();
-            let text = json::to_vec(&content["metadata"].take());
-            let Some(encoded) = MetadataMessage::of(&text, "") else { continue };
-            let mut metadata = Vec::new();
-            encoded.push(&text, &mut metadata);
+            let mut value = canonical(&kind, type_def, seed);
+            let fields = value.as_object_mut().unwrap();
+            fields.retain(|name, _| name != "kind" && name != "apiVersion");
+            for content in fields.values_mut().skip(1) {
+                lengthen_strings(content, &mut source);
+            }
 
-            let found = message_of_parts(type_def, &metadata, &json::to_vec(&content));
-            assert_eq!(found, Some(message(type_def, &value, None)), "{value}");
-            joined += 1;
+            let start = r#"{"metadata":"#.len();
+            let metadata = start..start + json::to_vec(&value["metadata"]).len();
+            let text = json::to_vec(&value).into();
+            let Some(found) = message_of_stored(type_def, &text, metadata, "") else { continue };
+            assert_eq!(found.to_vec(), message(type_def, &value, None), "{value}");
+            let expected = message(partial_object_metadata(), &value, None);
+            let leading = found.leading_metadata().unwrap();
+            assert_eq!((leading.encoded_len(), leading.to_vec()), (expected.len(), expected));
+            accepted += 1;
         }
     }
-    assert!(joined > 500, "{joined}");
+    assert!(accepted > 500, "{accepted}");
+}
+
+#[test]
+fn a_transcoded_message_leaves_long_texts_in_the_json() {
+    let type_def = known::wire_type(&GroupVersionKind::new("", "v1", "ConfigMap")).unwrap();
+    let long = "abcd".repeat(10_000);
+    let metadata = json!({ "managedFields": [{ "fieldsV1": { &long: {} } }] });
+    let start = r#"{"metadata":"#.len();
+    let range = start..start + metadata.to_string().len();
+    let value = json!({ "metadata": metadata, "data": { "a": long }, "binaryData": { "b": long } });
+
+    let found = message_of_stored(type_def, &json::to_vec(&value).into(), range, "").unwrap();
+    assert_eq!(found.to_vec(), message(type_def, &value, None));
+    let (_, heap_bytes) = found.into_owned_with_size().unwrap();
+    assert!(heap_bytes < 500, "{heap_bytes}");
 }
 
 #[test]
@@ -188,7 +236,7 @@ fn bytes_of_any_length_are_decoded_and_invalid_base64_gives_none() {
 
     let type_def = known::wire_type(&GroupVersionKind::new("", "v1", "Secret")).unwrap();
     let round_trip = |text: &str| {
-        let json = json::to_vec(&json!({ "data": { "a": text }, "type": "Opaque" }));
+        let json = json::to_vec(&json!({ "data": { "a": text }, "type": "Opaque" })).into();
         let kind = GroupVersionKind::new("", "v1", "Secret");
         let sealed = super::protobuf::seal(&kind, &message_of_text(type_def, &json).unwrap());
         known::read(&sealed, None).unwrap().1["data"]["a"].take()
@@ -207,7 +255,7 @@ fn bytes_of_any_length_are_decoded_and_invalid_base64_gives_none() {
 #[test]
 fn transcoding_handles_escaped_field_sets_and_declines_unsorted_maps() {
     let type_def = known::wire_type(&GroupVersionKind::new("", "v1", "ConfigMap")).unwrap();
-    let of_text = |value: &Value| message_of_text(type_def, &json::to_vec(value));
+    let of_text = |value: &Value| transcoded(type_def, value);
     for key in ["f:a", "k:{\"name\":\"a\"}", "f:<&>\u{2028}", "f:\u{1}"] {
         let value = json!({"metadata": {"managedFields": [{"fieldsV1": {key: {}}}]}});
         assert_eq!(of_text(&value), Some(message(type_def, &value, None)), "{key}");

@@ -61,7 +61,7 @@ pub(super) fn push_message(
     framing: EventFraming,
     event_type: &str,
     kind: &GroupVersionKind,
-    message: &[u8],
+    message: &protobuf::Message<'_>,
 ) {
     let start = out.len();
     if framing == EventFraming::Stream {
@@ -121,7 +121,7 @@ mod tests {
             (EventFraming::Stream, 20_000),
             (EventFraming::Messages, 100),
         ] {
-            let message = vec![7; length];
+            let message = vec![7; length].into();
             let mut out = b"before".to_vec();
             push_message(&mut out, framing, "ADDED", &kind, &message);
             let sealed = protobuf::seal(&kind, &message);

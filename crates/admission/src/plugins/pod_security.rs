@@ -144,7 +144,8 @@ impl Enforcer {
         let pods = first_of_each(store.peek_in(namespace), controller);
         let deadline = Instant::now() + EXISTING_PODS_TIME_MAX;
         let pods = pods.iter().map(|pod| {
-            (pod.object.metadata.name.as_str(), pod.object.project(&CHECKED).unwrap_or_default())
+            let whole = || pod.object.item_value().to_string();
+            (pod.object.metadata.name.as_str(), pod.object.project(&CHECKED).unwrap_or_else(whole))
         });
         self.config.existing(
             request.registry.features().release(),

@@ -13,7 +13,7 @@ pub struct Members<'a>(Vec<(Name<'a>, &'a RawValue)>);
 
 /// A field's name, which is copied only if it has escapes.
 #[derive(Debug, Deserialize)]
-pub(crate) struct Name<'a>(#[serde(borrow)] pub(crate) Cow<'a, str>);
+struct Name<'a>(#[serde(borrow)] Cow<'a, str>);
 
 impl<'a> Members<'a> {
     /// Splits an object; `None` if the text is not one.

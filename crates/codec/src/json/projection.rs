@@ -1,17 +1,12 @@
 //! Copies a few fields out of JSON text in one pass, without building a value of the rest.
 
-use std::collections::BTreeMap;
-use std::fmt;
-
-use serde::Deserialize as _;
-use serde::de::{DeserializeSeed, Deserializer, IgnoredAny, MapAccess, SeqAccess, Visitor};
-use serde_json::value::RawValue;
-
-use super::Name;
+use super::JsonReader;
 
 /// Longer paths are cut to this depth, and the value there is kept whole or counted. This bounds
 /// stack use.
 const DEPTH_MAX: usize = 8;
+/// How deeply lists may be nested on the way to a kept field. This bounds stack use too.
+const LISTS_MAX: usize = 128;
 
 /// The parts of a JSON value to keep.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -20,13 +15,13 @@ pub enum Projection {
     Whole,
     /// Only the number of fields or items. The value is replaced by a list of that many zeros.
     Count,
-    /// These fields of an object, or of each object in a list.
-    Fields(BTreeMap<String, Self>),
+    /// These fields of an object, or of each object in a list, in the order of [`position`].
+    Fields(Vec<(String, Self)>),
 }
 
 impl Default for Projection {
     fn default() -> Self {
-        Self::Fields(BTreeMap::new())
+        Self::Fields(Vec::new())
     }
 }
 
@@ -50,7 +45,7 @@ impl Projection {
     pub fn reads(&self, path: &[&str]) -> bool {
         match (self, path) {
             (Self::Fields(fields), [name, rest @ ..]) => {
-                fields.get(*name).is_some_and(|field| field.reads(rest))
+                position(fields, name.as_bytes()).is_ok_and(|index| fields[index].1.reads(rest))
             }
             _ => true,
         }
@@ -59,32 +54,75 @@ impl Projection {
     /// Finds or adds the node for a path; `None` if an ancestor is kept whole or counted.
     fn node_at<'p>(&mut self, path: impl IntoIterator<Item = &'p str>) -> Option<&mut Self> {
         path.into_iter().take(DEPTH_MAX).try_fold(self, |parent, name| match parent {
-            Self::Fields(fields) => Some(fields.entry(name.to_owned()).or_default()),
+            Self::Fields(fields) => {
+                let index = position(fields, name.as_bytes()).unwrap_or_else(|index| {
+                    fields.insert(index, (name.to_owned(), Self::default()));
+                    index
+                });
+                Some(&mut fields[index].1)
+            }
             Self::Whole | Self::Count => None,
         })
     }
 
-    /// The text with only the kept parts; `None` if it does not start with a JSON value. A scalar
-    /// in the place of an object becomes `null`.
+    /// The text with only the kept parts. A scalar in the place of an object becomes `null`.
+    /// `json` must be valid. The result is `None` if it has spaces outside the kept values.
     #[must_use]
     pub fn apply(&self, json: &[u8]) -> Option<String> {
-        let mut out = String::new();
-        let mut parser = serde_json::Deserializer::from_str(str::from_utf8(json).ok()?);
-        ProjectionWriter { projection: self, out: &mut out }.deserialize(&mut parser).ok()?;
+        let mut out = String::with_capacity(256);
+        self.copy(&mut JsonReader::new(json), &mut out, 0)?;
         Some(out)
     }
-}
 
-struct ProjectionWriter<'a> {
-    projection: &'a Projection,
-    out: &'a mut String,
-}
-
-impl ProjectionWriter<'_> {
-    fn write_null<E>(self) -> Result<(), E> {
-        self.out.push_str("null");
-        Ok(())
+    /// Copies the kept parts of the next value, which lies inside that many `lists`.
+    fn copy(&self, json: &mut JsonReader<'_>, out: &mut String, lists: usize) -> Option<()> {
+        let count = |json: &mut JsonReader<'_>, out: &mut String| {
+            json.value_text().map(|_| out.push_str("0,"))
+        };
+        match (self, json.rest().first()?) {
+            (Self::Whole, _) => out.push_str(str::from_utf8(json.value_text()?).ok()?),
+            (Self::Fields(kept), b'{') => {
+                out.push('{');
+                json.object(|json, name| {
+                    let Ok(index) = position(kept, &name) else {
+                        return json.value_text().map(drop);
+                    };
+                    let (name, projection) = &kept[index];
+                    api::json::push_string(out, name);
+                    out.push(':');
+                    projection.copy(json, out, lists).map(|()| out.push(','))
+                })?;
+                close_container(out, '}');
+            }
+            (Self::Count, b'{') => {
+                out.push('[');
+                json.object(|json, _| count(json, out))?;
+                close_container(out, ']');
+            }
+            (_, b'[') if lists < LISTS_MAX => {
+                out.push('[');
+                json.sequence(b'[', b']', |json| match self {
+                    Self::Count => count(json, out),
+                    _ => self.copy(json, out, lists + 1).map(|()| out.push(',')),
+                })?;
+                close_container(out, ']');
+            }
+            (_, b'"' | b'-' | b'0'..=b'9' | b't' | b'f' | b'n') => {
+                json.value_text()?;
+                out.push_str("null");
+            }
+            _ => return None,
+        }
+        Some(())
     }
+}
+
+/// Where the field `name` is, or belongs. Fields are sorted by the length of their names first,
+/// because comparing two lengths is cheaper than comparing two names.
+fn position(fields: &[(String, Projection)], name: &[u8]) -> Result<usize, usize> {
+    fields.binary_search_by(|(own, _)| {
+        own.len().cmp(&name.len()).then_with(|| own.as_bytes().cmp(name))
+    })
 }
 
 /// Closes a list or an object, after removing the comma that follows its last element.
@@ -93,93 +131,6 @@ fn close_container(out: &mut String, bracket: char) {
         out.pop();
     }
     out.push(bracket);
-}
-
-impl<'de> DeserializeSeed<'de> for ProjectionWriter<'_> {
-    type Value = ();
-
-    fn deserialize<D: Deserializer<'de>>(self, json: D) -> Result<(), D::Error> {
-        if *self.projection != Projection::Whole {
-            return json.deserialize_any(self);
-        }
-        self.out.push_str(<&RawValue>::deserialize(json)?.get());
-        Ok(())
-    }
-}
-
-impl<'de> Visitor<'de> for ProjectionWriter<'_> {
-    type Value = ();
-
-    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a JSON value")
-    }
-
-    fn visit_map<A: MapAccess<'de>>(self, mut fields: A) -> Result<(), A::Error> {
-        let Self { projection, out } = self;
-        let Projection::Fields(kept) = projection else {
-            out.push('[');
-            while fields.next_entry::<IgnoredAny, IgnoredAny>()?.is_some() {
-                out.push_str("0,");
-            }
-            close_container(out, ']');
-            return Ok(());
-        };
-
-        out.push('{');
-        while let Some(Name(name)) = fields.next_key()? {
-            let Some(projection) = kept.get(&*name) else {
-                fields.next_value::<IgnoredAny>()?;
-                continue;
-            };
-            api::json::push_string(out, &name);
-            out.push(':');
-            fields.next_value_seed(ProjectionWriter { projection, out })?;
-            out.push(',');
-        }
-
-        close_container(out, '}');
-        Ok(())
-    }
-
-    fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<(), A::Error> {
-        let Self { projection, out } = self;
-        out.push('[');
-        if *projection == Projection::Count {
-            while items.next_element::<IgnoredAny>()?.is_some() {
-                out.push_str("0,");
-            }
-        } else {
-            while items.next_element_seed(ProjectionWriter { projection, out })?.is_some() {
-                out.push(',');
-            }
-        }
-        close_container(out, ']');
-        Ok(())
-    }
-
-    fn visit_unit<E>(self) -> Result<(), E> {
-        self.write_null()
-    }
-
-    fn visit_bool<E>(self, _: bool) -> Result<(), E> {
-        self.write_null()
-    }
-
-    fn visit_i64<E>(self, _: i64) -> Result<(), E> {
-        self.write_null()
-    }
-
-    fn visit_u64<E>(self, _: u64) -> Result<(), E> {
-        self.write_null()
-    }
-
-    fn visit_f64<E>(self, _: f64) -> Result<(), E> {
-        self.write_null()
-    }
-
-    fn visit_str<E>(self, _: &str) -> Result<(), E> {
-        self.write_null()
-    }
 }
 
 #[cfg(test)]
@@ -204,6 +155,25 @@ mod tests {
             project(&["a<.b", "l.n", "missing.x"], &[], json).unwrap(),
             r#"{"a\u003c":{"b":[1, 2]},"l":[{"n":"x"},{},null]}"#
         );
+    }
+
+    #[test]
+    fn brackets_and_escapes_in_skipped_strings_are_no_structure() {
+        let texts = [r#""}""#, r#""\"],""#, r#""\\""#, r#"[{"\\\"{":"["}]"#, "-1e3", "null"];
+        for (text, padding) in texts.into_iter().flat_map(|it| (0..80).map(move |pad| (it, pad))) {
+            let text = text.replacen('"', &format!("\"{}", "x".repeat(padding)), 1);
+            let json = format!(r#"{{"a":{text},"b":{text},"c":[{text},{text}],"d":{text}}}"#);
+            let expected = format!(r#"{{"b":{text},"c":[0,0]}}"#);
+            assert_eq!(project(&["b"], &["c"], &json), Some(expected));
+        }
+    }
+
+    #[test]
+    fn spaces_and_endless_lists_are_declined() {
+        let deep = format!(r#"{{"a":{}{}}}"#, "[".repeat(100_000), "]".repeat(100_000));
+        for json in [r#"{"a": {"b":1}}"#, r#"{"z":1, "a":{"b":1}}"#, &deep] {
+            assert_eq!(project(&["a.b"], &[], json), None);
+        }
     }
 
     #[test]

@@ -3,7 +3,7 @@
 use api::quote::go_quote as quote;
 
 use super::wire::{BYTES, Cursor, put_bytes, put_length, put_message};
-use super::{DecodeError, PREFIX};
+use super::{DecodeError, Message, PREFIX};
 use api::meta::GroupVersionKind;
 
 /// An object's `apiVersion` and `kind`, with its message still encoded.
@@ -124,10 +124,10 @@ impl Envelope {
 }
 
 /// Wraps a message in an envelope.
-pub(super) fn seal(api_version: &str, kind: &str, raw: &[u8]) -> Vec<u8> {
-    let mut out = Vec::with_capacity(api_version.len() + kind.len() + raw.len() + 32);
-    put_head(&mut out, api_version, kind, raw.len());
-    out.extend_from_slice(raw);
+pub(super) fn seal(api_version: &str, kind: &str, raw: &Message<'_>) -> Vec<u8> {
+    let mut out = Vec::with_capacity(api_version.len() + kind.len() + raw.encoded_len() + 32);
+    put_head(&mut out, api_version, kind, raw.encoded_len());
+    raw.push(&mut out);
     put_tail(&mut out);
     out
 }
@@ -159,21 +159,27 @@ pub fn watch_event(event_type: &str, object: &[u8]) -> Vec<u8> {
 }
 
 /// Wraps the message `raw` in an envelope and appends its [`watch_event`], copying `raw` only once.
-pub fn push_watch_event(out: &mut Vec<u8>, event_type: &str, kind: &GroupVersionKind, raw: &[u8]) {
+pub fn push_watch_event(
+    out: &mut Vec<u8>,
+    event_type: &str,
+    kind: &GroupVersionKind,
+    raw: &Message<'_>,
+) {
     let mut head = Vec::new();
-    put_head(&mut head, &kind.group_version(), &kind.kind, raw.len());
+    put_head(&mut head, &kind.group_version(), &kind.kind, raw.encoded_len());
     let mut tail = Vec::new();
     put_tail(&mut tail);
 
-    let sealed_length = head.len() + raw.len() + tail.len();
+    let sealed_length = head.len() + raw.encoded_len() + tail.len();
     let mut object_head = Vec::new();
     put_length(&mut object_head, 1, sealed_length);
 
     put_bytes(out, 1, event_type.as_bytes());
     put_length(out, 2, object_head.len() + sealed_length);
-    for part in [&object_head[..], &head, raw, &tail] {
-        out.extend_from_slice(part);
-    }
+    out.extend(object_head);
+    out.extend(head);
+    raw.push(out);
+    out.extend(tail);
 }
 
 /// Frames a message for a stream with a 4-byte length prefix; `None` if it has 4 GiB or more.

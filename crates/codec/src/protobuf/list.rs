@@ -4,7 +4,7 @@ use api::meta::{GroupVersionKind, ListMeta};
 use api::schema::Described as _;
 use serde_json::Value;
 
-use super::{envelope, wire, write};
+use super::{Message, envelope, wire, write};
 
 const METADATA_FIELD: u32 = 1;
 const ITEMS_FIELD: u32 = 2;
@@ -39,13 +39,9 @@ impl ListEnvelope {
     }
 
     /// Appends an object's message as an item.
-    pub fn push_item(out: &mut Vec<u8>, message: &[u8]) {
-        wire::put_bytes(out, ITEMS_FIELD, message);
-    }
-
-    /// Appends the start of an item, whose message the caller appends.
-    pub fn push_item_header(out: &mut Vec<u8>, message_len: usize) {
-        wire::put_length(out, ITEMS_FIELD, message_len);
+    pub fn push_item(out: &mut Vec<u8>, message: &Message<'_>) {
+        wire::put_length(out, ITEMS_FIELD, message.encoded_len());
+        message.push(out);
     }
 
     /// The number of bytes that [`Self::push_item`] appends.
@@ -62,7 +58,7 @@ mod tests {
     #[test]
     fn an_item_is_as_long_as_was_measured() {
         for length in [0, 1, 127, 128, 16_383, 16_384, 2_097_151, 2_097_152] {
-            let message = vec![0; length];
+            let message = vec![0; length].into();
             let mut out = Vec::new();
             ListEnvelope::push_item(&mut out, &message);
             assert_eq!(ListEnvelope::item_len(length), out.len(), "{length}");

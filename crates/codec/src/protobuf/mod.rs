@@ -8,7 +8,6 @@ mod any;
 pub(crate) mod envelope;
 #[cfg(test)]
 pub(super) mod generate;
-mod json_reader;
 pub mod known;
 mod layout;
 pub(crate) mod list;
@@ -19,6 +18,7 @@ mod raw;
 mod read;
 mod repeated;
 mod scalar;
+mod sparse;
 pub(crate) mod transcode;
 mod wire;
 mod write;
@@ -36,11 +36,11 @@ pub use envelope::{watch_event, with_length};
 
 pub use envelope::push_watch_event;
 pub use list::ListEnvelope;
-pub use metadata::MetadataMessage;
-pub use partial::leading_metadata;
+pub use metadata::metadata_message;
 pub use partial::partial_object_metadata;
 pub use read::Lookup;
-pub use transcode::{message_of_parts, message_of_text};
+pub use sparse::Message;
+pub use transcode::{message_of_stored, message_of_text};
 pub use wire::WireError;
 
 /// The prefix of every object: `k8s` and a zero byte.
@@ -92,7 +92,7 @@ pub enum DecodeError {
 /// Encodes an object in its envelope.
 #[must_use]
 pub fn encode(type_def: &TypeDef, kind: &GroupVersionKind, object: &Value) -> Vec<u8> {
-    seal(kind, &message(type_def, object, None))
+    seal(kind, &message(type_def, object, None).into())
 }
 
 /// Encodes a list in its envelope; `kind` is the list's kind, `item` the type of its items.
@@ -120,7 +120,7 @@ pub fn message(type_def: &TypeDef, object: &Value, texts: Option<&RawTexts>) -> 
 
 /// Wraps a [`message`] in an envelope.
 #[must_use]
-pub fn seal(kind: &GroupVersionKind, message: &[u8]) -> Vec<u8> {
+pub fn seal(kind: &GroupVersionKind, message: &Message<'_>) -> Vec<u8> {
     envelope::seal(&kind.group_version(), &kind.kind, message)
 }
 
@@ -129,11 +129,11 @@ pub fn seal(kind: &GroupVersionKind, message: &[u8]) -> Vec<u8> {
 pub(crate) fn seal_list(
     kind: &GroupVersionKind,
     metadata: &Value,
-    messages: impl IntoIterator<Item = impl AsRef<[u8]>>,
+    messages: impl IntoIterator<Item = Vec<u8>>,
 ) -> Vec<u8> {
     let mut items = Vec::new();
     for message in messages {
-        ListEnvelope::push_item(&mut items, message.as_ref());
+        ListEnvelope::push_item(&mut items, &message.into());
     }
     let ListEnvelope { head, tail } = ListEnvelope::new(kind, metadata, items.len());
     [head, items, tail].concat()

@@ -5,8 +5,6 @@ use std::sync::LazyLock;
 use api::meta::ObjectMeta;
 use api::schema::{Described, Field, FieldParts, Presence, TypeDef};
 
-use super::wire::{BYTES, Cursor};
-
 /// `PartialObjectMetadata`: encodes any object by its metadata alone.
 #[must_use]
 pub fn partial_object_metadata() -> &'static TypeDef {
@@ -29,15 +27,4 @@ pub fn partial_object_metadata() -> &'static TypeDef {
         rules: Vec::new(),
     });
     &TYPE
-}
-
-/// The leading metadata field of an object's message, with its tag and length. These bytes are
-/// also a complete `PartialObjectMetadata` message.
-#[must_use]
-pub fn leading_metadata(message: &[u8]) -> Option<&[u8]> {
-    let mut cursor = Cursor::new(message);
-    let tag = cursor.tag("").ok()??;
-    tag.expect(BYTES, "").ok().filter(|()| tag.number == 1)?;
-    let metadata = cursor.bytes().ok()?;
-    message.get(..metadata.as_ptr_range().end.addr() - message.as_ptr().addr())
 }

@@ -5,7 +5,7 @@ use jiff::SignedDuration;
 use serde_json::{Number, Value};
 
 use super::DecodeError;
-use super::wire::{BYTES, Cursor, VARINT, put_bytes, put_integer};
+use super::wire::{BYTES, Cursor, VARINT, put_bytes, put_integer, put_message};
 
 /// The zero time of Go, in seconds since the Unix epoch; it is written as an empty message.
 const ZERO_SECONDS: i64 = -62_135_596_800;
@@ -23,6 +23,14 @@ pub(super) fn put_time(out: &mut Vec<u8>, value: &Value, with_nanos: bool) {
     }
     put_integer(out, 1, seconds);
     put_integer(out, 2, nanos);
+}
+
+/// Writes a field with a time in whole seconds, which must not be the zero time.
+pub(super) fn put_timestamp(out: &mut Vec<u8>, number: u32, unix_seconds: i64) {
+    put_message(out, number, |out| {
+        put_integer(out, 1, unix_seconds);
+        put_integer(out, 2, 0);
+    });
 }
 
 /// Reads a time; the zero time is `null`.

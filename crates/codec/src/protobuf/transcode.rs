@@ -2,122 +2,206 @@
 //!
 //! It writes the same bytes as [`super::write`], but copies `fieldsV1` as it is stored. It fails if
 //! the text is not compact, if a string, bytes, struct, list or map field has a value of another
-//! type, or if a map is not sorted; the caller must then use `write`.
+//! type, if a map is not sorted, or if the fields of an embedded struct do not stand together. The
+//! caller must then use `write`.
 
+use std::borrow::Cow;
 use std::ops::Range;
 
 use api::schema::{Json, Shape, TypeDef};
+use bytes::Bytes;
 use serde_json::Value;
+use tuning::Tunable;
 
-use super::LEVELS_MAX;
-use super::json_reader::JsonReader;
 use super::layout::FIELDS_V1;
+use super::metadata::put_metadata;
 use super::plan::{FieldPlan, StructPlan};
-use super::wire::{begin_message, end_message, put_bytes, put_message};
-use super::write::{put_base64, put_slots, put_value};
+use super::sparse::{Message, MessageBuilder};
+use super::wire::{put_bytes, put_integer, put_message};
+use super::write::{put_base64, put_decoded, put_value};
+use super::{LEVELS_MAX, scalar};
+use crate::json::JsonReader;
 
-/// Encodes an object's stored JSON as a message. On `None`, the caller must parse the JSON and use
-/// [`super::message`].
+/// A string or a base64 text of this length stays in the JSON.
+const GAP_BYTES_MIN: Tunable = Tunable::new(512);
+
+/// Encodes an object's JSON. On `None`, the caller must parse the JSON and use [`super::message`].
 #[must_use]
-pub fn message_of_text(type_def: &'static TypeDef, json: &[u8]) -> Option<Vec<u8>> {
-    // Copied, so that a cached message has no spare capacity.
-    Some(transcode(StructPlan::of(type_def), json)?.as_slice().into())
+pub fn message_of_text(type_def: &'static TypeDef, json: &Bytes) -> Option<Message<'static>> {
+    let mut transcoder = Transcoder::new(json);
+    transcoder.put_struct(&mut JsonReader::new(json), StructPlan::of(type_def))?;
+    Some(transcoder.finish())
 }
 
-/// Like [`message_of_text`], for an object whose metadata is `null` in `content`. `metadata` is
-/// that field in protobuf, as [`super::MetadataMessage`] writes it.
+/// Like [`message_of_text`], but faster, for a stored object that begins with ordinary metadata.
+/// `metadata` is where that field's value lies, and `resource_version` is added to it. The first
+/// byte of `json` is ignored.
 #[must_use]
-pub fn message_of_parts(
+pub fn message_of_stored(
     type_def: &'static TypeDef,
-    metadata: &[u8],
-    content: &[u8],
-) -> Option<Vec<u8>> {
+    json: &Bytes,
+    metadata: Range<usize>,
+    resource_version: &str,
+) -> Option<Message<'static>> {
     let plan = StructPlan::of(type_def);
-    let (index, _) = plan.layout.field(1).filter(|(_, field)| field.name == "metadata")?;
-    let message = transcode(plan, content)?;
-    Some([metadata, message.strip_prefix(&*plan.fields[index].absent)?].concat())
+    let key = json.get(1..metadata.start).filter(|key| *key == br#""metadata":"#)?;
+    let field = Some(&plan.fields[plan.find(key, 0)?]).filter(|field| field.number == 1)?;
+
+    let mut transcoder = Transcoder::new(json);
+    put_metadata(&mut transcoder.out, json, metadata.clone(), resource_version)?;
+    let mut rest = JsonReader::new(&json[metadata.end..]);
+    rest.skip(b',');
+    transcoder.put_fields(&mut rest, plan, Some(field), false)?;
+    Some(transcoder.finish())
 }
 
-fn transcode(plan: &'static StructPlan, json: &[u8]) -> Option<Vec<u8>> {
-    let mut transcoder = Transcoder {
-        out: Vec::with_capacity(json.len() + json.len() / 4),
-        ordered: Vec::with_capacity(json.len()),
-        written: Vec::with_capacity(128),
-        depth: 0,
-    };
-    transcoder.put_fields(&mut JsonReader::new(json), plan)?;
-    Some(transcoder.out)
-}
-
-struct Transcoder {
-    out: Vec<u8>,
-    /// Room in which the fields of a struct are put in order.
-    ordered: Vec<u8>,
-    /// Where each field of each open struct lies in `out`. The range of an absent field is empty.
-    written: Vec<Range<usize>>,
+struct Transcoder<'a> {
+    source: &'a Bytes,
+    out: MessageBuilder,
+    /// For each open struct, its start and then its written fields, in the order of their numbers.
+    written: Vec<Position>,
     /// The number of open structs.
     depth: usize,
 }
 
-impl Transcoder {
-    /// Writes the fields of a struct in the order of the JSON, and then rearranges the bytes.
-    fn put_fields(&mut self, json: &mut JsonReader<'_>, plan: &'static StructPlan) -> Option<()> {
+/// The end of a field that has been written, or the start of a struct.
+#[derive(Clone, Copy)]
+struct Position {
+    /// 0 for the start.
+    number: u32,
+    /// The offset in the message of an empty object.
+    in_empty: usize,
+    /// The offset in the output.
+    in_out: usize,
+}
+
+impl<'a> Transcoder<'a> {
+    fn new(source: &'a Bytes) -> Self {
+        let out = MessageBuilder { encoded: Vec::with_capacity(source.len()), gaps: Vec::new() };
+        Self { source, out, written: Vec::with_capacity(64), depth: 0 }
+    }
+
+    fn finish(self) -> Message<'static> {
+        let MessageBuilder { encoded, mut gaps } = self.out;
+        gaps.shrink_to_fit();
+        // Copied, so that a cached message has no spare capacity.
+        MessageBuilder { encoded: encoded.as_slice().into(), gaps }.finish()
+    }
+
+    fn put_struct(&mut self, json: &mut JsonReader<'_>, plan: &'static StructPlan) -> Option<()> {
         if self.depth == LEVELS_MAX {
             return None;
         }
         self.depth += 1;
-        let start = self.out.len();
+        json.skip(b'{')?;
+        self.put_fields(json, plan, None, false)?;
+        self.depth -= 1;
+        json.skip(b'}')
+    }
+
+    /// Writes a struct's fields, and between them those that Go writes even if they are absent.
+    /// `done` is the first field if it has been written already. The fields end at the closing
+    /// brace, or if the struct `is_embedded`, at the first that is not its own.
+    fn put_fields(
+        &mut self,
+        json: &mut JsonReader<'_>,
+        plan: &'static StructPlan,
+        done: Option<&FieldPlan>,
+        is_embedded: bool,
+    ) -> Option<()> {
         let first = self.written.len();
-        self.written.resize(first + plan.fields.len(), 0..0);
+        let mut last = Position {
+            number: done.map_or(0, |field| field.number),
+            in_empty: done.map_or(0, |field| field.absent.end),
+            in_out: self.out.encoded.len(),
+        };
+        self.written.push(last);
 
         let mut next_index = 0;
-        json.object(|json, name| {
-            let Some(index) = plan.find(&name, next_index) else {
-                return json.value_text().map(drop);
+        while !json.rest().starts_with(b"}") {
+            let Some(index) = plan.find(json.rest(), next_index) else {
+                if is_embedded {
+                    break;
+                }
+                json.skip_member()?;
+                continue;
             };
             next_index = index + 1;
             let field = &plan.fields[index];
-            let from = self.out.len();
-            if !json.skip_null() {
-                // Only discovery documents have a wrapped list, and they are never stored.
-                if field.is_wrapped_list {
-                    return None;
-                }
-                self.put_value(json, field.number, field.shape, field)?;
+            if field.number > last.number {
+                self.put_absent(&plan.empty[last.in_empty..field.absent.start]);
+                self.put_field(json, plan, field)?;
+                let in_out = self.out.encoded.len();
+                last = Position { number: field.number, in_empty: field.absent.end, in_out };
+                self.written.push(last);
+            } else {
+                self.put_field(json, plan, field)?;
+                self.move_to_its_place(field, last.in_out, first)?;
+                last.in_out = self.out.encoded.len();
             }
-            self.written[first + index] = from..self.out.len();
-            Some(())
-        })?;
+        }
 
-        self.arrange(plan, start, first);
+        self.put_absent(&plan.empty[last.in_empty..]);
         self.written.truncate(first);
-        self.depth -= 1;
         Some(())
     }
 
-    /// Sorts a struct's fields by number, and adds those that Go writes even if they are absent.
-    /// The fields begin at `start` in `out`, and at `first` in `written`.
-    fn arrange(&mut self, plan: &StructPlan, start: usize, first: usize) {
-        let Self { out, ordered, written, .. } = self;
-        let written = &written[first..];
-        if plan.is_arranged(written, start..out.len()) {
-            return;
+    #[inline]
+    fn put_absent(&mut self, bytes: &[u8]) {
+        if !bytes.is_empty() {
+            self.out.encoded.extend_from_slice(bytes);
+        }
+    }
+
+    /// Moves a field that JSON has later than protobuf. It was written at `from`, and its struct
+    /// begins at `first` in `self.written`. Fails if the struct has that field already.
+    fn move_to_its_place(&mut self, field: &FieldPlan, from: usize, first: usize) -> Option<()> {
+        let FieldPlan { number, ref absent, .. } = *field;
+        let index = first + self.written[first..].iter().rposition(|it| it.number <= number)?;
+        let before = Some(self.written[index]).filter(|before| before.number < number)?;
+
+        let start = before.in_out + absent.start - before.in_empty;
+        let length = self.out.encoded.len() - from;
+        self.out.move_fields(from, start..start + absent.len());
+        for later in &mut self.written[index + 1..] {
+            later.in_out = later.in_out + length - absent.len();
+        }
+        let end = Position { number, in_empty: absent.end, in_out: start + length };
+        self.written.insert(index + 1, end);
+        Some(())
+    }
+
+    /// Reads a field from its key to the comma after it, or all fields of its embedded struct.
+    #[inline]
+    fn put_field(
+        &mut self,
+        json: &mut JsonReader<'_>,
+        parent: &StructPlan,
+        field: &'static FieldPlan,
+    ) -> Option<()> {
+        if let Some(embedded) = field.embedded {
+            let start = self.out.begin(field.number);
+            self.put_fields(json, embedded, None, true)?;
+            self.out.end(start);
+            return Some(());
         }
 
-        ordered.clear();
-        put_slots(ordered, &plan.layout, &|ordered, _, index, _| {
-            let range = written[index].clone();
-            let bytes = if range.is_empty() { &plan.fields[index].absent } else { &out[range] };
-            if !bytes.is_empty() {
-                ordered.extend_from_slice(bytes);
-            }
-        });
-        out.truncate(start);
-        out.extend_from_slice(ordered);
+        json.advance(field.key.text.len());
+        if json.skip_null() {
+            self.put_absent(&parent.empty[field.absent.clone()]);
+        } else if field.is_wrapped_list {
+            // Only discovery documents have a wrapped list, and they are never stored.
+            return None;
+        } else {
+            self.put_value(json, field.number, field.shape, field)?;
+        }
+        json.skip(b',');
+        Some(())
     }
 
     /// Writes a value that is not `null` as the field `number`. It belongs to `field`, directly or
     /// as an item or entry.
+    #[inline(always)]
     fn put_value(
         &mut self,
         json: &mut JsonReader<'_>,
@@ -125,30 +209,71 @@ impl Transcoder {
         shape: &'static Shape,
         field: &'static FieldPlan,
     ) -> Option<()> {
+        // Most values are strings, which are therefore written without a call.
+        let Shape::String(_) = shape else { return self.put_other(json, number, shape, field) };
+        match json.string()? {
+            Cow::Borrowed(text) if text.len() >= GAP_BYTES_MIN.get() => {
+                self.out.put_gap(number, self.source.slice_ref(text), false);
+            }
+            text => put_bytes(&mut self.out.encoded, number, &text),
+        }
+        Some(())
+    }
+
+    fn put_other(
+        &mut self,
+        json: &mut JsonReader<'_>,
+        number: u32,
+        shape: &'static Shape,
+        field: &'static FieldPlan,
+    ) -> Option<()> {
+        let out = &mut self.out.encoded;
         match shape {
-            Shape::String(_) => put_bytes(&mut self.out, number, &json.string()?),
-            Shape::Bytes => put_base64(&mut self.out, number, &json.string()?),
             Shape::Struct(type_ref) => {
-                let start = begin_message(&mut self.out, number);
-                self.put_fields(json, field.inner(type_ref))?;
-                end_message(&mut self.out, start);
+                let start = self.out.begin(number);
+                self.put_struct(json, field.inner(type_ref))?;
+                self.out.end(start);
             }
             Shape::List(list) => {
                 json.sequence(b'[', b']', |json| self.put_item(json, number, &list.item, field))?;
             }
             Shape::Map(shape) => self.put_entries(json, number, shape, field)?,
+            Shape::Bytes => self.put_bytes(number, json.string()?),
+            Shape::Int32 | Shape::Int64 if let Some(integer) = json.attempt(JsonReader::digits) => {
+                put_integer(out, number, integer);
+            }
+            Shape::Time if let Some(seconds) = json.attempt(JsonReader::unix_seconds) => {
+                scalar::put_timestamp(out, number, seconds);
+            }
             Shape::Json(name) if *name == FIELDS_V1 => {
                 let text = str::from_utf8(json.value_text()?).ok()?;
                 // The stored text escapes `<`, `>` and `&`, and the message does not.
                 if text.contains("\\u") {
-                    put_value(&mut self.out, number, shape, &api::json::parse(text.as_bytes())?);
+                    put_value(out, number, shape, &api::json::parse(text.as_bytes())?);
                 } else {
-                    put_message(&mut self.out, number, |out| put_bytes(out, 1, text.as_bytes()));
+                    put_message(out, number, |out| put_bytes(out, 1, text.as_bytes()));
                 }
             }
-            _ => put_value(&mut self.out, number, shape, &json.value::<Json>()?.0),
+            _ => put_value(out, number, shape, &json.value::<Json>()?.0),
         }
         Some(())
+    }
+
+    /// Writes the bytes that a base64 text stands for.
+    fn put_bytes(&mut self, number: u32, text: Cow<'_, [u8]>) {
+        let out = &mut self.out.encoded;
+        if let Cow::Borrowed(text) = text
+            && text.len() >= GAP_BYTES_MIN.get()
+        {
+            // The text is decoded once on trial, because an invalid text has another length.
+            let start = out.len();
+            let is_valid = put_decoded(out, text);
+            out.truncate(start);
+            if is_valid {
+                return self.out.put_gap(number, self.source.slice_ref(text), true);
+            }
+        }
+        put_base64(out, number, &text);
     }
 
     /// Like [`Self::put_value`], but writes the zero value for `null`.
@@ -160,7 +285,7 @@ impl Transcoder {
         field: &'static FieldPlan,
     ) -> Option<()> {
         if json.skip_null() {
-            put_value(&mut self.out, number, shape, &Value::Null);
+            put_value(&mut self.out.encoded, number, shape, &Value::Null);
             return Some(());
         }
         self.put_value(json, number, shape, field)
@@ -179,19 +304,19 @@ impl Transcoder {
             if previous.as_ref().is_some_and(|previous| *previous >= key) {
                 return None;
             }
-            let entry = begin_message(&mut self.out, number);
-            put_bytes(&mut self.out, 1, &key);
+            let entry = self.out.begin(number);
+            put_bytes(&mut self.out.encoded, 1, &key);
             previous = Some(key);
 
             if let Shape::List(_) = shape {
                 // An entry has a single value, so a list is wrapped in a message.
-                let list = begin_message(&mut self.out, 2);
+                let list = self.out.begin(2);
                 self.put_item(json, 1, shape, field)?;
-                end_message(&mut self.out, list);
+                self.out.end(list);
             } else {
                 self.put_item(json, 2, shape, field)?;
             }
-            end_message(&mut self.out, entry);
+            self.out.end(entry);
             Some(())
         })
     }

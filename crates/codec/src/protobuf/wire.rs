@@ -197,22 +197,20 @@ impl<'b> Cursor<'b> {
 pub(super) fn put_message(out: &mut Vec<u8>, number: u32, append: impl FnOnce(&mut Vec<u8>)) {
     let start = begin_message(out, number);
     append(out);
-    end_message(out, start);
+    set_length(out, start, out.len() - start);
 }
 
-/// Appends the start of a message field, and returns the offset that [`end_message`] needs.
+/// Appends the start of a message field, and returns the offset that [`set_length`] needs.
 #[inline]
 pub(super) fn begin_message(out: &mut Vec<u8>, number: u32) -> usize {
     put_length(out, number, 0);
     out.len()
 }
 
-/// Makes the bytes from `start` on the content of the message that begins there.
+/// Replaces the placeholder length 0 of the message whose content begins at `start`.
 #[inline]
-pub(super) fn end_message(out: &mut Vec<u8>, start: usize) {
-    // Replace the placeholder length 0 with the real length, as a varint.
+pub(super) fn set_length(out: &mut Vec<u8>, start: usize, mut length: usize) {
     let mut at = start - 1;
-    let mut length = out.len() - start;
     while length >= 0x80 {
         out.insert(at, (length & 0x7f) as u8 | 0x80);
         (at, length) = (at + 1, length >> 7);

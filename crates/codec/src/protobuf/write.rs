@@ -23,7 +23,7 @@ static BASE64: LazyLock<general_purpose::GeneralPurpose> =
 /// Writes the fields of a struct. A value that is not an object is written as the zero struct.
 pub(super) fn message(out: &mut Vec<u8>, type_def: &TypeDef, value: &Value) {
     let members = value.as_object();
-    put_slots(out, &Layout::of(type_def), &|out, number, _, field| {
+    put_slots(out, &Layout::of(type_def), &|out, number, field| {
         let present = members.and_then(|members| find(members, &field.name));
         match present.filter(|value| !value.is_null()) {
             Some(value) if is_wrapped_list(type_def, field) => {
@@ -35,15 +35,11 @@ pub(super) fn message(out: &mut Vec<u8>, type_def: &TypeDef, value: &Value) {
     });
 }
 
-/// Calls `put` with the number and the index of each field, in the order of the field numbers.
-pub(super) fn put_slots(
-    out: &mut Vec<u8>,
-    layout: &Layout<'_>,
-    put: &impl Fn(&mut Vec<u8>, u32, usize, &Field),
-) {
+/// Calls `put` with each field and its number, in the order of the field numbers.
+fn put_slots(out: &mut Vec<u8>, layout: &Layout<'_>, put: &impl Fn(&mut Vec<u8>, u32, &Field)) {
     for (number, slot) in layout.slots() {
         match slot {
-            Slot::Field(index, field) => put(out, *number, *index, field),
+            Slot::Field(_, field) => put(out, *number, field),
             Slot::Message(inner) => put_message(out, *number, |out| put_slots(out, inner, put)),
         }
     }
@@ -86,12 +82,22 @@ pub(super) fn put_value(out: &mut Vec<u8>, number: u32, shape: &Shape, value: &V
 /// Writes the bytes that a base64 text stands for, or no bytes if the text is invalid.
 pub(super) fn put_base64(out: &mut Vec<u8>, number: u32, text: &[u8]) {
     let start = out.len();
-    let padding = text.iter().rev().take(2).filter(|byte| **byte == b'=').count();
-    put_length(out, number, (text.len() / 4 * 3).saturating_sub(padding));
-    if BASE64.decode_vec(text, out).is_err() {
+    put_length(out, number, decoded_len(text));
+    if !put_decoded(out, text) {
         out.truncate(start);
         put_length(out, number, 0);
     }
+}
+
+/// The number of bytes that a valid base64 text stands for.
+pub(super) fn decoded_len(text: &[u8]) -> usize {
+    let padding = text.iter().rev().take(2).filter(|byte| **byte == b'=').count();
+    (text.len() / 4 * 3).saturating_sub(padding)
+}
+
+/// Appends the bytes that a base64 text stands for. Returns whether the text is valid.
+pub(super) fn put_decoded(out: &mut Vec<u8>, text: &[u8]) -> bool {
+    BASE64.decode_vec(text, out).is_ok()
 }
 
 /// Writes a map as its entries, in the order of their keys.

@@ -1,8 +1,10 @@
 //! An object's JSON without its largest parts, for readers that do not need them.
 
 use std::ops::Range;
+use std::sync::LazyLock;
 
 use codec::json::{Members, Projection};
+use memchr::memmem::Finder;
 
 use super::Object;
 
@@ -27,7 +29,7 @@ impl Object {
 
     /// Where the value of `metadata.managedFields` lies in `self.json`.
     pub(super) fn managed_fields_range(&self) -> Option<Range<usize>> {
-        let list = managed_fields_of(str::from_utf8(&self.metadata.json).ok()?)?;
+        let list = managed_fields_of(&self.metadata.json)?;
         let start = list.as_ptr().addr() - self.json.as_ptr().addr();
         Some(start..start + list.len())
     }
@@ -50,19 +52,19 @@ impl Object {
 }
 
 /// The text of the managedFields in an object's metadata.
-fn managed_fields_of(metadata: &str) -> Option<&str> {
+fn managed_fields_of(metadata: &[u8]) -> Option<&[u8]> {
     const KEY: &str = r#","managedFields":"#;
     // The quotes of this text cannot be inside a string, and labels and annotations have no lists.
-    let start = metadata.find(r#","managedFields":[{"#)? + KEY.len();
-    let (list, rest) = metadata[start..].split_at(metadata[start..].find(']')? + 1);
+    static START: LazyLock<Finder<'_>> = LazyLock::new(|| Finder::new(r#","managedFields":[{"#));
+    let from_list = &metadata[START.find(metadata)? + KEY.len()..];
+    let (list, rest) = from_list.split_at(memchr::memchr2(b'[', b']', &from_list[1..])? + 2);
 
-    // Nearly always the first closing bracket ends the list. That is certain if the bracket is not
-    // inside a string, and no other list has begun.
-    let is_outside_strings = rest == "}" || rest.starts_with(r#","name":"#);
-    if is_outside_strings && !list[1..].contains('[') {
+    // Nearly always the next bracket ends the list. That is certain if it is a closing bracket, and
+    // not inside a string.
+    if list.ends_with(b"]") && (rest == b"}" || rest.starts_with(br#","name":"#)) {
         return Some(list);
     }
-    Members::parse(metadata)?.get("managedFields")
+    Members::parse(str::from_utf8(metadata).ok()?)?.get("managedFields").map(str::as_bytes)
 }
 
 #[cfg(test)]
@@ -85,10 +87,11 @@ mod tests {
                         metadata[next] = json!([{ "uid": text }]);
                     }
                     let expected = entries.to_string();
-                    assert_eq!(managed_fields_of(&metadata.to_string()), Some(&*expected));
+                    let metadata = metadata.to_string();
+                    assert_eq!(managed_fields_of(metadata.as_bytes()), Some(expected.as_bytes()));
                 }
             }
         }
-        assert_eq!(managed_fields_of(r#"{"name":"a","finalizers":["b"]}"#), None);
+        assert_eq!(managed_fields_of(br#"{"name":"a","finalizers":["b"]}"#), None);
     }
 }

@@ -111,11 +111,11 @@ impl ObjectStore {
             Encoding::Json => {
                 let mut json = Vec::new();
                 object.push_item_json(resource, &mut json);
-                json.into()
+                json
             }
             Encoding::Protobuf => {
                 let Some(message) = object.message(resource) else { return };
-                message
+                message.to_vec()
             }
         };
         if kept.set(Box::from(&*encoded)).is_ok() {

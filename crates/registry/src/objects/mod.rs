@@ -25,8 +25,7 @@ use std::sync::{Arc, OnceLock};
 use api::schema::TypeDef;
 use bytes::Bytes;
 use codec::json::{self, Members};
-use codec::protobuf;
-use codec::protobuf::{message_of_parts, message_of_text};
+use codec::protobuf::{self, Message, message_of_stored, message_of_text};
 use codec::raw::RawTexts;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -71,7 +70,7 @@ pub struct Object {
     /// parsed values would not reproduce it.
     raw: Option<Arc<RawTexts>>,
     /// Its protobuf in the storage version, encoded on first use.
-    pub(crate) message: OnceLock<Option<Box<[u8]>>>,
+    pub(crate) message: OnceLock<Option<Message<'static>>>,
     /// Cached data for the object's Table row. The first Table request sets it, if the data is
     /// small.
     row: OnceLock<Box<CachedRow>>,
@@ -275,33 +274,35 @@ impl Object {
     /// Returns the object encoded as protobuf, or `None` if the kind has no protobuf encoding.
     /// `RawExtension` fields keep the exact text that the client sent.
     #[must_use]
-    pub fn message(&self, resource: &Resource) -> Option<Cow<'_, [u8]>> {
+    pub fn message(&self, resource: &Resource) -> Option<Message<'_>> {
         let write = || {
             let type_def = protobuf::known::wire_type(&resource.kind)?;
             let of_value =
-                || protobuf::message(type_def, &self.value(resource), self.raw.as_deref());
+                || protobuf::message(type_def, &self.value(resource), self.raw.as_deref()).into();
             Some(self.transcode(type_def, resource).unwrap_or_else(of_value))
         };
         if resource.is_stored_as_served() {
-            self.message.get_or_init(|| write().map(Box::from)).as_deref().map(Cow::Borrowed)
+            self.message.get_or_init(write).as_ref().map(Message::borrowed)
         } else if let Some(kept) = self.kept_encoding(resource, Encoding::Protobuf) {
-            Some(Cow::Borrowed(kept))
+            Some(Cow::Borrowed(kept).into())
         } else {
-            write().map(Cow::Owned)
+            write()
         }
     }
 
     /// Encodes the object as protobuf without parsing it into a value, if that is possible.
-    fn transcode(&self, type_def: &'static TypeDef, resource: &Resource) -> Option<Vec<u8>> {
+    fn transcode(
+        &self,
+        type_def: &'static TypeDef,
+        resource: &Resource,
+    ) -> Option<Message<'static>> {
         if !resource.is_stored_as_served() || self.raw.is_some() {
             return None;
         }
-        // The encoder for metadata copies managedFields without parsing them.
-        let Some(metadata) = parts::ordinary_metadata_message(self, resource) else {
-            return message_of_text(type_def, &self.json_with_prefix("{"));
-        };
-        let content = self.json_replacing("{", self.metadata_range(), "null");
-        message_of_parts(type_def, &metadata, &content)
+        let version = &self.metadata.resource_version;
+        let of_stored = || message_of_stored(type_def, &self.json, self.metadata_range(), version);
+        let of_text = || message_of_text(type_def, &self.json_with_prefix("{").into());
+        self.can_serve_stored_metadata(resource).then(of_stored).flatten().or_else(of_text)
     }
 
     /// The length of the object's JSON as a list item in the storage version. Built-in kinds omit
@@ -316,7 +317,7 @@ impl Object {
     /// is cached yet.
     #[must_use]
     pub fn kept_message_len(&self) -> Option<usize> {
-        Some(self.message.get()?.as_ref()?.len())
+        Some(self.message.get()?.as_ref()?.encoded_len())
     }
 
     /// Whether the stored value could not be read. Such an object is cached without content.

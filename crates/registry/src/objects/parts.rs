@@ -1,18 +1,14 @@
 //! Fast paths that build metadata-only responses and other CRD versions from an object's JSON text.
 //! A function returns `None` if the caller must parse the whole object instead.
 
-use std::borrow::Cow;
-
 use api::json::{Order, push_object, push_value};
 use api::meta::ObjectMeta;
 use api::schema::{Described as _, Shape, TypeDef};
 use codec::json::Members;
-use codec::protobuf::{
-    MetadataMessage, leading_metadata, message_of_text, partial_object_metadata,
-};
+use codec::protobuf::{self, Message, message_of_text, partial_object_metadata};
 use serde_json::Value;
 
-use super::Object;
+use super::{CachedMetadata, Object};
 use crate::resources::{Layout, Resource};
 use crate::work;
 
@@ -38,47 +34,24 @@ pub fn push_metadata(object: &Object, resource: &Resource, out: &mut Vec<u8>) ->
 
 /// The object as the protobuf message PartialObjectMetadata.
 #[must_use]
-pub fn metadata_message<'o>(object: &'o Object, resource: &Resource) -> Option<Cow<'o, [u8]>> {
+pub fn metadata_message<'o>(object: &'o Object, resource: &Resource) -> Option<Message<'o>> {
     if !object.can_serve_stored_metadata(resource) {
         return None;
     }
     // In the protobuf encoding of every built-in kind, the metadata is the first field.
-    let whole = object.message.get().and_then(Option::as_deref);
-    if let Some(metadata) = whole.and_then(leading_metadata) {
-        return Some(metadata.into());
+    let whole = object.message.get().and_then(Option::as_ref);
+    if let Some(message) = whole.and_then(Message::leading_metadata) {
+        return Some(message);
     }
-    if let Some(message) = ordinary_metadata_message(object, resource) {
-        return Some(message.into());
+    let CachedMetadata { json, resource_version, .. } = &object.metadata;
+    if let Some(message) = protobuf::metadata_message(json, resource_version) {
+        return Some(message);
     }
     let mut json = Vec::with_capacity(object.metadata.json.len() + 64);
     json.extend_from_slice(br#"{"metadata":"#);
     object.push_stored_metadata(&mut json);
     json.push(b'}');
-    message_of_text(partial_object_metadata(), &json).map(Cow::Owned)
-}
-
-/// [`metadata_message`] in the cases that [`prepare_metadata_message`] covers.
-pub(super) fn ordinary_metadata_message(object: &Object, resource: &Resource) -> Option<Vec<u8>> {
-    let message = prepare_metadata_message(object, resource)?;
-    let mut out = Vec::with_capacity(message.encoded_len());
-    push_metadata_message(object, &message, &mut out);
-    Some(out)
-}
-
-/// Encodes the small parts of [`metadata_message`], which gives its length without copying
-/// managedFields. Also returns `None` if the object's protobuf is cached, which is cheaper still.
-#[must_use]
-pub fn prepare_metadata_message(object: &Object, resource: &Resource) -> Option<MetadataMessage> {
-    let is_cached = object.message.get().is_some_and(Option::is_some);
-    if is_cached || !object.can_serve_stored_metadata(resource) {
-        return None;
-    }
-    MetadataMessage::of(&object.metadata.json, &object.metadata.resource_version)
-}
-
-/// Appends the message that [`prepare_metadata_message`] returned for this object.
-pub fn push_metadata_message(object: &Object, message: &MetadataMessage, out: &mut Vec<u8>) {
-    message.push(&object.metadata.json, out);
+    message_of_text(partial_object_metadata(), &json.into())
 }
 
 /// Whether [`Object::push_full_json`] produces the same bytes as serializing [`Object::value`].
@@ -133,7 +106,7 @@ fn list_item_type(shape: &Shape) -> Option<&TypeDef> {
 
 impl Object {
     /// Whether `resource` shows the metadata as it is stored. A built-in conversion may change it.
-    fn can_serve_stored_metadata(&self, resource: &Resource) -> bool {
+    pub(super) fn can_serve_stored_metadata(&self, resource: &Resource) -> bool {
         resource.shows_stored_metadata && !self.metadata.json.is_empty()
     }
 

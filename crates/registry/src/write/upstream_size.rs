@@ -36,7 +36,8 @@ fn value_bytes(resource: &Resource, object: &Value, raw: &RawTexts) -> usize {
         ("apiextensions.k8s.io", _) => json_bytes() - bytes_saved_by_v1beta1(object),
         ("apiregistration.k8s.io", _) | (_, None) => json_bytes(),
         (_, Some(type_def)) => {
-            protobuf::seal(&resource.kind, &protobuf::message(type_def, object, Some(raw))).len()
+            protobuf::seal(&resource.kind, &protobuf::message(type_def, object, Some(raw)).into())
+                .len()
         }
     }
 }

@@ -3,7 +3,6 @@
 //! Metadata is copied from the stored JSON. For a Table row, normally only the fields that its
 //! cells read are parsed, and [`rows`] caches those fields or the cells on the object.
 
-use std::borrow::Cow;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
@@ -11,9 +10,9 @@ use api::meta::GroupVersionKind;
 use api::status::Status;
 use codec::accept::{Accepted, Transform};
 use codec::protobuf::known::wire_type;
-use codec::protobuf::{ListEnvelope, MetadataMessage};
+use codec::protobuf::{ListEnvelope, Message};
 use codec::{MediaType, json as text, yaml};
-use registry::objects::{Object, ObjectEntry, parts, rows};
+use registry::objects::{Object, ObjectEntry, rows};
 use registry::resources::Resource;
 use registry::work::{self, CpuCost};
 use serde_json::{Value, json};
@@ -86,31 +85,6 @@ pub(in super::super) async fn respond_with_list(
     Ok(HandlerReply::Json { code: 200, text: json.into(), accepted: form.accepted })
 }
 
-/// A protobuf item that was encoded to measure the list, and is kept until it is sent.
-enum KeptMessage {
-    Encoded(Vec<u8>),
-    Metadata(MetadataMessage),
-}
-
-impl KeptMessage {
-    fn heap_bytes(&self) -> usize {
-        match self {
-            Self::Encoded(message) => message.len(),
-            Self::Metadata(message) => message.heap_bytes(),
-        }
-    }
-
-    fn push_item(&self, object: &Object, out: &mut Vec<u8>) {
-        match self {
-            Self::Encoded(message) => ListEnvelope::push_item(out, message),
-            Self::Metadata(message) => {
-                ListEnvelope::push_item_header(out, message.encoded_len());
-                parts::push_metadata_message(object, message, out);
-            }
-        }
-    }
-}
-
 struct ListEncoder {
     resource: Arc<Resource>,
     form: ResponseForm,
@@ -124,7 +98,7 @@ struct ListEncoder {
     tail: Option<Vec<u8>>,
     /// The buffered protobuf messages of the next entries. An element is `None` if the message is
     /// already cached on the object.
-    kept_messages: VecDeque<Option<KeptMessage>>,
+    kept_messages: VecDeque<Option<Message<'static>>>,
 }
 
 impl ListEncoder {
@@ -167,7 +141,7 @@ impl ChunkSource for ListEncoder {
             let is_first = self.written == 0;
             self.written += 1;
             if let Some(message) = self.kept_messages.pop_front().flatten() {
-                message.push_item(object, out);
+                ListEnvelope::push_item(out, &message);
                 continue;
             }
             let cost = match self.syntax {
@@ -242,16 +216,17 @@ impl ObjectPresenter<'_> {
     async fn measure_messages(
         &self,
         entries: &[ObjectEntry],
-        kept: &mut VecDeque<Option<KeptMessage>>,
+        kept: &mut VecDeque<Option<Message<'static>>>,
     ) -> usize {
         let mut bytes = 0;
         let mut kept_bytes = 0;
         for entry in entries {
             work::announce(self.cost(&entry.object)).await;
-            let (length, message) = self.measure_message(&entry.object);
+            let message = self.item_message(&entry.object);
+            let length = message.encoded_len();
             bytes += ListEnvelope::item_len(length);
-            kept_bytes +=
-                size_of_val(&message) + message.as_ref().map_or(length, KeptMessage::heap_bytes);
+            let (message, heap_bytes) = message.into_owned_with_size().unzip();
+            kept_bytes += size_of_val(&message) + heap_bytes.unwrap_or(length);
             if kept_bytes <= KEPT_MESSAGE_BYTES_MAX.get() {
                 kept.push_back(message);
             }
@@ -259,17 +234,8 @@ impl ObjectPresenter<'_> {
         bytes
     }
 
-    /// Returns the length of an item's message, and the message unless it is cached on the object.
-    fn measure_message(&self, object: &Object) -> (usize, Option<KeptMessage>) {
-        if self.form.accepted.transform != Transform::None
-            && let Some(message) = parts::prepare_metadata_message(object, self.resource)
-        {
-            return (message.encoded_len(), Some(KeptMessage::Metadata(message)));
-        }
-        match self.message(object).unwrap_or_default() {
-            Cow::Owned(message) => (message.len(), Some(KeptMessage::Encoded(message))),
-            Cow::Borrowed(message) => (message.len(), None),
-        }
+    fn item_message<'o>(&self, object: &'o Object) -> Message<'o> {
+        self.message(object).unwrap_or_else(|| Vec::new().into())
     }
 
     /// Builds the List, Table or PartialObjectMetadataList that contains `items`.
@@ -353,7 +319,7 @@ impl ObjectPresenter<'_> {
             // a one-element list and appended.
             ListSyntax::Yaml => out.extend(yaml::to_vec(&Value::Array(vec![value()]))),
             ListSyntax::Protobuf => {
-                ListEnvelope::push_item(out, &self.message(object).unwrap_or_default());
+                ListEnvelope::push_item(out, &self.item_message(object));
             }
         }
     }

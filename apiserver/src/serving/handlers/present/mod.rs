@@ -156,7 +156,7 @@ impl<'a> ObjectPresenter<'a> {
             && !matches!(transform, Transform::Table(_))
             && let Some(bytes) = object.kept_message_len()
         {
-            // The cached protobuf message, or its metadata, is copied in one piece. That is cheaper
+            // The cached protobuf message, or its metadata, is copied in a few pieces. That is cheaper
             // than assembling JSON, so the cost is halved.
             return CpuCost::copying(bytes.min(size) / 2);
         }
@@ -234,7 +234,7 @@ impl<'a> ObjectPresenter<'a> {
     }
 
     /// The protobuf message of the object or of its metadata.
-    pub(super) fn message<'o>(&self, object: &'o Object) -> Option<Cow<'o, [u8]>> {
+    pub(super) fn message<'o>(&self, object: &'o Object) -> Option<protobuf::Message<'o>> {
         if self.form.accepted.transform == Transform::None {
             return object.message(self.resource);
         }
@@ -245,7 +245,7 @@ impl<'a> ObjectPresenter<'a> {
         };
         let message =
             parts::metadata_message(object, self.resource).unwrap_or_else(|| from_value().into());
-        debug_assert_eq!(*message, *from_value());
+        debug_assert_eq!(message.to_vec(), from_value());
         Some(message)
     }
 

@@ -126,9 +126,9 @@ fn assert_fast_and_slow_rendering_agree(resource: &Resource, object: &Object) {
     let presenter = presenter(resource, metadata, IncludeObject::Metadata);
     // The first call encodes the metadata from JSON. After `object.message` has cached the protobuf
     // encoding, the second call takes the metadata from there.
-    let from_text = presenter.message(object).unwrap().into_owned();
+    let from_text = presenter.message(object).unwrap().to_vec();
     drop(object.message(resource));
-    assert_eq!(*presenter.message(object).unwrap(), from_text);
+    assert_eq!(presenter.message(object).unwrap().to_vec(), from_text);
 
     let plain = protobuf::known::write_text(&presenter.item_from_value(object));
     let message = presenter.message(object).unwrap();
@@ -234,7 +234,8 @@ async fn kept_encodings_of_other_versions_equal_fresh_ones() {
         let encodings = || {
             let mut item = Vec::new();
             entry.object.push_item_json(resource, &mut item);
-            (item, entry.object.full_json(resource), entry.object.message(resource))
+            let message = entry.object.message(resource).map(|message| message.to_vec());
+            (item, entry.object.full_json(resource), message)
         };
 
         let fresh = encodings();

@@ -10,55 +10,45 @@ mod tests;
 
 use std::ops::Range;
 
-use super::json_reader::{JsonReader, Text};
-use super::wire::{bytes_field_len, put_bytes, put_integer, put_length, put_message};
+use bytes::Bytes;
 
-/// A `PartialObjectMetadata` message whose `fieldsV1` texts are still in the stored JSON.
-#[derive(Debug)]
-pub struct MetadataMessage {
-    /// The message `ObjectMeta`, without the `fieldsV1` texts.
-    encoded: Vec<u8>,
-    /// For each `fieldsV1` text, its offset in `encoded` and its range in the JSON.
-    gaps: Vec<(usize, Range<usize>)>,
+use super::scalar::put_timestamp;
+use super::sparse::{Message, MessageBuilder};
+use super::wire::{bytes_field_len, put_bytes, put_integer, put_length, put_message};
+use crate::json::{JsonReader, Text};
+
+/// Encodes `json`, which must be the valid JSON of an `ObjectMeta` without unknown fields.
+/// `resource_version` is used if the JSON has none.
+#[must_use]
+pub fn metadata_message(json: &Bytes, resource_version: &str) -> Option<Message<'static>> {
+    let mut out = MessageBuilder::default();
+    put_metadata(&mut out, json, 0..json.len(), resource_version)?;
+    Some(out.finish())
 }
 
-impl MetadataMessage {
-    /// Encodes `json`, which must be the valid JSON of an `ObjectMeta` without unknown fields.
-    /// `resource_version` is used if the JSON has none.
-    #[must_use]
-    pub fn of(json: &[u8], resource_version: &str) -> Option<Self> {
-        let mut reader = JsonReader::new(json);
-        let metadata = MetadataFields::read(&mut reader, resource_version)?;
-        reader.is_at_end().then(|| metadata.encode(json.len()))
+/// Writes the metadata that lies at `range` of `json` as field 1.
+pub(super) fn put_metadata(
+    out: &mut MessageBuilder,
+    json: &Bytes,
+    range: Range<usize>,
+    resource_version: &str,
+) -> Option<()> {
+    let mut reader = JsonReader::new(&json[range.clone()]);
+    let metadata = MetadataFields::read(&mut reader, resource_version)?;
+    if !reader.rest().is_empty() {
+        return None;
     }
 
-    /// The number of bytes that [`Self::push`] appends.
-    #[must_use]
-    pub fn encoded_len(&self) -> usize {
-        bytes_field_len(self.object_meta_len())
+    let gaps_len: usize = metadata.managers.iter().map(|manager| manager.fields_v1.len()).sum();
+    out.encoded.reserve(range.len() - gaps_len);
+    out.gaps.reserve_exact(metadata.managers.len());
+    let start = out.begin(1);
+    metadata.put_all_but_managers(&mut out.encoded);
+    for manager in &metadata.managers {
+        manager.put(out, 17, json);
     }
-
-    /// The number of bytes that this value has allocated.
-    #[must_use]
-    pub fn heap_bytes(&self) -> usize {
-        self.encoded.capacity() + size_of_val(&*self.gaps)
-    }
-
-    /// Appends the whole message. `json` must be the text that was given to [`Self::of`].
-    pub fn push(&self, json: &[u8], out: &mut Vec<u8>) {
-        put_length(out, 1, self.object_meta_len());
-        let mut written = 0;
-        for (offset, text) in &self.gaps {
-            out.extend_from_slice(&self.encoded[written..*offset]);
-            out.extend_from_slice(&json[text.clone()]);
-            written = *offset;
-        }
-        out.extend_from_slice(&self.encoded[written..]);
-    }
-
-    fn object_meta_len(&self) -> usize {
-        self.encoded.len() + self.gaps.iter().map(|(_, text)| text.len()).sum::<usize>()
-    }
+    out.end(start);
+    Some(())
 }
 
 /// The fields of an `ObjectMeta`.
@@ -111,11 +101,7 @@ impl<'a> MetadataFields<'a> {
         Some(fields)
     }
 
-    fn encode(&self, json_len: usize) -> MetadataMessage {
-        let gaps_len: usize = self.managers.iter().map(|manager| manager.fields_v1.len()).sum();
-        let mut encoded = Vec::with_capacity(json_len - gaps_len);
-        let out = &mut encoded;
-
+    fn put_all_but_managers(&self, out: &mut Vec<u8>) {
         put_bytes(out, 1, &self.name);
         put_bytes(out, 2, &self.generate_name);
         put_bytes(out, 3, &self.namespace);
@@ -143,13 +129,6 @@ impl<'a> MetadataFields<'a> {
         for finalizer in &self.finalizers {
             put_bytes(out, 14, finalizer);
         }
-
-        let mut gaps = Vec::with_capacity(self.managers.len());
-        for manager in &self.managers {
-            gaps.push((manager.put_with_gap(out, 17), manager.fields_v1.clone()));
-        }
-
-        MetadataMessage { encoded, gaps }
     }
 }
 
@@ -204,8 +183,8 @@ struct ManagerFields<'a> {
     api_version: Text<'a>,
     time: Option<i64>,
     fields_type: Text<'a>,
-    /// A range of the JSON, which is empty if the field is absent.
-    fields_v1: Range<usize>,
+    /// Empty if the field is absent.
+    fields_v1: &'a [u8],
     subresource: Text<'a>,
 }
 
@@ -230,10 +209,10 @@ impl<'a> ManagerFields<'a> {
         Some(fields)
     }
 
-    /// Writes the entry as the field `number`, without the text of `fieldsV1`. Returns the offset
-    /// in `out` at which that text belongs.
-    fn put_with_gap(&self, out: &mut Vec<u8>, number: u32) -> usize {
-        let start = out.len();
+    /// Writes the entry, which was read from `json`, as the field `number`.
+    fn put(&self, message: &mut MessageBuilder, number: u32, json: &Bytes) {
+        let start = message.begin(number);
+        let out = &mut message.encoded;
         put_bytes(out, 1, &self.manager);
         put_bytes(out, 2, &self.operation);
         put_bytes(out, 3, &self.api_version);
@@ -242,28 +221,13 @@ impl<'a> ManagerFields<'a> {
         }
         put_bytes(out, 6, &self.fields_type);
 
-        let gap_len = self.fields_v1.len();
-        if gap_len > 0 {
-            put_length(out, 7, bytes_field_len(gap_len));
-            put_length(out, 1, gap_len);
+        if !self.fields_v1.is_empty() {
+            put_length(out, 7, bytes_field_len(self.fields_v1.len()));
+            message.put_gap(1, json.slice_ref(self.fields_v1), false);
         }
-        let gap = out.len();
-        put_bytes(out, 8, &self.subresource);
-
-        // The entry's length is known only now, so its header is appended and moved to the front.
-        let end = out.len();
-        put_length(out, number, end - start + gap_len);
-        let header_len = out.len() - end;
-        out[start..].rotate_right(header_len);
-        gap + header_len
+        put_bytes(&mut message.encoded, 8, &self.subresource);
+        message.end(start);
     }
-}
-
-fn put_timestamp(out: &mut Vec<u8>, number: u32, unix_seconds: i64) {
-    put_message(out, number, |out| {
-        put_integer(out, 1, unix_seconds);
-        put_integer(out, 2, 0);
-    });
 }
 
 fn put_map(out: &mut Vec<u8>, number: u32, entries: &[(Text<'_>, Text<'_>)]) {

@@ -2,7 +2,7 @@ use api::meta::ObjectMeta;
 use api::schema::Described as _;
 use serde_json::{Value, json};
 
-use super::MetadataMessage;
+use super::metadata_message;
 use crate::protobuf::generate::{RandomSource, object};
 use crate::protobuf::{message, partial_object_metadata};
 
@@ -13,13 +13,11 @@ fn check(metadata: Value) -> bool {
     sorted.sort_all_objects();
     let outcomes = [metadata, sorted].map(|mut metadata| {
         let json = crate::json::to_vec(&metadata);
-        let Some(fast) = MetadataMessage::of(&json, "7") else { return false };
-        let mut bytes = Vec::new();
-        fast.push(&json, &mut bytes);
+        let Some(fast) = metadata_message(&json.into(), "7") else { return false };
 
         metadata.as_object_mut().unwrap().entry("resourceVersion").or_insert(json!("7"));
         let general = message(partial_object_metadata(), &json!({ "metadata": metadata }), None);
-        assert_eq!(bytes, general, "{metadata}");
+        assert_eq!(fast.to_vec(), general, "{metadata}");
         assert_eq!(fast.encoded_len(), general.len(), "{metadata}");
         true
     });
@@ -98,6 +96,6 @@ fn unusual_metadata_is_left_to_the_general_encoder() {
         r#"{"managedFields":[{"fieldsV1":{"a":{},"manager":"[","fieldsV1":{}}}]}"#,
         r#"{"managedFields":[{"fieldsV1":{"a":[{"b":{}},{"fieldsV1":{}}]}}]}"#,
     ] {
-        assert!(MetadataMessage::of(json.as_bytes(), "").is_none(), "{json}");
+        assert!(metadata_message(&json.into(), "").is_none(), "{json}");
     }
 }

@@ -41,14 +41,14 @@ fn missing_kind_defaults_to_the_route() {
     let lookup = |_: &GroupVersionKind| Some(Arc::clone(type_def));
     let (found, _) = decode(&bytes("'k8s' 00 12 00"), Some(&kind), &lookup).unwrap();
     assert_eq!(found, kind);
-    let other = envelope::seal("g/v2", "Other", &[]);
+    let other = envelope::seal("g/v2", "Other", &Vec::new().into());
     let (found, _) = decode(&other, Some(&kind), &lookup).unwrap();
     assert_eq!(found, GroupVersionKind::new("g", "v2", "Other"));
 }
 
 #[test]
 fn kind_without_a_type_is_rejected() {
-    let error = decode(&envelope::seal("g/v1", "K", &[]), None, &|_| None);
+    let error = decode(&envelope::seal("g/v1", "K", &Vec::new().into()), None, &|_| None);
     assert_eq!(error.unwrap_err(), DecodeError::NoKind(GroupVersionKind::new("g", "v1", "K")));
 }
 
@@ -141,7 +141,10 @@ fn random_bytes_are_decoded_or_rejected() {
         let message: Vec<u8> =
             (0..source.below(60)).map(|_| source.next().to_le_bytes()[0]).collect();
         check_round_trip(type_def, &message);
-        check_round_trip(type_def, &envelope::seal(&kind.group_version(), &kind.kind, &message));
+        check_round_trip(
+            type_def,
+            &envelope::seal(&kind.group_version(), &kind.kind, &message.into()),
+        );
     }
 }
 

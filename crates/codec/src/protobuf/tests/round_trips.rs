@@ -37,7 +37,8 @@ fn fields_may_come_in_any_order_and_in_pieces() {
          0a 03 12 01 'g'",
     );
     let (_, read) =
-        decode_as(type_def, &envelope::seal(&kind.group_version(), &kind.kind, &message)).unwrap();
+        decode_as(type_def, &envelope::seal(&kind.group_version(), &kind.kind, &message.into()))
+            .unwrap();
     assert_eq!(
         read,
         json!({

@@ -2,57 +2,104 @@
 //! `serde_json`, and it can skip `fieldsV1` without parsing it.
 
 use std::borrow::Cow;
-use std::ops::Range;
 
 use jiff::civil::DateTime;
 use jiff::tz::Offset;
-use serde::de::{DeserializeOwned, IgnoredAny};
+use serde::de::DeserializeOwned;
 
 /// The size of the blocks in which a long text is searched or copied.
 const BLOCK_BYTES: usize = 32;
 
 /// The bytes of a string, which are copied only if the JSON has escapes.
-pub(super) type Text<'a> = Cow<'a, [u8]>;
+pub(crate) type Text<'a> = Cow<'a, [u8]>;
 
 /// A cursor in JSON text. The methods that read a value return `None` if it is not of the expected
 /// type and form.
-pub(super) struct JsonReader<'a> {
+#[derive(Clone, Copy)]
+pub(crate) struct JsonReader<'a> {
     rest: &'a [u8],
-    total_len: usize,
 }
 
 impl<'a> JsonReader<'a> {
-    pub(super) fn new(json: &'a [u8]) -> Self {
-        Self { rest: json, total_len: json.len() }
+    pub(crate) fn new(json: &'a [u8]) -> Self {
+        Self { rest: json }
     }
 
-    pub(super) fn is_at_end(&self) -> bool {
-        self.rest.is_empty()
+    /// The unread text.
+    #[inline]
+    pub(crate) fn rest(&self) -> &'a [u8] {
+        self.rest
+    }
+
+    /// Skips bytes that the caller has seen in [`Self::rest`].
+    #[inline]
+    pub(crate) fn advance(&mut self, bytes: usize) {
+        self.rest = &self.rest[bytes..];
+    }
+
+    /// Calls `read`, and moves the cursor only if it succeeds.
+    #[inline]
+    pub(crate) fn attempt<T>(&mut self, read: impl FnOnce(&mut Self) -> Option<T>) -> Option<T> {
+        let mut ahead = *self;
+        read(&mut ahead).inspect(|_| *self = ahead)
     }
 
     /// Reads a value with `serde_json`.
-    pub(super) fn value<T: DeserializeOwned>(&mut self) -> Option<T> {
+    pub(crate) fn value<T: DeserializeOwned>(&mut self) -> Option<T> {
         let mut values = serde_json::Deserializer::from_slice(self.rest).into_iter();
         let value = values.next()?.ok()?;
         self.rest = &self.rest[values.byte_offset()..];
         Some(value)
     }
 
-    /// Reads a value of any type, and returns its text.
-    pub(super) fn value_text(&mut self) -> Option<&'a [u8]> {
-        let before = self.rest;
-        self.value::<IgnoredAny>()?;
-        Some(&before[..before.len() - self.rest.len()])
+    /// Reads a value of any type, and returns its text. It only counts brackets outside strings.
+    pub(crate) fn value_text(&mut self) -> Option<&'a [u8]> {
+        let text = self.rest;
+        let mut depth = 0_usize;
+        let mut at = 0;
+        while let Some(byte) = text.get(at) {
+            match byte {
+                b'"' => at += 1 + find_closing_quote(&text[at + 1..])?,
+                b'{' | b'[' => depth += 1,
+                b'}' | b']' | b',' if depth == 0 => break,
+                b'}' | b']' => depth -= 1,
+                _ => {}
+            }
+            at += 1;
+        }
+        self.advance(at);
+        (at > 0 && depth == 0).then(|| &text[..at])
+    }
+
+    /// Skips a member of an object, and the comma after it.
+    pub(crate) fn skip_member(&mut self) -> Option<()> {
+        // A name with escapes could be another spelling of a name that the caller looks for.
+        let Cow::Borrowed(_) = self.string()? else { return None };
+        self.skip(b':')?;
+        self.value_text()?;
+        self.skip(b',');
+        Some(())
+    }
+
+    /// Reads an integer that is not negative.
+    #[inline]
+    pub(crate) fn digits(&mut self) -> Option<i64> {
+        let length = self.rest.iter().position(|byte| !byte.is_ascii_digit())?;
+        let (digits, rest @ [b',' | b'}' | b']', ..]) = self.rest.split_at(length) else {
+            return None;
+        };
+        self.rest = rest;
+        str::from_utf8(digits).ok()?.parse().ok()
     }
 
     /// Skips `null`, and returns whether that was the next value.
     #[inline]
-    pub(super) fn skip_null(&mut self) -> bool {
+    pub(crate) fn skip_null(&mut self) -> bool {
         self.rest.strip_prefix(b"null").map(|rest| self.rest = rest).is_some()
     }
 
     #[inline(always)]
-    pub(super) fn string(&mut self) -> Option<Text<'a>> {
+    pub(crate) fn string(&mut self) -> Option<Text<'a>> {
         let content = self.rest.strip_prefix(b"\"")?;
         let end = find_quote_or_backslash(content)?;
         if content[end] == b'\\' {
@@ -91,7 +138,7 @@ impl<'a> JsonReader<'a> {
     }
 
     /// Reads a time in the form in which it is stored: `"2006-01-02T15:04:05Z"`.
-    pub(super) fn unix_seconds(&mut self) -> Option<i64> {
+    pub(crate) fn unix_seconds(&mut self) -> Option<i64> {
         self.skip(b'"')?;
         let year = i16::from(self.two_digits()?) * 100 + i16::from(self.two_digits()?);
 
@@ -120,7 +167,7 @@ impl<'a> JsonReader<'a> {
 
     /// Reads an object. `read_value` is given the name of each field, and must read its value.
     #[inline]
-    pub(super) fn object(
+    pub(crate) fn object(
         &mut self,
         mut read_value: impl FnMut(&mut Self, Text<'a>) -> Option<()>,
     ) -> Option<()> {
@@ -131,43 +178,41 @@ impl<'a> JsonReader<'a> {
         })
     }
 
-    pub(super) fn array<T>(&mut self, read: impl Fn(&mut Self) -> Option<T>) -> Option<Vec<T>> {
+    pub(crate) fn array<T>(&mut self, read: impl Fn(&mut Self) -> Option<T>) -> Option<Vec<T>> {
         let mut items = Vec::new();
         self.sequence(b'[', b']', |reader| read(reader).map(|item| items.push(item)))?;
         Some(items)
     }
 
     /// Reads a map of strings whose keys are in ascending order.
-    pub(super) fn sorted_map(&mut self) -> Option<Vec<(Text<'a>, Text<'a>)>> {
+    pub(crate) fn sorted_map(&mut self) -> Option<Vec<(Text<'a>, Text<'a>)>> {
         let mut entries = Vec::new();
         self.object(|reader, key| reader.string().map(|value| entries.push((key, value))))?;
         entries.is_sorted_by(|left, right| left.0 < right.0).then_some(entries)
     }
 
-    /// Skips the `fieldsV1` of a managedFields entry, and returns its range in the JSON.
+    /// Skips the `fieldsV1` of a managedFields entry, and returns its text.
     ///
     /// An ordinary `fieldsV1` has no [boundary](is_boundary), so the next boundary directly follows
     /// the entry. The entry's other fields are strings, so `fieldsV1` ends with the last `}` inside
     /// the entry.
     ///
-    /// With unusual text, that `}` can be in a string or can close a nested object. The range is
+    /// With unusual text, that `}` can be in a string or can close a nested object. The text is
     /// then wrong, but what follows it cannot be read as the rest of the entry and of the metadata.
-    /// So the range may be used only after the whole JSON has been read.
-    pub(super) fn skip_fields_v1(&mut self) -> Option<Range<usize>> {
+    /// So the text may be used only after the whole JSON has been read.
+    pub(crate) fn skip_fields_v1(&mut self) -> Option<&'a [u8]> {
         if !self.rest.starts_with(b"{") {
             return None;
         }
 
         let (_, inside_entry) = self.rest[..find_boundary(self.rest)?].split_last()?;
         let length = inside_entry.iter().rposition(|byte| *byte == b'}')? + 1;
-        let start = self.total_len - self.rest.len();
-        self.rest = &self.rest[length..];
-        Some(start..start + length)
+        self.rest.split_off(..length)
     }
 
     /// Reads comma-separated items between two brackets.
     #[inline]
-    pub(super) fn sequence(
+    pub(crate) fn sequence(
         &mut self,
         open: u8,
         close: u8,
@@ -185,14 +230,26 @@ impl<'a> JsonReader<'a> {
         }
     }
 
+    /// Skips `byte`; `None` if another is next.
     #[inline]
-    fn skip(&mut self, byte: u8) -> Option<()> {
+    pub(crate) fn skip(&mut self, byte: u8) -> Option<()> {
         self.rest = self.rest.strip_prefix(&[byte])?;
         Some(())
     }
 }
 
-/// Searches eight bytes at a time. Most strings are too short for vector instructions to pay.
+/// The offset of the quote that ends a string, in the text after its opening quote.
+#[inline]
+fn find_closing_quote(text: &[u8]) -> Option<usize> {
+    let mut at = find_quote_or_backslash(text)?;
+    while text[at] == b'\\' {
+        at += 2 + find_quote_or_backslash(text.get(at + 2..)?)?;
+    }
+    Some(at)
+}
+
+/// Searches the first words eight bytes at a time, because most strings are too short for vector
+/// instructions to pay.
 #[inline]
 fn find_quote_or_backslash(text: &[u8]) -> Option<usize> {
     const ONES: u64 = u64::from_le_bytes([1; 8]);
@@ -202,7 +259,7 @@ fn find_quote_or_backslash(text: &[u8]) -> Option<usize> {
         difference.wrapping_sub(ONES) & !difference & (ONES << 7)
     };
 
-    let (words, rest) = text.as_chunks();
+    let (words, _) = text[..text.len().min(2 * BLOCK_BYTES)].as_chunks();
     for (index, word) in words.iter().enumerate() {
         let word = u64::from_le_bytes(*word);
         let found = marks(word, b'"') | marks(word, b'\\');
@@ -210,7 +267,8 @@ fn find_quote_or_backslash(text: &[u8]) -> Option<usize> {
             return Some(8 * index + found.trailing_zeros() as usize / 8);
         }
     }
-    Some(8 * words.len() + rest.iter().position(|byte| matches!(byte, b'"' | b'\\'))?)
+    let searched = 8 * words.len();
+    Some(searched + memchr::memchr2(b'"', b'\\', &text[searched..])?)
 }
 
 /// Whether the search for the end of `fieldsV1` stops at `byte`. It stops at whatever can delimit
