@@ -25,6 +25,7 @@ mod made;
 mod moment;
 mod names;
 mod origin;
+mod parsed;
 mod quantity;
 pub(crate) mod release;
 pub(crate) mod shards;
@@ -132,11 +133,12 @@ impl Program {
         dialect: Dialect,
         release: Release,
     ) -> Result<Self, CompileError> {
-        let (parsed, places) = source::parse(text)
-            .map_err(|problems| CompileError(CompileFailure::Check(problems)))?;
+        let tree =
+            parsed::tree(text).map_err(|problems| CompileError(CompileFailure::Check(problems)))?;
+        let (parsed, places) = &*tree;
 
-        let mut checker = Checker::new(text, &places, variables, dialect, release);
-        let checked = checker.check(&parsed);
+        let mut checker = Checker::new(text, places, variables, dialect, release);
+        let checked = checker.check(parsed);
         let problems = checker.problems().map(CompileFailure::Check);
         let broken = checker.broken().map(CompileFailure::Instantiation);
 
