@@ -76,7 +76,7 @@ mod tests {
             (&other, "kubelet/v1.20.0", None),
             (&other, "kube-controller-manager/v1.20.0", None),
         ] {
-            let found = outside_skew(Release::default(), user, agent);
+            let found = outside_skew(Release::RECORDED, user, agent);
             assert_eq!(found.map(|(_, minor)| minor), minor, "{agent}");
         }
     }

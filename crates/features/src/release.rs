@@ -26,6 +26,9 @@ impl Default for Release {
 impl Release {
     pub(crate) const OLDEST: Self = Self(RELEASES[0].0);
     pub(crate) const DEFAULT: Self = Self(crate::default_minor!());
+    /// The release that `types.jsonl` and most responses were recorded from. A test that expects
+    /// such a response names it, so that the default can change.
+    pub const RECORDED: Self = Self(37);
     /// The newest release, which need not be [`Self::default`].
     pub const LATEST: Self = Self(RELEASES[RELEASES.len() - 1].0);
 

@@ -69,7 +69,10 @@ impl TestCluster {
     }
 
     pub(crate) async fn on(backend: Arc<dyn Backend>) -> Self {
-        let resources = Resources::built_in(Features::default(), &RuntimeConfig::default());
+        let resources = Resources::built_in(
+            Features::of(features::Release::RECORDED),
+            &RuntimeConfig::default(),
+        );
         let catalog =
             Catalog::open(&backend, resources, AboutServer::default(), CatalogOptions::default())
                 .await

@@ -45,9 +45,13 @@ fn server_with(folder: &Path, flag: &str) -> PathBuf {
     script(folder, &format!("exec '{}' \"$@\" '{flag}'", server_binary().display()))
 }
 
+/// Unless `arguments` choose the server's version, it runs as the recorded one, which has all checks.
 fn checker(server: &Path, arguments: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_e2e"));
     command.args(["conformance", "--server-binary"]).arg(server).args(arguments);
+    if !arguments.iter().any(|argument| argument.starts_with("--kubernetes-version")) {
+        command.arg(format!("--kubernetes-version={RECORDED_VERSION}"));
+    }
     // The checker must not pass the user's `APISERVER_FLAGS` on. This one would fail every start.
     command.env("APISERVER_FLAGS", "--no-such-flag");
     command
@@ -59,15 +63,9 @@ fn conformance(server: &Path, arguments: &[&str]) -> (Option<i32>, String) {
     (output.status.code(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
 }
 
-/// Unless `arguments` name a version, the server runs as the recorded one, which has all checks.
 #[track_caller]
 fn assert_passes(arguments: &[&str]) -> String {
-    let recorded = format!("--kubernetes-version={RECORDED_VERSION}");
-    let mut arguments = [&["--verbose"], arguments].concat();
-    if !arguments.iter().any(|argument| argument.starts_with("--kubernetes-version")) {
-        arguments.push(&recorded);
-    }
-    let (code, report) = conformance(&server_binary(), &arguments);
+    let (code, report) = conformance(&server_binary(), &[&["--verbose"], arguments].concat());
     assert_eq!(code, Some(0), "{report}");
     let skipped = report.lines().filter_map(|line| line.strip_prefix("Skipped "));
     for reason in skipped.filter(|line| !line.contains(": known difference: ")) {

@@ -176,7 +176,8 @@ fn each_fault_is_found() {
     let folder = tempfile::tempdir().unwrap();
     for version in VERSIONS {
         let (server, sound) = start(folder.path(), version, ("", |_, _, _| ()));
-        let (code, report) = conformance(&sound, &["--only", CHECK]);
+        let (code, report) =
+            conformance(&sound, &["--only", CHECK, "--kubernetes-version", version]);
         assert_eq!(code, Some(0), "{report}");
         drop(server);
         for (number, fault) in FAULTS.iter().enumerate() {

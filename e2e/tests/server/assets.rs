@@ -7,7 +7,7 @@ use std::process::Command;
 
 use tempfile::TempDir;
 
-use crate::support::server_binary;
+use crate::support::{DEFAULT_VERSION, server_binary};
 
 const KUBECTL: &str = "#!/bin/sh\nprintf 'own kubectl'; printf ' [%s]' \"$@\"\n";
 /// A shell function that writes into every file of a directory, as `cp` or `curl -o` would.
@@ -136,7 +136,10 @@ fn the_assets_follow_an_upgrade_unless_they_are_copies() {
     home.run(
         "apiserver envtest-assets a; apiserver envtest-assets --copy --emulated-version=1.34 b",
     );
-    assert!(home.run("a/kube-apiserver --version").starts_with("Kubernetes v1.37."));
+    assert!(
+        home.run("a/kube-apiserver --version")
+            .starts_with(&format!("Kubernetes {DEFAULT_VERSION}"))
+    );
     home.run("cp \"$BIN/kubectl\" new; mv new \"$BIN/apiserver\"; mv b moved");
     assert!(home.run("a/kube-apiserver --version").starts_with("own kubectl"));
     assert!(home.run("moved/kube-apiserver --version").starts_with("Kubernetes v1.34."));

@@ -24,7 +24,7 @@ use eventually::{skip_without, wait_for};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use crate::support::{NAMESPACES, named, names, send, server_binary};
+use crate::support::{DEFAULT_VERSION, NAMESPACES, named, names, send, server_binary};
 
 /// The default number of concurrent control planes.
 const PLANES: usize = 6;
@@ -174,7 +174,7 @@ fn as_kube_apiserver_the_first_version_is_that_of_kubernetes() {
     };
     assert!(version("version").starts_with("apiserver "));
     let text = version("--version");
-    assert!(text.starts_with("Kubernetes v1.37.2\napiserver "), "{text}");
+    assert!(text.starts_with(&format!("Kubernetes {DEFAULT_VERSION}\napiserver ")), "{text}");
     fs::write(assets.path().join("emulated-version"), "1.34\n").unwrap();
     let text = version("--version");
     assert!(text.starts_with("Kubernetes v1.34.3\napiserver "), "{text}");

@@ -11,7 +11,9 @@ use e2e::http::{Timeouts, read_head};
 use e2e::server::{Backend, Ended, Server, Signal};
 use serde_json::{Value, json};
 
-use crate::support::{FLOW_SCHEMAS, Requests as _, launch, server_binary, start, stop};
+use crate::support::{
+    DEFAULT_VERSION, FLOW_SCHEMAS, Requests as _, launch, server_binary, start, stop,
+};
 
 /// How long the server may take to exit after a signal. If it waited for an open watch, it would
 /// take a minute.
@@ -212,7 +214,7 @@ fn help_and_version_are_printed_and_nothing_else_happens() {
     }
     let version = run(&["--version"]);
     assert_eq!(version.status.code(), Some(0));
-    assert!(version.stdout.contains("v1.37.2"), "{}", version.stdout);
+    assert!(version.stdout.contains(DEFAULT_VERSION), "{}", version.stdout);
     assert_eq!((help.stderr, version.stderr), (String::new(), String::new()));
 }
 
@@ -315,7 +317,7 @@ fn kubectl_uses_every_context_of_the_kubeconfig() {
         } else {
             assert!(!done && stderr.contains("Forbidden"), "{context}: {stdout}{stderr}");
             let (done, stdout, stderr) = kubectl(&["--context", context, "version"]);
-            assert!(done && stdout.contains("v1.37.2"), "{context}: {stdout}{stderr}");
+            assert!(done && stdout.contains(DEFAULT_VERSION), "{context}: {stdout}{stderr}");
         }
     }
     stop(server, STOP_WAIT);

@@ -10,6 +10,11 @@ use e2e::server::{Backend, Launch, Server, Signal};
 use eventually::wait_for;
 use tempfile::TempDir;
 
+/// The Kubernetes version that the server reports without `--emulated-version`.
+pub(crate) const DEFAULT_VERSION: &str = "v1.37.2";
+/// The flag for a test that expects a response of Kubernetes 1.37, which a later version changes.
+pub(crate) const AS_RECORDED: &str = "--emulated-version=1.37";
+
 /// The absolute path of the program under test.
 pub(crate) fn server_binary() -> PathBuf {
     std::path::absolute(e2e::binary::server().unwrap_or_else(|why| panic!("{why}"))).unwrap()

@@ -231,7 +231,7 @@ fn a_rule_is_explained_with_its_values_and_conditions() {
             "decides which of these fields may be set: limited, exempt (beta: the tag enforces this)",
         ),
     ] {
-        let text = run(&["explain-validation", kind], "").unwrap().text;
+        let text = run(&["explain-validation", "--emulated-version=1.37", kind], "").unwrap().text;
         assert!(text.lines().any(|line| line.trim() == sentence), "{sentence} is not in\n{text}");
     }
 }

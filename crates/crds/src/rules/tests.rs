@@ -7,7 +7,7 @@ use crate::schema::{KindName, Schema, check_object, check_status};
 fn compile(spec: &Value) -> Schema {
     let kind = KindName { group: "example.com", version: "v1", kind: "Widget" };
     let schema = json!({"type": "object", "properties": {"spec": spec}});
-    Schema::compile(kind, &schema, Release::default()).unwrap()
+    Schema::compile(kind, &schema, Release::RECORDED).unwrap()
 }
 
 /// A schema whose `spec` has the fields `size` and `color`, and these rules.
@@ -203,7 +203,7 @@ fn root_rules_can_read_kind_and_name() {
     let kind = KindName { group: "example.com", version: "v1", kind: "Widget" };
     let schema = json!({"type": "object", "x-kubernetes-validations": [
         {"rule": "self.metadata.name.startsWith('w') && self.kind == 'Widget'"}]});
-    let schema = Schema::compile(kind, &schema, Release::default()).unwrap();
+    let schema = Schema::compile(kind, &schema, Release::RECORDED).unwrap();
     let object = |name: &str| json!({"apiVersion": "example.com/v1", "kind": "Widget", "metadata": {"name": name}});
     assert!(schema.validate(&object("w1"), None).is_empty());
     let found = schema.validate(&object("x"), None);
@@ -220,7 +220,7 @@ fn exceeding_the_cost_limit_stops_validation() {
     let schema = json!({"type": "object", "properties": {"spec": {"type": "object",
         "x-kubernetes-validations": [{"rule": nested}, {"rule": "false"}],
         "properties": {"list": {"type": "array", "items": {"type": "integer"}}}}}});
-    let schema = Schema::compile(kind, &schema, Release::default()).unwrap();
+    let schema = Schema::compile(kind, &schema, Release::RECORDED).unwrap();
     let list: Vec<i32> = (1..200).collect();
     let found = errors_of(&schema, &json!({ "list": list }), None);
     assert_eq!(
@@ -244,7 +244,7 @@ fn ratcheted_failures_are_reported_separately() {
 }
 
 fn estimate(value: &Value, rule: &str) -> u64 {
-    estimate_in(Release::default(), value, rule)
+    estimate_in(Release::RECORDED, value, rule)
 }
 
 fn estimate_in(release: Release, value: &Value, rule: &str) -> u64 {

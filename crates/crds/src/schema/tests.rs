@@ -28,7 +28,7 @@ fn widget() -> Value {
 
 fn compile(schema: &Value) -> Schema {
     let kind = KindName { group: "example.com", version: "v1", kind: "Widget" };
-    Schema::compile(kind, schema, Release::default()).unwrap()
+    Schema::compile(kind, schema, Release::RECORDED).unwrap()
 }
 
 /// A schema whose only field is `spec`.
@@ -446,7 +446,7 @@ fn a_schema_is_compiled_when_first_needed_and_once_for_equal_versions() {
 fn a_stored_rule_that_does_not_compile_rejects_objects() {
     let schema = json!({ "type": "object", "x-kubernetes-validations": [{ "rule": "self." }] });
     let kind = KindName { group: "example.com", version: "v1", kind: "Widget" };
-    assert!(Schema::compile(kind, &schema, Release::default()).is_err());
+    assert!(Schema::compile(kind, &schema, Release::RECORDED).is_err());
     let errors =
         super::SchemaReader::default().read(kind, &schema).unwrap().validate(&json!({}), None);
     assert!(errors.iter().any(|error| error.to_string().contains("rule compile error")));
@@ -472,7 +472,7 @@ fn unknown_fields_inside_embedded_metadata_are_reported() {
     let schema = Schema::compile(
         kind,
         &json!({"type": "object", "properties": {"e": embedded}}),
-        Release::default(),
+        Release::RECORDED,
     )
     .unwrap();
     let mut object =

@@ -109,14 +109,14 @@ fn compile(spec: &Value) -> Schema {
     Schema::compile(
         KindName { group: "example.com", version: "v1", kind: "Widget" },
         &schema,
-        Release::default(),
+        Release::RECORDED,
     )
     .unwrap()
 }
 
 fn errors_of(definition: &Value) -> Vec<String> {
     let mut errors = ErrorList::default();
-    validate_create(&mut errors, &defaulted(definition), Release::default());
+    validate_create(&mut errors, &defaulted(definition), Release::RECORDED);
     messages(&errors)
 }
 
@@ -260,7 +260,7 @@ fn compile_costly(case: &Value) -> Program {
     let numbers = ListType { item: Type::Int, max: 8, keys: None, declared: true };
     let variables = [("text", Type::Text(64)), ("list", Type::List(Arc::new(numbers)))];
     let variables = variables.map(|(name, value_type)| Variable { name: name.into(), value_type });
-    Program::compile(case["rule"].as_str().unwrap(), &variables, Dialect::Plain, Release::default())
+    Program::compile(case["rule"].as_str().unwrap(), &variables, Dialect::Plain, Release::RECORDED)
         .unwrap()
 }
 

@@ -50,7 +50,7 @@ fn value() -> Json {
 
 fn compile(text: &str) -> Result<Program, String> {
     let variable = Variable { name: "self".to_owned(), value_type: widget() };
-    Program::compile(text, &[variable], Dialect::Plain, Release::default())
+    Program::compile(text, &[variable], Dialect::Plain, Release::RECORDED)
         .map_err(|error| error.to_string())
 }
 
@@ -58,7 +58,7 @@ fn compile(text: &str) -> Result<Program, String> {
 fn evaluated(text: &str) -> String {
     let value_type = widget();
     let variable = Variable { name: "self".to_owned(), value_type: value_type.clone() };
-    let program = match Program::compile(text, &[variable], Dialect::Plain, Release::default()) {
+    let program = match Program::compile(text, &[variable], Dialect::Plain, Release::RECORDED) {
         Ok(program) => program,
         Err(error) => return error.to_string(),
     };
@@ -293,13 +293,8 @@ fn only_a_crd_rule_may_not_list_the_types_of_different_objects() {
     assert!(compile(text).is_err_and(|error| error.contains("expected type")));
 
     let object = Variable { name: "object".to_owned(), value_type: widget() };
-    Program::compile(
-        &text.replace("self", "object"),
-        &[object],
-        Dialect::Plain,
-        Release::default(),
-    )
-    .unwrap();
+    Program::compile(&text.replace("self", "object"), &[object], Dialect::Plain, Release::RECORDED)
+        .unwrap();
 }
 
 #[test]
@@ -401,7 +396,7 @@ fn no_expression_exhausts_the_stack() {
             &repeated(240),
             std::slice::from_ref(&variable),
             Dialect::Plain,
-            Release::default(),
+            Release::RECORDED,
         );
         let (_, cost) = deep.unwrap().evaluate(vec![Value::Int(1)], None, 1_000_000);
         assert!(cost < 10_000, "{before}{middle}{after} costs {cost}");
@@ -411,7 +406,7 @@ fn no_expression_exhausts_the_stack() {
             &repeated(longest),
             std::slice::from_ref(&variable),
             Dialect::Plain,
-            Release::default(),
+            Release::RECORDED,
         );
         assert_eq!(long.is_ok(), may_be_long, "{before}{middle}{after}");
     }

@@ -15,10 +15,10 @@ use crate::kind::Table;
 /// The current time in Table tests.
 pub(crate) const NOW: &str = "2026-11-30T12:00:00Z";
 
-/// The preferred version of a kind, in the default release or else the latest. An unknown kind gets
+/// The preferred version of a kind, in the recorded release or else the latest. An unknown kind gets
 /// the type of a ConfigMap.
 pub(crate) fn built_in(group: &str, kind: &str) -> BuiltInKind {
-    for release in [Release::default(), Release::LATEST] {
+    for release in [Release::RECORDED, Release::LATEST] {
         let versions = recorded::group_versions().iter();
         let versions = versions.filter(|version| version.group_version().group == group);
         let mut resources = versions.flat_map(|version| version.resources(release));
@@ -26,7 +26,7 @@ pub(crate) fn built_in(group: &str, kind: &str) -> BuiltInKind {
             return BuiltInKind::new(group, resource.type_def, Features::of(release));
         }
     }
-    BuiltInKind::new(group, built_in("", "ConfigMap").type_def, Features::default())
+    BuiltInKind::new(group, built_in("", "ConfigMap").type_def, Features::of(Release::RECORDED))
 }
 
 /// Prepares a new object, and adjusts it as a read from storage does.
@@ -67,7 +67,7 @@ pub(crate) fn some_cells(table: &Table, object: &Value, columns: &[&str]) -> Val
 
 /// The messages of the errors that `check` adds.
 pub(crate) fn messages(check: impl FnOnce(&mut Errors)) -> Vec<String> {
-    let mut errors = Errors::default();
+    let mut errors = Errors::new(Features::of(Release::RECORDED));
     check(&mut errors);
     errors.iter().map(ToString::to_string).collect()
 }

@@ -28,7 +28,7 @@ fn results(level: &str, pod: &Value) -> Value {
     let mut runs: Vec<(String, Value)> = Vec::new();
     for version in minors.chain([Version::Latest]) {
         let standard = Standard { level: level.parse().unwrap(), version };
-        let findings = check(features::Release::default(), standard, Pod::of("Pod", pod).unwrap());
+        let findings = check(features::Release::RECORDED, standard, Pod::of("Pod", pod).unwrap());
         let message = if findings.is_empty() { Value::Null } else { json!(details(&findings)) };
         if runs.last().is_none_or(|(_, last)| *last != message) {
             runs.push((version.to_string(), message));

@@ -18,9 +18,13 @@ pub(crate) fn kind_of(resource: &Resource) -> &'static BuiltInKind {
         let mut kinds = BTreeMap::new();
         for version in recorded::group_versions() {
             let group = &version.group_version().group;
-            for Resource { type_def, .. } in version.resources(Release::default()) {
+            for Resource { type_def, .. } in version.resources(Release::RECORDED) {
                 let name = type_def.openapi_name.clone();
-                kinds.entry(name).or_insert(BuiltInKind::new(group, type_def, Features::default()));
+                kinds.entry(name).or_insert(BuiltInKind::new(
+                    group,
+                    type_def,
+                    Features::of(Release::RECORDED),
+                ));
             }
         }
         kinds
@@ -59,7 +63,7 @@ pub(crate) fn resource_of(body: &Value) -> Resource {
         let known = recorded.group_version();
         known.group == group && known.version == version
     });
-    let resources = recorded.unwrap().resources(Release::default());
+    let resources = recorded.unwrap().resources(Release::RECORDED);
     resources.into_iter().find(|resource| resource.kind == kind).unwrap()
 }
 

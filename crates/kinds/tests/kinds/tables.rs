@@ -70,7 +70,7 @@ fn cells(table: &Table, object: &Value) -> Vec<Value> {
 }
 
 fn table_of(group: &str, plural: &str) -> &'static Table {
-    TableChoice::in_release(group, plural, Release::default()).table()
+    TableChoice::in_release(group, plural, Release::RECORDED).table()
 }
 
 #[test]

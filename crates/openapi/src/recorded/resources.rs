@@ -172,7 +172,7 @@ mod tests {
         let line = r#"{"group": "a", "version": "v1", "resources": [{"plural": "as", "singular": "a",
             "kind": "A", "listKind": "AList", "namespaced": true, "verbs": [], "subresources": [],
             "type": "io.k8s.api.core.v1.SecurityProfileOCI"}]}"#;
-        assert!(parse(line, Release::default()).is_empty());
+        assert!(parse(line, Release::RECORDED).is_empty());
         assert_eq!(parse(line, Release::LATEST).len(), 1);
     }
 }

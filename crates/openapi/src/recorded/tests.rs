@@ -19,12 +19,12 @@ fn wire_path(openapi_name: &str, field: &str) -> Option<&'static [u32]> {
 
 #[test]
 fn every_document_matches_the_recording_except_for_descriptions() {
-    let groups = groups(&Features::default());
+    let groups = groups(&Features::of(Release::RECORDED));
     let mut mismatches = Vec::new();
     let keys = v3::keys(&groups);
     assert_eq!(keys.len(), 49);
     for key in keys {
-        let mut ours = v3::document(&groups, &key, Release::default()).expect("a document");
+        let mut ours = v3::document(&groups, &key, Release::RECORDED).expect("a document");
         testing::strip_descriptions(&mut ours);
         let file = key.to_string().replace('/', "__");
         let theirs = testing::recorded(&format!("openapi-v3/{file}.json"));
@@ -36,7 +36,7 @@ fn every_document_matches_the_recording_except_for_descriptions() {
 
 #[test]
 fn legacy_discovery_is_the_recorded_one() {
-    let groups = groups(&Features::default());
+    let groups = groups(&Features::of(Release::RECORDED));
     let recorded = testing::recorded("discovery-legacy.json");
     let recorded = recorded.as_object().expect("an object");
     let served: Vec<_> = groups.iter().flat_map(Group::group_versions).collect();
@@ -51,7 +51,7 @@ fn legacy_discovery_is_the_recorded_one() {
 
 #[test]
 fn aggregated_discovery_is_the_recorded_one() {
-    let groups = groups(&Features::default());
+    let groups = groups(&Features::of(Release::RECORDED));
     let recorded = testing::recorded("discovery-aggregated.json");
     for (part, ours) in [
         ("api", discovery::aggregated_core(&groups)),
@@ -90,7 +90,7 @@ fn field_names_and_protobuf_numbers_are_unique_in_every_type() {
 #[test]
 fn fields_missing_from_the_default_release_are_omitted_when_unset() {
     for any in types::of_any_release() {
-        let Some(default) = type_in(&any.openapi_name, Release::default()) else { continue };
+        let Some(default) = type_in(&any.openapi_name, Release::RECORDED) else { continue };
         for field in &any.fields {
             let is_omitted = match field.shape {
                 Shape::List(_) | Shape::Map(_) => true,
@@ -112,7 +112,7 @@ fn fields_missing_from_the_default_release_are_omitted_when_unset() {
 #[test]
 fn fields_have_their_recorded_presence() {
     let presence = |type_name: &str, field: &str| {
-        let type_def = type_in(type_name, Release::default()).expect("a table");
+        let type_def = type_in(type_name, Release::RECORDED).expect("a table");
         type_def.field(field).expect("a field").presence
     };
     assert_eq!(presence("io.k8s.api.apps.v1.DeploymentSpec", "replicas"), Presence::Optional);
@@ -135,7 +135,7 @@ fn fields_of_inlined_structs_have_a_protobuf_path() {
 #[test]
 fn a_type_may_contain_itself() {
     let schema = "io.k8s.apiextensions-apiserver.pkg.apis.apiextensions.v1.JSONSchemaProps";
-    let type_def = type_in(schema, Release::default()).expect("a table");
+    let type_def = type_in(schema, Release::RECORDED).expect("a table");
     let Shape::List(list) = &type_def.field("allOf").expect("a field").shape else {
         panic!("not a list");
     };
@@ -146,9 +146,9 @@ fn a_type_may_contain_itself() {
 #[test]
 fn marked_patch_strategies_are_published() {
     let document = v3::document(
-        &groups(&Features::default()),
+        &groups(&Features::of(Release::RECORDED)),
         &v3::Key::GroupVersion(GroupVersion::new("apps", "v1")),
-        Release::default(),
+        Release::RECORDED,
     );
     let document = document.expect("a document");
     let strategy = document.pointer(
@@ -159,7 +159,7 @@ fn marked_patch_strategies_are_published() {
 
 #[test]
 fn unknown_types_are_not_found() {
-    assert!(type_in("io.k8s.api.core.v1.Nothing", Release::default()).is_none());
+    assert!(type_in("io.k8s.api.core.v1.Nothing", Release::RECORDED).is_none());
 }
 
 /// Adds a struct and all structs reachable from it to `found`.

@@ -106,7 +106,7 @@ pub fn wire_paths(openapi_name: &str) -> Option<&'static BTreeMap<&'static str, 
 }
 
 pub(super) fn is_described(openapi_name: &str, field: &str) -> bool {
-    entry(openapi_name, ReleaseScope::Of(Release::default()))
+    entry(openapi_name, ReleaseScope::Of(Release::RECORDED))
         .or_else(|| entry(openapi_name, ReleaseScope::Of(Release::LATEST)))
         .is_some_and(|entry| !entry.parsed().undescribed.contains(&field))
 }

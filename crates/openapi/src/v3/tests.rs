@@ -3,7 +3,7 @@ use crate::digest::sha512_hex;
 use crate::testing::{self, FLOWCONTROL};
 
 fn assert_recorded(groups: &[Group], key: &Key) {
-    let mut ours = document(groups, key, Release::default()).expect("a document");
+    let mut ours = document(groups, key, Release::RECORDED).expect("a document");
     testing::strip_descriptions(&mut ours);
     let file = key.to_string().replace('/', "__");
     let theirs = testing::recorded(&format!("openapi-v3/{file}.json"));
@@ -33,7 +33,7 @@ fn the_versions_of_the_core_group_have_the_recorded_document() {
 fn every_schema_operation_and_parameter_has_a_description() {
     let groups = [testing::flowcontrol()];
     for key in keys(&groups) {
-        assert_described(&document(&groups, &key, Release::default()).expect("a document"));
+        assert_described(&document(&groups, &key, Release::RECORDED).expect("a document"));
     }
 }
 
@@ -71,9 +71,9 @@ fn assert_described(document: &Value) {
 #[test]
 fn unserved_groups_and_versions_have_no_document() {
     let groups = [testing::flowcontrol()];
-    assert_eq!(document(&groups, &Key::Group("apps".to_owned()), Release::default()), None);
+    assert_eq!(document(&groups, &Key::Group("apps".to_owned()), Release::RECORDED), None);
     let key = Key::GroupVersion(GroupVersion::new(FLOWCONTROL, "v1beta3"));
-    assert_eq!(document(&groups, &key, Release::default()), None);
+    assert_eq!(document(&groups, &key, Release::RECORDED), None);
 }
 
 #[test]
@@ -90,7 +90,7 @@ fn the_index_points_to_the_documents_with_their_hashes() {
 fn a_custom_resource_is_published_with_its_crd_schema_and_media_types() {
     let groups = [testing::custom()];
     let key = Key::GroupVersion(GroupVersion::new("example.com", "v1"));
-    let document = document(&groups, &key, Release::default()).expect("a document");
+    let document = document(&groups, &key, Release::RECORDED).expect("a document");
     let schemas = &document["components"]["schemas"];
     assert_eq!(schemas["com.example.v1.Widget"], json!({ "type": "object", "x-v3": true }));
     assert!(schemas["io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta"]["properties"].is_object());

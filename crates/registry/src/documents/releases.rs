@@ -206,14 +206,16 @@ mod tests {
 
     #[test]
     fn required_fields_match_the_openapi_of_each_kubernetes_version() {
-        let latest =
-            v2::document(&recorded::groups(&features::Features::default()), Release::default());
+        let latest = v2::document(
+            &recorded::groups(&features::Features::of(Release::RECORDED)),
+            Release::RECORDED,
+        );
         let required = |name: &str| {
             let of = |release| {
                 let document = adapt_to_kubernetes_version(latest.clone(), release);
                 document["definitions"][format!("{KINDS}{name}")].texts("required").join(" ")
             };
-            Vec::from_iter(Release::all().skip(2).take(3).map(of))
+            ["1.35", "1.36", "1.37"].map(|version| of(Release::containing(version).unwrap()))
         };
         assert_eq!(required("apps.v1.ControllerRevision"), ["revision", "revision", "data"]);
         assert_eq!(required("batch.v1.CronJob"), ["", "spec", "spec"]);

@@ -16,7 +16,7 @@ use e2e::server::{Backend, Server, Signal};
 use eventually::wait_for;
 use serde_json::{Value, json};
 
-use crate::support::{Requests as _, launch, named, with_flags};
+use crate::support::{AS_RECORDED, Requests as _, launch, named, with_flags};
 
 const WAIT: Duration = Duration::from_secs(60);
 
@@ -93,7 +93,7 @@ fn play(server: &Server, step: &Value) {
 fn every_event_is_as_kube_apiserver_wrote_it() {
     let recorded: Value = serde_json::from_str(include_str!("recorded.json")).unwrap();
     let folder = tempfile::tempdir().unwrap();
-    let server = start(folder.path(), text(&recorded, "policy"), &[]);
+    let server = start(folder.path(), text(&recorded, "policy"), &[AS_RECORDED]);
 
     let steps = recorded["steps"].as_array().unwrap();
     for step in steps {

@@ -10,7 +10,7 @@ use e2e::server::{Backend, Server};
 use eventually::wait_for;
 use serde_json::json;
 
-use crate::support::{CONFIG_MAPS, CRDS, Requests as _, Running, crd_in, crd_version};
+use crate::support::{AS_RECORDED, CONFIG_MAPS, CRDS, Requests as _, Running, crd_in, crd_version};
 
 fn wait_for_metric(server: &Server, start: &str) -> f64 {
     wait_for(start).until(|| server.metric(start), Option::is_some).unwrap()
@@ -132,7 +132,7 @@ fn a_timeout_before_authorization_is_counted_only_as_a_termination() {
 
 #[test]
 fn the_names_of_objects_do_not_become_labels() {
-    let server = Running::new();
+    let server = Running::with(&[AS_RECORDED]);
     let schema = json!({"type": "object"});
     let crd = crd_in("example.com", "Cluster", "proxy", "Thing", &[crd_version("v1", &schema)]);
     assert_eq!(server.send("POST", CRDS, crd).0, 201);

@@ -4,7 +4,7 @@ use e2e::server::Backend;
 use serde_json::json;
 
 use super::support::{WIDGETS, condition, version, widget, widgets};
-use crate::support::{CRDS, Requests as _, Running, crd};
+use crate::support::{AS_RECORDED, CRDS, Requests as _, Running, crd};
 
 #[test]
 fn custom_resources_are_served_after_a_restart() {
@@ -23,7 +23,7 @@ fn custom_resources_are_served_after_a_restart() {
 
 #[test]
 fn a_terminating_crd_deletes_its_objects_and_rejects_creates() {
-    let running = Running::new();
+    let running = Running::with(&[AS_RECORDED]);
     running.define(&widgets());
     let mut held = widget("held");
     held["metadata"]["finalizers"] = json!(["example.com/hold"]);

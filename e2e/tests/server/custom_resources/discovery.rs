@@ -5,7 +5,7 @@ use eventually::wait_for;
 use serde_json::{Value, json};
 
 use super::support::{PROTOBUF, TABLE, WIDGETS, widget, widgets};
-use crate::support::{CRDS, Requests as _, Running};
+use crate::support::{AS_RECORDED, CRDS, Requests as _, Running};
 
 #[test]
 fn discovery_and_openapi_follow_crd_changes() {
@@ -127,7 +127,7 @@ fn bodies_need_the_right_kind_api_version_and_metadata() {
 
 #[test]
 fn unserved_paths_get_a_plain_404_and_tables_have_default_columns() {
-    let running = Running::new();
+    let running = Running::with(&[AS_RECORDED]);
     running.define(&widgets());
     running.call_ok("POST", WIDGETS, widget("a"));
     let (status, text) = running.send("POST", "/apis/example.com/v1/widgets", widget("b"));

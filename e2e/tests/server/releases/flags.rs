@@ -9,11 +9,15 @@ use eventually::wait_for;
 use serde_json::json;
 
 use super::{NEWEST, RELEASES, get, start};
-use crate::support::{launch, send, server_binary};
+use crate::support::{DEFAULT_VERSION, launch, send, server_binary};
 
 /// The first Kubernetes version that is not supported yet.
 fn too_new() -> String {
     format!("1.{}", NEWEST["1.".len()..].parse::<u8>().unwrap() + 1)
+}
+
+fn default_minor() -> &'static str {
+    DEFAULT_VERSION.split('.').nth(1).unwrap()
 }
 
 #[test]
@@ -167,9 +171,11 @@ fn settings_that_cannot_be_honoured_end_the_start() {
 #[test]
 fn envtest_assets_remember_their_release_and_a_flag_overrides_it() {
     let assets = tempfile::tempdir().unwrap();
-    for (of_assets, of_server, minor) in
-        [(Some("v1.34.x"), None, "34"), (Some("1.34.1"), Some("1.35"), "35"), (None, None, "37")]
-    {
+    for (of_assets, of_server, minor) in [
+        (Some("v1.34.x"), None, "34"),
+        (Some("1.34.1"), Some("1.35"), "35"),
+        (None, None, default_minor()),
+    ] {
         let flag =
             |version: Option<&str>| version.map(|version| format!("--emulated-version={version}"));
         let mut command = Command::new(server_binary());
@@ -231,9 +237,9 @@ fn setup_envtest_prints_assets_of_the_release_that_a_makefile_asks_for() {
         ("use 1.34 --bin-dir bin -p path", "34"),
         ("--arch=amd64 use -i --bin-dir=bin --print=path ~1.35.1!", "35"),
         ("use <1.37 --bin-dir bin -p path", "36"),
-        ("use latest --bin-dir bin -p path", "37"),
-        ("use --bin-dir bin -p path", "37"),
-        ("use >=1.34 --bin-dir bin -p path", "37"),
+        ("use latest --bin-dir bin -p path", default_minor()),
+        ("use --bin-dir bin -p path", default_minor()),
+        ("use >=1.34 --bin-dir bin -p path", default_minor()),
         ("use >1.37 --bin-dir bin -p path", &NEWEST["1.".len()..]),
         ("use 1.37 --bin-dir bin -p path", "37"),
         ("use 1.38.x --bin-dir bin -p path", "38"),

@@ -10,7 +10,7 @@ fn read(text: &str) -> Result<AuthenticationConfig, String> {
         text.as_bytes(),
         Path::new("authn.yaml"),
         &[SERVICE_ACCOUNTS.to_owned()],
-        Release::default(),
+        Release::RECORDED,
         ConfigLoadReason::Start,
     )
     .map_err(|error| error.to_string())
@@ -306,7 +306,7 @@ fn a_reload_leaves_out_an_issuer_that_only_this_server_rejects() {
             text.as_bytes(),
             Path::new("authn.yaml"),
             &[],
-            Release::default(),
+            Release::RECORDED,
             ConfigLoadReason::Reload { has_egress },
         );
         let urls = config.map(|config| {

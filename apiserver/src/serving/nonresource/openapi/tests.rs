@@ -34,8 +34,9 @@ async fn hash_and_text(documents: &Documents, key: &str) -> (String, Bytes) {
 #[tokio::test]
 async fn the_hash_of_a_crd_document_changes_exactly_when_its_text_does() {
     let schema = "/spec/versions/0/schema/openAPIV3Schema";
-    let of =
-        async |crd: &Value| hash_and_text(&documents(Features::default(), &[], crd), WIDGETS).await;
+    let of = async |crd: &Value| {
+        hash_and_text(&documents(Features::of(Release::RECORDED), &[], crd), WIDGETS).await
+    };
     let (hash, text) = of(&definition()).await;
 
     for (parent, member, value, is_shown) in [
@@ -61,15 +62,20 @@ async fn the_hash_of_a_crd_document_changes_exactly_when_its_text_does() {
 
 #[tokio::test]
 async fn the_hash_of_a_built_in_document_changes_with_the_flags_that_change_its_text() {
-    let without_resize = Features::default().with(Gate::InPlacePodVerticalScaling, false);
+    let without_resize =
+        Features::of(Release::RECORDED).with(Gate::InPlacePodVerticalScaling, false);
     for (key, features, runtime_config) in [
         ("version", Features::of(Release::LATEST), None),
         ("api/v1", without_resize, None),
-        ("apis/batch/v1", Features::default(), Some("batch/v1/cronjobs=false")),
+        ("apis/batch/v1", Features::of(Release::RECORDED), Some("batch/v1/cronjobs=false")),
         // A StatefulSet has claims in it, whose type then loses its kind.
-        ("apis/apps/v1", Features::default(), Some("api/v1/persistentvolumeclaims=false")),
+        (
+            "apis/apps/v1",
+            Features::of(Release::RECORDED),
+            Some("api/v1/persistentvolumeclaims=false"),
+        ),
     ] {
-        let usual = documents(Features::default(), &[], &definition());
+        let usual = documents(Features::of(Release::RECORDED), &[], &definition());
         let (hash, text) = hash_and_text(&usual, key).await;
         let other = documents(features, runtime_config.as_slice(), &definition());
         let (other_hash, other_text) = hash_and_text(&other, key).await;

@@ -99,6 +99,7 @@ fn lists_add_up_and_are_split_at_commas_where_kube_apiserver_does() {
         "--service-account-issuer=https://one",
         "--service-account-issuer=https://two",
         "--api-audiences=x,y",
+        "--emulated-version=1.37",
         "--feature-gates=WatchList=false,AllAlpha=true",
         "--feature-gates=OpenAPIEnums=false",
     ])
@@ -382,7 +383,8 @@ fn a_gate_set_by_name_wins_over_its_group() {
     let is_on = |flags: &[&str], name: &str| {
         read(flags).unwrap().features.gates().any(|(known, _, on)| on && known == name)
     };
-    let flags = ["--feature-gates=DeclarativeValidationBeta=true,AllBeta=false"];
+    let flags =
+        ["--emulated-version=1.37", "--feature-gates=DeclarativeValidationBeta=true,AllBeta=false"];
     assert!(is_on(&flags, "DeclarativeValidationBeta"));
     assert!(!is_on(&flags, "WatchList"));
     assert!(is_on(&[], "WatchList"));
@@ -524,8 +526,9 @@ fn help_and_version_are_no_failures() {
     }
 
     let Err(Exit::Success(text)) = read(&["--version"]) else { panic!() };
+    let default = features::Release::default().git_version();
+    assert_eq!(text, crate::command_line::version_line(option_env!("APISERVER_COMMIT"), &default));
     let line = |commit| crate::command_line::version_line(commit, "v1.37.2");
-    assert_eq!(text, line(option_env!("APISERVER_COMMIT")));
     assert_eq!(line(None), format!("apiserver {VERSION} (Kubernetes v1.37.2)\n"));
     assert_eq!(line(Some("")), line(None));
     assert_eq!(

@@ -63,9 +63,7 @@ pub(crate) fn parser() -> Command {
     let parser = Apf::augment_subcommands(Command::new(NAME))
         .about("Examine any cluster's API Priority and Fairness")
         .long_about("Explain, lint, simulate and view any cluster's API Priority and Fairness")
-        .after_help(
-            "Exits with 1 for findings or unmet expectations, and with 2 for unreadable input.",
-        )
+        .after_help("Exits with 1 for findings or unmet expectations, and 2 for unreadable input.")
         .mut_subcommands(|command| with_help(command).args_override_self(true));
     with_help(parser)
 }

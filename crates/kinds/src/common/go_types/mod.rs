@@ -136,7 +136,7 @@ mod tests {
     #[test]
     fn the_fields_of_later_releases_are_listed() {
         let is_later =
-            |row: &&FieldHistory| row.is_in(Release::LATEST) && !row.is_in(Release::default());
+            |row: &&FieldHistory| row.is_in(Release::LATEST) && !row.is_in(Release::RECORDED);
         for name in FieldHistory::all().iter().filter(is_later).map(FieldHistory::name) {
             let Some(fields) = name.split('.').nth(2).and_then(|it| TYPES.get(it)) else {
                 continue;
@@ -152,7 +152,7 @@ mod tests {
             "metadata": { "creationTimestamp": null, "labels": { "a": "b" } },
             "spec": { "hostNetwork": true, "dnsPolicy": "Default", "readinessGates": [{}] },
         });
-        let kept = kept(Release::default(), "PodTemplateSpec", &template);
+        let kept = kept(Release::RECORDED, "PodTemplateSpec", &template);
         assert!(kept.to_string().starts_with(r#"{"labels":{"a":"b"},"Spec":{"Volumes":null,"#));
         assert_eq!(kept["Spec"]["SecurityContext"]["HostNetwork"], true);
         assert_eq!(kept["Spec"]["DNSPolicy"], "Default");
@@ -164,7 +164,7 @@ mod tests {
     fn a_diff_has_three_lines_of_context() {
         let container = |tty: bool| json!({ "name": "<c>", "tty": tty });
         assert_eq!(
-            difference(Release::default(), "Container", &container(false), &container(true)),
+            difference(Release::RECORDED, "Container", &container(false), &container(true)),
             "@@ -23,5 +23,5 @@\n  \"SecurityContext\": null,\n  \"Stdin\": false,\n  \
              \"StdinOnce\": false,\n- \"TTY\": false\n+ \"TTY\": true\n }\n"
         );

@@ -225,7 +225,8 @@ mod tests {
             (values("1Ki", "1024"), kibi, kibi),
         ] {
             for (is_on, expected) in [(false, off), (true, on)] {
-                let features = Features::default().with(Gate::DRAFractionalCapacityRange, is_on);
+                let features = Features::of(features::Release::RECORDED)
+                    .with(Gate::DRAFractionalCapacityRange, is_on);
                 let mut errors = Errors::new(features);
                 slices::validate_slice(&mut errors, &slice(&policy));
                 let found: Vec<_> = errors.iter().map(ToString::to_string).collect();
@@ -239,7 +240,7 @@ mod tests {
     fn an_update_may_keep_a_policy_that_is_no_longer_valid() {
         let old = slice(&range("4500m", "0", "1500m"));
         for (default, is_valid) in [("4500m", true), ("3", false)] {
-            let mut errors = Errors::new(Features::default());
+            let mut errors = Errors::new(Features::of(features::Release::RECORDED));
             slices::validate_slice_update(&mut errors, &slice(&range(default, "0", "1500m")), &old);
             assert_eq!(errors.is_empty(), is_valid, "{default}");
         }

@@ -239,7 +239,7 @@ mod tests {
     fn a_rejected_context_is_shown_with_the_fields_of_the_release() {
         let context = json!({ "allowPrivilegeEscalation": false, "privileged": true });
         let container = json!({ "securityContext": context });
-        for (release, has_field) in [(Release::default(), false), (Release::LATEST, true)] {
+        for (release, has_field) in [(Release::RECORDED, false), (Release::LATEST, true)] {
             let mut errors = Errors::new(Features::of(release));
             validate_container(&mut errors, &container, &json!({}), &Path::default());
             let message = errors.aggregate().unwrap();
