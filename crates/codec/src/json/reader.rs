@@ -81,7 +81,7 @@ impl<'a> JsonReader<'a> {
         Some(())
     }
 
-    /// Reads an integer that is not negative.
+    /// Reads an integer that is not negative, and has at most 18 digits.
     #[inline]
     pub(crate) fn digits(&mut self) -> Option<i64> {
         let length = self.rest.iter().position(|byte| !byte.is_ascii_digit())?;
@@ -89,7 +89,8 @@ impl<'a> JsonReader<'a> {
             return None;
         };
         self.rest = rest;
-        str::from_utf8(digits).ok()?.parse().ok()
+        let add = |number, digit: &u8| number * 10 + i64::from(digit - b'0');
+        (1..=18).contains(&length).then(|| digits.iter().fold(0, add))
     }
 
     /// Skips `null`, and returns whether that was the next value.
@@ -248,9 +249,9 @@ fn find_closing_quote(text: &[u8]) -> Option<usize> {
     Some(at)
 }
 
-/// Searches the first words eight bytes at a time, because most strings are too short for vector
+/// Searches the first block eight bytes at a time, because most strings are too short for vector
 /// instructions to pay.
-#[inline]
+#[inline(always)]
 fn find_quote_or_backslash(text: &[u8]) -> Option<usize> {
     const ONES: u64 = u64::from_le_bytes([1; 8]);
     // The lowest bit that is set in the result lies in the first byte of `word` that equals `byte`.
@@ -259,16 +260,17 @@ fn find_quote_or_backslash(text: &[u8]) -> Option<usize> {
         difference.wrapping_sub(ONES) & !difference & (ONES << 7)
     };
 
-    let (words, _) = text[..text.len().min(2 * BLOCK_BYTES)].as_chunks();
-    for (index, word) in words.iter().enumerate() {
+    let Some(start) = text.first_chunk::<BLOCK_BYTES>() else {
+        return memchr::memchr2(b'"', b'\\', text);
+    };
+    for (index, word) in start.as_chunks().0.iter().enumerate() {
         let word = u64::from_le_bytes(*word);
         let found = marks(word, b'"') | marks(word, b'\\');
         if found != 0 {
             return Some(8 * index + found.trailing_zeros() as usize / 8);
         }
     }
-    let searched = 8 * words.len();
-    Some(searched + memchr::memchr2(b'"', b'\\', &text[searched..])?)
+    Some(BLOCK_BYTES + memchr::memchr2(b'"', b'\\', &text[BLOCK_BYTES..])?)
 }
 
 /// Whether the search for the end of `fieldsV1` stops at `byte`. It stops at whatever can delimit

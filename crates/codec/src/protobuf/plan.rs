@@ -97,7 +97,7 @@ impl StructPlan {
 
     /// The index of the field whose key `json` starts with. The search begins at `from`, because
     /// objects are mostly in the order of their type.
-    #[inline]
+    #[inline(always)]
     pub(super) fn find(&self, json: &[u8], from: usize) -> Option<usize> {
         let word = first_word(json);
         let is_next = |FieldPlan { key, .. }: &FieldPlan| {

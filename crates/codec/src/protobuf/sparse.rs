@@ -139,8 +139,17 @@ impl MessageBuilder {
     }
 
     /// Makes all that follows `start` the content of the message field that begins there.
-    #[inline]
+    #[inline(always)]
     pub(super) fn end(&mut self, start: usize) {
+        let length = self.encoded.len() - start;
+        if length < 128 && self.gaps.last().is_none_or(|gap| gap.offset <= start) {
+            self.encoded[start - 1] = length as u8;
+        } else {
+            self.end_long(start);
+        }
+    }
+
+    fn end_long(&mut self, start: usize) {
         let before = self.encoded.len();
         let first_gap = self.first_gap_after(start);
         let gaps = &mut self.gaps[first_gap..];

@@ -88,6 +88,7 @@ impl<'a> Transcoder<'a> {
         MessageBuilder { encoded: encoded.as_slice().into(), gaps }.finish()
     }
 
+    #[inline(always)]
     fn put_struct(&mut self, json: &mut JsonReader<'_>, plan: &'static StructPlan) -> Option<()> {
         if self.depth == LEVELS_MAX {
             return None;
@@ -128,33 +129,31 @@ impl<'a> Transcoder<'a> {
             };
             next_index = index + 1;
             let field = &plan.fields[index];
-            if field.number > last.number {
-                self.put_absent(&plan.empty[last.in_empty..field.absent.start]);
-                self.put_field(json, plan, field)?;
+            let is_in_order = field.number > last.number;
+            if is_in_order && last.in_empty < field.absent.start {
+                self.out.encoded.extend_from_slice(&plan.empty[last.in_empty..field.absent.start]);
+            }
+            self.put_field(json, plan, field)?;
+            if is_in_order {
                 let in_out = self.out.encoded.len();
                 last = Position { number: field.number, in_empty: field.absent.end, in_out };
                 self.written.push(last);
             } else {
-                self.put_field(json, plan, field)?;
                 self.move_to_its_place(field, last.in_out, first)?;
                 last.in_out = self.out.encoded.len();
             }
         }
 
-        self.put_absent(&plan.empty[last.in_empty..]);
+        if last.in_empty < plan.empty.len() {
+            self.out.encoded.extend_from_slice(&plan.empty[last.in_empty..]);
+        }
         self.written.truncate(first);
         Some(())
     }
 
-    #[inline]
-    fn put_absent(&mut self, bytes: &[u8]) {
-        if !bytes.is_empty() {
-            self.out.encoded.extend_from_slice(bytes);
-        }
-    }
-
     /// Moves a field that JSON has later than protobuf. It was written at `from`, and its struct
     /// begins at `first` in `self.written`. Fails if the struct has that field already.
+    #[inline(never)]
     fn move_to_its_place(&mut self, field: &FieldPlan, from: usize, first: usize) -> Option<()> {
         let FieldPlan { number, ref absent, .. } = *field;
         let index = first + self.written[first..].iter().rposition(|it| it.number <= number)?;
@@ -172,7 +171,7 @@ impl<'a> Transcoder<'a> {
     }
 
     /// Reads a field from its key to the comma after it, or all fields of its embedded struct.
-    #[inline]
+    #[inline(always)]
     fn put_field(
         &mut self,
         json: &mut JsonReader<'_>,
@@ -188,7 +187,7 @@ impl<'a> Transcoder<'a> {
 
         json.advance(field.key.text.len());
         if json.skip_null() {
-            self.put_absent(&parent.empty[field.absent.clone()]);
+            self.out.encoded.extend_from_slice(&parent.empty[field.absent.clone()]);
         } else if field.is_wrapped_list {
             // Only discovery documents have a wrapped list, and they are never stored.
             return None;
@@ -209,17 +208,28 @@ impl<'a> Transcoder<'a> {
         shape: &'static Shape,
         field: &'static FieldPlan,
     ) -> Option<()> {
-        // Most values are strings, which are therefore written without a call.
-        let Shape::String(_) = shape else { return self.put_other(json, number, shape, field) };
-        match json.string()? {
-            Cow::Borrowed(text) if text.len() >= GAP_BYTES_MIN.get() => {
-                self.out.put_gap(number, self.source.slice_ref(text), false);
+        // The most common values are written without a call.
+        match shape {
+            Shape::String(_) => match json.string()? {
+                Cow::Borrowed(text) if text.len() >= GAP_BYTES_MIN.get() => {
+                    self.out.put_gap(number, self.source.slice_ref(text), false);
+                }
+                text => put_bytes(&mut self.out.encoded, number, &text),
+            },
+            Shape::Struct(type_ref) => {
+                let start = self.out.begin(number);
+                self.put_struct(json, field.inner(type_ref))?;
+                self.out.end(start);
             }
-            text => put_bytes(&mut self.out.encoded, number, &text),
+            Shape::Int32 | Shape::Int64 if let Some(integer) = json.attempt(JsonReader::digits) => {
+                put_integer(&mut self.out.encoded, number, integer);
+            }
+            _ => self.put_other(json, number, shape, field)?,
         }
         Some(())
     }
 
+    #[inline(never)]
     fn put_other(
         &mut self,
         json: &mut JsonReader<'_>,
@@ -229,19 +239,11 @@ impl<'a> Transcoder<'a> {
     ) -> Option<()> {
         let out = &mut self.out.encoded;
         match shape {
-            Shape::Struct(type_ref) => {
-                let start = self.out.begin(number);
-                self.put_struct(json, field.inner(type_ref))?;
-                self.out.end(start);
-            }
             Shape::List(list) => {
                 json.sequence(b'[', b']', |json| self.put_item(json, number, &list.item, field))?;
             }
             Shape::Map(shape) => self.put_entries(json, number, shape, field)?,
             Shape::Bytes => self.put_bytes(number, json.string()?),
-            Shape::Int32 | Shape::Int64 if let Some(integer) = json.attempt(JsonReader::digits) => {
-                put_integer(out, number, integer);
-            }
             Shape::Time if let Some(seconds) = json.attempt(JsonReader::unix_seconds) => {
                 scalar::put_timestamp(out, number, seconds);
             }
@@ -277,6 +279,7 @@ impl<'a> Transcoder<'a> {
     }
 
     /// Like [`Self::put_value`], but writes the zero value for `null`.
+    #[inline(always)]
     fn put_item(
         &mut self,
         json: &mut JsonReader<'_>,
