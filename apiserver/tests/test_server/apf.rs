@@ -226,6 +226,7 @@ fn unreadable_input_exits_with_2_and_names_its_cause() {
         ("top --context a --sort-by 429s", "", "--sort-by 429s needs --audit"),
         ("suggest --jail a --protect b", "", "name one user"),
         ("", "", "name a command: explain, lint, diff, simulate, top, suggest"),
+        ("", "", " or view"),
     ] {
         let (code, text) = apf(arguments, stdin);
         assert!(code == 2 && text.contains(cause), "{arguments}: {code} {text}");

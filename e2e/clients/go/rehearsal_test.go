@@ -1,6 +1,7 @@
 package clients
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -49,6 +50,10 @@ func rehearse(t *testing.T, recipe string, test func(*testing.T, *rehearsal)) {
 func (r *rehearsal) begin() {
 	manifest, err := os.ReadFile("../../../manifests/rehearsal/" + r.recipe + ".yaml")
 	must(r.t, err)
+	if r.recipe == "expired-watch" {
+		// A watch of an earlier test could still be open on the server, and use up the Fault.
+		manifest = bytes.Replace(manifest, []byte(`namespaces: ["*"]`), fmt.Appendf(nil, "namespaces: [%q]", r.namespace), 1)
+	}
 	post := r.admin.RESTClient().Post().AbsPath(faults).SetHeader("Content-Type", "application/yaml")
 	_, err = post.SetHeader("Accept", "application/json").Body(manifest).DoRaw(r.t.Context())
 	must(r.t, err)

@@ -177,6 +177,17 @@ fn a_run_that_cannot_check_anything_is_an_error() {
 }
 
 #[test]
+fn without_a_version_the_checker_expects_the_one_that_the_server_reports() {
+    let folder = tempfile::tempdir().unwrap();
+    let server = server_with(folder.path(), "--emulated-version=1.34");
+    let mut command = Command::new(env!("CARGO_BIN_EXE_e2e"));
+    command.args(["conformance", "--only=crud/plc-create", "--server-binary"]).arg(server);
+    let output = command.output().unwrap();
+    let report = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+    assert!(output.status.success() && report.contains(" as Kubernetes 1.34"), "{report}");
+}
+
+#[test]
 fn some_cases_that_differ_in_older_versions_agree() {
     for version in ["--kubernetes-version=1.33", "--kubernetes-version=1.34"] {
         assert_passes(&[version, "--area=discovery-and-access"]);

@@ -43,7 +43,7 @@ impl TestServerBuilder {
         self
     }
 
-    /// Emulates a Kubernetes version, such as `1.34`, instead of 1.37.
+    /// Emulates a Kubernetes version, such as `1.34`, instead of the default one.
     #[must_use]
     pub fn kubernetes_version(self, version: &str) -> Self {
         self.flag(format!("--emulated-version={version}"))

@@ -208,7 +208,9 @@ mod tests {
     /// Returns a property of a metric for each Kubernetes version from 1.33 to 1.37.
     fn by_release<T>(name: &str, of: impl Fn(Metric) -> T) -> Vec<Option<T>> {
         let find = |release| metrics(release).find(|metric| metric.name == name).map(&of);
-        Release::all().take(5).map(find).collect()
+        ["1.33", "1.34", "1.35", "1.36", "1.37"]
+            .map(|version| find(Release::containing(version).unwrap()))
+            .into()
     }
 
     #[test]
@@ -217,6 +219,14 @@ mod tests {
             assert!(table::all().any(|metric| metric.name == *name), "{name}");
         }
         assert!(CHANGES.iter().rev().is_sorted_by_key(|(since, ..)| *since));
+    }
+
+    #[test]
+    fn every_row_names_a_served_kubernetes_version() {
+        let versions = CHANGES.iter().map(|row| row.0).chain(PROMOTIONS.iter().map(|row| row.0));
+        for version in versions.chain(DEPRECATIONS.iter().flat_map(|row| [row.2, row.3])) {
+            assert!(Release::all().any(|release| release.to_string() == version), "{version}");
+        }
     }
 
     /// `e2e/recordings.md` says how the levels are recorded.

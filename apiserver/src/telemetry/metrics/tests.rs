@@ -253,7 +253,8 @@ fn dry_runs_are_excluded_from_the_sli_duration_since_1_35() {
         metrics.requests.answered(&endpoint, &answer(201));
         metrics.text().contains("apiserver_request_sli_duration_seconds")
     };
-    let found: Vec<_> = Release::all().take(5).map(has_sli).collect();
+    let found = ["1.33", "1.34", "1.35", "1.36", "1.37"]
+        .map(|version| has_sli(Release::containing(version).unwrap()));
     assert_eq!(found, [true, true, false, false, false]);
 }
 

@@ -35,6 +35,7 @@ changes! {
     34 MonitoringReadsNodeMetrics "The role system:monitoring may get nodes/metrics.";
     34 NoAppArmorAnnotations "AppArmor fields are no longer copied to annotations.";
     34 OmittedCreationTimestamp "A missing creationTimestamp is omitted, not null.";
+    34 PublishedScaleDefault "OpenAPI shows the default of a Scale's replicas.";
     34 ScaleTargetVersion "The apiVersion of an autoscaler's references is validated.";
     34 StatefulSetTemplateRules "The pod spec and the claim templates of a StatefulSet are validated.";
     34 UserNamespacesExcludeDevices "A pod in a user namespace cannot have volumeDevices.";
@@ -69,6 +70,7 @@ changes! {
     // 1.36 are given the stricter validation and the later wording.
     35 EndPortValue "The error for an endPort below the port shows the endPort.";
     35 NoSecretsColumn "The Table of ServiceAccounts no longer counts their secrets.";
+    35 RevisedOpenApiSchemas "OpenAPI has more enums, and marks only lists as atomic lists.";
     35 ReviewErrorsAtSpec "An access review with no attributes, or both kinds, is reported at spec.";
     35 RevisedDefaultRoles "Default roles cover events.k8s.io, and lose unused rules.";
     35 RuntimeClassTolerationPath "The path of a RuntimeClass's tolerations names them once.";

@@ -40,8 +40,7 @@ pub(crate) const RESOURCES: &[ResourceHistory] = &[
     alias(RESOURCE, "v1beta2", &["devicetaintrules"]).since(36).retired("1.39", "1.42"),
     alias(STORAGE, "v1beta1", &["volumeattributesclasses"]).replaced("1.34", "1.37"),
 
-    // Kubernetes removed these versions before 1.33. This project adds them from its default
-    // release on.
+    // Kubernetes removed these versions before 1.33. This project adds them from 1.37 on.
     version(FLOW_CONTROL, "v1beta3", FLOWS).since(37),
     version(FLOW_CONTROL, "v1beta2", FLOWS).since(37),
     version(FLOW_CONTROL, "v1beta1", FLOWS).since(37),

@@ -12,7 +12,7 @@ use validation::field::ErrorList;
 use validation::flowcontrol::{Context, Gates};
 use validation::lifecycle::Silent;
 
-/// The kind of a type in the default release. Kinds are shared, because their tags compile slowly.
+/// The kind of a type in the recorded release. Kinds are shared, because their tags compile slowly.
 pub(crate) fn kind_of(resource: &Resource) -> &'static BuiltInKind {
     static KINDS: LazyLock<BTreeMap<String, BuiltInKind>> = LazyLock::new(|| {
         let mut kinds = BTreeMap::new();

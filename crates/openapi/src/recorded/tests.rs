@@ -85,10 +85,10 @@ fn field_names_and_protobuf_numbers_are_unique_in_every_type() {
     assert_eq!(types::names().count(), 534);
 }
 
-/// A field that the default release lacks must be optional, a list or a map. Protobuf writes any
+/// A field that the recorded release lacks must be optional, a list or a map. Protobuf writes any
 /// other field even when it is unset, which would change the responses of releases without it.
 #[test]
-fn fields_missing_from_the_default_release_are_omitted_when_unset() {
+fn fields_missing_from_the_recorded_release_are_omitted_when_unset() {
     for any in types::of_any_release() {
         let Some(default) = type_in(&any.openapi_name, Release::RECORDED) else { continue };
         for field in &any.fields {

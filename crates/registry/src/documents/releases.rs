@@ -14,10 +14,6 @@ const META: &str = "io.k8s.apimachinery.pkg.apis.meta.v1.";
 const BUILT_IN: [&str; 4] =
     [KINDS, META, "io.k8s.apiextensions-apiserver.", "io.k8s.kube-aggregator."];
 
-/// The Kubernetes version that is assumed for a schema change when we only know that it happened
-/// between 1.34 and 1.37.
-const ASSUMED_VERSION: &str = "1.35";
-
 /// Changes to `required`. Each row has the Kubernetes version of the change, the type, and the
 /// fields that were required before.
 #[rustfmt::skip]
@@ -58,20 +54,17 @@ const REQUIRED_BEFORE: &[(&str, &str, &[&str])] = &[
     ("1.37", "resource.v1.ResourceClaimTemplateSpec", &["spec"]),
  ];
 
-/// Schema keywords that were added later. Each row has the Kubernetes version that added it, the
-/// type, the field and the keyword.
-#[rustfmt::skip]
-const ADDED_KEYWORDS: &[(&str, &str, &str, &str)] = &[
-    ("1.34", "autoscaling.v1.ScaleSpec", "replicas", "default"),
-    (ASSUMED_VERSION, "admissionregistration.v1.NamedRuleWithOperations", "scope", "enum"),
-    (ASSUMED_VERSION, "admissionregistration.v1.RuleWithOperations", "scope", "enum"),
-    (ASSUMED_VERSION, "resource.v1.DeviceAllocationConfiguration", "source", "enum"),
-    (ASSUMED_VERSION, "resource.v1.DeviceSubRequest", "allocationMode", "enum"),
-    (ASSUMED_VERSION, "resource.v1.ExactDeviceRequest", "allocationMode", "enum"),
+/// The fields whose `enum` was added with [`Change::RevisedOpenApiSchemas`].
+const ADDED_ENUMS: [(&str, &str); 5] = [
+    ("admissionregistration.v1.NamedRuleWithOperations", "scope"),
+    ("admissionregistration.v1.RuleWithOperations", "scope"),
+    ("resource.v1.DeviceAllocationConfiguration", "source"),
+    ("resource.v1.DeviceSubRequest", "allocationMode"),
+    ("resource.v1.ExactDeviceRequest", "allocationMode"),
 ];
 
 /// Fields that are not lists, but were marked `x-kubernetes-list-type: atomic` before
-/// [`ASSUMED_VERSION`].
+/// [`Change::RevisedOpenApiSchemas`].
 const FORMERLY_ATOMIC: [(&str, &str, &str); 3] = [
     (KINDS, "certificates.v1.CertificateSigningRequestSpec", "request"),
     (KINDS, "certificates.v1.CertificateSigningRequestStatus", "certificate"),
@@ -84,7 +77,7 @@ pub(super) fn adapt_to_kubernetes_version(mut document: Value, release: Release)
     }
     if let Some(types) = document.pointer_mut("/components/schemas") {
         undo_newer_schema_changes(types, release);
-        if !release.includes(ASSUMED_VERSION) {
+        if !release.has(Change::RevisedOpenApiSchemas) {
             undo_newer_v3_schema_changes(types);
         }
     }
@@ -113,13 +106,18 @@ fn undo_newer_schema_changes(types: &mut Value, release: Release) {
         }
     }
 
-    for (_, name, field, keyword) in ADDED_KEYWORDS.iter().filter(|row| !release.includes(row.0)) {
-        if let Some(schema) = property(types, KINDS, name, field) {
-            schema.take_member(keyword);
-        }
+    if !release.has(Change::PublishedScaleDefault)
+        && let Some(schema) = property(types, KINDS, "autoscaling.v1.ScaleSpec", "replicas")
+    {
+        schema.take_member("default");
     }
 
-    if !release.includes(ASSUMED_VERSION) {
+    if !release.has(Change::RevisedOpenApiSchemas) {
+        for (name, field) in ADDED_ENUMS {
+            if let Some(schema) = property(types, KINDS, name, field) {
+                schema.take_member("enum");
+            }
+        }
         for (package, name, field) in FORMERLY_ATOMIC {
             if let Some(schema) = property(types, package, name, field) {
                 schema.set("x-kubernetes-list-type", "atomic");
@@ -141,7 +139,7 @@ fn undo_newer_schema_changes(types: &mut Value, release: Release) {
     }
 }
 
-/// Before [`ASSUMED_VERSION`], the elements of lists and maps have Go's zero value as their
+/// Before [`Change::RevisedOpenApiSchemas`], the elements of lists and maps have Go's zero value as their
 /// default.
 fn undo_newer_v3_schema_changes(types: &mut Value) {
     if let Some(http) = property(types, KINDS, "networking.v1.IngressRule", "http")
@@ -203,6 +201,13 @@ mod tests {
     use openapi::{recorded, v2};
 
     use super::*;
+
+    #[test]
+    fn every_row_names_a_served_kubernetes_version() {
+        for (version, name, _) in REQUIRED_BEFORE {
+            assert!(Release::all().any(|release| release.to_string() == *version), "{name}");
+        }
+    }
 
     #[test]
     fn required_fields_match_the_openapi_of_each_kubernetes_version() {

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use api::json::Fields as _;
 use api::selector::{Requirement, Selector};
 use serde::{Deserialize, Deserializer};
 use serde_json::Value;
@@ -149,7 +150,7 @@ impl PolicyObjects {
     /// # Errors
     /// [`ObjectError`] for another kind or a malformed object.
     pub fn add(&mut self, object: &Value) -> Result<(), ObjectError> {
-        let kind = object.get("kind").and_then(Value::as_str).unwrap_or_default();
+        let kind = object.text("kind");
         self.read(kind, object)
     }
 
