@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::protobuf::generate::{RandomSource, object};
 use super::protobuf::{
-    known, message, message_of_stored, message_of_text, partial_object_metadata,
+    Message, known, message, message_of_stored, message_of_text, partial_object_metadata,
 };
 use super::{MediaType, body, json, yaml};
 use api::meta::GroupVersionKind;
@@ -139,10 +139,14 @@ fn decoding_in_place_gives_the_same_object_problems_and_error() {
 
 /// The message of a value's JSON text; `None` if the transcoder declines it.
 fn transcoded(type_def: &'static TypeDef, value: &Value) -> Option<Vec<u8>> {
-    let message = message_of_text(type_def, &json::to_vec(value).into())?;
-    let bytes = message.to_vec();
-    assert_eq!(message.encoded_len(), bytes.len(), "{value}");
-    Some(bytes)
+    Some(message_of_text(type_def, &json::to_vec(value))?.to_vec())
+}
+
+/// The message of an object that begins with its metadata, as a stored object does.
+fn transcoded_as_stored(type_def: &'static TypeDef, value: &Value) -> Option<Message<'static>> {
+    let start = r#"{"metadata":"#.len();
+    let metadata = start..start + json::to_vec(&value["metadata"]).len();
+    message_of_stored(type_def, &json::to_vec(value).into(), metadata, "")
 }
 
 /// Lengthens about half of the strings, so that they stay in the JSON. Base64 stays valid.
@@ -169,10 +173,6 @@ fn text_gives_the_same_message_as_its_value() {
         for seed in 0..OBJECTS {
             let mut value = canonical(&kind, type_def, seed);
             assert_eq!(of_text(&value), Some(message(type_def, &value, None)), "{value}");
-            if seed % 2 == 0 {
-                lengthen_strings(&mut value, &mut source);
-                assert_eq!(of_text(&value), Some(message(type_def, &value, None)), "{value}");
-            }
             mutate_randomly(&mut value, &mut source, 5 << (seed / 2));
             match of_text(&value) {
                 Some(found) => {
@@ -199,13 +199,18 @@ fn a_stored_object_and_its_metadata_give_the_same_messages_as_their_values() {
             fields.retain(|name, _| name != "kind" && name != "apiVersion");
             for content in fields.values_mut().skip(1) {
                 lengthen_strings(content, &mut source);
+                if seed % 2 == 0 {
+                    mutate_randomly(content, &mut source, 50);
+                }
             }
 
-            let start = r#"{"metadata":"#.len();
-            let metadata = start..start + json::to_vec(&value["metadata"]).len();
-            let text = json::to_vec(&value).into();
-            let Some(found) = message_of_stored(type_def, &text, metadata, "") else { continue };
-            assert_eq!(found.to_vec(), message(type_def, &value, None), "{value}");
+            let Some(found) = transcoded_as_stored(type_def, &value) else { continue };
+            let expected = message(type_def, &value, None);
+            assert_eq!(found.encoded_len(), expected.len(), "{value}");
+            // Base64 is decoded for the first use, kept for the second, and copied for the third.
+            for _ in 0..3 {
+                assert_eq!(found.to_vec(), expected, "{value}");
+            }
             let expected = message(partial_object_metadata(), &value, None);
             let leading = found.leading_metadata().unwrap();
             assert_eq!((leading.encoded_len(), leading.to_vec()), (expected.len(), expected));
@@ -216,18 +221,18 @@ fn a_stored_object_and_its_metadata_give_the_same_messages_as_their_values() {
 }
 
 #[test]
-fn a_transcoded_message_leaves_long_texts_in_the_json() {
+fn only_the_message_of_a_stored_object_leaves_long_texts_in_the_json() {
     let type_def = known::wire_type(&GroupVersionKind::new("", "v1", "ConfigMap")).unwrap();
     let long = "abcd".repeat(10_000);
     let metadata = json!({ "managedFields": [{ "fieldsV1": { &long: {} } }] });
-    let start = r#"{"metadata":"#.len();
-    let range = start..start + metadata.to_string().len();
     let value = json!({ "metadata": metadata, "data": { "a": long }, "binaryData": { "b": long } });
+    let heap_bytes =
+        |message: Option<Message<'_>>| message.unwrap().into_owned_with_size().unwrap().1;
 
-    let found = message_of_stored(type_def, &json::to_vec(&value).into(), range, "").unwrap();
-    assert_eq!(found.to_vec(), message(type_def, &value, None));
-    let (_, heap_bytes) = found.into_owned_with_size().unwrap();
-    assert!(heap_bytes < 500, "{heap_bytes}");
+    assert!(heap_bytes(transcoded_as_stored(type_def, &value)) < 500);
+    // Otherwise a temporary copy of the JSON would stay alive, and nobody would count its memory.
+    let of_text = message_of_text(type_def, &json::to_vec(&value));
+    assert_eq!(heap_bytes(of_text), message(type_def, &value, None).len());
 }
 
 #[test]
@@ -236,9 +241,9 @@ fn bytes_of_any_length_are_decoded_and_invalid_base64_gives_none() {
 
     let type_def = known::wire_type(&GroupVersionKind::new("", "v1", "Secret")).unwrap();
     let round_trip = |text: &str| {
-        let json = json::to_vec(&json!({ "data": { "a": text }, "type": "Opaque" })).into();
+        let value = json!({ "metadata": {}, "data": { "a": text }, "type": "Opaque" });
         let kind = GroupVersionKind::new("", "v1", "Secret");
-        let sealed = super::protobuf::seal(&kind, &message_of_text(type_def, &json).unwrap());
+        let sealed = super::protobuf::seal(&kind, &transcoded_as_stored(type_def, &value).unwrap());
         known::read(&sealed, None).unwrap().1["data"]["a"].take()
     };
 

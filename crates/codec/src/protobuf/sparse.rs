@@ -5,6 +5,8 @@
 
 use std::borrow::Cow;
 use std::ops::Range;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 
@@ -26,16 +28,37 @@ pub struct Message<'a> {
 #[derive(Debug, Clone)]
 pub(super) struct Gap {
     /// Where the content belongs among the encoded bytes: after its field's tag and length.
-    pub(super) offset: usize,
+    offset: usize,
     /// A part of the stored JSON.
-    pub(super) text: Bytes,
-    /// Whether the content is not `text` itself, but the bytes for which it is valid base64.
-    pub(super) is_base64: bool,
+    text: Bytes,
+    /// Set if the content is not `text` itself, but the bytes for which it is valid base64.
+    decoded: Option<Arc<DecodedText>>,
+}
+
+/// The bytes of a base64 text. They are kept once they are needed a second time, so that a single
+/// list takes no memory, and further lists and watches do not decode them again.
+#[derive(Debug, Default)]
+struct DecodedText {
+    was_written: AtomicBool,
+    bytes: OnceLock<Vec<u8>>,
 }
 
 impl Gap {
     fn len(&self) -> usize {
-        if self.is_base64 { decoded_len(&self.text) } else { self.text.len() }
+        if self.decoded.is_some() { decoded_len(&self.text) } else { self.text.len() }
+    }
+
+    fn push(&self, out: &mut Vec<u8>) {
+        let Some(decoded) = &self.decoded else { return out.extend_from_slice(&self.text) };
+        if !decoded.was_written.swap(true, Ordering::Relaxed) {
+            put_decoded(out, &self.text);
+            return;
+        }
+        out.extend_from_slice(decoded.bytes.get_or_init(|| {
+            let mut bytes = Vec::new();
+            put_decoded(&mut bytes, &self.text);
+            bytes
+        }));
     }
 }
 
@@ -63,11 +86,7 @@ impl Message<'_> {
         let mut written = 0;
         for gap in &*self.gaps {
             out.extend_from_slice(&self.encoded[written..gap.offset]);
-            if gap.is_base64 {
-                put_decoded(out, &gap.text);
-            } else {
-                out.extend_from_slice(&gap.text);
-            }
+            gap.push(out);
             written = gap.offset;
         }
         out.extend_from_slice(&self.encoded[written..]);
@@ -127,7 +146,7 @@ pub(super) struct MessageBuilder {
 impl MessageBuilder {
     /// Appends a field whose content stays in the stored JSON. `text` must not be empty.
     pub(super) fn put_gap(&mut self, number: u32, text: Bytes, is_base64: bool) {
-        let gap = Gap { offset: 0, text, is_base64 };
+        let gap = Gap { offset: 0, text, decoded: is_base64.then(Arc::default) };
         put_length(&mut self.encoded, number, gap.len());
         self.gaps.push(Gap { offset: self.encoded.len(), ..gap });
     }

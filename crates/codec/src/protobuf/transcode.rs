@@ -20,22 +20,22 @@ use super::sparse::{Message, MessageBuilder};
 use super::wire::{put_bytes, put_integer, put_message};
 use super::write::{put_base64, put_decoded, put_value};
 use super::{LEVELS_MAX, scalar};
-use crate::json::JsonReader;
+use crate::json::{JsonReader, Text};
 
 /// A string or a base64 text of this length stays in the JSON.
 const GAP_BYTES_MIN: Tunable = Tunable::new(512);
 
 /// Encodes an object's JSON. On `None`, the caller must parse the JSON and use [`super::message`].
 #[must_use]
-pub fn message_of_text(type_def: &'static TypeDef, json: &Bytes) -> Option<Message<'static>> {
-    let mut transcoder = Transcoder::new(json);
+pub fn message_of_text(type_def: &'static TypeDef, json: &[u8]) -> Option<Message<'static>> {
+    let mut transcoder = Transcoder::new(json.len(), None);
     transcoder.put_struct(&mut JsonReader::new(json), StructPlan::of(type_def))?;
     Some(transcoder.finish())
 }
 
 /// Like [`message_of_text`], but faster, for a stored object that begins with ordinary metadata.
 /// `metadata` is where that field's value lies, and `resource_version` is added to it. The first
-/// byte of `json` is ignored.
+/// byte of `json` is ignored. The message leaves its long texts in `json`, and so keeps it alive.
 #[must_use]
 pub fn message_of_stored(
     type_def: &'static TypeDef,
@@ -47,7 +47,7 @@ pub fn message_of_stored(
     let key = json.get(1..metadata.start).filter(|key| *key == br#""metadata":"#)?;
     let field = Some(&plan.fields[plan.find(key, 0)?]).filter(|field| field.number == 1)?;
 
-    let mut transcoder = Transcoder::new(json);
+    let mut transcoder = Transcoder::new(json.len(), Some(json));
     put_metadata(&mut transcoder.out, json, metadata.clone(), resource_version)?;
     let mut rest = JsonReader::new(&json[metadata.end..]);
     rest.skip(b',');
@@ -56,7 +56,8 @@ pub fn message_of_stored(
 }
 
 struct Transcoder<'a> {
-    source: &'a Bytes,
+    /// The JSON, if long texts may stay in it.
+    stored: Option<&'a Bytes>,
     out: MessageBuilder,
     /// For each open struct, its start and then its written fields, in the order of their numbers.
     written: Vec<Position>,
@@ -76,9 +77,9 @@ struct Position {
 }
 
 impl<'a> Transcoder<'a> {
-    fn new(source: &'a Bytes) -> Self {
-        let out = MessageBuilder { encoded: Vec::with_capacity(source.len()), gaps: Vec::new() };
-        Self { source, out, written: Vec::with_capacity(64), depth: 0 }
+    fn new(json_len: usize, stored: Option<&'a Bytes>) -> Self {
+        let out = MessageBuilder { encoded: Vec::with_capacity(json_len), gaps: Vec::new() };
+        Self { stored, out, written: Vec::with_capacity(64), depth: 0 }
     }
 
     fn finish(self) -> Message<'static> {
@@ -211,8 +212,8 @@ impl<'a> Transcoder<'a> {
         // The most common values are written without a call.
         match shape {
             Shape::String(_) => match json.string()? {
-                Cow::Borrowed(text) if text.len() >= GAP_BYTES_MIN.get() => {
-                    self.out.put_gap(number, self.source.slice_ref(text), false);
+                Cow::Borrowed(text) if let Some(stored) = self.long_stored_text(text) => {
+                    self.out.put_gap(number, stored, false);
                 }
                 text => put_bytes(&mut self.out.encoded, number, &text),
             },
@@ -243,7 +244,7 @@ impl<'a> Transcoder<'a> {
                 json.sequence(b'[', b']', |json| self.put_item(json, number, &list.item, field))?;
             }
             Shape::Map(shape) => self.put_entries(json, number, shape, field)?,
-            Shape::Bytes => self.put_bytes(number, json.string()?),
+            Shape::Bytes => self.put_bytes(number, &json.string()?),
             Shape::Time if let Some(seconds) = json.attempt(JsonReader::unix_seconds) => {
                 scalar::put_timestamp(out, number, seconds);
             }
@@ -261,21 +262,26 @@ impl<'a> Transcoder<'a> {
         Some(())
     }
 
+    /// The part of the stored JSON that `text` is, if it should stay there.
+    #[inline(always)]
+    fn long_stored_text(&self, text: &[u8]) -> Option<Bytes> {
+        self.stored.filter(|_| text.len() >= GAP_BYTES_MIN.get()).map(|json| json.slice_ref(text))
+    }
+
     /// Writes the bytes that a base64 text stands for.
-    fn put_bytes(&mut self, number: u32, text: Cow<'_, [u8]>) {
-        let out = &mut self.out.encoded;
+    fn put_bytes(&mut self, number: u32, text: &Text<'_>) {
         if let Cow::Borrowed(text) = text
-            && text.len() >= GAP_BYTES_MIN.get()
+            && let Some(stored) = self.long_stored_text(text)
         {
             // The text is decoded once on trial, because an invalid text has another length.
-            let start = out.len();
-            let is_valid = put_decoded(out, text);
-            out.truncate(start);
+            let start = self.out.encoded.len();
+            let is_valid = put_decoded(&mut self.out.encoded, text);
+            self.out.encoded.truncate(start);
             if is_valid {
-                return self.out.put_gap(number, self.source.slice_ref(text), true);
+                return self.out.put_gap(number, stored, true);
             }
         }
-        put_base64(out, number, &text);
+        put_base64(&mut self.out.encoded, number, text);
     }
 
     /// Like [`Self::put_value`], but writes the zero value for `null`.

@@ -13,7 +13,7 @@ use tuning::Tunable;
 
 use super::source;
 
-/// The total length of the kept expressions. Their trees take about 30 times as much memory.
+/// The total length of the kept expressions. Their trees take many times as much memory.
 const TEXT_BYTES_MAX: Tunable = Tunable::new(32 << 10);
 
 type Tree = Arc<(IdedExpr, SourceInfo)>;

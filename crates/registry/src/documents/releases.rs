@@ -139,8 +139,8 @@ fn undo_newer_schema_changes(types: &mut Value, release: Release) {
     }
 }
 
-/// Before [`Change::RevisedOpenApiSchemas`], the elements of lists and maps have Go's zero value as their
-/// default.
+/// Before [`Change::RevisedOpenApiSchemas`], the elements of lists and maps have Go's zero value as
+/// their default.
 fn undo_newer_v3_schema_changes(types: &mut Value) {
     if let Some(http) = property(types, KINDS, "networking.v1.IngressRule", "http")
         && let Some(reference) = http.items("allOf").first().cloned()

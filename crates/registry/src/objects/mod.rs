@@ -301,7 +301,7 @@ impl Object {
         }
         let version = &self.metadata.resource_version;
         let of_stored = || message_of_stored(type_def, &self.json, self.metadata_range(), version);
-        let of_text = || message_of_text(type_def, &self.json_with_prefix("{").into());
+        let of_text = || message_of_text(type_def, &self.json_with_prefix("{"));
         self.can_serve_stored_metadata(resource).then(of_stored).flatten().or_else(of_text)
     }
 

@@ -51,7 +51,7 @@ pub fn metadata_message<'o>(object: &'o Object, resource: &Resource) -> Option<M
     json.extend_from_slice(br#"{"metadata":"#);
     object.push_stored_metadata(&mut json);
     json.push(b'}');
-    message_of_text(partial_object_metadata(), &json.into())
+    message_of_text(partial_object_metadata(), &json)
 }
 
 /// Whether [`Object::push_full_json`] produces the same bytes as serializing [`Object::value`].

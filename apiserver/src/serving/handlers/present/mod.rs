@@ -156,7 +156,7 @@ impl<'a> ObjectPresenter<'a> {
             && !matches!(transform, Transform::Table(_))
             && let Some(bytes) = object.kept_message_len()
         {
-            // The cached protobuf message, or its metadata, is copied in a few pieces. That is cheaper
+            // The cached protobuf message, or its metadata, is mostly copied in a few pieces. That is cheaper
             // than assembling JSON, so the cost is halved.
             return CpuCost::copying(bytes.min(size) / 2);
         }
