@@ -229,7 +229,9 @@ fn only_the_message_of_a_stored_object_leaves_long_texts_in_the_json() {
     let heap_bytes =
         |message: Option<Message<'_>>| message.unwrap().into_owned_with_size().unwrap().1;
 
-    assert!(heap_bytes(transcoded_as_stored(type_def, &value)) < 500);
+    let stored = transcoded_as_stored(type_def, &value);
+    assert_eq!(stored.as_ref().map(Message::to_vec), Some(message(type_def, &value, None)));
+    assert!(heap_bytes(stored) < 500);
     // Otherwise a temporary copy of the JSON would stay alive, and nobody would count its memory.
     let of_text = message_of_text(type_def, &json::to_vec(&value));
     assert_eq!(heap_bytes(of_text), message(type_def, &value, None).len());

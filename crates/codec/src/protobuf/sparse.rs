@@ -2,6 +2,7 @@
 //!
 //! managedFields and the data of Secrets are most of a large list. Copying them into a cached
 //! message would double their memory, and the page faults would cost more than the encoding.
+//! Only base64 that is sent more than once is kept in decoded form.
 
 use std::borrow::Cow;
 use std::ops::Range;
@@ -36,7 +37,7 @@ pub(super) struct Gap {
 }
 
 /// The bytes of a base64 text. They are kept once they are needed a second time, so that a single
-/// list takes no memory, and further lists and watches do not decode them again.
+/// list keeps no decoded copy, and further lists and watches do not decode them again.
 #[derive(Debug, Default)]
 struct DecodedText {
     was_written: AtomicBool,
@@ -106,7 +107,7 @@ impl Message<'_> {
         Message { encoded: (*self.encoded).into(), gaps: (*self.gaps).into(), len: self.len }
     }
 
-    /// The message, unless it borrows its bytes. Also returns how many bytes it has allocated.
+    /// The message, unless it borrows its bytes. Also returns its size in memory before its first use.
     #[must_use]
     pub fn into_owned_with_size(self) -> Option<(Message<'static>, usize)> {
         let Cow::Owned(encoded) = self.encoded else { return None };
@@ -204,5 +205,22 @@ impl MessageBuilder {
     pub(super) fn finish(self) -> Message<'static> {
         let len = self.encoded.len() + self.gaps.iter().map(Gap::len).sum::<usize>();
         Message { encoded: self.encoded.into(), gaps: self.gaps.into(), len }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn base64_is_kept_in_decoded_form_from_its_second_use() {
+        let mut builder = MessageBuilder::default();
+        builder.put_gap(1, Bytes::from_static(b"YWI="), true);
+        let message = builder.finish();
+        let decoded = message.gaps[0].decoded.as_ref().unwrap();
+        for is_kept in [false, true, true] {
+            assert_eq!(message.borrowed().to_vec(), b"\x0a\x02ab");
+            assert_eq!(decoded.bytes.get().is_some(), is_kept);
+        }
     }
 }

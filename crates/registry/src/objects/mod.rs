@@ -88,7 +88,8 @@ impl Clone for Object {
             json: self.json.clone(),
             fields: self.fields.clone(),
             raw: self.raw.clone(),
-            message: self.message.clone(),
+            // A cloned message would share the bytes that it decodes with the original.
+            message: OnceLock::new(),
             row: self.row.clone(),
             versions: KeptVersions::default(),
             outdated: self.outdated.clone(),

@@ -156,8 +156,8 @@ impl<'a> ObjectPresenter<'a> {
             && !matches!(transform, Transform::Table(_))
             && let Some(bytes) = object.kept_message_len()
         {
-            // The cached protobuf message, or its metadata, is mostly copied in a few pieces. That is cheaper
-            // than assembling JSON, so the cost is halved.
+            // The cached protobuf message, or its metadata, is copied in a few pieces. That is
+            // cheaper than assembling JSON, so the cost is halved. Base64 is decoded at most twice.
             return CpuCost::copying(bytes.min(size) / 2);
         }
         let is_copied = media_type != MediaType::Protobuf && self.resource.is_stored_as_served();
