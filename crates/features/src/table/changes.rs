@@ -70,9 +70,9 @@ changes! {
     // 1.36 are given the stricter validation and the later wording.
     35 EndPortValue "The error for an endPort below the port shows the endPort.";
     35 NoSecretsColumn "The Table of ServiceAccounts no longer counts their secrets.";
-    35 RevisedOpenApiSchemas "OpenAPI has more enums, and marks only lists as atomic lists.";
     35 ReviewErrorsAtSpec "An access review with no attributes, or both kinds, is reported at spec.";
     35 RevisedDefaultRoles "Default roles cover events.k8s.io, and lose unused rules.";
+    35 RevisedOpenApiSchemas "OpenAPI has more enums, fewer zero defaults, and marks only lists as atomic lists.";
     35 RuntimeClassTolerationPath "The path of a RuntimeClass's tolerations names them once.";
     35 ServiceDeprecations "Services get warnings for externalIPs and PreferClose.";
     35 UnownedReviewStatus "The status that a client sends in a review is not in its managedFields.";

@@ -18,6 +18,9 @@ use serde_json::Value;
 use super::{RELEASES, start};
 use crate::support::send;
 
+/// The release of the first value in `expected`. It stays when that release is retired.
+const FIRST_MINOR: usize = 33;
+
 fn cases() -> impl Iterator<Item = Value> {
     let lines = include_str!("../../../data/releases/switches.jsonl").lines().enumerate();
     lines.map(|(index, line)| {
@@ -44,7 +47,7 @@ fn result(target: &Target, case: &Value) -> Value {
 }
 
 pub(crate) fn check(target: &Target, release: &str) {
-    let column = RELEASES.iter().position(|each| *each == release).unwrap();
+    let column = release.strip_prefix("1.").unwrap().parse::<usize>().unwrap() - FIRST_MINOR;
     let wrong = cases().filter_map(|case| {
         let values = case["expected"].as_array().unwrap();
         let expected = &values[column.min(values.len() - 1)];
