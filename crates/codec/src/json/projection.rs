@@ -159,7 +159,17 @@ mod tests {
 
     #[test]
     fn brackets_and_escapes_in_skipped_strings_are_no_structure() {
-        let texts = [r#""}""#, r#""\"],""#, r#""\\""#, r#"[{"\\\"{":"["}]"#, "-1e3", "null"];
+        let texts = [
+            r#""}""#,
+            r#""\"],""#,
+            r#""\\""#,
+            r#"[{"\\\"{":"["}]"#,
+            r#"["]",1]"#,
+            r#"["",[2]]"#,
+            r#"["a"]"#,
+            "-1e3",
+            "null",
+        ];
         for (text, padding) in texts.into_iter().flat_map(|it| (0..80).map(move |pad| (it, pad))) {
             let text = text.replacen('"', &format!("\"{}", "x".repeat(padding)), 1);
             let json = format!(r#"{{"a":{text},"b":{text},"c":[{text},{text}],"d":{text}}}"#);

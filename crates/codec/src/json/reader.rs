@@ -54,6 +54,10 @@ impl<'a> JsonReader<'a> {
 
     /// Reads a value of any type, and returns its text. It only counts brackets outside strings.
     pub(crate) fn value_text(&mut self) -> Option<&'a [u8]> {
+        if let Some(length) = flat_list_len(self.rest) {
+            return self.rest.split_off(..length);
+        }
+
         let text = self.rest;
         let mut depth = 0_usize;
         let mut at = 0;
@@ -237,6 +241,16 @@ impl<'a> JsonReader<'a> {
         self.rest = self.rest.strip_prefix(&[byte])?;
         Some(())
     }
+}
+
+/// The length of the list that `text` starts with, if it has no other list and no escape in it.
+/// Such lists, like `env`, are most of a pod, and vector instructions can find their end.
+#[inline]
+fn flat_list_len(text: &[u8]) -> Option<usize> {
+    let inside = text.strip_prefix(b"[")?;
+    let end = memchr::memchr3(b'[', b']', b'\\', inside)?;
+    let is_in_string = || inside[..end].iter().fold(false, |odd, byte| odd ^ (*byte == b'"'));
+    (inside[end] == b']' && !is_in_string()).then_some(end + 2)
 }
 
 /// The offset of the quote that ends a string, in the text after its opening quote.
