@@ -15,6 +15,8 @@ pub enum Projection {
     Whole,
     /// Only the number of fields or items. The value is replaced by a list of that many zeros.
     Count,
+    /// This many items at the start of a list. Any other value is kept whole.
+    FirstItems(usize),
     /// These fields of an object, or of each object in a list, in the order of [`position`].
     Fields(Vec<(String, Self)>),
 }
@@ -30,6 +32,18 @@ impl Projection {
     pub fn keep<'p>(&mut self, path: impl IntoIterator<Item = &'p str>) {
         if let Some(place) = self.node_at(path) {
             *place = Self::Whole;
+        }
+    }
+
+    /// Also keeps the first `count` items of the list at a path.
+    pub fn keep_first(&mut self, path: &[&str], count: usize) {
+        if let Some(place) = self.node_at(path.iter().copied()) {
+            *place = match place {
+                _ if path.len() > DEPTH_MAX => Self::Whole,
+                Self::Fields(fields) if fields.is_empty() => Self::FirstItems(count),
+                Self::FirstItems(kept) => Self::FirstItems(count.max(*kept)),
+                _ => Self::Whole,
+            };
         }
     }
 
@@ -61,6 +75,10 @@ impl Projection {
                 });
                 Some(&mut fields[index].1)
             }
+            Self::FirstItems(_) => {
+                *parent = Self::Whole;
+                None
+            }
             Self::Whole | Self::Count => None,
         })
     }
@@ -70,30 +88,28 @@ impl Projection {
     #[must_use]
     pub fn apply(&self, json: &[u8]) -> Option<String> {
         let mut out = String::with_capacity(256);
-        self.copy(&mut JsonReader::new(json), &mut out, 0)?;
+        self.copy(&mut JsonReader::new(json), &mut out, 0, true)?;
         Some(out)
     }
 
-    /// Copies the kept parts of the next value, which lies inside that many `lists`.
-    fn copy(&self, json: &mut JsonReader<'_>, out: &mut String, lists: usize) -> Option<()> {
+    /// Copies the kept parts of the next value, which lies inside that many `lists`. If it `is_last`,
+    /// nothing after it is kept, so the text after its last kept part is not read.
+    fn copy(
+        &self,
+        json: &mut JsonReader<'_>,
+        out: &mut String,
+        lists: usize,
+        is_last: bool,
+    ) -> Option<()> {
         let count = |json: &mut JsonReader<'_>, out: &mut String| {
             json.value_text().map(|_| out.push_str("0,"))
         };
         match (self, json.rest().first()?) {
-            (Self::Whole, _) => out.push_str(str::from_utf8(json.value_text()?).ok()?),
-            (Self::Fields(kept), b'{') => {
-                out.push('{');
-                json.object(|json, name| {
-                    let Ok(index) = position(kept, &name) else {
-                        return json.value_text().map(drop);
-                    };
-                    let (name, projection) = &kept[index];
-                    api::json::push_string(out, name);
-                    out.push(':');
-                    projection.copy(json, out, lists).map(|()| out.push(','))
-                })?;
-                close_container(out, '}');
+            (Self::FirstItems(count), b'[') => copy_first_items(json, out, *count, is_last)?,
+            (Self::Whole | Self::FirstItems(_), _) => {
+                out.push_str(str::from_utf8(json.value_text()?).ok()?);
             }
+            (Self::Fields(kept), b'{') => copy_fields(json, out, kept, lists, is_last)?,
             (Self::Count, b'{') => {
                 out.push('[');
                 json.object(|json, _| count(json, out))?;
@@ -103,7 +119,7 @@ impl Projection {
                 out.push('[');
                 json.sequence(b'[', b']', |json| match self {
                     Self::Count => count(json, out),
-                    _ => self.copy(json, out, lists + 1).map(|()| out.push(',')),
+                    _ => self.copy(json, out, lists + 1, false).map(|()| out.push(',')),
                 })?;
                 close_container(out, ']');
             }
@@ -115,6 +131,60 @@ impl Projection {
         }
         Some(())
     }
+}
+
+fn copy_fields(
+    json: &mut JsonReader<'_>,
+    out: &mut String,
+    kept: &[(String, Projection)],
+    lists: usize,
+    is_last: bool,
+) -> Option<()> {
+    let mut found = 0;
+    out.push('{');
+    json.object(|json, name| {
+        let Ok(index) = position(kept, &name) else { return json.value_text().map(drop) };
+        let (name, projection) = &kept[index];
+        found += 1;
+        let is_last = is_last && found == kept.len();
+
+        api::json::push_string(out, name);
+        out.push(':');
+        projection.copy(json, out, lists, is_last)?;
+        out.push(',');
+        if is_last {
+            // The object is read as if it ended here.
+            *json = JsonReader::new(b"}");
+        }
+        Some(())
+    })?;
+    close_container(out, '}');
+    Some(())
+}
+
+fn copy_first_items(
+    json: &mut JsonReader<'_>,
+    out: &mut String,
+    count: usize,
+    is_last: bool,
+) -> Option<()> {
+    let mut found = 0;
+    out.push('[');
+    json.sequence(b'[', b']', |json| {
+        let item = json.value_text()?;
+        found += 1;
+        if found <= count {
+            out.push_str(str::from_utf8(item).ok()?);
+            out.push(',');
+        }
+        if is_last && found >= count {
+            // The list is read as if it ended here.
+            *json = JsonReader::new(b"]");
+        }
+        Some(())
+    })?;
+    close_container(out, ']');
+    Some(())
 }
 
 /// Where the field `name` is, or belongs. Fields are sorted by the length of their names first,
@@ -176,6 +246,34 @@ mod tests {
             let expected = format!(r#"{{"b":{text},"c":[0,0]}}"#);
             assert_eq!(project(&["b"], &["c"], &json), Some(expected));
         }
+    }
+
+    #[test]
+    fn the_first_items_of_a_list_are_kept_unless_more_of_it_is() {
+        let json = br#"{"a":{"l":[{"x":1},{"x":2},{"x":3}]},"b":[4,5],"c":6}"#;
+        let with = |change: &dyn Fn(&mut Projection)| {
+            let mut projection = Projection::default();
+            projection.keep_first(&["a", "l"], 1);
+            change(&mut projection);
+            projection.apply(json).unwrap()
+        };
+        let whole = r#"{"a":{"l":[{"x":1},{"x":2},{"x":3}]}}"#;
+        assert_eq!(with(&|_| ()), r#"{"a":{"l":[{"x":1}]}}"#);
+        assert_eq!(with(&|it| it.keep_first(&["a", "l"], 2)), r#"{"a":{"l":[{"x":1},{"x":2}]}}"#);
+        assert_eq!(with(&|it| it.keep_first(&["b"], 9)), r#"{"a":{"l":[{"x":1}]},"b":[4,5]}"#);
+        assert_eq!(with(&|it| it.keep_first(&["c"], 1)), r#"{"a":{"l":[{"x":1}]},"c":6}"#);
+        assert_eq!(with(&|it| it.keep(["a", "l", "x"])), whole);
+        assert_eq!(with(&|it| it.keep_first(&["a"], 1)), whole);
+    }
+
+    #[test]
+    fn the_text_after_the_last_kept_part_is_not_read() {
+        let json = r#"{"a":[{"b":1,"c":2},{"b":3}],"d":{"e":4,"f":"#;
+        assert_eq!(
+            project(&["a.b", "d.e"], &[], json).unwrap(),
+            r#"{"a":[{"b":1},{"b":3}],"d":{"e":4}}"#
+        );
+        assert_eq!(project(&["a.b", "d.e", "z"], &[], json), None);
     }
 
     #[test]

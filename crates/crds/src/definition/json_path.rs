@@ -72,6 +72,15 @@ impl JsonPath {
         names.collect()
     }
 
+    /// How many items of the list at [`Self::leading_fields`] the path needs, if it goes on with an
+    /// index from the start.
+    pub(super) fn leading_items(&self) -> Option<usize> {
+        match self.steps.iter().flatten().find(|step| !matches!(step, PathStep::Field(_)))? {
+            PathStep::Index(index) => usize::try_from(*index).ok()?.checked_add(1),
+            _ => None,
+        }
+    }
+
     /// Returns the first value that the path matches in `object`.
     pub(super) fn first<'v>(&'v self, object: &'v Value) -> Option<&'v Value> {
         PathSearch { visits_left: VISITS_MAX }

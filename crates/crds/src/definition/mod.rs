@@ -220,6 +220,13 @@ impl Column {
         self.path.leading_fields()
     }
 
+    /// How many items the column reads at most, if [`Self::leading_fields`] are followed by an index
+    /// such as `[0]`.
+    #[must_use]
+    pub fn leading_items(&self) -> Option<usize> {
+        self.path.leading_items()
+    }
+
     /// Evaluates the column's JSONPath on an object and converts the result to the column's type.
     #[must_use]
     pub fn cell(&self, object: &Value) -> Cell {

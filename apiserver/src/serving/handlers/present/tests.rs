@@ -167,7 +167,15 @@ async fn fast_and_slow_rendering_give_the_same_table_rows_and_metadata() {
     }
 
     let mut crd = definition();
-    let paths = [".spec.color", ".metadata.resourceVersion", ".metadata.labels.*", ".apiVersion"];
+    let paths = [
+        ".spec.color",
+        ".metadata.resourceVersion",
+        ".metadata.labels.*",
+        ".apiVersion",
+        ".metadata.finalizers[1]",
+        ".metadata.ownerReferences[0].name",
+        ".metadata.managedFields[-1].manager",
+    ];
     let columns = paths.map(|path| json!({ "name": path, "type": "string", "jsonPath": path }));
     let versions = crd["spec"]["versions"].as_array_mut().unwrap();
     let mut same_schema = versions[0].clone();

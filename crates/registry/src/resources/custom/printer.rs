@@ -16,7 +16,10 @@ pub(super) fn row_fields(versions: &[Version]) -> Projection {
     let mut projection = Projection::default();
     projection.keep(["metadata", "name"]);
     for column in versions.iter().flat_map(|version| &version.columns) {
-        projection.keep(column.leading_fields());
+        match column.leading_items() {
+            Some(count) => projection.keep_first(&column.leading_fields(), count),
+            None => projection.keep(column.leading_fields()),
+        }
     }
     projection
 }
