@@ -48,10 +48,11 @@ fn server_with(folder: &Path, flag: &str) -> PathBuf {
 /// Unless `arguments` choose the server's version, it runs as the recorded one, which has all checks.
 fn checker(server: &Path, arguments: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_e2e"));
-    command.args(["conformance", "--server-binary"]).arg(server).args(arguments);
+    command.args(["conformance", "--server-binary"]).arg(server);
     if !arguments.iter().any(|argument| argument.starts_with("--kubernetes-version")) {
         command.arg(format!("--kubernetes-version={RECORDED_VERSION}"));
     }
+    command.args(arguments);
     // The checker must not pass the user's `APISERVER_FLAGS` on. This one would fail every start.
     command.env("APISERVER_FLAGS", "--no-such-flag");
     command
