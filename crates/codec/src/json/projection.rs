@@ -17,7 +17,7 @@ pub enum Projection {
     Count,
     /// This many items at the start of a list. Any other value is kept whole.
     FirstItems(usize),
-    /// These fields of an object, or of each object in a list, in the order of [`position`].
+    /// These fields of an object, or of each object in a list, sorted by length and then by name.
     Fields(Vec<(String, Self)>),
 }
 
@@ -84,7 +84,7 @@ impl Projection {
     }
 
     /// The text with only the kept parts. A scalar in the place of an object becomes `null`.
-    /// `json` must be valid. The result is `None` if it has spaces outside the kept values.
+    /// `json` must be valid, without repeated keys. The result may be `None` if it has spaces.
     #[must_use]
     pub fn apply(&self, json: &[u8]) -> Option<String> {
         let mut out = String::with_capacity(256);
@@ -93,7 +93,7 @@ impl Projection {
     }
 
     /// Copies the kept parts of the next value, which lies inside that many `lists`. If it `is_last`,
-    /// nothing after it is kept, so the text after its last kept part is not read.
+    /// nothing after it is kept, so reading stops at its last kept part, and `json` is used up.
     fn copy(
         &self,
         json: &mut JsonReader<'_>,

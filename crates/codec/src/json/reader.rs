@@ -243,7 +243,7 @@ impl<'a> JsonReader<'a> {
     }
 }
 
-/// The length of the list that `text` starts with, if it has no other list and no escape in it.
+/// The length of the list that `text` starts with, if it has no square bracket or escape in it.
 /// Such lists, like `env`, are most of a pod, and vector instructions can find their end.
 #[inline]
 fn flat_list_len(text: &[u8]) -> Option<usize> {
