@@ -5,40 +5,22 @@
 //! and unlike a copy, a script still starts the current program after an upgrade.
 
 use std::ffi::OsString;
-use std::fs::File;
-use std::io::{self, Read as _};
-use std::os::unix::ffi::{OsStrExt as _, OsStringExt as _};
+use std::io;
+use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::process::CommandExt as _;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
 
 /// Every version recognizes its own files by this phrase, which is also in the help text.
 pub(super) const SIGNATURE: &str = "A small Kubernetes API server";
 /// If this is the first argument, the second is the program's name. POSIX sh cannot set `argv[0]`.
 const STARTED_AS: &str = "--started-as";
-/// The read limit for a script. Even one with the longest possible path is smaller.
-const BYTES_MAX: u64 = 64 << 10;
 
 /// A script that starts `own`, which is this program, under the script's name.
 pub(super) fn for_this_program(own: &Path) -> io::Result<Vec<u8>> {
     let own = shlex::bytes::try_quote(own.as_os_str().as_bytes()).map_err(io::Error::other)?;
-    Ok([head().as_bytes(), &own, b" ", STARTED_AS.as_bytes(), b" \"$0\" \"$@\"\n"].concat())
-}
-
-fn head() -> String {
-    format!("#!/bin/sh\n# Written by apiserver ({SIGNATURE}).\nexec ")
-}
-
-/// The program that a file starts, if the file is one of these scripts. Version 0.1.5 also
-/// wrote one for kubectl.
-pub(super) fn target(file: &Path) -> Option<PathBuf> {
-    if !file.is_file() {
-        return None;
-    }
-    let mut text = Vec::new();
-    File::open(file).ok()?.take(BYTES_MAX).read_to_end(&mut text).ok()?;
-    let words = shlex::bytes::split(text.strip_prefix(head().as_bytes())?)?;
-    Some(OsString::from_vec(words.into_iter().next()?).into())
+    let head = format!("#!/bin/sh\n# Written by apiserver ({SIGNATURE}).\nexec ");
+    Ok([head.as_bytes(), &own, b" ", STARTED_AS.as_bytes(), b" \"$0\" \"$@\"\n"].concat())
 }
 
 /// The script's own command line, if this process was started by one of these scripts.

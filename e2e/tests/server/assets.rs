@@ -95,22 +95,6 @@ fn copying_the_assets_onto_the_users_kubectl_leaves_it_intact() {
 }
 
 #[test]
-fn the_script_for_kubectl_of_an_earlier_version_becomes_a_copy() {
-    let home = Home::new();
-    home.run("mkdir old a b; sed s/own/old/ \"$BIN/kubectl\" >old/kubectl");
-    // The script in `b` executes itself, as if it had been copied over the kubectl that it starts.
-    for (folder, target, expected) in [("a", "old", "old"), ("b", "b", "own")] {
-        let head = "#!/bin/sh\n# Written by apiserver (A small Kubernetes API server).";
-        let target = home.0.path().join(target).join("kubectl");
-        let script = format!("{head}\nexec {} \"$@\"\n", target.display());
-        fs::write(home.0.path().join(folder).join("kubectl"), script).unwrap();
-        let copy =
-            home.run(&format!("apiserver envtest-assets {folder} >&2; cat {folder}/kubectl"));
-        assert_eq!(copy, KUBECTL.replace("own", expected));
-    }
-}
-
-#[test]
 fn the_users_own_links_are_kept() {
     let home = Home::new();
     home.run(

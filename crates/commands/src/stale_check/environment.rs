@@ -55,8 +55,8 @@ fn install_assets(environment: &Environment, assets: &Path) -> Result<(), Error>
     let server = users.map(|folder| OsString::from(folder.join("kube-apiserver")));
     let release = release::beside(server.as_ref()).map_err(failed)?;
     fs::create_dir(assets).map_err(Error::at(assets))?;
-    let kubectl = users.and_then(|folder| envtest_assets::real_kubectl(&folder.join("kubectl")));
-    if let Some(kubectl) = kubectl {
+    let kubectl = users.map(|folder| folder.join("kubectl"));
+    if let Some(kubectl) = kubectl.filter(|file| envtest_assets::is_readable_file(file)) {
         let asset = assets.join("kubectl");
         envtest_assets::put_copy(&kubectl, &asset).map_err(Error::at(&asset))?;
     }

@@ -91,32 +91,25 @@ pub(crate) fn install(
     Ok(folder)
 }
 
-/// Copies the user's kubectl into the folder, unless the folder has one that is not a script of an
-/// earlier version. Only a copy is safe: copying a program onto a link would overwrite the user's
-/// kubectl, and a script that is copied onto the user's kubectl would run itself forever.
+/// Copies the user's kubectl into the folder, unless the folder has one. Only a copy is safe: copying
+/// a program onto a link would overwrite the user's kubectl, and a script that is copied onto the
+/// user's kubectl would run itself forever.
 fn install_kubectl(asset: &Path) -> io::Result<()> {
     if asset.is_symlink() {
         note_kept_link(asset);
         return Ok(());
     }
-    let is_outdated = launcher::target(asset).is_some();
-    if asset.exists() && !is_outdated {
+    if asset.exists() {
         return Ok(());
     }
-    let mut candidates = [asset.to_owned()].into_iter().chain(shell::all_on_path(KUBECTL.as_ref()));
-    match candidates.find_map(|found| real_kubectl(&found)) {
-        Some(program) => put_copy(&program, asset),
-        None if is_outdated => fs::remove_file(asset),
+    match shell::all_on_path(KUBECTL.as_ref()).iter().find(|found| is_readable_file(found)) {
+        Some(program) => put_copy(program, asset),
         None => Ok(()),
     }
 }
 
-/// `file` if it is a readable program, or the program that it starts if it is a script that version
-/// 0.1.5 wrote.
-pub(crate) fn real_kubectl(file: &Path) -> Option<PathBuf> {
-    let program = launcher::target(file).unwrap_or_else(|| file.to_owned());
-    let is_real = program.is_file() && launcher::target(&program).is_none();
-    (is_real && fs::File::open(&program).is_ok()).then_some(program)
+pub(crate) fn is_readable_file(path: &Path) -> bool {
+    path.is_file() && fs::File::open(path).is_ok()
 }
 
 fn note_kept_link(asset: &Path) {
@@ -210,7 +203,8 @@ mod tests {
         let findings = run(&arguments).unwrap();
         let own = fs::canonicalize(std::env::current_exe().unwrap()).unwrap();
         for name in ["kube-apiserver", "etcd"] {
-            assert_eq!(launcher::target(&folder.join(name)).unwrap(), own);
+            let script = fs::read(folder.join(name)).unwrap();
+            assert_eq!(script, launcher::for_this_program(&own).unwrap());
         }
         let last = findings.text.lines().last().unwrap();
         assert!(last.starts_with("export KUBEBUILDER_ASSETS='/"), "{last}");
@@ -235,7 +229,7 @@ mod tests {
 
         fs::write(&etcd, format!("\0{SIGNATURE} of an older release")).unwrap();
         run(&arguments).unwrap();
-        assert!(launcher::target(&etcd).is_some());
+        assert_eq!(fs::read(&etcd).unwrap(), fs::read(&server).unwrap());
         assert_eq!(fs::read_to_string(&kubectl).unwrap(), "the real kubectl");
     }
 }
