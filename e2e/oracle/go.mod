@@ -1,5 +1,7 @@
 module oracle
 
+// The version that Kubernetes 1.35 requires, so that its libraries run with their own GODEBUG defaults.
+// `build` raises it for later Kubernetes versions.
 go 1.25.0
 
 require (

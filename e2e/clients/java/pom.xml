@@ -23,10 +23,10 @@
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
     <fabric8.version>8.0.0</fabric8.version>
     <!-- It needs no client, so the two need not be of one version. -->
-    <kube-api-test.version>7.5.2</kube-api-test.version>
-    <client-java.version>24.0.0</client-java.version>
-    <junit.version>5.14.4</junit.version>
-    <slf4j.version>2.0.17</slf4j.version>
+    <kube-api-test.version>7.6.1</kube-api-test.version>
+    <client-java.version>27.0.1</client-java.version>
+    <junit.version>6.1.3</junit.version>
+    <slf4j.version>2.0.20</slf4j.version>
     <!-- Where `mvn` finds its classes and reports; e2e/clients/run keeps them out of here. -->
     <build.folder>${project.basedir}/target</build.folder>
   </properties>
@@ -91,13 +91,32 @@
     <plugins>
       <plugin>
         <groupId>org.apache.maven.plugins</groupId>
+        <artifactId>maven-enforcer-plugin</artifactId>
+        <version>3.8.0</version>
+        <executions>
+          <execution>
+            <goals>
+              <goal>enforce</goal>
+            </goals>
+            <configuration>
+              <rules>
+                <requireMavenVersion>
+                  <version>3.10</version>
+                </requireMavenVersion>
+              </rules>
+            </configuration>
+          </execution>
+        </executions>
+      </plugin>
+      <plugin>
+        <groupId>org.apache.maven.plugins</groupId>
         <artifactId>maven-resources-plugin</artifactId>
-        <version>3.3.1</version>
+        <version>3.5.0</version>
       </plugin>
       <plugin>
         <groupId>org.apache.maven.plugins</groupId>
         <artifactId>maven-compiler-plugin</artifactId>
-        <version>3.14.0</version>
+        <version>3.16.0</version>
         <configuration>
           <showWarnings>true</showWarnings>
           <compilerArgs>
@@ -109,7 +128,7 @@
       <plugin>
         <groupId>org.apache.maven.plugins</groupId>
         <artifactId>maven-surefire-plugin</artifactId>
-        <version>3.5.4</version>
+        <version>3.7.0</version>
         <configuration>
           <!-- A line for each test, on the console. -->
           <reportFormat>plain</reportFormat>
