@@ -29,6 +29,9 @@ jobs:
         with:
           go-version-file: e2e/clients/envtest/go.mod
           cache-dependency-path: e2e/clients/envtest/go.sum
+      - uses: actions/setup-python@v6
+        with:
+          python-version-file: .python-version
       - uses: mamba-org/setup-micromamba@v3
       - if: matrix.job == 'tests'
         run: sudo apt-get update && sudo apt-get install --yes zsh

@@ -28,6 +28,9 @@ jobs:
         with:
           go-version-file: e2e/clients/envtest/go.mod
           cache: false
+      - uses: actions/setup-python@v6
+        with:
+          python-version-file: .python-version
       - uses: mamba-org/setup-micromamba@v3
       # Ubuntu 24.04 blocks `unshare -rm`, so the tests with a small disk would be skipped.
       - run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
