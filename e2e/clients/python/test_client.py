@@ -135,9 +135,25 @@ class ClientTest(unittest.TestCase):
         self.assertEqual(list(watch.Watch().stream(self.flow.list_flow_schema, **selected)), [])
 
     def test_a_watch_of_an_expired_version_is_an_exception(self):
+        # A built-in resource can still have its whole history, but that of a new CRD begins at its creation.
+        definitions = client.ApiextensionsV1Api()
+        version = {"name": "v1", "served": True, "storage": True, "schema": {"openAPIV3Schema": {"type": "object"}}}
+        names = {"plural": "relics", "kind": "Relic"}
+        spec = {"group": "example.com", "scope": "Cluster", "names": names, "versions": [version]}
+        definitions.create_custom_resource_definition({"metadata": {"name": "relics.example.com"}, "spec": spec})
+        self.addCleanup(definitions.delete_custom_resource_definition, "relics.example.com")
+        changes = watch.Watch().stream(
+            definitions.list_custom_resource_definition,
+            field_selector="metadata.name=relics.example.com",
+            timeout_seconds=PATIENCE_SECONDS,
+        )
+        for change in changes:
+            if any(it.type == "Established" and it.status == "True" for it in change["object"].status.conditions or []):
+                break
+
+        relics = (client.CustomObjectsApi().list_cluster_custom_object, "example.com", "v1", "relics")
         with self.assertRaises(ApiException) as caught:
-            for _ in watch.Watch().stream(self.flow.list_flow_schema, resource_version="1", timeout_seconds=5):
-                pass
+            list(watch.Watch().stream(*relics, resource_version="1", timeout_seconds=5))
         self.assertEqual(caught.exception.status, 410)
 
     def test_patches_of_every_type_do_what_their_type_says(self):

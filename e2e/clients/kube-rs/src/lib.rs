@@ -7,8 +7,11 @@ use std::time::Duration;
 use k8s_openapi::api::flowcontrol::v1::{
     FlowSchema, FlowSchemaSpec, PriorityLevelConfigurationReference,
 };
-use kube::api::{DeleteParams, ObjectMeta};
-use kube::{Api, Client};
+use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
+use kube::api::{DeleteParams, ObjectMeta, PostParams};
+use kube::runtime::wait::{await_condition, conditions};
+use kube::{Api, Client, CustomResourceExt};
+use tokio::time::timeout;
 
 pub use control_plane::ControlPlane;
 
@@ -22,6 +25,18 @@ pub const PATIENCE: Duration = Duration::from_secs(60);
 /// If the kubeconfig cannot be loaded.
 pub async fn client() -> Client {
     Client::try_default().await.expect("KUBECONFIG does not name a server: use e2e/clients/run")
+}
+
+/// Creates the CRD of `K`, and waits until it is established.
+///
+/// # Panics
+///
+/// If the server refuses the CRD, or does not establish it in time.
+pub async fn define<K: CustomResourceExt>(client: &Client) {
+    let definitions: Api<CustomResourceDefinition> = Api::all(client.clone());
+    definitions.create(&PostParams::default(), &K::crd()).await.expect("the CRD is refused");
+    let established = await_condition(definitions, K::crd_name(), conditions::is_crd_established());
+    timeout(PATIENCE, established).await.expect("not established").expect("the watch has failed");
 }
 
 /// The FlowSchemas of the server.

@@ -6,14 +6,13 @@ use std::time::Duration;
 
 use futures::StreamExt as _;
 use k8s_openapi::api::core::v1::ConfigMap;
-use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
-use kube::api::{DeleteParams, ObjectMeta, Patch, PatchParams, PostParams};
+use kube::api::{DeleteParams, ObjectMeta, Patch, PatchParams};
 use kube::runtime::controller::Action;
 use kube::runtime::finalizer::{Error as Finalizing, Event, finalizer};
 use kube::runtime::wait::{await_condition, conditions};
 use kube::runtime::{Controller, watcher};
-use kube::{Api, Client, CustomResource, CustomResourceExt as _, Resource as _, ResourceExt as _};
-use kube_rs_client::{ControlPlane, PATIENCE};
+use kube::{Api, Client, CustomResource, Resource as _, ResourceExt as _};
+use kube_rs_client::{ControlPlane, PATIENCE, define};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -100,14 +99,6 @@ fn again<E>(_: Arc<Gadget>, _: &E, _: Arc<Client>) -> Action {
     Action::requeue(Duration::from_millis(50))
 }
 
-async fn define(client: &Client) {
-    let definitions: Api<CustomResourceDefinition> = Api::all(client.clone());
-    definitions.create(&PostParams::default(), &Gadget::crd()).await.unwrap();
-    let established =
-        await_condition(definitions, Gadget::crd_name(), conditions::is_crd_established());
-    timeout(PATIENCE, established).await.expect("not established").unwrap();
-}
-
 /// Waits until the object exists and meets `condition`.
 async fn until<K>(api: &Api<K>, name: &str, condition: impl Fn(&K) -> bool)
 where
@@ -122,7 +113,7 @@ where
 async fn a_controller_keeps_what_custom_resources_own() {
     let plane = ControlPlane::start().await;
     let client = plane.client().await;
-    define(&client).await;
+    define::<Gadget>(&client).await;
     let gadgets: Api<Gadget> = Api::namespaced(client.clone(), NAMESPACE);
     let maps: Api<ConfigMap> = Api::namespaced(client.clone(), NAMESPACE);
     let controller = Controller::new(gadgets.clone(), watcher::Config::default())

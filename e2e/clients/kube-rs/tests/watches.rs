@@ -9,8 +9,10 @@ use kube::api::{ListParams, Patch, PatchParams, PostParams, WatchEvent, WatchPar
 use kube::runtime::reflector::{self, ObjectRef};
 use kube::runtime::watcher::{self, Event, InitialListStrategy};
 use kube::runtime::{PredicateConfig, WatchStreamExt as _, predicates, watcher as watch};
-use kube::{Api, Error, ResourceExt as _};
-use kube_rs_client::{PATIENCE, delete, flow_schema, flow_schemas};
+use kube::{Api, CustomResource, Error, ResourceExt as _};
+use kube_rs_client::{PATIENCE, client, define, delete, flow_schema, flow_schemas};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
 use serde_json::json;
 use tokio::time::timeout;
 
@@ -63,9 +65,16 @@ async fn a_watch_goes_on_from_any_version_that_was_seen() {
     delete(&api, "rs-resumed-1").await;
 }
 
+#[derive(CustomResource, Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[kube(group = "example.com", version = "v1", kind = "Remnant")]
+struct RemnantSpec {}
+
+/// A built-in resource can still have its whole history, but that of a new CRD begins at its creation.
 #[tokio::test]
-async fn a_version_that_was_never_is_an_expired_one() {
-    let api = flow_schemas().await;
+async fn a_version_before_the_history_is_expired() {
+    let client = client().await;
+    define::<Remnant>(&client).await;
+    let api: Api<Remnant> = Api::all(client);
     let mut events = pin!(api.watch(&WatchParams::default(), "1").await.unwrap());
     let code = match next(&mut events).await {
         Ok(WatchEvent::Error(status)) => status.code,
