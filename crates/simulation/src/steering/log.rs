@@ -59,7 +59,7 @@ fn output_of(command: &[String]) -> String {
     let mut output = String::new();
     while let Some((statement, after)) = split_literal_statement(rest)
         && let Some(words) = shlex::split(statement)
-        && let Some(line) = if words.is_empty() { Some(String::new()) } else { echoed(&words) }
+        && let Some(line) = if is_silent(&words) { Some(String::new()) } else { echoed(&words) }
     {
         output += &line;
         rest = after;
@@ -75,6 +75,29 @@ fn script_of(command: &[String]) -> Option<&str> {
     };
     let option = (0..command.len().min(SHELL_WORDS_MAX)).find(is_script_option)?;
     command[option..].iter().map(String::as_str).find(|word| !word.starts_with('-'))
+}
+
+/// Whether a statement is empty, or is a `set` that only turns on `-e`, `-u` or `-o pipefail`.
+fn is_silent(words: &[String]) -> bool {
+    let mut words = words.iter().map(String::as_str);
+    let Some(program) = words.next() else { return true };
+    // Without an option, `set` prints all variables.
+    if program != "set" || words.len() == 0 {
+        return false;
+    }
+
+    while let Some(word) = words.next() {
+        let Some(letters) = word.strip_prefix('-').filter(|it| !it.is_empty()) else {
+            return false;
+        };
+        let is_known = |letter| {
+            matches!(letter, 'e' | 'u') || (letter == 'o' && words.next() == Some("pipefail"))
+        };
+        if !letters.chars().all(is_known) {
+            return false;
+        }
+    }
+    true
 }
 
 /// What these words print, if they call `echo` in a way that all shells agree on.
@@ -130,6 +153,14 @@ mod tests {
             ("echo a; sleep 1; echo b", "a\n"),
             ("echo a; echo $HOME; echo b", "a\n"),
             ("echo a && echo b | wc", "a\n"),
+            ("set -e\necho a", "a\n"),
+            ("#!/bin/bash\nset -euo pipefail\necho a", "a\n"),
+            ("set -o pipefail -u; set -e -u && echo a", "a\n"),
+            ("set -ex; echo a", ""),
+            ("set -eo xtrace; echo a", ""),
+            ("set -eo; echo a", ""),
+            ("set -e é; echo a", ""),
+            ("set; echo a", ""),
             ("sleep 1; echo a", ""),
             ("echo \"$HOME\"", ""),
             ("echo '$(NAME)'", ""),
