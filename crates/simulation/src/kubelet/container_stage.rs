@@ -467,11 +467,10 @@ fn warn_about_failures(pass: &mut ReconcilePass<'_>, containers: &[Container<'_>
     }
 
     let pulling = containers.iter().filter(|it| matches!(it.stage, ContainerStage::Pulling { .. }));
-    if let Some(container) = pulling.min_by_key(|it| it.role != ContainerRole::Regular) {
-        let image = container.spec.text("image");
-        let error = failed_pull::error(image);
-        let why = "the simulated state is image-error";
-        pass.warn("Failed", format!("Failed to pull image {image:?}: {error}; {why}"));
+    if let Some(container) = pulling.min_by_key(|it| it.role != ContainerRole::Regular)
+        && let ContainerStage::Pulling { reason, .. } = container.stage
+    {
+        failed_pull::warn(pass, container.spec.text("image"), reason);
     }
 }
 

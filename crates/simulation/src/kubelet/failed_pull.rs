@@ -52,6 +52,13 @@ pub(crate) fn state(image: &str, reason: Option<&str>, old: &Value) -> Value {
     json!({ "waiting": { "reason": FAILED, "message": error(image) } })
 }
 
+/// Records the kubelet's events about a pull that has failed with this `reason`, or the usual one.
+pub(crate) fn warn(pass: &mut ReconcilePass<'_>, image: &str, reason: Option<&str>) {
+    let why = "the simulated state is image-error";
+    pass.warn("Failed", format!("Failed to pull image {image:?}: {}; {why}", error(image)));
+    pass.warn("Failed", format!("Error: {}", reason.unwrap_or(FAILED)));
+}
+
 /// Moves containers from `ErrImagePull` to `ImagePullBackOff` once enough time has passed.
 pub(crate) fn back_off(
     pass: &mut ReconcilePass<'_>,
@@ -59,6 +66,7 @@ pub(crate) fn back_off(
     outcome: Option<&PodOutcome>,
 ) {
     let stored = pass.object.status();
+    let mut has_backed_off = false;
     for (_, list) in CONTAINER_LISTS {
         let containers = status.get_mut(list).and_then(Value::as_array_mut).into_iter().flatten();
         for (container, old) in containers.zip(stored.items(list)) {
@@ -72,8 +80,13 @@ pub(crate) fn back_off(
                     "state",
                     json!({ "waiting": { "reason": BACKING_OFF, "message": message } }),
                 );
+                has_backed_off = true;
             }
         }
+    }
+
+    if has_backed_off {
+        pass.warn("Failed", format!("Error: {BACKING_OFF}"));
     }
 }
 

@@ -253,6 +253,19 @@ fn a_container_that_must_not_be_root_does_not_start_as_root() {
 }
 
 #[test]
+fn a_failed_pull_has_an_event_for_each_reason_that_it_reports() {
+    for (state, expected) in [
+        ("image-error", &["ErrImagePull", "ImagePullBackOff"][..]),
+        ("image-error in init-db", &["ErrImagePull", "ImagePullBackOff"]),
+        ("image-error as ErrImageNeverPull", &["ErrImageNeverPull"]),
+    ] {
+        let messages = start(state, "Always").0.event_messages("Failed");
+        let reasons = messages.iter().filter_map(|it| it.strip_prefix("kubelet: Error: "));
+        assert_eq!(Vec::from_iter(reasons), expected, "{state}");
+    }
+}
+
+#[test]
 fn a_status_names_the_image_that_ran_until_a_new_one_is_pulled() {
     for last in ["app:1", "app:2"] {
         let (mut model, id) = start("image-error if image~bad*", "Always");
