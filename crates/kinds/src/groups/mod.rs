@@ -25,6 +25,7 @@ mod storagemigration;
 
 use crate::kind::Kind;
 
+pub use self::core::pod::defaults::image::{ImageError, image_error};
 pub use batch::schedule::{CronField, Schedule};
 
 /// Looks up a kind's row by group and kind name.

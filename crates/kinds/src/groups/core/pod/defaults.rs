@@ -2,7 +2,7 @@
 //! templates are in `pod_spec` and `volume`.
 
 pub(super) mod app_armor;
-mod image;
+pub(crate) mod image;
 mod label_keys;
 pub(super) mod pod_resources;
 pub(crate) mod pod_spec;
