@@ -91,6 +91,8 @@ pub struct Simulation {
     pub has_pod_events: bool,
     /// `--simulate-missing-config`
     pub awaits_missing_config: bool,
+    /// `--simulate-spec-errors`
+    pub finds_spec_errors: bool,
     /// Whether this is a `kind` cluster, which has the local-path StorageClass, and in which pods
     /// expect kubeadm's ConfigMaps.
     pub is_of_kind: bool,

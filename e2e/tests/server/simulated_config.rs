@@ -1,4 +1,5 @@
-//! When a simulated pod waits for a missing Secret or ConfigMap, and what ends the wait.
+//! When a simulated pod waits for a missing Secret or ConfigMap or for a correct spec, and what ends
+//! the wait.
 
 use e2e::server::Backend;
 use serde_json::{Value, json};
@@ -153,6 +154,24 @@ fn after_a_restart_pods_wait_only_in_namespaces_that_had_no_workload() {
     wait_until_running(&server, &format!("{PODS}/before"));
     assert!(starts(&server, &mount_secret(&server, "default", "after")));
     assert!(!starts(&server, &mount_secret(&server, "empty", "after")));
+}
+
+#[test]
+fn a_malformed_image_and_an_unknown_port_hold_up_a_pod_unless_the_flag_is_off() {
+    let probe = json!({ "httpGet": { "port": "http" } });
+    let spec = json!({ "containers": [
+        { "name": "image", "image": "app:" },
+        { "name": "probe", "image": "app", "readinessProbe": probe },
+    ] });
+    for (flags, is_ready) in [(&[][..], false), (&["--simulate-spec-errors=false"], true)] {
+        let server = Running::with(&[&FLAGS[..], flags].concat());
+        let path = create_pod(&server, "default", "a", &spec);
+        assert_eq!(starts(&server, &path), is_ready);
+        let pod = server.get(&path).1;
+        let containers = &pod["status"]["containerStatuses"];
+        assert_eq!(containers[0]["ready"], is_ready);
+        assert_eq!(containers[1]["ready"], is_ready);
+    }
 }
 
 #[test]

@@ -52,12 +52,18 @@ pub fn start<'a>(
 ) -> Starting<'a> {
     Box::pin(async move {
         let rules = settings.rules.parse().map_err(Error::SimulationRules)?;
-        let has_all_pod_events = settings.has_pod_events;
         let cached_config = Arc::new(CachedConfig::new(client));
         let config = settings
             .awaits_missing_config
             .then(|| Arc::clone(&cached_config) as Arc<dyn ConfigStore>);
-        let options = ClusterOptions { rules, signer, config, has_all_pod_events, has_ipv6 };
+        let options = ClusterOptions {
+            rules,
+            signer,
+            config,
+            has_all_pod_events: settings.has_pod_events,
+            finds_spec_errors: settings.finds_spec_errors,
+            has_ipv6,
+        };
         let mut cluster = Cluster::new(*client.features(), options);
         cluster.suppliers = accounts::initial_suppliers(client, settings.is_of_kind);
 

@@ -51,6 +51,13 @@ pub(super) static CONTROLLER_FLAGS: &[Flag] = &[
     ),
     flag(
         CONTROLLERS,
+        "simulate-spec-errors",
+        Kind::Bool,
+        "true",
+        "With false, a simulated pod gets ready although an image is malformed, or a probe names a port that its container lacks",
+    ),
+    flag(
+        CONTROLLERS,
         "simulate-heartbeats",
         Kind::Bool,
         "false",
@@ -117,6 +124,7 @@ fn simulation(reader: &mut Reader<'_>) -> Option<Simulation> {
         has_heartbeats: reader.boolean("simulate-heartbeats"),
         has_pod_events: reader.boolean("simulate-pod-events"),
         awaits_missing_config: reader.boolean("simulate-missing-config"),
+        finds_spec_errors: reader.boolean("simulate-spec-errors"),
         is_of_kind: false,
     };
     if let Err(why) = simulation.rules.parse::<simulation::steering::Rules>() {

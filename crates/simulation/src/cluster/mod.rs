@@ -99,6 +99,8 @@ pub struct Cluster {
     /// Whether routine pod events are recorded however many pods there are
     /// (`--simulate-pod-events`).
     pub(crate) has_all_pod_events: bool,
+    /// Whether a malformed image, or a probe's unknown port, holds up a container.
+    pub(crate) finds_spec_errors: bool,
     /// Whether pods also get an IPv6 address.
     pub(crate) has_ipv6: bool,
     /// Signs tokens and certificates. It is unwind-safe because signing mutates no state.
@@ -141,6 +143,8 @@ pub struct ClusterOptions {
     pub config: Option<Arc<dyn ConfigStore>>,
     /// Whether routine pod events are recorded however many pods there are.
     pub has_all_pod_events: bool,
+    /// Whether a malformed image, or a probe's unknown port, holds up a container.
+    pub finds_spec_errors: bool,
     /// Whether pods also get an IPv6 address.
     pub has_ipv6: bool,
 }
@@ -149,10 +153,16 @@ impl Cluster {
     /// Creates an empty cluster with this emulated Kubernetes version and these feature gates.
     #[must_use]
     pub fn new(features: Features, options: ClusterOptions) -> Self {
-        let ClusterOptions { rules, signer, config, has_all_pod_events, has_ipv6 } = options;
-        let signer = AssertUnwindSafe(signer);
-        let config = AssertUnwindSafe(config);
-        Self { features, rules, signer, config, has_all_pod_events, has_ipv6, ..Self::default() }
+        Self {
+            features,
+            rules: options.rules,
+            signer: AssertUnwindSafe(options.signer),
+            config: AssertUnwindSafe(options.config),
+            has_all_pod_events: options.has_all_pod_events,
+            finds_spec_errors: options.finds_spec_errors,
+            has_ipv6: options.has_ipv6,
+            ..Self::default()
+        }
     }
 
     /// Adds, replaces or removes an object, and returns the objects whose controllers must run. The

@@ -9,7 +9,7 @@ use crate::ReconcilePass;
 use crate::cluster::Index;
 use crate::cluster::object::Resource;
 use crate::kubelet::container_stage::{CRASHING, NEVER_RAN};
-use crate::kubelet::failed_pull;
+use crate::kubelet::{failed_pull, invalid_image};
 
 /// If a pod's owner has more pods than this, the pod's containers get start and stop events only
 /// with `--simulate-pod-events`. Those events double the writes of a rollout. The pods of a
@@ -36,8 +36,9 @@ pub(crate) fn add_for_status(pass: &mut ReconcilePass<'_>, status: &Value) {
             let name = new.text("name");
             let is_replaced =
                 new["image"] != old["image"] && new["containerID"] != old["containerID"];
-            let awaits_new_image =
-                failed_pull::awaited_image(new).is_some_and(|image| new["image"] != image);
+            let awaits_new_image = failed_pull::awaited_image(new)
+                .is_some_and(|image| new["image"] != image)
+                || invalid_image::is_reported(new);
             if (is_replaced || awaits_new_image) && !pod.is_deleted && old["state"].has("running") {
                 let why = format!("Container {name} definition changed, will be restarted");
                 pass.event_on_success("Killing", why);

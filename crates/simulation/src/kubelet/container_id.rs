@@ -1,4 +1,4 @@
-//! The IDs of simulated containers: `simulated://POD_UID-HASH[SUFFIX]`.
+//! The IDs of simulated containers: `simulated://POD_UID-HASH[-broken-probe][SUFFIX]`.
 //!
 //! The hash is of the container's name and image; up to version 0.1.10 it was of the name alone.
 //! Rules are read only when a pod starts or gets a new image, so the suffix keeps their result
@@ -11,6 +11,9 @@ use crate::cluster::object::{Object, digest};
 use crate::steering::state::{Outcome, PodOutcome, State};
 
 const SCHEME: &str = "simulated://";
+/// Marks a container that is held unready for its probe's port. A container that has run without
+/// this mark, such as one from a dump, is spared.
+pub(crate) const BROKEN_PROBE: &str = "-broken-probe";
 const STATE: &str = "-state-";
 const EXIT: &str = "-exit-";
 const SEPARATOR: &str = "+";
@@ -29,7 +32,8 @@ pub(crate) fn is_simulated(status: &Value) -> bool {
 pub(crate) fn in_status<'a>(pod: &Object, status: &'a Value) -> Option<&'a str> {
     let id = status.text("containerID");
     let is_own = id.strip_prefix(SCHEME).is_some_and(|rest| rest.starts_with(pod.uid()));
-    is_own.then(|| id.split_once(STATE).or_else(|| id.split_once(EXIT)).map_or(id, |it| it.0))
+    let end = [BROKEN_PROBE, STATE, EXIT].into_iter().find_map(|mark| id.find(mark));
+    is_own.then(|| &id[..end.unwrap_or(id.len())])
 }
 
 /// The ID, without a suffix, of the container with this `old` status once it has `image`.

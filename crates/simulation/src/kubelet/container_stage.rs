@@ -5,12 +5,13 @@ use std::collections::BTreeMap;
 use api::json::Fields;
 use serde_json::Value;
 
-use crate::cluster::object::{Object, number};
+use crate::cluster::object::number;
 use crate::config::missing::{self, Need};
 use crate::kubelet::CONTAINER_LISTS;
-use crate::kubelet::{failed_pull, non_root};
+use crate::kubelet::probe_port::BrokenProbe;
+use crate::kubelet::{container_id, failed_pull, invalid_image, non_root};
 use crate::steering::state::{ANNOTATION, INVALID_STATE, Outcome, PodOutcome, State};
-use crate::{ReconcilePass, time};
+use crate::{Cluster, ReconcilePass, time};
 
 /// The reason of a container that waits for an earlier init container.
 pub(crate) const INITIALIZING: &str = "PodInitializing";
@@ -19,8 +20,8 @@ pub(crate) const CONFIG_ERROR: &str = "CreateContainerConfigError";
 pub(crate) const CRASHING: &str = "CrashLoopBackOff";
 /// The reason of a container whose pod has stopped before the container could start.
 pub(crate) const NEVER_RAN: &str = "ContainerStatusUnknown";
-/// At most this many volumes or containers of a pod get an event about missing config.
-const CONFIG_EVENTS_MAX: usize = 8;
+/// At most this many volumes or containers of a pod get an event about the same kind of mistake.
+pub(crate) const MISTAKE_EVENTS_MAX: usize = 8;
 
 /// What a container is doing.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -31,6 +32,10 @@ pub(crate) enum ContainerStage<'a> {
     /// `is_restart` says that the container has run with another image.
     Pulling {
         reason: Option<&'a str>,
+        is_restart: bool,
+    },
+    /// The image is not a valid reference. `is_restart` is as for `Pulling`.
+    InvalidImage {
         is_restart: bool,
     },
     /// A variable lacks this config.
@@ -89,13 +94,18 @@ pub(crate) struct Container<'a> {
     /// Whether it is taken for a server, which does not end unless a state says so.
     runs_by_default: bool,
     is_refused_as_root: bool,
+    /// Whether the image is not a valid reference, and the container has not run with it.
+    pub(crate) has_invalid_image: bool,
+    /// The probe that keeps the container unready.
+    pub(crate) broken_probe: Option<BrokenProbe<'a>>,
     /// What its variables lack, if it has yet to run. It is set together with the stage.
     missing_config: Option<Need<'a>>,
 }
 
 impl<'a> Container<'a> {
     /// The pod's containers in the order in which they start. Their stages are yet to be set.
-    pub(crate) fn all(pod: &'a Object, status: &'a Value) -> Vec<Self> {
+    pub(crate) fn all(pass: &ReconcilePass<'a>, status: &'a Value) -> Vec<Self> {
+        let pod = pass.object;
         let pod_policy = pod.spec().text("restartPolicy");
         let mut all = Vec::new();
         for (specs, statuses) in CONTAINER_LISTS {
@@ -110,7 +120,7 @@ impl<'a> Container<'a> {
                     (_, "") => (ContainerRole::Init, "OnFailure"),
                     (_, own) => (ContainerRole::Init, own),
                 };
-                all.push(Self {
+                let mut container = Self {
                     spec,
                     old: old.get(spec.text("name")).copied().unwrap_or_default(),
                     role,
@@ -118,11 +128,34 @@ impl<'a> Container<'a> {
                     restart_policy,
                     runs_by_default: restart_policy == "Always" || pod_policy == "Always",
                     is_refused_as_root: non_root::is_violated(pod, spec),
+                    has_invalid_image: false,
+                    broken_probe: None,
                     missing_config: None,
-                });
+                };
+                container.find_spec_errors(pass.cluster);
+                all.push(container);
             }
         }
         all
+    }
+
+    /// A container that has run in spite of its spec, as in a dump, stays as it is.
+    fn find_spec_errors(&mut self, cluster: &Cluster) {
+        let is_new = !self.has_run();
+        let awaits_new_image = self.was("waiting")
+            && container_id::is_simulated(self.old)
+            && self.old["image"] != self.spec["image"];
+        self.has_invalid_image =
+            (is_new || awaits_new_image) && invalid_image::is_refused(cluster, self.spec);
+
+        let is_marked = self.old.text("containerID").contains(container_id::BROKEN_PROBE);
+        if cluster.finds_spec_errors && (is_new || is_marked) {
+            self.broken_probe = BrokenProbe::of(self.spec);
+        }
+    }
+
+    pub(crate) fn fails_startup_probe(&self) -> bool {
+        self.broken_probe.is_some_and(|probe| probe.is_startup)
     }
 
     pub(crate) fn name(&self) -> &'a str {
@@ -179,7 +212,9 @@ impl<'a> Container<'a> {
 
     /// A container that an earlier version of this server has started stays as it is.
     fn cannot_start(&self) -> bool {
-        self.missing_config.is_some() || (self.is_refused_as_root && !self.has_run())
+        self.has_invalid_image
+            || self.missing_config.is_some()
+            || (self.is_refused_as_root && !self.has_run())
     }
 
     fn old_exit(&self) -> Option<Exit<'a>> {
@@ -248,7 +283,7 @@ pub(crate) fn await_volumes(
     if errors.is_empty() {
         return false;
     }
-    for error in errors.into_iter().take(CONFIG_EVENTS_MAX) {
+    for error in errors.into_iter().take(MISTAKE_EVENTS_MAX) {
         pass.warn("FailedMount", error);
     }
 
@@ -265,7 +300,7 @@ pub(crate) fn warn_about_variables<'a>(
     pass: &mut ReconcilePass<'_>,
     missing: impl Iterator<Item = Need<'a>>,
 ) {
-    for need in missing.take(CONFIG_EVENTS_MAX) {
+    for need in missing.take(MISTAKE_EVENTS_MAX) {
         pass.warn("Failed", format!("Error: {}", need.variable_error(&pass.object.id.namespace)));
     }
 }
@@ -301,9 +336,12 @@ pub(crate) fn advance<'a>(
         };
         is_blocked |= match (container.role, container.stage) {
             (ContainerRole::Init, _) => !container.is_ready(),
+            (ContainerRole::Sidecar, _) if container.fails_startup_probe() => true,
             (
                 ContainerRole::Sidecar,
-                ContainerStage::AwaitingConfig(_) | ContainerStage::RefusedAsRoot,
+                ContainerStage::InvalidImage { .. }
+                | ContainerStage::AwaitingConfig(_)
+                | ContainerStage::RefusedAsRoot,
             ) => true,
             (ContainerRole::Sidecar, ContainerStage::Pulling { .. }) => {
                 steering.is_some_and(|it| it.names_container)
@@ -327,8 +365,12 @@ fn next_stage<'a>(
     container: &Container<'a>,
     steering: Option<&Steering<'a>>,
 ) -> ContainerStage<'a> {
-    match steering {
-        // The image is pulled first, then the variables are read, and then the user is checked.
+    // The kubelet parses the image's name, pulls the image, reads the variables, and then checks
+    // the user.
+    let stage = match steering {
+        _ if container.has_invalid_image => {
+            ContainerStage::InvalidImage { is_restart: container.has_run() }
+        }
         _ if container.cannot_start()
             && !steering.is_some_and(|it| matches!(it.state, State::ImageError(_))) =>
         {
@@ -338,6 +380,12 @@ fn next_stage<'a>(
         }
         Some(steering) => steering.stage_of(pass, container),
         None => container.default_stage(),
+    };
+    match stage {
+        ContainerStage::Running { .. } if container.broken_probe.is_some() => {
+            ContainerStage::Running { ready: false }
+        }
+        _ => stage,
     }
 }
 
@@ -455,6 +503,17 @@ fn warn_about_failures(pass: &mut ReconcilePass<'_>, containers: &[Container<'_>
         pass.warn("BackOff", "Back-off restarting failed container");
     }
 
+    let invalid =
+        containers.iter().filter(|it| matches!(it.stage, ContainerStage::InvalidImage { .. }));
+    for container in invalid.take(MISTAKE_EVENTS_MAX) {
+        invalid_image::warn(pass, container.spec);
+    }
+
+    let running = containers.iter().filter(|it| matches!(it.stage, ContainerStage::Running { .. }));
+    for probe in running.filter_map(|it| it.broken_probe).take(MISTAKE_EVENTS_MAX) {
+        pass.warn("Unhealthy", probe.message());
+    }
+
     let missing = containers.iter().filter_map(|it| match it.stage {
         ContainerStage::AwaitingConfig(need) => Some(need),
         _ => None,
@@ -485,6 +544,7 @@ pub(crate) fn phase(containers: &[Container<'_>]) -> &'static str {
                 | ContainerStage::AwaitingVolumes
                 | ContainerStage::AwaitingConfig(_)
                 | ContainerStage::RefusedAsRoot
+                | ContainerStage::InvalidImage { is_restart: false }
                 | ContainerStage::Pulling { is_restart: false, .. }
         )
     };

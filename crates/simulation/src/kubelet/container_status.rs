@@ -11,9 +11,9 @@ use crate::cluster::object::{Object, number};
 use crate::config::{awaited, missing};
 use crate::kubelet::container_stage::{
     self, CONFIG_ERROR, CRASHING, CREATING, Container, ContainerRole, ContainerStage, Exit,
-    INITIALIZING, NEVER_RAN,
+    INITIALIZING, MISTAKE_EVENTS_MAX, NEVER_RAN,
 };
-use crate::kubelet::{container_id, failed_pull, non_root, resize};
+use crate::kubelet::{container_id, failed_pull, invalid_image, non_root, resize};
 
 /// Sets the statuses of the init and the regular containers. `suffix` is for their IDs.
 pub(crate) fn set_all(
@@ -42,17 +42,21 @@ fn of_container(
     let Container { spec, old, stage, .. } = *container;
     let pod = pass.object;
     let image = reported_image(pod, spec, old, stage);
+    let mark = if container.broken_probe.is_some() { container_id::BROKEN_PROBE } else { "" };
     let id = match (stage, old["containerID"].as_str()) {
         (ContainerStage::Ended(_) | ContainerStage::Abandoned(_), Some(id))
             if old["image"] == image =>
         {
             id.to_owned()
         }
-        _ => container_id::for_image(pod, container.name(), image, old) + suffix,
+        _ => container_id::for_image(pod, container.name(), image, old) + mark + suffix,
     };
 
     let mut status = for_stage(pod, spec, &id, old, stage, now);
     status.set("ready", container.is_ready());
+    if container.fails_startup_probe() {
+        status.set("started", false);
+    }
     if pass.cluster.features.on(Gate::InPlacePodVerticalScaling) {
         resize::set_allocated_resources(&mut status, if old.has("resources") { old } else { spec });
     }
@@ -62,9 +66,9 @@ fn of_container(
         | ContainerStage::AwaitingVolumes
         | ContainerStage::AwaitingConfig(_)
         | ContainerStage::Abandoned(None) => false,
-        ContainerStage::Pulling { .. } | ContainerStage::RefusedAsRoot => {
-            container.last_exit().is_some() || !suffix.is_empty()
-        }
+        ContainerStage::InvalidImage { .. }
+        | ContainerStage::Pulling { .. }
+        | ContainerStage::RefusedAsRoot => container.last_exit().is_some() || !suffix.is_empty(),
         _ => true,
     };
     if has_id {
@@ -109,11 +113,17 @@ pub(crate) fn set_ephemeral(pass: &mut ReconcilePass<'_>, status: &mut Value) {
 
     let old: BTreeMap<_, _> =
         pod.status().items(STATUSES).iter().map(|old| (old.text("name"), old)).collect();
+    let mut invalid_images = Vec::new();
     let mut missing_config = Vec::new();
     let each = pod.spec().items("ephemeralContainers").iter().map(|spec| {
         let old = old.get(spec.text("name")).copied().unwrap_or_default();
         let is_new =
             old.is_null() || (!has_ended && awaited::lacks_variable(&pod.id.namespace, spec, old));
+        if is_new && invalid_image::is_refused(pass.cluster, spec) {
+            invalid_images.push(spec);
+            let stage = ContainerStage::InvalidImage { is_restart: false };
+            return for_stage(pod, spec, "", old, stage, &pass.timestamp());
+        }
         if is_new && let Some(need) = missing::for_variables(pass.cluster, pod, spec) {
             missing_config.push(need);
             let stage = ContainerStage::AwaitingConfig(need);
@@ -122,7 +132,9 @@ pub(crate) fn set_ephemeral(pass: &mut ReconcilePass<'_>, status: &mut Value) {
         if is_new && non_root::is_violated(pod, spec) {
             return for_stage(pod, spec, "", old, ContainerStage::RefusedAsRoot, &pass.timestamp());
         }
-        if !is_new && (!has_ended || old["state"]["waiting"]["reason"] == CONFIG_ERROR) {
+        let is_refused =
+            old["state"]["waiting"]["reason"] == CONFIG_ERROR || invalid_image::is_reported(old);
+        if !is_new && (!has_ended || is_refused) {
             return old.clone();
         }
 
@@ -133,6 +145,9 @@ pub(crate) fn set_ephemeral(pass: &mut ReconcilePass<'_>, status: &mut Value) {
     });
 
     status.set(STATUSES, Value::from_iter(each));
+    for spec in invalid_images.into_iter().take(MISTAKE_EVENTS_MAX) {
+        invalid_image::warn(pass, spec);
+    }
     container_stage::warn_about_variables(pass, missing_config.into_iter());
 }
 
@@ -160,6 +175,7 @@ fn for_stage(
             let message = need.variable_error(&pod.id.namespace);
             json!({ "waiting": { "reason": CONFIG_ERROR, "message": message } })
         }
+        ContainerStage::InvalidImage { .. } => invalid_image::state(spec.text("image")),
         ContainerStage::Pulling { reason, .. } => {
             failed_pull::state(spec.text("image"), reason, old)
         }

@@ -5,8 +5,10 @@ mod container_id;
 pub(crate) mod container_stage;
 mod container_status;
 mod failed_pull;
+mod invalid_image;
 mod new_image;
 mod non_root;
+mod probe_port;
 pub(crate) mod resize;
 
 use std::collections::BTreeSet;
@@ -112,11 +114,12 @@ fn start_new_images(
     outcome: &PodOutcome,
 ) {
     let pod = pass.object;
-    let containers = Container::all(pod, pod.status());
-    let stays_unsteered =
-        containers.iter().all(|it| it.lasting_state(outcome) == Some(&State::Ready))
-            && pod.annotation(ANNOTATION).is_none()
-            && container_id::stored_outcome(pod.status()).is_none();
+    let containers = Container::all(pass, &stopped.status);
+    let stays_unsteered = containers
+        .iter()
+        .all(|it| it.lasting_state(outcome) == Some(&State::Ready) && !it.has_invalid_image)
+        && pod.annotation(ANNOTATION).is_none()
+        && container_id::stored_outcome(pod.status()).is_none();
     if stays_unsteered && stopped.were_ready() {
         // The rest of this status may have been written by hand.
         status.clone_from(&stopped.status);
@@ -227,7 +230,7 @@ fn apply_outcome(
     is_stored: bool,
 ) {
     let pod = pass.object;
-    let mut containers = Container::all(pod, old);
+    let mut containers = Container::all(pass, old);
     if !has_started(pod) && container_stage::await_volumes(pass, &mut containers) {
         return describe_containers(pass, node, status, &containers, "", Sandbox::NeverCreated);
     }
@@ -248,7 +251,7 @@ fn apply_outcome(
 /// Stops all containers. Those that were running end with `exit`.
 fn end_pod(pass: &mut ReconcilePass<'_>, node: &Object, status: &mut Value, exit: Exit<'_>) {
     let pod = pass.object;
-    let mut containers = Container::all(pod, pod.status());
+    let mut containers = Container::all(pass, pod.status());
     container_stage::stop(&mut containers, exit);
 
     let has_succeeded = container_stage::phase(&containers) == "Succeeded";

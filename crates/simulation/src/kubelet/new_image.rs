@@ -10,7 +10,7 @@ use crate::cluster::object::{Object, number};
 use crate::config::awaited;
 use crate::kubelet::CONTAINER_LISTS;
 use crate::kubelet::container_stage::{CRASHING, CREATING, Exit, INITIALIZING};
-use crate::kubelet::{container_id, container_status, failed_pull, non_root};
+use crate::kubelet::{container_id, container_status, failed_pull, invalid_image, non_root};
 use crate::reconcile::generation;
 
 /// A pod's status in which the containers with a new image wait to start. It is never written as
@@ -77,6 +77,9 @@ impl<'a> StoppedContainers<'a> {
 /// ended does not run again.
 fn has_other_image(pod: &Object, status: &Value, spec: &Value, is_steered: bool) -> bool {
     let image = spec.text("image");
+    if invalid_image::is_reported(status) {
+        return status["state"] != invalid_image::state(image);
+    }
     if let Some(awaited) = failed_pull::awaited_image(status) {
         // The errors are compared because they shorten a very long name.
         return failed_pull::error(awaited) != failed_pull::error(image);

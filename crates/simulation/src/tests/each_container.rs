@@ -9,7 +9,7 @@ use crate::steering::state::ANNOTATION;
 const WAITS: &str = "PodInitializing PodInitializing";
 
 /// The usual spec, in which `field` of the named containers has these values.
-fn spec_with(policy: &str, field: &str, values: &Value) -> Value {
+pub(super) fn spec_with(policy: &str, field: &str, values: &Value) -> Value {
     let mut spec = spec(policy);
     for list in ["initContainers", "containers"] {
         for container in spec.items_mut(list) {

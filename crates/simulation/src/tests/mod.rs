@@ -17,6 +17,7 @@ mod resizes;
 mod restarts;
 mod scale;
 mod spec_changes;
+mod spec_errors;
 mod timed;
 mod volumes;
 mod waiting;
