@@ -10,7 +10,7 @@ use std::time::Duration;
 use auth::authorize::rbac::Binding;
 use auth::user::ServiceAccountName;
 use registry::objects::{ObjectEntry, ObjectStore};
-use simulation::config::{ConfigKind, ConfigStore, Suppliers, WriteRights};
+use simulation::config::{ConfigStore, Suppliers, WriteRights};
 use simulation::{Cluster, Id, Resource};
 use storage::EventKind;
 use tokio::time::Instant;
@@ -35,15 +35,9 @@ const WORKLOADS: [Resource; 8] = [
     Resource::CronJob,
 ];
 
-/// The ConfigMaps that a real kind cluster has and ours lacks, by namespace.
-const OF_KUBEADM: [(&str, &[&str]); 2] = [
-    ("kube-system", &["kubeadm-config", "kubelet-config", "kube-proxy"]),
-    ("kube-public", &["cluster-info"]),
-];
-
 /// The config that no pod waits for from the start. If a namespace already has a workload, nobody
 /// knows which hooks ran there, or which Secrets a dump has left out.
-pub(super) fn initial_suppliers(client: &Client, is_of_kind: bool) -> Suppliers {
+pub(super) fn initial_suppliers(client: &Client) -> Suppliers {
     let mut suppliers = Suppliers::default();
     for workloads in WORKLOADS.iter().filter_map(|it| client_for(client, *it).ok()) {
         let list = workloads.store.cache.peek_list();
@@ -51,12 +45,6 @@ pub(super) fn initial_suppliers(client: &Client, is_of_kind: bool) -> Suppliers 
         for namespace in namespaces.collect::<BTreeSet<_>>() {
             suppliers.add(namespace, WriteRights::all());
         }
-    }
-
-    for (namespace, names) in OF_KUBEADM.iter().filter(|_| is_of_kind) {
-        let mut rights = WriteRights::default();
-        rights.add(ConfigKind::ConfigMap, names);
-        suppliers.add(namespace, rights);
     }
     suppliers
 }

@@ -16,6 +16,15 @@ use simulation::{Cluster, Id};
 
 use crate::Client;
 use crate::informer::{InformerEvent, holds};
+use crate::system_objects::authentication;
+
+/// The ConfigMaps that a real kind cluster has and ours lacks, with their namespaces.
+const OF_KUBEADM: [(&str, &str); 4] = [
+    ("kube-system", "kubeadm-config"),
+    ("kube-system", "kubelet-config"),
+    ("kube-system", "kube-proxy"),
+    ("kube-public", "cluster-info"),
+];
 
 pub(super) fn is_config(store: &ObjectStore) -> bool {
     ConfigKind::ALL.iter().any(|kind| holds(store, "", kind.plural()))
@@ -31,6 +40,8 @@ struct Keys {
 
 pub(super) struct CachedConfig {
     client: Client,
+    /// Whether what kubeadm adds to a cluster counts as present.
+    is_of_kind: bool,
     /// The keys of each object that was parsed since its last change, by storage key.
     ///
     /// Contention: only the simulation's main loop takes this lock.
@@ -38,8 +49,8 @@ pub(super) struct CachedConfig {
 }
 
 impl CachedConfig {
-    pub(super) fn new(client: &Client) -> Self {
-        Self { client: client.clone(), keys: Mutex::default() }
+    pub(super) fn new(client: &Client, is_of_kind: bool) -> Self {
+        Self { client: client.clone(), is_of_kind, keys: Mutex::default() }
     }
 
     /// Forgets the keys that an event outdates, and returns the pods whose wait it may end.
@@ -61,14 +72,28 @@ impl CachedConfig {
     fn entry(&self, id: ConfigId<'_>) -> Option<ObjectEntry> {
         self.client.catalog.peek().stores.peek("", id.kind.plural(), id.namespace, id.name)
     }
+
+    /// Whether a real kind cluster has this object, or this key of it, although ours may lack it.
+    fn is_from_kubeadm(&self, id: ConfigId<'_>, key: Option<&str>) -> bool {
+        let place = (id.namespace, id.name);
+        let is_of_front_proxy = place == ("kube-system", authentication::NAME)
+            && key.is_some_and(authentication::is_front_proxy_key);
+        self.is_of_kind
+            && id.kind == ConfigKind::ConfigMap
+            && (OF_KUBEADM.contains(&place) || is_of_front_proxy)
+    }
 }
 
 impl ConfigStore for CachedConfig {
     fn contains(&self, id: ConfigId<'_>) -> bool {
-        self.entry(id).is_some()
+        self.entry(id).is_some() || self.is_from_kubeadm(id, None)
     }
 
     fn field_of_key(&self, id: ConfigId<'_>, key: &str) -> Option<KeyField> {
+        if self.is_from_kubeadm(id, Some(key)) {
+            return Some(KeyField::Data);
+        }
+
         let entry = self.entry(id)?;
         let mut parsed = self.keys.lock();
         let parse = || entry.object.parse().unwrap_or_default();

@@ -52,7 +52,7 @@ pub fn start<'a>(
 ) -> Starting<'a> {
     Box::pin(async move {
         let rules = settings.rules.parse().map_err(Error::SimulationRules)?;
-        let cached_config = Arc::new(CachedConfig::new(client));
+        let cached_config = Arc::new(CachedConfig::new(client, settings.is_of_kind));
         let config = settings
             .awaits_missing_config
             .then(|| Arc::clone(&cached_config) as Arc<dyn ConfigStore>);
@@ -65,7 +65,7 @@ pub fn start<'a>(
             has_ipv6,
         };
         let mut cluster = Cluster::new(*client.features(), options);
-        cluster.suppliers = accounts::initial_suppliers(client, settings.is_of_kind);
+        cluster.suppliers = accounts::initial_suppliers(client);
 
         for resource in Resource::all().filter(|resource| !resource.is_optional()) {
             client_for(client, resource)?;

@@ -25,10 +25,14 @@ use crate::Client;
 use crate::client::ResourceClient;
 use crate::dynamic_admission::postponed::Postponed;
 
-const NAME: &str = "extension-apiserver-authentication";
+pub(crate) const NAME: &str = "extension-apiserver-authentication";
 const CLIENT_CA: &str = "client-ca-file";
 const FRONT_PROXY_CA: &str = "requestheader-client-ca-file";
+const ALLOWED_NAMES: &str = "requestheader-allowed-names";
+const EXTRA_PREFIXES: &str = "requestheader-extra-headers-prefix";
+const GROUP_HEADERS: &str = "requestheader-group-headers";
 const UID_HEADERS: &str = "requestheader-uid-headers";
+const USERNAME_HEADERS: &str = "requestheader-username-headers";
 
 /// How long a certificate stays published after it has expired, to allow for clock skew.
 const EXPIRED_SECONDS_MAX: i64 = 5 * 60;
@@ -128,6 +132,12 @@ async fn publish(
     write(&context, change).await
 }
 
+/// Whether this is one of the keys that only a server with a front proxy publishes.
+pub(crate) fn is_front_proxy_key(key: &str) -> bool {
+    [FRONT_PROXY_CA, ALLOWED_NAMES, EXTRA_PREFIXES, GROUP_HEADERS, UID_HEADERS, USERNAME_HEADERS]
+        .contains(&key)
+}
+
 /// The ConfigMap's stored data, merged with this server's settings.
 fn merged(stored: &Value, proxy: &FrontProxy, cas: &TrustedCas, now: i64) -> Map<String, Value> {
     let mut data = Map::new();
@@ -143,11 +153,11 @@ fn merged(stored: &Value, proxy: &FrontProxy, cas: &TrustedCas, now: i64) -> Map
     }
 
     for (key, own) in [
-        ("requestheader-allowed-names", &proxy.allowed_names),
-        ("requestheader-extra-headers-prefix", &proxy.extra_header_prefixes),
-        ("requestheader-group-headers", &proxy.group_headers),
+        (ALLOWED_NAMES, &proxy.allowed_names),
+        (EXTRA_PREFIXES, &proxy.extra_header_prefixes),
+        (GROUP_HEADERS, &proxy.group_headers),
         (UID_HEADERS, &proxy.uid_headers),
-        ("requestheader-username-headers", &proxy.username_headers),
+        (USERNAME_HEADERS, &proxy.username_headers),
     ] {
         let stored: Vec<String> = serde_json::from_str(stored.text(key)).unwrap_or_default();
         let mut seen = BTreeSet::new();

@@ -1,7 +1,7 @@
 //! Maintains the cluster's bootstrap objects, except those of flow control and RBAC.
 
 pub(crate) mod api_services;
-mod authentication;
+pub(crate) mod authentication;
 pub(crate) mod endpoints;
 pub mod identity;
 pub(crate) mod objects;

@@ -107,20 +107,28 @@ fn a_single_node_takes_pods_and_the_variable_overrides_the_image() {
 }
 
 #[test]
-fn a_pod_waits_for_a_missing_config_map_unless_it_is_one_of_kubeadm() {
+fn a_pod_waits_for_a_missing_config_map_or_key_unless_kubeadm_would_have_added_it() {
+    const AUTHENTICATION: &str = "extension-apiserver-authentication";
     const PODS: &str = "/api/v1/namespaces/kube-system/pods";
     let home = Home::new();
     let (_, get) = create(&home, "", "");
     let target = Target::new(Address::parse(&home.listed("SERVER")).unwrap(), TOKENS);
-    for (name, phase) in [("kubeadm-config", "Running"), ("kubeadm-typo", "Pending")] {
-        let sources = json!([{ "configMapRef": { "name": name } }]);
-        let containers = json!([{ "name": "main", "image": "app", "envFrom": sources }]);
+    for (name, config_map, key, phase) in [
+        ("kubeadm", "kubeadm-config", "ClusterConfiguration", "Running"),
+        ("wrong-name", "kubeadm-typo", "ClusterConfiguration", "Pending"),
+        ("proxy-ca", AUTHENTICATION, "requestheader-client-ca-file", "Running"),
+        ("proxy-names", AUTHENTICATION, "requestheader-allowed-names", "Running"),
+        ("wrong-key", AUTHENTICATION, "requestheader-typo", "Pending"),
+    ] {
+        let source = json!({ "configMapKeyRef": { "name": config_map, "key": key } });
+        let env = json!([{ "name": "A", "valueFrom": source }]);
+        let containers = json!([{ "name": "main", "image": "app", "env": env }]);
         let spec = json!({ "serviceAccountName": "coredns", "containers": containers });
         let pod = json!({ "metadata": { "name": name }, "spec": spec });
         assert_eq!(crate::support::send(&target, "POST", PODS, &pod).0, 201);
         let pod = wait_for("the kubelet's status")
             .until(|| get(&format!("{PODS}/{name}")), |pod| pod["status"]["startTime"].is_string());
-        assert_eq!(pod["status"]["phase"], phase);
+        assert_eq!(pod["status"]["phase"], phase, "{name}");
     }
 }
 
