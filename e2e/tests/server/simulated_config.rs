@@ -131,6 +131,46 @@ fn the_rights_of_a_started_pod_are_remembered_until_their_namespace_is_deleted()
 }
 
 #[test]
+fn rights_in_all_namespaces_reach_a_later_namespace_only_while_they_are_granted() {
+    let server = Running::with(&FLAGS);
+    let names = ["kept", "unbound", "narrowed"];
+    let bindings = names.map(|name| grant(&server, "", &hook_account(), "create", name));
+    run_hook(&server);
+    server.create(NAMESPACES, named("earlier"));
+    assert!(!starts(&server, &mount_secret(&server, "earlier", "never-granted")));
+
+    assert_eq!(server.delete(&bindings[1]).0, 200);
+    server.create(NAMESPACES, named("between"));
+    assert!(!starts(&server, &mount_secret(&server, "between", "never-granted")));
+
+    server.call_ok("PATCH", &format!("{RBAC}/clusterroles/narrowed"), json!({ "rules": [] }));
+    server.create(NAMESPACES, named("later"));
+    for (namespace, expected) in
+        [("later", [true, false, false]), ("between", [true, false, true]), ("earlier", [true; 3])]
+    {
+        let started = names.map(|name| starts(&server, &mount_secret(&server, namespace, name)));
+        assert_eq!(started, expected, "{namespace}");
+    }
+}
+
+#[test]
+fn an_account_whose_namespace_is_gone_supplies_no_later_namespace() {
+    let server = Running::with(&FLAGS);
+    server.create(NAMESPACES, named("operator"));
+    let account = json!({ "kind": "ServiceAccount", "namespace": "operator", "name": "default" });
+    grant(&server, "", &account, "create", "tls");
+    let spec = json!({ "containers": [{ "name": "main", "image": "operator" }] });
+    wait_until_running(&server, &create_pod(&server, "operator", "a", &spec));
+    assert!(starts(&server, &mount_secret(&server, "default", "tls")));
+
+    let operator = format!("{NAMESPACES}/operator");
+    server.delete(&operator);
+    server.wait_for_status(&operator, 404);
+    server.create(NAMESPACES, named("later"));
+    assert!(!starts(&server, &mount_secret(&server, "later", "tls")));
+}
+
+#[test]
 fn a_program_or_a_binding_that_comes_later_ends_the_wait() {
     let server = Running::with(&FLAGS);
     grant(&server, "default", &hook_account(), "create", "first");

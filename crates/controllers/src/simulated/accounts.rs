@@ -3,6 +3,9 @@
 //!
 //! An account's rights are read when one of its pods starts, and again while any pod waits. Neither
 //! is repeated unless roles or bindings have changed.
+//!
+//! A namespace keeps the rights that have ever applied in it. But rights in all namespaces reach a
+//! new namespace only if they are still granted, so that an uninstalled operator excuses nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -61,6 +64,12 @@ pub(super) struct StartedAccounts {
     up_to_date: BTreeSet<Id>,
     /// The accounts whose rights are to be read.
     due: BTreeSet<Id>,
+    /// The accounts that have supplied rights in all namespaces.
+    cluster_wide: BTreeSet<Id>,
+    /// Whether one of those accounts may have lost such rights since they were read.
+    may_have_lost_rights: bool,
+    /// The namespaces that have appeared since the last call of `read_rights`.
+    new_namespaces: BTreeSet<String>,
     /// For a user or a group, the namespaces in which a RoleBinding has named it. An account's own
     /// namespace may be left out.
     bound_in: BTreeMap<String, BTreeSet<String>>,
@@ -76,13 +85,21 @@ impl StartedAccounts {
         }
     }
 
+    pub(super) fn add_namespace(&mut self, namespace: &str) {
+        self.new_namespaces.insert(namespace.to_owned());
+    }
+
     pub(super) fn forget_namespace(&mut self, namespace: &str) {
-        for accounts in [&mut self.all, &mut self.up_to_date, &mut self.due] {
+        let cluster_wide_before = self.cluster_wide.len();
+        for accounts in [&mut self.all, &mut self.up_to_date, &mut self.due, &mut self.cluster_wide]
+        {
             // The second bound comes after all accounts of the namespace, and before any other.
             let [first, end] = [namespace, &format!("{namespace}\0")]
                 .map(|namespace| Resource::ServiceAccount.id(namespace, ""));
             accounts.extract_if(first..end, |_| true).for_each(drop);
         }
+        self.may_have_lost_rights |= self.cluster_wide.len() < cluster_wide_before;
+
         self.bound_in.retain(|_, namespaces| {
             namespaces.remove(namespace);
             !namespaces.is_empty()
@@ -95,11 +112,18 @@ impl StartedAccounts {
             InformerEvent::All(store, _) => (store, false),
             InformerEvent::Unserved(_) => return,
         };
-        if is_deletion || !is_policy(store) {
+        if !is_policy(store) {
             return;
         }
+        let kind = store.resource.kind.kind.as_str();
+        self.may_have_lost_rights |=
+            matches!(kind, "ClusterRole" | "ClusterRoleBinding") && !self.cluster_wide.is_empty();
+        if is_deletion {
+            return;
+        }
+
         self.up_to_date.clear();
-        if store.resource.kind.kind == "RoleBinding" {
+        if kind == "RoleBinding" {
             for entry in event.entries() {
                 self.note_subjects(entry);
             }
@@ -129,6 +153,8 @@ impl StartedAccounts {
         store: &impl ConfigStore,
         cluster: &mut Cluster,
     ) -> Vec<Id> {
+        self.withhold_lost_rights(cluster);
+
         let is_review = self.up_to_date.len() < self.all.len()
             && self.next_review.is_none_or(|time| time <= Instant::now())
             && cluster.pods_awaiting_any("").next().is_some();
@@ -143,19 +169,38 @@ impl StartedAccounts {
             self.due.extend(self.all.difference(&self.up_to_date).cloned());
         }
         let mut widened = BTreeSet::new();
+        let mut cluster_wide = BTreeSet::new();
         for account in std::mem::take(&mut self.due) {
             for namespace in self.namespaces_of(&account) {
                 let rights = store.rights(&account, namespace).unwrap_or_default();
+                if namespace.is_empty() && !rights.is_empty() {
+                    cluster_wide.insert(account.clone());
+                }
                 if cluster.suppliers.add(namespace, rights) {
                     widened.insert(namespace.to_owned());
                 }
             }
             self.up_to_date.insert(account);
         }
+        self.cluster_wide.extend(cluster_wide);
         if is_review {
             self.next_review = Some(Instant::now() + pause_after(begun.elapsed()));
         }
         widened.iter().flat_map(|namespace| cluster.pods_awaiting_any(namespace)).collect()
+    }
+
+    /// If there is a new namespace, leaves the rights in all namespaces to the older ones, and has
+    /// them read again. This runs after all pending events, because those of bindings and of
+    /// namespaces arrive in any order.
+    fn withhold_lost_rights(&mut self, cluster: &mut Cluster) {
+        let new = std::mem::take(&mut self.new_namespaces);
+        if new.is_empty() || !std::mem::take(&mut self.may_have_lost_rights) {
+            return;
+        }
+        let namespaces = cluster.ids(Resource::Namespace);
+        let older = namespaces.iter().map(|id| &*id.name).filter(|name| !new.contains(*name));
+        cluster.suppliers.confine_to(older);
+        self.due.append(&mut self.cluster_wide);
     }
 
     /// Where an account may have rights. The empty name stands for rights in all namespaces.

@@ -248,6 +248,8 @@ impl Runner {
         if id.resource == Resource::Namespace && source.is_none() {
             self.accounts.forget_namespace(&id.name);
             self.cluster.suppliers.forget(&id.name);
+        } else if id.resource == Resource::Namespace && !self.cluster.contains(id) {
+            self.accounts.add_namespace(&id.name);
         }
 
         let affected = self.cluster.set(id, source);

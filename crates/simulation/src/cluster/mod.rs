@@ -189,6 +189,12 @@ impl Cluster {
         move |controller| object.is_some_and(|object| controller.concerns(self, object))
     }
 
+    /// Whether the cluster has this object.
+    #[must_use]
+    pub fn contains(&self, id: &Id) -> bool {
+        self.objects.contains_key(id)
+    }
+
     /// Whether the cluster has this version of an object.
     #[must_use]
     pub fn has_version(&self, id: &Id, uid: &str, resource_version: &str) -> bool {

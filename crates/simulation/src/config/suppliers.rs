@@ -27,6 +27,12 @@ impl WriteRights {
         self.0.extend(names.map(|name| (kind, name.to_owned())));
     }
 
+    /// Whether nothing may be written.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
     pub(super) fn covers(&self, id: ConfigId<'_>) -> bool {
         [ALL, id.name].iter().any(|name| self.0.contains(&(id.kind, (*name).to_owned())))
     }
@@ -40,13 +46,21 @@ pub struct Suppliers(BTreeMap<String, WriteRights>);
 impl Suppliers {
     /// Adds rights in a namespace, or in all if it is empty. Returns whether any of them is new.
     pub fn add(&mut self, namespace: &str, rights: WriteRights) -> bool {
-        if rights.0.is_empty() {
+        if rights.is_empty() {
             return false;
         }
         let known = &mut self.0.entry(namespace.to_owned()).or_default().0;
         let before = known.len();
         known.extend(rights.0);
         known.len() > before
+    }
+
+    /// Turns the rights in all namespaces into rights in these only.
+    pub fn confine_to<'a>(&mut self, namespaces: impl Iterator<Item = &'a str>) {
+        let Some(everywhere) = self.0.remove(ALL) else { return };
+        for namespace in namespaces {
+            self.add(namespace, everywhere.clone());
+        }
     }
 
     /// Forgets the rights in a deleted namespace, because what was written there is gone.
