@@ -15,6 +15,7 @@ use features::Gate;
 use registry::Registry;
 use registry::catalog::{Catalog, CatalogOptions};
 use registry::documents::AboutServer;
+use registry::failure_log::FailureLog;
 use registry::hooks::{Hooks, services::ServiceNetwork};
 use registry::resources::Resources;
 use settings::config::{EtcdRole, Settings};
@@ -158,6 +159,7 @@ pub(super) async fn build(
         clock: Arc::clone(&clock),
         authorizer: Arc::clone(&access.chain),
         validation_observer: Arc::new(metrics.validation_observer()),
+        failure_log: settings.output.logs_failures.then(FailureLog::default),
         admission: admission::restricted_chain(
             &admission,
             &parts.restrictions,

@@ -14,6 +14,7 @@ pub mod conversion;
 pub mod crd_changes;
 pub mod documents;
 pub mod errors;
+pub mod failure_log;
 pub mod hooks;
 pub mod objects;
 pub mod options;
@@ -56,6 +57,8 @@ pub struct Registry {
     pub admission: admission::Chain,
     /// Resource-specific steps of a write, such as ClusterIP allocation.
     pub hooks: hooks::Hooks,
+    /// Set under `--log-failures`.
+    pub failure_log: Option<failure_log::FailureLog>,
 }
 
 impl Registry {

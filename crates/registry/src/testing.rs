@@ -84,6 +84,7 @@ impl TestCluster {
             validation_observer: Arc::new(Silent),
             admission: Chain::default(),
             hooks: Hooks::default(),
+            failure_log: None,
         };
         let user = Some(Arc::new(User::new("user")));
         Self { registry, user, dry_run: false, warnings: Arc::default() }

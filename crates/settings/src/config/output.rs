@@ -13,6 +13,8 @@ pub struct OutputSettings {
     pub names_kubeconfig: bool,
     /// `--log-creates`
     pub create_log: Option<PathBuf>,
+    /// `--log-failures`
+    pub logs_failures: bool,
     /// `--record-writes`
     pub write_record: Option<PathBuf>,
     /// How much to log.

@@ -127,6 +127,7 @@ pub fn temporary_default(name: &str) -> Option<&'static str> {
         "storage-backend" => Some("memory"),
         "secure-port" => Some("0"),
         "controllers" => Some("*"),
+        "log-failures" => Some("true"),
         _ => None,
     }
 }

@@ -24,6 +24,13 @@ pub(super) static OUTPUT_FLAGS: &[Flag] = &[
     ),
     flag(
         OUTPUT,
+        "log-failures",
+        Kind::Bool,
+        "false",
+        "Log refused requests, warnings and Warning Events, with names but no values",
+    ),
+    flag(
+        OUTPUT,
         "record-writes",
         Kind::Text,
         "",
@@ -40,6 +47,7 @@ pub(super) fn read(reader: &mut Reader<'_>, data_dir: &Path) -> OutputSettings {
         kubeconfig_out: kubeconfig.unwrap_or_else(|| data_dir.join("kubeconfig")),
         writes_kubeconfig: writes_kubeconfig(reader),
         create_log: reader.path("log-creates"),
+        logs_failures: reader.boolean("log-failures"),
         write_record: reader.path("record-writes"),
         logging_format: logging_format(reader),
         verbosity: reader.count("v"),

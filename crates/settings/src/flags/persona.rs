@@ -33,6 +33,7 @@ impl Persona {
     pub fn default(self, flag: &str) -> Option<&'static str> {
         match (self, flag) {
             (Self::KubeApiserver, "storage-backend") => Some("memory"),
+            (Self::KubeApiserver, "log-failures") => Some("true"),
             (Self::KubeApiserver, "pod-deletion-pause") => Some("10ms"),
             (Self::KubeApiserver, "write-response-pause") => Some("300us"),
             // kube-apiserver runs no controllers, so tests do the controllers' work themselves. A
