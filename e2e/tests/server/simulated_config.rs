@@ -1,7 +1,10 @@
 //! When a simulated pod waits for a missing Secret or ConfigMap or for a correct spec, and what ends
 //! the wait.
 
+use std::collections::BTreeSet;
+
 use e2e::server::Backend;
+use eventually::wait_for;
 use serde_json::{Value, json};
 
 use crate::support::{
@@ -194,6 +197,41 @@ fn after_a_restart_pods_wait_only_in_namespaces_that_had_no_workload() {
     wait_until_running(&server, &format!("{PODS}/before"));
     assert!(starts(&server, &mount_secret(&server, "default", "after")));
     assert!(!starts(&server, &mount_secret(&server, "empty", "after")));
+}
+
+#[test]
+fn a_pod_that_starts_only_because_of_an_accounts_rights_is_logged() {
+    let flags = [&FLAGS[..], &["--log-failures"]].concat();
+    let server = Running::launched(|folder| with_flags(launch(folder, Backend::Sled), &flags));
+    server.create(NAMESPACES, named("old"));
+    assert!(!starts(&server, &mount_secret(&server, "old", "before")));
+    let server = server.restarted();
+    for name in ["present", "absent"] {
+        grant(&server, "", &hook_account(), "create", name);
+    }
+    run_hook(&server);
+    server.create(SECRETS, named("present"));
+
+    assert!(starts(&server, &mount_secret(&server, "old", "absent")));
+    assert!(starts(&server, &mount_secret(&server, "default", "present")));
+    assert!(!starts(&server, &mount_secret(&server, "default", "awaited")));
+    assert!(starts(&server, &mount_secret(&server, "default", "absent")));
+    let source = json!({ "secretKeyRef": { "name": "present", "key": "typo" } });
+    let env = json!([{ "name": "A", "valueFrom": source }]);
+    let spec = json!({ "containers": [{ "name": "main", "image": "app", "env": env }] });
+    assert!(starts(&server, &create_pod(&server, "default", "reading", &spec)));
+
+    let read = || {
+        let log = std::fs::read_to_string(server.folder().join("stderr.log")).unwrap();
+        let lines = log.lines().filter_map(|line| line.split_once("might have written it "));
+        BTreeSet::from_iter(lines.map(|(_, fields)| fields.to_owned()))
+    };
+    let lines = wait_for("both lines").until(read, |lines| lines.len() >= 2);
+    let expected = [
+        r#"pod="default/absent" missing="Secret absent""#,
+        r#"pod="default/reading" missing="Secret present, key typo""#,
+    ];
+    assert_eq!(Vec::from_iter(lines), expected);
 }
 
 #[test]

@@ -13,7 +13,7 @@ use std::time::Duration;
 use auth::authorize::rbac::Binding;
 use auth::user::ServiceAccountName;
 use registry::objects::{ObjectEntry, ObjectStore};
-use simulation::config::{ConfigStore, Suppliers, WriteRights};
+use simulation::config::{ConfigStore, Suppliers};
 use simulation::{Cluster, Id, Resource};
 use storage::EventKind;
 use tokio::time::Instant;
@@ -46,7 +46,7 @@ pub(super) fn initial_suppliers(client: &Client) -> Suppliers {
         let list = workloads.store.cache.peek_list();
         let namespaces = list.entries.iter().map(|entry| &entry.object.metadata.namespace);
         for namespace in namespaces.collect::<BTreeSet<_>>() {
-            suppliers.add(namespace, WriteRights::all());
+            suppliers.exempt(namespace);
         }
     }
     suppliers

@@ -467,6 +467,11 @@ impl Runner {
 
     fn finish(&mut self, key: Key, run: Run) {
         self.rounds.is_wanted |= self.cluster.release(&key.0, &run.plan);
+        if let Some(log) = &self.client.failure_log {
+            for (kind, name) in run.excused_config() {
+                log.pod_started_without(&key.0.namespace, &key.0.name, kind, name);
+            }
+        }
 
         let now = now(&self.client);
         let (memory, again) = run.finish(now);

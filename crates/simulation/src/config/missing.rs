@@ -7,7 +7,7 @@ use api::json::Fields;
 use serde_json::Value;
 
 pub(crate) use super::needs::Need;
-use super::{ConfigId, ConfigStore, KeyField, WriteRights, needs};
+use super::{ConfigId, ConfigKind, ConfigStore, KeyField, WriteRights, needs};
 use crate::cluster::object::{Object, Resource};
 use crate::{Cluster, Id};
 
@@ -33,8 +33,7 @@ pub(crate) fn mount_errors(cluster: &Cluster, pod: &Object) -> Vec<String> {
     let mounted = LazyCell::new(|| {
         let containers =
             pod.spec().items("initContainers").iter().chain(pod.spec().items("containers"));
-        let mounts = containers.flat_map(|container| container.items("volumeMounts"));
-        mounts.map(|mount| mount.text("name")).collect::<BTreeSet<_>>()
+        volumes_mounted_by(containers)
     });
 
     let errors = pod.spec().items("volumes").iter().filter_map(|volume| {
@@ -44,6 +43,32 @@ pub(crate) fn mount_errors(cluster: &Cluster, pod: &Object) -> Vec<String> {
         is_mounted.then(|| format!("MountVolume.SetUp failed for volume {name:?} : {cause}"))
     });
     errors.collect()
+}
+
+/// What these starting containers lack, but do not wait for because an account may write it.
+pub(crate) fn excused(
+    cluster: &Cluster,
+    pod: &Object,
+    containers: &[&Value],
+) -> BTreeSet<(ConfigKind, String)> {
+    let mounted = volumes_mounted_by(containers.iter().copied());
+    let volumes = pod.spec().items("volumes").iter().filter(|it| mounted.contains(it.text("name")));
+    let of_volumes = volumes.flat_map(needs::of_volume).flat_map(needs::with_keys);
+    let of_variables = containers.iter().copied().flat_map(needs::of_variables);
+
+    let mut excused = BTreeSet::new();
+    if let Some(search) = Search::new(cluster, pod, Usage::Volume) {
+        excused.extend(of_volumes.filter_map(|need| search.excused(need)));
+    }
+    if let Some(search) = Search::new(cluster, pod, Usage::Variable) {
+        excused.extend(of_variables.filter_map(|need| search.excused(need)));
+    }
+    excused
+}
+
+fn volumes_mounted_by<'a>(containers: impl Iterator<Item = &'a Value>) -> BTreeSet<&'a str> {
+    let mounts = containers.flat_map(|container| container.items("volumeMounts"));
+    mounts.map(|mount| mount.text("name")).collect()
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -63,18 +88,17 @@ struct Search<'a> {
 }
 
 impl<'a> Search<'a> {
-    /// Returns `None` if pods never wait.
+    /// Returns `None` if the pods of this namespace never wait.
     fn new(cluster: &'a Cluster, pod: &'a Object, usage: Usage) -> Option<Self> {
         let store = cluster.config.0.as_deref()?;
-        Some(Self { cluster, store, pod, usage, own_rights: OnceCell::new() })
+        let is_checked = !cluster.suppliers.is_exempt(&pod.id.namespace);
+        is_checked.then(|| Self { cluster, store, pod, usage, own_rights: OnceCell::new() })
     }
 
     /// A projected volume reports the first error of each of its sources.
     fn volume_error(&self, volume: &Value) -> Option<String> {
-        let awaited = needs::of_volume(volume).filter_map(|(object, items)| {
-            let mut keys = items.iter().map(|it| Need { key: Some(it.text("key")), ..object });
-            self.awaited(object).or_else(|| keys.find_map(|key| self.awaited(key)))
-        });
+        let awaited = needs::of_volume(volume)
+            .filter_map(|source| needs::with_keys(source).find_map(|need| self.awaited(need)));
         let mut seen = BTreeSet::new();
         let errors = awaited.map(Need::volume_error).filter(|error| seen.insert(error.clone()));
         match &errors.collect::<Vec<_>>()[..] {
@@ -86,13 +110,26 @@ impl<'a> Search<'a> {
 
     /// The object or the key of `need`, if the pod must wait for it.
     fn awaited<'n>(&self, need: Need<'n>) -> Option<Need<'n>> {
-        let id = ConfigId { kind: need.kind, namespace: &self.pod.id.namespace, name: need.name };
-        let missing = match need.key {
-            _ if !self.store.contains(id) => need.whole_object(),
-            Some(key) if !self.has_key(id, key) => need,
-            _ => return None,
-        };
-        (!self.may_be_supplied(id)).then_some(missing)
+        self.missing(need).filter(|need| !self.may_be_supplied(self.id_of(*need)))
+    }
+
+    /// Describes the object or the key of `need`, if it is missing and the pod does not wait for it.
+    fn excused(&self, need: Need<'_>) -> Option<(ConfigKind, String)> {
+        let need = self.missing(need).filter(|need| self.may_be_supplied(self.id_of(*need)))?;
+        Some((need.kind, need.name_and_key()))
+    }
+
+    fn missing<'n>(&self, need: Need<'n>) -> Option<Need<'n>> {
+        let id = self.id_of(need);
+        match need.key {
+            _ if !self.store.contains(id) => Some(need.whole_object()),
+            Some(key) if !self.has_key(id, key) => Some(need),
+            _ => None,
+        }
+    }
+
+    fn id_of<'n>(&'n self, need: Need<'n>) -> ConfigId<'n> {
+        ConfigId { kind: need.kind, namespace: &self.pod.id.namespace, name: need.name }
     }
 
     fn has_key(&self, id: ConfigId<'_>, key: &str) -> bool {

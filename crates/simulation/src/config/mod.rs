@@ -26,6 +26,15 @@ impl ConfigKind {
     /// Both kinds.
     pub const ALL: [Self; 2] = [Self::Secret, Self::ConfigMap];
 
+    /// The name in an object's field `kind`.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Secret => "Secret",
+            Self::ConfigMap => "ConfigMap",
+        }
+    }
+
     /// The plural name used in URLs and roles.
     #[must_use]
     pub fn plural(self) -> &'static str {

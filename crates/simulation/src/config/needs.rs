@@ -33,14 +33,17 @@ impl<'a> Need<'a> {
     /// The error of a container whose variable lacks this.
     pub(crate) fn variable_error(self, namespace: &str) -> String {
         let Self { kind, name, key } = self;
-        match (kind, key) {
-            (_, None) => self.not_found(),
-            (ConfigKind::Secret, Some(key)) => {
-                format!("couldn't find key {key} in Secret {namespace}/{name}")
-            }
-            (ConfigKind::ConfigMap, Some(key)) => {
-                format!("couldn't find key {key} in ConfigMap {namespace}/{name}")
-            }
+        match key {
+            None => self.not_found(),
+            Some(key) => format!("couldn't find key {key} in {} {namespace}/{name}", kind.name()),
+        }
+    }
+
+    /// The object's name, with the key if there is one. A volume may name an object with any text.
+    pub(super) fn name_and_key(self) -> String {
+        match self.key {
+            None => format!("{:.253}", self.name),
+            Some(key) => format!("{}, key {key:.253}", self.name),
         }
     }
 
@@ -80,6 +83,14 @@ pub(super) fn of_variables(container: &Value) -> impl Iterator<Item = Need<'_>> 
         Some(Need { key: Some(reference.text("key")), ..object })
     });
     objects.chain(keys)
+}
+
+/// An object of [`of_volume`], and then each of its required keys.
+pub(super) fn with_keys<'a>(
+    (object, items): (Need<'a>, &'a [Value]),
+) -> impl Iterator<Item = Need<'a>> {
+    let keys = items.iter().map(move |it| Need { key: Some(it.text("key")), ..object });
+    std::iter::once(object).chain(keys)
 }
 
 /// The objects that a volume needs, each with the `items` that name its required keys.

@@ -12,12 +12,6 @@ const ALL: &str = "";
 pub struct WriteRights(BTreeSet<(ConfigKind, String)>);
 
 impl WriteRights {
-    /// The right to write every Secret and ConfigMap.
-    #[must_use]
-    pub fn all() -> Self {
-        Self(ConfigKind::ALL.map(|kind| (kind, ALL.to_owned())).into())
-    }
-
     /// Adds the objects with these names. As in a role, no names mean all objects of the kind.
     pub fn add(&mut self, kind: ConfigKind, names: &[impl AsRef<str>]) {
         if names.is_empty() {
@@ -41,7 +35,11 @@ impl WriteRights {
 /// The rights that programs have ever had, by namespace. They outlive their roles, because Helm
 /// deletes a hook's role before it creates the pods that need the hook's Secret.
 #[derive(Debug, Default)]
-pub struct Suppliers(BTreeMap<String, WriteRights>);
+pub struct Suppliers {
+    rights: BTreeMap<String, WriteRights>,
+    /// The namespaces whose past is unknown, so that any config may have been there.
+    exempt: BTreeSet<String>,
+}
 
 impl Suppliers {
     /// Adds rights in a namespace, or in all if it is empty. Returns whether any of them is new.
@@ -49,7 +47,7 @@ impl Suppliers {
         if rights.is_empty() {
             return false;
         }
-        let known = &mut self.0.entry(namespace.to_owned()).or_default().0;
+        let known = &mut self.rights.entry(namespace.to_owned()).or_default().0;
         let before = known.len();
         known.extend(rights.0);
         known.len() > before
@@ -57,7 +55,7 @@ impl Suppliers {
 
     /// Turns the rights in all namespaces into rights in these only.
     pub fn confine_to<'a>(&mut self, namespaces: impl Iterator<Item = &'a str>) {
-        let Some(everywhere) = self.0.remove(ALL) else { return };
+        let Some(everywhere) = self.rights.remove(ALL) else { return };
         for namespace in namespaces {
             self.add(namespace, everywhere.clone());
         }
@@ -65,10 +63,23 @@ impl Suppliers {
 
     /// Forgets the rights in a deleted namespace, because what was written there is gone.
     pub fn forget(&mut self, namespace: &str) {
-        self.0.remove(namespace);
+        self.rights.remove(namespace);
+        self.exempt.remove(namespace);
+    }
+
+    /// Lets no pod in this namespace wait.
+    pub fn exempt(&mut self, namespace: &str) {
+        self.exempt.insert(namespace.to_owned());
+    }
+
+    pub(super) fn is_exempt(&self, namespace: &str) -> bool {
+        self.exempt.contains(namespace)
     }
 
     pub(super) fn covers(&self, id: ConfigId<'_>) -> bool {
-        [ALL, id.namespace].iter().filter_map(|it| self.0.get(*it)).any(|rights| rights.covers(id))
+        [ALL, id.namespace]
+            .iter()
+            .filter_map(|it| self.rights.get(*it))
+            .any(|rights| rights.covers(id))
     }
 }

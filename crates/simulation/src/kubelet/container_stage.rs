@@ -217,6 +217,17 @@ impl<'a> Container<'a> {
             || (self.is_refused_as_root && !self.has_run())
     }
 
+    /// Whether the stage is the container's first run.
+    pub(crate) fn is_starting(&self) -> bool {
+        let runs = matches!(
+            self.stage,
+            ContainerStage::Running { .. }
+                | ContainerStage::Crashing { .. }
+                | ContainerStage::Ended(_)
+        );
+        runs && !self.has_run()
+    }
+
     fn old_exit(&self) -> Option<Exit<'a>> {
         Exit::in_state(self.old.member("state"))
     }

@@ -20,6 +20,7 @@ use self::container_stage::{Container, ContainerRole, ContainerStage, Exit};
 use self::new_image::StoppedContainers;
 use crate::cluster::object::{Object, Resource, number};
 use crate::config::awaited::HeldUp;
+use crate::config::missing;
 use crate::network::address;
 use crate::nodes::outage;
 use crate::reconcile::plan::is_same;
@@ -235,6 +236,9 @@ fn apply_outcome(
         return describe_containers(pass, node, status, &containers, "", Sandbox::NeverCreated);
     }
     container_stage::advance(pass, &mut containers, outcome);
+    let starting: Vec<_> =
+        containers.iter().filter(|it| it.is_starting()).map(|it| it.spec).collect();
+    pass.plan.excused_config = missing::excused(pass.cluster, pod, &starting);
 
     let is_by_rule = pod.annotation(ANNOTATION).is_none();
     let must_store = is_stored

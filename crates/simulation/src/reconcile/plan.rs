@@ -1,11 +1,14 @@
 //! A controller's result (`Plan`), and its context while it runs (`ReconcilePass`).
 
+use std::collections::BTreeSet;
+
 use api::json::Fields;
 use serde_json::{Value, json};
 
 use crate::Program;
 use crate::cluster::object::{Object, Resource};
 use crate::cluster::{Cluster, Index};
+use crate::config::ConfigKind;
 use crate::reconcile::budget::WriteBudget;
 use crate::reconcile::event::{Event, FAILED_SCHEDULING};
 use crate::reconcile::{bounds, generation};
@@ -41,6 +44,8 @@ pub struct Plan {
     /// Whether routine pod events were skipped because the cluster or the workload has too many
     /// pods.
     pub(crate) omits_events: bool,
+    /// The kinds and names of the config that the plan starts a container without.
+    pub(crate) excused_config: BTreeSet<(ConfigKind, String)>,
     /// Overrides the default event for a rejected write other than a status update. The
     /// rejection's message is appended to it.
     pub(crate) rejection: Option<Event>,

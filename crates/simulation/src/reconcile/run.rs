@@ -266,6 +266,13 @@ impl Run {
         self.plan.omits_events
     }
 
+    /// The kind and the name of each missing Secret, ConfigMap or key that this run has started a
+    /// container without, because an account might have written it.
+    pub fn excused_config(&self) -> impl Iterator<Item = (&'static str, &str)> {
+        let excused = self.plan.excused_config.iter().filter(|_| self.has_written);
+        excused.map(|(kind, name)| (kind.name(), name.as_str()))
+    }
+
     /// The total size of the remaining writes. An ordinary object counts as 1, and a large object
     /// as more.
     #[must_use]

@@ -36,7 +36,11 @@ impl ConfigStore for Store {
 
     fn rights(&self, account: &Id, _: &str) -> Option<WriteRights> {
         match &*account.name {
-            "writer" => Some(WriteRights::all()),
+            "writer" => {
+                let mut rights = WriteRights::default();
+                rights.add(ConfigKind::Secret, &["absent"]);
+                Some(rights)
+            }
             "unknown" => None,
             _ => Some(WriteRights::default()),
         }
