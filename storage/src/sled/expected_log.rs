@@ -117,15 +117,16 @@ impl ExpectedLog {
     }
 
     fn find_fault_at_end(&self, log: &SledLog, end: Revision, at_tip: Digest) -> Option<LogFault> {
+        let has_other_records = |tip: Tip| tip.digest.is_some_and(|digest| digest != at_tip);
         match self.tip {
             Some(tip) if end < tip.revision => Some(LogFault::EndsEarly { end, tip: tip.revision }),
             // An import or a restart under envtest raises the floor before it writes the tip, and
-            // can be killed in between. But no record follows in a flagged log until the tip has
-            // reached the floor.
-            Some(tip) if tip.revision < log.floor => {
-                (log.has_tip && end > log.floor).then_some(LogFault::OlderTip)
-            }
-            Some(tip) => tip.digest.filter(|it| *it != at_tip).map(|_| LogFault::OtherDigest),
+            // can be killed in between. In a flagged log, that leaves the tip's records as they
+            // were, and none beyond the floor.
+            Some(tip) if tip.revision < log.floor => (log.has_tip
+                && (end > log.floor || has_other_records(tip)))
+            .then_some(LogFault::OlderTip),
+            Some(tip) => has_other_records(tip).then_some(LogFault::OtherDigest),
             None if log.has_tip => Some(LogFault::LostTip),
             None => {
                 let was_written =

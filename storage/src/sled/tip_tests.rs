@@ -38,6 +38,13 @@ fn append_unflagged(path: &Path, revisions: std::ops::Range<u64>, bytes: usize) 
     revisions.for_each(|revision| log.append(&[record(revision, bytes)]).unwrap());
 }
 
+/// Leaves the files as if `step` had been killed just before it wrote the tip.
+fn kill_before_tip(path: &Path, step: impl FnOnce()) {
+    let before = fs::read(path.join("tip")).unwrap();
+    step();
+    fs::write(path.join("tip"), before).unwrap();
+}
+
 fn resize_log(path: &Path, bytes: u64) {
     File::options().write(true).open(path.join("db")).unwrap().set_len(bytes).unwrap();
 }
@@ -148,13 +155,73 @@ fn a_restore_of_a_rewritten_log_that_ends_before_the_tip_is_refused_until_the_lo
 }
 
 #[test]
-fn a_tip_below_the_floor_passes_if_no_record_follows_or_the_log_is_not_flagged() {
-    // A restart under envtest was killed after it had raised the floor.
-    let restarted = store_with(3, 100);
-    let mut store = TestStore::open(restarted.path());
-    store.disk.write_log(|log| log.store_revision_and_sync(Revision(5))).unwrap();
-    drop(store);
-    assert_eq!(count_keys(restarted.path()), 3);
+fn a_restore_that_ends_where_the_log_was_rewritten_is_refused_until_the_loss_is_accepted() {
+    // This is the part of a backup's log that its last rewrite has written.
+    let rewritten = store_with(10, 100);
+    tools::compact(rewritten.path()).unwrap();
+
+    for keys_in_target in [1, 9] {
+        let target = store_with(keys_in_target, 77);
+        let path = target.path();
+        fs::copy(rewritten.path().join("db"), path.join("db")).unwrap();
+        let error = refusal(path);
+        assert!(error.contains("`tip` belongs to an older log"), "{error}");
+
+        tools::compact_despite_loss(path, Revision(1000)).unwrap();
+        assert_eq!(count_keys(path), 10);
+    }
+}
+
+#[test]
+fn a_store_opens_after_a_kill_before_a_tip_and_two_killed_restarts_under_envtest() {
+    for is_rewritten in [false, true] {
+        let folder = store_with(3, 100);
+        let path = folder.path();
+        let mut store = TestStore::open(path);
+        store.write(0, None);
+        if is_rewritten {
+            store.rewrite();
+        }
+        // This write replaces a record that the tip describes.
+        kill_before_tip(path, || store.write(1, Some(200)));
+        drop(store);
+        let written = tools::read(path).unwrap();
+
+        for _ in 0..2 {
+            kill_before_tip(path, || drop(DiskJournal::open_unsynced(path).unwrap()));
+            assert_eq!(tools::check(path).unwrap().broken, [""; 0]);
+        }
+        let opened = DiskJournal::open_unsynced(path).unwrap().1;
+        assert_eq!(opened, Contents { revision: Revision(written.revision.0 + 3), ..written });
+    }
+}
+
+#[test]
+fn accepting_a_loss_can_be_repeated_after_a_kill_before_the_tip() {
+    let folder = store_with(3, 100);
+    let path = folder.path();
+    fs::copy(store_with(2, 77).path().join("db"), path.join("db")).unwrap();
+    kill_before_tip(path, || {
+        let directory = StoreDirectory::lock(path).unwrap();
+        let rest = opening::open(&directory, OnLoss::Accept).unwrap();
+        drop(DiskJournal::new(directory, rest, Revision(1000)).unwrap());
+    });
+    let error = refusal(path);
+    assert!(error.contains("compact --accept-loss"), "{error}");
+
+    tools::compact_despite_loss(path, Revision(2000)).unwrap();
+    assert_eq!(count_keys(path), 2);
+    assert_eq!(tools::read(path).unwrap().revision, Revision(2000));
+}
+
+#[test]
+fn a_tip_below_the_floor_passes_if_it_has_no_digest_or_the_log_is_not_flagged() {
+    // Versions up to 0.1.10 write only the revision and its checksum.
+    let downgraded = store_with(3, 100);
+    tools::compact(downgraded.path()).unwrap();
+    let short_tip = &tip::encode(Revision(3), Digest::default())[..12];
+    fs::write(downgraded.path().join("tip"), short_tip).unwrap();
+    assert_eq!(count_keys(downgraded.path()), 3);
 
     // Older versions did not sync the tip, so a power failure could bring back any earlier one.
     let older = tempdir().unwrap();
@@ -271,7 +338,9 @@ fn what_is_left_of_a_cut_rewritten_log_can_be_kept() {
 
 #[test]
 fn a_killed_import_can_be_repeated_or_has_left_a_whole_store() {
-    let contents = tools::read(store_with(3, 100).path()).unwrap();
+    // The command raises the revision far above those of the records.
+    let entries = tools::read(store_with(3, 100).path()).unwrap().entries;
+    let contents = Contents { revision: Revision(1000), entries };
     let first_tip = tip::encode(Revision::FIRST, Digest::default());
     for tip in [&[][..], &first_tip] {
         let folder = tempdir().unwrap();
@@ -282,6 +351,7 @@ fn a_killed_import_can_be_repeated_or_has_left_a_whole_store() {
 
         tools::import(path, &contents).unwrap();
         fs::write(path.join("tip"), &first_tip).unwrap();
+        assert_eq!(tools::check(path).unwrap().broken, [""; 0]);
         fs::remove_file(path.join("conf")).unwrap();
         assert_eq!(DiskJournal::open(path).unwrap().1, contents);
     }
