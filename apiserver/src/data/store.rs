@@ -39,11 +39,11 @@ pub(crate) enum OpenStoreError {
     #[error("{0}; to run without etcd, pass --storage-backend=memory")]
     AvoidableEtcd(storage::Error),
     #[error(
-        "there are two stores, one in {} and one in --etcd-servers: pass --storage-backend=sled to \
-         serve the first, or --storage-backend=etcd to serve the second",
+        "there is a sled store in {}, and --etcd-servers may hold another store: pass \
+         --storage-backend=sled to serve the first, or --storage-backend=etcd to store in etcd",
         .0.display()
     )]
-    TwoStores(PathBuf),
+    SledBesideEtcd(PathBuf),
     #[error(transparent)]
     Flags(#[from] outgoing::Error),
     #[error("the store in {} cannot be used: {}{}", .0.display(), .1, ownership_hint(.0, .1))]

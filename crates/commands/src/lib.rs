@@ -17,8 +17,6 @@ mod view;
 
 pub use envtest::Parent;
 pub use envtest::console::Console;
-pub use envtest::stub_client::{
-    StubDirectoryError, is_running_stub, is_stub, stub_directory, stub_request_limit,
-};
+pub use envtest::stub_client::{StubDirectoryError, is_stub, stub_directory, stub_request_limit};
 pub use program::{main, until_stopped};
 pub use server::{Server, ServerError, TemporaryServer};

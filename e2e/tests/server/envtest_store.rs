@@ -10,6 +10,7 @@ use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
 use e2e::os::{self, Signal};
+use e2e::server::Backend;
 use e2e::target::Target;
 use eventually::wait_for;
 use flate2::read::GzDecoder;
@@ -17,7 +18,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use crate::envtest::{assets, ready};
-use crate::support::{CONFIG_MAPS, KillOnDrop, named, names, send};
+use crate::support::{CONFIG_MAPS, KillOnDrop, Requests as _, launch, named, names, send};
 
 const WARNING: &str = "objects will not outlast this API server";
 
@@ -159,6 +160,17 @@ fn an_existing_store_below_the_certificates_stays_in_use() {
     etcd.start_server(&[&cert_dir, "--storage-backend=sled"]).create("kept");
     let server = etcd.start_server(&[&cert_dir, "--storage-backend=etcd3"]);
     assert_eq!(names(&server.list()), ["kept"]);
+}
+
+#[test]
+fn under_its_own_name_the_server_keeps_using_sled_beside_the_stub() {
+    let etcd = EtcdStub::start("data");
+    let folder = tempfile::tempdir().unwrap();
+    let servers = format!("--etcd-servers=http://{}", etcd.program.target.address.authority());
+    let launch =
+        launch(folder.path(), Backend::Memory).flag("--storage-backend=etcd3").flag(servers);
+    launch.start().unwrap().call_ok("POST", CONFIG_MAPS, named("kept"));
+    assert!(names(&launch.start().unwrap().get(CONFIG_MAPS).1).contains(&"kept"));
 }
 
 #[test]

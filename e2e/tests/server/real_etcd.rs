@@ -12,15 +12,21 @@ fn on_etcd3(folder: &Path, servers: &str) -> Launch {
 }
 
 #[test]
-fn an_existing_sled_store_and_an_explicit_backend_need_no_etcd() {
+fn beside_a_sled_store_the_backend_must_be_named_even_if_etcd_does_not_answer() {
     let folder = tempfile::tempdir().unwrap();
     let servers = "--etcd-servers=unix://etcd.sock";
-    let first = on_etcd3(folder.path(), servers).flag("--storage-backend=sled").start().unwrap();
-    first.call_ok("POST", CONFIG_MAPS, named("kept"));
-    drop(first);
+    let sled = on_etcd3(folder.path(), servers).flag("--storage-backend=sled");
+    sled.start().unwrap().call_ok("POST", CONFIG_MAPS, named("kept"));
 
-    let server = on_etcd3(folder.path(), servers).start().unwrap();
-    assert!(names(&server.get(CONFIG_MAPS).1).contains(&"kept"));
+    for backend in ["--storage-backend=etcd3", "--storage-backend="] {
+        let flags = ["run", backend, "--data-dir=data", servers, "--", "true"];
+        let ended = sled.run_to_end(&flags).unwrap();
+        assert!(!ended.status.success(), "{ended:?}");
+        for fact in ["data/objects", "--storage-backend=sled", "--storage-backend=etcd "] {
+            assert!(ended.stderr.contains(fact), "{ended:?}");
+        }
+    }
+    assert!(names(&sled.start().unwrap().get(CONFIG_MAPS).1).contains(&"kept"));
 }
 
 #[test]
@@ -131,6 +137,7 @@ mod etcd {
         };
         etcd3.start().unwrap().call_ok("POST", CONFIG_MAPS, named("in-etcd"));
         fs::create_dir_all(folder.path().join("data/objects/lost+found")).unwrap();
+        fs::write(folder.path().join("data/objects/.gitignore"), "/db\n").unwrap();
         assert!(serves(&etcd3, "in-etcd"));
 
         let sled = with("--storage-backend=sled");
@@ -143,12 +150,6 @@ mod etcd {
         {
             assert!(ended.stderr.contains(way_out), "{ended:?}");
             assert!(serves(&with(way_out), name), "{way_out}");
-        }
-
-        // The second start on the empty prefix shows that the first has written nothing there.
-        put(address, "/foreign/format");
-        for prefix in ["/empty", "/empty", "/foreign"] {
-            assert!(serves(&with(&format!("--etcd-prefix={prefix}")), "in-sled"), "{prefix}");
         }
     }
 

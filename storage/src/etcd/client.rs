@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use futures_util::{StreamExt as _, future, stream};
+use futures_util::{StreamExt as _, stream};
 use http::uri::PathAndQuery;
 use parking_lot::Mutex;
 use prost::Message;
@@ -82,8 +82,7 @@ impl EtcdClient {
             // each full pass over the members, up to three times.
             let rounds = self.timeouts.load(Ordering::Relaxed) / count;
             let idle_timeout = IDLE_TIMEOUT_MIN * (1 << rounds.min(3));
-            let read = self.connect_and_read(member, key, idle_timeout).await;
-            let connected = read.map(|(connection, _)| connection);
+            let connected = self.connect_and_read(member, key, idle_timeout).await;
             tried += 1;
 
             match &connected {
@@ -101,22 +100,15 @@ impl EtcdClient {
         }
     }
 
-    /// Asks all members for `key` at once, without retries, and returns the first answer.
-    pub(super) async fn read_from_any(&self, key: &[u8]) -> Result<RangeResponse, CallError> {
-        let ask = |member| Box::pin(self.connect_and_read(member, key, IDLE_TIMEOUT_MIN));
-        let ((_, response), _) = future::select_ok(self.members.iter().map(ask)).await?;
-        Ok(response)
-    }
-
     async fn connect_and_read(
         &self,
         member: &EtcdMember,
         key: &[u8],
         idle_timeout: Duration,
-    ) -> Result<(Arc<EtcdConnection>, RangeResponse), CallError> {
+    ) -> Result<Arc<EtcdConnection>, CallError> {
         let connection = EtcdConnection::open(member, &self.tls, idle_timeout).await?;
-        let response = connection.read(RangeRequest::for_key(key.to_vec())).await?;
-        Ok((Arc::new(connection), response))
+        connection.read(RangeRequest::for_key(key.to_vec())).await?;
+        Ok(Arc::new(connection))
     }
 }
 

@@ -107,11 +107,6 @@ impl KeyLayout {
     }
 }
 
-/// Whether any version of this server wrote this value of the key `format`.
-pub(super) fn is_own_format(value: &[u8]) -> bool {
-    value.starts_with(b"apiserver objects ")
-}
-
 pub(super) fn format_value(base: Revision, is_importing: bool) -> bytes::Bytes {
     format!("{FORMAT}{base}{}", if is_importing { IMPORTING } else { "" }).into()
 }

@@ -89,16 +89,6 @@ pub fn is_empty_prefix(settings: &Settings) -> BoxFuture<'_, Result<bool, Error>
     Box::pin(async { prefix::is_empty(settings).await.map_err(outage_as_unreachable) })
 }
 
-/// Whether the prefix holds a store of this server. Asks all members at the same time, without
-/// retries, and writes nothing.
-///
-/// # Errors
-///
-/// If no member answers.
-pub fn has_store(settings: &Settings) -> BoxFuture<'_, Result<bool, Error>> {
-    Box::pin(async { prefix::has_store(settings).await.map_err(outage_as_unreachable) })
-}
-
 /// Before a store is open, an outage does not make anything read-only.
 fn outage_as_unreachable(error: Error) -> Error {
     match error {

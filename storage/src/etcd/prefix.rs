@@ -9,7 +9,7 @@ use tuning::Tunable;
 use super::Settings;
 use super::client::{EtcdClient, EtcdConnection};
 use super::failed::{CallError, WriteError};
-use super::layout::{HeadState, KeyLayout, RevisionMapping, format_value, is_own_format};
+use super::layout::{HeadState, KeyLayout, RevisionMapping, format_value};
 use super::scan::scan;
 use super::wire::{Compare, RangeRequest, RequestOp, ResponseHeader, TxnRequest};
 use crate::backend::{Error, KeyValue, Revision};
@@ -190,12 +190,6 @@ pub(super) async fn is_empty(settings: &Settings) -> Result<bool, Error> {
     let prefix = EtcdPrefix::new(settings)?;
     let etcd = prefix.connect().await?;
     prefix.is_empty(&etcd).await
-}
-
-pub(super) async fn has_store(settings: &Settings) -> Result<bool, Error> {
-    let EtcdPrefix { client, layout } = EtcdPrefix::new(settings)?;
-    let read = client.read_from_any(&layout.format_key()).await?;
-    Ok(read.kvs.first().is_some_and(|format| is_own_format(&format.value)))
 }
 
 /// Reads a store at one revision. Servers may be running.

@@ -35,19 +35,9 @@ pub enum StubDirectoryError {
 
 /// Whether an etcd stub answers at an item of `--etcd-servers`. Waits for a stub that is starting.
 pub fn is_stub(server: &str) -> bool {
-    answers_as_stub(server, CONNECT_TRIES)
-}
-
-/// Like [`is_stub`], but does not wait for a closed port to open.
-pub fn is_running_stub(server: &str) -> bool {
-    answers_as_stub(server, 1)
-}
-
-fn answers_as_stub(server: &str, tries: u32) -> bool {
     // The stub answers `/version` with an empty 404. etcd serves it, and its proxy's 404 has a
     // body.
-    request_with_tries(server, "GET", "/version", tries)
-        == Some((StatusCode::NOT_FOUND, Vec::new()))
+    request(server, "GET", "/version") == Some((StatusCode::NOT_FOUND, Vec::new()))
         && request(server, "GET", "/health").is_some_and(|(_, body)| body == HEALTHY.as_bytes())
 }
 

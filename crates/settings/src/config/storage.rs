@@ -81,7 +81,7 @@ pub enum EtcdRole {
     /// The flags say that objects are stored in etcd.
     Required,
     /// kube-apiserver would store in etcd. So does this server, unless a start finds the stub
-    /// there, or a sled store in the data directory.
+    /// there. A sled store in the data directory stops the start.
     Implied,
     /// Like `Implied`, under envtest, where the stub sets the limit of a request's size.
     ImpliedByEnvtest {

@@ -26,7 +26,7 @@ pub(super) static STORAGE_FLAGS: &[Flag] = &[
         "storage-backend",
         Kind::Text,
         "sled",
-        "Where objects are stored: sled (on disk), memory (lost at exit) or etcd. etcd3 means etcd if --etcd-servers is given and there is no sled store yet, and otherwise sled. With etcd3, a store in both is an error. Under envtest, objects are stored in the etcd stub's data directory, or in a real etcd",
+        "Where objects are stored: sled (on disk), memory (lost at exit) or etcd. etcd3 means etcd if --etcd-servers is given, and otherwise sled. With etcd3 and --etcd-servers, an existing sled store is an error. Under envtest, objects are stored in the etcd stub's data directory, or in a real etcd",
     ).common("sled (on disk), memory or etcd"),
     flag(
         STORAGE,

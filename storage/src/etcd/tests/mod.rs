@@ -456,14 +456,3 @@ async fn asking_for_the_request_limit_writes_nothing() {
     assert_eq!(store.takes_request_of(10_100).await, Ok(false));
     assert_eq!(revision().await, before);
 }
-
-#[tokio::test(start_paused = true)]
-async fn the_search_for_a_store_waits_for_all_silent_members_together() {
-    let silent = [(); 5].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
-    let urls = silent.each_ref().map(|it| format!("http://{}", it.local_addr().unwrap()));
-    let begin = tokio::time::Instant::now();
-    let found = has_store(&settings_of(&urls, "/a")).await;
-    assert!(matches!(found, Err(Error::Unreachable(_))), "{found:?}");
-    // Connecting and reading have one timeout each.
-    assert!(begin.elapsed() <= 2 * client::IDLE_TIMEOUT_MIN, "{:?}", begin.elapsed());
-}
