@@ -3,23 +3,39 @@
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
 
-use commands::data_directory;
-use settings::config::Settings;
+use commands::gitignore;
+use settings::config::{OBJECTS, Settings};
+
+use super::store::has_sled_store;
+use crate::identity::pki::Pki;
 
 const WRITABLE_BY_OTHERS: u32 = 0o022;
 
-/// Whether the data directory is new, and the server's own.
-pub(crate) fn is_new(settings: &Settings) -> bool {
+/// Writes the missing `.gitignore` files of the data directory. Call it once the store is open and
+/// the keys are saved, but before the kubeconfig is written.
+pub(crate) fn keep_out_of_git(settings: &Settings, pki: &Pki) {
+    let data_dir = &settings.storage.data_dir;
     // Under envtest it is `--cert-dir`, which belongs to the suite.
-    settings.storage.data_dir != settings.serving.cert_dir
-        && data_directory::is_new(&settings.storage.data_dir)
-}
+    if *data_dir == settings.serving.cert_dir {
+        return;
+    }
 
-/// Writes `.gitignore` into a new data directory, unless nothing else goes there.
-pub(crate) fn add_gitignore(settings: &Settings) {
-    let gets_kubeconfig = settings.output.writes_kubeconfig && !settings.output.names_kubeconfig;
-    if gets_kubeconfig || settings.storage.data_dir.is_dir() {
-        data_directory::add_gitignore(&settings.storage.data_dir);
+    let mut was_unprotected = !data_dir.join(gitignore::NAME).exists();
+    if settings.storage.is_in_sled() && has_sled_store(settings) {
+        was_unprotected |= gitignore::hide_store(&data_dir.join(OBJECTS));
+    }
+    if let Some(keys) = &pki.own_directory {
+        was_unprotected |= gitignore::hide_keys(keys);
+    }
+
+    // An earlier version may have created the kubeconfig without hiding it. Otherwise the user has
+    // removed its line, which must not come back at every start.
+    let kubeconfig = data_dir.join("kubeconfig");
+    if settings.output.writes_kubeconfig
+        && settings.output.kubeconfig_out == kubeconfig
+        && (was_unprotected || !kubeconfig.exists())
+    {
+        gitignore::hide_kubeconfig(data_dir);
     }
 }
 

@@ -1,9 +1,11 @@
 //! Opens the store.
 
+use std::fs::{self, DirEntry};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::{fs, io};
 
+use commands::gitignore;
 use settings::config::{EtcdRole, LocalStore, OBJECTS, Settings};
 use settings::files::outgoing;
 use storage::etcd::{Etcd, EtcdCall, EtcdCalls, Waiting, is_empty_prefix};
@@ -201,8 +203,10 @@ pub(crate) fn has_sled_store(settings: &Settings) -> bool {
     has_store_files(&settings.storage.data_dir.join(OBJECTS))
 }
 
+/// Whether the directory has any file but its `.gitignore`, which `rm objects/*` leaves behind.
 fn has_files(directory: &Path) -> bool {
-    fs::read_dir(directory).is_ok_and(|mut files| files.next().is_some())
+    let is_gitignore = |file: DirEntry| file.file_name() == gitignore::NAME;
+    fs::read_dir(directory).is_ok_and(|mut files| files.any(|file| !file.is_ok_and(is_gitignore)))
 }
 
 async fn open_sled(directory: PathBuf) -> Result<Sled, OpenStoreError> {

@@ -105,7 +105,6 @@ async fn prepare_and_build(
 
     // No data has been written so far. The steps below write the log files first, and then the
     // store and the certificates.
-    let is_new_directory = directory::is_new(settings);
     let logs = RequestLogs::open(settings, &prepared.parts)?;
     let raw = open_store(&mut prepared).await?;
     let backend = prepared.encryption.wrap(&raw);
@@ -114,11 +113,9 @@ async fn prepare_and_build(
         cluster_keys::unpublish_generated_ca(&*backend).await?;
     }
     share_keys_with_replicas(settings, &mut prepared, &*backend).await?;
-    if is_new_directory {
-        directory::add_gitignore(settings);
-    }
     directory::restrict_pki(settings);
     std::mem::take(&mut prepared.certificates.unsaved).save().map_err(StartError::certificate)?;
+    directory::keep_out_of_git(settings, &prepared.certificates.pki);
 
     let PreparedStart { parts, plan, listener, encryption, certificates, .. } = prepared;
     let ServerCertificates { pki, authority, .. } = certificates;

@@ -2,9 +2,9 @@
 //! [`Server`], which the crate `apiserver` implements.
 
 mod command_line;
-pub mod data_directory;
 mod envtest;
 mod expected_panics;
+pub mod gitignore;
 mod launcher;
 mod program;
 mod remote;

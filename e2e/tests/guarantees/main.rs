@@ -8,6 +8,7 @@
 mod denials;
 mod file_modes;
 mod garbage_collection;
+mod git;
 mod refusals;
 mod revoked_access;
 mod seats;

@@ -208,26 +208,6 @@ fn the_kubeconfig_is_appended_to_standard_output_that_has_content() {
 }
 
 #[test]
-fn only_a_new_data_directory_gets_a_gitignore() {
-    for (own_file, expected) in [
-        (None, true),
-        (Some("kubeconfig"), true),
-        (Some("notes"), false),
-        (Some(".gitignore"), false),
-    ] {
-        let folder = tempfile::tempdir().unwrap();
-        let data = folder.path().join("data");
-        if let Some(name) = own_file {
-            fs::create_dir(&data).unwrap();
-            fs::write(data.join(name), "").unwrap();
-        }
-        assert!(run(folder.path(), NAMED).status.success());
-        let text = fs::read_to_string(data.join(".gitignore")).unwrap_or_default();
-        assert_eq!(text.ends_with("\npki\nkubeconfig\n"), expected, "{own_file:?}: {text}");
-    }
-}
-
-#[test]
 fn other_users_cannot_write_pki_whatever_the_umask() {
     for command in [START, NAMED] {
         let folder = tempfile::tempdir().unwrap();

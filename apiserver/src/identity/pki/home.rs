@@ -22,6 +22,9 @@ use super::{
 
 /// The file of the key that signs service account tokens.
 const SIGNING_KEY: &str = "sa.key";
+/// The directories for generated files in the data directory.
+const USUAL: &str = "pki";
+const SPARE: &str = "pki-generated";
 
 /// The directory for generated certificates and keys. `default()` keeps them only in memory.
 #[derive(Default)]
@@ -78,8 +81,7 @@ impl PkiDirectory {
     /// Chooses `--cert-dir` if it is usable, then a directory in `--data-dir`, and otherwise
     /// memory.
     pub(super) fn find(cert_dir: &Path, data_dir: &Path) -> Self {
-        let beside =
-            data_dir.join(if data_dir.join("pki") == cert_dir { "pki-generated" } else { "pki" });
+        let beside = data_dir.join(if data_dir.join(USUAL) == cert_dir { SPARE } else { USUAL });
         for directory in [cert_dir.to_owned(), beside] {
             if let Some(file) = find_operator_provided_file(&directory) {
                 tracing::warn!(
@@ -96,6 +98,12 @@ impl PkiDirectory {
             }
         }
         Self::default()
+    }
+
+    /// The directory, if it is writable and one of the server's own in the data directory.
+    pub(super) fn own_directory(&self, data_dir: &Path) -> Option<PathBuf> {
+        let own = [USUAL, SPARE].map(|name| data_dir.join(name));
+        self.directory.clone().filter(|directory| self.is_writable && own.contains(directory))
     }
 
     pub(super) fn authority(&mut self) -> Result<Authority, Error> {

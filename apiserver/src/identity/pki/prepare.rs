@@ -44,6 +44,8 @@ pub(crate) struct Pki {
     pub server_authority: String,
     /// The generated client certificates, by kubeconfig context.
     pub clients: Vec<(&'static str, Pair)>,
+    /// The directory of the generated files, unless it is read-only or the user's `--cert-dir`.
+    pub own_directory: Option<PathBuf>,
 }
 
 /// Files that are reloaded together.
@@ -103,6 +105,7 @@ impl Pki {
             server_authority,
             clients: issue_client_certificates(&authority, &mut home, now)?,
             made_authority: authority.certificate.clone(),
+            own_directory: home.own_directory(&settings.storage.data_dir),
         };
 
         pki.check_front_proxies(settings)?;
@@ -130,6 +133,7 @@ impl Pki {
             token_keys,
             clients: Vec::new(),
             made_authority: String::new(),
+            own_directory: None,
         };
         pki.check_front_proxies(settings)?;
         pki.warn_about_malformed_pem();

@@ -20,7 +20,7 @@ use system::exit::Exit;
 use system::manifests::files::STDIN;
 
 use super::{Findings, with_help};
-use crate::data_directory;
+use crate::gitignore;
 
 pub(super) const NAME: &str = "storage";
 const ACCEPT_LOSS: &str = "accept-loss";
@@ -187,10 +187,13 @@ pub(super) fn run(arguments: &Arguments, stdin: &mut dyn Read) -> Result<Finding
 
 /// Creates the store of a data directory, and returns its revision.
 fn import(data_dir: &Path, contents: &Contents) -> Result<Revision, storage::Error> {
-    let is_new = data_directory::is_new(data_dir);
-    tools::import(&data_dir.join(OBJECTS), contents)?;
-    if is_new {
-        data_directory::add_gitignore(data_dir);
+    let objects = data_dir.join(OBJECTS);
+    tools::import(&objects, contents)?;
+    gitignore::hide_store(&objects);
+    // Do not create `pki`: `mv` and `cp` would put a backup of the keys below it, or fail.
+    let pki = data_dir.join("pki");
+    if pki.is_dir() {
+        gitignore::hide_keys(&pki);
     }
     Ok(contents.revision)
 }

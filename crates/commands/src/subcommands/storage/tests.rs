@@ -62,23 +62,6 @@ async fn export_and_import_preserve_the_revisions_of_objects() {
     );
 }
 
-#[test]
-fn an_import_keeps_only_a_new_data_directory_out_of_git() {
-    let contents = Contents { revision: Revision::FIRST, entries: Vec::new() };
-    for (own_file, expected) in [(None, true), (Some("notes"), false), (Some(".gitignore"), false)]
-    {
-        let folder = tempfile::tempdir().unwrap();
-        let data = folder.path().join("data");
-        if let Some(name) = own_file {
-            std::fs::create_dir(&data).unwrap();
-            std::fs::write(data.join(name), "").unwrap();
-        }
-        import(&data, &contents).unwrap();
-        let text = std::fs::read_to_string(data.join(".gitignore")).unwrap_or_default();
-        assert_eq!(text.ends_with("\n/objects\npki\nkubeconfig\n"), expected, "{own_file:?}");
-    }
-}
-
 #[tokio::test]
 async fn no_revision_is_used_twice_after_an_import_or_an_accepted_loss() {
     let from = folder().await;

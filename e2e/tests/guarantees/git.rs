@@ -1,0 +1,112 @@
+//! `git add -A` stages the user's own files in the data directory, but no key, kubeconfig or store.
+
+use std::collections::BTreeSet;
+use std::process::Command;
+
+use eventually::skip_without;
+
+use crate::support::server_binary;
+
+/// Shell helpers: `start FLAG...` starts and stops a server on `data`, and `import` makes a store.
+const PREAMBLE: &str = r#"
+start() { "$SERVER" run --data-dir=data "$@" -- true; }
+import() {
+    echo '{"format":"apiserver objects","version":1,"revision":1,"keys":0}' | "$SERVER" storage import
+}
+git init -q
+"#;
+
+/// A name, a script, and the files below `data` that git must stage after it.
+const ROWS: &[(&str, &str, &str)] = &[
+    ("a new directory", "start; start", ".gitignore"),
+    ("a store in memory", "start --storage-backend=memory", ".gitignore"),
+    ("the default kubeconfig by name", "start --kubeconfig-out=data/kubeconfig", ".gitignore"),
+    ("a kubeconfig elsewhere", "start --kubeconfig-out=config", ""),
+    (
+        "the user's files beside the server's",
+        "mkdir -p data/objects/own data/pki data/own
+        touch data/größe.csv data/objects/db.sql data/objects/own/db data/pki/own.key data/own/kubeconfig
+        start",
+        ".gitignore größe.csv objects/db.sql objects/own/db pki/own.key own/kubeconfig",
+    ),
+    (
+        "the directory of version 0.1.12",
+        r"start; rm data/*/.gitignore; printf 'pki\nkubeconfig\n' >data/.gitignore; start",
+        ".gitignore",
+    ),
+    (
+        "an earlier version's files beside the user's .gitignore",
+        "start; rm data/*/.gitignore; printf '*.log' >data/.gitignore; touch data/a.log; start",
+        ".gitignore",
+    ),
+    (
+        "the user's CA in the place of the generated one",
+        "mkdir -p data/pki; echo own >data/pki/ca.key; start",
+        ".gitignore pki/ca.key",
+    ),
+    (
+        "the user's --cert-dir",
+        "start --cert-dir=certs; test ! -e certs/.gitignore; test ! -e data/pki",
+        ".gitignore",
+    ),
+    (
+        "a --cert-dir that is also the data directory",
+        r#"start --cert-dir=data; test -z "$(find data -name .gitignore)"; rm -r data"#,
+        "",
+    ),
+    ("an import", "mkdir data; touch data/notes; import; test ! -e data/pki", "notes"),
+    (
+        "an import beside an earlier version's keys",
+        "start; rm -r data/objects data/pki/.gitignore; import",
+        ".gitignore",
+    ),
+    (
+        "what an interrupted command leaves",
+        "import; cd data/objects; mkdir db.rewrite db.trial-2
+        touch db.rewrite/db db.trial-2/db db.rewritten kept-1-2-db; cd ../..",
+        "",
+    ),
+    (
+        "a store and a kubeconfig that are kept in git on purpose",
+        "start; : >data/.gitignore; : >data/objects/.gitignore; start; rm -f data/objects/snap.*",
+        ".gitignore kubeconfig objects/.gitignore objects/conf objects/db objects/tip",
+    ),
+    (
+        "a failed start beside a lone .gitignore",
+        "mkdir -p data/objects; touch data/objects/.gitignore
+        if start --client-ca-file=missing; then false; fi",
+        "objects/.gitignore",
+    ),
+    ("a .gitignore that cannot be written", "mkdir -p data/.gitignore; start", "kubeconfig"),
+];
+
+#[test]
+fn git_stages_only_the_users_own_files() {
+    if skip_without("git") {
+        return;
+    }
+    let failures = Vec::from_iter(ROWS.iter().filter_map(|(name, script, expected)| {
+        check(script, expected).err().map(|why| format!("{name}: {why}"))
+    }));
+    assert!(failures.is_empty(), "{} rows fail:\n{}", failures.len(), failures.join("\n"));
+}
+
+fn check(script: &str, expected: &str) -> Result<(), String> {
+    let folder = tempfile::tempdir().unwrap();
+    let script = format!("{{ {PREAMBLE}{script}; }} >&2; git add -A; git ls-files -z data");
+    let mut shell = Command::new("sh");
+    shell.args(["-ec", &script]).current_dir(&folder).env_clear();
+    shell.env("PATH", std::env::var_os("PATH").unwrap()).env("HOME", folder.path());
+    let output = shell.env("SERVER", server_binary()).output().unwrap();
+    if !output.status.success() {
+        return Err(format!("{output:?}"));
+    }
+
+    let staged = String::from_utf8(output.stdout).unwrap();
+    let staged = BTreeSet::from_iter(staged.split('\0').filter_map(|it| it.strip_prefix("data/")));
+    if staged == BTreeSet::from_iter(expected.split_whitespace()) {
+        Ok(())
+    } else {
+        Err(format!("git stages {staged:?}"))
+    }
+}
