@@ -26,6 +26,14 @@ struct MockAggregatedServer {
 
 impl MockAggregatedServer {
     async fn start() -> (Self, TestServer, Client) {
+        let remote = Self::new().await;
+        let builder = aggregating(TestServer::builder(), &remote.mock);
+        let (server, mut admin) = start_from(builder).await;
+        wait_for_code(&mut admin, ROOT, 200).await;
+        (remote, server, admin)
+    }
+
+    async fn new() -> Self {
         let objects = Arc::new(Mutex::new(BTreeMap::<String, Value>::new()));
         let failure = Arc::new(Mutex::new(None::<&'static str>));
         let stored = Arc::clone(&objects);
@@ -77,11 +85,7 @@ impl MockAggregatedServer {
             });
             response("200 OK", &body.to_string())
         });
-        let mock = mock.await;
-
-        let (server, mut admin) = start_from(aggregating(TestServer::builder(), &mock)).await;
-        wait_for_code(&mut admin, ROOT, 200).await;
-        (Self { mock, objects, failure, watch_response, single_failures }, server, admin)
+        Self { mock: mock.await, objects, failure, watch_response, single_failures }
     }
 
     fn add(&self, name: &str, owners: &[&Value], finalizers: &[&str]) {
@@ -433,6 +437,90 @@ async fn the_periodic_list_spares_an_object_while_its_owners_api_service_is_repl
         .until_async(names, |names| names.iter().all(|name| name != "marker"))
         .await;
     assert_eq!(left, ["kept"]);
+}
+
+#[tokio::test]
+async fn the_periodic_list_collects_the_dependents_of_a_deleted_crds_objects() {
+    let (remote, _server, mut admin) = MockAggregatedServer::start().await;
+    // The CRD `ds` keeps the group's APIService, whose deletion would postpone the collection.
+    let mut owners = Vec::new();
+    for (plural, kind) in [("bs", "B"), ("cs", "C"), ("ds", "D")] {
+        let mut definition = crd(plural);
+        definition["spec"]["names"]["kind"] = json!(kind);
+        create(&mut admin, CRDS, &format!("{plural}.b.example.com"), definition).await;
+        let path = format!("/apis/b.example.com/v1/{plural}");
+        wait_for_code(&mut admin, &path, 200).await;
+        let mut owner = json!({"apiVersion": "b.example.com/v1", "kind": kind});
+        owner["uid"] =
+            create(&mut admin, &path, "a", owner.clone()).await["metadata"]["uid"].take();
+        owner["name"] = json!("a");
+        owners.push(owner);
+    }
+    let [deleted, unserved, live] = &owners[..] else { panic!("{owners:?}") };
+
+    let path = format!("{CRDS}/cs.b.example.com");
+    let (_, mut definition) = admin.get(&path).await;
+    definition["spec"]["versions"][0]["served"] = json!(false);
+    assert_eq!(admin.call("PUT", &path, &definition).await.0, 200);
+    admin.delete(&format!("{CRDS}/bs.b.example.com")).await;
+    for plural in ["bs", "cs"] {
+        wait_for_code(&mut admin, &format!("/apis/b.example.com/v1/{plural}"), 404).await;
+    }
+    let_controllers_work(&mut admin).await;
+
+    let mut misnamed = deleted.clone();
+    misnamed["name"] = json!("other");
+    remote.add("garbage", &[deleted], &[]);
+    remote.add("misnamed", &[&misnamed], &[]);
+    remote.add("shared", &[deleted, live], &[]);
+    remote.add("unserved", &[unserved], &[]);
+    // A sweep judges objects in the order of their owner references, so the marker comes last.
+    let gone = json!({"apiVersion": "v1", "kind": "ConfigMap", "name": "gone", "uid": "gone"});
+    remote.add("marker", &[&gone], &[]);
+    remote.register_group(&mut admin, "c.example.com", "hook").await;
+    let names = async || Vec::from_iter(remote.objects.lock().keys().cloned());
+    let left = wait_for("the marker's deletion")
+        .until_async(names, |names| names.iter().all(|name| name != "marker"))
+        .await;
+    assert_eq!(left, ["misnamed", "shared", "unserved"]);
+    assert_eq!(remote.objects.lock()["shared"]["ownerReferences"], json!([live]));
+}
+
+#[tokio::test]
+async fn the_log_says_why_a_deletion_waits_on_an_aggregated_server() {
+    const WARNING: &str = "deletion on an aggregated server waits";
+    let remote = MockAggregatedServer::new().await;
+    let data = tempfile::tempdir().unwrap();
+    let (program, mut admin) = ServerProcess::start(&data, &[], &[]).await;
+    let service = json!({"spec": {"type": "ExternalName", "externalName": "localhost"}});
+    create(&mut admin, SERVICES, "hook", service).await;
+    let add_terminating = |name: &str, finalizer: &str| {
+        remote.add(name, &[], &[finalizer]);
+        remote.objects.lock().get_mut(name).unwrap()["deletionTimestamp"] =
+            json!("2020-01-01T00:00:00Z");
+    };
+    let count_lines = |facts: &[&str]| {
+        program.log().lines().filter(|line| facts.iter().all(|fact| line.contains(fact))).count()
+    };
+    let wait_for_line = async |facts: &[&str]| {
+        wait_for("a warning").until_async(async || count_lines(facts), |count| *count > 0).await;
+    };
+
+    add_terminating("a-held", "a.io/b");
+    add_terminating("b-größe", "foregroundDeletion");
+    remote.register_group(&mut admin, "a.example.com", "hook").await;
+    wait_for_line(&[WARNING, "b-größe", "foregroundDeletion"]).await;
+
+    // A new resource makes the collector list again.
+    add_terminating("c-later", "orphan");
+    remote.register_second_group(&mut admin, "hook").await;
+    wait_for_line(&[WARNING, "v1.a.example.com", "c-later"]).await;
+    assert_eq!(count_lines(&[WARNING, "v1.a.example.com"]), 2, "{}", program.log());
+
+    let unserved = json!({"apiVersion": "a.io/v1", "kind": "A", "name": "a", "uid": "a"});
+    remote.add("undecided", &[&local(&mut admin, "owner", &[]).await, &unserved], &[]);
+    admin.delete(&format!("{OWNER}?propagationPolicy=Foreground")).await;
+    wait_for_line(&["holds up a foreground deletion", "undecided"]).await;
 }
 
 #[tokio::test]

@@ -14,6 +14,7 @@ use storage::cache::Freshness;
 
 use super::events::{FOREGROUND, ORPHAN};
 use super::graph::{DeletedOwners, Dependents, Job, ObjectRef, Task, Uid};
+use super::recent_deletions::RecentDeletions;
 use super::remote_lists::{RemoteLists, RemoteObject};
 use super::remote_owners::RemoteOwners;
 use super::remote_pass::PassResult;
@@ -86,6 +87,7 @@ pub(super) struct Actor {
     pub(super) remote_owners: Arc<RemoteOwners>,
     pub(super) remote_lists: RemoteLists,
     pub(super) sweeps: Sweeps,
+    pub(super) recent_deletions: RecentDeletions,
 }
 
 impl Actor {
@@ -95,6 +97,7 @@ impl Actor {
             remote_owners: RemoteOwners::new(client),
             remote_lists: RemoteLists::new(client),
             sweeps: Sweeps::default(),
+            recent_deletions: RecentDeletions::default(),
         }
     }
 

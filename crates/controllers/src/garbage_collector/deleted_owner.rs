@@ -2,6 +2,8 @@
 //! dependents must be collected even though their owner's kind can no longer be looked up.
 
 use api::meta::{GroupVersionKind, OwnerReference};
+use registry::objects::{ObjectEntry, ObjectStore};
+use registry::resources::Resources;
 use registry::serving;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -14,6 +16,15 @@ pub(super) struct DeletedOwner {
 }
 
 impl DeletedOwner {
+    pub(super) fn new(store: &ObjectStore, entry: &ObjectEntry, served: &Resources) -> Self {
+        let metadata = &entry.object.metadata;
+        Self {
+            kinds: served.versions_of(&store.resource).map(|it| it.kind.clone()).collect(),
+            namespace: metadata.namespace.clone(),
+            name: metadata.name.clone(),
+        }
+    }
+
     /// Whether a lookup of `reference`, for a dependent in `namespace`, would have found this
     /// owner. An equal uid is not enough: Kubernetes keeps a dependent whose reference it cannot
     /// resolve.

@@ -28,12 +28,8 @@ pub(super) fn apply(graph: &mut Graph, event: InformerEvent, served: &Resources)
                 graph.observe(&uid, node);
             }
             storage::EventKind::Delete => {
-                let metadata = &event.current.object.metadata;
-                graph.delete(&metadata.uid.as_str().into(), || DeletedOwner {
-                    kinds: served.versions_of(&store.resource).map(|it| it.kind.clone()).collect(),
-                    namespace: metadata.namespace.clone(),
-                    name: metadata.name.clone(),
-                });
+                let uid = event.current.object.metadata.uid.as_str().into();
+                graph.delete(&uid, || DeletedOwner::new(&store, &event.current, served));
             }
         },
         InformerEvent::Unserved(prefix) => graph.replace(&prefix, Vec::new()),

@@ -12,6 +12,7 @@ mod edges;
 mod events;
 mod graph;
 mod lanes;
+mod recent_deletions;
 mod remote_dependents;
 mod remote_lists;
 mod remote_owners;
@@ -32,6 +33,7 @@ use futures_util::stream::FuturesUnordered;
 use tokio::time::{Instant, MissedTickBehavior};
 
 use self::act::{Actor, Outcome, StoresByPrefix};
+use self::deleted_owner::DeletedOwner;
 use self::graph::{Graph, Job, Task};
 use self::lanes::Lanes;
 use self::remote_pass::{PassResult, Surveys};
@@ -107,6 +109,8 @@ impl Collector {
     async fn run(mut self) {
         let mut ticks = tokio::time::interval(RETRY);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut expiry = tokio::time::interval(RECHECK);
+        expiry.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let actor = Arc::clone(&self.actor);
         let mut refreshing = Box::pin(actor.remote_lists.keep_refreshing(|source, objects| {
             remote_sweep::start(&actor, source, objects);
@@ -120,6 +124,7 @@ impl Collector {
                 Some(survey) = self.surveys.running.next() => self.end_survey(survey),
                 owners = self.actor.remote_owners.next_changes() => self.recheck_dependents(&owners),
                 never = &mut refreshing => match never {},
+                _ = expiry.tick() => actor.recent_deletions.expire(&actor.remote_lists.known_owners()),
                 _ = ticks.tick() => {
                     self.retry_failed();
                     if Instant::now() >= self.recheck_at {
@@ -275,6 +280,14 @@ impl Collector {
         {
             self.recheck_at = Instant::now() + RECHECK;
             self.actor.sweeps.note_deleted_api_service(&change.current.object.metadata.name);
+        }
+        if let InformerEvent::Changed(store, change) = &event
+            && matches!(change.kind, storage::EventKind::Delete)
+            && !store.resource.is_typed()
+            && !self.actor.client.aggregator.listing().is_empty()
+        {
+            let owner = DeletedOwner::new(store, &change.current, &self.resources);
+            self.actor.recent_deletions.record(&change.current.object.metadata.uid, owner);
         }
         if !matches!(&event, InformerEvent::Changed(store, _) if !serving::holds_api_services(store))
         {

@@ -46,6 +46,11 @@ pub(super) enum StepError {
     Reference(#[from] serde_json::Error),
     #[error("it cannot be listed; bring its server back, or delete the APIService {0}")]
     Unreachable(String),
+    #[error(
+        "it holds up a foreground deletion, and has an owner reference that cannot be looked up; \
+         remove that reference or the dependent"
+    )]
+    Undecided,
 }
 
 impl From<Status> for StepError {
@@ -59,7 +64,7 @@ pub(super) fn references(object: &RemoteObject) -> &[Value] {
 }
 
 pub(super) fn owners_of(objects: &[RemoteObject]) -> BTreeSet<Uid> {
-    objects.iter().flat_map(references).map(|it| Uid::from(it.text("uid"))).collect()
+    objects.iter().flat_map(RemoteObject::owners).collect()
 }
 
 /// Plans the steps for the dependents of `root`. It recurses into dependents that are terminating
@@ -119,7 +124,7 @@ pub(super) fn plan(graph: &Graph, root: &Uid, objects: &[RemoteObject]) -> Vec<D
     steps
 }
 
-fn collectors_finalizer(object: &Value) -> Option<&'static str> {
+pub(super) fn collectors_finalizer(object: &Value) -> Option<&'static str> {
     match propagation_of(&metadata::finalizers(object)) {
         Propagation::Orphan => Some(ORPHAN),
         Propagation::Foreground => Some(FOREGROUND),
@@ -194,6 +199,7 @@ async fn perform_step(actor: &Actor, step: &DependentStep) -> Result<bool, StepE
     };
 
     match verdict {
+        CollectionDecision::Recheck if step.holds => Err(StepError::Undecided),
         CollectionDecision::Keep
         | CollectionDecision::Recheck
         | CollectionDecision::Survey
@@ -226,10 +232,16 @@ pub(super) async fn owner_states(
             // An aggregated server need not validate references. This one cannot be looked up.
             _ if owner.name.is_empty() => OwnerState::Unknown,
             KindLocation::Aggregated(name) => {
+                actor.recent_deletions.doubt(&owner.uid);
                 actor.remote_owners.current_state(&name, &owner, namespace).await
             }
             KindLocation::Local(..) | KindLocation::Unserved => {
-                actor.look_up(&owner, namespace).await?
+                match actor.look_up(&owner, namespace).await? {
+                    OwnerState::Unknown if actor.recent_deletions.has(&owner, namespace) => {
+                        OwnerState::Absent
+                    }
+                    state => state,
+                }
             }
         };
         states.push((Uid::from(owner.uid.as_str()), state));

@@ -1,4 +1,4 @@
-//! Lists the objects on aggregated API servers that have owner references.
+//! Lists the objects on aggregated API servers that have owner references or are terminating.
 //!
 //! While such a server is down, Kubernetes' collector waits only for the dependents that its watch
 //! has seen. Here a deletion retries a failed list for a limited time, once per outage. After that,
@@ -28,6 +28,7 @@ use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::task::AbortOnDropHandle;
 
+use super::graph::Uid;
 use super::{RECHECK, RETRY};
 use crate::Client;
 use crate::client::preferred;
@@ -80,6 +81,11 @@ pub(super) struct RemoteObject {
 impl RemoteObject {
     pub(super) fn new(source: &Arc<RemoteResource>, value: Value) -> Self {
         Self { source: Arc::clone(source), value, is_unreachable: false, is_throttled: false }
+    }
+
+    pub(super) fn owners(&self) -> impl Iterator<Item = Uid> {
+        let references = self.value.member("metadata").items("ownerReferences");
+        references.iter().map(|reference| Uid::from(reference.text("uid")))
     }
 }
 
@@ -229,6 +235,16 @@ impl RemoteLists {
                 (tried, due) = (ids, Instant::now() + RECHECK);
             }
         }
+    }
+
+    /// The owners of the objects that the last lists and the watches have shown.
+    pub(super) fn known_owners(&self) -> BTreeSet<Uid> {
+        let mut owners =
+            BTreeSet::from_iter(self.known.lock().iter().flat_map(RemoteObject::owners));
+        for history in self.histories.lock().values() {
+            owners.extend(history.watched.lock().values().flat_map(|(_, object)| object.owners()));
+        }
+        owners
     }
 
     /// Drops the watch events that a successful list has superseded.
@@ -461,7 +477,7 @@ impl RemoteLists {
         limit: Duration,
     ) -> Result<Vec<Value>, ListError> {
         let remote = source.at(&self.client, namespace);
-        let listed = timeout(limit, remote.list_owned(&source.plural)).await;
+        let listed = timeout(limit, remote.list_owned_or_terminating(&source.plural)).await;
         let objects = listed.map_err(|_| ListError::TimedOut)??;
         self.end_outage(source);
         Ok(objects)

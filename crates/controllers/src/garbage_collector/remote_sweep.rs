@@ -12,7 +12,9 @@ use tokio::time::Instant;
 
 use super::RECHECK;
 use super::act::Actor;
-use super::remote_dependents::{StepError, judge_afresh, log_failure, owner_states, references};
+use super::remote_dependents::{
+    StepError, collectors_finalizer, judge_afresh, log_failure, owner_states, references,
+};
 use super::remote_lists::{RemoteObject, RemoteResource};
 use super::verdict::OwnerState;
 
@@ -22,6 +24,9 @@ pub(super) struct Sweeps {
     running: Mutex<BTreeSet<(String, String)>>,
     /// When an APIService was deleted, by its `apiVersion`.
     deleted_versions: Mutex<BTreeMap<String, Instant>>,
+    /// The uids of the objects for which the log says why they stay terminating, by APIService and
+    /// plural.
+    explained_waits: Mutex<BTreeMap<(String, String), BTreeSet<String>>>,
 }
 
 impl Sweeps {
@@ -48,13 +53,44 @@ pub(super) fn start(actor: &Arc<Actor>, source: &Arc<RemoteResource>, listed: &[
         return;
     }
 
-    let live = listed.iter().filter(|value| !metadata::is_being_deleted(value));
-    let objects = Vec::from_iter(live.map(|value| RemoteObject::new(source, value.clone())));
+    let objects = listed.iter().map(|value| RemoteObject::new(source, value.clone()));
+    let (terminating, live): (Vec<_>, Vec<_>) =
+        objects.partition(|object| metadata::is_being_deleted(&object.value));
     let shared = Arc::clone(actor);
     actor.client.spawn(async move {
-        sweep(&shared, &objects).await;
+        sweep(&shared, &live).await;
+        explain_waits(&shared, &key, &terminating).await;
         shared.sweeps.running.lock().remove(&key);
     });
+}
+
+/// Logs, once for each object, that it waits for a finalizer which the collector will not remove.
+async fn explain_waits(actor: &Actor, key: &(String, String), terminating: &[RemoteObject]) {
+    let before = actor.sweeps.explained_waits.lock().remove(key).unwrap_or_default();
+    let mut explained = BTreeSet::new();
+    for object in terminating {
+        let Some(finalizer) = collectors_finalizer(&object.value) else { continue };
+        let uid = metadata::text(&object.value, "uid");
+        if !before.contains(uid) {
+            // The pass of an owner in foreground deletion removes the finalizer.
+            let owners = owner_states(actor, object).await.unwrap_or_default();
+            if owners.iter().any(|(_, state)| *state == OwnerState::Waiting) {
+                continue;
+            }
+            tracing::warn!(
+                api_service = object.source.api_service,
+                resource = object.source.plural,
+                namespace = metadata::text(&object.value, "namespace"),
+                object = metadata::text(&object.value, "name"),
+                finalizer,
+                "a Foreground or Orphan deletion on an aggregated server waits, because the built-in \
+                 garbage collector does not finish it; delete or orphan the object's dependents and \
+                 remove the finalizer, or run kube-controller-manager"
+            );
+        }
+        explained.insert(uid.to_owned());
+    }
+    actor.sweeps.explained_waits.lock().insert(key.clone(), explained);
 }
 
 async fn sweep(actor: &Actor, objects: &[RemoteObject]) {

@@ -172,12 +172,15 @@ impl RemoteNamespace<'_> {
         }
     }
 
-    /// Lists the objects that have `ownerReferences`, with only their metadata.
+    /// Lists the objects that have `ownerReferences` or are being deleted, with only their metadata.
     ///
     /// # Errors
     ///
     /// [`ContentError`], which is `Failed` for every status but 200.
-    pub async fn list_owned(&self, plural: &str) -> Result<Vec<Value>, ContentError> {
+    pub async fn list_owned_or_terminating(
+        &self,
+        plural: &str,
+    ) -> Result<Vec<Value>, ContentError> {
         let first = format!("{}?limit={PAGE_SIZE}", self.collection(plural)?);
         let mut path = first.clone();
         let mut owned = Vec::new();
@@ -192,7 +195,9 @@ impl RemoteNamespace<'_> {
             for item in items {
                 let metadata = item.member("metadata");
                 let is_in_scope = self.name.is_empty() || metadata.text("namespace") == self.name;
-                if is_in_scope && !metadata.items("ownerReferences").is_empty() {
+                let is_terminating = !metadata.text("deletionTimestamp").is_empty();
+                if is_in_scope && (is_terminating || !metadata.items("ownerReferences").is_empty())
+                {
                     owned.push(item);
                 }
             }
