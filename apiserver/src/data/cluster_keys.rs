@@ -1,6 +1,5 @@
 //! Reads and writes the storage entry through which replicas share their generated CA and keys.
 
-use serde_json::Value;
 use storage::{At, Backend, Change, Key};
 
 use super::store::{CLUSTER_KEYS_KEY, OpenStoreError, get_or_create};
@@ -22,7 +21,7 @@ pub(crate) async fn read(backend: &dyn Backend) -> Result<Option<ClusterKeys>, O
 pub(crate) async fn unpublish_generated_ca(backend: &dyn Backend) -> Result<(), OpenStoreError> {
     let Some(keys) = read(backend).await? else { return Ok(()) };
     let has_ca = |value: &[u8]| {
-        let object: Value = serde_json::from_slice(value).unwrap_or_default();
+        let object = api::json::parse(value).unwrap_or_default();
         object["data"]["client-ca-file"].as_str().is_some_and(|cas| keys.has_ca_in(cas))
     };
     loop {

@@ -1,17 +1,20 @@
-//! Access to untyped JSON objects by field name.
+//! Access to untyped JSON objects by field name, and the parsing, splitting and writing of JSON text.
 //!
 //! An absent field, `null` and a value of another type all read as empty, like a zero value in Go,
 //! so no object can make an accessor fail.
 
-pub(crate) mod parse;
+mod members;
+mod parse;
+mod split;
 pub(crate) mod write;
 
 use serde_json::{Map, Value};
 use tuning::Tunable;
 
-pub use parse::parse;
-pub use parse::try_parse;
-pub use write::{Order, push_object, push_string, push_value};
+pub use members::Members;
+pub use parse::{deserialize, parse, try_parse};
+pub use split::{Splitter, is_valid, items};
+pub use write::{Order, push_array, push_object, push_string, push_value};
 
 static NOTHING: Value = Value::Null;
 

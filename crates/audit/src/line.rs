@@ -7,7 +7,6 @@ use auth::User;
 use bytes::Bytes;
 use serde::Serialize;
 use serde_json::Value;
-use serde_json::value::RawValue;
 
 use crate::compact::compact;
 use crate::event::{Event, ObjectRef};
@@ -16,10 +15,10 @@ use crate::stage::Level;
 
 const TRUNCATED: &str = "audit.k8s.io/truncated";
 
-/// An event's JSON form, with the fields in kube-apiserver's order.
+/// The fields of an event's JSON form that precede its bodies, in kube-apiserver's order.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-struct WireEvent<'e> {
+struct EventHead<'e> {
     kind: &'static str,
     api_version: &'static str,
     level: &'static str,
@@ -42,10 +41,12 @@ struct WireEvent<'e> {
     object_ref: Option<&'e ObjectRef>,
     #[serde(skip_serializing_if = "Option::is_none")]
     response_status: Option<&'e Value>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    request_object: Option<Box<RawValue>>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    response_object: Option<Box<RawValue>>,
+}
+
+/// The fields that follow the bodies.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct EventTail<'e> {
     request_received_timestamp: String,
     stage_timestamp: String,
     #[serde(skip_serializing_if = "std::collections::BTreeMap::is_empty")]
@@ -79,8 +80,7 @@ impl<'e> WireUser<'e> {
 #[must_use]
 pub fn json(event: &Event) -> String {
     let facts = &event.facts;
-    let object = |object: &Option<Bytes>| raw(object.as_ref()?, event.omits_managed_fields);
-    let written = WireEvent {
+    let head = EventHead {
         kind: "Event",
         api_version: "audit.k8s.io/v1",
         level: event.level.name(),
@@ -97,15 +97,29 @@ pub fn json(event: &Event) -> String {
         user_agent: &facts.user_agent,
         object_ref: event.object_ref.as_ref(),
         response_status: event.outcome.as_ref().map(|outcome| &outcome.status),
-        request_object: object(&event.request_object),
-        response_object: object(&event.response_object),
+    };
+    let tail = EventTail {
         request_received_timestamp: facts.received.to_string(),
         stage_timestamp: event.at.to_string(),
         annotations: &event.annotations,
     };
 
     // Serialization cannot fail: all map keys are strings.
-    let mut line = compact(&serde_json::to_string(&written).unwrap_or_default());
+    let mut text = serde_json::to_string(&head).unwrap_or_default();
+    let tail = serde_json::to_string(&tail).unwrap_or_default();
+
+    // The bodies are JSON already, and take the place of the braces between head and tail.
+    text.pop();
+    let bodies =
+        [("requestObject", &event.request_object), ("responseObject", &event.response_object)];
+    for (name, body) in bodies {
+        if let Some(body) = body.as_ref().and_then(|it| embedded(it, event.omits_managed_fields)) {
+            text.extend([",\"", name, "\":", &body]);
+        }
+    }
+    text.extend([",", tail.trim_start_matches('{')]);
+
+    let mut line = compact(&text);
     line.push('\n');
     line
 }
@@ -122,10 +136,10 @@ pub fn list<'a>(lines: impl IntoIterator<Item = &'a str>) -> String {
 }
 
 /// A body as embedded in an event; `None` if it is not JSON.
-fn raw(object: &Bytes, omits_managed_fields: bool) -> Option<Box<RawValue>> {
+fn embedded(object: &Bytes, omits_managed_fields: bool) -> Option<Cow<'_, str>> {
     let text = std::str::from_utf8(object).ok()?;
     let without = if omits_managed_fields { without_managed_fields(text) } else { None };
-    RawValue::from_string(without.unwrap_or_else(|| text.to_owned())).ok()
+    without.map(Cow::Owned).or_else(|| api::json::is_valid(text).then_some(text.into()))
 }
 
 /// An event in the `legacy` text format, with a newline at the end.

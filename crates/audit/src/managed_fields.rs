@@ -1,12 +1,8 @@
 //! Removes `metadata.managedFields` from logged objects.
 
-use std::collections::BTreeMap;
-
-use serde_json::value::RawValue;
+use api::json::{Members, Splitter, items};
 
 const NAME: &str = "managedFields";
-
-type Members<'t> = BTreeMap<String, &'t RawValue>;
 
 /// Removes managedFields from the JSON of an object, list or Table. Returns `None` if the text does
 /// not contain `"managedFields"`, or is not a JSON object.
@@ -17,11 +13,10 @@ pub(crate) fn without_managed_fields(text: &str) -> Option<String> {
     if !text.contains("\"managedFields\"") {
         return None;
     }
-    let top = members(text)?;
-    let objects = items(&top, "rows").filter_map(|row| members(row.get("object")?.get()));
-    let inner = items(&top, "items").chain(objects).map(|object| object.get("metadata").copied());
-    let all = inner.chain([top.get("metadata").copied()]).flatten();
-    let mut all: Vec<_> = all.map(RawValue::get).collect();
+    let top = Members::parse(text)?;
+    let in_rows = objects(&top, "rows").filter_map(|row| Members::parse(row.get("object")?));
+    let inner = objects(&top, "items").chain(in_rows).map(|object| object.get("metadata"));
+    let mut all: Vec<_> = inner.chain([top.get("metadata")]).flatten().collect();
     all.sort_by_key(|metadata| metadata.as_ptr());
 
     let mut without = String::with_capacity(text.len());
@@ -35,15 +30,10 @@ pub(crate) fn without_managed_fields(text: &str) -> Option<String> {
     Some(without + &text[copied..])
 }
 
-fn members(object: &str) -> Option<Members<'_>> {
-    serde_json::from_str(object).ok()
-}
-
 /// The objects in the array field `name`.
-fn items<'t>(object: &Members<'t>, name: &str) -> impl Iterator<Item = Members<'t>> + use<'t> {
-    let array: Option<Vec<&'t RawValue>> =
-        object.get(name).copied().and_then(|array| serde_json::from_str(array.get()).ok());
-    array.into_iter().flatten().filter_map(|item| members(item.get()))
+fn objects<'t>(object: &Members<'t>, name: &str) -> impl Iterator<Item = Members<'t>> + use<'t> {
+    let array = object.get(name).and_then(|array| items(array, Splitter::value));
+    array.into_iter().flatten().filter_map(Members::parse)
 }
 
 /// The JSON of the metadata without managedFields; `None` if it has none.

@@ -1,6 +1,5 @@
 //! Writes JSON with kube-apiserver's escapes for `<`, `>`, `&`, U+2028 and U+2029.
 
-mod members;
 pub(crate) mod projection;
 mod reader;
 
@@ -10,7 +9,6 @@ use serde::Serialize;
 use serde_json::ser::{CharEscape, CompactFormatter, Formatter, PrettyFormatter, Serializer};
 use validation::text::json_escape;
 
-pub use members::Members;
 pub use projection::Projection;
 pub(crate) use reader::{JsonReader, Text};
 

@@ -11,7 +11,7 @@ use crate::CHUNK_BYTES;
 
 /// The Status for what the runtime has written to the error stream.
 pub(crate) fn reported(text: &[u8]) -> Value {
-    let Ok(mut status @ Value::Object(_)) = serde_json::from_slice(text) else {
+    let Some(mut status @ Value::Object(_)) = api::json::parse(text) else {
         // Clients would take the lack of a Status for success.
         return failure("the connection ended before the command's status");
     };

@@ -3,9 +3,9 @@
 //!
 //! What must hold: only a signed, unexpired token for this server authenticates.
 
-use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock};
 
+use api::json::Members;
 use auth::authenticate::jwt::{
     ExternalTokens, IssuerKeys, JwtIssuer, JwtTokens, KeySet, SigningAlgorithm, Source,
 };
@@ -17,7 +17,6 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use jsonwebtoken::{Algorithm, EncodingKey};
 use serde_json::Value;
-use serde_json::value::RawValue;
 
 use crate::seeds::jwt::{AUDIENCE, ISSUER, NOW_UNIX_SECONDS};
 use crate::{bounded, choice_and_texts, json};
@@ -104,8 +103,8 @@ pub(super) fn run(data: &[u8]) {
 fn check(mode: u8, header: &str, claims: &str, user: &TokenUser) {
     assert_eq!(mode % 4, 0, "nobody signed {header} {claims}");
     // As in Go, an unused claim may hold a number that is out of range.
-    let claims: BTreeMap<String, &RawValue> = serde_json::from_str(claims).expect("they were read");
-    let claims: Value = claims.into_iter().map(|(name, raw)| (name, json(raw.get()))).collect();
+    let claims = Members::parse(claims).expect("they were read");
+    let claims: Value = claims.iter().map(|(name, text)| (name, json(text))).collect();
     assert_eq!(claims["iss"], ISSUER);
     let name = &user.user.name;
     assert!(name.starts_with("ext:") || name.starts_with("system:serviceaccount:"), "{name}");

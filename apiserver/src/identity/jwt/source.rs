@@ -64,7 +64,7 @@ impl KeySourceError {
 fn parse_key_set(text: &[u8]) -> Result<KeySet, KeySourceError> {
     KeySet::from_json(text).map_err(|why| {
         let decoded = api::text::decode_lossy(text).unwrap_or_default();
-        let is_restriction = match serde_json::from_str::<Value>(&decoded) {
+        let is_restriction = match api::json::try_parse(&decoded) {
             Ok(set @ (Value::Null | Value::Object(_))) => {
                 matches!(set["keys"], Value::Null | Value::Array(_))
             }
@@ -84,7 +84,7 @@ fn parse_key_set(text: &[u8]) -> Result<KeySet, KeySourceError> {
 /// field name case-insensitively.
 fn discovery_error(text: &[u8], issuer: &str, why: serde_json::Error) -> KeySourceError {
     let text = api::text::decode_lossy(text).unwrap_or_default();
-    let is_restriction = match serde_json::from_str::<Value>(&text) {
+    let is_restriction = match api::json::try_parse(&text) {
         Ok(Value::Object(fields)) => fields.iter().any(|(name, value)| {
             name.eq_ignore_ascii_case("issuer") && value.as_str() == Some(issuer)
         }),

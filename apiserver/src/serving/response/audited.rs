@@ -32,7 +32,7 @@ impl Ending {
     fn of_json(text: &Bytes, notes: &Notes) -> Self {
         let is_status = text.starts_with(STATUS);
         Self::Given {
-            status: if is_status { serde_json::from_slice(text).ok() } else { None },
+            status: if is_status { api::json::parse(text) } else { None },
             object: notes.tells(Level::RequestResponse).then(|| text.clone()),
         }
     }

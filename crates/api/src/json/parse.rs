@@ -27,7 +27,11 @@ pub fn try_parse(text: &str) -> serde_json::Result<Value> {
 }
 
 /// Deserializes a `Value`. Also used with `#[serde(deserialize_with)]` for fields of typed objects.
-pub(crate) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Value, D::Error> {
+///
+/// # Errors
+///
+/// Those of the deserializer.
+pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Value, D::Error> {
     (&mut ValueBuilder::default()).deserialize(deserializer)
 }
 

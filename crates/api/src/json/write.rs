@@ -34,21 +34,28 @@ pub fn push_value(out: &mut String, value: &Value, order: Order) {
         Value::Bool(flag) => out.push_str(if *flag { "true" } else { "false" }),
         Value::Number(number) => write!(out, "{number}").unwrap_or_default(),
         Value::String(text) => push_string(out, text),
-        Value::Array(items) => {
-            out.push('[');
-            for (index, item) in items.iter().enumerate() {
-                if index > 0 {
-                    out.push(',');
-                }
-                push_value(out, item, order);
-            }
-            out.push(']');
-        }
+        Value::Array(items) => push_array(out, items, |out, _, item| push_value(out, item, order)),
         Value::Object(fields) if fields.is_empty() => out.push_str("{}"),
         Value::Object(fields) => {
             push_object(out, fields.iter(), order, |out, _, field| push_value(out, field, order));
         }
     }
+}
+
+/// Appends an array. `push_item` is given each index and item, and appends the item.
+pub fn push_array(
+    out: &mut String,
+    items: &[Value],
+    mut push_item: impl FnMut(&mut String, usize, &Value),
+) {
+    out.push('[');
+    for (index, item) in items.iter().enumerate() {
+        if index > 0 {
+            out.push(',');
+        }
+        push_item(out, index, item);
+    }
+    out.push(']');
 }
 
 /// Appends an object. `push_field` is given each name and value, and appends the value.

@@ -28,7 +28,7 @@ pub trait Described {
 /// Any JSON value, kept unchanged.
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
 #[serde(transparent)]
-pub struct Json(#[serde(deserialize_with = "crate::json::parse::deserialize")] pub Value);
+pub struct Json(#[serde(deserialize_with = "crate::json::deserialize")] pub Value);
 
 /// A `resource.Quantity`, kept as a string.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]

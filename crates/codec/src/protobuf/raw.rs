@@ -54,7 +54,7 @@ fn collect_texts(
             (Shape::Json(_), []) => {
                 let raw = scalar::last_bytes(bytes, "RawExtension", "Raw");
                 if let Some(text) = raw.ok().flatten().and_then(|raw| str::from_utf8(raw).ok()) {
-                    texts.note(path.clone(), text.trim().to_owned());
+                    texts.note(path.clone(), text.trim());
                 }
             }
             _ => {}

@@ -9,12 +9,9 @@
 
 mod text;
 
-use std::collections::BTreeMap;
-
+use api::json::{Members, Order, Splitter, items, push_array, push_object, push_value};
 use api::raw::{EACH, RawMember};
-use serde::ser::{Serialize, SerializeMap as _, SerializeSeq as _, Serializer};
 use serde_json::Value;
-use serde_json::value::RawValue;
 
 use super::json;
 
@@ -28,29 +25,23 @@ pub enum Step {
 }
 
 /// Raw JSON that differs from its value's serialization, and its path.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq)]
 pub struct RawText {
     path: Vec<Step>,
-    text: Box<RawValue>,
+    text: Box<str>,
 }
 
 impl RawText {
     /// The text, without spaces around it.
     #[must_use]
     pub fn text(&self) -> &str {
-        self.text.get()
+        &self.text
     }
 
     /// The path to the field.
     #[must_use]
     pub fn path(&self) -> &[Step] {
         &self.path
-    }
-}
-
-impl PartialEq for RawText {
-    fn eq(&self, other: &Self) -> bool {
-        self.path == other.path && self.text() == other.text()
     }
 }
 
@@ -66,7 +57,7 @@ impl RawTexts {
         if members.is_empty() {
             return texts;
         }
-        if let Ok(object) = serde_json::from_slice::<&RawValue>(object) {
+        if let Ok(object) = str::from_utf8(object) {
             for member in members {
                 texts.collect(member.path, object, &mut Vec::new());
             }
@@ -88,20 +79,17 @@ impl RawTexts {
                 if let Some(said) = api::json::parse(text.as_bytes()) {
                     *value = said;
                 }
-                texts.note(path, text);
+                texts.note(path, &text);
             }
         }
         texts
     }
 
-    /// Records a text, unless it equals its value's serialization.
-    pub fn note(&mut self, path: Vec<Step>, text: String) {
+    /// Records a text that has no spaces around it, unless it equals its value's serialization.
+    pub fn note(&mut self, path: Vec<Step>, text: &str) {
         let Some(value) = api::json::parse(text.as_bytes()) else { return };
-        if json::to_vec(&value) == text.as_bytes() {
-            return;
-        }
-        if let Ok(text) = RawValue::from_string(text) {
-            self.0.push(RawText { path, text });
+        if json::to_vec(&value) != text.as_bytes() {
+            self.0.push(RawText { path, text: text.into() });
         }
     }
 
@@ -110,7 +98,7 @@ impl RawTexts {
     pub fn compacted(&self) -> Self {
         let mut texts = Self::default();
         for RawText { path, text } in &self.0 {
-            texts.note(path.clone(), text::compact(text.get()));
+            texts.note(path.clone(), &text::compact(text));
         }
         texts
     }
@@ -126,7 +114,7 @@ impl RawTexts {
     /// Drops the texts that no longer match the object.
     pub fn keep_to(&mut self, object: &Value) {
         self.0.retain(|RawText { path, text }| {
-            let says = api::json::parse(text.get().as_bytes());
+            let says = api::json::parse(text.as_bytes());
             // Compare serializations, because value equality ignores key order.
             says.is_some_and(|says| {
                 value_at(object, path)
@@ -161,20 +149,21 @@ impl RawTexts {
     #[must_use]
     pub fn write(&self, object: &Value) -> Vec<u8> {
         let texts: Vec<_> = self.0.iter().map(|text| (&*text.path, &*text.text)).collect();
-        json::to_vec(&WithTexts { value: object, texts: &texts })
+        let mut out = String::new();
+        push_with_texts(&mut out, object, &texts);
+        out.into_bytes()
     }
 
-    fn collect(&mut self, names: &'static [&'static str], value: &RawValue, path: &mut Vec<Step>) {
+    fn collect(&mut self, names: &'static [&'static str], value: &str, path: &mut Vec<Step>) {
         let Some((name, rest)) = names.split_first() else {
-            if value.get() != "null" {
-                self.note(path.clone(), value.get().to_owned());
+            if value != "null" {
+                self.note(path.clone(), value);
             }
             return;
         };
 
         if *name == EACH {
-            let items: Vec<&RawValue> = serde_json::from_str(value.get()).unwrap_or_default();
-            for (index, item) in items.into_iter().enumerate() {
+            for (index, item) in items(value, Splitter::value).into_iter().flatten().enumerate() {
                 path.push(Step::Item(index));
                 self.collect(rest, item, path);
                 path.pop();
@@ -182,9 +171,7 @@ impl RawTexts {
             return;
         }
 
-        let members: BTreeMap<String, &RawValue> =
-            serde_json::from_str(value.get()).unwrap_or_default();
-        if let Some(member) = members.get(*name) {
+        if let Some(member) = Members::parse(value).and_then(|members| members.get(name)) {
             path.push(Step::Member(name));
             self.collect(rest, member, path);
             path.pop();
@@ -277,51 +264,38 @@ fn value_at_mut<'v>(object: &'v mut Value, path: &[Step]) -> Option<&'v mut Valu
     })
 }
 
-/// A value that is serialized with raw texts substituted for some of its parts.
-struct WithTexts<'t> {
-    value: &'t Value,
-    /// Each text, with its path relative to `value`.
-    texts: &'t [(&'t [Step], &'t RawValue)],
+/// A text, and its path relative to the value that is being written.
+type PlacedText<'t> = (&'t [Step], &'t str);
+
+/// Appends a value as JSON, with raw texts substituted for some of its parts.
+fn push_with_texts(out: &mut String, value: &Value, texts: &[PlacedText<'_>]) {
+    if let Some((_, text)) = texts.iter().find(|(path, _)| path.is_empty()) {
+        return out.push_str(text);
+    }
+    match value {
+        Value::Object(members) if !texts.is_empty() => {
+            push_object(out, members.iter(), Order::Kept, |out, name, member| {
+                let is_member = |step| matches!(step, Step::Member(own) if own == name);
+                push_with_texts(out, member, &texts_below(texts, is_member));
+            });
+        }
+        Value::Array(items) if !texts.is_empty() => push_array(out, items, |out, index, item| {
+            push_with_texts(out, item, &texts_below(texts, |step| step == Step::Item(index)));
+        }),
+        _ => push_value(out, value, Order::Kept),
+    }
 }
 
-impl Serialize for WithTexts<'_> {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        if let Some((_, text)) = self.texts.iter().find(|(path, _)| path.is_empty()) {
-            return text.serialize(serializer);
-        }
-
-        let below = |step: Step| -> Vec<(&[Step], &RawValue)> {
-            let ways = self.texts.iter().filter_map(|(path, text)| {
-                let (first, rest) = path.split_first()?;
-                (*first == step).then_some((rest, *text))
-            });
-            ways.collect()
-        };
-
-        match self.value {
-            Value::Object(members) if !self.texts.is_empty() => {
-                let mut map = serializer.serialize_map(Some(members.len()))?;
-                for (name, value) in members {
-                    let first = self.texts.iter().find_map(|(path, _)| match path.first() {
-                        Some(Step::Member(step)) if step == name => Some(*step),
-                        _ => None,
-                    });
-                    let texts = first.map(|step| below(Step::Member(step))).unwrap_or_default();
-                    map.serialize_entry(name, &WithTexts { value, texts: &texts })?;
-                }
-                map.end()
-            }
-            Value::Array(items) if !self.texts.is_empty() => {
-                let mut list = serializer.serialize_seq(Some(items.len()))?;
-                for (index, value) in items.iter().enumerate() {
-                    let texts = below(Step::Item(index));
-                    list.serialize_element(&WithTexts { value, texts: &texts })?;
-                }
-                list.end()
-            }
-            value => value.serialize(serializer),
-        }
-    }
+/// The texts whose paths start with a certain step, without that step.
+fn texts_below<'t>(
+    texts: &[PlacedText<'t>],
+    is_step: impl Fn(Step) -> bool,
+) -> Vec<PlacedText<'t>> {
+    let below = texts.iter().filter_map(|&(path, text)| {
+        let (first, rest) = path.split_first()?;
+        is_step(*first).then_some((rest, text))
+    });
+    below.collect()
 }
 
 #[cfg(test)]

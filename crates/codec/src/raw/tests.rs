@@ -166,3 +166,12 @@ fn the_list_of_kinds_names_all_raw_json_of_their_types() {
     }
     assert!(total >= 6);
 }
+
+#[test]
+fn a_key_that_serde_json_reserves_is_kept_like_any_other() {
+    let key = "$serde_json::private::RawValue";
+    let object = format!(r#"{{"beside":{{"{key}":"1"}},"data":{{"{key}": 1.0}}}}"#);
+    let texts = RawTexts::of_json(DATA, object.as_bytes());
+    let written = texts.write(&api::json::parse(object.as_bytes()).unwrap());
+    assert_eq!(String::from_utf8(written).unwrap(), object);
+}

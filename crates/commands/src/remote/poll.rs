@@ -154,7 +154,7 @@ async fn follow_faults(upstream: &Upstream, monitor: &Mutex<Monitor>) -> Infalli
     loop {
         ticks.tick().await;
         let listed = upstream.get(FAULTS, &[]).await;
-        let list = listed.as_deref().ok().and_then(|text| serde_json::from_str(text).ok());
+        let list = listed.as_deref().ok().and_then(|text| api::json::parse(text.as_bytes()));
         monitor.lock().rehearse(&list.unwrap_or_default());
         if let Err(FetchError::NotServed(_) | FetchError::Forbidden(_)) = listed {
             std::future::pending::<()>().await;

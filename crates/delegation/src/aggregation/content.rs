@@ -62,13 +62,14 @@ pub enum ContentError {
 #[serde(default)]
 struct Page {
     kind: String,
+    #[serde(deserialize_with = "api::json::deserialize")]
     metadata: Value,
     items: Option<Vec<Item>>,
 }
 
 #[derive(Deserialize)]
 struct Item {
-    #[serde(default)]
+    #[serde(default, deserialize_with = "api::json::deserialize")]
     metadata: Value,
 }
 

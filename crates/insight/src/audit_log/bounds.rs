@@ -99,24 +99,17 @@ impl<'de, T: Deserialize<'de>> Deserialize<'de> for List<T> {
             }
 
             fn visit_seq<A: SeqAccess<'de>>(self, mut list: A) -> Result<Vec<T>, A::Error> {
-                collect(|| list.next_element())
+                let mut values = Vec::new();
+                while let Some(value) = list.next_element()? {
+                    values.push(value);
+                    check_count::<A::Error>(values.len())?;
+                }
+                Ok(values)
             }
         }
 
         deserializer.deserialize_seq(Elements(PhantomData)).map(Self)
     }
-}
-
-/// Collects at most [`VALUES_MAX`] values.
-pub(super) fn collect<T, E: de::Error>(
-    mut next: impl FnMut() -> Result<Option<T>, E>,
-) -> Result<Vec<T>, E> {
-    let mut values = Vec::new();
-    while let Some(value) = next()? {
-        values.push(value);
-        check_count(values.len())?;
-    }
-    Ok(values)
 }
 
 pub(super) fn check_count<E: de::Error>(values: usize) -> Result<(), E> {

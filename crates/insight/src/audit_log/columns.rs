@@ -2,7 +2,6 @@
 //! Azure's `AKSAudit` table, or `kubernetes.audit.user.username` in Elasticsearch.
 
 use api::json::try_parse;
-use serde_json::value::RawValue;
 use serde_json::{Map, Value};
 
 use super::envelope::Member;
@@ -45,7 +44,7 @@ pub(super) fn event(members: &[Member<'_>], prefix: &str) -> Result<String, Reco
     let cells = members
         .iter()
         .filter_map(|(name, cell)| Some((name.0.strip_prefix(prefix).and_then(field)?, *cell)));
-    bounds::check_parsed_size(cells.clone().map(|(_, cell)| cell.get()))?;
+    bounds::check_parsed_size(cells.clone().map(|(_, cell)| cell))?;
 
     for ((field, rest), cell) in cells {
         let Some(value) = value(cell, rest.is_empty() && OBJECTS.contains(&field))? else {
@@ -93,8 +92,8 @@ fn field(column: &str) -> Option<(&'static str, &str)> {
     Some((field, rest))
 }
 
-fn value(cell: &RawValue, is_object: bool) -> Result<Option<Value>, RecordError> {
-    Ok(match try_parse(cell.get())? {
+fn value(cell: &str, is_object: bool) -> Result<Option<Value>, RecordError> {
+    Ok(match try_parse(cell)? {
         Value::Null => None,
         Value::String(text) if EMPTY.contains(&text.trim()) => None,
         Value::String(text) if is_object => Some(try_parse(&text)?),

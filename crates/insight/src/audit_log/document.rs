@@ -3,27 +3,28 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::io::{self, BufReader, Read};
+use std::io::{self, Read};
 
-use serde::Deserialize as _;
 use serde::de::{self, DeserializeSeed, Deserializer, MapAccess, SeqAccess, Visitor};
 use serde_json::Value;
-use serde_json::value::RawValue;
 
 use super::bounds::{self, ReadBudget};
 use super::envelope::{self, RECORD_LIST_FIELDS};
 use super::parts::JsonBuilder;
+use super::recording::Recording;
 use super::{Position, Sink};
 
 /// Values nested deeper than this in a member, such as a Loki row or a Log Analytics cell, are
 /// copied without being parsed.
 const PARSED_DEPTH_MAX: usize = 4;
 
-type Fields = BTreeMap<String, Box<RawValue>>;
+/// The names of an object's members, and the JSON texts of their values.
+type Fields = BTreeMap<String, String>;
 
 struct DocumentReader<'s> {
     sink: &'s mut dyn Sink,
     budget: &'s ReadBudget,
+    recording: &'s Recording,
     /// The total size in bytes, and the number, of the buffered members of the unfinished objects.
     held: (usize, usize),
     records: u64,
@@ -38,10 +39,12 @@ pub(super) fn read(
     first_line: u64,
     sink: &mut dyn Sink,
 ) -> io::Result<()> {
-    let mut reader = DocumentReader { sink, budget, held: (0, 0), records: 0, server: None };
+    let recording = &Recording::default();
+    let mut reader =
+        DocumentReader { sink, budget, recording, held: (0, 0), records: 0, server: None };
 
     let mut json =
-        serde_json::Deserializer::from_reader(BufReader::new(budget.reader(input, None)));
+        serde_json::Deserializer::from_reader(recording.reader(budget.reader(input, None)));
     while json.end().is_err() {
         match (&mut reader).deserialize(&mut json) {
             Ok(()) => budget.renew(0),
@@ -65,7 +68,14 @@ impl DocumentReader<'_> {
     }
 
     fn object<E: de::Error>(&mut self, fields: &Fields) -> Result<(), E> {
-        self.record(&serde_json::to_string(fields).map_err(E::custom)?)
+        let mut json = JsonBuilder::default();
+        json.start('{', '}');
+        for (name, value) in fields {
+            json.scalar(name.as_str());
+            json.value(value);
+        }
+        json.end();
+        self.record(&json.take().unwrap_or_default())
     }
 }
 
@@ -89,8 +99,8 @@ impl<'de> Visitor<'de> for &mut DocumentReader<'_> {
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut list: A) -> Result<(), A::Error> {
-        while let Some(record) = list.next_element::<Box<RawValue>>()? {
-            self.record(record.get())?;
+        while let Some(record) = list.next_element_seed(self.recording)? {
+            self.record(&record)?;
             self.budget.renew(self.held.0);
         }
         Ok(())
@@ -104,7 +114,7 @@ impl<'de> Visitor<'de> for &mut DocumentReader<'_> {
         while let Some(name) = object.next_key::<String>()? {
             if RECORD_LIST_FIELDS.contains(&name.as_str()) {
                 let stream = fields.get("logStream");
-                self.server = stream.and_then(|name| serde_json::from_str(name.get()).ok());
+                self.server = stream.and_then(|name| serde_json::from_str(name).ok());
                 object.next_value_seed(&mut *self)?;
                 has_list = true;
                 self.server = None;
@@ -113,9 +123,8 @@ impl<'de> Visitor<'de> for &mut DocumentReader<'_> {
                 let mut member =
                     MemberCopier { reader: self, fields: &mut fields, name: &name, json };
                 object.next_value_seed(&mut member)?;
-                let text = member.json.take().unwrap_or_default();
-                let value = RawValue::from_string(text).map_err(de::Error::custom)?;
-                self.held = (self.held.0 + name.len() + value.get().len(), self.held.1 + 1);
+                let value = member.json.take().unwrap_or_default();
+                self.held = (self.held.0 + name.len() + value.len(), self.held.1 + 1);
                 bounds::check_count(self.held.1)?;
                 fields.insert(name, value);
             }
@@ -126,7 +135,7 @@ impl<'de> Visitor<'de> for &mut DocumentReader<'_> {
             return self.object(&fields);
         }
         envelope::report_partial(
-            |name| Some(fields.get(name)?.get()),
+            |name| fields.get(name).map(String::as_str),
             Position::Record(self.records),
             self.sink,
         );
@@ -147,7 +156,6 @@ struct MemberCopier<'m, 's> {
 impl MemberCopier<'_, '_> {
     fn search_part<E: de::Error>(&mut self) -> Result<(), E> {
         if let Some(part) = self.json.take_part(self.reader.budget.limit()) {
-            let part = RawValue::from_string(part).map_err(E::custom)?;
             self.fields.insert(self.name.to_owned(), part);
             self.reader.object(self.fields)?;
             self.fields.remove(self.name);
@@ -169,7 +177,7 @@ impl<'de> DeserializeSeed<'de> for &mut MemberCopier<'_, '_> {
         if self.json.depth() < PARSED_DEPTH_MAX {
             deserializer.deserialize_any(&mut *self)?;
         } else {
-            self.json.value(Box::<RawValue>::deserialize(deserializer)?.get());
+            self.json.value(&self.reader.recording.deserialize(deserializer)?);
         }
         self.search_part()
     }

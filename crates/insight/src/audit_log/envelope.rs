@@ -4,13 +4,10 @@
 //! it does not depend on a vendor's field names. It reads only the first member of an object that
 //! yields events, because stores repeat an event in several fields, both as text and as columns.
 
-use std::fmt;
-
+use api::json::{Splitter, is_valid};
 use serde::Deserialize;
-use serde::de::{Deserializer as _, MapAccess, Visitor};
-use serde_json::value::RawValue;
 
-use super::bounds::{self, List, TREE_BYTES_MAX};
+use super::bounds::{self, TREE_BYTES_MAX};
 use super::event::Event;
 use super::{Position, RecordError, Sink, Text, columns, gke, server};
 
@@ -28,16 +25,8 @@ pub(super) const RECORD_LIST_FIELDS: [&str; 7] =
     ["items", "events", "logEvents", "records", "entries", "results", "hits"];
 const NO_EVENT: RecordError = RecordError::Missing("requestURI");
 
-pub(super) type Member<'a> = (Text<'a>, &'a RawValue);
+pub(super) type Member<'a> = (Text<'a>, &'a str);
 type SearchResult = Result<(), RecordError>;
-
-/// A cell in a result of CloudWatch Logs Insights.
-#[derive(Deserialize)]
-struct Cell<'a> {
-    #[serde(borrow)]
-    field: Text<'a>,
-    value: &'a RawValue,
-}
 
 #[derive(Deserialize)]
 #[serde(untagged)]
@@ -104,7 +93,7 @@ impl EventSearch<'_> {
     }
 
     fn line(self, text: &str, sink: &mut dyn Sink) -> SearchResult {
-        if text.starts_with(['"', '[']) && serde_json::from_str::<&RawValue>(text).is_ok() {
+        if text.starts_with(['"', '[']) && is_valid(text) {
             return self.value(text, sink);
         }
         let (lead, mut rest) = text.split_at(object_start(text).ok_or(RecordError::NotJson)?);
@@ -115,14 +104,14 @@ impl EventSearch<'_> {
         }
 
         loop {
-            let json = <&RawValue>::deserialize(&mut serde_json::Deserializer::from_str(rest))?;
-            let found = search.value(json.get(), sink);
-            rest = &rest[json.get().len()..];
+            let json = Splitter::new(rest).value()?;
+            let found = search.value(json, sink);
+            rest = &rest[json.len()..];
             match object_start(rest).filter(|_| !sink.is_full()) {
                 Some(next) => rest = &rest[next..],
                 None => return found,
             }
-            self.report(found, json.get(), sink);
+            self.report(found, json, sink);
         }
     }
 
@@ -140,12 +129,12 @@ impl EventSearch<'_> {
     }
 
     fn list(self, json: &str, sink: &mut dyn Sink) -> SearchResult {
-        let List::<&RawValue>(elements) = serde_json::from_str(json)?;
-        let Some(first) = elements.first().map(|first| first.get()) else { return Ok(()) };
+        let elements = elements(json)?;
+        let Some(first) = elements.first() else { return Ok(()) };
         if first.starts_with('{')
-            && let Ok(List(cells)) = serde_json::from_str::<List<Cell<'_>>>(json)
+            && let Some(row) =
+                elements.iter().copied().map(insights_cell).collect::<Option<Vec<_>>>()
         {
-            let row: Vec<_> = cells.into_iter().map(|cell| (cell.field, cell.value)).collect();
             return self.object(&row, sink);
         }
 
@@ -154,18 +143,18 @@ impl EventSearch<'_> {
             if !has_event_marker(json) {
                 return Err(NO_EVENT);
             }
-            let mut marked = elements.iter().filter(|element| has_event_marker(element.get()));
-            return marked.try_for_each(|element| self.value(element.get(), sink));
+            let mut marked = elements.iter().filter(|element| has_event_marker(element));
+            return marked.try_for_each(|element| self.value(element, sink));
         }
 
         for element in elements {
-            self.report(self.value(element.get(), sink), element.get(), sink);
+            self.report(self.value(element, sink), element, sink);
         }
         Ok(())
     }
 
     fn object(self, members: &[Member<'_>], sink: &mut dyn Sink) -> SearchResult {
-        let get = |name: &str| members.iter().find(|(key, _)| key.0 == name).map(|it| it.1.get());
+        let get = |name: &str| member(members, name);
         report_partial(get, self.position, sink);
 
         if members.iter().any(|(name, _)| name.0.starts_with(gke::PAYLOAD)) {
@@ -198,7 +187,7 @@ impl EventSearch<'_> {
         // fields.
         let (labels, others): (Vec<_>, Vec<_>) =
             members.iter().partition(|(name, _)| server::LABELS.contains(&&*name.0));
-        let values = others.into_iter().chain(labels).map(|(_, value)| value.get());
+        let values = others.into_iter().chain(labels).map(|(_, value)| *value);
         search.first(values, sink).or_else(|error| if is_end { Ok(()) } else { Err(error) })
     }
 
@@ -219,13 +208,13 @@ impl EventSearch<'_> {
     fn table(self, columns: Vec<Column>, rows: &str, sink: &mut dyn Sink) -> SearchResult {
         let name = |(Column::Name(name) | Column::Described { name })| name;
         let names: Vec<String> = columns.into_iter().map(name).collect();
-        for row in serde_json::from_str::<List<&RawValue>>(rows)?.0 {
-            let List::<&RawValue>(cells) = serde_json::from_str(row.get())?;
+        for row in elements(rows)? {
+            let cells = elements(row)?;
             let members: Vec<_> = names.iter().map(|name| Text(name.into())).zip(cells).collect();
             let inner = Self { depth: self.depth + 1, ..self };
             let found =
                 if self.depth < DEPTH_MAX { inner.object(&members, sink) } else { Err(NO_EVENT) };
-            self.report(found, row.get(), sink);
+            self.report(found, row, sink);
         }
         Ok(())
     }
@@ -233,19 +222,31 @@ impl EventSearch<'_> {
 
 /// The members of a JSON object in order, with their values unparsed.
 pub(super) fn members(json: &str) -> serde_json::Result<Vec<Member<'_>>> {
-    struct Members;
+    let mut members = Vec::new();
+    Splitter::new(json).object(|splitter, name| {
+        members.push((Text(name), splitter.value()?));
+        bounds::check_count(members.len())
+    })?;
+    Ok(members)
+}
 
-    impl<'de> Visitor<'de> for Members {
-        type Value = Vec<Member<'de>>;
+/// The elements of a JSON list, unparsed.
+fn elements(json: &str) -> serde_json::Result<Vec<&str>> {
+    let mut elements = Vec::new();
+    Splitter::new(json).array(|splitter| {
+        elements.push(splitter.value()?);
+        bounds::check_count(elements.len())
+    })?;
+    Ok(elements)
+}
 
-        fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-            formatter.write_str("an object")
-        }
+/// The value of the first member with that name.
+fn member<'a>(members: &[Member<'a>], name: &str) -> Option<&'a str> {
+    members.iter().find(|(key, _)| key.0 == name).map(|(_, value)| *value)
+}
 
-        fn visit_map<A: MapAccess<'de>>(self, mut object: A) -> Result<Self::Value, A::Error> {
-            bounds::collect(|| object.next_entry())
-        }
-    }
-
-    serde_json::Deserializer::from_str(json).deserialize_map(Members)
+/// The `field` and the `value` of a cell in a result of CloudWatch Logs Insights.
+fn insights_cell(json: &str) -> Option<Member<'_>> {
+    let cell = members(json).ok()?;
+    Some((serde_json::from_str(member(&cell, "field")?).ok()?, member(&cell, "value")?))
 }

@@ -1,5 +1,7 @@
 //! An audit event as kube-apiserver writes it.
 
+#![expect(clippy::disallowed_types, reason = "a status code is no user's object")]
+
 use serde::Deserialize;
 use serde_json::value::RawValue;
 

@@ -29,8 +29,8 @@ impl LogEntry<'_> {
 }
 
 pub(super) fn read(members: &[Member<'_>], sink: &mut dyn Sink) -> Result<(), RecordError> {
-    bounds::check_parsed_size(members.iter().map(|(_, value)| value.get()))?;
-    let fields = members.iter().map(|(name, it)| Ok((&*name.0, try_parse(it.get())?)));
+    bounds::check_parsed_size(members.iter().map(|(_, value)| *value))?;
+    let fields = members.iter().map(|(name, it)| Ok((&*name.0, try_parse(it)?)));
     let entry = LogEntry(fields.collect::<Result<_, RecordError>>()?);
 
     let service = entry.text(&[PAYLOAD, "serviceName"]);

@@ -11,6 +11,7 @@ mod envelope;
 mod event;
 mod gke;
 mod parts;
+mod recording;
 mod server;
 mod table;
 #[cfg(test)]

@@ -3,8 +3,6 @@
 
 use std::net::IpAddr;
 
-use serde_json::value::RawValue;
-
 use super::envelope::{Member, members};
 
 /// The fields and labels that may name the server, in order of preference.
@@ -37,13 +35,13 @@ const NON_SERVER_WORDS: [&str; 21] = [
 
 /// The server's name, from the fields of an envelope.
 pub(super) fn name_from_members(all: &[Member<'_>]) -> Option<String> {
-    let within = |field, names: &[&str]| first(&members(get(all, field)?.get()).ok()?, names);
+    let within = |field, names: &[&str]| first(&members(get(all, field)?).ok()?, names);
     first(all, &NAMES)
         .or_else(|| within("host", &["name", "hostname"]))
         .or_else(|| LABELS.into_iter().find_map(|field| within(field, &NAMES)))
 }
 
-fn get<'a>(all: &[Member<'a>], name: &str) -> Option<&'a RawValue> {
+fn get<'a>(all: &[Member<'a>], name: &str) -> Option<&'a str> {
     all.iter().find(|(key, _)| key.0.eq_ignore_ascii_case(name)).map(|(_, value)| *value)
 }
 
@@ -51,9 +49,9 @@ fn first(all: &[Member<'_>], names: &[&str]) -> Option<String> {
     names.iter().find_map(|name| text(get(all, name)?))
 }
 
-fn text(value: &RawValue) -> Option<String> {
-    let listed = || serde_json::from_str(value.get()).ok().map(|[text]: [String; 1]| text);
-    let text = serde_json::from_str(value.get()).ok().or_else(listed)?;
+fn text(value: &str) -> Option<String> {
+    let listed = || serde_json::from_str(value).ok().map(|[text]: [String; 1]| text);
+    let text = serde_json::from_str(value).ok().or_else(listed)?;
     Some(text.trim().to_owned()).filter(|text| !["", "None", "-"].contains(&text.as_str()))
 }
 

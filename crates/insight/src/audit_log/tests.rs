@@ -121,6 +121,35 @@ fn one_response_may_be_longer_than_the_limit() {
 }
 
 #[test]
+fn an_object_with_a_key_that_serde_json_reserves_costs_no_event() {
+    let object = r#"{"spec":{"$serde_json::private::RawValue":"é"}}"#;
+    let reserved = EVENT.replacen('{', &format!(r#"{{"requestObject":{object},"#), 1);
+    let events = [EVENT, &reserved, EVENT];
+    let list = events.join(" ,\n");
+    let each = |wrap: &dyn Fn(&str) -> String| events.map(wrap).join("\n");
+
+    for log in [
+        events.join("\n"),
+        events.concat(),
+        each(&|event| format!(r#"{{"log":{event}}}"#)),
+        each(&|event| format!("{{\n{}", &event[1..])),
+        each(&|event| format!("---\n{event}")),
+        each(&|event| format!(r#"[[{{"field":"@message","value":{event}}}]]"#)),
+        each(&|event| format!(r#"{{"columns":["log"],"rows":[[{event}]]}}"#)),
+        format!("[\n{list}]"),
+        format!("{{\n\"items\":[{list}]}}"),
+        format!("[\n{{\"items\":[{list}]}}]"),
+        format!(
+            r#"{{"a":{{{}"b":{{"c":{{"d":{{"e": 1,"f":[{list}],"g":2}},"h":[3 ,4]}}}}}}}}"#,
+            "\n"
+        ),
+    ] {
+        let Counts { events, unreadable, .. } = counts(log.as_bytes(), LIMIT).unwrap();
+        assert_eq!((events, unreadable), (3, vec![]), "{log}");
+    }
+}
+
+#[test]
 fn a_record_of_many_small_values_is_refused() {
     let many = |value: &str| format!("{}{value}", format!("{value},").repeat(VALUES_MAX));
     let tree = format!("[{}0]", "0,".repeat(TREE_BYTES_MAX / 2));

@@ -1,9 +1,8 @@
 //! Parses an object without a large list of its `spec`. The `versions` of a CRD, for example, are
 //! nearly all of its size, and do not matter to its status.
 
+use api::json::Members;
 use bytes::Bytes;
-use codec::json::Members;
-use serde::Deserialize;
 use serde_json::Value;
 
 use super::Object;
@@ -19,12 +18,6 @@ pub struct Abridged {
     pub list: Option<Bytes>,
 }
 
-#[derive(Deserialize)]
-struct WithSpec<'a> {
-    #[serde(bound(deserialize = "Members<'a>: Deserialize<'de>"))]
-    spec: Members<'a>,
-}
-
 impl Abridged {
     /// Like [`Object::value`], but skips the field of the `spec` that is named `list`.
     #[must_use]
@@ -35,7 +28,7 @@ impl Abridged {
     }
 
     fn split(json: &Bytes, list: &str) -> Option<Self> {
-        let WithSpec { spec } = serde_json::from_str(str::from_utf8(json).ok()?).ok()?;
+        let (_, spec) = Members::parse_with_inner(str::from_utf8(json).ok()?, "spec")?;
         let list = json.slice_ref(spec.get(list)?.as_bytes());
         let start = list.as_ptr().addr() - json.as_ptr().addr();
         let rest = [&json[..start], b"null", &json[start + list.len()..]].concat();

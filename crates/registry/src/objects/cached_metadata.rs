@@ -4,11 +4,10 @@ use std::collections::BTreeMap;
 use std::ops::{Deref, DerefMut};
 use std::sync::OnceLock;
 
-use api::json::find;
+use api::json::{Members, find};
 use api::meta::{ObjectMeta, OwnerReference};
 use api::time::Timestamp;
 use bytes::Bytes;
-use codec::json::Members;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 

@@ -3,7 +3,8 @@
 use std::ops::Range;
 use std::sync::LazyLock;
 
-use codec::json::{Members, Projection};
+use api::json::Members;
+use codec::json::Projection;
 use memchr::memmem::Finder;
 
 use super::Object;

@@ -2,8 +2,7 @@
 
 use std::sync::Arc;
 
-use api::json::{find, parse};
-use codec::json::Members;
+use api::json::{Members, find, parse};
 use serde_json::Value;
 
 use crate::resources::{Layout, selectable_text};

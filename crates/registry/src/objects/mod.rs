@@ -22,9 +22,10 @@ use std::borrow::Cow;
 use std::ops::Range;
 use std::sync::{Arc, OnceLock};
 
+use api::json::Members;
 use api::schema::TypeDef;
 use bytes::Bytes;
-use codec::json::{self, Members};
+use codec::json;
 use codec::protobuf::{self, Message, message_of_stored, message_of_text};
 use codec::raw::RawTexts;
 use serde::de::DeserializeOwned;

@@ -1,6 +1,6 @@
 //! What the watch cache keeps of an old version of an object, besides the store's diff.
 
-use codec::json::Members;
+use api::json::Members;
 use storage::KeyValue;
 use storage::cache::Outline;
 

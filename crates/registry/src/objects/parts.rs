@@ -1,10 +1,9 @@
 //! Fast paths that build metadata-only responses and other CRD versions from an object's JSON text.
 //! A function returns `None` if the caller must parse the whole object instead.
 
-use api::json::{Order, push_object, push_value};
+use api::json::{Members, Order, items, push_object, push_value};
 use api::meta::ObjectMeta;
 use api::schema::{Described as _, Shape, TypeDef};
-use codec::json::Members;
 use codec::protobuf::{self, Message, message_of_text, partial_object_metadata};
 use serde_json::Value;
 
@@ -83,9 +82,8 @@ fn push_fields_in_type_order(
             continue;
         };
 
-        let items: Vec<Members<'_>> = serde_json::from_str(text).ok()?;
         out.push(b'[');
-        for (index, item) in items.iter().enumerate() {
+        for (index, item) in items(text, Members::split)?.iter().enumerate() {
             if index > 0 {
                 out.push(b',');
             }

@@ -2,9 +2,8 @@
 
 use std::ops::Range;
 
-use api::json::Fields as _;
+use api::json::{Fields as _, Members};
 use bytes::Bytes;
-use codec::json::Members;
 use serde_json::Value;
 use storage::KeyValue;
 
@@ -39,9 +38,8 @@ impl ObjectSummary {
             return None;
         }
 
-        let members = Members::parse(text)?;
+        let (members, metadata) = Members::parse_with_inner(text, "metadata")?;
         let metadata_text = members.get("metadata")?;
-        let metadata = Members::parse(metadata_text)?;
         if metadata.get("resourceVersion").is_some() {
             return None;
         }

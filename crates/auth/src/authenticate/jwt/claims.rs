@@ -4,16 +4,25 @@ use std::cell::OnceCell;
 
 use api::decode::kind_of;
 use expressions::authentication::Seen;
-use serde::Deserialize;
+use serde::de::Error as _;
+use serde::{Deserialize, Deserializer};
 use serde_json::{Map, Number, Value};
 
 #[derive(Debug, Deserialize)]
 #[serde(transparent)]
 pub(super) struct Claims {
+    #[serde(deserialize_with = "object")]
     members: Map<String, Value>,
     /// The claims as a CEL value, built on first use.
     #[serde(skip)]
     cel_value: OnceCell<Seen>,
+}
+
+fn object<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Map<String, Value>, D::Error> {
+    match api::json::deserialize(deserializer)? {
+        Value::Object(members) => Ok(members),
+        _ => Err(D::Error::custom("expected an object")),
+    }
 }
 
 impl Claims {
@@ -87,4 +96,19 @@ impl Claims {
 fn mismatch(found: &Value, expected: &str) -> String {
     let found = kind_of(found);
     format!("json: cannot unmarshal {found} into Go value of type {expected}")
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn an_object_with_a_key_that_serde_json_reserves_stays_an_object() {
+        let groups = json!({"$serde_json::private::RawValue": r#"["admins"]"#});
+        let claims: Claims = serde_json::from_str(&json!({"groups": groups}).to_string()).unwrap();
+        assert_eq!(claims.get("groups"), Some(&groups));
+        assert!(serde_json::from_str::<Claims>("[]").is_err());
+    }
 }

@@ -3,6 +3,7 @@
 use std::fmt;
 use std::sync::Arc;
 
+use api::schema::Json;
 use arc_swap::ArcSwapOption;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -45,13 +46,13 @@ impl KeySet {
     pub fn from_json(text: &[u8]) -> Result<Self, KeySetError> {
         #[derive(Deserialize)]
         struct Document {
-            keys: Vec<Value>,
+            keys: Vec<Json>,
         }
         let document: Document = serde_json::from_str(&api::text::decode_lossy(text)?)?;
         if document.keys.len() > KEYS_MAX {
             return Err(KeySetError::TooMany);
         }
-        Ok(Self(document.keys.iter().filter_map(Key::read).collect()))
+        Ok(Self(document.keys.iter().filter_map(|key| Key::read(&key.0)).collect()))
     }
 
     /// The number of usable keys.

@@ -49,8 +49,8 @@ impl StoredObjects {
         let annotation = |name: &str| metadata.annotations.get(name).map(String::as_str);
         // Another release or a vendor has built-in objects with other names.
         let is_built_in = has_built_in_name || annotation(AUTOUPDATE) == Some("true");
-        let last_applied: Option<Value> =
-            annotation(LAST_APPLIED).and_then(|text| serde_json::from_str(text).ok());
+        let last_applied =
+            annotation(LAST_APPLIED).and_then(|text| api::json::parse(text.as_bytes()));
         if is_built_in || last_applied.is_some() {
             let stored = Stored { object, last_applied: last_applied.unwrap_or_default() };
             self.0.insert((kind.to_owned(), metadata.name.clone()), stored);
