@@ -53,7 +53,7 @@ impl CrdState {
         self.modified == stored.modified
             || (self.uid == metadata.uid
                 && self.is_being_deleted == metadata.deletion_timestamp.is_some()
-                && self.generation == metadata.read_generation())
+                && self.generation == metadata.parse_field::<i64>("generation"))
     }
 }
 

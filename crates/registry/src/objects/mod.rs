@@ -85,7 +85,7 @@ pub struct Object {
 impl Clone for Object {
     fn clone(&self) -> Self {
         Self {
-            metadata: self.metadata.copy(),
+            metadata: self.metadata.clone(),
             json: self.json.clone(),
             fields: self.fields.clone(),
             raw: self.raw.clone(),

@@ -110,7 +110,7 @@ impl Names {
             name: clipped(&metadata.name),
             uid: clipped(&metadata.uid),
             generate_name: if owner.is_none() {
-                clipped(&metadata.generate_name)
+                clipped(&metadata.parse_field::<String>("generateName"))
             } else {
                 String::new()
             },

@@ -1,6 +1,5 @@
 //! Serving the stored bytes must give the same result as serving a parsed object.
 
-use api::meta::ObjectMeta;
 use serde_json::json;
 use storage::memory::Memory;
 use storage::{Backend, Change, Key, Revision};
@@ -95,13 +94,13 @@ fn a_built_in_object_is_served_from_the_stored_bytes() {
 }
 
 #[test]
-fn the_full_metadata_is_available_on_demand() {
+fn metadata_that_is_not_cached_is_parsed_on_demand() {
     let pods = built_in("pods");
     let object = decode(&pods, &stored_bytes(&pods, &pod()));
-    assert_eq!((object.metadata.generation, &*object.metadata.labels["app"]), (3, "<web>"));
-    let whole: ObjectMeta = object.metadata.clone();
-    assert_eq!((&*whole.resource_version, &*whole.managed_fields[0].manager), ("41", "m"));
-    assert!(object.metadata == whole);
+    let metadata = &object.metadata;
+    assert_eq!((&*metadata.resource_version, &*metadata.labels["app"]), ("41", "<web>"));
+    assert_eq!(metadata.parse_field::<i64>("generation"), 3);
+    assert_eq!(metadata.parse_field::<String>("absent"), "");
 }
 
 #[test]
