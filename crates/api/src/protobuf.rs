@@ -35,19 +35,21 @@ pub fn put_double(out: &mut Vec<u8>, number: u32, value: f64) {
     out.extend(value.to_le_bytes());
 }
 
-/// Appends a bytes or string field.
-#[inline]
-pub fn put_bytes(out: &mut Vec<u8>, number: u32, bytes: &[u8]) {
+/// Appends the tag and the length of a field whose bytes the caller appends.
+#[inline(always)]
+pub fn put_length(out: &mut Vec<u8>, number: u32, length: usize) {
+    if number < 16 && length < 128 {
+        return out.extend_from_slice(&[(number as u8) << 3 | BYTES, length as u8]);
+    }
     put_tag(out, number, BYTES);
-    put_varint(out, bytes.len() as u64);
-    out.extend_from_slice(bytes);
+    put_varint(out, length as u64);
 }
 
-/// Appends a field with the message that `write` writes.
-pub fn put_message(out: &mut Vec<u8>, number: u32, write: impl FnOnce(&mut Vec<u8>)) {
-    let mut message = Vec::new();
-    write(&mut message);
-    put_bytes(out, number, &message);
+/// Appends a bytes or string field.
+#[inline(always)]
+pub fn put_bytes(out: &mut Vec<u8>, number: u32, bytes: &[u8]) {
+    put_length(out, number, bytes.len());
+    out.extend_from_slice(bytes);
 }
 
 #[cfg(test)]
@@ -66,7 +68,8 @@ mod tests {
     #[test]
     fn a_field_begins_with_its_number_and_wire_type() {
         let mut out = Vec::new();
-        put_message(&mut out, 16, |out| put_bytes(out, 1, b"a"));
+        put_length(&mut out, 16, 3);
+        put_bytes(&mut out, 1, b"a");
         assert_eq!(out, [0x82, 1, 3, 0x0a, 1, b'a']);
         out.clear();
         put_integer(&mut out, 1, -1);

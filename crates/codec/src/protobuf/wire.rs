@@ -4,7 +4,7 @@
 use std::fmt::Display;
 
 use api::protobuf::FIXED64;
-pub(super) use api::protobuf::{BYTES, VARINT, put_double, put_integer};
+pub(super) use api::protobuf::{BYTES, VARINT, put_bytes, put_double, put_integer, put_length};
 
 const GROUP: u8 = 3;
 const END_OF_GROUP: u8 = 4;
@@ -192,8 +192,7 @@ impl<'b> Cursor<'b> {
     }
 }
 
-/// Appends a message field whose content is written by `append`. Unlike
-/// [`api::protobuf::put_message`], this needs no temporary buffer.
+/// Appends a message field whose content is written by `append`.
 pub(super) fn put_message(out: &mut Vec<u8>, number: u32, append: impl FnOnce(&mut Vec<u8>)) {
     let start = begin_message(out, number);
     append(out);
@@ -224,25 +223,6 @@ fn wire_type_of_tag(wire: u64) -> u8 {
 
 /// The wire type of a double.
 pub(super) const DOUBLE: u8 = FIXED64;
-
-/// Appends the tag and the length of a field whose bytes the caller appends.
-#[inline(always)]
-pub(super) fn put_length(out: &mut Vec<u8>, number: u32, length: usize) {
-    if number < 16 && length < 128 {
-        return out.extend_from_slice(&[(number as u8) << 3 | BYTES, length as u8]);
-    }
-    // An integer field has the same bytes, except for the wire type in the tag's low bits.
-    let tag = out.len();
-    put_integer(out, number, length as i64);
-    out[tag] |= BYTES;
-}
-
-/// Appends a bytes or string field.
-#[inline(always)]
-pub(super) fn put_bytes(out: &mut Vec<u8>, number: u32, bytes: &[u8]) {
-    put_length(out, number, bytes.len());
-    out.extend_from_slice(bytes);
-}
 
 /// The encoded length of a field that has `length` bytes and a number below 16.
 pub(super) fn bytes_field_len(length: usize) -> usize {
