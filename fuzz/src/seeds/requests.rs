@@ -58,6 +58,8 @@ fn of_body(request: &Request, live: &str, seeds: &mut Seeds) {
     seeds.insert(("yaml", body.clone().into_bytes()));
     let Some(choice) = choice(request) else { return };
     seeds.insert(("validation", choice_and_texts(choice, &[body, live])));
+    let paths = "metadata.name\n#metadata.labels\n1spec.containers\nspec.ports.port\n#data\nstatus";
+    seeds.insert(("stored_text", choice_and_texts(choice, &[body, paths])));
     if let Some(object) = json(body) {
         in_other_forms(&object, seeds);
     }

@@ -19,6 +19,7 @@ mod scalars;
 mod schema;
 mod selectors;
 mod spdy;
+mod stored_text;
 mod strategic_patch;
 mod validation;
 mod web_socket;
@@ -28,7 +29,7 @@ mod yaml;
 pub type Target = fn(&[u8]);
 
 /// All targets by their names.
-const ALL: [(&str, Target); 23] = [
+const ALL: [(&str, Target); 24] = [
     ("accept", accept::run),
     ("admission_review", admission_review::run),
     ("apply", apply::run),
@@ -48,6 +49,7 @@ const ALL: [(&str, Target); 23] = [
     ("schema", schema::run),
     ("selectors", selectors::run),
     ("spdy", spdy::run),
+    ("stored_text", stored_text::run),
     ("strategic_patch", strategic_patch::run),
     ("validation", validation::run),
     ("web_socket", web_socket::run),
