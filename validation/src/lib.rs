@@ -25,7 +25,6 @@ pub mod label_selector;
 pub mod lifecycle;
 pub mod object_meta;
 pub mod rules;
-pub mod text;
 pub mod value_checks;
 mod view;
 

@@ -105,6 +105,6 @@ mod tests {
     #[test]
     fn strings_print_as_a_json_list() {
         let list = json!(["a", "<"]);
-        assert_eq!(crate::text::json(&StringList::of(&list)), "[\"a\",\"\\u003c\"]");
+        assert_eq!(api::json::to_string(&StringList::of(&list)), "[\"a\",\"\\u003c\"]");
     }
 }

@@ -3,6 +3,7 @@
 //! An absent field, `null` and a value of another type all read as empty, like a zero value in Go,
 //! so no object can make an accessor fail.
 
+mod compact;
 mod members;
 mod parse;
 mod split;
@@ -11,6 +12,7 @@ pub(crate) mod write;
 use serde_json::{Map, Value};
 use tuning::Tunable;
 
+pub use compact::{compact, html_escape, to_string};
 pub use members::Members;
 pub use parse::{deserialize, parse, try_parse};
 pub use split::{Splitter, is_valid, items};

@@ -4,7 +4,6 @@
 //! one stage, and [`line`](mod@line) formats events. The crate opens no files and reads no
 //! clock.
 
-mod compact;
 mod event;
 pub mod line;
 mod managed_fields;

@@ -2,13 +2,13 @@
 
 use std::borrow::Cow;
 
+use api::json::compact;
 use api::quote::go_quote;
 use auth::User;
 use bytes::Bytes;
 use serde::Serialize;
 use serde_json::Value;
 
-use crate::compact::compact;
 use crate::event::{Event, ObjectRef};
 use crate::managed_fields::without_managed_fields;
 use crate::stage::Level;

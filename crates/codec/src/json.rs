@@ -5,9 +5,9 @@ mod reader;
 
 use std::io;
 
+use api::json::html_escape;
 use serde::Serialize;
 use serde_json::ser::{CharEscape, CompactFormatter, Formatter, PrettyFormatter, Serializer};
-use validation::text::json_escape;
 
 pub use projection::Projection;
 pub(crate) use reader::{JsonReader, Text};
@@ -72,7 +72,7 @@ fn next_escape(text: &str) -> Option<(usize, &'static [u8], usize)> {
         return None;
     }
     text.char_indices().find_map(|(at, character)| {
-        Some((at, json_escape(character)?.as_bytes(), character.len_utf8()))
+        Some((at, html_escape(character)?.as_bytes(), character.len_utf8()))
     })
 }
 

@@ -4,7 +4,6 @@ use std::fmt;
 
 use serde::Serialize;
 
-use crate::text::json;
 use api::quote::go_quote;
 
 /// The type of a field error, as `field.ErrorType` in Kubernetes.
@@ -100,7 +99,7 @@ impl Shown {
     /// types defined as strings, such as `type Protocol string`.
     #[must_use]
     pub fn json(value: &impl Serialize) -> Self {
-        Self(json(value))
+        Self(api::json::to_string(value))
     }
 
     /// The value `null`.

@@ -7,10 +7,9 @@
 //! JSON responses contain the text compacted, and protobuf responses contain it byte for byte. A
 //! text that no longer matches its value is dropped. A field without a text is serialized normally.
 
-mod text;
-
-use api::json::{Members, Order, Splitter, items, push_array, push_object, push_value};
+use api::json::{Members, Order, Splitter, compact, items, push_array, push_object, push_value};
 use api::raw::{EACH, RawMember};
+use patch::go_text;
 use serde_json::Value;
 
 use super::json;
@@ -73,7 +72,8 @@ impl RawTexts {
         let paths: Vec<_> = members.iter().flat_map(|member| paths(member, object)).collect();
         for path in paths {
             if let Some(value) = value_at_mut(object, &path) {
-                let text = text::canonical_json(value);
+                let mut text = String::new();
+                push_canonical(&mut text, value);
                 // The object must hold the normalized value too: if `note` does not keep the text,
                 // the field is serialized from its value.
                 if let Some(said) = api::json::parse(text.as_bytes()) {
@@ -98,7 +98,7 @@ impl RawTexts {
     pub fn compacted(&self) -> Self {
         let mut texts = Self::default();
         for RawText { path, text } in &self.0 {
-            texts.note(path.clone(), &text::compact(text));
+            texts.note(path.clone(), &compact(text));
         }
         texts
     }
@@ -139,7 +139,7 @@ impl RawTexts {
     pub fn of_member(&self, member: &RawMember, object: &Value) -> Vec<(Vec<Step>, String)> {
         let written = |path: &[Step]| match self.0.iter().find(|text| text.path == path) {
             Some(text) => text.text().to_owned(),
-            None => value_at(object, path).map(serialize_value).unwrap_or_default(),
+            None => value_at(object, path).map(api::json::to_string).unwrap_or_default(),
         };
         let paths = paths(member, object).into_iter();
         paths.map(|path| (path.clone(), written(&path))).collect()
@@ -209,8 +209,16 @@ fn sort_patched_objects(value: &mut Value, patch: &Value) {
     }
 }
 
-fn serialize_value(value: &Value) -> String {
-    String::from_utf8(json::to_vec(value)).unwrap_or_default()
+/// Appends a value as Go serializes untyped maps: with sorted keys and normalized numbers.
+fn push_canonical(out: &mut String, value: &Value) {
+    match value {
+        Value::Number(number) => out.push_str(&go_text::json_number(number)),
+        Value::Array(items) => push_array(out, items, |out, _, item| push_canonical(out, item)),
+        Value::Object(members) => {
+            push_object(out, members.iter(), Order::Sorted, |out, _, it| push_canonical(out, it));
+        }
+        _ => push_value(out, value, Order::Sorted),
+    }
 }
 
 fn path_starts_with(path: &[Step], names: &[&str]) -> bool {

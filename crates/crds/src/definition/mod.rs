@@ -27,7 +27,6 @@ use std::sync::Arc;
 use api::time::Timestamp;
 use features::Release;
 use serde_json::{Map, Value};
-use validation::text;
 
 pub(crate) use field_path::resolve as resolve_field_path;
 pub use formats::unrecognized_formats;
@@ -237,7 +236,7 @@ impl Column {
             ("string", Value::Number(number)) if !number.is_i64() => {
                 number.as_f64().map(|float| api::quote::go_float(float).into())
             }
-            ("string", value) => Some(text::json(value).into()),
+            ("string", value) => Some(api::json::to_string(value).into()),
             ("integer", Value::Number(number)) => {
                 number.as_i64().or_else(|| number.as_f64().map(truncate)).map(Value::from)
             }

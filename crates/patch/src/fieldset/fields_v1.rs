@@ -166,7 +166,7 @@ mod tests {
         });
         let set = FieldSet::from_fields_v1(&fields).unwrap();
         assert_eq!(set.to_fields_v1(), fields);
-        assert_eq!(fields_v1_text(&set), validation::text::json(&set.to_fields_v1()));
+        assert_eq!(fields_v1_text(&set), api::json::to_string(&set.to_fields_v1()));
         let paths: Vec<String> = set.paths().iter().map(ToString::to_string).collect();
         assert_eq!(
             paths,

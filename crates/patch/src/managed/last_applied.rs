@@ -61,7 +61,7 @@ fn annotation_text(applied: &Value) -> String {
     if let Some(annotations) = annotations_mut(&mut applied) {
         annotations.shift_remove(LAST_APPLIED);
     }
-    let mut text = validation::text::json(&sorted(&applied));
+    let mut text = api::json::to_string(&sorted(&applied));
     text.push('\n');
     text
 }

@@ -1,6 +1,6 @@
-//! Compacts JSON as kube-apiserver does for embedded objects.
+//! Compacts and escapes JSON text as Go does. Key order, repeated keys and numbers stay as they are.
 
-use validation::text::json_escape;
+use serde::Serialize;
 
 /// For each byte, whether [`compact`] must look at it. 0xE2 is the first byte of U+2028 and U+2029.
 static IS_SPECIAL: [bool; 256] = {
@@ -15,7 +15,8 @@ static IS_SPECIAL: [bool; 256] = {
 
 /// Removes whitespace outside strings, and escapes `<`, `>`, `&`, U+2028 and U+2029. The input is
 /// not validated.
-pub(crate) fn compact(text: &str) -> String {
+#[must_use]
+pub fn compact(text: &str) -> String {
     let bytes = text.as_bytes();
     let mut out = String::with_capacity(text.len() + 16);
     let mut in_string = false;
@@ -46,18 +47,37 @@ pub(crate) fn compact(text: &str) -> String {
     }
 }
 
+/// Compact JSON, as Go's `json.Marshal` writes it.
+#[must_use]
+pub fn to_string(value: &impl Serialize) -> String {
+    // Our maps have only string keys, so this cannot fail.
+    compact(&serde_json::to_string(value).unwrap_or_default())
+}
+
+/// The JSON escape that Go writes for an HTML-sensitive character; `None` for other characters.
+#[inline]
+#[must_use]
+pub fn html_escape(character: char) -> Option<&'static str> {
+    match character {
+        '<' => Some("\\u003c"),
+        '>' => Some("\\u003e"),
+        '&' => Some("\\u0026"),
+        '\u{2028}' => Some("\\u2028"),
+        '\u{2029}' => Some("\\u2029"),
+        _ => None,
+    }
+}
+
 /// The escape for the text's first character, if it needs one, and that character's length.
 fn escape_first(text: &str) -> Option<(&'static str, usize)> {
     let first = text.chars().next()?;
-    Some((json_escape(first)?, first.len_utf8()))
+    Some((html_escape(first)?, first.len_utf8()))
 }
 
 #[cfg(test)]
 mod tests {
-    use proptest::prelude::*;
-    use serde_json::Value;
-
     use super::*;
+    use crate::json::{Order, push_value};
 
     #[test]
     fn whitespace_is_removed_only_outside_strings() {
@@ -71,14 +91,17 @@ mod tests {
         assert_eq!(compact(text), "\"\u{2027}\\u2028\\u2029\u{20ac}\\\\\\u003c\"");
     }
 
-    proptest! {
-        #[test]
-        fn compacting_preserves_the_value(text in any::<String>(), number in any::<i64>()) {
-            let value = serde_json::json!({ text.clone(): [text, number, null] });
-            let compacted = compact(&serde_json::to_string_pretty(&value).unwrap());
-            let left = compacted.contains(['<', '>', '&', '\n', '\u{2028}']);
-            prop_assert!(!left, "{}", compacted);
-            prop_assert_eq!(serde_json::from_str::<Value>(&compacted).unwrap(), value);
+    #[test]
+    fn a_value_is_written_as_by_the_writer_of_values() {
+        let characters =
+            Vec::from_iter(('\0'..='\u{80}').chain(['é', '\u{2028}', '\u{2029}', '€']));
+        for first in &characters {
+            let text = String::from_iter(characters.iter().flat_map(|second| [first, second]));
+            let value = serde_json::json!({ &text: [text, -1, null] });
+            let mut expected = String::new();
+            push_value(&mut expected, &value, Order::Kept);
+            assert_eq!(compact(&format!("{value:#}")), expected);
+            assert_eq!(to_string(&value), expected);
         }
     }
 }
