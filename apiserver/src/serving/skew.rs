@@ -26,8 +26,8 @@ impl SkewWarning {
 
     pub(super) fn observe(&self, user: &User, headers: &HeaderMap) {
         if !self.has_warned.load(Ordering::Relaxed)
-            && let Some(agent) = headers.get(USER_AGENT).and_then(|agent| agent.to_str().ok())
-            && let Some((program, minor)) = outside_skew(self.release, user, agent)
+            && let Some((program, minor)) =
+                outside_skew(self.release, user, &https::header_text(headers, &USER_AGENT))
             && !self.has_warned.swap(true, Ordering::Relaxed)
         {
             tracing::warn!(

@@ -160,8 +160,9 @@ async fn an_invented_429_equals_a_recorded_one() {
         .headers
         .iter()
         .filter(|(name, _)| !["audit-id", "content-length", "date"].contains(&name.as_str()));
-    let headers: Value =
-        headers.map(|(name, value)| (name.as_str(), value.to_str().unwrap())).collect();
+    let headers: Value = headers
+        .map(|(name, value)| (name.as_str(), str::from_utf8(value.as_bytes()).unwrap()))
+        .collect();
     let text = String::from_utf8(body.collect().await.unwrap().to_bytes().into()).unwrap();
     assert_eq!(json!({"status": head.status.as_u16(), "headers": headers, "text": text}), recorded);
     assert_eq!(user.get("/version").await.0, 200);

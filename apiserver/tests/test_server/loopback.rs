@@ -157,7 +157,7 @@ async fn ignore_skips_a_failed_call_with_a_warning() {
         let secret = json!({"metadata": {"generateName": "a"}});
         let response = admin.send("POST", "/api/v1/namespaces/default/secrets", &secret).await;
         assert_eq!(response.status(), 201, "{cause}");
-        let warning = response.headers()["warning"].to_str().unwrap();
+        let warning = str::from_utf8(response.headers()["warning"].as_bytes()).unwrap();
         assert!(warning.contains(r#"webhook \"a.example.com\" was skipped: "#), "{warning}");
         assert!(warning.contains(cause), "{warning}");
         response.into_body().collect().await.unwrap();

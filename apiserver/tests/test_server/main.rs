@@ -20,6 +20,7 @@ mod encryption;
 mod faults;
 mod flags;
 mod gates;
+mod header_text;
 mod isolation;
 mod loopback;
 mod manifests;

@@ -194,7 +194,7 @@ async fn warning(builder: TestServerBuilder) -> String {
     let (_server, mut admin) = start_from(builder).await;
     let response = admin.send("POST", CONFIG_MAPS, &owned("a", &[])).await;
     assert_eq!(response.status(), 201);
-    response.headers()["warning"].to_str().unwrap().to_owned()
+    str::from_utf8(response.headers()["warning"].as_bytes()).unwrap().to_owned()
 }
 
 #[tokio::test]

@@ -1,6 +1,6 @@
 //! The bytes that Go escapes in a URL.
 
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC};
+use percent_encoding::{AsciiSet, CONTROLS, NON_ALPHANUMERIC};
 
 /// All bytes except the unreserved characters of RFC 3986.
 pub const RESERVED: &AsciiSet =
@@ -16,3 +16,16 @@ pub const ESCAPED_IN_PATH: &AsciiSet = &RESERVED
     .remove(b';')
     .remove(b'=')
     .remove(b'@');
+/// The bytes that Go accepts unescaped in a path, although no part of a URL may contain them. Like
+/// every set, it includes the bytes that are not ASCII.
+pub(crate) const NEVER_IN_URL: &AsciiSet = &CONTROLS
+    .add(b' ')
+    .add(b'"')
+    .add(b'<')
+    .add(b'>')
+    .add(b'\\')
+    .add(b'^')
+    .add(b'`')
+    .add(b'{')
+    .add(b'|')
+    .add(b'}');

@@ -16,10 +16,18 @@ pub mod webhook;
 pub mod webhook_threads;
 pub mod x509;
 
-use http::{HeaderMap, header};
+use std::borrow::Cow;
 
-/// A header's value; empty if it is absent or not visible ASCII.
+use http::{HeaderMap, HeaderName, HeaderValue};
+
+/// A header's value as it was sent, for echoing or forwarding it; empty if it is absent.
 #[must_use]
-pub fn header_text<'a>(headers: &'a HeaderMap, name: &header::HeaderName) -> &'a str {
-    headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default()
+pub fn header_bytes<'a>(headers: &'a HeaderMap, name: &HeaderName) -> &'a [u8] {
+    headers.get(name).map(HeaderValue::as_bytes).unwrap_or_default()
+}
+
+/// A header's value as text; empty if it is absent. Bytes that are not UTF-8 become U+FFFD.
+#[must_use]
+pub fn header_text<'a>(headers: &'a HeaderMap, name: &HeaderName) -> Cow<'a, str> {
+    String::from_utf8_lossy(header_bytes(headers, name))
 }

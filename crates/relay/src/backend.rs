@@ -109,7 +109,8 @@ impl Backend {
         B::Error: Into<Box<dyn std::error::Error + Send + Sync>>,
     {
         *request.version_mut() = Version::HTTP_11;
-        let host = HeaderValue::try_from(self.authority()).map_err(http::Error::from)?;
+        let host =
+            HeaderValue::from_bytes(self.authority().as_bytes()).map_err(http::Error::from)?;
         request.headers_mut().entry(HOST).or_insert(host);
 
         // Some servers require `Content-Length` with these methods, and hyper omits it for an empty

@@ -1,5 +1,7 @@
 //! The headers that are not passed on.
 
+use std::borrow::Cow;
+
 use http::header::{AUTHORIZATION, CONNECTION, CONTENT_LENGTH, EXPECT, HOST};
 use http::{HeaderMap, HeaderName};
 
@@ -53,7 +55,7 @@ pub fn remove_from_response(headers: &mut HeaderMap) {
 
 /// Removes the hop-by-hop headers, including the ones that `Connection` names.
 pub(crate) fn remove_hop_by_hop(headers: &mut HeaderMap) {
-    let named: Vec<_> = listed(headers, &CONNECTION).map(str::to_owned).collect();
+    let named: Vec<_> = listed(headers, &CONNECTION).map(Cow::into_owned).collect();
     for name in named.iter().map(String::as_str).chain(HOP_BY_HOP) {
         headers.remove(name);
     }
@@ -63,7 +65,8 @@ pub(crate) fn remove_hop_by_hop(headers: &mut HeaderMap) {
 pub fn listed<'a>(
     headers: &'a HeaderMap,
     name: &HeaderName,
-) -> impl Iterator<Item = &'a str> + use<'a> {
-    let lists = headers.get_all(name).into_iter().filter_map(|value| value.to_str().ok());
-    lists.flat_map(|list| list.split(',')).map(str::trim)
+) -> impl Iterator<Item = Cow<'a, str>> + use<'a> {
+    let lists = headers.get_all(name).into_iter();
+    let items = lists.flat_map(|list| list.as_bytes().split(|byte| *byte == b','));
+    items.map(|item| String::from_utf8_lossy(item.trim_ascii()))
 }

@@ -50,18 +50,22 @@ pub(crate) struct LinkRewriter<'a> {
 impl LinkRewriter<'_> {
     /// Rewrites a URL to lead through the proxy. Returns `None` if it needs no change: it has no
     /// absolute path, is on another host, or already leads through the proxy.
-    pub(crate) fn url(&self, url: &str) -> Option<String> {
-        let network = ["//", "http://", "https://"].into_iter().find_map(|it| url.strip_prefix(it));
+    pub(crate) fn url(&self, url: &[u8]) -> Option<Vec<u8>> {
+        let starts = ["//", "http://", "https://"];
+        let network = starts.into_iter().find_map(|start| url.strip_prefix(start.as_bytes()));
         let (origin, path) = match network {
-            None => ("", url),
-            Some(rest) => match rest.split_at(rest.find('/')?) {
-                (host, path) if host == self.front => (&url[..url.len() - path.len()], path),
-                (host, path) if host == self.backend => ("", path),
+            None => (&[][..], url),
+            Some(rest) => match rest.split_at(rest.iter().position(|byte| *byte == b'/')?) {
+                (host, path) if host == self.front.as_bytes() => {
+                    (&url[..url.len() - path.len()], path)
+                }
+                (host, path) if host == self.backend.as_bytes() => (&[][..], path),
                 _ => return None,
             },
         };
-        let prefix = if path.starts_with(self.prefix) { "" } else { self.prefix };
-        Some(format!("{origin}{prefix}{path}")).filter(|new| path.starts_with('/') && new != url)
+        let prefix = if path.starts_with(self.prefix.as_bytes()) { "" } else { self.prefix };
+        let rewritten = [origin, prefix.as_bytes(), path].concat();
+        (path.starts_with(b"/") && rewritten != url).then_some(rewritten)
     }
 
     /// Rewrites the links of an HTML page. Returns `None` if the output up to a rewritten link
@@ -79,10 +83,11 @@ impl LinkRewriter<'_> {
                 let is_link = LINKS.iter().any(|(names, elements)| {
                     is_among(&attribute[1], names) && is_among(element.as_bytes(), elements)
                 });
-                let url = str::from_utf8(value.as_bytes()).ok().filter(|_| is_link);
-                let Some(url) = url.and_then(|url| self.url(url)) else { continue };
+                let Some(url) = is_link.then(|| self.url(value.as_bytes())).flatten() else {
+                    continue;
+                };
                 rewritten.extend_from_slice(&page[copied..attributes.start() + value.start()]);
-                rewritten.extend_from_slice(url.as_bytes());
+                rewritten.extend_from_slice(&url);
                 copied = attributes.start() + value.end();
                 if rewritten.len() > bytes_max {
                     return None;
@@ -119,10 +124,10 @@ mod tests {
             ("//back:2/p/a", "/p/a"),
             ("https://front:1/a", "https://front:1/p/a"),
         ] {
-            assert_eq!(PROXY.url(url).as_deref(), Some(expected));
+            assert_eq!(PROXY.url(url.as_bytes()).as_deref(), Some(expected.as_bytes()));
         }
         for url in ["", "a", "../a", "#a", "/p/a", "//other/a", "http://back:2", "mailto:a"] {
-            assert_eq!(PROXY.url(url), None, "{url}");
+            assert_eq!(PROXY.url(url.as_bytes()), None, "{url}");
         }
     }
 

@@ -7,9 +7,9 @@ use flate2::read::MultiGzDecoder;
 use futures_util::stream::{self, BoxStream};
 use futures_util::{StreamExt as _, TryStreamExt as _};
 use http::header::{CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_TYPE, LOCATION};
-use http::{Method, Request, Response, StatusCode, Version};
+use http::{HeaderValue, Method, Request, Response, StatusCode, Version};
 use http_body_util::BodyDataStream;
-use https::header_text;
+use https::{header_bytes, header_text};
 use hyper::body::{Body, Incoming};
 
 use crate::backend::Backend;
@@ -70,8 +70,8 @@ impl Mount<'_> {
             == Some("text/html");
 
         if head.headers.contains_key(LOCATION) {
-            let location = links.url(header_text(&head.headers, &LOCATION));
-            if let Some(location) = location.and_then(|url| url.parse().ok()) {
+            let location = links.url(header_bytes(&head.headers, &LOCATION));
+            if let Some(location) = location.and_then(|url| HeaderValue::from_bytes(&url).ok()) {
                 head.headers.insert(LOCATION, location);
             }
         } else if is_page && !is_head && head.status != StatusCode::PARTIAL_CONTENT {
@@ -84,7 +84,7 @@ impl Mount<'_> {
 
             let is_whole = (1..=PAGE_BYTES_MAX).contains(&page.len());
             let encoding = header_text(&head.headers, &CONTENT_ENCODING);
-            if let Some(new) = is_whole.then(|| rewritten(&links, &page, encoding)).flatten() {
+            if let Some(new) = is_whole.then(|| rewritten(&links, &page, &encoding)).flatten() {
                 head.headers.remove(CONTENT_ENCODING);
                 head.headers.insert(CONTENT_LENGTH, new.len().into());
                 page = new;
@@ -194,5 +194,18 @@ mod tests {
         let permissions = permissions.map(|rest| format!("\r\nAccess-Control-Allow-{rest}"));
         let response = proxied(&format!("200 OK{}", permissions.concat()), b"").await.unwrap();
         assert_eq!(Vec::from_iter(response.headers().keys()), [CONTENT_LENGTH]);
+    }
+
+    #[tokio::test]
+    async fn headers_that_are_not_ascii_are_understood() {
+        let head = "302 Found\r\nLocation: /grüße\r\nConnection: ü, x-a\r\nX-A: 1";
+        let moved = proxied(head, b"").await.unwrap();
+        assert_eq!(moved.headers()[LOCATION], "/p/grüße");
+        assert!(!moved.headers().contains_key("x-a"));
+
+        // The page is in Latin-1.
+        let head = "200 OK\r\nContent-Type: text/html; name=\"grüße\"";
+        let page = proxied(head, b"<a href=/\xfc>").await.unwrap();
+        assert_eq!(page.body(), b"<a href=/p/\xfc>");
     }
 }

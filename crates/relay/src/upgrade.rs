@@ -83,7 +83,7 @@ impl Upgrade {
         Some(Self {
             protocol,
             accept: key.map(|key| derive_accept_key(key.as_bytes())),
-            subprotocols: listed(headers, &SEC_WEBSOCKET_PROTOCOL).map(str::to_owned).collect(),
+            subprotocols: listed(headers, &SEC_WEBSOCKET_PROTOCOL).map(String::from).collect(),
             join: Join::Bytes,
         })
     }
@@ -193,7 +193,7 @@ impl Upgrade {
             );
             return Ok(headers);
         };
-        let chosen = listed(answered, &STREAM_PROTOCOL).find(|name| offered.contains(name));
+        let chosen = listed(answered, &STREAM_PROTOCOL).find(|name| offered.contains(&&**name));
         let subprotocol = match (self.join, chosen.ok_or(Error::Subprotocol)?) {
             (Join::Tunnel, chosen) => format!("{TUNNEL_PREFIX}{chosen}"),
             _ => CHANNELS.to_owned(),
@@ -247,7 +247,7 @@ fn is_protocol(protocol: &HeaderValue, name: &str) -> bool {
 }
 
 fn value(text: &str) -> Result<HeaderValue, http::Error> {
-    Ok(text.parse()?)
+    Ok(HeaderValue::from_bytes(text.as_bytes())?)
 }
 
 fn set_upgrade_headers(headers: &mut HeaderMap, protocol: HeaderValue) {

@@ -212,7 +212,7 @@ pub fn strict_transport_security(settings: &Settings) -> Result<Option<HeaderVal
         ["includeSubDomains", "preload"].contains(&&**directive)
             || directive.starts_with("max-age=")
     };
-    match directives.join("; ").parse() {
+    match HeaderValue::from_bytes(directives.join("; ").as_bytes()) {
         Ok(value) if directives.iter().all(is_known) => {
             Ok((!directives.is_empty()).then_some(value))
         }

@@ -82,7 +82,8 @@ impl Multiplexed {
             headers.push(("content-length".to_owned(), body.len().to_string()));
         }
         let request = http::Request::builder().method(&*method).uri(format!("{}{path}", self.url));
-        let request = headers.iter().fold(request, |it, (name, value)| it.header(name, value));
+        let request =
+            headers.iter().fold(request, |it, (name, value)| it.header(name, value.as_bytes()));
         let request = request.body(()).map_err(io::Error::other)?;
 
         let exchange = async {
@@ -98,10 +99,9 @@ impl Multiplexed {
         let response = block_on(&self.runtime, async { exchange.await.map_err(io::Error::other) })?;
 
         let (parts, stream) = response.into_parts();
-        let headers = parts
-            .headers
-            .iter()
-            .map(|(name, value)| (name.to_string(), value.to_str().unwrap_or_default().to_owned()));
+        let headers = parts.headers.iter().map(|(name, value)| {
+            (name.to_string(), String::from_utf8_lossy(value.as_bytes()).into_owned())
+        });
         let head = Head { status: parts.status.as_u16(), headers: headers.collect() };
         Ok((
             head,

@@ -251,7 +251,8 @@ fn a_client_of_the_etcd_api_is_told_how_to_get_a_real_etcd() {
         client.send_request(request, true).unwrap().0.await.unwrap()
     });
     assert_eq!(response.headers()["grpc-status"], "12");
-    assert!(response.headers()["grpc-message"].to_str().unwrap().contains("TEST_ASSET_ETCD"));
+    let message = str::from_utf8(response.headers()["grpc-message"].as_bytes()).unwrap();
+    assert!(message.contains("TEST_ASSET_ETCD"));
 }
 
 /// `etcdctl endpoint status` sends a URL as the HTTP/2 `:authority`. The `h2` client cannot do

@@ -123,7 +123,7 @@ impl IssuerClient {
             .header(ACCEPT, "*/*")
             .header(USER_AGENT, concat!("apiserver/", env!("CARGO_PKG_VERSION")));
         if !token.is_empty() {
-            request = request.header(AUTHORIZATION, format!("Bearer {token}"));
+            request = request.header(AUTHORIZATION, format!("Bearer {token}").into_bytes());
         }
         let request = request.body(Bytes::new());
         let request =

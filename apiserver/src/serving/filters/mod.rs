@@ -330,10 +330,11 @@ impl PhaseTimer {
 /// The labels under which the metrics count a request.
 fn metric_labels(request: &RequestWithDeadline, target: &Target) -> Arc<Endpoint> {
     let RequestWithDeadline { received, info, .. } = request;
+    let content_type = header_text(&received.parts.headers, &CONTENT_TYPE);
     let sent = LabelInputs {
         method: &received.parts.method,
         info,
-        content_type: header_text(&received.parts.headers, &CONTENT_TYPE),
+        content_type: &content_type,
         accept: &received.record.accept,
         watch: received.query.first("watch"),
         known_paths: &super::router::LISTED_PATHS,

@@ -244,7 +244,7 @@ pub(crate) fn body_type(headers: &HeaderMap) -> Result<MediaType, Status> {
     if content_type.is_empty() {
         return Ok(MediaType::Json);
     }
-    MediaType::parse(content_type).ok_or_else(|| {
+    MediaType::parse(&content_type).ok_or_else(|| {
         let names: Vec<&str> = MediaType::ALL.iter().map(|media| media.name()).collect();
         unsupported_media_type_error(&names)
     })

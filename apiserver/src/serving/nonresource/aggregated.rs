@@ -198,7 +198,7 @@ async fn send_to_aggregated_server(
     let is_discovery =
         !info.is_resource_request && info.path.trim_matches('/').split('/').count() == 3;
     let catalog = Arc::clone(&server.registry.catalog);
-    let audit_id = record.audit_id.clone();
+    let audit_id = record.audit_id_bytes().to_vec();
     let peer = connection.peer.ip();
     let forwarding = Box::pin(async move {
         let sender = Sender { user: &user, peer, audit_id: &audit_id };
@@ -250,7 +250,7 @@ async fn upgrade(
 ) -> Result<HandlerReply, RequestFailure> {
     let slot = server.relays.slot(&request)?;
     let AuthorizedRequest { record, parts, user, connection, .. } = &request;
-    let sender = Sender { user, peer: connection.peer.ip(), audit_id: &record.audit_id };
+    let sender = Sender { user, peer: connection.peer.ip(), audit_id: record.audit_id_bytes() };
     let mut outgoing = Request::from_parts((**parts).clone(), ());
     let backend = remote
         .prepare_upgrade(&*server.registry.catalog, sender, &mut outgoing)

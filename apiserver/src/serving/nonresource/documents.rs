@@ -132,7 +132,7 @@ pub(super) fn raw_response(code: u16, content_type: &'static str, body: Bytes) -
 
 /// Inserts a header, unless `value` is not a valid header value.
 pub(super) fn insert(headers: &mut http::HeaderMap, name: HeaderName, value: &str) {
-    if let Ok(value) = HeaderValue::from_str(value) {
+    if let Ok(value) = HeaderValue::from_bytes(value.as_bytes()) {
         headers.insert(name, value);
     }
 }

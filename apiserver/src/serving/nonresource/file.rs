@@ -100,7 +100,7 @@ impl StaticDocument {
         if range.is_empty() || range.contains(',') || !(condition.is_empty() || is_same) {
             return RequestedContent::Whole;
         }
-        parse_range(range, self.bytes.len())
+        parse_range(&range, self.bytes.len())
     }
 
     fn is_cached_by_client(&self, headers: &HeaderMap) -> bool {
@@ -110,7 +110,7 @@ impl StaticDocument {
             return tags.any(|tag| tag == "*" || (tag == self.etag && !tag.is_empty()));
         }
         let since = header_text(headers, &IF_MODIFIED_SINCE);
-        let since = DateTimeParser::new().parse_timestamp(since);
+        let since = DateTimeParser::new().parse_timestamp(&*since);
         since.is_ok_and(|since| self.modified.unix_seconds() <= since.as_second())
     }
 }

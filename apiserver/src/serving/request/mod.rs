@@ -10,6 +10,7 @@ mod record;
 pub(crate) mod seats;
 mod spare;
 
+use std::borrow::Cow;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -132,9 +133,9 @@ impl AuthorizedRequest {
         Self { record, parts, query, info, user, body, deadline, connection, _proof: proof }
     }
 
-    /// A header's value; empty if it is absent or not valid text.
+    /// A header's value; empty if it is absent.
     #[must_use]
-    pub(crate) fn header(&self, name: &header::HeaderName) -> &str {
+    pub(crate) fn header(&self, name: &header::HeaderName) -> Cow<'_, str> {
         header_text(&self.parts.headers, name)
     }
 
@@ -154,7 +155,7 @@ impl AuthorizedRequest {
         if !requested.is_empty() {
             return requested.to_owned();
         }
-        let manager = manager_from_user_agent(self.header(&header::USER_AGENT));
+        let manager = manager_from_user_agent(&self.header(&header::USER_AGENT));
         if manager.is_empty() { "unknown".to_owned() } else { manager }
     }
 
@@ -177,19 +178,19 @@ pub(crate) fn caller(
     rehearsal::Caller {
         user: Arc::clone(user),
         info: Arc::clone(info),
-        user_agent: header_text(&parts.headers, &header::USER_AGENT).to_owned(),
+        user_agent: header_text(&parts.headers, &header::USER_AGENT).into_owned(),
         uri: parts.uri.path_and_query().map(ToString::to_string).unwrap_or_default(),
     }
 }
 
 /// Joins the values of all `Accept` headers with commas.
 fn accept_header(headers: &HeaderMap) -> String {
-    let values = headers.get_all(header::ACCEPT).iter().filter_map(|value| value.to_str().ok());
+    let values = headers.get_all(header::ACCEPT).iter();
     values.fold(String::new(), |mut all, value| {
         if !all.is_empty() {
             all.push(',');
         }
-        all.push_str(value);
+        all.push_str(&String::from_utf8_lossy(value.as_bytes()));
         all
     })
 }

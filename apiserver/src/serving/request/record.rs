@@ -7,7 +7,7 @@ use api::query::Query;
 use auth::User;
 use auth::request_info::RequestInfo;
 use http::request::Parts;
-use https::header_text;
+use https::{header_bytes, header_text};
 use parking_lot::Mutex;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -23,15 +23,17 @@ use codec::accept::{self, Accepted};
 /// The maximum length of a client's `Audit-ID`, which the response echoes. A longer ID is replaced
 /// by a generated one.
 const AUDIT_ID_BYTES_MAX: usize = 1024;
-/// If a response's warnings exceed this total size, each warning is truncated.
-const WARNINGS_BYTES_MAX: usize = 4096;
-const CUT_WARNING_BYTES: usize = 256;
+/// If a response's warnings have more characters than this in total, each warning is truncated.
+const WARNINGS_CHARS_MAX: usize = 4096;
+const CUT_WARNING_CHARS: usize = 256;
 
 /// The context of one request.
 #[derive(Debug)]
 pub(crate) struct RequestContext {
     /// Identifies the request in logs and in the response.
     pub audit_id: String,
+    /// The `Audit-ID` as the client sent it, which need not be UTF-8.
+    sent_audit_id: Option<Box<[u8]>>,
     /// The result of flow control, once the request is classified.
     pub turn: OnceLock<FlowControlOutcome>,
     /// The seats held until the response is ready.
@@ -99,9 +101,11 @@ impl RequestContext {
     /// Creates the context of a new request. The response preferences come from the headers and the
     /// query. The filters and the handler fill in the other fields later.
     pub(super) fn new(parts: &Parts, query: &Query, at: Instant) -> Self {
-        let audit_id = match header_text(&parts.headers, &AUDIT_ID) {
-            given if (1..=AUDIT_ID_BYTES_MAX).contains(&given.len()) => given.to_owned(),
-            _ => Uuid::new_v4().hyphenated().encode_lower(&mut Uuid::encode_buffer()).to_owned(),
+        let sent_audit_id = Some(header_bytes(&parts.headers, &AUDIT_ID))
+            .filter(|sent| (1..=AUDIT_ID_BYTES_MAX).contains(&sent.len()));
+        let audit_id = match sent_audit_id {
+            Some(sent) => String::from_utf8_lossy(sent).into_owned(),
+            None => Uuid::new_v4().hyphenated().encode_lower(&mut Uuid::encode_buffer()).to_owned(),
         };
         let agent = header_text(&parts.headers, &http::header::USER_AGENT);
         let pretty = match query.text("pretty") {
@@ -111,6 +115,7 @@ impl RequestContext {
 
         Self {
             audit_id,
+            sent_audit_id: sent_audit_id.map(Box::from),
             turn: OnceLock::new(),
             committing_guards: AtomicI32::new(0),
             is_authorized: AtomicBool::new(false),
@@ -128,9 +133,15 @@ impl RequestContext {
             received: at,
             warnings: Mutex::default(),
             accept: accept_header(&parts.headers),
-            accept_encoding: header_text(&parts.headers, &http::header::ACCEPT_ENCODING).to_owned(),
+            accept_encoding: header_text(&parts.headers, &http::header::ACCEPT_ENCODING)
+                .into_owned(),
             pretty,
         }
+    }
+
+    /// The value of the `Audit-ID` header, in the response and in a forwarded request.
+    pub(crate) fn audit_id_bytes(&self) -> &[u8] {
+        self.sent_audit_id.as_deref().unwrap_or(self.audit_id.as_bytes())
     }
 
     /// Takes the seats, so that the caller decides when to release them.
@@ -145,8 +156,8 @@ impl RequestContext {
             return;
         }
         let mut warnings = self.warnings.lock();
-        let cut_bytes: usize = warnings.iter().map(|said| said.len().min(CUT_WARNING_BYTES)).sum();
-        if cut_bytes < WARNINGS_BYTES_MAX && !warnings.contains(&text) {
+        let cut_chars = warnings.iter().flat_map(|said| said.chars().take(CUT_WARNING_CHARS));
+        if cut_chars.count() < WARNINGS_CHARS_MAX && !warnings.contains(&text) {
             warnings.push(text);
         }
     }
@@ -161,9 +172,10 @@ impl RequestContext {
     #[must_use]
     pub(crate) fn warnings(&self) -> Vec<String> {
         let warnings = self.warnings.lock();
-        let too_many = warnings.iter().map(String::len).sum::<usize>() > WARNINGS_BYTES_MAX;
-        let bytes_max = if too_many { CUT_WARNING_BYTES } else { usize::MAX };
-        let header = |text: &String| warning_header(&text[..text.ceil_char_boundary(bytes_max)]);
+        let too_many = warnings.iter().flat_map(|text| text.chars()).count() > WARNINGS_CHARS_MAX;
+        let chars_max = if too_many { CUT_WARNING_CHARS } else { usize::MAX };
+        let header =
+            |text: &String| warning_header(&String::from_iter(text.chars().take(chars_max)));
         warnings.iter().map(header).collect()
     }
 
@@ -299,6 +311,24 @@ mod tests {
         for number in 0..1_000 {
             record.warn(format!("{number:064}"));
         }
-        assert_eq!(record.warnings().len(), WARNINGS_BYTES_MAX / 64);
+        assert_eq!(record.warnings().len(), WARNINGS_CHARS_MAX / 64);
+    }
+
+    #[test]
+    fn the_limits_of_warnings_count_characters() {
+        let record = record("/", "x");
+        record.warn("ü".repeat(4096));
+        assert_eq!(record.warnings(), [warning_header(&"ü".repeat(4096))]);
+        record.warn("a".to_owned());
+        assert_eq!(record.warnings(), [warning_header(&"ü".repeat(256)), warning_header("a")]);
+    }
+
+    #[test]
+    fn an_audit_id_that_is_not_utf_8_is_echoed_unchanged() {
+        let request = http::Request::get("/").header("audit-id", &b"pr\xfcfung"[..]).body(());
+        let parts = request.unwrap().into_parts().0;
+        let record = RequestContext::new(&parts, &Query::default(), Instant::now());
+        assert_eq!(record.audit_id_bytes(), b"pr\xfcfung");
+        assert_eq!(record.audit_id, "pr\u{fffd}fung");
     }
 }

@@ -25,14 +25,14 @@ pub(super) fn insert_common(headers: &mut HeaderMap, record: &RequestContext) {
 }
 
 pub(super) fn insert_audit_id(headers: &mut HeaderMap, record: &RequestContext) {
-    if let Ok(value) = HeaderValue::from_str(&record.audit_id) {
+    if let Ok(value) = HeaderValue::from_bytes(record.audit_id_bytes()) {
         headers.insert(AUDIT_ID, value);
     }
 }
 
 pub(super) fn append_warnings(headers: &mut HeaderMap, record: &RequestContext) {
     for warning in record.warnings() {
-        if let Ok(value) = HeaderValue::from_str(&warning) {
+        if let Ok(value) = HeaderValue::from_bytes(warning.as_bytes()) {
             headers.append(WARNING, value);
         }
     }

@@ -33,7 +33,7 @@ use auth::User;
 use auth::request_info::RequestInfo;
 use features::Features;
 use http::request::Parts as Head;
-use http::{HeaderMap, HeaderName, header};
+use http::{HeaderName, header};
 use settings::config::{AuditFlags, AuditLogFlags};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -173,11 +173,8 @@ impl Audit {
             request_uri: head.uri.path_and_query().map(ToString::to_string).unwrap_or_default(),
             verb: info.verb.clone(),
             user: user.cloned(),
-            source_ips: source_addresses(text(&FORWARDED_FOR), text(&REAL_IP), peer),
-            user_agent: Facts::told_user_agent(&header_text_lossy(
-                &head.headers,
-                &header::USER_AGENT,
-            )),
+            source_ips: source_addresses(&text(&FORWARDED_FOR), &text(&REAL_IP), peer),
+            user_agent: Facts::told_user_agent(&text(&header::USER_AGENT)),
             received: MicroTime::from_system_time(self.clock.now() - passed),
         }
     }
@@ -221,12 +218,6 @@ fn log_sink(
 ) -> AuditSink {
     let log = LogBackend::new(flags, output, metrics.clone());
     AuditSink::start(&flags.mode, log, metrics.clone(), CancellationToken::new())
-}
-
-/// A header's value, with invalid UTF-8 replaced.
-fn header_text_lossy(headers: &HeaderMap, name: &HeaderName) -> String {
-    let value = headers.get(name).map(|value| value.as_bytes()).unwrap_or_default();
-    String::from_utf8_lossy(value).into_owned()
 }
 
 /// Creates an audit context for tests, for a non-streaming request that is logged at `level`.

@@ -120,7 +120,11 @@ async fn the_next_request_follows_a_new_flow_schema_among_many() {
         if !(10..500).contains(&number) {
             let response = alice.send("GET", "/version", &Value::Null).await;
             let uid = &response.headers()["x-kubernetes-pf-flowschema-uid"];
-            assert_eq!(schema["metadata"]["uid"], uid.to_str().unwrap(), "{number}");
+            assert_eq!(
+                schema["metadata"]["uid"],
+                str::from_utf8(uid.as_bytes()).unwrap(),
+                "{number}"
+            );
         }
     }
 }

@@ -73,16 +73,15 @@ impl Client {
         path: &str,
         body: &Value,
     ) -> hyper::Result<Response<Incoming>> {
-        let mut request = Request::builder()
-            .method(method)
-            .uri(path)
-            .header("host", "localhost")
-            .header("content-type", "application/json");
+        let mut request = Request::builder().method(method).uri(path).header("host", "localhost");
+        if self.headers.iter().all(|(name, _)| *name != "content-type") {
+            request = request.header("content-type", "application/json");
+        }
         for (name, value) in &self.headers {
-            request = request.header(*name, *value);
+            request = request.header(*name, value.as_bytes());
         }
         if let Some(token) = &self.token {
-            request = request.header("authorization", format!("Bearer {token}"));
+            request = request.header("authorization", format!("Bearer {token}").into_bytes());
         }
         let body = if body.is_null() { String::new() } else { body.to_string() };
         self.sender.ready().await.unwrap();

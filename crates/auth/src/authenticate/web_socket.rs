@@ -55,7 +55,7 @@ pub(super) fn strip_token(headers: &mut HeaderMap) {
         return;
     }
     headers.remove(SEC_WEBSOCKET_PROTOCOL);
-    if let Ok(value) = HeaderValue::from_str(&kept.join(",")) {
+    if let Ok(value) = HeaderValue::from_bytes(kept.join(",").as_bytes()) {
         headers.insert(SEC_WEBSOCKET_PROTOCOL, value);
     }
 }
@@ -84,7 +84,8 @@ mod tests {
         let mut headers = HeaderMap::new();
         headers.insert(CONNECTION, HeaderValue::from_static("keep-alive, Upgrade"));
         headers.insert(UPGRADE, HeaderValue::from_static("WebSocket"));
-        headers.insert(SEC_WEBSOCKET_PROTOCOL, protocols.parse().unwrap());
+        headers
+            .insert(SEC_WEBSOCKET_PROTOCOL, HeaderValue::from_bytes(protocols.as_bytes()).unwrap());
         headers
     }
 
@@ -119,5 +120,12 @@ mod tests {
         let mut headers = with_token("t", ", a, b");
         strip_token(&mut headers);
         assert_eq!(headers[SEC_WEBSOCKET_PROTOCOL], "a,b");
+    }
+
+    #[test]
+    fn a_protocol_that_is_not_ascii_is_kept() {
+        let mut headers = with_token("t", ", grüße");
+        strip_token(&mut headers);
+        assert_eq!(headers[SEC_WEBSOCKET_PROTOCOL], "grüße");
     }
 }

@@ -88,8 +88,9 @@ impl Upstream {
         let _connection = AbortOnDropHandle::new(tokio::spawn(connection));
         let request =
             Request::get(path).header("host", "localhost").header("user-agent", "apf-view");
-        let request =
-            headers.iter().fold(request, |request, (name, value)| request.header(*name, *value));
+        let request = headers
+            .iter()
+            .fold(request, |request, (name, value)| request.header(*name, value.as_bytes()));
         let response = sender.send_request(request.body(Empty::<Bytes>::new())?).await?;
         let code = response.status();
         Ok((code, Limited::new(response.into_body(), BODY_BYTES_MAX).collect().await?.to_bytes()))

@@ -32,7 +32,7 @@ pub struct Sender<'a> {
     /// The client's address.
     pub peer: IpAddr,
     /// The audit ID, so that the request has the same ID in the audit logs of both servers.
-    pub audit_id: &'a str,
+    pub audit_id: &'a [u8],
 }
 
 /// Why a request or its response was not proxied.
@@ -179,8 +179,8 @@ fn rewrite_headers(
     remove_from_request(headers);
     headers.insert("x-forwarded-for", peer.to_string().parse()?);
     headers.insert("x-forwarded-proto", HeaderValue::from_static("https"));
-    headers.insert("x-forwarded-uri", path.parse()?);
-    headers.insert("audit-id", audit_id.parse()?);
+    headers.insert("x-forwarded-uri", HeaderValue::from_bytes(path.as_bytes())?);
+    headers.insert("audit-id", HeaderValue::from_bytes(audit_id)?);
     set_identity_headers(headers, user)
 }
 
@@ -265,8 +265,8 @@ mod tests {
         user.extra.insert("example.com/k".to_owned(), vec!["v".to_owned()]);
         rewrite_headers(
             &mut headers,
-            Sender { user: &user, peer: [192, 0, 2, 1].into(), audit_id: "1" },
-            "/apis/c",
+            Sender { user: &user, peer: [192, 0, 2, 1].into(), audit_id: "ü".as_bytes() },
+            "/apis/ç",
         )
         .unwrap();
         set_forwarded_host(&mut headers, &Address("b:1".parse().unwrap()));
@@ -278,11 +278,11 @@ mod tests {
         found.sort();
         let expected = [
             "accept: */*",
-            "audit-id: 1",
+            "audit-id: ü",
             "x-forwarded-for: 192.0.2.1",
             "x-forwarded-host: b:1",
             "x-forwarded-proto: https",
-            "x-forwarded-uri: /apis/c",
+            "x-forwarded-uri: /apis/ç",
             "x-remote-extra-example.com%2fk: v",
             "x-remote-group: a",
             "x-remote-group: b",

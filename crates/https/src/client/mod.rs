@@ -30,10 +30,12 @@ use http::{Method, Request, Response, StatusCode, Uri};
 use http_body_util::{BodyExt as _, LengthLimitError, Limited};
 use hyper::body::Incoming;
 use iri_string::types::{UriAbsoluteStr, UriReferenceStr};
+use percent_encoding::percent_encode;
 use rustls::ClientConfig;
 use rustls_pki_types::ServerName;
 use tokio::time::Instant;
 
+use crate::escapes::NEVER_IN_URL;
 use destination::Destination;
 pub use destination::ProxyTarget;
 pub use error::{Cause, Error, without_password};
@@ -206,15 +208,15 @@ fn is_same_host(one: &Uri, other: &Uri) -> bool {
     (one.scheme(), one.host(), port(one)) == (other.scheme(), other.host(), port(other))
 }
 
-/// Where a response redirects to.
+/// Where a response redirects to, with the characters escaped that a URL cannot contain.
 fn location(response: &Response<Bytes>) -> Option<String> {
     let redirects = matches!(response.status().as_u16(), 301..=303 | 307 | 308);
     let location = response.headers().get(LOCATION).filter(|it| redirects && !it.is_empty())?;
-    Some(String::from_utf8_lossy(location.as_bytes()).into_owned())
+    Some(percent_encode(location.as_bytes(), NEVER_IN_URL).to_string())
 }
 
 fn resolve(base: &Uri, location: &str) -> Option<Uri> {
-    let base = base.to_string();
+    let base = percent_encode(base.to_string().as_bytes(), NEVER_IN_URL).to_string();
     let target =
         UriReferenceStr::new(location).ok()?.resolve_against(UriAbsoluteStr::new(&base).ok()?);
     target.to_string().parse().ok()

@@ -129,8 +129,8 @@ impl Pool {
         // Set `Host` by hand, because hyper would leave out port 443. Do so only for HTTP/1.1,
         // because some HTTP/2 servers reject a `Host` beside `:authority`.
         if *destination != Destination::Url && !connector.offers_http2() {
-            let host =
-                request.uri().authority().and_then(|it| HeaderValue::from_str(it.as_str()).ok());
+            let host = request.uri().authority().map(|it| it.as_str().as_bytes());
+            let host = host.and_then(|host| HeaderValue::from_bytes(host).ok());
             request.headers_mut().extend(host.map(|host| (HOST, host)));
         }
 

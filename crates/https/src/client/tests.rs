@@ -225,3 +225,29 @@ fn errors_show_no_password() {
         assert_eq!(error.to_string(), format!("Post \"{shown}\": EOF"));
     }
 }
+
+#[tokio::test]
+async fn a_redirect_is_followed_to_a_path_that_needs_escaping() {
+    for (location, target) in [
+        ("/prüfen?a=ü", "/pr%C3%BCfen?a=%C3%BC"),
+        ("a b|c", "/%C3%A4/a%20b%7Cc"),
+        ("/pr%C3%BCfen", "/pr%C3%BCfen"),
+    ] {
+        let mock = Mock::start(move |seen| match seen.target() {
+            "/ä/old" => response(&format!("307 Moved\r\nLocation: {location}"), ""),
+            target => response("200 OK", target),
+        })
+        .await;
+        assert_eq!(outcome(&client(&mock), &post(&mock.url("/ä/old"))).await, target);
+    }
+}
+
+#[test]
+fn a_token_may_have_any_text_except_control_characters() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let token = Token::bearer("schlüssel").unwrap().reloaded_from(file.path().to_owned());
+    assert_eq!(token.header().unwrap(), "Bearer schlüssel");
+    std::fs::write(&file, "größer\n").unwrap();
+    assert_eq!(token.header().unwrap(), "Bearer größer");
+    assert!(Token::bearer("a\r\nb: c").is_none());
+}

@@ -49,7 +49,7 @@ fn bearer(token: &str) -> Option<HeaderValue> {
 }
 
 fn header(scheme: &str, credentials: &str) -> Option<HeaderValue> {
-    let mut value: HeaderValue = format!("{scheme} {credentials}").parse().ok()?;
+    let mut value = HeaderValue::from_bytes(format!("{scheme} {credentials}").as_bytes()).ok()?;
     value.set_sensitive(true);
     Some(value)
 }

@@ -25,18 +25,18 @@ pub fn retry_after(response: &Response<Bytes>) -> Option<Duration> {
 
 /// The body of a successful response, or the message for a failed one.
 pub fn successful_body(response: Response<Bytes>) -> Result<Bytes, String> {
-    if let Some(value) = response.headers().get(CONTENT_TYPE).filter(|value| !value.is_empty()) {
-        content_type::check(&String::from_utf8_lossy(value.as_bytes()))
+    let content_type = header_text(response.headers(), &CONTENT_TYPE);
+    if !content_type.is_empty() {
+        content_type::check(&content_type)
             .map_err(|why| format!("Internal error occurred: {why}"))?;
     }
-    let content_type = header_text(response.headers(), &CONTENT_TYPE);
     match response.status().as_u16() {
         code @ 200..=206 if response.body().is_empty() => Err(format!(
             "0-length response with status code: {code} and content type: {content_type}"
         )),
         200..=206 => Ok(response.into_body()),
         code => Err(status_message(response.body())
-            .unwrap_or_else(|| generic_message(code, &text(content_type, response.body())))),
+            .unwrap_or_else(|| generic_message(code, &text(&content_type, response.body())))),
     }
 }
 

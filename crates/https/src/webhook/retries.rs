@@ -55,11 +55,9 @@ pub fn is_transient(sent: &Result<Response<Bytes>, Error>) -> bool {
         Err(error) => return error.cause.is_connection_lost(),
     };
 
-    let media_type = response.headers().get(CONTENT_TYPE).filter(|value| !value.is_empty());
+    let media_type = header_text(response.headers(), &CONTENT_TYPE);
     // client-go reports a malformed `Content-Type` as an internal error, which is retried.
-    if media_type
-        .is_some_and(|it| content_type::check(&String::from_utf8_lossy(it.as_bytes())).is_err())
-    {
+    if !media_type.is_empty() && content_type::check(&media_type).is_err() {
         return true;
     }
 

@@ -8,7 +8,7 @@ use http::header::{
 use http::{HeaderMap, Response, StatusCode};
 use tokio_tungstenite::tungstenite::handshake::derive_accept_key;
 
-use https::header_text;
+use https::{header_bytes, header_text};
 
 /// The only WebSocket version.
 const VERSION: &str = "13";
@@ -49,26 +49,26 @@ impl WebSocketHandshake {
             return Err(HandshakeError::NotUpgradable);
         }
 
-        let text = |name: HeaderName| header_text(headers, &name).trim();
-        let key = text(SEC_WEBSOCKET_KEY);
+        let bytes = |name: HeaderName| header_bytes(headers, &name).trim_ascii();
+        let key = bytes(SEC_WEBSOCKET_KEY);
         if key.is_empty() {
             return Err(HandshakeError::NoKey);
         }
-        if text(SEC_WEBSOCKET_VERSION) != VERSION {
+        if bytes(SEC_WEBSOCKET_VERSION) != VERSION.as_bytes() {
             return Err(HandshakeError::Version);
         }
-        if !is_url(text(ORIGIN)) {
+        if !is_url(header_text(headers, &ORIGIN).trim()) {
             return Err(HandshakeError::Origin);
         }
 
-        let protocols = text(SEC_WEBSOCKET_PROTOCOL);
-        if protocols.contains(',') {
+        let protocols = bytes(SEC_WEBSOCKET_PROTOCOL);
+        if protocols.contains(&b',') {
             return Err(HandshakeError::SeveralProtocols);
         }
 
-        let value = |text: &str| HeaderValue::from_str(text).ok();
+        let value = |bytes: &[u8]| HeaderValue::from_bytes(bytes).ok();
         Ok(Self {
-            accept: value(&derive_accept_key(key.as_bytes())).ok_or(HandshakeError::NoKey)?,
+            accept: value(derive_accept_key(key).as_bytes()).ok_or(HandshakeError::NoKey)?,
             protocol: value(protocols).filter(|protocol| !protocol.is_empty()),
         })
     }
@@ -133,7 +133,7 @@ mod tests {
             (ORIGIN, "http://example.com"),
         ];
         for (name, value) in usual.iter().chain(changes) {
-            headers.insert(name, HeaderValue::from_static(value));
+            headers.insert(name, HeaderValue::from_bytes(value.as_bytes()).unwrap());
         }
         headers
     }
@@ -159,6 +159,12 @@ mod tests {
             (refused, refused.response().status().as_u16()),
             (HandshakeError::SeveralProtocols, 400)
         );
+    }
+
+    #[test]
+    fn the_origin_and_the_subprotocol_need_not_be_ascii() {
+        let handshake = read(&[(ORIGIN, "https://bücher.example"), (SEC_WEBSOCKET_PROTOCOL, "ü")]);
+        assert_eq!(handshake.unwrap().response().headers()[SEC_WEBSOCKET_PROTOCOL], "ü");
     }
 
     #[test]

@@ -138,7 +138,8 @@ fn kubelet_error_status(code: u16, text: &str, pod: &str) -> Status {
 
 /// Sends the log as WebSocket messages, starting with an empty message.
 fn reply_over_web_socket(request: &mut AuthorizedRequest, log: Body) -> HandlerReply {
-    let offered = request.header(&SEC_WEBSOCKET_PROTOCOL).split(',').map(str::trim);
+    let offered = request.header(&SEC_WEBSOCKET_PROTOCOL);
+    let offered = offered.split(',').map(str::trim);
     let chosen =
         offered.filter_map(|name| [BINARY, BASE64].into_iter().find(|known| *known == name)).next();
     // The shared handshake code is written for watches: it requires an `Origin` and echoes any

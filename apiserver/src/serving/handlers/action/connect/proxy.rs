@@ -127,10 +127,12 @@ async fn forward(
 
     let path = escape_path(if path.is_empty() { "/" } else { path });
     let host =
-        parts.uri.authority().map_or(call.request.header(&HOST), Authority::as_str).to_owned();
+        parts.uri.authority().map_or(&*call.request.header(&HOST), Authority::as_str).to_owned();
     let mut outgoing = backend_request(&call.request, &format!("{path}{query}"))?;
     for (name, value) in [("host", &host), ("x-forwarded-uri", &format!("{prefix}{path}"))] {
-        if let Some(value) = HeaderValue::from_str(value).ok().filter(|value| !value.is_empty()) {
+        if let Ok(value) = HeaderValue::from_bytes(value.as_bytes())
+            && !value.is_empty()
+        {
             outgoing.headers_mut().insert(name, value);
         }
     }
@@ -158,7 +160,7 @@ fn redirect_to(location: &str) -> HandlerReply {
     *response.status_mut() = StatusCode::MOVED_PERMANENTLY;
     response
         .headers_mut()
-        .extend(HeaderValue::from_str(location).ok().map(|value| (LOCATION, value)));
+        .extend(HeaderValue::from_bytes(location.as_bytes()).ok().map(|value| (LOCATION, value)));
     HandlerReply::Raw(Box::new(response))
 }
 
