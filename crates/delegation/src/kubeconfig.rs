@@ -4,9 +4,8 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use api::decode::decode_base64;
 use api::json::Fields as _;
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE};
 use http::{HeaderValue, Method, Request, Response, Uri};
@@ -344,9 +343,8 @@ fn pem(
         ("", path) => {
             api::text::read_bytes(&path).map_err(|why| format!("{}: {why}", path.display()))
         }
-        (data, _) => {
-            STANDARD.decode(data.replace(char::is_whitespace, "")).map_err(|why| why.to_string())
-        }
+        (data, _) => decode_base64(&data.replace(char::is_whitespace, ""))
+            .map_err(|at| format!("illegal base64 data at input byte {at}")),
     };
     let text = bytes.and_then(|it| auth::pem::text_of_file(&it).map_err(|why| why.to_string()));
     text.map(Some).map_err(|why| KubeconfigProblem::Member(member, why))
@@ -411,6 +409,8 @@ mod tests {
                 "insecure flag",
             ),
             ("{server: 'https://a'}", "{client-key-data: YQ==}", "any PEM data in certificate"),
+            ("{server: 'https://a', certificate-authority-data: YR==}", "{}", "has no certificate"),
+            ("{server: 'https://a', certificate-authority-data: Y!==}", "{}", "at input byte 1"),
         ] {
             let text = format!(
                 "\u{feff}current-context: c\r\ncontexts: [{{name: c, context: {{cluster: s, user: u}}}}]\r\n\

@@ -1,10 +1,9 @@
 //! Parses and validates an `EncryptionConfiguration`. Validation errors never quote a secret.
 
 use api::Schema;
+use api::decode::decode_base64;
 use api::decode::null_as_empty;
 use api::schema::Json;
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
 use ciphers::Cipher;
 use registry::records::layout::ENCRYPTED;
 use serde::{Deserialize, Serialize};
@@ -197,8 +196,7 @@ fn parse_key(
     require_non_empty(&format!("{path}[{index}].name"), name.as_bytes())?;
 
     let wrong = |why: &str| format!("{path}[{index}].secret: {why}");
-    let secret = STANDARD.decode(secret.replace(['\r', '\n'], ""));
-    let secret = secret.map_err(|_| wrong("secrets must be base64 encoded"))?;
+    let secret = decode_base64(secret).map_err(|_| wrong("secrets must be base64 encoded"))?;
     let cipher = Cipher::new(provider, &secret).ok_or_else(|| {
         let lengths = if provider == "secretbox" { "[32]" } else { "[16 24 32]" };
         let length = secret.len();

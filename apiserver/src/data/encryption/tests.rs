@@ -380,3 +380,13 @@ fn the_legacy_kind_encryption_config_is_accepted_only_with_api_version_v1() {
         assert_eq!(encrypts, is_read, "{api_version} {kind}");
     }
 }
+
+#[test]
+fn a_key_may_have_unused_bits_in_its_last_digit() {
+    let parse = |secret: &str| {
+        let provider = json!({"aescbc": {"keys": [{"name": "typed", "secret": secret}]}});
+        file::parse(&config_file(&[(&["secrets"], &[provider])]))
+    };
+    assert!(parse("ThisIsATestKeyThatSomebodyTypedInByHand1235=").is_ok());
+    assert!(parse("ThisIsATestKeyThatSomebodyTypedInByHand123ü=").is_err());
+}

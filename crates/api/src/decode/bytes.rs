@@ -33,6 +33,15 @@ pub fn canonical_base64(text: &str) -> Result<String, usize> {
     into_canonical(text.to_owned())
 }
 
+/// Decodes base64 as Go does, which ignores line breaks and the unused bits of the last digit.
+///
+/// # Errors
+///
+/// The byte offset at which the input is invalid.
+pub fn decode_base64(text: &str) -> Result<Vec<u8>, usize> {
+    STANDARD.decode(canonical_base64(text)?).map_err(|_| 0)
+}
+
 /// Like [`canonical`], but reuses the string.
 pub(super) fn into_canonical(mut text: String) -> Result<String, usize> {
     // A complete group of four digits is already canonical, so usually only the padded last group
@@ -127,5 +136,11 @@ mod tests {
                 Ok(format!("YWJj{canonical_text}"))
             );
         }
+    }
+
+    #[test]
+    fn decoding_ignores_line_breaks_and_unused_bits() {
+        assert_eq!(decode_base64("YWJj\r\nYR==\n"), Ok(b"abca".to_vec()));
+        assert_eq!(decode_base64("YWJjYü=="), Err(5));
     }
 }

@@ -9,7 +9,7 @@ mod tree;
 
 use serde::{Deserialize, Deserializer};
 
-pub use bytes::canonical_base64;
+pub use bytes::{canonical_base64, decode_base64};
 pub use canonical::in_place::decode_in_place;
 pub(crate) use canonical::is_empty;
 pub use canonical::zero_time::ZERO_TIME;

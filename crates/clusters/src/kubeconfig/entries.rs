@@ -10,9 +10,8 @@
 //!   the port if they may also share the client certificate. If the CA may be shared and there is
 //!   no user entry, the whole address must match.
 
+use api::decode::decode_base64;
 use api::json::Fields as _;
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
 use rustls_pki_types::CertificateDer;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -189,7 +188,7 @@ fn certificates(
             let path = source.path.with_file_name("").join(fields.text(field));
             path.is_file().then(|| std::fs::read(path).ok()).flatten()
         }
-        data => STANDARD.decode(data.replace(['\r', '\n'], "")).ok(),
+        data => decode_base64(data).ok(),
     };
     https::x509::certificates(&String::from_utf8_lossy(&bytes.unwrap_or_default()))
 }

@@ -1,9 +1,7 @@
 //! Resolves the type of a scalar by the rules of YAML 1.1, as go-yaml implements them.
 
-use api::decode::{Tree, canonical_base64};
+use api::decode::{Tree, decode_base64};
 use api::quote::go_quote;
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
 
 use super::errors::Problem;
 use super::node::Scalar;
@@ -40,11 +38,8 @@ impl Scalar {
         match self.standard_tag() {
             None if self.tag.is_none() && self.is_plain => Ok(plain(&self.text)),
             Some("binary") => {
-                let bytes =
-                    canonical_base64(&self.text).ok().and_then(|it| STANDARD.decode(it).ok());
-                Ok(TypedScalar::Text(
-                    String::from_utf8_lossy(&bytes.ok_or(Problem::Binary)?).into_owned(),
-                ))
+                let bytes = decode_base64(&self.text).map_err(|_| Problem::Binary)?;
+                Ok(TypedScalar::Text(String::from_utf8_lossy(&bytes).into_owned()))
             }
             Some("timestamp") if super::scalar::is_time(&self.text) => text(),
             Some(wanted @ ("null" | "bool" | "int" | "float" | "timestamp")) => {

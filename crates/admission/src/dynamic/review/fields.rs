@@ -2,9 +2,7 @@
 //!
 //! A field of the wrong type makes the call fail, so that `failurePolicy` decides.
 
-use api::decode::{Tree, canonical_base64, kind_of, parse_json};
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
+use api::decode::{Tree, decode_base64, kind_of, parse_json};
 use serde_json::Value;
 
 /// The path, the JSON type and Go's type of the checked fields of `response`; `*` is every element.
@@ -62,9 +60,9 @@ pub(super) fn patch(response: &Value) -> Result<Option<Vec<u8>>, String> {
     };
     let bytes = match &response["patch"] {
         Value::Null => Vec::new(),
-        Value::String(text) => canonical_base64(text)
-            .and_then(|text| STANDARD.decode(text).map_err(|_| 0))
-            .map_err(|at| format!("illegal base64 data at input byte {at}"))?,
+        Value::String(text) => {
+            decode_base64(text).map_err(|at| format!("illegal base64 data at input byte {at}"))?
+        }
         Value::Array(items) => items.iter().map(byte).collect::<Result<_, _>>()?,
         other => return Err(mismatch(kind_of(other), "patch", "[]uint8")),
     };
