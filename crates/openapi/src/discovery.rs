@@ -157,37 +157,48 @@ fn aggregated<'a>(groups: impl Iterator<Item = &'a Group>) -> ApiGroupDiscoveryL
 fn aggregated_group(group: &Group) -> ApiGroupDiscovery {
     ApiGroupDiscovery {
         metadata: ObjectMeta { name: group.name.clone(), ..ObjectMeta::default() },
-        versions: group.versions.iter().map(aggregated_version).collect(),
+        versions: group
+            .group_versions()
+            .map(|(key, version)| aggregated_version(&key, version))
+            .collect(),
     }
 }
 
-fn aggregated_version(version: &Version) -> ApiVersionDiscovery {
-    let resources = sorted_resources(version).into_iter().map(aggregated_resource).collect();
+fn aggregated_version(key: &GroupVersion, version: &Version) -> ApiVersionDiscovery {
+    let resources =
+        sorted_resources(version).into_iter().map(|resource| aggregated_resource(key, resource));
     ApiVersionDiscovery {
         version: version.name.clone(),
-        resources,
+        resources: resources.collect(),
         freshness: "Current".to_owned(),
     }
 }
 
-fn aggregated_resource(resource: &Resource) -> ApiResourceDiscovery {
-    let subresources = resource.subresources.iter().map(aggregated_subresource).collect();
+fn aggregated_resource(key: &GroupVersion, resource: &Resource) -> ApiResourceDiscovery {
+    // Only the kinds of custom resources repeat the group and version.
+    let is_custom = resource.published.is_some();
+    let own = if is_custom { key } else { &GroupVersion::new("", "") };
+    let subresources = resource.subresources.iter().map(|each| aggregated_subresource(own, each));
     ApiResourceDiscovery {
         resource: resource.plural.clone(),
-        response_kind: Some(response_kind(GroupVersion::new("", ""), &resource.kind)),
+        response_kind: Some(response_kind(own, &resource.kind)),
         scope: if resource.namespaced { "Namespaced" } else { "Cluster" }.to_owned(),
         singular_resource: resource.singular.clone(),
         verbs: names(&resource.verbs),
         short_names: resource.short_names.clone(),
         categories: resource.categories.clone(),
-        subresources,
+        subresources: subresources.collect(),
     }
 }
 
-fn aggregated_subresource(subresource: &Subresource) -> ApiSubresourceDiscovery {
+fn aggregated_subresource(
+    parent: &GroupVersion,
+    subresource: &Subresource,
+) -> ApiSubresourceDiscovery {
+    let group_version = subresource.foreign.as_ref().unwrap_or(parent);
     ApiSubresourceDiscovery {
         subresource: subresource.name.clone(),
-        response_kind: Some(response_kind(foreign(subresource), &subresource.kind)),
+        response_kind: Some(response_kind(group_version, &subresource.kind)),
         accepted_types: Vec::new(),
         verbs: names(&subresource.verbs),
     }
@@ -195,8 +206,8 @@ fn aggregated_subresource(subresource: &Subresource) -> ApiSubresourceDiscovery 
 
 /// Builds a `responseKind`. An empty group and version stand for the group and version under which
 /// the resource is listed.
-fn response_kind(group_version: GroupVersion, kind: &str) -> GroupVersionKind {
-    let GroupVersion { group, version } = group_version;
+fn response_kind(group_version: &GroupVersion, kind: &str) -> GroupVersionKind {
+    let GroupVersion { group, version } = group_version.clone();
     GroupVersionKind { group, version, kind: kind.to_owned() }
 }
 

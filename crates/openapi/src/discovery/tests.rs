@@ -113,3 +113,23 @@ fn unserved_groups_and_versions_are_not_found() {
     assert_eq!(group(&groups(), "apps"), None);
     assert_eq!(resource_list(&groups(), &GroupVersion::new(FLOWCONTROL, "v1beta3")), None);
 }
+
+#[test]
+fn the_response_kind_of_a_custom_resource_has_its_group_and_version() {
+    let mut group = testing::custom();
+    let resource = &mut group.versions[0].resources[0];
+    let status = Subresource::status(&resource.kind, &resource.type_def);
+    let scale = Subresource {
+        foreign: Some(GroupVersion::new("autoscaling", "v1")),
+        kind: "Scale".to_owned(),
+        ..status.clone()
+    };
+    resource.subresources = vec![status, scale];
+
+    let document = value(&aggregated_groups(&[group]));
+    let resource = &document["items"][0]["versions"][0]["resources"][0];
+    let own = json!({"group": "example.com", "version": "v1", "kind": "Widget"});
+    assert_eq!(resource["responseKind"], own);
+    assert_eq!(resource["subresources"][0]["responseKind"], own);
+    assert_eq!(resource["subresources"][1]["responseKind"]["group"], "autoscaling");
+}
