@@ -1,6 +1,6 @@
 //! Warnings about IP addresses and CIDRs that are ambiguous or not in canonical form.
 
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::net::{IpAddr, Ipv6Addr};
 
 use api::quote::go_quote;
 use features::Change;
@@ -58,10 +58,10 @@ pub(crate) fn of_cidr(text: &str, path: &Path, warnings: &mut Warnings) {
     }
 
     let width = if address.is_ipv4() { 32 } else { 128 };
-    let network = format!("{}/{length}", masked(address, length));
+    let network = format!("{}/{length}", cidr::masked(address, length));
     let quoted = go_quote(text);
     let before = warnings.list.len();
-    if masked(address, length) != address {
+    if cidr::masked(address, length) != address {
         warnings.at(
             path,
             format!(
@@ -104,19 +104,6 @@ pub(crate) fn of_cidr(text: &str, path: &Path, warnings: &mut Warnings) {
 /// Parses an address, allowing leading zeros. An IPv4-mapped IPv6 address becomes IPv4.
 fn lenient(text: &str) -> Option<IpAddr> {
     cidr::lenient(text).map(|(address, _)| address.to_canonical())
-}
-
-fn masked(address: IpAddr, length: u8) -> IpAddr {
-    match address {
-        IpAddr::V4(address) => {
-            let host = u32::MAX.checked_shr(length.into()).unwrap_or(0);
-            Ipv4Addr::from(u32::from(address) & !host).into()
-        }
-        IpAddr::V6(address) => {
-            let host = u128::MAX.checked_shr(length.into()).unwrap_or(0);
-            Ipv6Addr::from(u128::from(address) & !host).into()
-        }
-    }
 }
 
 fn invalidity_wording(warnings: &Warnings) -> &'static str {

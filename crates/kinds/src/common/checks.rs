@@ -345,15 +345,6 @@ pub(crate) fn network(errors: &mut Errors, path: &Path, text: &str) {
     errors.extend(read.err().map(|detail| Error::invalid(path, text, detail)));
 }
 
-/// The first `bits` bits of an address, as a number.
-pub(crate) fn masked(address: IpAddr, bits: u8) -> u128 {
-    let (number, width) = match address {
-        IpAddr::V4(address) => (u128::from(address.to_bits()), 32),
-        IpAddr::V6(address) => (address.to_bits(), 128),
-    };
-    number.checked_shr(width - u32::from(bits).min(width)).unwrap_or(0)
-}
-
 /// Requires a non-negative integer or a percentage. Upstream: `ValidatePositiveIntOrPercent`.
 pub(crate) fn int_or_percent(errors: &mut ErrorList, path: &Path, value: &Value) {
     match value {

@@ -1,11 +1,13 @@
 //! Parses IP addresses and CIDRs as kube-apiserver does, with the same error messages.
 
-use std::net::{IpAddr, Ipv6Addr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use api::quote::go_quote;
 
 const INVALID_IP: &str = "must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)";
 pub(crate) const MAPPED: &str = "must not be an IPv4-mapped IPv6 address";
+/// The length of the prefix that all IPv4-mapped addresses share.
+const MAPPED_PREFIX_BITS: u8 = 96;
 const INVALID_CIDR: &str = "must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)";
 
 /// Parses an IP address, rejecting the ambiguous forms: leading zeros and IPv4-mapped IPv6.
@@ -54,6 +56,31 @@ pub(crate) fn lenient_network(text: &str) -> Option<(IpAddr, u8)> {
     parts(text).map(|(address, length, _)| (address, length))
 }
 
+/// The address without the bits beyond the prefix length.
+pub(super) fn masked(address: IpAddr, length: u8) -> IpAddr {
+    match address {
+        IpAddr::V4(address) => {
+            let host = u32::MAX.checked_shr(length.into()).unwrap_or(0);
+            Ipv4Addr::from(u32::from(address) & !host).into()
+        }
+        IpAddr::V6(address) => {
+            let host = u128::MAX.checked_shr(length.into()).unwrap_or(0);
+            Ipv6Addr::from(u128::from(address) & !host).into()
+        }
+    }
+}
+
+/// Whether the range `inner` is a strict subset of `outer`. As in Go, an IPv4-mapped range contains
+/// IPv4 addresses, but its prefix length is compared as it is written.
+pub(crate) fn is_strict_subset(inner: (IpAddr, u8), outer: (IpAddr, u8)) -> bool {
+    let (inner, inner_length) = inner;
+    let (outer, outer_length) = outer;
+    let network = masked(outer, outer_length);
+    let length = if is_mapped(network) { outer_length - MAPPED_PREFIX_BITS } else { outer_length };
+    let first = masked(inner, inner_length).to_canonical();
+    masked(first, length) == network.to_canonical() && inner_length > outer_length
+}
+
 /// Checks that a string is a CIDR in canonical form.
 pub(crate) fn canonical(text: &str) -> Result<(), String> {
     let (address, length) = network(text)?;
@@ -93,9 +120,9 @@ pub(crate) fn is_one_per_family(families: &[Option<bool>]) -> bool {
     families.len() < 2 || matches!(families, [Some(first), Some(second)] if first != second)
 }
 
-/// Whether the address of a CIDR is IPv4; `None` if it cannot be parsed.
+/// Whether the network of a CIDR is IPv4; `None` if it cannot be parsed.
 pub(crate) fn family(text: &str) -> Option<bool> {
-    lenient_network(text).map(|(address, _)| address.to_canonical().is_ipv4())
+    lenient_network(text).map(|(address, length)| masked(address, length).to_canonical().is_ipv4())
 }
 
 /// Parses an IP address, allowing leading zeros in IPv4, and returns whether it had any.
@@ -184,5 +211,31 @@ mod tests {
         assert_eq!(family("10.0.0.0/8"), Some(true));
         assert_eq!(family("fd00::/8"), Some(false));
         assert_eq!(family("bad"), None);
+    }
+
+    /// The verdicts are those of kube-apiserver 1.34.3 on a NetworkPolicy.
+    #[test]
+    fn a_mapped_range_counts_as_ipv4() {
+        for (inner, outer, expected) in [
+            ("10.1.0.0/16", "10.0.0.0/8", true),
+            ("10.0.0.0/8", "10.0.0.0/8", false),
+            ("fd00::/8", "::/0", true),
+            ("10.0.0.0/8", "::/0", false),
+            ("::ffff:169.254.0.0/112", "::/0", false),
+            ("::ffff:169.254.0.0/80", "::/0", true),
+            ("::ffff:10.1.0.0/112", "10.0.0.0/8", true),
+            ("::ffff:11.1.0.0/112", "10.0.0.0/8", false),
+            ("::ffff:10.1.0.0/112", "::ffff:10.0.0.0/104", true),
+            ("10.1.0.0/16", "::ffff:10.0.0.0/104", false),
+        ] {
+            let parse = |text| lenient_network(text).unwrap();
+            assert_eq!(
+                is_strict_subset(parse(inner), parse(outer)),
+                expected,
+                "{inner} in {outer}"
+            );
+        }
+        assert_eq!(family("::ffff:10.0.0.0/104"), Some(true));
+        assert_eq!(family("::ffff:10.0.0.0/64"), Some(false));
     }
 }

@@ -382,13 +382,12 @@ fn require_ip_block_cidrs(errors: &mut Errors, spec: &Value, path: &Path) {
 
 fn validate_block(errors: &mut Errors, block: &Value, path: &Path) {
     checks::network(errors, &path.child("cidr"), block.text("cidr"));
-    let Some((address, bits)) = cidr::lenient_network(block.text("cidr")) else { return };
+    let Some(outer) = cidr::lenient_network(block.text("cidr")) else { return };
     for (index, except) in block.items("except").iter().filter_map(Value::as_str).enumerate() {
         let path = path.child("except").index(index);
         checks::network(errors, &path, except);
-        let Some((inner, inner_bits)) = cidr::lenient_network(except) else { continue };
-        let inside = checks::masked(inner, bits) == checks::masked(address, bits);
-        if !inside || inner_bits <= bits || inner.is_ipv4() != address.is_ipv4() {
+        let Some(inner) = cidr::lenient_network(except) else { continue };
+        if !cidr::is_strict_subset(inner, outer) {
             errors.push(Error::invalid(&path, except, "must be a strict subset of `cidr`"));
         }
     }
