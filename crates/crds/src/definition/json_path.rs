@@ -221,15 +221,29 @@ impl PathSearch {
         right: Option<&(Comparison, Vec<PathStep>)>,
     ) -> Option<bool> {
         self.visit(1)?;
-        let lefts = self.all(left, vec![item]);
-        let Some((comparison, right)) = right else {
-            return Some(lefts.is_some_and(|found| !found.is_empty()));
+        let Some((comparison, right)) = right else { return self.exists(item, left) };
+        let left = match self.all(left, vec![item])?[..] {
+            [] => return Some(false),
+            [left] => left,
+            _ => return None,
         };
-        match (lefts?.as_slice(), self.all(right, vec![item])?.as_slice()) {
-            ([], _) | ([_], []) => Some(false),
-            ([left], [right]) => compare(left, *comparison, right),
+        match self.all(right, vec![item])?[..] {
+            [] => Some(false),
+            [right] => compare(left, *comparison, right),
             _ => None,
         }
+    }
+
+    /// Evaluates a filter without a comparison. If a step fails, such as an index out of range,
+    /// client-go takes the values before that step as the result.
+    fn exists<'v>(&mut self, item: &'v Value, steps: &'v [PathStep]) -> Option<bool> {
+        let mut values = vec![item];
+        for step in steps {
+            let Some(found) = self.all(std::slice::from_ref(step), values.clone()) else { break };
+            values = found;
+        }
+        // A step also fails when no visits are left, which must fail the whole path.
+        (self.visits_left > 0).then_some(!values.is_empty())
     }
 }
 
@@ -339,6 +353,46 @@ mod tests {
                 (true, value.as_ref()),
                 "{path}"
             );
+        }
+    }
+
+    /// The expected cells come from kube-apiserver 1.34.3.
+    #[test]
+    fn a_filter_without_a_comparison_keeps_an_item_on_which_its_path_fails() {
+        let object = json!({"l": [{"n": "absent"}, {"n": "null", "x": null},
+            {"n": "empty", "x": [], "s": "a"}, {"n": "full", "x": [1], "a": 1}]});
+        for (filter, name) in [
+            ("@.x[0]", Some("empty")),
+            ("@.x[-1].y", Some("empty")),
+            ("@.x[0:2]", Some("empty")),
+            ("@.x[0,1]", Some("empty")),
+            ("@.s[0]", Some("empty")),
+            ("@.x[*]", Some("full")),
+            ("@.y[0]", None),
+            ("@.x[0]==1", None),
+            ("@.a==@.x[0]", Some("full")),
+        ] {
+            let path = JsonPath::parse(&format!(".l[?({filter})].n"));
+            assert_eq!(path.first(&object).and_then(Value::as_str), name, "{filter}");
+        }
+    }
+
+    #[test]
+    fn a_string_has_the_escapes_of_go() {
+        let path = |string: &str| JsonPath::parse(&format!(".l[?(@.k=={string})].k"));
+        for (string, text) in [
+            (r#""\a\b\f\n\r\t\v""#, "\x07\x08\x0c\n\r\t\x0b"),
+            (r#""\x41\101\u00fc\U0001F600ü""#, "AAü😀ü"),
+            (r#""\xc3\274""#, "ü"),
+            (r#""\"\\'""#, "\"\\'"),
+            (r#"'\'"'"#, "'\""),
+        ] {
+            let object = json!({"l": [{"k": "other"}, {"k": text}]});
+            assert_eq!(path(string).first(&object), Some(&json!(text)), "{string}");
+        }
+        for inside in [r"\.", r"\'", r"\x4", r"\x+4", r"\400", r"\8", r"\ud800", r"\u00ü", r"a\\"]
+        {
+            assert!(!path(&format!("\"{inside}\"")).is_valid(), "{inside}");
         }
     }
 

@@ -74,23 +74,59 @@ fn field<'t>(text: &'t str, steps: &mut Vec<PathStep>) -> &'t str {
     rest
 }
 
+/// The offset of a string's closing quote, in the text after its opening quote. client-go skips
+/// every quote that follows a backslash, even if that backslash is itself escaped.
+fn closing_quote(text: &str, quote: char) -> Option<usize> {
+    text.match_indices(quote).map(|(at, _)| at).find(|at| !text[..*at].ends_with('\\'))
+}
+
 /// Reads a string after its opening quote, and returns the rest.
 fn quoted<'t>(text: &'t str, quote: char, steps: &mut Vec<PathStep>) -> Option<&'t str> {
-    let (inside, rest) = text.split_at(unescaped_end(text, |character| character == quote)?);
-    let mut value = String::new();
-    let mut characters = inside.chars();
-    while let Some(character) = characters.next() {
-        value.push(match character {
-            '\\' => match characters.next()? {
-                'n' => '\n',
-                't' => '\t',
-                escaped => escaped,
-            },
-            plain => plain,
-        });
+    let (mut inside, rest) = text.split_at(closing_quote(text, quote)?);
+    let mut bytes = Vec::new();
+    while let Some(at) = inside.find(['\\', quote]) {
+        bytes.extend_from_slice(&inside.as_bytes()[..at]);
+        inside = escape(inside[at..].strip_prefix('\\')?, quote, &mut bytes)?;
     }
-    steps.push(PathStep::Literal(value.into()));
+    bytes.extend_from_slice(inside.as_bytes());
+
+    steps.push(PathStep::Literal(String::from_utf8_lossy(&bytes).into()));
     rest.get(1..)
+}
+
+/// Reads an escape of a Go string after its backslash, and returns the rest.
+fn escape<'t>(text: &'t str, quote: char, bytes: &mut Vec<u8>) -> Option<&'t str> {
+    let (letter, after) = text.split_at_checked(1)?;
+    let (code, rest) = match letter {
+        "a" => (0x07, after),
+        "b" => (0x08, after),
+        "t" => (0x09, after),
+        "n" => (0x0a, after),
+        "v" => (0x0b, after),
+        "f" => (0x0c, after),
+        "r" => (0x0d, after),
+        "x" => digits(after, 2, 16)?,
+        "u" => digits(after, 4, 16)?,
+        "U" => digits(after, 8, 16)?,
+        "\\" => ('\\'.into(), after),
+        _ if letter.starts_with(quote) => (quote.into(), after),
+        _ => digits(text, 3, 8)?,
+    };
+
+    if matches!(letter, "u" | "U") {
+        bytes.extend_from_slice(char::from_u32(code)?.encode_utf8(&mut [0; 4]).as_bytes());
+    } else {
+        bytes.push(code.try_into().ok()?);
+    }
+    Some(rest)
+}
+
+/// Reads a number of exactly `count` digits, and returns it with the rest.
+fn digits(text: &str, count: usize, radix: u32) -> Option<(u32, &str)> {
+    let (digits, rest) = text.split_at_checked(count)?;
+    let number =
+        digits.chars().try_fold(0, |sum, digit| Some(sum * radix + digit.to_digit(radix)?));
+    Some((number?, rest))
 }
 
 fn number<'t>(text: &'t str, steps: &mut Vec<PathStep>) -> Option<&'t str> {
@@ -136,7 +172,7 @@ pub fn filter_end(text: &str) -> Option<usize> {
     let first = text[end..].chars().next()?;
     if first != ')' {
         // A parenthesis is skipped only inside the filter's first quoted string.
-        end += 1 + unescaped_end(&text[end + 1..], |character| character == first)?;
+        end += 1 + closing_quote(&text[end + 1..], first)?;
         end += text[end..].find(')')?;
     }
     Some(end)
