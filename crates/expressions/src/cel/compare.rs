@@ -107,6 +107,10 @@ impl Value<'_> {
         }
     }
 
+    pub(super) fn is_nan(&self) -> bool {
+        matches!(self, Self::Double(number) if number.is_nan())
+    }
+
     /// Orders two values; `None` if they are not comparable.
     pub(super) fn order(&self, other: &Value<'_>) -> Option<Ordering> {
         match (self, other) {

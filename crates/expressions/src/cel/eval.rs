@@ -419,10 +419,12 @@ pub(super) fn sorted<'v>(
     if keyed.windows(2).any(|pair| pair[0].0.type_name() != pair[1].0.type_name()) {
         return Err(EvalError::message("list elements must have the same type"));
     }
-    let comparable = keyed.windows(2).all(|pair| pair[0].0.order(&pair[1].0).is_some());
-    if !comparable {
-        return Err(EvalError::NoSuchOverload);
+    // Go sorts a short list by insertion, so no item moves past a NaN.
+    for part in keyed.split_mut(|(key, _)| key.is_nan()) {
+        if part.windows(2).any(|pair| pair[0].0.order(&pair[1].0).is_none()) {
+            return Err(EvalError::NoSuchOverload);
+        }
+        part.sort_by(|(left, _), (right, _)| left.order(right).unwrap_or(Ordering::Equal));
     }
-    keyed.sort_by(|(left, _), (right, _)| left.order(right).unwrap_or(Ordering::Equal));
     Ok(keyed.into_iter().map(|(_, value)| value).collect())
 }

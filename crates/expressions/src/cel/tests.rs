@@ -454,3 +454,22 @@ fn a_computed_regex_is_compiled_once_per_evaluation() {
         "true",
     )]);
 }
+
+/// The results are those of kube-apiserver 1.34.3, except for `sort`, which it lacks.
+#[test]
+fn operators_refuse_to_order_nan_and_list_functions_skip_it() {
+    let unordered = "error: NaN values cannot be ordered";
+    for (text, expected) in [
+        ("NAN < 1.0", unordered),
+        ("1.0 >= NAN", unordered),
+        ("1 <= NAN", unordered),
+        ("NAN > 1u", unordered),
+        ("NAN == NAN", "false"),
+        ("[2.0, NAN, 1.0].isSorted()", "true"),
+        ("[2.0, NAN, 1.0].min() == 1.0", "true"),
+        ("[NAN, 1.0].max() == 1.0", "false"),
+        ("[3.0, 2.0, NAN, 1.0].sort()[0] == 2.0", "true"),
+    ] {
+        check(&[(&text.replace("NAN", "(0.0 / 0.0)"), expected)]);
+    }
+}

@@ -25,12 +25,21 @@ fn typed_items<'v>(args: &[Value<'v>], call: &'static str) -> Result<Vec<Value<'
     }
 }
 
+/// Orders two items for `isSorted`, `min` and `max`. These ignore a comparison that fails, as with
+/// NaN, unless an item's type has no order at all.
+fn order_or_equal(left: &Value<'_>, right: &Value<'_>) -> Result<Ordering, EvalError> {
+    let has_order = |item: &Value<'_>| item.is_nan() || item.order(item).is_some();
+    match left.order(right) {
+        Some(order) => Ok(order),
+        None if has_order(left) && has_order(right) => Ok(Ordering::Equal),
+        None => Err(EvalError::NoSuchOverload),
+    }
+}
+
 pub(super) fn is_sorted<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     for pair in typed_items(args, "isSorted(list)")?.windows(2) {
-        match pair[0].order(&pair[1]) {
-            Some(Ordering::Greater) => return Ok(Value::Bool(false)),
-            Some(_) => {}
-            None => return mismatch(),
+        if order_or_equal(&pair[0], &pair[1])?.is_gt() {
+            return Ok(Value::Bool(false));
         }
     }
     Ok(Value::Bool(true))
@@ -48,10 +57,8 @@ fn extreme<'v>(items: &[Value<'v>], name: &str, wanted: Ordering) -> Evaluated<'
     };
     let mut found = first;
     for item in rest {
-        match item.order(found) {
-            Some(order) if order == wanted => found = item,
-            Some(_) => {}
-            None => return mismatch(),
+        if order_or_equal(item, found)? == wanted {
+            found = item;
         }
     }
     Ok(found.clone())

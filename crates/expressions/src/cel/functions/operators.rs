@@ -51,10 +51,11 @@ fn ordered<'v>(
     holds: fn(Ordering) -> bool,
 ) -> Evaluated<'v> {
     let [left, right] = args else { return mismatch() };
-    let is_nan = |value: &Value<'_>| matches!(value, Value::Double(number) if number.is_nan());
     match left.order(right) {
         Some(order) => Ok(Value::Bool(holds(order))),
-        None if is_nan(left) || is_nan(right) => Ok(Value::Bool(false)),
+        None if left.is_nan() || (is_number(left) && right.is_nan()) => {
+            Err(EvalError::message("NaN values cannot be ordered"))
+        }
         None => {
             let knows = is_number(left) || matches!(left, Value::Bool(_) | Value::Bytes(_));
             operand_error(operator, left, knows)
