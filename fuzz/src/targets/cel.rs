@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use expressions::cel::Dialect;
-use expressions::cel::{EvalError, ListType, Program, Type, UNKNOWN, Value, Variable};
+use expressions::cel::{EvalError, ListType, Program, Type, Value, Variable};
 use features::Release;
 
 use crate::{bounded, json, texts};
@@ -52,7 +52,7 @@ fn variables() -> [Variable; 3] {
     let numbers = ListType { item: Type::Int, max: ITEMS_MAX as u64, keys: None, declared: true };
     let variable = |name: &str, value_type| Variable { name: name.to_owned(), value_type };
     [
-        variable("self", Type::Dyn(UNKNOWN)),
+        variable("self", Type::anything()),
         variable("text", Type::Text(TEXT_BYTES_MAX as u64)),
         variable("list", Type::List(Arc::new(numbers))),
     ]

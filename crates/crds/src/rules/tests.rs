@@ -306,3 +306,19 @@ fn one_run_finds_the_errors_and_the_tolerated_failures() {
         assert_eq!(fields(found.tolerated), ["spec.kept[1]"]);
     }
 }
+
+#[test]
+fn a_rule_cannot_read_a_float_from_an_int_or_string_field() {
+    let schema = compile(&json!({"type": "object",
+        "properties": {"cpu": {"x-kubernetes-int-or-string": true}},
+        "x-kubernetes-validations": [{"rule": "string(self.cpu) == '4'"}]}));
+    let errors = |cpu: Value| errors_of(&schema, &json!({"cpu": cpu}), None);
+    assert_eq!([errors(json!(4)), errors(json!("4"))].concat(), Vec::<String>::new());
+    assert_eq!(
+        errors(json!(4.0)),
+        [
+            "spec: Invalid value: \"object\": invalid data, expected XIntOrString value to be either a \
+          string or integer evaluating rule: string(self.cpu) == '4'"
+        ]
+    );
+}

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
-use expressions::cel::{FieldType, ListType, MapType, ObjectType, Type, escaped};
+use expressions::cel::{DynValues, FieldType, ListType, MapType, ObjectType, Type, escaped};
 use features::Change;
 
 use crate::schema::{ListKind, Node, SchemaType};
@@ -57,7 +57,8 @@ fn named(name: &str, node: &Node, is_resource: bool) -> Option<(Type, u64)> {
     if node.int_or_string {
         let max = bound(node.constraints.max_length).map(|max| max.saturating_mul(4));
         let max = max.filter(|_| node.release.has(Change::CelIntOrStringLength));
-        return Some((Type::Dyn(max.unwrap_or(REQUEST_BYTES_MAX - 2)), NUMBER_BYTES_MIN));
+        let max = max.unwrap_or(REQUEST_BYTES_MAX - 2);
+        return Some((Type::Dyn(max, DynValues::IntOrString), NUMBER_BYTES_MIN));
     }
     match node.kind? {
         SchemaType::Boolean => Some((Type::Bool, BOOL_BYTES_MIN)),

@@ -3,7 +3,7 @@
 use crds::definition::{Definition, validate_create, validate_update};
 use crds::schema::{KindName, Schema};
 use expressions::cel::Dialect;
-use expressions::cel::{Program, Type, UNKNOWN, Value as CelValue, Variable};
+use expressions::cel::{Program, Type, Value as CelValue, Variable};
 use features::Release;
 use proptest::prelude::*;
 use proptest::sample::select;
@@ -273,7 +273,7 @@ proptest! {
 
     #[test]
     fn cel_evaluation_never_panics_and_is_bounded(text in prop_oneof![expression(), ".{0,20}"], n in any::<i64>()) {
-        let variable = Variable { name: "self".to_owned(), value_type: Type::Dyn(UNKNOWN) };
+        let variable = Variable { name: "self".to_owned(), value_type: Type::anything() };
         if let Ok(program) = Program::compile(&text, &[variable], Dialect::Plain, Release::default()) {
             let (_, cost) = program.evaluate(vec![CelValue::Int(n)], None, 1_000);
             prop_assert!(cost < 1_000_000, "{}", cost);

@@ -8,11 +8,11 @@ use serde_json::Value as Json;
 use crate::cel::Value;
 use crate::cel::{
     AUTHORIZER, Asked, Authority, EvalError, ObjectType, Question, RESOURCE_CHECK, ResourceAccess,
-    Type, UNKNOWN, Variable,
+    Type, Variable,
 };
 use crate::declared::{list, map, object, text, user_info};
 
-static ANYTHING: Type = Type::Dyn(UNKNOWN);
+static ANYTHING: Type = Type::anything();
 static REQUEST: LazyLock<Type> = LazyLock::new(request);
 static NAMESPACE: LazyLock<Type> = LazyLock::new(namespace);
 

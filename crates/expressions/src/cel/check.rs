@@ -368,7 +368,7 @@ impl<'p> Checker<'p> {
     pub(super) fn unwrapped(&mut self, id: u64, ty: Type) -> Type {
         match ty {
             Type::Optional(inner) => (*inner).clone(),
-            Type::Dyn(_) | Type::Opaque(types::ANY) => Type::anything(),
+            Type::Dyn(..) | Type::Opaque(types::ANY) => Type::anything(),
             other => {
                 let problem = format!("expected type 'optional_type({other})' but found '{other}'");
                 self.fail::<()>(id, problem);

@@ -9,7 +9,7 @@ use super::check::Checker;
 use super::cost::{self, CostModel, UNKNOWN};
 use super::expr::Checked;
 use super::sizes::{sizes_of, with_size};
-use super::types::{self, Type};
+use super::types::{self, DynValues, Type};
 
 /// The cost of comparing two IPv6 addresses.
 const ADDRESSES: u64 = 4;
@@ -28,7 +28,7 @@ impl Checker<'_> {
         args: &[Checked],
     ) -> u64 {
         let parsing = || match args {
-            [_, Checked { ty: Type::Text(size) | Type::Dyn(size), .. }] => {
+            [_, Checked { ty: Type::Text(size) | Type::Dyn(size, _), .. }] => {
                 cost::of_call(CostModel::Read, &[*size])
             }
             _ => 0,
@@ -101,9 +101,9 @@ impl Checker<'_> {
         let Some(first) = args.first() else { return ty };
         match (name, &first.ty) {
             ("value" | "orValue" | "charAt", _) | ("string", Type::Text(_)) => unwrapped(ty),
-            ("string", Type::Dyn(size)) => Type::Text(*size),
+            ("string", Type::Dyn(size, _)) => Type::Text(*size),
             ("bytes", Type::Text(size)) => Type::Bytes(size.saturating_mul(4)),
-            ("dyn", given) => Type::Dyn(given.size_max()),
+            ("dyn", given) => Type::Dyn(given.size_max(), DynValues::Any),
             (_, Type::Opaque(types::URL)) if self.release.has(Change::CelRevisedEstimates) => {
                 let url = call.target.as_deref();
                 let length =

@@ -196,7 +196,7 @@ impl Checker<'_> {
         let (first, second) = match &range.ty {
             Type::List(list) => (Type::Int, list.item.clone()),
             Type::Map(map) => (map.key.clone(), map.value.clone()),
-            Type::Dyn(_) | Type::Error => (Type::anything(), Type::anything()),
+            Type::Dyn(..) | Type::Error => (Type::anything(), Type::anything()),
             other => {
                 let problem = format!(
                     "expression of type '{other}' cannot be range of a comprehension (must be list, \
@@ -298,7 +298,7 @@ impl Checker<'_> {
 
         let ty = match (whole, &item.ty) {
             (false, _) => Type::map(first, item.ty, size),
-            (true, Type::Map(_) | Type::Dyn(_)) => sizes::with_size(item.ty, size),
+            (true, Type::Map(_) | Type::Dyn(..)) => sizes::with_size(item.ty, size),
             (true, Type::Error) => Type::anything(),
             (true, other) => {
                 let problem = format!(
@@ -351,8 +351,8 @@ impl Checker<'_> {
         self.scope.truncate(depth);
 
         let (
-            Type::List(_) | Type::Dyn(_) | Type::Error,
-            Type::Dyn(_)
+            Type::List(_) | Type::Dyn(..) | Type::Error,
+            Type::Dyn(..)
             | Type::Opaque(super::types::ANY)
             | Type::Bool
             | Type::Int
@@ -374,7 +374,7 @@ impl Checker<'_> {
 
         // The estimate follows cel-go, which binds the list to a name, collects the keys and
         // charges for comparing them pairwise.
-        let are_texts = matches!(key.ty, Type::Text(_) | Type::Bytes(_) | Type::Dyn(_));
+        let are_texts = matches!(key.ty, Type::Text(_) | Type::Bytes(_) | Type::Dyn(..));
         let step = key.cost.saturating_add(cost::APPENDING);
         let cost = fold_cost(range.cost, size, step, 2 * cost::LIST + 3)
             .saturating_add(cost::of_call(CostModel::squared(are_texts), &[size]));

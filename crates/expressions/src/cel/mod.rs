@@ -56,7 +56,7 @@ pub use moment::Moment;
 pub use release::{check_features, check_release};
 pub use shards::{ShardError, ShardSelector};
 pub(crate) use types::{ANY, AUTHORIZER, RESOURCE_CHECK, is_reserved};
-pub use types::{FieldType, ListType, MapType, ObjectType, Type, escaped};
+pub use types::{DynValues, FieldType, ListType, MapType, ObjectType, Type, escaped};
 pub(crate) use value::Computed;
 pub use value::Value;
 

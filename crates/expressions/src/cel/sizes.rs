@@ -73,7 +73,7 @@ pub(super) fn sized(ty: Type, model: CostModel, name: &str, args: &[Checked]) ->
 pub(super) fn with_size(ty: Type, size: u64) -> Type {
     match ty {
         _ if ty.size_max() == size => ty,
-        Type::Dyn(_) => Type::Dyn(size),
+        Type::Dyn(_, values) => Type::Dyn(size, values),
         Type::Text(_) => Type::Text(size),
         Type::Bytes(_) => Type::Bytes(size),
         Type::List(list) => Type::list(list.item.clone(), size),

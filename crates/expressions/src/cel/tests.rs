@@ -27,7 +27,7 @@ fn widget() -> Type {
             ("f", Type::Double),
             ("s", text()),
             ("b", Type::Bool),
-            ("any", Type::Dyn(BYTES)),
+            ("any", Type::Dyn(BYTES, DynValues::IntOrString)),
             ("when", Type::Timestamp),
             ("long", Type::Duration),
             ("bytes", Type::Bytes(BYTES)),

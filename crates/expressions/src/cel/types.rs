@@ -11,7 +11,7 @@ use super::cost::UNKNOWN;
 #[derive(Debug, Clone)]
 pub enum Type {
     /// `dyn`, with the maximum size of the value: bytes of a string, or items of a list or map.
-    Dyn(u64),
+    Dyn(u64, DynValues),
     /// `null`
     Null,
     /// `true` or `false`
@@ -49,6 +49,15 @@ pub enum Type {
     Param(usize),
     /// The type of an expression whose error is already reported. It matches every type.
     Error,
+}
+
+/// The JSON values that can be read as a `dyn`. The type checker does not tell them apart.
+#[derive(Debug, Clone, Copy)]
+pub enum DynValues {
+    /// Every value.
+    Any,
+    /// The values of a field with `x-kubernetes-int-or-string`.
+    IntOrString,
 }
 
 /// The type of a list.
@@ -137,14 +146,16 @@ impl Type {
         Self::Map(Arc::new(MapType { key, value, max }))
     }
 
-    pub(crate) fn anything() -> Self {
-        Self::Dyn(UNKNOWN)
+    /// `dyn`, with any value of any size.
+    #[must_use]
+    pub const fn anything() -> Self {
+        Self::Dyn(UNKNOWN, DynValues::Any)
     }
 
     /// The maximum size of a value: bytes of a string, items of a list, 1 for a scalar.
     pub(super) fn size_max(&self) -> u64 {
         match self {
-            Self::Dyn(max) | Self::Text(max) | Self::Bytes(max) => *max,
+            Self::Dyn(max, _) | Self::Text(max) | Self::Bytes(max) => *max,
             Self::List(list) => list.max,
             Self::Map(map) => map.max,
             Self::Optional(_) | Self::Param(_) | Self::Opaque(ANY) | Self::Error => UNKNOWN,
@@ -166,7 +177,7 @@ impl Type {
 
     /// Whether the type is `dyn`, `any` or `Error`, each of which matches every other type.
     pub(super) fn is_open(&self) -> bool {
-        matches!(self, Self::Dyn(_) | Self::Opaque(ANY) | Self::Error)
+        matches!(self, Self::Dyn(..) | Self::Opaque(ANY) | Self::Error)
     }
 
     /// Whether the type is `any`, or a container of it.
@@ -298,7 +309,7 @@ pub(super) fn joined(before: Option<Type>, ty: Type) -> Type {
 /// Whether Kubernetes loses an object's type in the common type of two compatible types. `dyn` wins
 /// over an object in either order, and `null` only if it comes first.
 fn widens_object(first: &Type, second: &Type) -> bool {
-    let is_dyn = |ty: &Type| matches!(ty, Type::Dyn(_)) || ty.is_widened();
+    let is_dyn = |ty: &Type| matches!(ty, Type::Dyn(..)) || ty.is_widened();
     match (first.innermost(), second.innermost()) {
         (Some(first), Some(Type::Object(_))) if is_dyn(first) || matches!(first, Type::Null) => {
             true
@@ -322,7 +333,7 @@ fn bind(bound: &mut [Option<Type>], index: usize, given: &Type) -> bool {
             }
 
             let is_larger = given.size_max() > before.size_max();
-            let is_wider = matches!(given, Type::Dyn(_) | Type::Opaque(ANY) | Type::Type(_))
+            let is_wider = matches!(given, Type::Dyn(..) | Type::Opaque(ANY) | Type::Type(_))
                 || matches!(before, Type::Null);
             let takes_given = !matches!(given, Type::Error) && (is_larger || is_wider);
             let widens = widens_object(&before, given);
@@ -350,7 +361,7 @@ fn bind_all(asked: &Type, bound: &mut [Option<Type>]) {
 impl fmt::Display for Type {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Dyn(_) => f.write_str("dyn"),
+            Self::Dyn(..) => f.write_str("dyn"),
             Self::Null => f.write_str("null"),
             Self::Bool => f.write_str("bool"),
             Self::Int => f.write_str("int"),

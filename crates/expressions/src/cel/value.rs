@@ -18,7 +18,7 @@ use super::made::Made;
 use super::moment::Moment;
 use super::quantity::HeldQuantity;
 use super::token::Level;
-use super::types::{ListType, MapType, ObjectType, Type, escaped, unescaped};
+use super::types::{DynValues, ListType, MapType, ObjectType, Type, escaped, unescaped};
 use crate::format::parse_duration;
 use crate::pattern::Pattern;
 
@@ -138,7 +138,12 @@ impl<'v> Value<'v> {
     pub fn of_json(json: &'v Json, value_type: &'v Type) -> Result<Self, EvalError> {
         Ok(match (value_type, json) {
             (_, Json::Null) => Self::Null,
-            (Type::Dyn(_), json) => return Self::untyped(json),
+            (Type::Dyn(_, DynValues::IntOrString), json) if !json.is_i64() && !json.is_string() => {
+                return Err(EvalError::message(
+                    "invalid data, expected XIntOrString value to be either a string or integer",
+                ));
+            }
+            (Type::Dyn(..), json) => return Self::untyped(json),
             (Type::Bool, Json::Bool(flag)) => Self::Bool(*flag),
             (Type::Int, Json::Number(number)) => match number.as_i64() {
                 Some(number) => Self::Int(number),

@@ -4,7 +4,9 @@ use std::sync::{Arc, LazyLock};
 
 use api::json::Fields;
 use expressions::cel::Dialect;
-use expressions::cel::{CompileError, FieldType, MapType, ObjectType, Program, Type, Variable};
+use expressions::cel::{
+    CompileError, DynValues, FieldType, MapType, ObjectType, Program, Type, Variable,
+};
 use serde_json::Value;
 use validation::field::{Error, Path};
 
@@ -22,7 +24,7 @@ static DEVICE: LazyLock<Variable> = LazyLock::new(|| {
     let fields = [
         ("driver", Type::Text(63)),
         ("allowMultipleAllocations", Type::Bool),
-        ("attributes", by_domain(Type::Dyn(64))),
+        ("attributes", by_domain(Type::Dyn(64, DynValues::Any))),
         ("capacity", by_domain(Type::Opaque("kubernetes.Quantity"))),
     ];
     let fields = fields.map(|(name, value_type)| {
@@ -57,7 +59,7 @@ fn problem(text: &str, path: &Path, release: features::Release) -> Option<Error>
         Ok(program) => program,
         Err(error) => return Some(*error),
     };
-    if !matches!(program.result_type, Type::Bool | Type::Dyn(_)) {
+    if !matches!(program.result_type, Type::Bool | Type::Dyn(..)) {
         let detail =
             format!("must evaluate to bool or the unknown type, not {}", program.result_type);
         return Some(Error::invalid(path, text, detail));
