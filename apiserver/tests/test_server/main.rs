@@ -30,6 +30,7 @@ mod own_writes;
 mod owner_permissions;
 mod pod_security_metrics;
 mod raw_requests;
+mod reinvocation;
 mod remote;
 mod reserved_keys;
 mod restrictions;

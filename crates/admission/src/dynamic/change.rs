@@ -20,6 +20,27 @@ pub(super) fn read(
     }
 }
 
+/// Decodes a webhook's patched document like [`read`], and also returns whether it differs from
+/// `before`. kube-apiserver compares them before it applies defaults or prunes a custom resource.
+pub(super) fn read_and_compare(
+    request: &Request<'_>,
+    resource: &Resource,
+    before: &Value,
+    document: Value,
+) -> Result<(Value, bool), String> {
+    let differs = document != *before;
+    if !differs || !request.has_resource_kind() || !resource.is_typed() {
+        return read(request, resource, document).map(|(object, _)| (object, differs));
+    }
+
+    let decoded = resource.decode(Tree::from(document)).map_err(|error| error.to_string())?;
+    let mut object = decoded.value;
+    resource.set_type_meta(&mut object);
+    let differs = *resource.without_empty_fields(&object) != *before;
+    resource.apply_defaults(&mut object);
+    Ok((object, differs))
+}
+
 /// Decodes and defaults a document; also returns its strict decoding errors.
 fn decoded(resource: &Resource, document: Value) -> Result<(Value, Vec<String>), String> {
     let decoded = resource.decode(Tree::from(document)).map_err(|error| error.to_string())?;

@@ -20,6 +20,15 @@ use registry::resources::Resource;
 /// The reinvocation state of webhooks, keyed by index.
 pub(crate) type WebhookReinvocation = Reinvocation<usize>;
 
+/// The effect of a webhook's patch.
+#[derive(Default)]
+struct PatchEffect {
+    /// The new object; `None` if it is unchanged after defaulting.
+    object: Option<Value>,
+    /// Whether the patch itself changed anything, even if defaulting undid that.
+    has_mutated: bool,
+}
+
 /// Calls the matching webhooks and applies their patches.
 ///
 /// # Errors
@@ -57,20 +66,23 @@ pub(crate) async fn mutate(
         let mut call = RecordedCall::start(webhook, request, position);
         let response = webhook.invoke(request, &resource, &objects, &mut call).await?;
 
-        let mut changed = None;
+        let mut effect = PatchEffect::default();
         if let Some(patch) = response.and_then(|response| response.patch) {
             let versions = object.as_ref().zip(objects.object.as_deref());
             let result = patched(webhook, request, &resource, versions, &patch, &call).await;
-            changed = result.inspect_err(|error| {
+            effect = result.inspect_err(|error| {
                 call.ending = Some(CallEnding::Internal);
                 let why = format!("its patch cannot be applied: {}", error.message);
                 webhook.log_failure(&why, true);
             })?;
         }
 
-        call.has_mutated = changed.is_some();
-        if changed.is_some() {
-            *object = changed;
+        call.has_mutated = effect.has_mutated;
+        if effect.object.is_some() {
+            *object = effect.object;
+            mutated = Mutated::Changed;
+        }
+        if effect.has_mutated {
             mutated = Mutated::Changed;
             round.reinvoke_previous();
         }
@@ -83,8 +95,8 @@ pub(crate) async fn mutate(
     Ok(mutated)
 }
 
-/// The patched object; `None` if it is unchanged. `versions` has the request's object, and the
-/// version of it that the webhook got.
+/// Applies a webhook's patch. `versions` has the request's object, and the version of it that the
+/// webhook got.
 async fn patched(
     webhook: &AdmissionWebhook,
     request: &Request<'_>,
@@ -92,16 +104,18 @@ async fn patched(
     versions: Option<(&Value, &Value)>,
     patch: &[u8],
     call: &RecordedCall<'_>,
-) -> Result<Option<Value>, Status> {
+) -> Result<PatchEffect, Status> {
     let failed = |why: String| Status::internal_error(&why);
     let operations = super::review::fields::operations(patch).map_err(failed)?;
     if operations.is_empty() {
-        return Ok(None);
+        return Ok(PatchEffect::default());
     }
     let Some((object, before)) = versions else { return Err(webhook.no_object_error()) };
     let after = patch::json_patch(before.clone(), api::decode::Tree::List(operations));
     let after = after.map_err(|error| failed(error.to_string()))?.value;
-    let (after, _) = change::read(request, resource, after).map_err(failed)?;
+    let (after, has_mutated) =
+        change::read_and_compare(request, resource, before, after).map_err(failed)?;
     call.note_patch(patch);
-    change::to_request_version(request, resource, object, before, after).await.map_err(failed)
+    let object = change::to_request_version(request, resource, object, before, after).await;
+    Ok(PatchEffect { object: object.map_err(failed)?, has_mutated })
 }
