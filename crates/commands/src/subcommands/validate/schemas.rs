@@ -10,6 +10,8 @@ use registry::resources::{Resource, Resources};
 use serde_json::Value;
 use system::manifests::objects::Object;
 
+use super::releases::EVERY_VERSION;
+
 /// Why an object has no resource.
 pub(super) enum NoSchema {
     /// It may be a custom resource whose CRD was not given.
@@ -77,7 +79,21 @@ impl Schemas {
                     None => no_match,
                 }))
             }
-            None => Err(NoSchema::Missing(no_match)),
+            None => Err(match intended_group(group, kind) {
+                Some(real) => {
+                    NoSchema::Wrong(format!("{no_match}: its group is {}", go_quote(real)))
+                }
+                None => NoSchema::Missing(no_match),
+            }),
         }
     }
+}
+
+/// The group of a built-in kind, if `group` is its first label plus `.k8s.io`, as `rbac.k8s.io` is.
+/// Any other group may belong to a CRD whose kind has the same name.
+fn intended_group(group: &str, kind: &str) -> Option<&'static str> {
+    let label = group.strip_suffix(".k8s.io")?;
+    let namesakes = EVERY_VERSION.iter().filter(|resource| resource.kind.kind == kind);
+    let mut groups = namesakes.map(|resource| &*resource.kind.group);
+    groups.find(|real| *real != group && real.split('.').next() == Some(label))
 }

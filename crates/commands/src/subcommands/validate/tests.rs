@@ -709,3 +709,23 @@ fn a_disabled_core_group_is_not_served() {
     let text = validate(&flags, secret).text;
     assert!(text.contains("not served by 1.34 (off by --runtime-config)"), "{text}");
 }
+
+#[test]
+fn a_built_in_kind_in_a_mistyped_group_is_not_taken_for_a_custom_resource() {
+    for (group, kind, real) in [
+        ("rbac.k8s.io", "Role", Some("rbac.authorization.k8s.io")),
+        ("flowcontrol.k8s.io", "FlowSchema", Some("flowcontrol.apiserver.k8s.io")),
+        ("apps.k8s.io", "Deployment", Some("apps")),
+        ("rbac.k8s.io", "Widget", None),
+        ("rbac.example.com", "Role", None),
+        ("autoscaling.k8s.io", "VerticalPodAutoscaler", None),
+        ("policy.networking.k8s.io", "NetworkPolicy", None),
+    ] {
+        let object = format!("apiVersion: {group}/v1\nkind: {kind}\nmetadata: {{name: a}}\n");
+        let found = validate(&["-", "--ignore-missing-schemas"], &object);
+        assert_eq!(found.ok, real.is_none(), "{}", found.text);
+        if let Some(real) = real {
+            assert!(found.text.contains(&format!("its group is \"{real}\"")), "{}", found.text);
+        }
+    }
+}
