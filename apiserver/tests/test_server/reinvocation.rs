@@ -14,20 +14,21 @@ const WEBHOOKS: &str = "/apis/admissionregistration.k8s.io/v1/mutatingwebhookcon
 const SECRETS: &str = "/api/v1/namespaces/default/secrets";
 const KITES: &str = "/apis/example.com/v1/namespaces/default/kites";
 
-#[tokio::test]
-async fn a_patch_counts_as_a_change_even_if_defaulting_or_pruning_undoes_it() {
-    let first = Answering::start(|review| {
-        admission_review(&json!({ "uid": review["request"]["uid"], "allowed": true }))
-    })
-    .await;
-    // The second webhook takes its patch from the object.
-    let second = Answering::start(|review| {
+/// A webhook that takes its patch from an annotation of the object.
+async fn patching_from(annotation: &'static str) -> Answering {
+    Answering::start(move |review| {
         let request = &review["request"];
-        let patch = request["object"]["metadata"]["annotations"]["patch"].as_str().unwrap();
+        let patch = request["object"]["metadata"]["annotations"][annotation].as_str().unwrap();
         admission_review(&json!({ "uid": request["uid"], "allowed": true,
             "patchType": "JSONPatch", "patch": STANDARD.encode(patch) }))
     })
-    .await;
+    .await
+}
+
+#[tokio::test]
+async fn a_patch_counts_as_a_change_even_if_defaulting_or_pruning_undoes_it() {
+    let first = patching_from("first").await;
+    let second = patching_from("second").await;
 
     let (_server, mut admin) = start(&[]).await;
     let schema = json!({ "type": "object",
@@ -44,18 +45,22 @@ async fn a_patch_counts_as_a_change_even_if_defaulting_or_pruning_undoes_it() {
 
     let add = |path: &str, value: Value| json!({ "op": "add", "path": path, "value": value });
     let remove_type = json!({ "op": "remove", "path": "/type" });
-    for (path, operation, calls) in [
-        (SECRETS, remove_type.clone(), 2),
-        (SECRETS, add("/type", json!("Opaque")), 1),
-        (SECRETS, add("/data", json!({})), 1),
-        (SECRETS, add("/unknown", json!(1)), 1),
-        (KITES, remove_type, 2),
-        (KITES, add("/type", json!("Opaque")), 1),
-        (KITES, add("/unknown", json!(1)), 2),
+    let keep_type = add("/type", json!("Opaque"));
+    for (path, earlier, operation, calls) in [
+        (SECRETS, Some(&keep_type), &remove_type, 2),
+        (SECRETS, Some(&keep_type), &keep_type, 1),
+        (SECRETS, Some(&keep_type), &add("/data", json!({})), 1),
+        (SECRETS, Some(&keep_type), &add("/unknown", json!(1)), 1),
+        // The first patch of a new built-in object always counts.
+        (SECRETS, None, &keep_type, 2),
+        (KITES, None, &remove_type, 2),
+        (KITES, None, &keep_type, 1),
+        (KITES, None, &add("/unknown", json!(1)), 2),
     ] {
         let (version, kind) =
             if path == KITES { ("example.com/v1", "Kite") } else { ("v1", "Secret") };
-        let annotations = json!({ "patch": json!([operation]).to_string() });
+        let annotations = json!({ "first": json!(earlier.as_slice()).to_string(),
+            "second": json!([operation]).to_string() });
         let object = json!({ "apiVersion": version, "kind": kind,
             "metadata": { "generateName": "a-", "annotations": annotations } });
 

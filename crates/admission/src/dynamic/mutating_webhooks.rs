@@ -21,7 +21,6 @@ use registry::resources::Resource;
 pub(crate) type WebhookReinvocation = Reinvocation<usize>;
 
 /// The effect of a webhook's patch.
-#[derive(Default)]
 struct PatchEffect {
     /// The new object; `None` if it is unchanged after defaulting.
     object: Option<Value>,
@@ -46,6 +45,13 @@ pub(crate) async fn mutate(
         return Ok(mutated);
     }
 
+    // In kube-apiserver, the time in a new built-in object's managedFields has nanoseconds. The
+    // first patch cuts them off, so it always counts as a change.
+    let mut has_exact_time = !round.is_second()
+        && old.is_none()
+        && request.resource.is_typed()
+        && object.as_ref().is_some_and(|object| object["metadata"]["managedFields"].is_array());
+
     for (index, webhook) in webhooks.iter().enumerate() {
         if !round.is_due(&index) {
             continue;
@@ -66,7 +72,7 @@ pub(crate) async fn mutate(
         let mut call = RecordedCall::start(webhook, request, position);
         let response = webhook.invoke(request, &resource, &objects, &mut call).await?;
 
-        let mut effect = PatchEffect::default();
+        let mut effect = None;
         if let Some(patch) = response.and_then(|response| response.patch) {
             let versions = object.as_ref().zip(objects.object.as_deref());
             let result = patched(webhook, request, &resource, versions, &patch, &call).await;
@@ -77,12 +83,14 @@ pub(crate) async fn mutate(
             })?;
         }
 
-        call.has_mutated = effect.has_mutated;
-        if effect.object.is_some() {
-            *object = effect.object;
-            mutated = Mutated::Changed;
+        if let Some(effect) = effect {
+            call.has_mutated = std::mem::take(&mut has_exact_time) || effect.has_mutated;
+            if effect.object.is_some() {
+                *object = effect.object;
+                mutated = Mutated::Changed;
+            }
         }
-        if effect.has_mutated {
+        if call.has_mutated {
             mutated = Mutated::Changed;
             round.reinvoke_previous();
         }
@@ -95,8 +103,8 @@ pub(crate) async fn mutate(
     Ok(mutated)
 }
 
-/// Applies a webhook's patch. `versions` has the request's object, and the version of it that the
-/// webhook got.
+/// Applies a webhook's patch; `None` if it is empty. `versions` has the request's object, and the
+/// version of it that the webhook got.
 async fn patched(
     webhook: &AdmissionWebhook,
     request: &Request<'_>,
@@ -104,11 +112,11 @@ async fn patched(
     versions: Option<(&Value, &Value)>,
     patch: &[u8],
     call: &RecordedCall<'_>,
-) -> Result<PatchEffect, Status> {
+) -> Result<Option<PatchEffect>, Status> {
     let failed = |why: String| Status::internal_error(&why);
     let operations = super::review::fields::operations(patch).map_err(failed)?;
     if operations.is_empty() {
-        return Ok(PatchEffect::default());
+        return Ok(None);
     }
     let Some((object, before)) = versions else { return Err(webhook.no_object_error()) };
     let after = patch::json_patch(before.clone(), api::decode::Tree::List(operations));
@@ -117,5 +125,5 @@ async fn patched(
         change::read_and_compare(request, resource, before, after).map_err(failed)?;
     call.note_patch(patch);
     let object = change::to_request_version(request, resource, object, before, after).await;
-    Ok(PatchEffect { object: object.map_err(failed)?, has_mutated })
+    Ok(Some(PatchEffect { object: object.map_err(failed)?, has_mutated }))
 }
