@@ -1,5 +1,6 @@
 //! Finds and reads the manifest files at a path.
 
+use std::ffi::OsStr;
 use std::fs::File;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
@@ -31,10 +32,8 @@ pub fn list_as_applied(
     recursive: bool,
     is_excluded: &dyn Fn(&Path) -> bool,
 ) -> io::Result<Vec<PathBuf>> {
-    let is_skipped = |entry: &Path| {
-        let extension = entry.extension().unwrap_or_default();
-        !entry.is_dir() && EXTENSIONS.iter().all(|known| extension != *known)
-    };
+    let is_skipped =
+        |entry: &Path| !entry.is_dir() && EXTENSIONS.iter().all(|known| extension(entry) != *known);
     list_all(path, recursive, &|entry| is_excluded(entry) || is_skipped(entry))
 }
 
@@ -92,8 +91,13 @@ fn is_git(path: &Path) -> bool {
 }
 
 fn has_extension(file: &Path) -> bool {
-    let extension = file.extension().unwrap_or_default();
-    EXTENSIONS.iter().any(|known| extension.eq_ignore_ascii_case(known))
+    EXTENSIONS.iter().any(|known| extension(file).eq_ignore_ascii_case(known))
+}
+
+/// For kubectl, unlike for `Path`, a file that is named only `.yaml` has an extension.
+fn extension(file: &Path) -> &OsStr {
+    let after_dot = || file.file_name()?.to_str()?.strip_prefix('.').map(OsStr::new);
+    file.extension().or_else(after_dot).unwrap_or_default()
 }
 
 /// The bytes of a file, or of `stdin`.

@@ -3,6 +3,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
+use api::decode::Tree;
 use api::json::Fields as _;
 use serde_json::Value;
 
@@ -10,7 +11,13 @@ use super::documents::Text;
 use super::files;
 
 const KUSTOMIZE: [&str; 2] = ["a kustomization", "kubectl kustomize"];
-const HELM: [&str; 2] = ["a Helm chart", "helm template --include-crds"];
+/// Without a cluster, Helm knows no kinds, so it would omit a template that asks for one.
+const HELM: [&str; 2] = [
+    "a Helm chart",
+    "helm template --include-crds --skip-tests \
+     --api-versions flowcontrol.apiserver.k8s.io/v1/FlowSchema \
+     --api-versions flowcontrol.apiserver.k8s.io/v1/PriorityLevelConfiguration -n NAMESPACE",
+];
 
 /// The file that marks a directory, what the directory then is, and the command that renders it.
 const MARKERS: [(&str, [&str; 2]); 4] = [
@@ -58,7 +65,8 @@ fn is_manifest(document: &Value) -> bool {
         && !api_version.starts_with("kustomize.config.k8s.io/")
 }
 
+/// Null if it cannot be parsed, as in a `Chart.yaml` with a placeholder for its version.
 fn first_document(file: &Path) -> Option<Value> {
     let bytes = files::read(file, &mut io::empty()).ok()?;
-    Some(Text::new(&bytes).documents().next()?.content.ok()?.into_value())
+    Some(Text::new(&bytes).documents().next()?.content.map_or(Value::Null, Tree::into_value))
 }
