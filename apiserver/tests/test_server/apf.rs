@@ -225,7 +225,7 @@ fn unreadable_input_exits_with_2_and_names_its_cause() {
         ("top --context a --seats 9", "", "need --audit"),
         ("top --context a --sort-by 429s", "", "--sort-by 429s needs --audit"),
         ("suggest --jail a --protect b", "", "name one user"),
-        ("", "", "name a command: explain, lint, diff, simulate, top, suggest"),
+        ("", "", "name a command: explain, lint, diff, check, simulate, top, suggest"),
         ("", "", " or view"),
     ] {
         let (code, text) = apf(arguments, stdin);

@@ -1,8 +1,8 @@
 //! Answers questions about API Priority and Fairness without a server: how a request is classified
 //! ([`explain`]), what is wrong with a configuration ([`lint`]), whom a change moves ([`diff`]),
-//! and what it would do to some traffic ([`simulate`]). [`top`] finds who uses the seats, and
-//! [`suggest`] generates a dedicated priority level for a user or a group. [`live`] keeps a short history of
-//! a running server's metrics and debug dumps.
+//! whether it is safe to merge ([`check`]), and what it would do to some traffic ([`simulate`]).
+//! [`top`] finds who uses the seats, and [`suggest`] generates a dedicated priority level for a
+//! user or a group. [`live`] keeps a short history of a running server's metrics and debug dumps.
 //!
 //! All decisions are made by the classifier, estimator, queue sets and borrowing of [`apf`], which
 //! the server runs too. Nothing here opens a file or reads a clock. Each report is `Serialize`, and
@@ -21,6 +21,7 @@
 
 mod amount;
 mod audit_log;
+pub mod check;
 mod configuration;
 pub mod diff;
 pub mod explain;

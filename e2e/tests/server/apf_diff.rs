@@ -1,5 +1,6 @@
-//! `apiserver apf diff`: its exit codes and formats.
+//! `apiserver apf diff` and `check`: their exit codes and formats.
 
+mod check;
 mod inputs;
 mod job;
 
@@ -175,7 +176,7 @@ fn only_levels_that_are_edited_or_change_much_get_an_annotation() {
 #[test]
 fn invalid_input_is_an_error_in_the_report_for_ci() {
     let invalid = schema("a", "alice", "Not_A_Name");
-    for command in ["diff a.yaml a.yaml", "lint a.yaml"] {
+    for command in ["diff a.yaml a.yaml", "check a.yaml a.yaml", "lint a.yaml"] {
         let run = |format| {
             shell(&[("a.yaml", &invalid)], &format!("apiserver apf {command} -o {format} 2>log"))
         };
@@ -195,6 +196,7 @@ fn a_name_is_never_a_command_for_github() {
         "apf diff empty.yaml named.yaml",
         "apf diff invalid.yaml empty.yaml",
         "apf diff empty.yaml invalid.yaml",
+        "apf check empty.yaml named.yaml",
         "apf lint named.yaml",
         "validate invalid.yaml",
     ] {

@@ -154,6 +154,24 @@ fn describe_failure(name: &str, before: LevelState, after: Option<LevelState>) -
     (!harms.is_empty()).then(|| format!("the protected level {name} {}", harms.join(", and ")))
 }
 
+/// Says which seats the level `name` loses, if its own spec changes and it loses over a tenth.
+pub(crate) fn describe_seats_lost_to_edit(
+    name: &str,
+    old: &Configuration,
+    new: &Configuration,
+) -> Option<String> {
+    let state = |side: &Configuration| {
+        let level = side.seating.levels().get(name)?;
+        let seats = SeatAmounts::of(level, side.seats_per_share());
+        // The queues are left out, because only seats count here.
+        Some((level.spec, LevelState { seats, ..LevelState::default() }))
+    };
+    let (old_spec, before) = state(old)?;
+    let (new_spec, after) = state(new)?;
+    let losses = describe_losses(before, after).filter(|_| old_spec != new_spec)?;
+    Some(format!("the edited level {name} {losses}"))
+}
+
 fn describe_losses(before: LevelState, after: LevelState) -> Option<String> {
     let amounts = before.protected_amounts().into_iter().zip(after.protected_amounts());
     let losses: Vec<String> = amounts

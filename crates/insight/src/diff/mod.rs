@@ -9,6 +9,7 @@ mod text;
 
 use serde::Serialize;
 
+pub(crate) use self::levels::describe_seats_lost_to_edit;
 pub use self::levels::{Capacity, LevelChange};
 pub use self::moves::{Destination, Move};
 use crate::{Configuration, Entry};

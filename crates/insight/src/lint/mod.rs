@@ -4,6 +4,7 @@
 //! is enough to try the values in the rules plus one other value. Lint sends these requests through
 //! the server's own classifier, as a sample user of each subject.
 
+mod accounts;
 pub(crate) mod clause;
 mod expectation;
 mod gaps;
@@ -19,6 +20,8 @@ mod run;
 mod ties;
 mod values;
 
+pub use self::accounts::ServiceAccounts;
+pub(crate) use self::accounts::check_removed_accounts;
 pub(crate) use self::objects::IF_THE_CLUSTER_HAS_IT;
 pub use self::run::lint;
 pub use expectation::{Checked, Expectation};

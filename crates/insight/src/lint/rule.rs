@@ -57,6 +57,7 @@ rules! {
     RemovedVersion "removed-version" Error "It is written in v1beta3 or older."
     Duplicate "duplicate" Error "One path has two different objects of one name."
     UnmetExpectation "unmet-expectation" Error "An expectation of the user does not hold."
+    RemovedAccount "removed-account" Error "A FlowSchema names a ServiceAccount that a change removes."
     MovedLeaderElection "moved-leader-election" Warning "Built-in leader election leaves its level."
     MovedHeartbeats "moved-heartbeats" Warning "The heartbeats of nodes leave their level."
     CrowdedLeaderElection "crowded-leader-election" Warning "Other requests reach `leader-election`."

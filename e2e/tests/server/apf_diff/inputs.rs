@@ -26,15 +26,44 @@ fn a_kustomization_or_chart_with_flow_control_objects_must_be_rendered() {
         ("lint -R k", 2, "kubectl kustomize k/base >"),
         ("lint plain patch", 2, "kubectl kustomize patch >"),
         ("lint plain upper", 2, "kubectl kustomize upper >"),
-        ("explain -f chart --as a /api", 2, "helm template --include-crds chart >"),
+        ("explain -f chart --as a /api", 2, "-n NAMESPACE chart >"),
         ("diff -R k plain", 2, "kubectl kustomize k/base >"),
-        ("diff plain chart", 2, "helm template --include-crds chart >"),
+        ("diff plain chart", 2, "-n NAMESPACE chart >"),
         ("lint -R plain", 0, "0 errors"),
+        ("lint -R plain", 0, "Warning: plain/app/kustomization.yaml: read as plain files"),
+        ("lint k/base/*.yaml", 2, "kubectl kustomize k/base >"),
+        ("lint plain/a.yaml plain/app/*.yaml", 0, "kustomization.yaml: read as plain files"),
         ("lint k/base/a.yaml", 0, "0 errors"),
         ("lint --base dump", 0, "0 errors"),
     ] {
         let (code, text) = shell(&files, &format!("apiserver apf {arguments}"));
         assert!(code == expected && text.contains(message), "{arguments}: {code}\n{text}");
+    }
+}
+
+#[test]
+fn a_gate_refuses_every_kustomization_and_chart() {
+    let manifest = schema("a", "alice", "workload-low");
+    for (marker, content) in [
+        ("kustomization.yaml", "resources: [../../shared]"),
+        ("Chart.yaml", "{name: shop, dependencies: [{name: operator}]}"),
+        ("Chart.yaml", "version: @VERSION@"),
+    ] {
+        let marker = format!("mixed/größe/{marker}");
+        let files = [("plain/a.yaml", &*manifest), ("mixed/a.yaml", &manifest), (&marker, content)];
+        for (arguments, expected, message) in [
+            ("check -R plain mixed", 2, "or name a narrower folder"),
+            ("check -R plain plain -f mixed", 2, "must be rendered first"),
+            (&format!("check plain {marker}"), 2, "must be rendered first"),
+            ("check -R mixed plain", 0, &format!("Warning: {marker}: read as plain files")),
+            ("check plain mixed/a.yaml", 0, "0 moves"),
+            ("diff -R plain mixed --fail-on exempt", 2, "or name a narrower folder"),
+            ("diff -R mixed plain --fail-on exempt", 2, "must be rendered first"),
+            ("diff -R plain mixed", 0, &format!("Warning: {marker}: read as plain files")),
+        ] {
+            let (code, text) = shell(&files, &format!("apiserver apf {arguments}"));
+            assert!(code == expected && text.contains(message), "{arguments}: {code}\n{text}");
+        }
     }
 }
 
@@ -59,6 +88,10 @@ fn hidden_files_count_and_a_visible_one_must_have_a_supported_encoding() {
     let utf_16: String = exempt.chars().flat_map(|it| [it, '\0']).collect();
     for (name, text, expected) in [
         ("new/.b.yaml", &*exempt, 1),
+        ("new/.yaml", &exempt, 1),
+        ("new/.yml", &exempt, 1),
+        ("new/.YAML", &exempt, 0),
+        ("new/yaml", &exempt, 0),
         ("new/.team/b.yaml", &exempt, 1),
         ("new/.git/b.yaml", &exempt, 0),
         ("new/b.YAML", &exempt, 0),

@@ -168,7 +168,7 @@ impl Flags {
             request_timeout: self.request_timeout.unwrap_or(default.request_timeout),
         };
 
-        unrendered::refuse(&Inputs::as_applied(&self.filename, self.recursive))?;
+        unrendered::refuse_if_relevant(&Inputs::as_applied(&self.filename, self.recursive))?;
         let mut load = |paths: &[PathBuf], mut stored, allows_vendor_subjects| {
             let inputs = Inputs::as_applied(paths, self.recursive);
             (!paths.is_empty())

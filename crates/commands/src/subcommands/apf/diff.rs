@@ -1,25 +1,14 @@
 //! `apiserver apf diff`
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::io::Read;
-use std::path::{Path, PathBuf};
 
-use api::quote::go_quote;
-use features::Release;
 use insight::diff::{Location, Report, diff};
-use insight::{Configuration, Entry, ObjectNames, Objects};
 use settings::flags::help::CommandHelp as _;
-use system::manifests::files::STDIN;
 
-use super::cluster::{self, Cluster};
-use super::error::InputFileError;
-use super::merge::StoredObjects;
-use super::objects::{self, LEVEL, Loaded, SCHEMA};
-use super::source::{warn, warn_of_skipped};
-use super::{Error, unrendered, vendor};
+use super::change::{self, Change, Purpose};
+use super::{Error, cluster};
 use crate::subcommands::Findings;
 use crate::subcommands::formats::{self, Annotation, Case, Format, Severity};
-use crate::subcommands::inputs::Inputs;
 
 const COMMAND: &str = "apiserver apf diff";
 
@@ -29,12 +18,8 @@ const COMMAND: &str = "apiserver apf diff";
 #[command(common_flags = &["fail-on", "recursive", "context", "base", "output"])]
 #[group(skip)]
 pub(crate) struct Arguments {
-    /// The manifests before the change: a file or a directory; - is standard input
-    #[arg(value_name = "OLD")]
-    old: PathBuf,
-    /// The manifests after the change
-    #[arg(value_name = "NEW")]
-    new: PathBuf,
+    #[command(flatten)]
+    paths: change::Paths,
     /// Exit with 1 if requests enter or leave one of these priority levels, or if it loses seats,
     /// queues or isolation, or its cap changes
     #[arg(long, value_name = "LEVEL,...", value_delimiter = ',')]
@@ -51,45 +36,10 @@ pub(super) fn run(arguments: &Arguments, stdin: &mut dyn Read) -> Result<Finding
 }
 
 fn compare(arguments: &Arguments, stdin: &mut dyn Read) -> Result<Findings, Error> {
-    let Arguments { old, new, fail_on, cluster: flags, output } = arguments;
-    let Cluster { base: dump, new: with_shared, server, mut source, .. } =
-        flags.read([old, new], stdin)?;
-    let base = with_shared.as_ref().unwrap_or(&dump).objects();
-    let release = flags.emulated_version;
-
-    // NEW is applied after OLD, so a field that only OLD sets is removed.
-    let mut stored = StoredObjects::of(base, release);
-    let allows_vendor_subjects = !source.unknown_subjects.is_empty();
-    let mut load = |path: &PathBuf| {
-        let inputs = Inputs::as_applied(std::slice::from_ref(path), flags.recursive);
-        unrendered::refuse(&inputs)?;
-        warn_of_skipped(&inputs.skipped_directories());
-        objects::load_valid(&inputs, &mut stored, allows_vendor_subjects, stdin)
-    };
-    // A change may add the first object or remove the last. Two empty sides mean a wrong path.
-    let (old, new) = match (load(old), load(new)) {
-        (Err(Error::NoObjects { .. }), new) => (Loaded::default(), new?),
-        (old, Err(Error::NoObjects { .. })) => (old?, Loaded::default()),
-        (old, new) => (old?, new?),
-    };
-    let new = new.without_faults()?;
-
-    // Nobody can correct OLD any more, and this change may be its repair.
-    let Loaded { objects: old, names, faults } = old;
-    for fault in &faults {
-        warn(&format!("skipped in OLD: {}", fault.text()));
-    }
-
-    let dropped = names.missing_in(&new);
-    if !fail_on.is_empty() {
-        refuse_stale_dump(dump.objects(), &dropped, release)?;
-    }
-    let before = Configuration::new(base.with(&old), server);
-    let after = Configuration::new(base.without_dropped(&dropped, release).with(&new), server);
-    let report = diff(&before, &after, fail_on)?;
-
-    source.has_manifests = true;
-    source.unknown_subjects.extend([&old, &new].into_iter().flat_map(vendor::warnings));
+    let Arguments { paths, fail_on, cluster, output } = arguments;
+    let purpose = if fail_on.is_empty() { Purpose::Diff } else { Purpose::DiffWithFailOn };
+    let Change { old, new, source, .. } = change::read(paths, &[], cluster, purpose, stdin)?;
+    let report = diff(&old.configuration, &new.configuration, fail_on)?;
     source.print(*output == Format::Text);
 
     let text = match output {
@@ -102,41 +52,9 @@ fn compare(arguments: &Arguments, stdin: &mut dyn Read) -> Result<Findings, Erro
     Ok(Findings { text, ok: report.passes() })
 }
 
-/// A saved dump would bring a removed object back in each later comparison, and hide other changes
-/// behind it. A dump from a pipe is fresh, and the server itself brings default objects back.
-fn refuse_stale_dump(dump: &Objects, dropped: &ObjectNames, release: Release) -> Result<(), Error> {
-    let remaining = dump.without_dropped(dropped, release);
-    let mut faults = stale_entries(SCHEMA, &dropped.schemas, &dump.schemas, &remaining.schemas);
-    faults.extend(stale_entries(LEVEL, &dropped.levels, &dump.levels, &remaining.levels));
-    if faults.is_empty() { Ok(()) } else { Err(Error::Files(faults)) }
-}
-
-fn stale_entries<T>(
-    kind: &str,
-    dropped: &BTreeSet<String>,
-    dump: &BTreeMap<String, Entry<T>>,
-    remaining: &BTreeMap<String, Entry<T>>,
-) -> Vec<InputFileError> {
-    let removed = dropped.iter().filter(|name| !remaining.contains_key(*name));
-    let stale = removed.filter_map(|name| {
-        let origin = dump.get(name)?.origin.as_ref()?;
-        let is_saved = origin.file != STDIN && Path::new(&origin.file).is_file();
-        is_saved.then(|| InputFileError {
-            file: origin.file.clone(),
-            line: Some((origin.line_of)("metadata.name")),
-            message: format!(
-                "the change removes {kind} {}, but this dump keeps it, and would hide later \
-                 changes: remove the object here too, or give a fresh dump with --context or --base -",
-                go_quote(name)
-            ),
-        })
-    });
-    stale.collect()
-}
-
 /// A case for each move and each changed level, or one that passes if there is neither. Levels that
 /// hardly change share a case without an annotation.
-fn cases(report: &Report) -> Vec<Case> {
+pub(super) fn cases(report: &Report) -> Vec<Case> {
     let mut cases = Vec::new();
     for found in &report.moves {
         let lines = found.failure.iter().cloned().chain(found.details()).collect();

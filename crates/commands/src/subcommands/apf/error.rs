@@ -26,6 +26,10 @@ pub(super) enum Error {
     #[error(transparent)]
     Diff(#[from] insight::diff::UnknownLevel),
     #[error(transparent)]
+    Check(#[from] insight::check::Error),
+    #[error("{0}")]
+    Unacceptable(&'static str),
+    #[error(transparent)]
     Simulation(#[from] insight::simulate::Error),
     #[error(transparent)]
     Removal(#[from] insight::RemovalError),

@@ -29,19 +29,26 @@ pub(crate) struct Arguments {
     paths: Vec<PathBuf>,
     #[command(flatten)]
     cluster: cluster::Flags,
-    /// A YAML list of the levels that requests must reach, and of the seats that levels must keep;
-    /// may be repeated
-    #[arg(long, value_name = "FILE")]
-    expect: Vec<PathBuf>,
-    /// Rules not to report
-    #[arg(long, value_name = "RULE,...", value_delimiter = ',')]
-    allow: Vec<Rule>,
+    #[command(flatten)]
+    policy: PolicyFlags,
     /// Rules to report as errors
     #[arg(long, value_name = "RULE,...", value_delimiter = ',')]
     deny: Vec<Rule>,
     /// The output format
     #[arg(short, long, value_name = "FORMAT", default_value = "text")]
     output: Format,
+}
+
+#[derive(Debug, Clone, PartialEq, clap::Args)]
+#[group(skip)]
+pub(super) struct PolicyFlags {
+    /// A YAML list of the levels that requests must reach, and of the seats that levels must keep;
+    /// may be repeated
+    #[arg(long, value_name = "FILE")]
+    pub(super) expect: Vec<PathBuf>,
+    /// Rules not to report
+    #[arg(long, value_name = "RULE,...", value_delimiter = ',')]
+    allow: Vec<Rule>,
 }
 
 #[derive(Serialize)]
@@ -58,7 +65,7 @@ pub(super) fn run(arguments: &Arguments, stdin: &mut dyn Read) -> Result<Finding
 }
 
 fn check(arguments: &Arguments, stdin: &mut dyn Read) -> Result<Findings, Error> {
-    let Arguments { paths, mut cluster, expect, allow, deny, output } = arguments.clone();
+    let Arguments { paths, mut cluster, policy, deny, output } = arguments.clone();
     cluster.filename.extend(paths);
     if cluster.filename.is_empty() && !cluster.has_base() {
         return Err(Error::Usage(
@@ -73,11 +80,8 @@ fn check(arguments: &Arguments, stdin: &mut dyn Read) -> Result<Findings, Error>
         warn_of_skipped(&skipped_directories);
     }
 
-    let Cluster { base, new, server, mut source, .. } = cluster.read(&expect, stdin)?;
-    let mut policy = Policy { allowed: allow, denied: deny, expectations: Vec::new() };
-    for path in &expect {
-        policy.expectations.extend(read_expectations(path, stdin)?);
-    }
+    let Cluster { base, new, server, mut source, .. } = cluster.read(&policy.expect, stdin)?;
+    let policy = Policy { denied: deny, ..policy.read(stdin)? };
 
     let release = cluster.emulated_version;
     let (configuration, before) = match new {
@@ -92,6 +96,16 @@ fn check(arguments: &Arguments, stdin: &mut dyn Read) -> Result<Findings, Error>
     source.print(output == Format::Text);
     let outcome = Outcome { report, skipped_directories };
     Ok(Findings { text: outcome.render(output), ok: outcome.report.passes() })
+}
+
+impl PolicyFlags {
+    pub(super) fn read(&self, stdin: &mut dyn Read) -> Result<Policy, Error> {
+        let mut policy = Policy { allowed: self.allow.clone(), ..Policy::default() };
+        for path in &self.expect {
+            policy.expectations.extend(read_expectations(path, stdin)?);
+        }
+        Ok(policy)
+    }
 }
 
 fn read_expectations(path: &Path, stdin: &mut dyn Read) -> Result<Vec<Expectation>, Error> {
@@ -111,17 +125,23 @@ impl Outcome {
     }
 
     fn cases(&self) -> Vec<Case> {
-        let findings = self.report.findings.iter().map(case_of_finding);
-        let met = self.report.expectations.iter().filter(|checked| checked.met);
-        let mut cases = Vec::from_iter(findings.chain(met.map(case_of_met_expectation)));
-        // Some CI systems fail on a report without a test.
-        if cases.is_empty() {
-            cases.push(Case { subject: "no findings".to_owned(), ..Case::default() });
-        }
+        let mut cases = cases(&self.report);
         cases.extend(self.skipped_directories.iter().map(|it| case_of_skipped_directory(it)));
         cases.sort_by(|a, b| (&a.file, a.line).cmp(&(&b.file, b.line)));
         cases
     }
+}
+
+/// A case for each finding and each expectation that is met.
+pub(super) fn cases(report: &Report) -> Vec<Case> {
+    let findings = report.findings.iter().map(case_of_finding);
+    let met = report.expectations.iter().filter(|checked| checked.met);
+    let mut cases = Vec::from_iter(findings.chain(met.map(case_of_met_expectation)));
+    // Some CI systems fail on a report without a test.
+    if cases.is_empty() {
+        cases.push(Case { subject: "no findings".to_owned(), ..Case::default() });
+    }
+    cases
 }
 
 fn case_of_finding(finding: &Finding) -> Case {

@@ -1,6 +1,8 @@
 //! `apiserver apf`: explains, lints, simulates and shows any cluster's flow control. This module
 //! reads the flags and files, and the crate `insight` does the analysis.
 
+mod change;
+mod check;
 mod cluster;
 mod diff;
 mod document;
@@ -48,6 +50,7 @@ pub(crate) enum Report {
     Explain(explain::Arguments),
     Lint(lint::Arguments),
     Diff(diff::Arguments),
+    Check(check::Arguments),
     Simulate(simulate::Arguments),
     Top(top::Arguments),
     Suggest(suggest::Arguments),
@@ -85,6 +88,7 @@ impl Report {
             Self::Explain(arguments) => explain::run(arguments, stdin),
             Self::Lint(arguments) => lint::run(arguments, stdin),
             Self::Diff(arguments) => diff::run(arguments, stdin),
+            Self::Check(arguments) => check::run(arguments, stdin),
             Self::Simulate(arguments) => simulate::run(arguments, stdin),
             Self::Top(arguments) => top::run(arguments, stdin),
             Self::Suggest(arguments) => suggest::run(arguments, stdin),

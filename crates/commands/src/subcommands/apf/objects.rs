@@ -53,7 +53,7 @@ pub(super) fn load(
     allows_vendor_subjects: bool,
     stdin: &mut dyn Read,
 ) -> Result<Objects, Error> {
-    load_valid(inputs, stored, allows_vendor_subjects, stdin)?.without_faults()
+    load_valid(inputs, &inputs.read(stdin), stored, allows_vendor_subjects)?.without_faults()
 }
 
 impl Loaded {
@@ -63,11 +63,12 @@ impl Loaded {
 }
 
 /// Like [`load`], but fails only if a path cannot be read, or has nothing about flow control.
+/// `files` are those of `inputs`.
 pub(super) fn load_valid(
     inputs: &Inputs,
+    files: &[Input],
     stored: &mut StoredObjects,
     allows_vendor_subjects: bool,
-    stdin: &mut dyn Read,
 ) -> Result<Loaded, Error> {
     let every_version = RuntimeConfig::parse(["api/all=true"]).unwrap_or_default();
     let resources = Resources::built_in(Features::default(), &every_version);
@@ -79,13 +80,12 @@ pub(super) fn load_valid(
         allows_vendor_subjects,
     };
 
-    let files = inputs.read(stdin);
-    if let [Input { name, bytes: Err(why), .. }] = &files[..]
+    if let [Input { name, bytes: Err(why), .. }] = files
         && matches!(why, InputError::EmptyTree | InputError::EmptyDirectory)
     {
         return Err(Error::NoObjects { path: name.clone(), why: why.to_string() });
     }
-    for file in &files {
+    for file in files {
         loader.file(file);
     }
 
