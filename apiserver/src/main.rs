@@ -6,8 +6,8 @@
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> std::process::ExitCode {
-    // During startup, return freed memory to the OS at once. `program/serve.rs` turns on a delay
-    // once it has started a server.
+    // Return freed memory to the OS at once. `program/free_memory.rs` turns on a delay for the
+    // commands that start a server.
     mimalloc::option_set(mimalloc::sys::mi_option_purge_delay, 0);
     apiserver::cli::main()
 }

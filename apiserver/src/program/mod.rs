@@ -61,7 +61,10 @@ impl commands::Server for Program {
 
     fn start_temporary(&self, settings: Settings) -> Result<Box<dyn TemporaryServer>, ServerError> {
         let kept = KeptState::new(&settings)?;
-        RestartableServer::start(settings, kept)
+        free_memory::keep_for_reuse();
+        let started = RestartableServer::start(settings, kept);
+        free_memory::purge_on_own_thread();
+        started
     }
 
     fn start_logging(&self, output: &OutputSettings) {

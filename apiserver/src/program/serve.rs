@@ -7,6 +7,7 @@ use commands::{Console, Parent, until_stopped};
 use settings::config::Settings;
 use tokio::runtime::Builder;
 
+use super::free_memory;
 use crate::start::{self, Ready, StartedServer};
 
 /// Worker threads for the controllers and the watch cache. Connections run on the threads of
@@ -26,6 +27,7 @@ pub(super) fn serve(
         tracing::debug!("up to {limit} files and sockets may be open");
     }
 
+    free_memory::keep_for_reuse();
     let parent = settings.ends_with_parent.then_some(parent);
     let mut builder = Builder::new_multi_thread();
     // One thread is enough in cluster mode, where most controllers run in other processes. A
@@ -37,7 +39,7 @@ pub(super) fn serve(
         let started = start::start_program(settings, shutdown, Arc::new(SystemClock)).await;
         let (ready, started) = started.map_err(|error| error.to_string())?;
 
-        tokio::spawn(super::free_memory::purge_periodically());
+        tokio::spawn(free_memory::purge_periodically());
         let lag = ready.server.watch_lag.clone();
         let warned = lag.and_then(|lag| Some((lag, Console::if_hidden(parent?)?)));
         on_start(&ready);
