@@ -1,11 +1,13 @@
-//! Shared timers, back-off and blocking work on tokio.
+//! Shared timers, back-off, blocking work on tokio, and work on several threads.
 
 mod backoff;
+mod parallel;
 mod ticks;
 
 use tokio::runtime::{Handle, RuntimeFlavor};
 
 pub use self::backoff::Backoff;
+pub use self::parallel::{map_on_threads, parallelism};
 pub use self::ticks::{next_tick, tick_after};
 
 /// Runs `work` on this thread. If `is_long` is set and the runtime is multi-threaded, the thread's

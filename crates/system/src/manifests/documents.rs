@@ -19,6 +19,13 @@ pub struct Text<'b> {
     encoding_error: Option<EncodingError>,
 }
 
+/// A part of a file that can be parsed on its own.
+pub struct Section<'t> {
+    text: &'t Text<'t>,
+    /// The number of its first line and its text, or an error between documents.
+    chunk: Result<(usize, &'t str), Remark>,
+}
+
 /// A document of a file.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Document<'t> {
@@ -91,21 +98,22 @@ impl<'b> Text<'b> {
         &self,
         is_wanted: impl Fn(&str) -> bool,
     ) -> impl Iterator<Item = Document<'_>> {
-        let documents = chunks(&self.text).into_iter().flat_map(move |chunk| match chunk {
-            Ok((_, chunk)) if !is_wanted(chunk) => Vec::new(),
-            Ok((line, chunk)) => documents(line, chunk),
-            Err(separator) => vec![Document::new(separator.line, "", Err(separator))],
-        });
-        documents
-            .filter(|it| it.content != Ok(Tree::Null))
-            .map(|it| self.reject_undecodable_values(it))
-            .chain(self.unsupported_encoding())
+        let sections = self.sections().into_iter();
+        let wanted =
+            sections.filter(move |it| it.chunk.as_ref().map_or(true, |(_, it)| is_wanted(it)));
+        wanted.flat_map(|section| section.documents())
+    }
+
+    /// Splits the text at its document separators, without parsing it.
+    pub fn sections(&self) -> Vec<Section<'_>> {
+        let chunks = chunks(&self.text).into_iter().chain(self.unsupported_encoding().map(Err));
+        chunks.map(|chunk| Section { text: self, chunk }).collect()
     }
 
     /// The error for the whole file, if its encoding is not supported.
-    fn unsupported_encoding(&self) -> Option<Document<'_>> {
+    fn unsupported_encoding(&self) -> Option<Remark> {
         let Some(error @ EncodingError::Unsupported(_)) = &self.encoding_error else { return None };
-        Some(Document::new(1, "", Err(Remark { line: 1, message: error.to_string() })))
+        Some(Remark { line: 1, message: error.to_string() })
     }
 
     /// Turns a document into an error if a key or value has bytes that could not be decoded.
@@ -120,6 +128,18 @@ impl<'b> Text<'b> {
             document.content = Err(Remark { line, message });
         }
         document
+    }
+}
+
+impl<'t> Section<'t> {
+    /// Parses the section, as [`Text::documents`] does.
+    pub fn documents(&self) -> Vec<Document<'t>> {
+        let documents = match &self.chunk {
+            Ok((line, chunk)) => documents(*line, chunk),
+            Err(error) => vec![Document::new(error.line, "", Err(error.clone()))],
+        };
+        let documents = documents.into_iter().filter(|it| it.content != Ok(Tree::Null));
+        documents.map(|it| self.text.reject_undecodable_values(it)).collect()
     }
 }
 
