@@ -299,7 +299,7 @@ pub(super) async fn populate(
     let endpoints = controllers.bootstrap(settings.generic.keeps_endpoints, cas).await?;
     if !controllers.client.postpones_writes() {
         // Foundations are what other objects depend on, such as namespaces and CRDs.
-        loader.apply(&plan.foundations).await?;
+        Box::pin(load::apply_foundations(&loader, &plan.foundations)).await?;
     }
 
     controllers.start(settings.renews_identity).await?;

@@ -151,6 +151,51 @@ fn a_bad_manifest_ends_the_start_with_its_line_and_cause() {
     }
 }
 
+/// A CRD that takes much longer to parse and to validate than one of [`crd`].
+fn large_crd(plural: &str, kind: &str, field_type: &str) -> String {
+    let field = json!({ "type": "string", "description": "Größe in Metern" });
+    let mut fields: Value = (0..2_000).map(|it| (format!("field{it}"), field.clone())).collect();
+    fields["last"] = json!({ "type": field_type });
+    let schema = json!({ "type": "object", "properties": fields });
+    crd_in("example.com", "Cluster", plural, kind, &[crd_version("v1", &schema)]).to_string()
+}
+
+#[test]
+fn the_first_fault_is_reported_even_if_a_later_one_is_found_sooner() {
+    let large = large_crd("as", "Same", "string");
+    let invalid = crd("cs", "not a kind");
+    for (documents, expected) in [
+        ([format!("{large}\n{{]"), "a: [".into()], "<text 1>:2: json:"),
+        ([large_crd("as", "A", "text"), invalid.clone()], "<text 1>:1: CustomResourceDefinition"),
+        ([large_crd("as", "A", "text"), crd("a/b", "B")], "<text 1>:1: CustomResourceDefinition"),
+        ([large.clone(), invalid], "<text 1>:3: CustomResourceDefinition"),
+        // The CRD that is stored first gets the name.
+        ([large, crd("bs", "Same")], "<text 1>:3: CRD \"bs.example.com\" is not established"),
+    ] {
+        let text = documents.join("\n---\n");
+        let error = rejection(TestServer::builder().manifest_text(text)).to_string();
+        assert!(error.starts_with(expected), "{error}");
+    }
+
+    let unreadable = TestServer::builder().manifest_text("a: [").manifests("missing.yaml");
+    assert!(matches!(rejection(unreadable).cause, ManifestFault::Malformed(_)));
+}
+
+#[tokio::test]
+async fn more_crds_than_are_applied_at_once_are_all_served_from_the_first_request() {
+    let crds = (0..30).map(|number| match number % 10 {
+        0 => large_crd(&format!("things{number}"), &format!("Thing{number}"), "string"),
+        _ => crd(&format!("things{number}"), &format!("Thing{number}")),
+    });
+    let text = Vec::from_iter(crds).join("\n---\n");
+    let (_server, mut admin) = start_from(TestServer::builder().manifest_text(text)).await;
+
+    for number in 0..30 {
+        let (code, list) = admin.get(&format!("/apis/example.com/v1/things{number}")).await;
+        assert_eq!((code, &list["kind"]), (200, &json!(format!("Thing{number}List"))));
+    }
+}
+
 #[test]
 fn a_path_without_manifests_is_an_error_and_nothing_is_stored() {
     let directory = tempfile::tempdir().unwrap();

@@ -9,8 +9,9 @@ use api::json::Fields as _;
 use api::quote::go_quote;
 use bytes::Bytes;
 use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
 use http::header::{CONTENT_TYPE, USER_AGENT, WARNING};
-use http::{Method, Request};
+use http::{Method, Request, Response};
 use http_body_util::BodyExt as _;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::Value;
@@ -40,7 +41,7 @@ const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'
 
 /// What a request does with a manifest's object.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum ManifestAction {
+pub(super) enum ManifestAction {
     Read,
     DryRun,
     Write,
@@ -166,6 +167,9 @@ impl<'a> ManifestLoader<'a> {
     }
 
     pub(super) async fn write(&self, manifest: &Manifest) -> Result<(), ManifestFault> {
+        if !manifest.needs_adapting() {
+            return self.write_adapted(manifest).await;
+        }
         let Some(adapted) = dump::adapt(self, manifest).boxed().await else { return Ok(()) };
         self.write_adapted(&adapted).await
     }
@@ -194,36 +198,25 @@ impl<'a> ManifestLoader<'a> {
             return Ok(Bytes::new());
         }
 
+        self.serve(request).await.into_body(manifest, action)
+    }
+
+    /// Passes a request through the server's filters.
+    pub(super) fn serve(&self, request: Request<IncomingBody>) -> BoxFuture<'static, LoadResponse> {
+        let service = FilterChain(Arc::clone(&self.service.0));
+        let connection = Arc::clone(&self.connection);
         // Box the future. Otherwise a program that spawns the startup future would hit rustc's
         // recursion limit.
-        let response = self.service.serve(request, Arc::clone(&self.connection)).boxed().await;
-        if action == ManifestAction::Write {
-            for warning in response.headers().get_all(WARNING) {
-                let warning = String::from_utf8_lossy(warning.as_bytes());
-                tracing::warn!("{}: {}", manifest.location, warning.trim_start_matches("299 - "));
-            }
-        }
-
-        let code = response.status();
-        let body =
-            response.into_body().collect().await.map(|body| body.to_bytes()).unwrap_or_default();
-        if code.is_success() {
-            return Ok(body);
-        }
-
-        let status = api::json::parse(&body).unwrap_or_default();
-        let message =
-            status["message"].as_str().map_or_else(|| String::from_utf8_lossy(&body), Into::into);
-        let message = match manifest.group_kind() {
-            ("", "Secret") => without_secret_values(&message, &manifest.object),
-            _ => message.into_owned(),
-        };
-        Err(ManifestFault::Rejected { code: code.as_u16(), message })
+        Box::pin(async move {
+            let (head, body) = service.serve(request, connection).boxed().await.into_parts();
+            let body = body.collect().await.map(|body| body.to_bytes()).unwrap_or_default();
+            LoadResponse(Response::from_parts(head, body))
+        })
     }
 
     /// Builds the HTTP request. A write is a server-side apply, or a create if the object has only
     /// a `generateName`.
-    fn build_request(
+    pub(super) fn build_request(
         &self,
         manifest: &Manifest,
         action: ManifestAction,
@@ -268,12 +261,14 @@ impl<'a> ManifestLoader<'a> {
             }
         };
 
+        let body = serde_json::to_vec(&*object)
+            .map_err(|error| ManifestFault::Malformed(error.to_string()))?;
         Request::builder()
             .method(method)
             .uri(uri)
             .header(CONTENT_TYPE, content_type)
             .header(USER_AGENT, LOAD_FIELD_MANAGER)
-            .body(IncomingBody::whole(object.to_string().into()))
+            .body(IncomingBody::whole(body.into()))
             .map_err(|error| ManifestFault::Malformed(error.to_string()))
     }
 
@@ -443,6 +438,38 @@ impl<'a> ManifestLoader<'a> {
         let served = self.catalog.peek();
         let entry = served.stores.peek(group, plural, namespace, name)?;
         Some(entry.object.value(&served.stores.find(group, plural)?.resource))
+    }
+}
+
+/// The server's response to the request for a manifest.
+pub(super) struct LoadResponse(Response<Bytes>);
+
+impl LoadResponse {
+    /// Logs the warnings of a write, and returns the body unless the request was rejected.
+    pub(super) fn into_body(
+        self,
+        manifest: &Manifest,
+        action: ManifestAction,
+    ) -> Result<Bytes, ManifestFault> {
+        let (head, body) = self.0.into_parts();
+        if action == ManifestAction::Write {
+            for warning in head.headers.get_all(WARNING) {
+                let warning = String::from_utf8_lossy(warning.as_bytes());
+                tracing::warn!("{}: {}", manifest.location, warning.trim_start_matches("299 - "));
+            }
+        }
+        if head.status.is_success() {
+            return Ok(body);
+        }
+
+        let status = api::json::parse(&body).unwrap_or_default();
+        let message =
+            status["message"].as_str().map_or_else(|| String::from_utf8_lossy(&body), Into::into);
+        let message = match manifest.group_kind() {
+            ("", "Secret") => without_secret_values(&message, &manifest.object),
+            _ => message.into_owned(),
+        };
+        Err(ManifestFault::Rejected { code: head.status.as_u16(), message })
     }
 }
 

@@ -3,8 +3,8 @@
 //! `read` parses the files before anything is stored, `order` sorts the objects, and
 //! [`ManifestLoader`] sends each object through the normal request path as a server-side apply. If
 //! the store already has webhooks or policies, [`PendingManifestLoader`] calls the loader and
-//! handles retries. Otherwise the `first` module calls it. `references` and `dump` adapt the output
-//! of `kubectl get -o yaml` to this server.
+//! handles retries. Otherwise `foundations` and `first` call it. `references` and `dump` adapt the
+//! output of `kubectl get -o yaml` to this server.
 
 mod apply;
 mod controller_waits;
@@ -13,6 +13,7 @@ mod dependencies;
 mod dump;
 mod effects;
 mod first;
+mod foundations;
 mod limits;
 mod order;
 mod pending;
@@ -31,6 +32,7 @@ use settings::config::ManifestSource;
 pub(crate) use apply::ManifestLoader;
 pub(crate) use default_roles::leave_roles_to_manifests;
 pub(crate) use first::apply_objects;
+pub(crate) use foundations::apply_foundations;
 pub(crate) use order::LoadPlan;
 pub(crate) use reload::{PendingManifestLoader, RETRIES_MAX};
 
@@ -174,6 +176,11 @@ impl Manifest {
     /// Whether it is a webhook configuration, a policy or a policy's binding.
     fn is_admission_rule(&self) -> bool {
         self.group_kind().0 == admission::dynamic::GROUP
+    }
+
+    /// Whether `dump::adapt` may change or skip it.
+    fn needs_adapting(&self) -> bool {
+        self.old_uid.is_some() || !self.references.is_empty()
     }
 
     fn name(&self) -> &str {

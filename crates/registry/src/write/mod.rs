@@ -6,6 +6,7 @@
 //! generate the code of an `async fn` again in each crate that awaits it.
 
 mod apply;
+mod commit_permit;
 pub(crate) mod committing;
 mod conversions;
 mod create;
@@ -41,6 +42,7 @@ use crate::objects::{Object, ObjectEntry, ObjectStore, metadata};
 use crate::resources::Resource;
 use crate::{Registry, Subresource, conversion, crd_changes, errors};
 
+pub use commit_permit::CommitPermit;
 pub use committing::UncancellableWrite;
 pub use conversions::Conversions;
 pub use delete::{Deleted, Deleter, Deletion};

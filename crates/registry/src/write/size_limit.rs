@@ -10,7 +10,7 @@ use serde_json::Value;
 use storage::etcd::ETCD_REQUEST_BYTES_MAX;
 use storage::{Error, Revision};
 
-use super::{RawJson, StoreError, WriteContext, upstream_size};
+use super::{RawJson, StoreError, WriteContext, commit_permit, upstream_size};
 use crate::objects::{CommitConditions, ObjectEntry, UnparsedText, metadata};
 use crate::resources::Resource;
 use crate::work;
@@ -108,6 +108,8 @@ impl WriteContext<'_> {
         put: PutRequest<'_>,
     ) -> Result<ObjectEntry, PutError> {
         let encoded = self.store.encode(put.key, object, put.raw, unparsed);
+        commit_permit::wait().await?;
+
         let json = &encoded.value;
         if is_well_below(json.len(), self.assumed_etcd_limit()) {
             let conditions = put.conditions.clone();

@@ -9,7 +9,7 @@ use futures_util::FutureExt as _;
 use kinds::services::NodePorts;
 use serde_json::{Value, json};
 
-use super::{Deleted, UpdatedObject, WriteContext};
+use super::{CommitPermit, Deleted, UpdatedObject, WriteContext};
 use crate::Subresource;
 use crate::hooks::Hooks;
 use crate::hooks::services::ServiceNetwork;
@@ -35,6 +35,28 @@ async fn create_sets_the_server_owned_fields_and_rejects_a_duplicate_name() {
     assert_eq!(cluster.get(&sent).await, Some(created));
     let again = cluster.create(&sent).await.unwrap_err();
     assert_eq!((again.code, &*again.message), (409, "configmaps \"a\" already exists"));
+}
+
+#[tokio::test]
+async fn a_write_that_needs_a_commit_permit_is_stored_only_once_that_is_granted() {
+    let cluster = TestCluster::start().await;
+    for (name, is_granted) in [("granted", true), ("dropped", false)] {
+        let sent = config_map(name);
+        let (permit, create) = CommitPermit::required_by(cluster.create(&sent));
+        let mut create = Box::pin(create);
+        assert!((&mut create).now_or_never().is_none());
+        // Once a later write is in the cache, so is every write before it.
+        cluster.create(&config_map(&format!("after-{name}"))).await.unwrap();
+        assert_eq!(cluster.get(&sent).await, None);
+
+        if is_granted {
+            permit.grant();
+        } else {
+            drop(permit);
+        }
+        assert_eq!(create.await.is_ok(), is_granted);
+        assert_eq!(cluster.get(&sent).await.is_some(), is_granted);
+    }
 }
 
 #[tokio::test]
