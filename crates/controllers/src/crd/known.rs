@@ -11,6 +11,7 @@ use serde_json::{Value, json};
 use storage::Revision;
 
 use super::VERSIONS;
+use super::compiler::CrdCompiler;
 use super::fills::Fills;
 use super::names::NameIndex;
 use registry::catalog::{Catalog, CustomResource};
@@ -26,7 +27,8 @@ pub(super) struct CachedCrd {
     pub(super) summary: Value,
     modified: Revision,
     state: CrdState,
-    /// The last compilation's inputs and result. The result is `None` if the CRD cannot be served.
+    /// The last compilation's inputs and result. The result is `None` if the CRD cannot be served,
+    /// and until [`CrdCache::wait_for_compiler`].
     compiled: Option<(CompileDigest, Option<Arc<Compiled>>)>,
     served: Option<ServedCrd>,
     /// Whether the cleanup has deleted all of the CRD's custom resources.
@@ -121,6 +123,7 @@ pub(super) struct CrdCache {
     /// Whether a served CRD was deleted or recompiled, or the last attempt to serve the CRDs
     /// failed.
     must_serve_again: bool,
+    compiler: CrdCompiler,
 }
 
 impl CrdCache {
@@ -150,11 +153,11 @@ impl CrdCache {
         chosen.cloned().collect()
     }
 
-    /// Syncs the cache with the stored CRDs. Only one of them is decoded at a time.
+    /// Syncs the cache with the stored CRDs.
     pub(super) async fn refresh(
         &mut self,
         stored: &[ObjectEntry],
-        resource: &Resource,
+        resource: &Arc<Resource>,
         catalog: &Catalog,
     ) {
         for entry in stored {
@@ -177,12 +180,12 @@ impl CrdCache {
         }
     }
 
-    /// Adds or updates a CRD, and compiles it if it is to be served.
+    /// Adds or updates a CRD, and starts to compile it if it is to be served.
     pub(super) async fn observe(
         &mut self,
         stored: &Object,
         modified: Revision,
-        resource: &Resource,
+        resource: &Arc<Resource>,
         catalog: &Catalog,
     ) {
         let name = &stored.metadata.name;
@@ -215,13 +218,22 @@ impl CrdCache {
         if known.is_wanted() {
             let digest = CompileDigest::of(&abridged);
             if known.compiled.as_ref().is_none_or(|(before, _)| *before != digest) {
-                known.compiled =
-                    Some((digest, compile(name, stored.value(resource), catalog).await));
+                self.compiler.start(stored, resource, catalog.features().release()).await;
+                known.compiled = Some((digest, None));
                 self.must_serve_again |= known.served.take().is_some();
             }
         }
 
         self.insert(name, known);
+    }
+
+    /// Waits until the observed CRDs are compiled. Call it before anything reads their compiled form.
+    pub(super) async fn wait_for_compiler(&mut self, catalog: &Catalog) {
+        while let Some((name, compiled)) = self.compiler.next(catalog).await {
+            if let Some(CachedCrd { compiled: Some((_, result)), .. }) = self.all.get_mut(&name) {
+                *result = compiled;
+            }
+        }
     }
 
     fn insert(&mut self, name: &str, known: CachedCrd) {
@@ -343,29 +355,6 @@ impl CrdCache {
     }
 }
 
-/// Compiles a CRD on a blocking thread; `None` if it cannot be served.
-async fn compile(name: &str, value: Value, catalog: &Catalog) -> Option<Arc<Compiled>> {
-    let release = catalog.features().release();
-    let compiled = tokio::task::spawn_blocking(move || Compiled::new(&value, release)).await;
-    let compiled = match compiled {
-        Ok(Ok(compiled)) => compiled,
-        Ok(Err(error)) => {
-            tracing::error!(%error, name, "a definition cannot be served");
-            return None;
-        }
-        Err(error) => {
-            tracing::error!(%error, name, "a definition could not be compiled");
-            return None;
-        }
-    };
-
-    if catalog.is_built_in(compiled.stored()) {
-        tracing::warn!(name, "a definition of a built-in kind is not served");
-        return None;
-    }
-    Some(Arc::new(compiled))
-}
-
 #[cfg(test)]
 mod tests {
     use registry::catalog::CatalogOptions;
@@ -393,6 +382,7 @@ mod tests {
         let resource = &served.stores.find(GROUP, PLURAL).unwrap().resource;
         let stored = Object::unstored(crd, resource.layout);
         known.observe(&stored, Revision(revision), resource, catalog).await;
+        known.wait_for_compiler(catalog).await;
     }
 
     /// A cache that has just read these CRDs.
