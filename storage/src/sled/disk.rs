@@ -29,6 +29,9 @@ use crate::backend::{Error, Revision};
 /// The backoff after a failed rewrite.
 const RETRY_PAUSE_MIN: Duration = Duration::from_secs(1);
 const RETRY_PAUSE_MAX: Duration = Duration::from_secs(60);
+/// A store with up to this much live data takes only a moment to rewrite. It is therefore not closed
+/// with a log that is too large, which each later start on it or on a copy would have to read.
+const CLOSING_REWRITE_BYTES_MAX: u64 = 8 << 20;
 
 /// The `Journal` that keeps its records in a sled log on disk.
 pub(super) struct DiskJournal {
@@ -172,14 +175,22 @@ impl DiskJournal {
             return false;
         }
         let disk = self.directory.space();
+        let is_idle = matches!(cause, MaintenanceCause::Compacted | MaintenanceCause::Closing);
         let is_wanted = cause == MaintenanceCause::MakeRoom
             || log.has_blobs()
-            || usage.is_too_large(cause == MaintenanceCause::Compacted)
+            || usage.is_too_large(is_idle)
             || usage.is_low_on_space(disk);
         // If the last rewrite ran out of disk space, wait for 25% more spare space before retrying.
         // Otherwise it would fail again.
         let bytes_for_a_retry = self.insufficient_bytes + self.insufficient_bytes / 4;
         is_wanted && space::spare_bytes(disk, self.live.bytes) > bytes_for_a_retry
+    }
+
+    /// A test's store that is not synced, or whose files are already gone, is not worth the wait.
+    fn may_rewrite_before_closing(&self) -> bool {
+        self.live.bytes <= CLOSING_REWRITE_BYTES_MAX
+            && self.directory.durability == Durability::Synced
+            && self.directory.check_log_is_own().is_ok()
     }
 
     /// Begins or continues a rewrite, and returns whether the new log has replaced the old one.
@@ -281,6 +292,9 @@ impl Journal for DiskJournal {
     fn maintain(&mut self, cause: MaintenanceCause) -> io::Result<bool> {
         if cause == MaintenanceCause::MakeRoom {
             self.wait_for_old_log_to_close();
+        }
+        if cause == MaintenanceCause::Closing && !self.may_rewrite_before_closing() {
+            return Ok(false);
         }
         if self.rewrite.is_none() && !self.is_rewrite_due(cause) {
             return Ok(false);

@@ -16,6 +16,8 @@ pub(super) enum MaintenanceCause {
     Compacted,
     /// A change does not fit on the disk.
     MakeRoom,
+    /// The store is being closed.
+    Closing,
 }
 
 /// Which kinds of crash an acknowledged write survives.

@@ -35,8 +35,8 @@ const RESERVED_COPY_FACTOR: u64 = 3;
 /// bytes. It is then rewritten, provided that `DiskUsage::is_worth_rewriting` holds. sled's cache
 /// holds the latest records of a log, so a larger value would cost memory too.
 const SLACK_BYTES: Tunable = Tunable::new(20 << 20).at_least(1 << 20);
-/// A lower threshold that is used instead of [`SLACK_BYTES`] right after a compaction, so that the
-/// log of an idle store shrinks too.
+/// A lower threshold that is used instead of [`SLACK_BYTES`] right after a compaction and when the
+/// store is closed, so that the log of an idle store shrinks too.
 const COMPACTION_SLACK_BYTES: Tunable = Tunable::new(4 << 20);
 /// Obsolete records justify a log rewrite once they total at least this many bytes, and at least an
 /// eighth of the live data's size.
@@ -63,8 +63,8 @@ impl DiskUsage {
             || (self.may_have_gaps && self.log_bytes > explained)
     }
 
-    pub(super) fn is_too_large(self, at_compaction: bool) -> bool {
-        let slack = if at_compaction { COMPACTION_SLACK_BYTES } else { SLACK_BYTES };
+    pub(super) fn is_too_large(self, is_idle: bool) -> bool {
+        let slack = if is_idle { COMPACTION_SLACK_BYTES } else { SLACK_BYTES };
         self.log_bytes > self.live_bytes * 9 / 2 + slack.get() as u64
     }
 

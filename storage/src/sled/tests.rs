@@ -67,6 +67,23 @@ async fn the_revision_survives_a_restart_even_if_the_newest_record_was_compacted
 }
 
 #[tokio::test]
+async fn a_small_store_with_mostly_obsolete_records_is_rewritten_when_it_is_closed() {
+    let directory = tempfile::tempdir().unwrap();
+    let store = open(directory.path());
+    let mut expected = store.commit(create("/a", "1").into()).await.unwrap().revision;
+    for letter in 'a'..='j' {
+        let value = letter.to_string().repeat(400_000);
+        expected = store.commit(update("/a", &value, expected).into()).await.unwrap().revision;
+    }
+    let before = keys(&store).await;
+    assert!(disk_bytes(directory.path()) > 6 << 20);
+
+    drop(store);
+    assert!(disk_bytes(directory.path()) < 3 << 20);
+    assert_eq!(keys(&open(directory.path())).await, before);
+}
+
+#[tokio::test]
 async fn a_watch_from_before_a_restart_is_too_old() {
     let directory = tempfile::tempdir().unwrap();
     {

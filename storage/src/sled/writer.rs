@@ -97,6 +97,10 @@ impl<J: Journal> JournalWriter<J> {
             clients = last + requests.len();
             self.check_disk();
         }
+
+        while self.maintain(MaintenanceCause::Closing) {
+            self.progress.record_progress();
+        }
     }
 
     /// Gives one turn each to small changes, a log rewrite and large changes. Returns whether

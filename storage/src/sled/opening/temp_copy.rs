@@ -20,6 +20,9 @@ use crate::sled::workspace::{Workspace, remove_marker_last};
 
 /// The store's size divided by this estimates the size of the snapshot that sled writes for a copy.
 const LOG_TO_SNAPSHOT_RATIO: u64 = 100;
+/// A store up to this size is copied into memory. sled syncs the log that it opens, so a copy on
+/// disk makes the start wait until all of it is written and deleted again.
+const IN_MEMORY_BYTES_MAX: u64 = 64 << 20;
 
 /// Where the directory of a copy may be. When sled reads a store from 0.1.6 or earlier, it can
 /// write objects into new blob files there.
@@ -72,11 +75,14 @@ impl TempStoreCopy {
             files.iter().map(|(file, _)| file_bytes(file)).sum::<io::Result<u64>>()?;
 
         let elsewhere = [std::env::temp_dir(), "/var/tmp".into(), "/dev/shm".into()];
-        let first_methods = [
+        let mut first_methods = [
             CopyMethod::Full { spare_bytes: RESERVE_BYTES },
             CopyMethod::SpaceSaving,
             CopyMethod::Full { spare_bytes: OPENING_BYTES },
         ];
+        if cfg!(target_os = "linux") && store_bytes <= IN_MEMORY_BYTES_MAX {
+            first_methods.swap(0, 1);
+        }
         let on_other_disks = elsewhere.iter().map(|place| CopyMethod::LogOnDiskOf(place));
 
         for method in first_methods.into_iter().chain(on_other_disks) {
