@@ -1,13 +1,18 @@
 //! The servers that are compared, and the flags that they all get.
 
 use std::path::Path;
+use std::time::Instant;
 
 use rcgen::{KeyPair, PKCS_RSA_SHA256, RsaKeySize};
 
 use super::Shapes;
 use crate::bench::Baseline;
+use crate::clock::now;
 use crate::error::Error;
-use crate::harness::{Folder, Program, Running, certificate_flags, path_flag, write_file};
+use crate::harness::{
+    Folder, Program, READY_WAIT, Running, certificate_flags, path_flag, write_file,
+};
+use crate::os::Signal;
 
 /// How this server is started.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
@@ -77,9 +82,10 @@ impl Side {
     }
 
     fn start_in(&self, folder: Folder, flags: Vec<String>) -> Result<Started<'_>, Error> {
+        let began = now();
         let running = self.program.start_with(folder.path(), &flags)?;
         running.wait_until_ready()?;
-        Ok(Started { running, side: self, flags, folder })
+        Ok(Started { running, side: self, began, flags, folder })
     }
 }
 
@@ -87,6 +93,8 @@ impl Side {
 pub(super) struct Started<'a> {
     pub(super) running: Running,
     pub(super) side: &'a Side,
+    /// When its first process was started.
+    pub(super) began: Instant,
     flags: Vec<String>,
     pub(super) folder: Folder,
 }
@@ -96,6 +104,16 @@ impl Started<'_> {
     pub(super) fn restart(self) -> Result<Self, Error> {
         drop(self.running);
         self.side.start_in(self.folder, self.flags)
+    }
+
+    /// Lets the server shut down, and starts it on the same store without the flag `omitted`.
+    pub(super) fn stop_and_start_without(mut self, omitted: &str) -> Result<Self, Error> {
+        for replica in &self.running.replicas {
+            replica.signal(Signal::TERM);
+            replica.process.finish(READY_WAIT)?;
+        }
+        self.flags.retain(|flag| flag.split('=').next() != Some(omitted));
+        self.restart()
     }
 }
 

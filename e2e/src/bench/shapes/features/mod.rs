@@ -3,6 +3,7 @@
 mod admission;
 mod commands;
 mod reads;
+mod starts;
 mod writes;
 
 use std::time::Duration;
@@ -53,7 +54,8 @@ impl Shapes {
         let mut sides = self.own_sides(&[Mode::Default])?;
         sides.extend(self.reference_side());
 
-        let features = [reads::all(), writes::all(), admission::all(), commands::all()];
+        let features =
+            [reads::all(), writes::all(), admission::all(), starts::all(), commands::all()];
         let features = features.into_iter().flatten().map(|feature| {
             let count = (feature.count * self.objects).div_ceil(USUAL_SIZE);
             (feature.name.replace("{}", &count.to_string()), count, feature)
@@ -75,7 +77,7 @@ impl Shapes {
         }
 
         let header = std::iter::once("feature").chain(sides.iter().map(|side| side.name.as_str()));
-        let title = "Features. A time is CPU time, with etcd's.";
+        let title = "Features. A time is CPU time, with etcd's, unless its row says wall-clock.";
         print(&markdown::table(title, &header.collect::<Vec<_>>(), &rows));
         failures.into_result()
     }
