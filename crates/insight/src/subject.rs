@@ -2,8 +2,11 @@
 
 use std::fmt;
 
+use api::json::Fields as _;
 use auth::User;
-use auth::user::NODES_GROUP;
+use auth::authorize::rbac::bootstrap;
+use auth::user::{NODES_GROUP, ServiceAccountName};
+use features::{Features, Release};
 use kinds::flow_rules::is_known_group_name;
 use serde::Serialize;
 
@@ -17,8 +20,7 @@ const KUBERNETES_NAMES: [&str; 5] = [
     "system:cloud-controller-manager",
     "aksService",
 ];
-const KUBERNETES_PREFIXES: [&str; 4] =
-    ["system:node:", "system:serviceaccount:kube-system:", "system:kube-", "eks:"];
+const KUBERNETES_PREFIXES: [&str; 3] = ["system:node:", "system:kube-", "eks:"];
 
 /// One user, or all members of one group.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -51,10 +53,17 @@ impl Subject {
         matches!(self, Self::Group(_))
     }
 
-    /// Whether these are nodes, the control plane or service accounts of `kube-system`.
-    pub(crate) fn is_part_of_kubernetes(&self) -> bool {
+    /// Whether these are nodes, the control plane, or all service accounts of `kube-system`.
+    pub(crate) fn is_kubernetes_itself(&self) -> bool {
         KUBERNETES_NAMES.contains(&self.name())
             || KUBERNETES_PREFIXES.iter().any(|prefix| self.name().starts_with(prefix))
+            || ServiceAccountName::from_user_name(self.name()).is_some_and(has_default_binding)
+    }
+
+    /// Also true for the other service accounts of `kube-system`, such as those of DNS or the network.
+    pub(crate) fn is_part_of_kubernetes(&self) -> bool {
+        let account = ServiceAccountName::from_user_name(self.name());
+        account.is_some_and(|it| it.namespace == "kube-system") || self.is_kubernetes_itself()
     }
 
     pub(crate) fn includes(&self, user: &User) -> bool {
@@ -67,6 +76,19 @@ impl Subject {
     fn is_in_log(&self, trace: &Trace) -> bool {
         trace.classes.iter().any(|class| self.includes(&class.user))
     }
+}
+
+/// Whether Kubernetes' default roles are bound to the account, with any feature gates.
+fn has_default_binding(account: ServiceAccountName<'_>) -> bool {
+    let features = Features::from_flag(Release::LATEST, ["AllAlpha=true,AllBeta=true"]);
+    let lines = bootstrap::policy_lines(features.unwrap_or_default()).flatten();
+    let mut objects =
+        lines.filter(|it| it.content().contains(account.name)).flat_map(|it| it.object());
+    objects.any(|object| {
+        let mut subjects = object.items("subjects").iter();
+        subjects
+            .any(|it| it.text("name") == account.name && it.text("namespace") == account.namespace)
+    })
 }
 
 impl fmt::Display for Subject {

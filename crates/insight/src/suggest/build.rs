@@ -6,6 +6,7 @@ use kinds::flow_rules::is_known_user_name;
 use super::{Error, Goal, Suggestion, place, size};
 use crate::lint::{self, Policy};
 use crate::simulate::{Forecast, Intent, LogReplayer, RoutingPlan, Simulation};
+use crate::text::count_with_noun;
 use crate::trace::Trace;
 use crate::{Configuration, Subject};
 
@@ -70,6 +71,12 @@ pub fn suggest(
         }
     };
     let new = draft.resulting_configuration(shares)?;
+    if let Some(level) = draft.lease_level() {
+        let seats = count_with_noun(new.seating.levels()[&level].limits.nominal, "seat");
+        notes.push(format!(
+            "Its Lease requests get another {seats}, in level {level}, so that it can stay a leader."
+        ));
+    }
     notes.extend(new_lint_findings(simulation.metrics.features.release(), before, &new)?);
 
     let simulation = Simulation { new: Some(&new), ..*simulation };

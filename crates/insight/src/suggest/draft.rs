@@ -13,6 +13,8 @@ const JAIL_QUEUE_LENGTH: u32 = 50;
 /// The queue length for a protected user. It equals the number of requests that one flow can have
 /// queued in the built-in level `workload-low`.
 const PROTECTED_QUEUE_LENGTH: u32 = 300;
+/// The shares of the level for a jailed user's Leases. A leader needs one request at a time.
+const LEASE_SHARES: u32 = 1;
 /// Each member of a group is a flow, and gets a few of the queues, so that one member cannot starve
 /// the others.
 const GROUP_QUEUES: u32 = 16;
@@ -53,6 +55,7 @@ fn subject_manifest(subject: &Subject) -> Value {
     }
 }
 
+/// The name of the FlowSchema for Leases, and of a jail's level for them.
 pub(super) fn lease_schema_name(name: &str) -> String {
     format!("{name}-leases")
 }
@@ -67,20 +70,31 @@ impl SuggestionDraft<'_> {
             }],
             "nonResourceRules": [{ "verbs": all, "nonResourceURLs": all }],
         });
+        let lease_level = self.lease_level();
         let leases = self.lease_precedence.map(|precedence| {
             let rule = json!({ "resourceRules": [{
                 "verbs": LEASE_VERBS, "apiGroups": ["coordination.k8s.io"],
                 "resources": ["leases"], "namespaces": all,
             }] });
-            self.schema_manifest(&lease_schema_name(&self.name), LEADER_ELECTION, precedence, rule)
+            let level = lease_level.as_deref().unwrap_or(LEADER_ELECTION);
+            self.schema_manifest(&lease_schema_name(&self.name), level, precedence, rule)
         });
         let schema = self.schema_manifest(&self.name, &self.name, self.precedence, everything);
+        let level = self.level_manifest(&self.name, shares, self.queue_length);
+        let lease_level = lease_level.map(|name| self.level_manifest(&name, LEASE_SHARES, None));
         // The FlowSchema for Leases comes before the general one, so that no Lease renewal goes to
         // the new level while the objects are being applied.
-        [self.level_manifest(shares)].into_iter().chain(leases).chain([schema]).collect()
+        [level].into_iter().chain(lease_level).chain(leases).chain([schema]).collect()
     }
 
-    fn level_manifest(&self, shares: u32) -> Value {
+    /// The level for a jailed user's Leases. In `leader-election`, a flood of them would delay the
+    /// renewals of every other leader.
+    pub(super) fn lease_level(&self) -> Option<String> {
+        let has_level = self.goal == Goal::Jail && self.lease_precedence.is_some();
+        has_level.then(|| lease_schema_name(&self.name))
+    }
+
+    fn level_manifest(&self, name: &str, shares: u32, queue_length: Option<u32>) -> Value {
         let mut limited = json!({ "nominalConcurrencyShares": shares, "lendablePercent": 0 });
         if self.goal == Goal::Jail {
             limited["borrowingLimitPercent"] = 0.into();
@@ -90,12 +104,12 @@ impl SuggestionDraft<'_> {
             (Subject::User(_), Goal::Jail) => (1, 1, JAIL_QUEUE_LENGTH),
             (Subject::User(_), Goal::Protect) => (1, 1, PROTECTED_QUEUE_LENGTH),
         };
-        let length = self.queue_length.unwrap_or(length);
+        let length = queue_length.unwrap_or(length);
         let queuing =
             json!({ "queues": queues, "handSize": hand_size, "queueLengthLimit": length });
         limited["limitResponse"] = json!({ "type": "Queue", "queuing": queuing });
         let spec = json!({ "type": "Limited", "limited": limited });
-        build_manifest("PriorityLevelConfiguration", &self.name, &spec)
+        build_manifest("PriorityLevelConfiguration", name, &spec)
     }
 
     fn schema_manifest(&self, name: &str, level: &str, precedence: i32, mut rule: Value) -> Value {

@@ -18,6 +18,9 @@ use crate::{Subject, lint};
 
 pub use self::build::{GivenSize, suggest};
 
+/// The first word in the names of a jail's objects.
+pub(crate) const JAIL_PREFIX: &str = "jail";
+
 /// The purpose of giving a user or a group a dedicated priority level.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -37,7 +40,7 @@ pub struct Suggestion {
     /// Whom the objects are for; `user` or `group` in JSON.
     #[serde(flatten)]
     pub subject: Subject,
-    /// The manifests: the level, then the FlowSchemas.
+    /// The manifests: the level, any level for Leases, and then the FlowSchemas.
     pub objects: Vec<Value>,
     /// The level's nominal seats on each server.
     pub seats: u64,

@@ -12,7 +12,7 @@ use auth::User;
 use auth::user::{MASTERS_GROUP, ServiceAccountName, node_name};
 
 use super::draft::lease_schema_name;
-use super::{Error, Goal, SuggestionDraft};
+use super::{Error, Goal, JAIL_PREFIX, SuggestionDraft};
 use crate::configuration::{LEADER_ELECTION, LEASE_VERBS, NODE_HIGH, level_name};
 use crate::lint::identity;
 use crate::request::user_with_implied_groups;
@@ -26,6 +26,7 @@ const PRECEDENCE_LIMIT: i32 = 1000;
 /// should stay where they are, so the suggested FlowSchema need not precede the built-in
 /// FlowSchemas for these levels. To protect a user, it need not precede the custom ones either. A
 /// group gets no FlowSchema for Leases, so it need not precede those that its members have.
+/// But a jail precedes all FlowSchemas for leader election, unless it is for Kubernetes itself.
 const VITAL_LEVELS: [&str; 3] = [EXEMPT, LEADER_ELECTION, NODE_HIGH];
 const NAME_CHARACTERS: usize = 48;
 /// Above this many Lease requests per second, a user is doing more than leader election, which
@@ -57,12 +58,14 @@ pub(super) fn choose_name_and_precedences<'a>(
     let others =
         || before.objects.schemas.values().filter(|it| !own.contains(&it.object.metadata.name));
 
+    let leaves_leader_election = goal == Goal::Jail && !subject.is_kubernetes_itself();
     let first = others()
         .filter(|it| {
             let level = level_name(&it.object);
             let keeps_requests =
                 it.is_built_in || goal == Goal::Protect || (subject.is_group() && level != EXEMPT);
-            !(keeps_requests && VITAL_LEVELS.contains(&level))
+            (leaves_leader_election && level == LEADER_ELECTION)
+                || !(keeps_requests && VITAL_LEVELS.contains(&level))
         })
         .map(|entry| &*entry.object)
         .filter(|schema| subjects(schema).any(may_match))
@@ -84,10 +87,12 @@ pub(super) fn choose_name_and_precedences<'a>(
             "Leases are not kept apart: a whole group could crowd {LEADER_ELECTION}."
         ));
         None
-    } else if !before.objects.levels.contains_key(LEADER_ELECTION) {
+    } else if goal == Goal::Protect && !before.objects.levels.contains_key(LEADER_ELECTION) {
         notes.push(format!("Leases are not kept apart: there is no level {LEADER_ELECTION}."));
         None
-    } else if trace.is_some_and(|trace| exceeds_lease_rate(&user.name, trace)) {
+    } else if goal == Goal::Protect
+        && trace.is_some_and(|trace| exceeds_lease_rate(&user.name, trace))
+    {
         notes.push(format!("Leases are not kept apart: so many would crowd {LEADER_ELECTION}."));
         None
     } else if has_lease_schema(&user, before, precedence, &own) {
@@ -172,7 +177,7 @@ fn has_lease_schema(user: &User, before: &Configuration, precedence: i32, own: &
 /// gets overwritten, because it has the same name. If the name is taken by a FlowSchema for other
 /// subjects, or by that FlowSchema's level, a number is appended.
 fn choose_object_name(goal: Goal, subject: &Subject, before: &Configuration) -> String {
-    let prefix = if goal == Goal::Jail { "jail" } else { "protect" };
+    let prefix = if goal == Goal::Jail { JAIL_PREFIX } else { "protect" };
     let short = subject.name().trim_start_matches("system:").trim_start_matches("serviceaccount:");
     let short: String = short.to_ascii_lowercase().chars().take(NAME_CHARACTERS).collect();
     let words = short.split(|it: char| !it.is_ascii_alphanumeric()).filter(|it| !it.is_empty());

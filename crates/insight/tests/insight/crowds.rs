@@ -32,7 +32,10 @@ fn a_suggested_jail_ends_the_others_429s_as_predicted() {
         let trace = trace(&log, &metrics);
         let suggestion = suggest(Goal::Jail, NOISY, &simulation, Some(&trace)).unwrap();
         let applied = jailed_state["objects"]["items"].as_array().unwrap();
-        for object in &suggestion.objects {
+        // The client sends no Lease requests, and the recorded jail has no level for them.
+        let is_for_leases =
+            |it: &&Value| it["metadata"]["name"].as_str().unwrap().ends_with("-leases");
+        for object in suggestion.objects.iter().filter(|it| !is_for_leases(it)) {
             assert!(applied.iter().any(|it| it["spec"] == object["spec"]), "{object}");
         }
         let ((_, before), (noisy, after)) = (rejections(&log), rejections(&jailed_log));

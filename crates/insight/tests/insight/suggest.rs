@@ -14,7 +14,7 @@ fn suggested(goal: Goal, user: &str, existing: &[Value]) -> Result<Vec<Value>, E
 }
 
 #[test]
-fn all_but_leases_goes_to_the_new_level_and_lint_finds_nothing() {
+fn all_but_leases_goes_to_the_new_level_and_lint_finds_only_a_moved_election() {
     let users = [
         "system:serviceaccount:ci:bot",
         "system:serviceaccount:kube-system:bot",
@@ -27,11 +27,10 @@ fn all_but_leases_goes_to_the_new_level_and_lint_finds_nothing() {
     for (user, goal) in users.into_iter().flat_map(|it| [(it, Goal::Jail), (it, Goal::Protect)]) {
         let objects = suggested(goal, user, &[]).unwrap();
         let [base, new] = [&[][..], &objects].map(|it| on_bootstrap(it, Server::default()));
-        assert_eq!(
-            lint(Release::default(), &new, &base, &Policy::default()).unwrap().findings,
-            [],
-            "{user}"
-        );
+        let findings = lint(Release::default(), &new, &base, &Policy::default()).unwrap().findings;
+        let is_moved = goal == Goal::Jail && user.ends_with("kube-system:bot");
+        let rules = Vec::from_iter(findings.iter().map(|finding| finding.rule));
+        assert_eq!(rules, Vec::from_iter(is_moved.then_some(Rule::MovedLeaderElection)), "{user}");
 
         let level = |user, method, uri| {
             let request = Request::new(user, &[], method, uri).unwrap();
@@ -44,7 +43,54 @@ fn all_but_leases_goes_to_the_new_level_and_lint_finds_nothing() {
 
         if !user.contains("node") {
             let lease = "/apis/coordination.k8s.io/v1/namespaces/a/leases/a";
-            assert_eq!(level(user, "PUT", lease), "leader-election", "{user}");
+            let expected = match goal == Goal::Protect || user == "system:kube-scheduler" {
+                true => "leader-election".to_owned(),
+                false => format!("{}-leases", level(user, "GET", "/apis")),
+            };
+            assert_eq!(level(user, "PUT", lease), expected, "{user}");
+        }
+    }
+}
+
+#[test]
+fn a_jail_takes_a_flood_of_leases_out_of_leader_election() {
+    let lease = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/a";
+    let mut for_all = schema("leases", "leader-election", "*");
+    for_all["spec"]["rules"][0]["resourceRules"][0]["resources"] = json!(["leases"]);
+    let agent = "system:serviceaccount:kube-system:agent";
+    let metrics = Metrics::default();
+
+    for (jailed, user, existing) in [
+        ("ann", "ann", vec![]),
+        ("ann", "ann", vec![for_all.clone()]),
+        ("dev", "ann", vec![for_all]),
+        (agent, agent, vec![]),
+    ] {
+        let flood = (0..300).map(|number| {
+            let mut event = event(user, f64::from(number) / 100.0, 0.01);
+            event["verb"] = "get".into();
+            event["requestURI"] = lease.into();
+            event
+        });
+        let trace = trace(lines(flood), &metrics);
+        let base = on_bootstrap(&existing, Server::default());
+
+        // Only the log shows that `dev` is a group.
+        for trace in [Some(&trace)].into_iter().chain((jailed == user).then_some(None)) {
+            let simulation = simulation(&base, None, &metrics);
+            let suggestion = suggest(Goal::Jail, jailed, &simulation, trace).unwrap();
+            let new =
+                on_bootstrap(&[&existing[..], &suggestion.objects].concat(), Server::default());
+            let request = Request::new(user, &["dev".to_owned()], "GET", lease).unwrap();
+            let placement = explain::request(&new, &metrics, &request).placement.unwrap();
+            assert!(
+                placement.level.starts_with("jail-") && placement.level_seats <= 12,
+                "{suggestion}"
+            );
+            assert_eq!(placement.level.ends_with("-leases"), jailed == user, "{suggestion}");
+
+            let is_announced = suggestion.to_string().contains("will report moved-leader-election");
+            assert_eq!(is_announced, user == agent, "{suggestion}");
         }
     }
 }
@@ -58,7 +104,7 @@ fn names_and_precedences_are_free_and_a_second_suggestion_repeats_the_first() {
     let second = suggested(Goal::Jail, "a-b", &existing).unwrap();
     let place =
         |it: &Value| format!("{} {}", it["metadata"]["name"], it["spec"]["matchingPrecedence"]);
-    assert_eq!([&first[2], &second[2]].map(place), ["\"jail-a-b\" 499", "\"jail-a-b-2\" 497"]);
+    assert_eq!([&first[3], &second[3]].map(place), ["\"jail-a-b\" 499", "\"jail-a-b-2\" 497"]);
     existing[1]["spec"]["matchingPrecedence"] = 3.into();
     assert!(matches!(suggested(Goal::Jail, "c", &existing), Err(Error::NoPrecedence(_))));
     assert!(matches!(suggested(Goal::Jail, "*", &[]), Err(Error::Name(_))));
