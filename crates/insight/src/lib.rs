@@ -39,6 +39,7 @@ mod text;
 pub mod top;
 pub mod trace;
 mod what_if;
+mod work_counters;
 
 pub use configuration::{Configuration, Server};
 pub use field_reader::FieldError;

@@ -11,6 +11,8 @@ use apf::estimate::{
 use apf::seating::Allotment;
 use features::{Features, Release};
 
+use crate::work_counters::WorkCounters;
+
 /// Values from a cluster's metrics. The default is empty.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Metrics {
@@ -25,13 +27,16 @@ pub struct Metrics {
     pub(crate) rejections: BTreeMap<RejectionLabels, f64>,
     /// When the server started, in seconds since 1970.
     pub(crate) started: Option<f64>,
+    /// When the metrics were read, if that is known more exactly than to the second.
+    pub(crate) scraped: Option<f64>,
+    pub(crate) work: WorkCounters,
     /// The execution time of all requests, by FlowSchema.
     executions: BTreeMap<String, ExecutionTime>,
     /// The execution time of watches, by FlowSchema and priority level.
     watch_executions: BTreeMap<(String, String), ExecutionTime>,
 }
 
-/// The sum and count of an execution time histogram: how long requests held their seats.
+/// The sum and count of a histogram of durations, such as how long requests held their seats.
 #[derive(Debug, Clone, Copy, Default, PartialEq)]
 pub(crate) struct ExecutionTime {
     pub(crate) seconds: f64,
@@ -44,6 +49,7 @@ pub(crate) struct LevelMetrics {
     pub(crate) least: f64,
     pub(crate) nominal: f64,
     pub(crate) current: f64,
+    pub(crate) has_current_limit: bool,
     pub(crate) most: Option<f64>,
     pub(crate) seats_in_use: f64,
     pub(crate) waiting: f64,
@@ -109,20 +115,19 @@ impl Metrics {
         let mut metrics = Self::default();
         let mut has_sizes = false;
         let mut started = None;
+        let mut work = WorkCounters::default();
 
         for (number, line) in (1..).zip(text.split_inclusive('\n')) {
             if let Some(seconds) = line.strip_prefix("process_start_time_seconds ") {
                 started = seconds.trim().parse().ok();
             }
+            work.record_line(line);
 
             let sample = line.trim().strip_prefix("apiserver_").and_then(|it| it.split_once('{'));
             let Some((name, rest)) = sample.filter(|(name, _)| READ.contains(name)) else {
                 continue;
             };
-            let sample = rest.rsplit_once('}').and_then(|(labels, rest)| {
-                Some((labels, rest.split_whitespace().next()?.parse().ok()?))
-            });
-            match sample {
+            match split_sample(rest) {
                 Some((labels, value)) => metrics.record_sample(name, labels, value),
                 None if line.ends_with('\n') => return Err(MetricsError::Sample(number)),
                 None => {}
@@ -133,7 +138,19 @@ impl Metrics {
         if metrics == Self::default() {
             return Err(MetricsError::Empty);
         }
-        Ok(Self { costs_by_count: !has_sizes, started, ..metrics })
+        Ok(Self { costs_by_count: !has_sizes, started, work, ..metrics })
+    }
+
+    /// Sets when the metrics were read, in seconds since 1970, for rates over a short time.
+    #[must_use]
+    pub fn scraped_at(self, seconds: f64) -> Self {
+        Self { scraped: Some(seconds), ..self }
+    }
+
+    /// When the server started, which tells the servers behind one address apart.
+    #[must_use]
+    pub fn start_time(&self) -> Option<f64> {
+        self.started
     }
 
     /// Sets the Kubernetes version whose rules are used to estimate a request's seats.
@@ -143,13 +160,7 @@ impl Metrics {
     }
 
     fn record_sample(&mut self, name: &str, labels: &str, value: f64) {
-        // These labels hold Kubernetes names, which have neither commas nor escapes.
-        let label = |name: &str| {
-            let mut pairs = labels.split(',').filter_map(|pair| pair.split_once('='));
-            pairs
-                .find(|(key, _)| key.trim() == name)
-                .map_or("", |(_, value)| value.trim_matches('"'))
-        };
+        let label = |name: &str| label_value(labels, name);
         let group = label("group");
         let resource = label("resource");
         let count = (value >= 0.0).then_some(value as u64);
@@ -215,8 +226,7 @@ impl Metrics {
     }
 
     pub(crate) fn mean_execution_seconds(&self, flow_schema: &str) -> Option<f64> {
-        let time = self.executions.get(flow_schema)?;
-        (time.requests > 0.0).then(|| time.seconds / time.requests)
+        self.executions.get(flow_schema)?.mean_seconds()
     }
 
     pub(crate) fn watch_execution_time(&self, schema: &str, level: &str) -> Option<ExecutionTime> {
@@ -245,8 +255,24 @@ impl Metrics {
     }
 }
 
+/// Splits the text after a sample's opening brace into its labels and its value.
+pub(crate) fn split_sample(text: &str) -> Option<(&str, f64)> {
+    let (labels, rest) = text.rsplit_once('}')?;
+    Some((labels, rest.split_whitespace().next()?.parse().ok()?))
+}
+
+/// The value of a label that holds a Kubernetes name, which has neither commas nor escapes.
+pub(crate) fn label_value<'a>(labels: &'a str, name: &str) -> &'a str {
+    let mut pairs = labels.split(',').filter_map(|pair| pair.split_once('='));
+    pairs.find(|(key, _)| key.trim() == name).map_or("", |(_, value)| value.trim_matches('"'))
+}
+
 impl ExecutionTime {
-    fn record_sample(&mut self, name: &str, value: f64) {
+    pub(crate) fn mean_seconds(self) -> Option<f64> {
+        (self.requests > 0.0).then(|| self.seconds / self.requests)
+    }
+
+    pub(crate) fn record_sample(&mut self, name: &str, value: f64) {
         if name.ends_with("_sum") {
             self.seconds += value;
         } else {
@@ -260,7 +286,10 @@ impl LevelMetrics {
         match name {
             "flowcontrol_lower_limit_seats" => self.least = value,
             "flowcontrol_nominal_limit_seats" => self.nominal = value,
-            "flowcontrol_current_limit_seats" => self.current = value,
+            "flowcontrol_current_limit_seats" => {
+                self.current = value;
+                self.has_current_limit = true;
+            }
             "flowcontrol_upper_limit_seats" => self.most = Some(value),
             "flowcontrol_request_wait_duration_seconds_sum" => self.waited_seconds += value,
             "flowcontrol_current_executing_seats" => self.seats_in_use += value,

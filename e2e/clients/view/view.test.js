@@ -276,6 +276,14 @@ test("a click during a pause shows that level, and changes no number", async () 
   assert.deepEqual(await numbers(), paused);
 });
 
+test("a reload keeps the chosen level", async () => {
+  const { page } = await view();
+  await page.locator('[data-level="node-high"]').click();
+  await page.reload();
+  await page.locator(".state.live").waitFor();
+  assert.equal(await page.locator(".shown [aria-pressed=true]").textContent(), "node-high");
+});
+
 test("nothing is cut off on a phone", async (context) => {
   const name = "long".repeat(15);
   const spec = { type: "Limited", limited: { limitResponse: { type: "Reject" } } };

@@ -1,6 +1,7 @@
 //! `apiserver apf view` and the samples of `apf top` against real servers, without a browser.
 //! `e2e/clients/view` tests the page's script.
 
+use std::collections::{BTreeSet, VecDeque};
 use std::fs;
 use std::io::{self, BufRead as _, BufReader};
 use std::net::{Shutdown, TcpListener, TcpStream};
@@ -97,7 +98,8 @@ impl Drop for View {
     }
 }
 
-/// One address that passes its connections on to the server that the test chooses.
+/// One address that passes its connections on to the server that the test chooses, or to several
+/// servers in turn.
 struct Balancer {
     port: u16,
     route: Arc<Mutex<Route>>,
@@ -105,7 +107,8 @@ struct Balancer {
 
 #[derive(Default)]
 struct Route {
-    server_port: Option<u16>,
+    /// The first one gets the next connection.
+    server_ports: VecDeque<u16>,
     clients: Vec<TcpStream>,
 }
 
@@ -113,7 +116,7 @@ impl Balancer {
     fn start(server: &Server) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let balancer = Self { port: listener.local_addr().unwrap().port(), route: Arc::default() };
-        balancer.switch_to(Some(server));
+        balancer.switch_to(&[server]);
 
         let route = Arc::clone(&balancer.route);
         std::thread::spawn(move || {
@@ -125,9 +128,9 @@ impl Balancer {
     }
 
     /// Closes the open connections, so that the client has to follow.
-    fn switch_to(&self, server: Option<&Server>) {
+    fn switch_to(&self, servers: &[&Server]) {
         let mut route = self.route.lock();
-        route.server_port = server.map(port_of);
+        route.server_ports = servers.iter().copied().map(port_of).collect();
         for client in route.clients.drain(..) {
             drop(client.shutdown(Shutdown::Both));
         }
@@ -136,7 +139,8 @@ impl Balancer {
 
 impl Route {
     fn connect(&mut self, client: TcpStream) -> io::Result<()> {
-        let port = self.server_port.ok_or(io::ErrorKind::ConnectionRefused)?;
+        let port = self.server_ports.pop_front().ok_or(io::ErrorKind::ConnectionRefused)?;
+        self.server_ports.push_back(port);
         let server = TcpStream::connect(("127.0.0.1", port))?;
         for (from, to) in [(&client, &server), (&server, &client)] {
             let mut from = from.try_clone()?;
@@ -205,13 +209,13 @@ fn the_429s_of_two_servers_behind_one_address_are_summed_from_their_first_respon
     reject(&first, 3);
     view.wait_for_429s(3);
 
-    balancer.switch_to(Some(&second));
+    balancer.switch_to(&[&second]);
     view.wait_for_text("2 API servers seen .*Another API server responded");
     reject(&second, 4);
     view.wait_for_429s(7);
 
     reject(&first, 2);
-    balancer.switch_to(Some(&first));
+    balancer.switch_to(&[&first]);
     let page = view.wait_for_429s(9);
     let row = "alice jail The level's seats were taken, and it has no queues. concurrency-limit 9 ";
     assert!(page.contains(row) && page.contains("2 API servers seen"), "{page}");
@@ -229,11 +233,11 @@ fn the_total_of_429s_outlasts_a_restart_and_a_deleted_level() {
     reject(&server, 3);
     view.wait_for_429s(3);
 
-    balancer.switch_to(None);
+    balancer.switch_to(&[]);
     view.wait_for_text("last read at .* ([3-9]|[0-9]{2,}) seconds ago");
     let server = server_with_full_jail();
     reject(&server, 5);
-    balancer.switch_to(Some(&server));
+    balancer.switch_to(&[&server]);
     let page = view.wait_for_429s(8);
     let seats_chart = page.split("current limit").last().unwrap().split("429s").next().unwrap();
     assert!(seats_chart.contains(": unknown"), "{page}");
@@ -404,4 +408,98 @@ fn top_fails_without_waiting_if_it_may_read_nothing() {
     let output = top.arg("--duration=5m").output().unwrap();
     let error = String::from_utf8(output.stderr).unwrap();
     assert!(output.status.code() == Some(2) && error.contains("permission is missing"), "{error}");
+}
+
+/// The report of `apf top` on one second, as JSON.
+fn top_report(port: u16, user: &Value, flags: &[&str]) -> Value {
+    let folder = tempfile::tempdir().unwrap();
+    let mut top = apf_command("top", port, user, folder.path());
+    let output = top.args(["--duration=1s", "-o", "json"]).args(flags).output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+    serde_json::from_slice(&output.stdout).unwrap()
+}
+
+#[test]
+fn top_reaches_each_server_behind_a_load_balancer() {
+    if skip_without("kubectl") {
+        return;
+    }
+    let quiet = Running::new();
+    let full = server_with_full_jail();
+    let balancer = Balancer::start(&quiet);
+    let admin = json!({"token": "admintoken"});
+
+    // Some builds of kubectl first ask for the server's version, on a connection of its own.
+    balancer.switch_to(&[&quiet, &quiet, &full]);
+    let report = std::thread::scope(|scope| {
+        let port = balancer.port;
+        let admin = &admin;
+        let top = scope.spawn(move || top_report(port, admin, &["--connections=4"]));
+        while !top.is_finished() {
+            reject(&full, 1);
+        }
+        top.join().unwrap()
+    });
+    assert_eq!(report["servers"], 2, "{report}");
+    let level = &report["levels"][0];
+    assert!(level["name"] == "jail" && level["server"] == 2, "{report}");
+
+    balancer.switch_to(&[&quiet, &full]);
+    assert_eq!(top_report(balancer.port, &admin, &["--connections=1"])["servers"], 1);
+}
+
+#[test]
+fn top_opens_no_connection_after_a_failed_login() {
+    if skip_without("kubectl") {
+        return;
+    }
+    let server = Running::new();
+    let folder = tempfile::tempdir().unwrap();
+    let version = "client.authentication.k8s.io/v1";
+    let status = json!({"token": "admintoken"});
+    let credential = json!({"apiVersion": version, "kind": "ExecCredential", "status": status});
+    // The login fails for each kubectl beside the first, and notes its process ID.
+    let plugin = folder.path().join("login");
+    let script =
+        r#"set -- "$TMPDIR"/apf-proxy-*; [ $# -lt 2 ] || { echo $PPID >>"$0.failed"; exit 1; }"#;
+    write_program(&plugin, &format!("#!/bin/sh\n{script}\necho '{credential}'\n"));
+
+    let exec = json!({"apiVersion": version, "command": plugin, "interactiveMode": "Never"});
+    let limits = top_report(port_of(&server), &json!({"exec": exec}), &[])["limits"].to_string();
+    assert!(limits.contains("No further API server was tried. The login failed"), "{limits}");
+    assert!(limits.contains("repeat the command") && !limits.contains("reload"), "{limits}");
+    let failed = fs::read_to_string(folder.path().join("login.failed")).unwrap();
+    assert_eq!(BTreeSet::from_iter(failed.lines()).len(), 1, "{failed}");
+}
+
+#[test]
+fn faults_appear_after_a_restart_that_enables_them() {
+    if skip_without("kubectl") {
+        return;
+    }
+    let server = Running::new();
+    let balancer = Balancer::start(&server);
+    let view = View::as_admin(balancer.port);
+    view.wait_for_text(r"live, .* 429s in ([2-9]|\d\d+) s .*Lint");
+
+    let server = server_with_full_jail();
+    balancer.switch_to(&[&server]);
+    view.wait_for_text("Faults Name Matched Fired Holding full ");
+}
+
+#[test]
+fn an_untrusted_certificate_is_reported_with_the_way_out() {
+    if skip_without("kubectl") {
+        return;
+    }
+    let server = Running::new();
+    let folder = tempfile::tempdir().unwrap();
+    let admin = json!({"token": "admintoken"});
+    let mut top = apf_command("top", port_of(&server), &admin, folder.path());
+    let cluster = json!({"server": format!("https://127.0.0.1:{}", port_of(&server))});
+    let verifying = kubeconfig_for(&cluster, &admin).to_string();
+    fs::write(folder.path().join("kubeconfig"), verifying).unwrap();
+
+    let error = String::from_utf8(top.output().unwrap().stderr).unwrap();
+    assert!(error.contains("x509") && error.contains("start this command again"), "{error}");
 }

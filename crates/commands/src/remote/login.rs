@@ -42,6 +42,14 @@ impl Login {
         self.is_asked_for.store(has_failed, Ordering::Relaxed);
     }
 
+    /// The error of the last attempt, if that has failed.
+    pub(crate) async fn failure(&self) -> Option<FetchError> {
+        match &*self.state.lock().await {
+            LoginState::Failed { why, .. } => Some(FetchError::Login(why.clone())),
+            LoginState::Untried | LoginState::Accepted => None,
+        }
+    }
+
     /// Sends a request, unless the login has failed and no retry is due. Requests are sent one at a
     /// time until one ends with neither a login failure nor a timeout.
     pub(crate) async fn guard<T>(

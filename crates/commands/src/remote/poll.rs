@@ -107,16 +107,22 @@ async fn read_dumps(upstream: &Upstream) -> Result<Sample, Failure> {
     Ok(Sample::read(&levels, &queues, &upstream.get(DUMP_REQUESTS, &[]).await?)?)
 }
 
-/// Returns how long the response took.
+/// Returns how long the scrape took.
 pub(super) async fn scrape(upstream: &Upstream, monitor: &Mutex<Monitor>) -> Duration {
     let start = Instant::now();
-    let response = upstream.get(METRICS, &[]).await;
+    let metrics = read_metrics(upstream).await;
     let took = start.elapsed();
-    match response.map_err(Failure::from).and_then(|text| Ok(Metrics::parse(&text)?)) {
+    match metrics {
         Ok(metrics) => monitor.lock().scrape(now(), metrics),
         Err(why) => monitor.lock().fail(Source::Metrics, why.to_string()),
     }
     took
+}
+
+pub(super) async fn read_metrics(upstream: &Upstream) -> Result<Metrics, Failure> {
+    let text = upstream.get(METRICS, &[]).await?;
+    let scraped = since_1970().as_secs_f64();
+    Ok(Metrics::parse(&text)?.scraped_at(scraped))
 }
 
 /// Fetches the FlowSchemas and priority levels.
@@ -148,22 +154,30 @@ async fn lint(
     Ok(Some(linted))
 }
 
-/// Polls the Faults. Most clusters do not serve them, so polling stops after a 404 or 403.
+/// Polls the Faults. Most clusters do not serve them, so after a 404 or 403, polling stops until
+/// the server restarts.
 async fn follow_faults(upstream: &Upstream, monitor: &Mutex<Monitor>) -> Infallible {
     let mut ticks = ticks(FAST_INTERVAL);
     loop {
         ticks.tick().await;
+        let restart = monitor.lock().last_possible_restart();
         let listed = upstream.get(FAULTS, &[]).await;
         let list = listed.as_deref().ok().and_then(|text| api::json::parse(text.as_bytes()));
         monitor.lock().rehearse(&list.unwrap_or_default());
         if let Err(FetchError::NotServed(_) | FetchError::Forbidden(_)) = listed {
-            std::future::pending::<()>().await;
+            while monitor.lock().last_possible_restart() == restart {
+                ticks.tick().await;
+            }
         }
     }
 }
 
 /// Seconds since 1970.
 pub(crate) fn now() -> u64 {
+    since_1970().as_secs()
+}
+
+fn since_1970() -> Duration {
     use api::time::Clock as _;
-    api::time::SystemClock.now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default().as_secs()
+    api::time::SystemClock.now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default()
 }

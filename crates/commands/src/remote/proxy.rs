@@ -67,8 +67,8 @@ impl Proxy {
         }
     }
 
-    pub(crate) fn upstream(&self) -> Upstream {
-        Upstream { socket: self.socket.clone(), login: Login::default() }
+    pub(crate) fn upstream(&self, login_advice: &'static str) -> Upstream {
+        Upstream { socket: self.socket.clone(), login: Login::default(), login_advice }
     }
 
     pub(crate) async fn ended(&mut self) -> KubectlError {

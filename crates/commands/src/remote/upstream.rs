@@ -15,6 +15,7 @@ use super::login::Login;
 /// How kubectl reports the failure of a credential plugin, and of its own OIDC client.
 const LOGIN_FAILURES: [&str; 4] =
     ["getting credentials", "refresh token", "refresh-token", "oidc:"];
+const CERTIFICATE_FAILURE: &str = "x509: ";
 const BODY_BYTES_MAX: usize = 64 << 20;
 const MESSAGE_CHARACTERS_MAX: usize = 400;
 
@@ -25,7 +26,13 @@ pub(crate) enum FetchError {
     Unreachable(String),
     #[error("The cluster did not respond within {} seconds.", .0.as_secs())]
     Timeout(Duration),
-    #[error("The login failed: {0}. To try again, reload the page or repeat the command.")]
+    // kubectl reads the kubeconfig only when it starts.
+    #[error(
+        "The cluster's certificate is not trusted: {0}. If the cluster has new certificates, update \
+         the kubeconfig and start this command again."
+    )]
+    Certificate(String),
+    #[error("The login failed: {0}")]
     Login(String),
     #[error("A permission is missing: {0}")]
     Forbidden(String),
@@ -38,6 +45,8 @@ pub(crate) enum FetchError {
 pub(crate) struct Upstream {
     pub(crate) socket: PathBuf,
     pub(crate) login: Login,
+    /// A sentence on how to try again after a failed login.
+    pub(crate) login_advice: &'static str,
 }
 
 impl Upstream {
@@ -59,19 +68,23 @@ impl Upstream {
             .await
             .map_err(|why| FetchError::Unreachable(why.to_string()))?;
         let text = String::from_utf8_lossy(&body);
+        let failed_login = |why: &str| FetchError::Login(format!("{why}. {}", self.login_advice));
 
         match code {
             StatusCode::OK => Ok(text.into_owned()),
-            StatusCode::UNAUTHORIZED => Err(FetchError::Login(
-                "the cluster does not accept this context's credentials".into(),
-            )),
+            StatusCode::UNAUTHORIZED => {
+                Err(failed_login("the cluster does not accept this context's credentials"))
+            }
             StatusCode::FORBIDDEN => Err(FetchError::Forbidden(message(&text))),
             StatusCode::NOT_FOUND => Err(FetchError::NotServed(path)),
             // The cluster sends its errors as a JSON Status, so this one comes from kubectl proxy.
             StatusCode::INTERNAL_SERVER_ERROR if !text.starts_with('{') => {
-                match LOGIN_FAILURES.iter().any(|words| text.contains(words)) {
-                    true => Err(FetchError::Login(message(&text))),
-                    false => Err(FetchError::Unreachable(message(&text))),
+                if LOGIN_FAILURES.iter().any(|words| text.contains(words)) {
+                    Err(failed_login(&message(&text)))
+                } else if text.contains(CERTIFICATE_FAILURE) {
+                    Err(FetchError::Certificate(message(&text)))
+                } else {
+                    Err(FetchError::Unreachable(message(&text)))
                 }
             }
             _ => Err(FetchError::Failed(code, message(&text))),

@@ -23,6 +23,9 @@ use crate::remote::{Kubectl, KubectlError};
 use crate::server::{Server, ServerError};
 use crate::subcommands::apf::view::Arguments;
 
+const LOGIN_ADVICE: &str =
+    "To try again, reload the page. If the kubeconfig has changed, start this command again.";
+
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
     #[error("cannot listen on 127.0.0.1:{0}: {1}")]
@@ -57,7 +60,7 @@ pub(crate) async fn serve(
     let cluster = format!("{} at {}", context.name, context.server);
     let paths = poll::PATHS.into_iter().chain(demo.is_some().then_some(demo::PATH));
     let mut proxy = Proxy::start(&kubectl, paths).await?;
-    let upstream = Arc::new(proxy.upstream());
+    let upstream = Arc::new(proxy.upstream(LOGIN_ADVICE));
 
     let monitor = Arc::new(Mutex::new(Monitor::new(now())));
     let token = web::token().ok_or(Error::Token)?;

@@ -131,7 +131,8 @@ mod tests {
     #[tokio::test]
     async fn only_get_requests_to_loopback_with_the_token_read_the_cluster() {
         let empty = tempfile::tempdir().unwrap();
-        let upstream = Upstream { socket: empty.path().join("none"), login: Login::default() };
+        let socket = empty.path().join("none");
+        let upstream = Upstream { socket, login: Login::default(), login_advice: "" };
         let page = router(Page {
             monitor: Arc::default(),
             upstream: Arc::new(upstream),

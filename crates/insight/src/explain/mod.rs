@@ -7,4 +7,5 @@ mod request;
 
 pub use attempt::{Attempt, Verdict};
 pub use log::{Landing, LogExplanation, Move, log};
+pub(crate) use request::GIVE_METRICS;
 pub use request::{Explanation, Placement, request};

@@ -11,6 +11,9 @@ use crate::request::{describe, timeout_parameter};
 use crate::text::{format_seconds, row, write_line, write_table};
 use crate::{Configuration, Metrics, Request};
 
+/// Advice that only the command `apf explain` can follow.
+pub(crate) const GIVE_METRICS: &str = "; give --metrics";
+
 /// What flow control does with a request.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -175,7 +178,7 @@ impl fmt::Display for Placement {
         };
         write_line(out, &format!("level {level} (nominal seats: {level_seats}), {when_full}"))?;
         let more = match self.unknown {
-            Some(unknown) => format!(" ({unknown} unknown; give --metrics)"),
+            Some(unknown) => format!(" ({unknown} unknown{GIVE_METRICS})"),
             None if *final_seats == 0 => String::new(),
             None => format!(
                 ", and {final_seats} for its watchers until {} after the response",

@@ -56,6 +56,12 @@ impl FlowSamples {
         self.samples.push_back((now, loads));
     }
 
+    /// The seats of the matching rows, summed over all samples.
+    pub(super) fn sum_of_seats(&self, matches: impl Fn(&FlowKey) -> bool) -> u64 {
+        let loads = self.samples.iter().flat_map(|(_, loads)| loads);
+        loads.filter(|(key, _)| matches(key)).map(|(_, load)| load.seats).sum()
+    }
+
     pub(super) fn heaviest(&self, count: usize) -> Vec<FlowUsage<'_>> {
         let mut flows = BTreeMap::new();
         let samples = self.samples.len() as f64;

@@ -14,6 +14,7 @@ use std::collections::BTreeMap;
 use apf::config::{EXEMPT, LevelKind};
 use apf::dump::{LevelRow, NoDump, QueueRow, RequestRow, SenderRow};
 use api::json::Fields as _;
+use auth::user::ServiceAccountName;
 use features::Release;
 use jiff::Timestamp;
 use serde_json::Value;
@@ -23,6 +24,7 @@ pub(crate) use self::flows::FlowUsage;
 use self::history::{LevelHistory, LevelLoad};
 pub(crate) use self::rejections::describe_reason;
 use self::rejections::{Rejections, spread_evenly};
+pub(crate) use self::servers::ScrapedServer;
 use self::servers::ScrapedServers;
 pub(crate) use self::totals::{SampleTotals, SenderKey, SenderLoad};
 use crate::lint::lint;
@@ -37,6 +39,12 @@ const WINDOW: u64 = 300;
 const DUMPS_FRESH_SECONDS: u64 = 3;
 /// The same for a sample from the metrics, which may be scraped only every ten seconds.
 const METRICS_FRESH_SECONDS: u64 = 14;
+
+/// Nobody is named unless executing requests were seen in the level this often.
+const SIGHTINGS_MIN: u64 = 5;
+/// What both the page and `apf top` say of a level for which [`Monitor::has_seen_holders`] fails.
+pub(crate) const SAW_TOO_LITTLE: &str =
+    "The samples saw too little to name anyone: they miss short requests and bursts.";
 
 /// The path prefix of the debug dumps. The live page's own request appears in every dump, so the
 /// table of users leaves out requests with this prefix.
@@ -173,6 +181,8 @@ pub struct Monitor {
     /// When a response last came from a different API server process, as after a restart or behind
     /// a load balancer.
     pub(crate) server_changed: Option<u64>,
+    /// When the dumps could last be read again after a failure.
+    recovered: Option<u64>,
 }
 
 impl Monitor {
@@ -211,6 +221,26 @@ impl Monitor {
         !self.is_interrupted && self.sampled.is_some_and(|sampled| now <= sampled + fresh_seconds)
     }
 
+    /// For how many seconds requests have had neither a response nor an error, if that is unusually
+    /// long.
+    pub(crate) fn silent_seconds(&self, now: u64) -> Option<u64> {
+        let has_failed = self.is_interrupted || (!self.has_sampled() && !self.problems.is_empty());
+        let seconds = now.saturating_sub(self.sampled.unwrap_or(self.watching_since));
+        (!has_failed && !self.is_live(now) && seconds > DUMPS_FRESH_SECONDS).then_some(seconds)
+    }
+
+    /// When there was last a sign that the server may have restarted, perhaps with other flags.
+    #[must_use]
+    pub fn last_possible_restart(&self) -> Option<u64> {
+        self.server_changed.max(self.recovered)
+    }
+
+    /// The start time of the server that was scraped last.
+    #[must_use]
+    pub fn server_start_time(&self) -> Option<f64> {
+        self.metrics.started
+    }
+
     /// Records the dumps that were read at `now`.
     pub fn sample(&mut self, now: u64, sample: Sample) {
         let Sample { levels, queues, requests, mut senders } = sample;
@@ -218,6 +248,7 @@ impl Monitor {
             // A lost connection or login gave every source this error, and is over for all.
             self.problems.retain(|_, other| *other != why);
             self.are_metrics_stale = true;
+            self.recovered = Some(now);
         }
 
         // Use the latest arrival time as the server's current time. This works because the dump
@@ -469,7 +500,36 @@ impl Monitor {
     /// caller reads them anew, because the linted ones can be seconds old.
     #[must_use]
     pub fn explain(&self, objects: Objects, request: &Request) -> explain::Explanation {
-        explain::request(&cluster_configuration(objects, self.seats()), &self.metrics, request)
+        // A real token always has these groups, but impersonation with other groups drops them.
+        let mut request = request.clone();
+        let groups = ServiceAccountName::from_user_name(&request.user.name).map(|it| it.groups());
+        for group in groups.into_iter().flatten() {
+            request.user.ensure_group(&group);
+        }
+        explain::request(&cluster_configuration(objects, self.seats()), &self.metrics, &request)
+    }
+
+    /// The load of a level in each second in which it could be read.
+    pub(crate) fn loads(&self, level: &str) -> impl Iterator<Item = &LevelLoad> {
+        self.levels.get(level).into_iter().flat_map(|level| &level.history.points).flatten()
+    }
+
+    /// Whether the samples show who held a level's seats. `sightings` is how often they saw one of
+    /// its requests executing.
+    pub(crate) fn has_seen_holders(&self, level: &str, sightings: u64) -> bool {
+        // If no sample saw the level even half full, others took the seats between the samples.
+        let limit = self.limits(level).map_or(0.0, |limits| limits.current.min(limits.nominal));
+        let is_busy = |load: &LevelLoad| load.waiting > 0 || 2.0 * load.seats as f64 > limit;
+        sightings >= SIGHTINGS_MIN && self.loads(level).any(is_busy)
+    }
+
+    /// The levels that rejected requests, and whose load is missing from the heaviest users.
+    pub(crate) fn levels_with_missed_users(&self) -> Vec<&str> {
+        let levels = self.levels.keys().map(String::as_str).filter(|name| {
+            let sightings = || self.users.sum_of_seats(|[_, _, level]| level == name);
+            self.rejections.total_of_level(name) > 0 && !self.has_seen_holders(name, sightings())
+        });
+        levels.collect()
     }
 
     pub(crate) fn limits(&self, level: &str) -> Option<&LevelMetrics> {

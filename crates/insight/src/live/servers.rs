@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use crate::Metrics;
 use crate::metrics::{LevelMetrics, RejectionLabels};
+use crate::work_counters::WorkCounters;
 
 /// How many servers are remembered. The server that has been silent longest is dropped first.
 const SERVERS_MAX: usize = 64;
@@ -18,13 +19,23 @@ pub(crate) struct ScrapedServer {
     pub(crate) started: Option<f64>,
     pub(crate) scraped: u64,
     /// The 429s that were counted for this server, also those before the window.
-    pub(crate) rejected: u64,
+    pub(crate) counted: BTreeMap<RejectionLabels, u64>,
     /// For how long they were counted.
     pub(crate) counted_seconds: u64,
     /// Whether a process that has just started responded next, as after a restart.
-    may_have_restarted: bool,
-    levels: BTreeMap<String, LevelMetrics>,
+    pub(crate) may_have_restarted: bool,
+    pub(crate) seats: Option<u64>,
+    pub(crate) levels: BTreeMap<String, LevelMetrics>,
     rejections: BTreeMap<RejectionLabels, f64>,
+    first_work: WorkReading,
+    last_work: WorkReading,
+}
+
+#[derive(Clone, Default)]
+struct WorkReading {
+    /// In seconds since 1970.
+    time: f64,
+    counters: WorkCounters,
 }
 
 /// What happened on one server between two scrapes of `/metrics`.
@@ -67,12 +78,21 @@ impl ScrapedServers {
             if let Some(previous) = self.known.back_mut() {
                 previous.may_have_restarted = true;
             }
-            Some(ScrapedServer { scraped: started, ..ScrapedServer::default() })
+            let first_work = WorkReading { time: started as f64, ..WorkReading::default() };
+            Some(ScrapedServer { scraped: started, first_work, ..ScrapedServer::default() })
         });
         let delta =
             before.as_ref().map(|server| server.change_to(now, metrics)).unwrap_or_default();
-        let before = before.unwrap_or_default();
-        let added = delta.rejections.iter().map(|(_, count)| *count);
+
+        let time = metrics.scraped.unwrap_or(now as f64);
+        let last_work = WorkReading { time, counters: metrics.work.clone() };
+        let mut server = before.unwrap_or_else(|| ScrapedServer {
+            first_work: last_work.clone(),
+            ..ScrapedServer::default()
+        });
+        for (labels, count) in delta.rejections.iter().filter(|(_, count)| *count > 0) {
+            *server.counted.entry(labels.clone()).or_default() += count;
+        }
 
         if self.known.len() == SERVERS_MAX {
             self.known.pop_front();
@@ -80,17 +100,25 @@ impl ScrapedServers {
         self.known.push_back(ScrapedServer {
             started: metrics.started,
             scraped: now,
-            rejected: added.fold(before.rejected, u64::saturating_add),
-            counted_seconds: before.counted_seconds + delta.seconds,
+            counted_seconds: server.counted_seconds + delta.seconds,
             may_have_restarted: false,
+            seats: metrics.seats(),
             levels: metrics.levels.clone(),
             rejections: metrics.rejections.clone(),
+            last_work,
+            ..server
         });
         delta
     }
 }
 
 impl ScrapedServer {
+    /// What the server did between its first and its last scrape, and in how many seconds.
+    pub(crate) fn work(&self) -> Option<(WorkCounters, f64)> {
+        let seconds = self.last_work.time - self.first_work.time;
+        (seconds > 0.0).then(|| (self.last_work.counters.since(&self.first_work.counters), seconds))
+    }
+
     fn change_to(&self, now: u64, metrics: &Metrics) -> ScrapeDelta {
         let rejections = metrics.rejections.iter().map(|(labels, after)| {
             let before = self.rejections.get(labels).unwrap_or(&0.0);

@@ -388,3 +388,44 @@ fn a_node_without_its_group_is_pointed_to_that_group() {
         assert_eq!(text.contains("is in the group system:nodes"), is_pointed, "{text}");
     }
 }
+
+#[test]
+fn a_service_account_is_explained_with_the_groups_of_its_token() {
+    let user = "system:serviceaccount:default:default";
+    let request = Request::new(user, &["team-a".to_owned()], "GET", "/api/v1/pods").unwrap();
+    let explained = Monitor::default().explain(Objects::bootstrap(Release::default()), &request);
+    let text = crate::page::live::explanation(&explained, 0);
+    assert!(text.contains("level workload-low") && text.contains("team-a"), "{text}");
+    assert!(text.contains("(sizes unknown)") && !text.contains("--metrics"), "{text}");
+}
+
+#[test]
+fn a_silent_server_gets_an_alert_before_the_requests_time_out() {
+    let is_alerted = |monitor: &Monitor, now| page_text(monitor, now).contains("does not respond");
+    let mut monitor = Monitor::new(90);
+    assert_eq!([93, 94].map(|now| is_alerted(&monitor, now)), [false, true]);
+    monitor.sample(100, dumps_with_rejections(0));
+    assert_eq!([103, 104].map(|now| is_alerted(&monitor, now)), [false, true]);
+    monitor.fail(Source::Dumps, "Refused.".to_owned());
+    assert!(!is_alerted(&monitor, 104));
+}
+
+#[test]
+fn the_heaviest_users_say_if_the_samples_missed_a_level_that_rejects() {
+    let time = "2026-01-01T00:00:01Z";
+    let requests = format!(
+        "PriorityLevelName, FlowSchemaName, FlowDistingsher, ArriveTime, InitialSeats, FinalSeats, \
+         StartTime, UserName, Verb, APIPath, Namespace, Resource, SubResource\n\
+         tight, all, , {time}, 3, 0, {time}, ann, list, /, , pods, \n"
+    );
+    for (senders, is_missed) in [(Vec::new(), true), (SenderRow::read(&requests).unwrap(), false)] {
+        let mut monitor = Monitor::new(100);
+        for second in 0..5 {
+            let sample = Sample { senders: senders.clone(), ..dumps_with_rejections(second) };
+            monitor.sample(100 + second, sample);
+        }
+        let text = page_text(&monitor, 104);
+        let remark = "Heaviest users Requests got a 429 in tight. The samples saw too little";
+        assert_eq!(text.contains(remark), is_missed, "{text}");
+    }
+}

@@ -72,6 +72,10 @@ impl<'a> RoutingPlan<'a> {
         self.route(class).placed.level_name()
     }
 
+    pub(crate) fn is_exempt(&self, class: u32) -> bool {
+        self.route(class).placed.allotment.spec.is_exempt()
+    }
+
     pub(crate) fn schema_name(&self, class: u32) -> &'a str {
         self.route(class).placed.schema_name()
     }

@@ -4,12 +4,15 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use apf::classify::SubjectMatcher;
+use api::flowcontrol::v1::FlowSchema;
 use auth::user::ServiceAccountName;
 use serde::Serialize;
 
 use super::Query;
-use super::next_step::NextStep;
-use crate::live::describe_reason;
+use super::cause::Cause;
+use super::next_step::{Adviser, NextStep};
+use crate::live::{SAW_TOO_LITTLE, describe_reason};
 use crate::text::{count_with_noun, write_line};
 use crate::{Configuration, Subject};
 
@@ -35,6 +38,9 @@ pub(super) struct Usage<'a> {
 #[serde(rename_all = "camelCase")]
 pub(super) struct TroubledLevel {
     pub(super) name: String,
+    /// The number of the API server, if several were sampled.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) server: Option<usize>,
     /// `None` if the 429s could not be counted.
     pub(super) rejected: Option<u64>,
     /// Empty for a log, which has no reasons.
@@ -46,6 +52,8 @@ pub(super) struct TroubledLevel {
     /// The logged requests that waited for a second or more.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) delayed: Option<u64>,
+    #[serde(flatten)]
+    pub(super) cause: Cause,
     /// Whether the input shows well enough who held the seats.
     pub(super) is_seat_time_known: bool,
     pub(super) holder: Option<SeatHolder>,
@@ -105,6 +113,22 @@ pub(super) struct Diagnosis {
     evidence: Evidence,
 }
 
+impl Evidence {
+    /// The advice for when the input does not show who held the seats.
+    pub(super) fn way_to_see_more(self) -> &'static str {
+        match self {
+            Self::Log => {
+                "To see who holds the seats, sample the cluster while the trouble lasts, with \
+                 `apiserver apf top --context NAME`."
+            }
+            Self::Samples => {
+                "To see who holds the seats, sample for longer with --duration, or pass an audit \
+                 log with --audit, which has every request."
+            }
+        }
+    }
+}
+
 impl Diagnosis {
     pub(super) fn new(
         mut troubled: Vec<LevelTraffic<'_>>,
@@ -124,7 +148,10 @@ impl Diagnosis {
         victims.sort_by(|a, b| a.load.total_cmp(&b.load));
         victims.truncate(VICTIMS_MAX);
 
-        let next = NextStep::choose(&troubled, evidence, configuration, query);
+        // A jail comes last, so that its 429s hide no other trouble.
+        let advisers =
+            troubled.iter().map(|traffic| Adviser { traffic, evidence, configuration, query });
+        let next = advisers.min_by_key(Adviser::is_jail).map(|adviser| adviser.advise());
         let levels = troubled.into_iter().map(|traffic| traffic.level).collect();
         Self { levels, victims, next, evidence }
     }
@@ -134,6 +161,9 @@ impl Diagnosis {
             write_line(out, &level.describe_trouble())?;
             for reason in &level.reasons {
                 write_line(out, &format!("  {reason}"))?;
+            }
+            for line in level.cause.lines() {
+                write_line(out, &format!("  {line}"))?;
             }
             write_line(out, &format!("  {}", level.describe_holder(self.evidence)))?;
         }
@@ -189,6 +219,19 @@ impl SeatHolder {
             Subject::Group(name) => namespace_group(user).as_ref() == Some(name),
         }
     }
+
+    /// Whether the FlowSchema names nobody else.
+    pub(super) fn is_alone_in(&self, schema: &FlowSchema) -> bool {
+        let is_group = self.subject.is_group();
+        let subjects = schema.spec.rules.iter().flat_map(|rule| &rule.subjects);
+        subjects.map(SubjectMatcher::new).all(|matcher| match matcher {
+            SubjectMatcher::Nobody => true,
+            SubjectMatcher::Everybody => false,
+            SubjectMatcher::User(name) => self.includes(&name),
+            SubjectMatcher::UserNamePrefix(prefix) => is_group && self.includes(&(prefix + "any")),
+            SubjectMatcher::Group(name) => is_group && name == self.subject.name(),
+        })
+    }
 }
 
 impl LevelTraffic<'_> {
@@ -234,7 +277,8 @@ impl TroubledLevel {
             format!("made {} wait for a second or more", count_with_noun(count, "request"))
         });
         let troubles: Vec<_> = [rejected, waiting, delayed].into_iter().flatten().collect();
-        format!("Level {} {}.", self.name, troubles.join(", and "))
+        let server = self.server.map(|number| format!(" on server {number}")).unwrap_or_default();
+        format!("Level {}{server} {}.", self.name, troubles.join(", and "))
     }
 
     fn describe_holder(&self, evidence: Evidence) -> String {
@@ -242,9 +286,7 @@ impl TroubledLevel {
             return match (self.is_seat_time_known, evidence) {
                 (true, _) => "No user or namespace had most of the seat time.",
                 (false, Evidence::Log) => "The log does not show who held the seats.",
-                (false, Evidence::Samples) => {
-                    "The samples saw too little to name anyone: they miss short requests and bursts."
-                }
+                (false, Evidence::Samples) => SAW_TOO_LITTLE,
             }
             .to_owned();
         };

@@ -1,6 +1,8 @@
 //! Sums seat usage by user, resource or another property, for `apiserver apf top`. This file does
 //! that for an audit log, and [`SampledTop`] for samples of a running cluster.
 
+mod cause;
+mod connection;
 mod diagnosis;
 mod logged_trouble;
 mod next_step;
@@ -20,7 +22,7 @@ use crate::simulate::{self, RoutingPlan};
 use crate::trace::{Outcome, Reading, SECOND, Trace};
 use crate::{Configuration, Metrics};
 pub use query::{By, Moment, Order, Query, QueryError};
-pub use sampled::SampledTop;
+pub use sampled::{SampledTop, Samples};
 
 /// A table of a log's requests, grouped by properties such as user or resource.
 #[derive(Debug, Clone, PartialEq, Serialize)]
@@ -99,7 +101,7 @@ pub fn log(
     let plan = RoutingPlan::new(configuration, metrics, &trace.classes);
     let executed = simulate::execution_times(trace, &plan);
     let mut top = aggregate_requests(trace, &plan, &executed, query);
-    let troubled = logged_trouble::troubled_levels(trace, &plan, &executed, &window);
+    let troubled = logged_trouble::troubled_levels(trace, configuration, &plan, &executed, &window);
     top.diagnosis = Diagnosis::new(troubled, Evidence::Log, Some(configuration), query);
 
     if let Some(cause) = trace.untimed_streaming_lists_warning(configuration, &window) {

@@ -1,28 +1,31 @@
-//! Chooses the one command or change with which a report ends.
+//! The advice with which a report ends. Only the reader knows whether a load is wanted, so the advice
+//! asks that, and gives a way for either answer.
 
 use std::collections::BTreeSet;
 use std::fmt;
 
 use apf::bootstrap::AUTOUPDATE_ANNOTATION;
-use apf::classify::SubjectMatcher;
-use apf::config::Queuing;
+use apf::seating::Allotment;
 use api::flowcontrol::v1::FlowSchema;
 use api::text::shell_quote;
-use serde::Serialize;
+use serde::{Serialize, Serializer};
 
 use super::Query;
-use super::diagnosis::{Evidence, LevelTraffic, SeatHolder, Usage};
+use super::diagnosis::{Evidence, LevelTraffic, Usage};
 use crate::Configuration;
 use crate::configuration::level_name;
+use crate::suggest::JAIL_PREFIX;
 use crate::text::write_line;
 
-/// The kinds of advice.
+/// What to do first, or else what to do about a load that is not wanted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 enum Action {
+    StopExempt,
+    FixDependency,
     Distinguish,
     Jail,
-    Tune,
+    Protect,
     LookCloser,
     FixClient,
 }
@@ -31,136 +34,144 @@ enum Action {
 pub(super) struct NextStep {
     action: Action,
     level: String,
-    text: String,
+    #[serde(rename = "text", serialize_with = "as_one_text")]
+    lines: Vec<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     command: Option<String>,
 }
 
 /// What the advice for one level is made from.
-struct Adviser<'a> {
-    traffic: &'a LevelTraffic<'a>,
-    evidence: Evidence,
+pub(super) struct Adviser<'a> {
+    pub(super) traffic: &'a LevelTraffic<'a>,
+    pub(super) evidence: Evidence,
     /// `None` if the cluster's objects cannot be read.
-    configuration: Option<&'a Configuration>,
-    query: &'a Query,
-}
-
-impl NextStep {
-    /// The advice for the first level. A client that slows down only itself comes last, so that the
-    /// 429s of a jail hide no other trouble.
-    pub(super) fn choose(
-        troubled: &[LevelTraffic<'_>],
-        evidence: Evidence,
-        configuration: Option<&Configuration>,
-        query: &Query,
-    ) -> Option<Self> {
-        let steps = troubled
-            .iter()
-            .map(|traffic| Adviser { traffic, evidence, configuration, query }.advise());
-        steps.min_by_key(|step| step.action == Action::FixClient)
-    }
+    pub(super) configuration: Option<&'a Configuration>,
+    pub(super) query: &'a Query,
 }
 
 impl Adviser<'_> {
-    fn advise(&self) -> NextStep {
-        let level = &self.traffic.level;
-        if !level.is_seat_time_known {
-            return self.look_closer();
+    pub(super) fn advise(&self) -> NextStep {
+        let level = self.traffic.level.name.clone();
+        let cause = &self.traffic.level.cause;
+        if let Some(exempt) = &cause.exempt {
+            let names = exempt.names();
+            let lines = vec![format!(
+                "stop or slow down the exempt requests of {names}. To limit them, take their users \
+                 out of system:masters, or out of the FlowSchema that exempts them."
+            )];
+            return NextStep { action: Action::StopExempt, level, lines, command: None };
         }
-        let Some(holder) = &level.holder else {
-            return self.distinguish(None).unwrap_or_else(|| self.tune(""));
+
+        let dependency = cause.slow_dependencies.first().map(|slow| {
+            (Action::FixDependency, format!("find out why {} is slow.", slow.dependency))
+        });
+        let distinguisher = self.distinguish().map(|text| (Action::Distinguish, text));
+        let (action, if_unwanted, command) = self.curb_load();
+        let question = (action, format!("is the load in level {level} wanted?"));
+
+        let steps = Vec::from_iter(dependency.into_iter().chain(distinguisher).chain([question]));
+        let mut lines = vec![steps[0].1.clone()];
+        lines.extend(steps[1..].iter().map(|(_, text)| format!("If the trouble remains: {text}")));
+        lines.extend([
+            format!("  If it is, {}", self.add_seats()),
+            format!("  If not, {if_unwanted}"),
+        ]);
+        NextStep { action: steps[0].0, level, lines, command }
+    }
+
+    /// Whether the level's trouble may be meant, as a jail's is.
+    pub(super) fn is_jail(&self) -> bool {
+        self.is_holder_alone() || self.traffic.level.name.split('-').next() == Some(JAIL_PREFIX)
+    }
+
+    fn add_seats(&self) -> String {
+        let name = &self.traffic.level.name;
+        if name == "catch-all" {
+            return format!(
+                "add a FlowSchema that sends it to another level, because {name} cannot be changed."
+            );
+        }
+
+        let seats = self.traffic.level.cause.seats;
+        let has_cap = self.configuration.zip(self.allotment());
+        let has_cap = has_cap.is_some_and(|(it, level)| level.limits.max < it.server.seats);
+        let other_field = if seats.is_some_and(|seats| seats.is_below_nominal()) {
+            "lower its `lendablePercent`, or "
+        } else if seats.map_or(has_cap, |seats| seats.idle_beyond_cap.is_some()) {
+            "raise its `borrowingLimitPercent`, or "
+        } else {
+            ""
         };
 
-        let subject = &holder.subject;
-        let saw_others = self.traffic.usages.iter().any(|usage| !holder.includes(usage.user));
-        let is_alone = !saw_others && !self.may_hide_others(holder);
-        if !is_alone && let Some(step) = self.distinguish(Some(holder)) {
-            return step;
+        let mut text = format!(
+            "give the level more seats: {other_field}raise its `nominalConcurrencyShares`."
+        );
+        if self.allotment().is_some_and(|level| level.spec.queuing().is_none()) {
+            text += " For bursts, let it queue, with `limitResponse: {type: Queue, queuing: {}}`.";
         }
-        if subject.is_part_of_kubernetes() {
-            return self
-                .tune(&format!("the cluster depends on {subject}, so do not limit it, but "));
+        if self
+            .configuration
+            .and_then(|it| it.objects.levels.get(name))
+            .is_some_and(|it| it.is_built_in)
+        {
+            text += &format!(
+                " Also set its annotation `{AUTOUPDATE_ANNOTATION}: \"false\"`, or the server \
+                 reverts the change."
+            );
         }
-        if is_alone {
+        text
+    }
+
+    /// The way to deal with a load that is not wanted, and its command.
+    fn curb_load(&self) -> (Action, String, Option<String>) {
+        let level = &self.traffic.level;
+        let protect = self.command("suggest --protect USER");
+        let protect = format!("keep seats for whoever must not fail, with `{protect}`.");
+        let Some(subject) = level.holder.as_ref().map(|holder| &holder.subject) else {
+            return match level.is_seat_time_known {
+                true => (Action::Protect, protect, None),
+                false => (
+                    Action::LookCloser,
+                    format!("{protect} {}", self.evidence.way_to_see_more()),
+                    None,
+                ),
+            };
+        };
+
+        if self.is_holder_alone() {
             let text = format!(
-                "{subject} is alone in level {}, and slows down only itself. To make it send less, \
-                 see what it sends:",
-                level.name
+                "make {subject} send less. It is alone in the level, and slows down only itself. \
+                 This shows what it sends:"
             );
             let mut command = self.command("top --by user,verb,resource");
             for (flag, moment) in [("after", self.query.after), ("before", self.query.before)] {
                 command.extend(moment.map(|moment| format!(" --{flag} {moment}")));
             }
-            return self.step(Action::FixClient, text, Some(command));
-        }
-
-        let condition = match saw_others {
-            true => "",
-            false => {
-                "the samples saw no other user, but they miss rejected requests. If others get 429s, "
-            }
-        };
-        let flag = if subject.is_group() { "--jail-group" } else { "--jail" };
-        let text =
-            format!("{condition}move {subject} to a small level of its own. This writes it:");
-        let command = self.command(&format!("suggest {flag} {}", shell_quote(subject.name())));
-        self.step(Action::Jail, text, Some(command))
-    }
-
-    fn look_closer(&self) -> NextStep {
-        let text = match self.evidence {
-            Evidence::Log => {
-                "while the trouble lasts, sample the cluster with `apiserver apf top --context NAME`."
-            }
-            Evidence::Samples => {
-                "sample for longer with --duration, or pass an audit log with --audit, which has \
-                 every request."
-            }
-        };
-        self.step(Action::LookCloser, text.to_owned(), None)
-    }
-
-    fn tune(&self, preface: &str) -> NextStep {
-        let name = &self.traffic.level.name;
-        let change = match self.configuration.is_some() && self.queuing().is_none() {
-            true => format!(
-                "let level {name} queue, with `limitResponse: {{type: Queue, queuing: {{}}}}`."
-            ),
-            false => format!("raise `nominalConcurrencyShares` of level {name}."),
-        };
-        let level = self.configuration.and_then(|it| it.objects.levels.get(name));
-        let text = if name == "catch-all" {
-            format!(
-                "{preface}add a FlowSchema that sends these requests to another level, because \
-                 {name} cannot be changed."
-            )
-        } else if level.is_some_and(|level| level.is_built_in) {
-            format!(
-                "{preface}{change} Also set its annotation `{AUTOUPDATE_ANNOTATION}: \"false\"`, \
-                 or the server reverts the change."
-            )
+            (Action::FixClient, text, Some(command))
+        } else if subject.is_kubernetes_itself() {
+            let text = format!("{protect} The cluster depends on {subject}, so do not limit it.");
+            (Action::Protect, text, None)
         } else {
-            format!("{preface}{change}")
-        };
-        self.step(Action::Tune, text, None)
+            let flag = if subject.is_group() { "--jail-group" } else { "--jail" };
+            let command = self.command(&format!("suggest {flag} {}", shell_quote(subject.name())));
+            let text = format!("move {subject} to a small level of its own. This writes it:");
+            (Action::Jail, text, Some(command))
+        }
     }
 
     /// Advises to split the level's busiest FlowSchema into flows, if that would keep its users apart.
-    fn distinguish(&self, holder: Option<&SeatHolder>) -> Option<NextStep> {
+    fn distinguish(&self) -> Option<String> {
+        let holder = self.traffic.level.holder.as_ref();
         let is_heavy = |usage: &&Usage<'_>| holder.is_none_or(|it| it.includes(usage.user));
         let usages = self.traffic.usages.iter();
         let heaviest =
             usages.clone().filter(is_heavy).max_by(|a, b| a.seat_time.total_cmp(&b.seat_time))?;
         let name = heaviest.schema;
         let schema = self.schemas().find(|schema| schema.metadata.name == name)?;
-        if !self.has_queues_for_several_flows() || schema.spec.distinguisher_method.is_some() {
-            return None;
-        }
-
-        // The users of other FlowSchemas have their own flows already.
-        let (heavy, light): (Vec<_>, Vec<_>) =
-            usages.filter(|usage| usage.schema == name).partition(is_heavy);
-        if holder.is_some_and(|holder| light.is_empty() && !self.may_hide_users_of(schema, holder))
+        let dealer = self.allotment()?.spec.queuing()?.dealer;
+        if dealer.deck_size() <= dealer.hand_size()
+            || schema.spec.distinguisher_method.is_some()
+            || holder.is_some_and(|holder| holder.is_alone_in(schema))
         {
             return None;
         }
@@ -168,6 +179,8 @@ impl Adviser<'_> {
         // By user, a group would get a flow for each member, and fill all queues. By namespace, it
         // gets one flow only if its requests stay in a namespace that the others do not use.
         let method = if holder.is_some_and(|holder| holder.subject.is_group()) {
+            let (heavy, light): (Vec<_>, Vec<_>) =
+                usages.filter(|usage| usage.schema == name).partition(is_heavy);
             let namespaces: BTreeSet<_> = heavy.iter().map(|usage| usage.namespace).collect();
             if namespaces.len() > 1 || light.iter().any(|it| namespaces.contains(it.namespace)) {
                 return None;
@@ -176,34 +189,17 @@ impl Adviser<'_> {
         } else {
             "ByUser"
         };
-        let text = format!(
+        Some(format!(
             "all users of FlowSchema {name} share the same queues. To keep them apart, give it \
              `distinguisherMethod: {{type: {method}}}`."
-        );
-        Some(self.step(Action::Distinguish, text, None))
+        ))
     }
 
-    /// Whether the level may have rejected other users than `holder` without a trace.
-    fn may_hide_others(&self, holder: &SeatHolder) -> bool {
-        match self.configuration {
-            Some(_) => self.schemas().any(|schema| self.may_hide_users_of(schema, holder)),
-            None => self.misses_rejected_requests(),
-        }
-    }
-
-    fn may_hide_users_of(&self, schema: &FlowSchema, holder: &SeatHolder) -> bool {
-        // A user with its own queues waits before it is rejected, and so appears in the samples.
-        let is_kept_apart = self.has_queues_for_several_flows()
-            && schema.spec.distinguisher_method.is_some()
-            && !holder.subject.is_group();
-        let mut subjects = schema.spec.rules.iter().flat_map(|rule| &rule.subjects);
-        self.misses_rejected_requests()
-            && !is_kept_apart
-            && subjects.any(|subject| matches_others(&SubjectMatcher::new(subject), holder))
-    }
-
-    fn misses_rejected_requests(&self) -> bool {
-        self.evidence == Evidence::Samples && self.traffic.level.rejected != Some(0)
+    /// Whether the level's FlowSchemas name nobody but the holder of its seats. The traffic cannot
+    /// show that, because samples miss those who get only 429s.
+    fn is_holder_alone(&self) -> bool {
+        let Some(holder) = &self.traffic.level.holder else { return false };
+        self.schemas().next().is_some() && self.schemas().all(|schema| holder.is_alone_in(schema))
     }
 
     /// The FlowSchemas that send requests to the level.
@@ -212,39 +208,24 @@ impl Adviser<'_> {
         all.map(|schema| &**schema).filter(|schema| level_name(schema) == self.traffic.level.name)
     }
 
-    fn queuing(&self) -> Option<Queuing> {
-        self.configuration?.seating.levels().get(&self.traffic.level.name)?.spec.queuing()
-    }
-
-    fn has_queues_for_several_flows(&self) -> bool {
-        self.queuing().is_some_and(|it| it.dealer.deck_size() > it.dealer.hand_size())
+    fn allotment(&self) -> Option<&Allotment> {
+        self.configuration?.seating.levels().get(&self.traffic.level.name)
     }
 
     fn command(&self, start: &str) -> String {
         let flags = self.query.input_flags.iter().map(|word| format!(" {}", shell_quote(word)));
         format!("apiserver apf {start}{}", flags.collect::<String>())
     }
-
-    fn step(&self, action: Action, text: String, command: Option<String>) -> NextStep {
-        NextStep { action, level: self.traffic.level.name.clone(), text, command }
-    }
 }
 
-fn matches_others(matcher: &SubjectMatcher, holder: &SeatHolder) -> bool {
-    match matcher {
-        SubjectMatcher::Nobody => false,
-        SubjectMatcher::Everybody => true,
-        SubjectMatcher::User(name) => !holder.includes(name),
-        SubjectMatcher::UserNamePrefix(prefix) => {
-            !holder.subject.is_group() || !holder.includes(&format!("{prefix}any"))
-        }
-        SubjectMatcher::Group(name) => !holder.subject.is_group() || name != holder.subject.name(),
-    }
+fn as_one_text<S: Serializer>(lines: &[String], serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.serialize_str(&Vec::from_iter(lines.iter().map(|line| line.trim())).join(" "))
 }
 
 impl fmt::Display for NextStep {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write_line(out, &format!("Next: {}", self.text))?;
+        out.write_str("Next: ")?;
+        self.lines.iter().try_for_each(|line| write_line(out, line))?;
         self.command.iter().try_for_each(|command| write_line(out, &format!("    {command}")))
     }
 }

@@ -4,6 +4,7 @@
 #![expect(clippy::unwrap_used, reason = "all of this is tests")]
 
 mod answers;
+mod causes;
 mod clients;
 mod controller;
 mod crowds;

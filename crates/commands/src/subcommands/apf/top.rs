@@ -12,6 +12,8 @@ use crate::remote::{Survey, SurveyError};
 use crate::subcommands::Findings;
 
 const DEFAULT_DURATION: Duration = Duration::from_secs(10);
+const DEFAULT_CONNECTIONS: u8 = 8;
+const CONNECTIONS_MAX: i64 = 32;
 
 /// Show who holds the seats and who gets 429s, from samples of a cluster or from an audit log
 #[derive(Debug, Clone, PartialEq, clap::Args)]
@@ -24,6 +26,11 @@ pub(crate) struct Arguments {
     /// Without --audit, sample the cluster for this long, from 1s to 5m [10s]
     #[arg(long, value_name = "DURATION", value_parser = sampling_time, conflicts_with = "audit")]
     duration: Option<Duration>,
+    /// Without --audit, try this many connections to reach the API servers behind a load balancer;
+    /// each may run a login plugin [8]
+    #[arg(long, value_name = "N", conflicts_with = "audit")]
+    #[arg(value_parser = clap::value_parser!(u8).range(1..=CONNECTIONS_MAX))]
+    connections: Option<u8>,
     /// Group the rows by user, verb, resource, namespace, user-agent, or several of them
     #[arg(long, value_name = "KEY,...", value_delimiter = ',', default_value = "user")]
     by: Vec<By>,
@@ -80,8 +87,9 @@ fn report_on_samples(arguments: &Arguments, query: &Query) -> Result<String, Err
 
     let duration = arguments.duration.unwrap_or(DEFAULT_DURATION);
     let progress = SamplingProgress { duration };
-    let survey = Survey::take(&kubectl, duration, |elapsed| progress.show(elapsed))?;
-    let top = SampledTop::new(&survey.monitor, survey.covered.as_secs(), survey.objects, query)?;
+    let connections = arguments.connections.unwrap_or(DEFAULT_CONNECTIONS).into();
+    let survey = Survey { kubectl: &kubectl, duration, connections };
+    let top = SampledTop::new(survey.take(|elapsed| progress.show(elapsed))?, query)?;
     Ok(arguments.output.render(&top, arguments.all))
 }
 

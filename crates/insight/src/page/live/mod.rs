@@ -9,7 +9,7 @@ mod tables;
 use auth::user::{NODES_GROUP, node_name};
 
 use super::escape;
-use crate::explain::Explanation;
+use crate::explain::{Explanation, GIVE_METRICS};
 use crate::live::{Monitor, Source};
 use crate::text::{count_with_noun, format_seconds};
 
@@ -90,6 +90,7 @@ pub fn explanation(explanation: &Explanation, now: u64) -> String {
         true => format!("A real node is in the group {NODES_GROUP}: add that to the groups.\n"),
         false => String::new(),
     };
+    let explanation = explanation.to_string().replace(GIVE_METRICS, "");
     format!("{explanation}by the FlowSchemas of {}\n{hint}", format_time_of_day(now))
 }
 
@@ -127,7 +128,11 @@ fn render_alerts(monitor: &Monitor, now: u64) -> String {
         Source::Objects => notice("FlowSchemas and priority levels cannot be read.", why),
     });
 
-    problems.chain(render_server_change(monitor, now)).collect()
+    let silence = monitor.silent_seconds(now).map(|seconds| {
+        notice("The cluster does not respond.", &format!("Nothing was read for {seconds} seconds."))
+    });
+
+    silence.into_iter().chain(problems).chain(render_server_change(monitor, now)).collect()
 }
 
 fn render_server_change(monitor: &Monitor, now: u64) -> Option<String> {

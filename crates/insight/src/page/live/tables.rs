@@ -5,7 +5,8 @@ use apf::shuffle_shard::flow_hash;
 
 use super::{escape, format_history_length, format_time_of_day};
 use crate::lint::{Finding, Severity};
-use crate::live::{FaultCounters, FlowUsage, Monitor};
+use crate::live::{FaultCounters, FlowUsage, Monitor, SAW_TOO_LITTLE};
+use crate::text::join_first_names;
 
 const FLOWS: usize = 10;
 const FINDINGS: usize = 50;
@@ -21,11 +22,20 @@ pub(super) fn render_users(monitor: &Monitor) -> String {
         )
     };
     let rows: String = monitor.heaviest_users(FLOWS).into_iter().map(row).collect();
-    if rows.is_empty() || monitor.is_sampled_from_metrics {
+    let missed = monitor.levels_with_missed_users();
+    if (rows.is_empty() && missed.is_empty()) || monitor.is_sampled_from_metrics {
         return String::new();
     }
+
+    let remark = match missed.is_empty() {
+        true => String::new(),
+        false => format!(
+            "<p class=\"about\">Requests got a 429 in {}. {SAW_TOO_LITTLE}</p>",
+            escape(&join_first_names(&missed))
+        ),
+    };
     format!(
-        "<h2>Heaviest users</h2><section class=\"table\"><table class=\"users\"><thead>\
+        "<h2>Heaviest users</h2><section class=\"table\">{remark}<table class=\"users\"><thead>\
          <tr class=\"groups\"><th colspan=\"3\"></th><th colspan=\"2\">now</th><th colspan=\"2\">mean of {}</th></tr>\
          <tr><th>User</th><th>Request</th><th>Level</th><th>Seats</th><th>Waiting</th><th>Seats</th>\
          <th>Waiting</th></tr></thead><tbody>{rows}</tbody></table></section>",
@@ -38,7 +48,8 @@ pub(super) fn render_servers(monitor: &Monitor) -> String {
         let started = jiff::Timestamp::from_second(server.started? as i64).ok()?;
         let started = started.strftime("%F %T UTC");
         let read = format_time_of_day(server.scraped);
-        Some(format!("<tr><td>{started}</td><td>{read}</td><td>{}</td></tr>", server.rejected))
+        let rejected: u64 = server.counted.values().sum();
+        Some(format!("<tr><td>{started}</td><td>{read}</td><td>{rejected}</td></tr>"))
     });
     let mut rows: Vec<_> = rows.collect();
     if monitor.servers.count() < 2 {

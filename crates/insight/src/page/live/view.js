@@ -21,14 +21,19 @@ const pause = element("pause", HTMLInputElement);
 const form = element("explain", HTMLFormElement);
 const explanation = element("explanation", HTMLPreElement);
 
-/** The level that was clicked; without one the program chooses. */
-let level = "";
+/** The level that was clicked; without one the program chooses. The URL keeps it for a reload. */
+let level = fragment().get("level") ?? "";
 /** The charts of all levels, as they were when the pause began. */
 let pausedDetails = Promise.resolve("");
 /** How often the form was sent or edited. */
 let questions = 0;
 /** Whether the explanation is an error message. */
 let hasFailed = false;
+
+/** @returns {URLSearchParams} the parameters after the `#` of the page's URL */
+function fragment() {
+  return new URLSearchParams(location.hash.slice(1));
+}
 
 /**
  * @param {string} path
@@ -38,7 +43,7 @@ let hasFailed = false;
  */
 async function get(path, query, signal = AbortSignal.timeout(TIMEOUT_MILLISECONDS)) {
   // A fragment is never sent, so the token reaches no log and no other site.
-  const token = new URLSearchParams(location.hash.slice(1)).get("token") ?? "";
+  const token = fragment().get("token") ?? "";
   const response = await fetch(`${path}?${new URLSearchParams(query)}`, {
     headers: { Authorization: `Bearer ${encodeURIComponent(token)}` },
     signal,
@@ -151,6 +156,9 @@ content.addEventListener("click", async ({ target }) => {
   const row = target instanceof Element ? target.closest("[data-level]") : null;
   if (!row) return;
   level = row.getAttribute("data-level") ?? "";
+  const parameters = fragment();
+  parameters.set("level", level);
+  history.replaceState(null, "", `#${parameters}`);
   await (pause.checked ? showPausedLevel() : refresh());
   document.getElementById("detail")?.scrollIntoView({ block: "nearest" });
 });
