@@ -352,7 +352,7 @@ impl CommandRow<'_> {
             );
         }
 
-        let users_files = ["notes", "db.rewritten", "db.trial/db"].map(Path::new);
+        let users_files = [".gitignore", "notes", "db.rewritten", "db.trial/db"].map(Path::new);
         let is_kept = |file: &&Path| after.get(*file) == before.get(*file);
         require(users_files.iter().all(is_kept), "the user's file was changed")?;
         require(read_files(&machine.path("tmp")).is_empty(), "a temporary file is left")?;
