@@ -466,7 +466,8 @@ async fn the_periodic_list_collects_the_dependents_of_a_deleted_crds_objects() {
     for plural in ["bs", "cs"] {
         wait_for_code(&mut admin, &format!("/apis/b.example.com/v1/{plural}"), 404).await;
     }
-    let_controllers_work(&mut admin).await;
+    // This shows that the collector has seen the CRD go.
+    delete_bystander(&mut admin, "Foreground").await;
 
     let mut misnamed = deleted.clone();
     misnamed["name"] = json!("other");
