@@ -51,7 +51,7 @@ pub(crate) use serve::when_woken;
 pub(crate) use stall_timeout::LargeBody;
 pub(crate) use tls::{ClientAuthorities, ServerTls, TlsError};
 pub(crate) use unread_watch::WatchBody;
-pub(crate) use workers::ConnectionThreads;
+pub(crate) use workers::{ConnectionThreads, SPARE_THREAD_IDLE_MAX};
 
 /// Limits and timeouts of connections.
 pub(crate) mod limits {

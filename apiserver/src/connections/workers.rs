@@ -24,7 +24,7 @@ const FEW_CONNECTIONS: Tunable = Tunable::new(32);
 /// several megabytes for each thread that has handled large objects. tokio uses its idle threads in
 /// turn, so with a longer wait none of them would end under load. With a shorter one, a single
 /// client would start a thread for each large write.
-const SPARE_THREAD_IDLE_MAX: Duration = Duration::from_millis(20);
+pub(crate) const SPARE_THREAD_IDLE_MAX: Duration = Duration::from_millis(20);
 
 /// The threads that serve connections. They run until the last clone is dropped. The default value
 /// has no threads, and serves connections on the caller's runtime.

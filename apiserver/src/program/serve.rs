@@ -8,6 +8,7 @@ use settings::config::Settings;
 use tokio::runtime::Builder;
 
 use super::free_memory;
+use crate::connections::SPARE_THREAD_IDLE_MAX;
 use crate::start::{self, Ready, StartedServer};
 
 /// Worker threads for the controllers and the watch cache. Connections run on the threads of
@@ -33,6 +34,7 @@ pub(super) fn serve(
     // One thread is enough in cluster mode, where most controllers run in other processes. A
     // second thread would only add wake-ups.
     builder.worker_threads(if settings.cluster_mode.is_some() { 1 } else { OWN_THREADS });
+    builder.thread_keep_alive(SPARE_THREAD_IDLE_MAX);
 
     until_stopped(builder, parent, async |shutdown| {
         let stop = shutdown.initiated.clone();

@@ -102,6 +102,10 @@ async fn prepare_and_build(
     https::crypto::install_default();
     let workers = setup.workers.clone();
     let mut prepared = Box::pin(prepare(settings, &shutdown, setup)).await?;
+    // Return the memory in which the store and the manifests were read. If the server's lasting data
+    // reused it, each partly used page would stay resident as a whole. This does nothing in a
+    // program with another allocator.
+    mimalloc::collect(true);
 
     // No data has been written so far. The steps below write the log files first, and then the
     // store and the certificates.

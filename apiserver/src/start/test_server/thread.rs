@@ -10,7 +10,7 @@ use tokio::runtime::Builder;
 use tokio_util::sync::CancellationToken;
 
 use super::users::TokenUsers;
-use crate::connections::ConnectionThreads;
+use crate::connections::{ConnectionThreads, SPARE_THREAD_IDLE_MAX};
 use crate::identity::pki::Kubeconfig;
 use crate::start::load::RETRIES_MAX;
 use crate::start::{self, KeptState, ServerSetup, StartError};
@@ -41,6 +41,7 @@ impl ServerThread {
         let run = move || {
             let mut runtime = Builder::new_multi_thread();
             runtime.worker_threads(WORKER_THREADS).thread_name(THREAD_NAME).enable_all();
+            runtime.thread_keep_alive(SPARE_THREAD_IDLE_MAX);
             match runtime.build() {
                 // Dropping the runtime joins its threads.
                 Ok(runtime) => runtime.block_on(serve(&settings, users, kept, &stopped, report)),

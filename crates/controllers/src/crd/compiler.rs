@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 use std::sync::{Arc, OnceLock};
+use std::thread;
 
 use crds::definition::DefinitionError;
 use features::Release;
@@ -31,7 +32,7 @@ impl CrdCompiler {
         let crds = Arc::clone(crds);
         let compiling = tokio::task::spawn_blocking(move || {
             let _slot = slot;
-            Compiled::new(&crd.value(&crds), release)
+            on_new_thread(|| Compiled::new(&crd.value(&crds), release))
         });
         self.started.push_back((name, compiling));
     }
@@ -53,4 +54,14 @@ impl CrdCompiler {
         }
         Some((name, None))
     }
+}
+
+/// Runs `work` on a thread that ends with it, or on this one if none can be spawned. The allocator
+/// then passes that thread's partly used pages on to the next. Compiled CRDs that are spread over
+/// tokio's pool would pin megabytes for each of its threads.
+fn on_new_thread<T: Send>(work: impl Fn() -> T + Sync) -> T {
+    thread::scope(|scope| match thread::Builder::new().spawn_scoped(scope, &work) {
+        Ok(thread) => thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)),
+        Err(_) => work(),
+    })
 }
