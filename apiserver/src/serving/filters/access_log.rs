@@ -60,6 +60,7 @@ impl AccessLog {
         tracing::debug!(
             audit_id = truncated(&record.audit_id),
             method = %self.method,
+            verb = record.info.get().map(|info| info.verb.as_str()),
             path = self.path,
             status = response.status().as_u16(),
             user = record.user.get().map(|user| user.name.as_str()),
