@@ -8,7 +8,7 @@ import subprocess
 import tempfile
 import warnings
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager, nullcontext, suppress
 from dataclasses import dataclass
 from importlib import metadata
 from pathlib import Path
@@ -18,6 +18,7 @@ import pytest
 
 from ._environment import inherited
 from ._isolation import Isolation
+from ._log import ServerLog
 
 __all__ = ["ApiServer"]
 
@@ -86,17 +87,16 @@ def _binary() -> str:
     return next((str(file.locate()) for file in files if file.name == "apiserver"), "apiserver")
 
 
-def _wait_until_ready(lines: IO[str], log: IO[str]) -> tuple[str, str]:
+def _wait_until_ready(lines: IO[str], log: ServerLog) -> tuple[str, str]:
     """Returns the kubeconfig and the cache directory, which the shell announces after each start."""
     kubeconfig, cache = (lines.readline().rstrip("\n") for _ in range(2))
     if not kubeconfig:
-        log.seek(0)
-        pytest.fail(f"apiserver did not start:\n{log.read()}", pytrace=False)
+        pytest.fail(f"apiserver did not start:\n{log.whole()}", pytrace=False)
     return kubeconfig, cache
 
 
 @contextmanager
-def _restartable(server: ApiServer, process: subprocess.Popen[bytes], lines: IO[str], log: IO[str]) -> Iterator[None]:
+def _restartable(server: ApiServer, process: subprocess.Popen[bytes], lines: IO[str], log: ServerLog) -> Iterator[None]:
     def restart() -> None:
         # If the server has ended, the wait fails with its log.
         with suppress(BrokenPipeError):
@@ -118,12 +118,13 @@ def _serve(config: pytest.Config, flags: Sequence[str], *, for_session: bool) ->
     wait = f'printf "%s\\n" "$KUBECONFIG" "$KUBECACHEDIR" >/dev/fd/{announce}; read -r order'
     wait += f'; [ "$order" != restart ] || exit {_RESTART_CODE}'
     environment = {**inherited(), "APISERVER_RESTART_CODE": _RESTART_CODE}
-    with open(ready) as lines, tempfile.TemporaryFile("w+") as log:
+    with open(ready) as lines, tempfile.TemporaryFile() as file:
+        log = ServerLog(file)
         try:
             command = [_binary(), "run", *config.getini("apiserver_flags"), *flags, "--", "/bin/sh", "-c", wait]
             with isolation.suspended():
                 process = subprocess.Popen(
-                    command, stdin=subprocess.PIPE, stdout=log, stderr=log, pass_fds=[announce], env=environment
+                    command, stdin=subprocess.PIPE, stdout=file, stderr=file, pass_fds=[announce], env=environment
                 )
         finally:
             os.close(announce)
@@ -132,7 +133,8 @@ def _serve(config: pytest.Config, flags: Sequence[str], *, for_session: bool) ->
             url = re.findall(r"https://[^\s\"']+", Path(kubeconfig).read_text())[0]
             server = ApiServer(url, Path(kubeconfig))
             serving = isolation.serving(url, kubeconfig, cache, for_session=for_session)
-            with serving, _restartable(server, process, lines, log):
+            reporting = log.in_each_report(config) if for_session else nullcontext()
+            with serving, reporting, _restartable(server, process, lines, log):
                 yield server
         finally:
             try:
@@ -140,9 +142,7 @@ def _serve(config: pytest.Config, flags: Sequence[str], *, for_session: bool) ->
             finally:
                 process.kill()
             # pytest shows this with a failed test.
-            log.seek(0)
-            output = log.read()
-            print(output, end="")
+            print(log.new_lines(), end="")
             # A misspelt resource makes no test fail.
-            for warning in re.findall(r"--watch-lag had no effect.*", output):
+            for warning in re.findall(r"--watch-lag had no effect.*", log.whole()):
                 warnings.warn(warning, stacklevel=1)

@@ -1,6 +1,7 @@
 """The plugin as a project sees it. Needs kubectl."""
 
 import os
+import re
 import subprocess
 from pathlib import Path
 
@@ -45,6 +46,23 @@ def test_a_server_goes_with_its_test_and_that_of_the_session_stays(pytester: pyt
             assert os.environ["KUBECONFIG"] == str(seen[1])
     """)
     pytester.runpytest_subprocess().assert_outcomes(passed=2)
+
+
+@pytest.mark.parametrize("fixture", ["apiserver", "apiserver_session"])
+def test_a_failed_test_shows_what_the_server_logged_during_it(pytester: pytest.Pytester, fixture: str) -> None:
+    pytester.makepyfile(f"""
+        import pytest, ssl, urllib.error, urllib.parse, urllib.request
+        @pytest.mark.parametrize("number", range(4))
+        def test_it({fixture}, number):
+            url = {fixture}.url + urllib.parse.quote(f"/api/v1/wörd{{number}}")
+            with pytest.raises(urllib.error.HTTPError):
+                urllib.request.urlopen(url, context=ssl._create_unverified_context())
+            assert number % 2 == 0
+    """)
+    result = pytester.runpytest_subprocess("--tb=short")
+    result.assert_outcomes(passed=2, failed=2)
+    shown = re.findall(r'_ test_it\[\d] _|resource="wörd\d"', result.stdout.str())
+    assert shown == ["_ test_it[1] _", 'resource="wörd1"', "_ test_it[3] _", 'resource="wörd3"']
 
 
 @pytest.mark.parametrize("flag", ["--storage-backend=memory", "--data-dir=data", "--cert-dir=keys"])
