@@ -8,6 +8,7 @@ use storage::Backend;
 use tokio::runtime::Handle;
 use tokio_util::sync::CancellationToken;
 
+use crate::connections::ConnectionInfo;
 use crate::identity::access::{Access, TokenKeys};
 use crate::serving::cpu::CpuScheduler;
 use crate::serving::draining::ShutdownDrain;
@@ -24,7 +25,10 @@ use crate::telemetry::object_counts::ObjectCounts;
 use crate::telemetry::write_record::WriteRecord;
 use admission::QuotaLocks;
 use admission::dynamic::DynamicAdmission;
+use http::header::{HeaderValue, USER_AGENT};
+use http::request::Parts;
 use registry::catalog::Served;
+use registry::failure_log::FailureLog;
 use registry::hooks::services::ServiceNetwork;
 
 /// The state shared by all requests.
@@ -73,7 +77,7 @@ pub(crate) struct Server {
     pub(crate) relays: BackendRelays,
     pub(crate) backend: Arc<dyn Backend>,
     /// The `Strict-Transport-Security` header of all responses.
-    pub(crate) strict_transport_security: Option<http::HeaderValue>,
+    pub(crate) strict_transport_security: Option<HeaderValue>,
     /// The settings that the server was started with.
     pub(crate) settings: Settings,
     /// Warns of version skew; set in cluster mode without `--emulated-version`.
@@ -87,6 +91,20 @@ pub(crate) struct Server {
 }
 
 impl Server {
+    /// The log of `--log-failures`, unless the client reports its own errors, as kubectl and
+    /// `--load` do.
+    pub(crate) fn failure_log_for(
+        &self,
+        request: &Parts,
+        connection: &ConnectionInfo,
+    ) -> Option<&FailureLog> {
+        let log = self.registry.failure_log.as_ref()?;
+        let agent = request.headers.get(USER_AGENT).map_or(&[][..], HeaderValue::as_bytes);
+        // Plugins such as `kubectl-kuttl` can be test runners, and do not count.
+        let is_kubectl = agent.starts_with(b"kubectl/") || agent.starts_with(b"kubectl.exe/");
+        (!is_kubectl && !connection.is_loader).then_some(log)
+    }
+
     /// The resources, stores and documents that are served now.
     #[must_use]
     pub(crate) fn served(&self) -> Arc<Served> {

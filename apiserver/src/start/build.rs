@@ -159,7 +159,8 @@ pub(super) async fn build(
         clock: Arc::clone(&clock),
         authorizer: Arc::clone(&access.chain),
         validation_observer: Arc::new(metrics.validation_observer()),
-        failure_log: settings.output.logs_failures.then(FailureLog::default),
+        failure_log: (settings.output.logs_failures && run == StartMode::Real)
+            .then(FailureLog::default),
         admission: admission::restricted_chain(
             &admission,
             &parts.restrictions,

@@ -3,6 +3,7 @@
 
 use std::io::{self, Write};
 
+use api::text::{printable, without_log_commands};
 use settings::config::LoggingFormat;
 use system::lossy::Lossy;
 use tracing::Subscriber;
@@ -62,8 +63,9 @@ impl Write for LineWriter {
         match self.0 {
             // Escape control characters, so that text from a request cannot forge a log line or
             // control a terminal.
-            LoggingFormat::Text => write_line(&api::text::printable(text))?,
-            LoggingFormat::Json => write_line(text)?,
+            LoggingFormat::Text => write_line(&without_log_commands(&printable(text)))?,
+            // A CI runner finds its commands in JSON too, where they can only be inside a string.
+            LoggingFormat::Json => write_line(&text.replace("##[", r"##\u005b"))?,
         }
         Ok(line.len())
     }

@@ -4,6 +4,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::quote::go_quote;
 
+/// How many fields of an invalid object its loggable cause names.
+const LOGGED_FIELDS_MAX: usize = 5;
+
 /// Why a request failed, as `status.reason`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs, reason = "the names are the reasons that kube-apiserver writes")]
@@ -36,7 +39,7 @@ pub struct Status {
     api_version: &'static str,
     /// Holds a continue token if a list can be continued.
     pub metadata: ListMeta,
-    status: &'static str,
+    status: Outcome,
     /// The human-readable message.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub message: String,
@@ -52,7 +55,20 @@ pub struct Status {
     /// The HTTP status code; 0 is not written.
     #[serde(skip_serializing_if = "is_zero")]
     pub code: u16,
+    /// What a log may say about the failure. Clients do not get it.
+    #[serde(skip)]
+    loggable_cause: Option<Box<LoggableCause>>,
 }
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+enum Outcome {
+    Success,
+    Failure,
+}
+
+/// Text that the server has built from names. It is boxed like [`OtherReason`].
+#[derive(Debug, Clone, PartialEq, Eq)]
+struct LoggableCause(String);
 
 /// A non-standard reason, such as one from a webhook. `Status` boxes it, to keep every
 /// `Result<_, Status>` small.
@@ -151,6 +167,25 @@ impl GroupResource<'_> {
     }
 }
 
+/// Lists the fields and reasons of an invalid object. A Secret's fields are left out, because an
+/// invalid key is often a value in the wrong place.
+fn invalid_fields(kind: GroupResource<'_>, causes: &[Cause]) -> String {
+    let is_secret = kind.group.is_empty() && matches!(kind.resource, "Secret" | "secrets");
+    let mut listed = Vec::new();
+    for Cause { field, reason, .. } in causes {
+        let item = if is_secret { reason.clone() } else { format!("{field}: {reason}") };
+        if listed.contains(&item) {
+            continue;
+        }
+        if listed.len() == LOGGED_FIELDS_MAX {
+            listed.push("and more".to_owned());
+            break;
+        }
+        listed.push(item);
+    }
+    listed.join(", ")
+}
+
 /// One constructor for each form of failure.
 impl Status {
     /// A failure with the given code, reason and message, and no details.
@@ -160,12 +195,13 @@ impl Status {
             kind: "Status",
             api_version: "v1",
             metadata: ListMeta::default(),
-            status: "Failure",
+            status: Outcome::Failure,
             message: message.into(),
             reason,
             other_reason: None,
             details: None,
             code,
+            loggable_cause: None,
         }
     }
 
@@ -182,7 +218,7 @@ impl Status {
     #[must_use]
     pub fn success(details: Details) -> Self {
         Self {
-            status: "Success",
+            status: Outcome::Success,
             details: Some(Box::new(details)),
             ..Self::failure(0, None, String::new())
         }
@@ -193,6 +229,31 @@ impl Status {
     pub fn with_details(mut self, details: Details) -> Self {
         self.details = Some(Box::new(details));
         self
+    }
+
+    /// Sets what a log may say about the failure. `cause` must consist of the server's own words and
+    /// of names. It should leave out the name of the request's object, so that repetitions are equal.
+    #[must_use]
+    pub fn with_loggable_cause(mut self, cause: impl Into<String>) -> Self {
+        self.loggable_cause = Some(Box::new(LoggableCause(cause.into())));
+        self
+    }
+
+    /// What a log may say about the failure, if its origin has declared that. The message and the
+    /// details can quote anything, such as a whole Secret.
+    #[must_use]
+    pub fn loggable_cause(&self) -> Option<&str> {
+        self.loggable_cause.as_ref().map(|cause| cause.0.as_str())
+    }
+
+    /// The loggable cause, or else the code and the reason.
+    #[must_use]
+    pub fn loggable_summary(&self) -> String {
+        match (self.loggable_cause(), self.reason) {
+            (Some(cause), _) => cause.to_owned(),
+            (None, Some(reason)) => format!("{} {reason:?}", self.code),
+            (None, None) => self.code.to_string(),
+        }
     }
 
     /// 400 with reason `BadRequest`.
@@ -219,11 +280,21 @@ impl Status {
         Self::failure(403, Some(Reason::Forbidden), message).with_details(resource.details(name))
     }
 
+    /// Like [`Self::forbidden`], for the denial of an authorizer or a built-in check. Its `why` is
+    /// built from names, and may be logged.
+    #[must_use]
+    pub fn denied_by_server(resource: GroupResource<'_>, name: &str, why: &str) -> Self {
+        let nameless = Self::forbidden(resource, "", why).message;
+        Self::forbidden(resource, name, why).with_loggable_cause(nameless)
+    }
+
     /// 404 for an object that does not exist.
     #[must_use]
     pub fn not_found(resource: GroupResource<'_>, name: &str) -> Self {
         let message = format!("{resource} {} not found", go_quote(name));
-        Self::failure(404, Some(Reason::NotFound), message).with_details(resource.details(name))
+        Self::failure(404, Some(Reason::NotFound), message.clone())
+            .with_details(resource.details(name))
+            .with_loggable_cause(message)
     }
 
     /// 404 for a path that the server does not serve.
@@ -322,6 +393,7 @@ impl Status {
             Some(Reason::Invalid),
             format!("{kind} {} is invalid: {aggregate}", go_quote(name)),
         )
+        .with_loggable_cause(invalid_fields(kind, &causes))
         .with_details(Details { causes, ..kind.details(name) })
     }
 
@@ -408,6 +480,31 @@ mod tests {
         let invalid = Status::invalid(FLOW_SCHEMAS, "\\", "x", Vec::new());
         let message = r#"flowschemas.flowcontrol.apiserver.k8s.io "\\" is invalid: x"#;
         assert_eq!(invalid.message, message);
+    }
+
+    #[test]
+    fn an_invalid_object_is_logged_with_its_first_fields_and_a_secret_with_none() {
+        let logged = |resource, fields: &[u8]| {
+            let causes = fields.iter().map(|field| Cause {
+                reason: "R".to_owned(),
+                message: "value".to_owned(),
+                field: field.to_string(),
+            });
+            let kind = GroupResource { group: "", resource };
+            Status::invalid(kind, "a", "value", causes.collect()).loggable_summary()
+        };
+        assert_eq!(logged("Pod", &[1, 1, 2]), "1: R, 2: R");
+        assert_eq!(logged("Pod", &[1, 2, 3, 4, 5, 6, 7]), "1: R, 2: R, 3: R, 4: R, 5: R, and more");
+        assert_eq!(logged("Secret", &[1, 2]), "R");
+    }
+
+    #[test]
+    fn a_message_or_reason_of_unknown_origin_is_not_loggable() {
+        assert_eq!(
+            Status::forbidden(FLOW_SCHEMAS, "a", "value").loggable_summary(),
+            "403 Forbidden"
+        );
+        assert_eq!(Status::relayed(400, "value", "value").loggable_summary(), "400");
     }
 
     #[test]

@@ -170,6 +170,13 @@ pub fn read(path: &Path) -> io::Result<String> {
     Ok(with_line_feeds(decode(&bytes)?).into_owned())
 }
 
+/// GitHub's runner obeys commands such as `##[warning]`, anywhere in a line. The bracket gets
+/// the escape that `printable` gives a control character.
+#[must_use]
+pub fn without_log_commands(text: &str) -> String {
+    text.replace("##[", r"##\x5b")
+}
+
 /// Makes text safe to print on one line: line breaks, control characters and bidirectional
 /// overrides get Go's escapes.
 #[must_use]

@@ -72,7 +72,7 @@ async fn convert(
                 call_size,
             ))
             .await;
-            served = converted.map_err(|error| Status::other(error.to_string()))?;
+            served = converted?;
         }
         None => {
             for object in &mut served {
@@ -97,8 +97,7 @@ pub async fn one_as_served(
 ) -> Result<Box<Object>, Status> {
     let Some(webhook) = &resource.reviewed else { return Ok(object) };
     let stored = vec![object.value(resource)];
-    let served = Box::pin(webhook.to_served(&*registry.catalog, stored)).await;
-    let mut served = served.map_err(|error| Status::other(error.to_string()))?;
+    let mut served = Box::pin(webhook.to_served(&*registry.catalog, stored)).await?;
     let value = served.pop().unwrap_or_default();
     Ok(Box::new(Object::unstored(value, resource.layout)))
 }
@@ -113,7 +112,7 @@ pub(crate) async fn as_stored(
         None => Ok(resource.to_stored(object)),
         Some(webhook) => {
             let stored = Box::pin(webhook.to_stored(&*registry.catalog, object)).await;
-            stored.map_err(|error| Status::other(error.to_string()))
+            Ok(stored?)
         }
     }
 }

@@ -20,6 +20,7 @@ mod diff;
 mod disputes;
 mod envtest;
 mod envtest_store;
+mod failure_log;
 mod files;
 #[cfg(target_os = "linux")]
 mod free_memory;

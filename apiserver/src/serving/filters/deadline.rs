@@ -37,8 +37,8 @@ pub(super) fn set_deadline(
     // During a shutdown the request is rejected, and its client should connect to another server.
     let running =
         server.draining.enter(&info, &agent).inspect_err(|_| received.connection.close())?;
-    let deadline = deadline_of(server, &received, &info)?;
     let info = Arc::clone(received.record.info.get_or_init(|| Arc::new(info)));
+    let deadline = deadline_of(server, &received, &info)?;
     Ok((RequestWithDeadline { received, info, deadline }, running))
 }
 

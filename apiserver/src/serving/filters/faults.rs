@@ -1,15 +1,18 @@
 //! Injects the failures that Fault objects describe into requests, under `--enable-rehearsal`.
 //! Faults in a watch's event stream are injected by the watch handler.
 
+use std::sync::atomic::Ordering;
+
 use axum::body::Body;
 use axum::response::{IntoResponse as _, Response};
 use http::StatusCode;
-use rehearsal::{Effect, Rehearsal, Stage};
+use rehearsal::{Caller, Effect, Rehearsal, Stage, Verdict};
 
 use crate::connections::AbortResponse;
 use crate::serving::flow_control::FlowControl;
 use crate::serving::request::{
-    AuthenticatedRequest, AuthorizedRequest, FAULT_ANNOTATION, RequestWithDeadline, caller,
+    AuthenticatedRequest, AuthorizedRequest, FAULT_ANNOTATION, RequestContext, RequestWithDeadline,
+    caller,
 };
 use crate::serving::response::RequestFailure;
 
@@ -20,8 +23,8 @@ pub(super) async fn before_flow_control(
     AuthenticatedRequest { request, user }: &AuthenticatedRequest,
 ) -> Result<(), RequestFailure> {
     let RequestWithDeadline { received, info, .. } = request;
-    let Some(verdict) = faults.meet(Stage::Admission, &caller(&received.parts, info, user)).await
-    else {
+    let caller = caller(&received.parts, info, user);
+    let Some(verdict) = meet(faults, Stage::Admission, &caller, &received.record).await else {
         return Ok(());
     };
     received.record.annotate(FAULT_ANNOTATION, verdict.fault);
@@ -37,7 +40,7 @@ pub(super) async fn around_handler<Served: Future<Output = Response>>(
     serve: impl FnOnce(AuthorizedRequest) -> Served,
 ) -> Response {
     let caller = caller(&request.parts, &request.info, &request.user);
-    if let Some(verdict) = faults.meet(Stage::Authorized, &caller).await {
+    if let Some(verdict) = meet(faults, Stage::Authorized, &caller, &request.record).await {
         request.record.annotate(FAULT_ANNOTATION, verdict.fault);
         // If the Fault only adds a delay, the handler's normal response is used.
         if let Some(injected) = response_for_effect(verdict.effect).transpose() {
@@ -59,6 +62,21 @@ pub(super) async fn around_handler<Served: Future<Output = Response>>(
         faults.settle().await;
     }
     served
+}
+
+/// Waits for a Fault's delay, and returns its verdict. Notes whether a Fault is to blame if the
+/// request fails, which includes a timeout during the delay.
+async fn meet(
+    faults: &Rehearsal,
+    stage: Stage,
+    caller: &Caller,
+    record: &RequestContext,
+) -> Option<Verdict> {
+    record.is_hit_by_fault.store(true, Ordering::Relaxed);
+    let verdict = faults.meet(stage, caller).await;
+    let is_hit = verdict.as_ref().is_some_and(|it| !matches!(it.effect, Effect::Proceed));
+    record.is_hit_by_fault.store(is_hit, Ordering::Relaxed);
+    verdict
 }
 
 /// Returns the response that a Fault injects, or `None` if the request should be served normally.

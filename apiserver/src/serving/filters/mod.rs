@@ -10,6 +10,7 @@ mod completion;
 mod cut_off;
 mod deadline;
 mod dispatch;
+mod failures;
 mod faults;
 mod impersonation;
 mod pauses;
@@ -42,6 +43,7 @@ use self::authentication::authenticate;
 use self::completion::{ClientDisconnectGuard, complete, may_exceed_send_buffer};
 use self::deadline::set_deadline;
 use self::dispatch::dispatch;
+use self::failures::FailureReporter;
 use self::impersonation::apply_impersonation;
 use crate::connections::{AbortResponse, ConnectionInfo, IncomingBody, RequestHandler};
 use crate::identity::access::PoolFull;
@@ -99,6 +101,7 @@ async fn serve(server: &Arc<Server>, received: ReceivedRequest) -> Response<Body
     let record = Arc::clone(&received.record);
     let is_head = received.parts.method == Method::HEAD;
     let log = AccessLog::of(&received);
+    let failures = FailureReporter::of(server, &received);
     let trail = Trail::begin(server.audit.as_ref(), &record.audit);
     maybe_goaway(server, &received);
     let span = access_log::span(&received);
@@ -112,6 +115,9 @@ async fn serve(server: &Arc<Server>, received: ReceivedRequest) -> Response<Body
         .await
         .map(|result| result.into_response());
     unanswered.end();
+    if let (Some(failures), Ok(response)) = (failures, &outcome) {
+        failures.report(&record, response);
+    }
 
     // Encoding a large response must not block the connection's thread. So the encoding is declared
     // as CPU-heavy work, and queues for a time slice.

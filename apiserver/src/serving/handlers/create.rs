@@ -13,7 +13,8 @@ use crate::serving::request::read_body;
 use crate::serving::response::{HandlerReply, RequestFailure};
 use codec::raw::RawTexts;
 use codec::{accept, body};
-use registry::objects::metadata;
+use registry::failure_log::FailureLog;
+use registry::objects::{Object, metadata};
 use registry::write::{Conversions, LabelSource, RawJson, WriteContext, WriteOptions};
 
 /// The decoded body of a POST or PUT.
@@ -41,21 +42,27 @@ pub(crate) async fn create(mut call: ResourceRequest) -> Result<HandlerReply, Re
         call.request.record.warn(warning);
     }
 
-    let write_recorder = call.write_recorder(metadata::text(&object, "name"), options.dry_run);
+    let name = metadata::text(&object, "name");
+    if call.server.registry.failure_log.is_some() {
+        let shown = if name.is_empty() { metadata::text(&object, "generateName") } else { name };
+        call.request.record.name_in_body.get_or_init(|| shown.to_owned());
+    }
+
+    let write_recorder = call.write_recorder(name, options.dry_run);
     // The name is empty here, because the URL of a POST does not contain one.
     let context = call.context(&options, "").with_raw_json(RawJson::sent(raw));
     let written = context.create(object, labels).await?;
     if let Some(write_recorder) = write_recorder {
         write_recorder.record_write(201, &written);
     }
-    call.log_create(&options);
+    call.log_create(&options, &written);
     Ok(call.presenter(accepted)?.object(201, &written)?)
 }
 
 impl ResourceRequest {
     /// Records a created object in the `--log-creates` file. Also logs a warning if the object is a
-    /// workload and no controller is running to create its pods.
-    pub(super) fn log_create(&self, options: &WriteQuery) {
+    /// Warning Event, or a workload for which no controller is running to create its pods.
+    pub(super) fn log_create(&self, options: &WriteQuery, created: &Object) {
         if options.dry_run {
             return;
         }
@@ -63,6 +70,19 @@ impl ResourceRequest {
         if let Some(log) = &self.server.create_log {
             log.note(&self.resource);
         }
+
+        // The search saves parsing the other Events. A client's message can quote anything.
+        if let ("" | "events.k8s.io", "Event") =
+            (&*self.resource.kind.group, &*self.resource.kind.kind)
+            && let Some(log) = self.failure_log()
+            && created.mentions("\"Warning\"")
+        {
+            log.event(&created.value(&self.resource), "");
+        }
+    }
+
+    fn failure_log(&self) -> Option<&FailureLog> {
+        self.server.failure_log_for(&self.request.parts, &self.request.connection)
     }
 
     /// The target, user and options of this request's write.
@@ -100,9 +120,7 @@ impl ResourceRequest {
             options.field_validation,
         )?;
 
-        for warning in read.warnings {
-            self.request.record.warn(warning);
-        }
+        self.request.record.warn_of_fields(read.warnings);
 
         let mut object = read.object;
         let labels = LabelSource::of(&object);

@@ -239,7 +239,7 @@ impl ResourceRequest {
         if options.propagation.is_none()
             && let Some(warning) = self.resource.traits.deletion_warning
         {
-            self.request.record.warn(warning.to_owned());
+            self.request.record.warn_and_log_as(warning.to_owned(), warning);
         }
     }
 

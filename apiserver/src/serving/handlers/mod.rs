@@ -144,7 +144,13 @@ pub(super) async fn component_statuses(
 /// Adds the warning and audit annotations for a deprecated resource.
 fn warn_if_deprecated(record: &RequestContext, resource: &Resource) {
     let Some(Deprecation { warning, removed_release }) = &resource.deprecation else { return };
-    record.warn(warning.clone());
+    if resource.is_typed() {
+        record.warn_and_log_as(warning.clone(), warning);
+    } else {
+        // A CRD can set any text.
+        let deprecated = format!("{} {} is deprecated", resource.api_version(), resource.kind.kind);
+        record.warn_and_log_as(warning.clone(), &deprecated);
+    }
     record.annotate("k8s.io/deprecated", "true");
     if let Some(release) = removed_release {
         record.annotate("k8s.io/removed-release", *release);

@@ -113,9 +113,7 @@ pub(crate) async fn patch(mut call: ResourceRequest) -> Result<HandlerReply, Req
         write_recorder.record_write(200, written);
     }
     // The warnings are sent even if the write failed.
-    for warning in warnings.into_inner() {
-        call.request.record.warn(warning);
-    }
+    call.request.record.warn_of_fields(warnings.into_inner());
     let written = written?;
     Ok(call.respond(200, &written, accepted)?)
 }
@@ -208,7 +206,7 @@ async fn apply(
     }
 
     if code == 201 {
-        call.log_create(options);
+        call.log_create(options, &written);
     }
     call.respond(code, &written, accepted)
 }
@@ -224,9 +222,7 @@ fn check_duplicate_keys(
             "error strict decoding patch: error converting YAML to JSON: {message}"
         ))),
         (FieldValidation::Warn, Some(_)) => {
-            for line in &repeated_keys.lines {
-                request.record.warn(line.clone());
-            }
+            request.record.warn_of_fields(repeated_keys.lines.clone());
             Ok(())
         }
         (FieldValidation::Strict | FieldValidation::Warn | FieldValidation::Ignore, _) => Ok(()),

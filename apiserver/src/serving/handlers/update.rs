@@ -47,7 +47,7 @@ pub(crate) async fn update(mut call: ResourceRequest) -> Result<HandlerReply, Re
         write_recorder.record_write(code, &written);
     }
     if code == 201 {
-        call.log_create(&options);
+        call.log_create(&options, &written);
     }
     Ok(call.respond(code, &written, accepted)?)
 }

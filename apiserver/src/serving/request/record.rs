@@ -27,6 +27,17 @@ const AUDIT_ID_BYTES_MAX: usize = 1024;
 const WARNINGS_CHARS_MAX: usize = 4096;
 const CUT_WARNING_CHARS: usize = 256;
 
+/// What `--log-failures` may say about a warning, which depends on its origin.
+#[derive(Debug, Clone)]
+pub(crate) enum LoggedWarning {
+    /// Nothing, because it may quote a value.
+    Hidden,
+    /// The warning about an unknown or duplicate field.
+    Field(String),
+    /// A text that the server has built from names.
+    Names(String),
+}
+
 /// The context of one request.
 #[derive(Debug)]
 pub(crate) struct RequestContext {
@@ -56,7 +67,9 @@ pub(crate) struct RequestContext {
     pub(crate) info: OnceLock<Arc<RequestInfo>>,
     /// When the request arrived.
     pub(crate) received: Instant,
-    pub(super) warnings: Mutex<Vec<String>>,
+    /// The name of the object in the body of a POST, under `--log-failures`.
+    pub(crate) name_in_body: OnceLock<String>,
+    pub(super) warnings: Mutex<Vec<(String, LoggedWarning)>>,
     /// The values of all `Accept` headers, joined with commas.
     pub accept: String,
     accept_encoding: String,
@@ -68,6 +81,8 @@ pub(crate) struct RequestContext {
     pub(crate) is_authorized: AtomicBool,
     /// Whether the connection or HTTP/2 stream broke while the request body was being read.
     pub(crate) is_body_cut_off: AtomicBool,
+    /// Whether a Fault is delaying the request, or has replaced its response.
+    pub(crate) is_hit_by_fault: AtomicBool,
     is_forwarded_webhook_call: AtomicBool,
 }
 
@@ -120,6 +135,7 @@ impl RequestContext {
             committing_guards: AtomicI32::new(0),
             is_authorized: AtomicBool::new(false),
             is_body_cut_off: AtomicBool::new(false),
+            is_hit_by_fault: AtomicBool::new(false),
             is_forwarded_webhook_call: AtomicBool::new(false),
             is_patch: parts.method == http::Method::PATCH,
             seats: Mutex::default(),
@@ -131,6 +147,7 @@ impl RequestContext {
             trail: Mutex::default(),
             info: OnceLock::new(),
             received: at,
+            name_in_body: OnceLock::new(),
             warnings: Mutex::default(),
             accept: accept_header(&parts.headers),
             accept_encoding: header_text(&parts.headers, &http::header::ACCEPT_ENCODING)
@@ -149,17 +166,39 @@ impl RequestContext {
         std::mem::take(&mut self.seats.lock())
     }
 
+    /// Adds a warning whose text is not logged.
+    pub(crate) fn warn(&self, text: String) {
+        self.add_warning(text, LoggedWarning::Hidden);
+    }
+
+    /// Adds the decoder's warnings about unknown and duplicate fields.
+    pub(crate) fn warn_of_fields(&self, problems: Vec<String>) {
+        for problem in problems {
+            self.add_warning(problem.clone(), LoggedWarning::Field(problem));
+        }
+    }
+
+    /// Adds a warning, for which the log gets `loggable`.
+    pub(crate) fn warn_and_log_as(&self, text: String, loggable: &str) {
+        self.add_warning(text, LoggedWarning::Names(loggable.to_owned()));
+    }
+
     /// Adds a warning to the response, unless it is a duplicate or the size limit is reached. Empty
     /// warnings and those with control characters are dropped, as in kube-apiserver.
-    pub(crate) fn warn(&self, text: String) {
+    fn add_warning(&self, text: String, logged: LoggedWarning) {
         if text.is_empty() || text.contains(char::is_control) {
             return;
         }
         let mut warnings = self.warnings.lock();
-        let cut_chars = warnings.iter().flat_map(|said| said.chars().take(CUT_WARNING_CHARS));
-        if cut_chars.count() < WARNINGS_CHARS_MAX && !warnings.contains(&text) {
-            warnings.push(text);
+        let cut_chars = warnings.iter().flat_map(|(said, _)| said.chars().take(CUT_WARNING_CHARS));
+        if cut_chars.count() < WARNINGS_CHARS_MAX && warnings.iter().all(|(said, _)| *said != text) {
+            warnings.push((text, logged));
         }
+    }
+
+    /// What may be logged of each warning.
+    pub(crate) fn logged_warnings(&self) -> Vec<LoggedWarning> {
+        self.warnings.lock().iter().map(|(_, logged)| logged.clone()).collect()
     }
 
     /// Adds an annotation to the request's audit events. An existing value for the key is not
@@ -172,11 +211,11 @@ impl RequestContext {
     #[must_use]
     pub(crate) fn warnings(&self) -> Vec<String> {
         let warnings = self.warnings.lock();
-        let too_many = warnings.iter().flat_map(|text| text.chars()).count() > WARNINGS_CHARS_MAX;
-        let chars_max = if too_many { CUT_WARNING_CHARS } else { usize::MAX };
+        let chars = warnings.iter().flat_map(|(text, _)| text.chars()).count();
+        let chars_max = if chars > WARNINGS_CHARS_MAX { CUT_WARNING_CHARS } else { usize::MAX };
         let header =
             |text: &String| warning_header(&String::from_iter(text.chars().take(chars_max)));
-        warnings.iter().map(header).collect()
+        warnings.iter().map(|(text, _)| header(text)).collect()
     }
 
     /// Returns the format for error responses. Falls back to indented JSON if the `Accept` header
@@ -208,6 +247,10 @@ impl RequestContext {
 impl registry::admission::Recorder for RequestContext {
     fn warn(&self, text: String) {
         self.warn(text);
+    }
+
+    fn warn_and_log_as(&self, text: String, loggable: &str) {
+        self.warn_and_log_as(text, loggable);
     }
 
     fn annotate(&self, key: String, value: String) {

@@ -177,7 +177,11 @@ impl RequestFailure {
 impl From<Forbidden> for RequestFailure {
     fn from(forbidden: Forbidden) -> Self {
         let resource = GroupResource { group: &forbidden.group, resource: &forbidden.resource };
-        Self::Forbidden(Box::new(Status::forbidden(resource, &forbidden.name, &forbidden.cause)))
+        Self::Forbidden(Box::new(Status::denied_by_server(
+            resource,
+            &forbidden.name,
+            &forbidden.cause,
+        )))
     }
 }
 

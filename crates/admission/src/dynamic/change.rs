@@ -69,10 +69,12 @@ pub(super) async fn to_request_version(
         && let Some(why) = ::patch::managed::decoding_error(&after)
     {
         metadata::set(&mut after, "managedFields", managed_fields.clone());
-        request.warn(&format!(
-            ".metadata.managedFields was in an invalid state after admission; this could be caused \
-             by an outdated mutating admission controller; please fix your requests: {why}"
-        ));
+        let invalid = ".metadata.managedFields was in an invalid state after admission";
+        let warning = format!(
+            "{invalid}; this could be caused by an outdated mutating admission controller; please \
+             fix your requests: {why}"
+        );
+        request.warn(&warning, invalid);
     }
 
     if !request.has_resource_kind() {

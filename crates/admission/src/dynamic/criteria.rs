@@ -44,7 +44,8 @@ impl MatchedVersion {
              does not serve: add {version} to the rule's apiVersions"
         );
         if fails_closed {
-            return Err(Status::internal_error(&format!("admission {kind} {name:?} {why}")));
+            let message = format!("admission {kind} {name:?} {why}");
+            return Err(Status::internal_error(&message).with_loggable_cause(message));
         }
         request.warn_of_skipped(kind, name, &format!("it {why}"));
         Ok(None)

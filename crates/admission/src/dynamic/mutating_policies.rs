@@ -74,6 +74,7 @@ struct PolicyInvocation<'p> {
 
 /// Why a policy could not be applied.
 struct MutationFailure {
+    policy: String,
     message: String,
     /// `None` if the policy or binding is misconfigured.
     reason: Option<Reason>,
@@ -202,7 +203,7 @@ impl BoundPolicy<Policy> {
                 self.name
             ),
         };
-        Some(MutationFailure { message, reason: None })
+        Some(MutationFailure { policy: self.name.clone(), message, reason: None })
     }
 
     fn denial_message(&self, binding: &str, message: &str) -> String {
@@ -224,7 +225,8 @@ impl PolicyInvocation<'_> {
         let mut fail = |why: &str| {
             if mutations.fails() || is_own_limit(why) {
                 let message = self.bound.denial_message(self.binding, why);
-                failures.push(MutationFailure { message, reason: Some(Reason::Invalid) });
+                let policy = self.bound.name.clone();
+                failures.push(MutationFailure { policy, message, reason: Some(Reason::Invalid) });
             }
         };
 
@@ -307,6 +309,8 @@ fn denied(failures: Vec<MutationFailure>, request: &Request<'_>, object: Option<
     if let Some(first) = failures.first() {
         status.message = first.message.clone();
         status.reason = first.reason.or(status.reason);
+        let denied = format!("MutatingAdmissionPolicy '{}' denied request", first.policy);
+        status = status.with_loggable_cause(denied);
     }
     let causes = failures.into_iter();
     let causes = causes.map(|failure| Cause { message: failure.message, ..Cause::default() });

@@ -76,10 +76,13 @@ pub(crate) async fn mutate(
         if let Some(patch) = response.and_then(|response| response.patch) {
             let versions = object.as_ref().zip(objects.object.as_deref());
             let result = patched(webhook, request, &resource, versions, &patch, &call).await;
-            effect = result.inspect_err(|error| {
+            effect = result.map_err(|error| {
                 call.ending = Some(CallEnding::Internal);
-                let why = format!("its patch cannot be applied: {}", error.message);
-                webhook.log_failure(&why, true);
+                webhook
+                    .log_failure("its patch cannot be applied: the client's error says why", true);
+                let name = &webhook.name;
+                error
+                    .with_loggable_cause(format!("the patch of webhook {name:?} cannot be applied"))
             })?;
         }
 

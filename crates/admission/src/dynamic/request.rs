@@ -316,9 +316,10 @@ impl Request<'_> {
         names.into_iter().find(|name| !name.is_empty()).unwrap_or("Unknown")
     }
 
-    pub(super) fn warn(&self, text: &str) {
+    /// Warns the client with `text`. The log gets `loggable`, which has only names.
+    pub(super) fn warn(&self, text: &str, loggable: &str) {
         if let Some(record) = self.record {
-            record.warn(text.to_owned());
+            record.warn_and_log_as(text.to_owned(), loggable);
         }
     }
 
@@ -326,7 +327,8 @@ impl Request<'_> {
     pub(super) fn warn_of_skipped(&self, kind: &str, name: &str, why: &str) {
         // The cause can quote a response, and a warning with a line break would be dropped.
         let why = format!("{why:.500}").replace(char::is_control, " ");
-        self.warn(&format!("admission {kind} {name:?} was skipped: {why}"));
+        let skipped = format!("admission {kind} {name:?} was skipped");
+        self.warn(&format!("{skipped}: {why}"), &skipped);
     }
 }
 

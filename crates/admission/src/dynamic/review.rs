@@ -187,7 +187,7 @@ pub fn refusal(webhook: &str, result: &Value) -> Status {
     };
     let mut status = Status::relayed(code, result.text("reason"), message);
     status.details = serde_json::from_value(result["details"].clone()).unwrap_or_default();
-    status
+    status.with_loggable_cause(denied)
 }
 
 #[cfg(test)]

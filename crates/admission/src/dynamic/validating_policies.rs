@@ -194,11 +194,11 @@ impl BoundPolicy<Policy> {
         for Decision { index, message, reason } in outcome.decisions {
             if binding.has("Warn") {
                 count("warn", &message);
-                request.warn(&format!(
-                    "Validation failed for ValidatingAdmissionPolicy '{}' with binding '{}': \
-                     {message}",
+                let failed = format!(
+                    "Validation failed for ValidatingAdmissionPolicy '{}' with binding '{}'",
                     self.name, binding.name
-                ));
+                );
+                request.warn(&format!("{failed}: {message}"), &failed);
             }
             if binding.has("Audit") {
                 count("audit", &message);
@@ -233,8 +233,8 @@ impl BoundPolicy<Policy> {
 fn denied(denial: &PolicyDenial<'_>, request: &Request<'_>, objects: Objects<'_>) -> Status {
     let PolicyDenial { policy, binding, message, reason } = denial;
     let binding = binding.map_or(String::new(), |name| format!(" with binding '{name}'"));
-    let message =
-        format!("ValidatingAdmissionPolicy '{policy}'{binding} denied request: {message}");
+    let denied = format!("ValidatingAdmissionPolicy '{policy}'{binding} denied request");
+    let message = format!("{denied}: {message}");
     let resource = request.resource.group_resource();
     let mut status = Status::forbidden(resource, request.display_name(objects.object), &message);
     let (code, reason) = match reason.as_str() {
@@ -247,5 +247,5 @@ fn denied(denial: &PolicyDenial<'_>, request: &Request<'_>, objects: Objects<'_>
     status.reason = Some(reason);
     let cause = Cause { message, ..Cause::default() };
     status.details.get_or_insert_default().causes.push(cause);
-    status
+    status.with_loggable_cause(denied)
 }

@@ -126,7 +126,8 @@ impl AdmissionWebhook {
             }
             Err(why) => {
                 let resource = request.resource.group_resource();
-                Err(Status::forbidden(resource, request.name, &why))
+                let cause = format!("the matchConditions of webhook {:?} failed", self.name);
+                Err(Status::forbidden(resource, request.name, &why).with_loggable_cause(cause))
             }
         }
     }
@@ -141,10 +142,9 @@ impl AdmissionWebhook {
                 .as_ref()
                 .is_ok_and(|webhook| webhook.is_simulated(&*request.registry.catalog));
         if is_simulated {
-            request.warn(&format!(
-                "admission webhook {:?} was not called: its pods are simulated",
-                self.name
-            ));
+            let warning =
+                format!("admission webhook {:?} was not called: its pods are simulated", self.name);
+            request.warn(&warning, &warning);
             request
                 .annotate(format!("{}/simulated", self.name), "allowed without a call".to_owned());
         }
@@ -171,16 +171,16 @@ impl AdmissionWebhook {
         if !self.allows_call_for(request) {
             call.ending = Some(CallEnding::Internal);
             let why = format!("admission webhook {:?} does not support dry run", self.name);
-            return Err(Status::bad_request(why));
+            return Err(Status::bad_request(&why).with_loggable_cause(why));
         }
 
         let response = match self.call(request, resource, objects, call.position.is_mutating).await
         {
             Ok(response) => response,
-            Err(CallFailure { code, why, is_unreachable, is_restriction }) => {
+            Err(CallFailure { code, why, loggable_why, is_unreachable, is_restriction }) => {
                 call.ending = Some(CallEnding::Failed(code));
                 call.fails_closed |= is_restriction;
-                self.log_failure(&why, call.fails_closed);
+                self.log_failure(&loggable_why, call.fails_closed);
                 if call.fails_closed {
                     return Err(self.failure(&why));
                 }
@@ -192,7 +192,7 @@ impl AdmissionWebhook {
         };
 
         for warning in &response.warnings {
-            request.warn(warning);
+            request.warn(warning, &format!("admission webhook {:?} sent a warning", self.name));
         }
         for (key, value) in &response.annotations {
             request.annotate(format!("{}/{key}", self.name), value.clone());
@@ -210,23 +210,26 @@ impl AdmissionWebhook {
         let looks_like_race = matches!(refusal.code, 404 | 409)
             || matches!(refusal.reason, Some(Reason::NotFound | Reason::Conflict));
         if looks_like_race && ControllerUser::current().is_some() {
-            return Err(Status::failure(403, Some(Reason::Forbidden), refusal.message));
+            let cause = refusal.loggable_summary();
+            let forbidden = Status::failure(403, Some(Reason::Forbidden), refusal.message);
+            return Err(forbidden.with_loggable_cause(cause));
         }
         Err(refusal)
     }
 
     /// Logs a failed call, with a rate limit. The line has both the `failurePolicy` and the
-    /// outcome, because some failures reject the request even under `Ignore`.
+    /// outcome, because some failures reject the request even under `Ignore`. `why` must not quote
+    /// the response, which can repeat the request's object.
     pub(super) fn log_failure(&self, why: &str, request_rejected: bool) {
         let Some(skipped) = FAILURES.admit(&self.name) else { return };
         let failure_policy = if self.fails_closed { "Fail" } else { "Ignore" };
-        // Truncate the cause, because it can hold a whole response.
         let why = format!("{why:.1000}");
         tracing::warn!(webhook = self.name, failure_policy, request_rejected, %why, skipped, "an admission webhook failed");
     }
 
     fn failure(&self, why: &str) -> Status {
-        Status::internal_error(&format!("failed calling webhook {:?}: {why}", self.name))
+        let failed = format!("failed calling webhook {:?}", self.name);
+        Status::internal_error(&format!("{failed}: {why}")).with_loggable_cause(failed)
     }
 
     async fn call(
@@ -260,6 +263,7 @@ impl AdmissionWebhook {
             CallFailure {
                 code,
                 why: failed(error.to_string()),
+                loggable_why: failed(error.without_response()),
                 is_unreachable: error.is_unreachable(),
                 is_restriction: error.is_restriction(),
             }
@@ -297,6 +301,8 @@ impl AdmissionWebhook {
 struct CallFailure {
     code: u16,
     why: String,
+    /// Like `why`, but it quotes nothing of the response.
+    loggable_why: String,
     /// Whether the TCP connect failed, which excludes a failed DNS lookup. Under `Ignore`, the
     /// client then gets no warning, as with kube-apiserver.
     is_unreachable: bool,
@@ -306,14 +312,19 @@ struct CallFailure {
 }
 
 impl CallFailure {
+    /// A failure before the call.
     fn new(code: u16, why: String) -> Self {
-        Self { code, why, is_unreachable: false, is_restriction: false }
+        Self { code, loggable_why: why.clone(), why, is_unreachable: false, is_restriction: false }
     }
 }
 
+/// The failure for an invalid response.
 impl From<String> for CallFailure {
     fn from(why: String) -> Self {
-        Self::new(UNAVAILABLE, why)
+        Self {
+            why,
+            ..Self::new(UNAVAILABLE, "its response is no valid AdmissionReview".to_owned())
+        }
     }
 }
 

@@ -38,7 +38,10 @@ impl Plugin for AutoProvision {
             {
                 return Err(match refusal.code {
                     403 => refusal,
-                    _ => request.forbidden(object, &refusal.message),
+                    // The message may be a webhook's.
+                    _ => request
+                        .forbidden(object, &refusal.message)
+                        .with_loggable_cause(refusal.loggable_summary()),
                 });
             }
             Ok(Mutated::Unchanged)

@@ -56,7 +56,7 @@ impl Plugin for NodeRestriction {
         restrict(user, &write, &KubeletLookup { registry, authorizer, user }).map_err(|refusal| {
             match refusal {
                 Refusal::Forbidden(why) => {
-                    Status::forbidden(resource.group_resource(), shown_name, &why)
+                    Status::denied_by_server(resource.group_resource(), shown_name, &why)
                 }
                 Refusal::NotFound(plural, name) => {
                     Status::not_found(GroupResource { group: "", resource: plural }, &name)

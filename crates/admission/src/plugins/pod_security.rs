@@ -101,7 +101,7 @@ impl Enforcer {
             recorder.annotate(format!("{ANNOTATION_PREFIX}{key}"), value);
         }
         if let Some(warning) = warning {
-            recorder.warn(warning);
+            recorder.warn_and_log_as(warning, "it would violate PodSecurity");
         }
         refused.map_or(Ok(()), |why| Err(request.forbidden(object, &why.0)))
     }

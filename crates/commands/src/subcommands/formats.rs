@@ -2,7 +2,7 @@
 
 mod junit;
 
-use api::text::printable;
+use api::text::{printable, without_log_commands};
 use serde::Serialize;
 use system::manifests::files::STDIN;
 
@@ -103,12 +103,6 @@ pub(super) fn github(cases: &[Case], log: &str) -> String {
         case.annotations.iter().map(move |annotation| workflow_command(case, annotation))
     });
     without_log_commands(&(commands.collect::<String>() + log))
-}
-
-/// GitHub's runner also obeys commands such as `##[warning]`, anywhere in a line. The bracket gets
-/// the escape that `printable` gives a control character.
-pub(super) fn without_log_commands(text: &str) -> String {
-    text.replace("##[", r"##\x5b")
 }
 
 fn workflow_command(case: &Case, annotation: &Annotation) -> String {

@@ -155,5 +155,5 @@ pub(crate) async fn check(
 
     let Forbidden { cause, .. } = Forbidden::new(&attributes, &authorization.reason);
     let resource = GroupResource { group: target.group, resource: target.resource };
-    Err(Status::forbidden(resource, target.name, &cause))
+    Err(Status::denied_by_server(resource, target.name, &cause))
 }

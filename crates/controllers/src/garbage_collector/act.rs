@@ -25,6 +25,7 @@ use crate::client::ResourceClient;
 use crate::client::authorization;
 use crate::client::preferred::{PreferredClient, check_convertible, written_version};
 use crate::client::write::{Write, may_deletion_wait, remove_finalizer};
+use crate::runtime::isolation::error_for_log;
 use registry::Subresource;
 use registry::objects::{ObjectEntry, ObjectStore, metadata};
 use registry::options::DeleteOptions;
@@ -126,7 +127,7 @@ impl Actor {
                 self.orphan(&resource_client, uid, object_ref, dependents, &stores).await
             }
         };
-        done.unwrap_or_else(|status| Outcome::Failed(status.message))
+        done.unwrap_or_else(|status| Outcome::Failed(error_for_log(&status).to_owned()))
     }
 
     /// Whether a webhook or policy may delay or deny the collector's writes to an object.
@@ -402,7 +403,9 @@ impl Actor {
                 resource_client.create_missing(&context, &event).await
             };
             if let Err(status) = create.await {
-                tracing::debug!(error = status.message, "an event could not be written");
+                tracing::debug!(error = error_for_log(&status), "an event could not be written");
+            } else if let Some(log) = &self.client.failure_log {
+                log.event(&event, event["message"].as_str().unwrap_or_default());
             }
         }
     }

@@ -14,7 +14,7 @@ use super::Runtime;
 use crate::client::write::Write;
 use crate::error::Error;
 use crate::runtime::hot_loops::fingerprint;
-use crate::runtime::isolation::{is_namespace_terminating, is_rejection};
+use crate::runtime::isolation::{error_for_log, is_namespace_terminating, is_rejection};
 
 /// The result of an attempt that has not failed.
 pub(crate) enum Outcome {
@@ -114,11 +114,11 @@ impl Attempt<'_> {
             } else if status.code == 403 || needed_admission || write.needs_admission(context) {
                 // Admission is checked before and after, because a webhook or policy may have been
                 // added or removed during the write.
-                Failure::Blocked(status.message)
+                Failure::Blocked(error_for_log(&status).to_owned())
             } else if is_rejection(&status) {
                 Failure::Rejected(Box::new(status))
             } else {
-                Failure::Unavailable(status.message)
+                Failure::Unavailable(error_for_log(&status).to_owned())
             })
         })
     }

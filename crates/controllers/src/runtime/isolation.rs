@@ -29,6 +29,17 @@ pub(crate) fn is_namespace_terminating(status: &Status) -> bool {
     causes.any(|cause| cause.reason == "NamespaceTerminating")
 }
 
+/// What the log says about a built-in controller's failed write. The errors of validation, webhooks
+/// and policies can quote the object, and have a loggable cause. Others are those of the store.
+pub(crate) fn error_for_log(status: &Status) -> &str {
+    status.loggable_cause().unwrap_or(&status.message)
+}
+
 pub(crate) fn log_rejection(resource: &str, name: &str, status: &Status) {
-    tracing::error!(resource, name, error = status.message, "a controller's write was rejected");
+    tracing::error!(
+        resource,
+        name,
+        error = error_for_log(status),
+        "a controller's write was rejected"
+    );
 }

@@ -84,6 +84,7 @@ impl Writer {
         let begun = now(&self.client);
         let ticks = self.events.reserve_ticks(run.events_max(), begun);
 
+        let mut first_rejection = None;
         while let Some(mut step) = run.next_step() {
             if step.write.verb == Verb::Create && step.write.resource == Resource::Pod {
                 pace.wait_for_room().await;
@@ -102,7 +103,10 @@ impl Writer {
                 {
                     Refusal::Outdated
                 }
-                Status { message, .. } => Refusal::Rejected(message),
+                status => {
+                    first_rejection.get_or_insert_with(|| status.loggable_summary());
+                    Refusal::Rejected(status.message)
+                }
             });
             run.record(step, response, now(&self.client));
         }
@@ -111,16 +115,17 @@ impl Writer {
             let Ok(events) = ResourceClient::find(&self.client, "", "events") else { return };
             event.object["metadata"]["name"] =
                 stored_name(&events.store, &event.object, tick).into();
+            let rejection = first_rejection.take_if(|_| event.quotes_rejection);
 
             let [namespace, name] =
                 ["namespace", "name"].map(|field| metadata::text(&event.object, field));
             if !events.needs_admission(namespace, name, Subresource::NONE) {
-                self.record(&events, &event).await;
+                self.record(&events, &event, rejection.as_deref()).await;
             } else if self.events.begin_wait(&event.object) {
                 // As in Kubernetes, a controller does not wait for a webhook on events.
                 let writer = self.clone();
                 self.client.spawn(async move {
-                    writer.record(&events, &event).await;
+                    writer.record(&events, &event, rejection.as_deref()).await;
                     writer.events.end_wait(&event.object);
                 });
             }
@@ -136,7 +141,7 @@ impl Writer {
         let [kind, namespace, name] = ["kind", "namespace", "name"].map(|it| subject.text(it));
         if !is_expected && LIMIT.admit(&format!("{} {kind}", self.manager)).is_some() {
             let user = &self.user.name;
-            let error = format!("{:.1000}", status.message);
+            let error = format!("{:.1000}", status.loggable_summary());
             tracing::warn!(
                 user,
                 kind,
@@ -235,24 +240,34 @@ impl Writer {
         authorization::check(&self.client, &self.user, verb, target).await
     }
 
-    async fn record(&self, events: &ResourceClient, event: &Recorded) {
-        if let Err(status) = Box::pin(self.try_record(events, event)).await {
-            tracing::debug!(error = status.message, "an event was not recorded");
+    /// Stores an Event, and logs a new Warning. If its message quotes the server's error, the log
+    /// gets `rejection` instead, which is that error without values.
+    async fn record(&self, events: &ResourceClient, event: &Recorded, rejection: Option<&str>) {
+        match Box::pin(self.try_record(events, event)).await {
+            Ok(is_new) => {
+                if let Some(log) = self.client.failure_log.as_ref().filter(|_| is_new) {
+                    log.event(&event.object, rejection.unwrap_or(event.object.text("message")));
+                }
+            }
+            Err(status) => {
+                tracing::debug!(error = status.loggable_summary(), "an event was not recorded");
+            }
         }
     }
 
+    /// Returns whether the Event is new, and not a repetition of a stored one.
     async fn try_record(
         &self,
         events: &ResourceClient,
-        Recorded { object: new, is_counted }: &Recorded,
-    ) -> Result<(), Status> {
+        Recorded { object: new, is_counted, .. }: &Recorded,
+    ) -> Result<bool, Status> {
         let [namespace, name] = ["namespace", "name"].map(|field| metadata::text(new, field));
         let mut context = events.context(self.manager, namespace, name, Subresource::NONE);
         context.options.user = write_needs_admission(&context).then(|| Arc::clone(&self.user));
 
         if events.store.cache.peek(&context.resource.key(namespace, name)).is_none() {
             self.authorize(("create", ""), &context).await?;
-            return events.create_missing(&context, new).await;
+            return events.create_missing(&context, new).await.map(|()| true);
         }
 
         let repeated = |live: &Value| {
@@ -266,7 +281,7 @@ impl Writer {
             self.authorize(("patch", ""), &context).await?;
             context.update(repeated).await?;
         }
-        Ok(())
+        Ok(false)
     }
 }
 

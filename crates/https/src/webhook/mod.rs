@@ -85,6 +85,17 @@ impl CallError {
         }
     }
 
+    /// The message for a log. It quotes nothing of a response, which can repeat the request.
+    pub fn without_response(&self) -> String {
+        match self.0 {
+            CallFailure::Response(_, Some(code)) => format!("it responded with status {code}"),
+            CallFailure::Response(_, None) => {
+                "its response is empty, or has an invalid Content-Type".to_owned()
+            }
+            CallFailure::Call(_) | CallFailure::Body(_) => self.to_string(),
+        }
+    }
+
     /// Whether the operating system failed to make the TCP connection, for example because it was
     /// refused. A failed DNS lookup and the call's own timeout do not count.
     pub fn is_unreachable(&self) -> bool {

@@ -41,6 +41,10 @@ impl Operation {
 pub trait Recorder: std::fmt::Debug + Send + Sync {
     /// Adds a warning to the response.
     fn warn(&self, text: String);
+    /// Like [`Self::warn`], and gives the log `loggable` in place of `text`, which may quote values.
+    fn warn_and_log_as(&self, text: String, _loggable: &str) {
+        self.warn(text);
+    }
     /// Adds an annotation to the audit events.
     fn annotate(&self, key: String, value: String);
     /// Called with `true` before a write reserves quota or addresses, and with `false` once the
@@ -155,12 +159,13 @@ impl<'a> Attributes<'a> {
             && *self.kind == self.resource.kind
     }
 
-    /// Builds the 403 Forbidden that a plugin returns to reject the request.
+    /// Builds the 403 Forbidden that a built-in plugin returns to reject the request. `why` may be
+    /// logged.
     #[must_use]
     pub fn forbidden(&self, object: &Value, why: &str) -> Status {
         let names =
             [self.name, metadata::text(object, "name"), metadata::text(object, "generateName")];
         let name = names.into_iter().find(|name| !name.is_empty()).unwrap_or("Unknown");
-        Status::forbidden(self.resource.group_resource(), name, why)
+        Status::denied_by_server(self.resource.group_resource(), name, why)
     }
 }

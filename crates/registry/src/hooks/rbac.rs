@@ -95,7 +95,8 @@ fn check_binding(
     else {
         // As in kube-apiserver, the 404 names the binding's resource, such as `rolebindings`,
         // although it is the role that is missing.
-        return Err(Status::not_found(write.resource.group_resource(), name));
+        let missing = Status::not_found(write.resource.group_resource(), name);
+        return Err(missing.with_loggable_cause(format!("{plural} {name:?} not found")));
     };
 
     let role = read_role(&role)?;

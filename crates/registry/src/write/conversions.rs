@@ -73,6 +73,6 @@ impl WriteContext<'_> {
         };
         let converted =
             webhook.to_version(&*self.registry.catalog, object.clone(), api_version).await;
-        converted.map_err(|error| Status::other(error.to_string()))
+        Ok(converted?)
     }
 }

@@ -206,9 +206,13 @@ impl<'c> WriteContext<'c> {
         }
     }
 
-    /// Builds a 403 Forbidden that names the object.
+    /// Builds a 403 Forbidden that names the object. `why` may be logged.
     pub fn forbidden(&self, object: &Value, why: &str) -> Status {
-        Status::forbidden(self.resource.group_resource(), metadata::text(object, "name"), why)
+        Status::denied_by_server(
+            self.resource.group_resource(),
+            metadata::text(object, "name"),
+            why,
+        )
     }
 
     /// Defaults the object's namespace to the request's, and rejects a mismatch.

@@ -76,7 +76,11 @@ impl WriteContext<'_> {
             let target = Target::Resource(ResourceTarget { subresource, ..target });
             let attributes = Attributes { user, verb: "create", target };
             authorizer.check(&attributes).map_err(|denied| {
-                Status::forbidden(self.resource.group_resource(), &denied.name, &denied.cause)
+                Status::denied_by_server(
+                    self.resource.group_resource(),
+                    &denied.name,
+                    &denied.cause,
+                )
             })?;
         }
         Ok(())

@@ -128,6 +128,8 @@ pub struct Recorded {
     /// about writes, and for `FailedScheduling` if the run has written. Other warnings and the
     /// plan's `state_events` are not counted, because later reconciles emit them again.
     pub is_counted: bool,
+    /// Whether the message quotes the run's first rejection, which may contain values.
+    pub quotes_rejection: bool,
 }
 
 /// The execution of one plan: the requests still to send, and the results so far.
@@ -137,6 +139,8 @@ pub struct Run {
     pub plan: Plan,
     /// The events to record after the writes, in addition to the plan's `state_events`.
     pub(crate) events: Vec<Event>,
+    /// The index in `events` of the Event about a rejected write.
+    rejection_event: Option<usize>,
     source: &'static str,
     /// The node's name, if the controller is a kubelet.
     host: Option<String>,
@@ -230,6 +234,7 @@ impl Run {
             taints,
             features: cluster.features,
             events: std::mem::take(&mut plan.warnings),
+            rejection_event: None,
             creator: object.filter(|_| creates).map(CreatingOwner::new),
             plan,
             steps,
@@ -301,19 +306,20 @@ impl Run {
     /// The events to record after the writes.
     pub fn take_events(&mut self, now: Millis) -> Vec<Recorded> {
         let Self { plan: Plan { state_events, source, subject, .. }, events, host, .. } = self;
+        let rejection_event = self.rejection_event.map(|index| state_events.len() + index);
         let state_events = state_events.drain(..).map(|event| (false, event));
         let events = events.drain(..).map(|event| {
             let is_new_attempt = event.reason == FAILED_SCHEDULING && self.has_written;
             (!event.is_warning || is_new_attempt, event)
         });
         let source = source.as_deref().unwrap_or(self.source);
-        let each = state_events.chain(events).map(|(is_counted, event)| {
+        let each = state_events.chain(events).enumerate().map(|(index, (is_counted, event))| {
             let mut object = event.object(subject, source, now);
             if let Some(host) = host.as_deref() {
                 object["source"].set("host", host);
                 object.set("reportingInstance", host);
             }
-            Recorded { object, is_counted }
+            Recorded { object, is_counted, quotes_rejection: rejection_event == Some(index) }
         });
         each.collect()
     }
@@ -422,7 +428,10 @@ impl Run {
                 Some(event) => Event { message: event.message + &failure.message, ..event },
                 None => failure.event(),
             };
-            self.events.extend(self.memory.failure.is_none().then_some(event));
+            if self.memory.failure.is_none() {
+                self.rejection_event = Some(self.events.len());
+                self.events.push(event);
+            }
             self.memory.failure = Some(failure);
         }
         self.has_failed = true;

@@ -235,7 +235,7 @@ impl ResourceRequest {
         let propose = |live: &Value| {
             if let Some(why) = eviction::backlog_error(live) {
                 let kind = GroupResource { group: "policy", resource: "poddisruptionbudget" };
-                return Err(Status::forbidden(kind, name, why));
+                return Err(Status::denied_by_server(kind, name, why));
             }
             *status_before.lock() = live["status"].clone();
             let mut object = live.clone();

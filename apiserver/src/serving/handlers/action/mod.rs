@@ -87,9 +87,7 @@ impl ResourceRequest {
             Ok::<_, Status>(read)
         })?;
 
-        for warning in read.warnings {
-            self.request.record.warn(warning);
-        }
+        self.request.record.warn_of_fields(read.warnings);
         type_def.prune(&mut read.object);
         self.request.record.audit.note_object(&read.object, || read.object.clone());
         Ok(SubresourceInput { object: read.object, options, accepted })

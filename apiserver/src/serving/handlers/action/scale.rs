@@ -111,9 +111,7 @@ pub(crate) async fn patch(mut call: ResourceRequest) -> Result<HandlerReply, Req
 
     let propose = |live: &Value| {
         let (value, problems) = patcher.patched(live)?;
-        for warning in problems {
-            call.request.record.warn(warning);
-        }
+        call.request.record.warn_of_fields(problems);
         Ok(manager.update(live, value))
     };
     Ok(respond(&call, write(&call, &options, propose).await?, accepted)?)

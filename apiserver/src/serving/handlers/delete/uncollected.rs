@@ -48,6 +48,6 @@ pub(super) fn warn(call: &ResourceRequest, deleted: &Deleted, options: &DeleteOp
     // To match kube-apiserver's response, there is no warning if the client set no propagation
     // policy, or if all controllers are off, as under envtest.
     if options.propagation.is_some() && enabled.has_any() {
-        call.request.record.warn(warning);
+        call.request.record.warn_and_log_as(warning.clone(), &warning);
     }
 }

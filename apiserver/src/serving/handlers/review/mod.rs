@@ -67,9 +67,7 @@ async fn serve(
     let Body { mut object, warnings, .. } =
         body::read(&text, media_type, &read_as, resources, options.field_validation)?;
 
-    for warning in warnings {
-        request.record.warn(warning);
-    }
+    request.record.warn_of_fields(warnings);
     type_def.prune(&mut object);
     normalize_metadata(&review, &mut object)?;
     request.record.audit.note_object(&object, || object.clone());

@@ -45,6 +45,15 @@ fn the_defaults_are_those_of_kube_apiserver() {
 }
 
 #[test]
+fn only_the_servers_of_tests_log_failures_by_default() {
+    assert!(!cluster("").unwrap().output.logs_failures);
+    assert!(!read("apiserver", "").unwrap().output.logs_failures);
+    assert!(read("kube-apiserver", "").unwrap().output.logs_failures);
+    assert!(!read("kube-apiserver", "--log-failures=false").unwrap().output.logs_failures);
+    assert!(settings::flags::parse_temporary(Vec::new()).unwrap().output.logs_failures);
+}
+
+#[test]
 fn given_flags_override_the_defaults() {
     let flags = "--allow-privileged --storage-backend=etcd3 --emulated-version=1.34";
     let settings = cluster(flags).unwrap();

@@ -2,7 +2,7 @@
 
 use std::io::{self, Write as _};
 
-use api::text::printable;
+use api::text::{printable, without_log_commands};
 
 use crate::subcommands::formats::{self, Annotation, Case, Format, Severity};
 
@@ -68,7 +68,7 @@ impl Error {
         {
             lines.push(format!("and {} more", faults.len() - LISTED_ERRORS_MAX));
         }
-        lines.iter().map(|line| formats::without_log_commands(&printable(line))).collect()
+        lines.iter().map(|line| without_log_commands(&printable(line))).collect()
     }
 
     /// Prints the error in place of the report of `command`, if a CI system waits for that report.

@@ -5,10 +5,8 @@ use std::collections::BTreeSet;
 use std::io::{self, IsTerminal as _, Write as _};
 use std::path::PathBuf;
 
-use api::text::printable;
+use api::text::{printable, without_log_commands};
 use features::Release;
-
-use crate::subcommands::formats::without_log_commands;
 
 pub(super) const APF_IS_OFF: &str = "API Priority and Fairness is off in this cluster: its metrics \
     have no priority level, as with --enable-priority-and-fairness=false";

@@ -20,6 +20,7 @@ use validation::object_meta::{self, Metadata, NameRule};
 
 pub(crate) use self::batch_size::BatchSize;
 use super::{CrdVersions, decode};
+use api::status::Status;
 use codec::json as text;
 use https::log_limit::LogLimit;
 use https::webhook::{ConfigError, Services, Webhook};
@@ -35,10 +36,34 @@ pub struct ReviewError {
     why: ConversionFailure,
 }
 
+impl ReviewError {
+    /// The message for a log. It quotes nothing of the response, which can repeat the objects.
+    fn without_response(&self) -> String {
+        let why = match &self.why {
+            ConversionFailure::Call { loggable_why, .. } => format!("failed: {loggable_why}"),
+            ConversionFailure::Response(_) => {
+                "reported a failure, or sent no valid review".to_owned()
+            }
+            ConversionFailure::Count { .. } => self.why.to_string(),
+            ConversionFailure::Type { field, .. } | ConversionFailure::Identity { field, .. } => {
+                format!("returned an object with the wrong {field}")
+            }
+            ConversionFailure::Metadata(_) => "returned invalid metadata".to_owned(),
+        };
+        format!("conversion webhook for {} {why}", self.kind)
+    }
+}
+
+impl From<ReviewError> for Status {
+    fn from(error: ReviewError) -> Self {
+        Self::other(error.to_string()).with_loggable_cause(error.without_response())
+    }
+}
+
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 enum ConversionFailure {
-    #[error("failed: {0}")]
-    Call(String),
+    #[error("failed: {why}")]
+    Call { why: String, loggable_why: String },
     #[error("failed: {0}")]
     Response(String),
     #[error("returned {received} objects, expected {expected}")]
@@ -255,7 +280,10 @@ impl Reviewed {
         wanted: &str,
     ) -> Result<Vec<Value>, ConversionFailure> {
         let webhook = self.webhook.as_ref().as_ref();
-        let webhook = webhook.map_err(|error| ConversionFailure::Call(error.to_string()))?;
+        let webhook = webhook.map_err(|error| ConversionFailure::Call {
+            why: error.to_string(),
+            loggable_why: error.to_string(),
+        })?;
         let uid = uuid::Uuid::new_v4().to_string();
         let review = json!({
             "kind": "ConversionReview",
@@ -263,8 +291,11 @@ impl Reviewed {
             "request": { "uid": uid, "desiredAPIVersion": wanted, "objects": objects },
         });
         let reply = webhook.call(services, text::to_vec(&review).into()).await;
-        let reply = reply.map_err(|error| ConversionFailure::Call(error.to_string()))?;
-        let reply = https::webhook::decode(&reply).map_err(ConversionFailure::Call)?;
+        let reply = reply.map_err(|error| ConversionFailure::Call {
+            why: error.to_string(),
+            loggable_why: error.without_response(),
+        })?;
+        let reply = https::webhook::decode(&reply).map_err(ConversionFailure::Response)?;
         if self.review_version == V1 {
             check_v1_response(&reply, &uid).map_err(ConversionFailure::Response)?;
         }
@@ -284,8 +315,7 @@ fn prefix_with_unique_uids(objects: &[Value]) -> &[Value] {
 fn log_failure(error: &ReviewError) {
     static FAILURES: LogLimit = LogLimit::new();
     if let Some(skipped) = FAILURES.admit(&error.kind.to_string()) {
-        // Truncate the message, which can contain the webhook's whole response.
-        let why = format!("{:.1000}", error.to_string());
+        let why = format!("{:.1000}", error.without_response());
         tracing::warn!(%why, skipped, "a conversion webhook failed");
     }
 }

@@ -1,0 +1,466 @@
+//! What `--log-failures` logs, what it leaves out, and that it quotes no value.
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use e2e::case::Call;
+use eventually::wait_for;
+use serde_json::{Value, json};
+
+use crate::support::{
+    Requests as _, Running, Webhook, admission_review, crd, crd_version, json_call, named,
+    reference, usual_call, webhook_entry,
+};
+
+const REFUSED: &str = "a request was refused";
+const WARNED: &str = "a request got a warning";
+const EVENT: &str = "a Warning Event was recorded";
+
+/// The planted value. It has nine bytes, so that its base64 does not depend on what follows.
+const SECRET: &str = "hunter2é";
+const DEFAULT: &str = "/api/v1/namespaces/default";
+const ADMISSION: &str = "/apis/admissionregistration.k8s.io/v1";
+const WIDGETS: &str = "/apis/example.com/v1/namespaces/default/widgets";
+
+fn start(flags: &[&str]) -> Running {
+    Running::with(&[&["--log-failures", "--logging-format=json"], flags].concat())
+}
+
+fn log(server: &Running) -> String {
+    std::fs::read_to_string(server.folder().join("stderr.log")).unwrap()
+}
+
+/// The given fields of each line with this message, joined with spaces. A request's lines are
+/// written before its response.
+fn lines(server: &Running, message: &str, fields: &[&str]) -> Vec<String> {
+    let log = log(server);
+    let parsed = log.lines().filter_map(|line| line.parse::<Value>().ok());
+    let shown = parsed.filter(|line| line["message"] == message).map(|line| {
+        let values = fields.iter().filter_map(|field| line.get(field));
+        Vec::from_iter(values.map(|it| it.as_str().map_or(it.to_string(), str::to_owned))).join(" ")
+    });
+    shown.collect()
+}
+
+fn refusals(server: &Running) -> Vec<String> {
+    lines(server, REFUSED, &["code", "verb", "resource", "name", "cause"])
+}
+
+#[track_caller]
+fn assert_no_value(server: &Running) {
+    let log = log(server);
+    assert!(!log.contains("hunter2") && !log.contains(&STANDARD.encode(SECRET)), "{log}");
+}
+
+/// Sends a request whose error quotes the planted value.
+#[track_caller]
+fn send_leaking(server: &Running, call: &Call) {
+    let (code, text) = server.text(call);
+    let quotes = text.contains("hunter2") || text.contains(&STANDARD.encode(SECRET));
+    assert!(code >= 400 && quotes, "{code} {text}");
+}
+
+fn post(resource: &str, object: Value) -> Call {
+    json_call("POST", format!("{DEFAULT}/{resource}"), object)
+}
+
+fn with_name(name: &str, mut object: Value) -> Value {
+    object["metadata"]["name"] = name.into();
+    object
+}
+
+fn widget(name: &str, spec: Value) -> Value {
+    let mut widget = json!({ "apiVersion": "example.com/v1", "kind": "Widget" });
+    widget["spec"] = spec;
+    with_name(name, widget)
+}
+
+fn install_widgets(server: &Running, version: Value) {
+    let definitions = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
+    server.create(definitions, crd("widgets", "Widget", &[version]));
+    server.until("/apis/example.com/v1", |code, _| code == 200);
+}
+
+fn widget_version() -> Value {
+    let rule = json!({ "rule": "self == 'ok'", "messageExpression": "'not ' + self" });
+    let word = json!({ "type": "string", "maxLength": 20, "x-kubernetes-validations": [rule] });
+    let spec = json!({ "type": "object", "properties": { "word": word } });
+    crd_version("v1", &json!({ "type": "object", "properties": { "spec": spec } }))
+}
+
+fn rules_for(resource: &str) -> Value {
+    json!([{ "apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE", "DELETE"],
+        "resources": [resource] }])
+}
+
+fn add_policy(server: &Running, name: &str, resource: &str, message: &str, actions: &[&str]) {
+    let check = json!({ "expression": "false", "messageExpression": message });
+    let spec = json!({ "matchConstraints": { "resourceRules": rules_for(resource) },
+        "validations": [check] });
+    let policies = format!("{ADMISSION}/validatingadmissionpolicies");
+    server.create(&policies, with_name(name, json!({ "spec": spec })));
+    let binding = json!({ "spec": { "policyName": name, "validationActions": actions } });
+    server.create(
+        &format!("{ADMISSION}/validatingadmissionpolicybindings"),
+        with_name(name, binding),
+    );
+}
+
+#[test]
+fn a_refusal_is_logged_once_with_its_cause() {
+    let server = start(&[]);
+    install_widgets(&server, widget_version());
+    server.create(WIDGETS, widget("w", json!({})));
+
+    let as_robot = |call: Call| call.with_header("Impersonate-User", "robot##[é");
+    let service = json!({ "spec": { "ports": [{ "name": "no_good", "port": 80 }] } });
+    for (call, code) in [
+        (as_robot(post("secrets", named("a"))), 403),
+        (post("services", with_name("first", service.clone())), 422),
+        (post("services", with_name("second", service)), 422),
+        (json_call("POST", "/api/v1/namespaces/nope/configmaps", named("a")), 404),
+        (usual_call("PATCH", &format!("{WIDGETS}/w/status"), json!({})), 404),
+        (Call::of("GET", "/apis/example.com/v1/gadgets?watch=true"), 404),
+        (Call::of("GET", format!("{DEFAULT}/configmaps/a/status")), 404),
+        (Call::of("GET", format!("{DEFAULT}/nodes")), 404),
+    ] {
+        assert_eq!(server.status(&call), code);
+    }
+
+    let mut logged = refusals(&server);
+    let forbidden = logged.remove(0);
+    assert!(forbidden.starts_with("403 create secrets secrets is forbidden: User"), "{forbidden}");
+    assert_eq!(lines(&server, REFUSED, &["user"])[1], "admin");
+    assert!(!log(&server).contains("##["));
+    assert_eq!(
+        logged,
+        [
+            "422 create services first spec.ports[0].name: FieldValueInvalid",
+            "404 create configmaps a namespaces \"nope\" not found",
+            "404 patch widgets.example.com/status w the CRD has no status subresource in v1",
+            "404 watch gadgets.example.com this kind is not served in v1; is its CRD installed?",
+            "404 get configmaps/status a this kind has no status subresource at this path",
+            "404 list nodes this kind is cluster-scoped, but the request has a namespace",
+        ]
+    );
+}
+
+#[test]
+fn what_passing_tests_meet_is_not_logged() {
+    let server = start(&["--enable-rehearsal"]);
+    server.create(&format!("{DEFAULT}/configmaps"), named("a"));
+    let rule = json!({ "subjects": [{ "kind": "User", "user": { "name": "admin" } }],
+        "resourceRules": [{ "verbs": ["list"], "apiGroups": [""], "resources": ["secrets"],
+            "namespaces": ["*"] }] });
+    let fault = json!({ "apiVersion": "rehearsal.apiserver.test/v1alpha1", "kind": "Fault",
+        "spec": { "rules": [rule], "respond": { "code": 500 } } });
+    server.create("/apis/rehearsal.apiserver.test/v1alpha1/faults", with_name("f", fault));
+
+    let invalid = |agent| post("configmaps", named("_")).with_header("User-Agent", agent);
+    for (call, code) in [
+        (post("configmaps", named("a")), 409),
+        (Call::of("GET", format!("{DEFAULT}/configmaps/b")), 404),
+        (Call::of("DELETE", format!("{DEFAULT}/configmaps/b")), 404),
+        (usual_call("PATCH", &format!("{DEFAULT}/pods/b/status"), json!({})), 404),
+        (post("pods/b/eviction", named("b")), 404),
+        (Call::of("GET", "/apis/example.com/v1"), 404),
+        (Call::of("GET", format!("{DEFAULT}/secrets")), 500),
+        (invalid("kubectl/v1.37.0 (linux/amd64)"), 422),
+    ] {
+        assert_eq!(server.status(&call), code);
+    }
+    assert_eq!(refusals(&server), [""; 0]);
+
+    assert_eq!(server.status(&invalid("kubectl-kuttl/v0.0.0")), 422);
+    assert_eq!(refusals(&server), ["422 create configmaps _ metadata.name: FieldValueInvalid"]);
+}
+
+#[test]
+fn a_plain_server_logs_no_failures() {
+    let server = Running::new();
+    assert_eq!(server.status(&post("configmaps", named("_"))), 422);
+    assert!(!log(&server).contains(REFUSED));
+}
+
+#[test]
+fn a_loaded_event_is_not_logged() {
+    let event = json!({ "apiVersion": "v1", "kind": "Event", "type": "Warning", "reason": "Loaded",
+        "involvedObject": { "namespace": "default" } });
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, with_name("e", event).to_string()).unwrap();
+    let server = start(&[&format!("--load={}", file.path().display())]);
+
+    assert_eq!(server.get(&format!("{DEFAULT}/events/e")).0, 200);
+    assert_eq!(lines(&server, EVENT, &["reason"]), [""; 0]);
+}
+
+#[test]
+fn errors_that_quote_a_value_are_logged_without_it() {
+    let server = start(&["-v=2"]);
+    install_widgets(&server, widget_version());
+    let secret = json!({ "stringData": { "password": SECRET } });
+    server.create(&format!("{DEFAULT}/secrets"), with_name("s", secret));
+    let container = json!({ "name": "c", "image": "i", "env": [{ "name": "A", "value": SECRET }] });
+    let job = json!({ "spec": { "template": { "spec": { "restartPolicy": "Never",
+        "containers": [container] } } } });
+    let jobs = "/apis/batch/v1/namespaces/default/jobs";
+    server.create(jobs, with_name("j", job));
+
+    let patch = |path: &str, patch| usual_call("PATCH", path, patch);
+    let new_template = json!({ "spec": { "template": { "spec": { "hostname": "h" } } } });
+    for call in [
+        post("secrets", with_name("a", json!({ "stringData": { format!("A={SECRET}"): "" } }))),
+        post("secrets", with_name("a", json!({ "kind": SECRET }))),
+        patch(&format!("{DEFAULT}/secrets/s"), json!({ "type": 1 })),
+        patch(&format!("{jobs}/j"), new_template),
+        post("configmaps", json!({ "metadata": { "name": "a", "labels": { "a": SECRET } } })),
+        json_call("POST", WIDGETS, widget("a", json!({ "word": SECRET }))),
+        json_call("POST", WIDGETS, json!({ "spec": { "word": SECRET } })),
+        Call::of("GET", format!("{DEFAULT}/pods?fieldSelector=hunter2")),
+        Call::of("GET", format!("{DEFAULT}/secrets?timeout=hunter2")),
+    ] {
+        send_leaking(&server, &call);
+    }
+
+    assert_no_value(&server);
+    assert_eq!(
+        refusals(&server),
+        [
+            "422 create secrets a FieldValueInvalid",
+            "400 create secrets",
+            "422 patch secrets s patch: FieldValueInvalid",
+            "422 patch jobs.batch j spec.template: FieldValueInvalid",
+            "422 create configmaps a metadata.labels: FieldValueInvalid",
+            "422 create widgets.example.com a spec.word: FieldValueInvalid",
+            "400 create widgets.example.com",
+            "400 list pods",
+            "400 list secrets",
+        ]
+    );
+}
+
+#[test]
+fn a_policy_is_named_without_its_message() {
+    let server = start(&[]);
+    add_policy(&server, "warns", "secrets", "string(object.data.a)", &["Warn"]);
+    add_policy(&server, "denies", "secrets", "string(object.data.a)", &["Deny"]);
+    send_leaking(
+        &server,
+        &post("secrets", with_name("s", json!({ "stringData": { "a": SECRET } }))),
+    );
+
+    let expression = "[JSONPatch{op: 'add', path: '/x', value: object.data[object.data.a]}]";
+    let spec = json!({ "matchConstraints": { "resourceRules": [{ "apiGroups": [""],
+            "apiVersions": ["v1"], "operations": ["CREATE"], "resources": ["configmaps"] }] },
+        "reinvocationPolicy": "Never",
+        "mutations": [{ "patchType": "JSONPatch", "jsonPatch": { "expression": expression } }] });
+    let policies = format!("{ADMISSION}/mutatingadmissionpolicies");
+    server.create(&policies, with_name("fails", json!({ "spec": spec })));
+    let binding = with_name("fails", json!({ "spec": { "policyName": "fails" } }));
+    server.create(&format!("{ADMISSION}/mutatingadmissionpolicybindings"), binding);
+    send_leaking(&server, &post("configmaps", with_name("c", json!({ "data": { "a": SECRET } }))));
+
+    assert_no_value(&server);
+    assert_eq!(
+        lines(&server, REFUSED, &["cause"]),
+        [
+            "ValidatingAdmissionPolicy 'denies' with binding 'denies' denied request",
+            "MutatingAdmissionPolicy 'fails' denied request",
+        ]
+    );
+    assert_eq!(
+        lines(&server, WARNED, &["warning"]),
+        ["Validation failed for ValidatingAdmissionPolicy 'warns' with binding 'warns'"]
+    );
+}
+
+#[test]
+fn a_webhook_is_named_without_anything_that_it_sent() {
+    let server = start(&[]);
+    let webhook = Webhook::start(server.folder(), |review| {
+        let request = &review["request"];
+        let mut response = json!({ "uid": request["uid"], "allowed": false, "warnings": [SECRET] });
+        match request["name"].as_str().unwrap() {
+            "bad-uid" => response["uid"] = SECRET.into(),
+            "bad-patch" => {
+                let patch = json!([{ "op": "remove", "path": format!("/{SECRET}/a") }]);
+                response["allowed"] = true.into();
+                response["patchType"] = "JSONPatch".into();
+                response["patch"] = STANDARD.encode(patch.to_string()).into();
+            }
+            // These imitate the errors whose text is logged.
+            code => {
+                let cause = json!({ "field": SECRET, "reason": SECRET, "message": SECRET });
+                let reason = match code {
+                    "403" => "Forbidden",
+                    "404" => "NotFound",
+                    "422" => "Invalid",
+                    _ => SECRET,
+                };
+                response["status"] = json!({ "code": code.parse::<u16>().unwrap(), "reason": reason,
+                    "message": SECRET, "details": { "name": SECRET, "causes": [cause] } });
+            }
+        }
+        Some(admission_review(&response))
+    });
+
+    // Each has its own webhook, because a webhook's failures share a rate limit.
+    let names = ["400", "403", "404", "422", "bad-uid", "bad-patch"];
+    let webhooks = names.map(|name| {
+        webhook_entry(json!({ "name": format!("{name}.example.com"), "rules": rules_for("secrets"),
+            "clientConfig": webhook.client_config("/"),
+            "matchConditions": [{ "name": "a", "expression": format!("request.name == '{name}'") }] }))
+    });
+    let configurations = format!("{ADMISSION}/mutatingwebhookconfigurations");
+    server.create(&configurations, with_name("w", json!({ "webhooks": webhooks })));
+    for name in names {
+        send_leaking(&server, &post("secrets", named(name)));
+    }
+
+    assert_no_value(&server);
+    let denied =
+        |code| format!("{code} admission webhook \"{code}.example.com\" denied the request");
+    let mut expected = Vec::from_iter(names[..4].iter().map(denied));
+    expected.push("500 failed calling webhook \"bad-uid.example.com\"".to_owned());
+    expected
+        .push("500 the patch of webhook \"bad-patch.example.com\" cannot be applied".to_owned());
+    assert_eq!(lines(&server, REFUSED, &["code", "cause"]), expected);
+    let warnings = lines(&server, WARNED, &["warning"]);
+    assert_eq!(warnings[0], "admission webhook \"400.example.com\" sent a warning");
+}
+
+#[test]
+fn a_conversion_webhook_is_named_without_its_message() {
+    let server = start(&[]);
+    let webhook = Webhook::start(server.folder(), |review| {
+        let result = json!({ "status": "Failure", "message": SECRET });
+        Some(json!({ "apiVersion": review["apiVersion"], "kind": review["kind"],
+            "response": { "uid": review["request"]["uid"], "result": result } }))
+    });
+    let schema = json!({ "type": "object" });
+    let mut definition = crd("widgets", "Widget", &["v1", "v2"].map(|it| crd_version(it, &schema)));
+    definition["spec"]["conversion"] = json!({ "strategy": "Webhook", "webhook": {
+        "conversionReviewVersions": ["v1"], "clientConfig": webhook.client_config("/") } });
+    server.create("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", definition);
+    server.until("/apis/example.com/v2", |code, _| code == 200);
+
+    let object = with_name("w", json!({ "apiVersion": "example.com/v2", "kind": "Widget" }));
+    send_leaking(&server, &json_call("POST", WIDGETS.replace("v1", "v2"), object));
+    assert_no_value(&server);
+    let logged = refusals(&server);
+    assert!(logged[0].contains("conversion webhook for example.com/v2, Kind=Widget"), "{logged:?}");
+}
+
+#[test]
+fn a_warning_is_logged_with_its_text_only_if_that_has_only_names() {
+    let server = start(&[]);
+    let mut version = widget_version();
+    version["deprecated"] = true.into();
+    version["deprecationWarning"] = SECRET.into();
+    install_widgets(&server, version);
+
+    server.create(WIDGETS, widget("w", json!({ "wörd": SECRET })));
+    server.create(&format!("{DEFAULT}/secrets"), with_name("s", json!({ SECRET: null })));
+    let service = json!({ "spec": { "type": "ExternalName", "externalName": "a",
+        "externalIPs": ["192.0.2.1"] } });
+    server.create(&format!("{DEFAULT}/services"), with_name("s", service));
+
+    assert_no_value(&server);
+    assert_eq!(
+        lines(&server, WARNED, &["resource", "name", "warning"]),
+        [
+            "widgets.example.com w example.com/v1 Widget is deprecated",
+            "widgets.example.com w unknown field \"spec.wörd\"",
+            "secrets s unknown or duplicate field (not shown, as it may be part of a value)",
+            "services s not shown, as it may quote a value",
+        ]
+    );
+}
+
+#[test]
+fn a_clients_warning_event_is_logged_when_it_is_created_and_without_its_message() {
+    let server = start(&[]);
+    let pod = json!({ "kind": "Pod", "namespace": "default", "name": "p" });
+    let event = |name: &str, kind: &str| {
+        // A client can claim to be a simulated controller.
+        with_name(
+            name,
+            json!({ "type": kind, "reason": name, "message": SECRET,
+            "source": { "component": "kubelet" }, "involvedObject": pod }),
+        )
+    };
+    let events = format!("{DEFAULT}/events");
+    server.create(&events, event("core", "Warning"));
+    server.create(&events, event("normal", "Normal"));
+    server.create(&format!("{events}?dryRun=All"), event("dry", "Warning"));
+    server.call_ok("PATCH", &format!("{events}/normal"), json!({ "type": "Warning" }));
+    let newer = json!({ "type": "Warning", "reason": "newer", "note": SECRET, "regarding": pod,
+        "action": "a", "reportingController": "a.b/c", "reportingInstance": "a",
+        "eventTime": "2026-01-01T00:00:00.000000Z" });
+    server.create("/apis/events.k8s.io/v1/namespaces/default/events", with_name("newer", newer));
+
+    assert_no_value(&server);
+    let logged = lines(&server, EVENT, &["reason", "kind", "namespace", "name", "cause"]);
+    assert_eq!(logged, ["core Pod default p", "newer Pod default p"]);
+}
+
+#[test]
+fn a_simulated_event_has_its_message_but_no_value_of_a_quoted_error() {
+    let server = start(&["--simulate-nodes=1"]);
+    let create_job = |name: &str, variable: Value| {
+        let mut container = json!({ "name": "c", "image": "i" });
+        container["env"] = Value::Array(vec![variable]);
+        let pod = json!({ "restartPolicy": "Never", "containers": [container] });
+        let job = with_name(name, json!({ "spec": { "template": { "spec": pod } } }));
+        server.create("/apis/batch/v1/namespaces/default/jobs", job);
+    };
+    let wait_for_line = |message: &str, field: &str, expected: &str| {
+        wait_for(expected).until(
+            || lines(&server, message, &[field]),
+            |lines| lines.iter().any(|line| line == expected),
+        );
+    };
+
+    let source = json!({ "secretKeyRef": { "name": "gone", "key": "a" } });
+    create_job("waits", json!({ "name": "A", "valueFrom": source }));
+    wait_for_line(EVENT, "cause", "Error: secret \"gone\" not found");
+
+    add_policy(&server, "p", "pods", "string(object.spec.containers[0].env[0].value)", &["Deny"]);
+    create_job("denied", json!({ "name": "A", "value": SECRET }));
+    let denied = "ValidatingAdmissionPolicy 'p' with binding 'p' denied request";
+    wait_for_line(EVENT, "cause", denied);
+    wait_for_line("a simulated controller is refused, and tries again", "error", denied);
+
+    assert!(server.get(&format!("{DEFAULT}/events")).1.to_string().contains(SECRET));
+    assert_no_value(&server);
+}
+
+#[test]
+fn the_garbage_collector_logs_no_message_of_a_policy() {
+    let server = start(&["--controllers=*"]);
+    let secrets = format!("{DEFAULT}/secrets");
+    let owner = server.create(&format!("{DEFAULT}/configmaps"), named("owner"));
+    let mut secret = with_name("s", json!({ "stringData": { "a": SECRET } }));
+    secret["metadata"]["ownerReferences"] = json!([reference(&owner)]);
+    server.create(&secrets, secret);
+    add_policy(&server, "p", "secrets", "string(oldObject.data.a)", &["Deny"]);
+    send_leaking(&server, &Call::of("DELETE", format!("{secrets}/s")));
+
+    assert_eq!(server.delete(&format!("{DEFAULT}/configmaps/owner")).0, 200);
+    let errors = wait_for("the collector's retry").until(
+        || lines(&server, "the garbage collector tries again", &["error"]),
+        |errors| !errors.is_empty(),
+    );
+    assert_eq!(errors[0], "ValidatingAdmissionPolicy 'p' with binding 'p' denied request");
+    assert_no_value(&server);
+}
+
+#[test]
+fn the_request_log_tells_a_watch_from_a_list() {
+    let server = start(&["-v=2"]);
+    for query in ["", "?watch=true&timeoutSeconds=1"] {
+        assert_eq!(server.status(&Call::of("GET", format!("/api/v1/limitranges{query}"))), 200);
+    }
+    let mut served = lines(&server, "served", &["path", "verb"]);
+    served.retain(|line| line.contains("limitranges"));
+    assert_eq!(served, ["/api/v1/limitranges list", "/api/v1/limitranges watch"]);
+}
