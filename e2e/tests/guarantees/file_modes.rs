@@ -161,7 +161,7 @@ const ROWS: &[(&str, &str, &str)] = &[
         kind create cluster --kubeconfig=first; kind export kubeconfig --kubeconfig=below/second
         kind export logs logs; kind export logs
         cp -RPp .local below first tmp; kind delete cluster",
-        "tmp/first tmp/below/second credentials.json logs/.*/apiserver.log",
+        "tmp/first tmp/below/second credentials.json logs/.*/apiserver.log logs/.*/pods/.*/0.log",
     ),
     (
         "kind-config",

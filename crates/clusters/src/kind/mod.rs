@@ -6,6 +6,7 @@ mod config;
 mod load;
 pub(super) mod objects;
 mod parser;
+mod pod_logs;
 
 use std::ffi::{OsStr, OsString};
 use std::fs;
@@ -246,6 +247,13 @@ fn export_logs(name: &Name, directory: Option<PathBuf>, note: Note<'_>) -> Resul
     }
     let version = directory.join("kind-version.txt");
     fs::write(&version, long_version()).map_err(FileError::at(&version))?;
+
+    // If the server does not answer, its own log matters most, so the export still succeeds.
+    if let Ok((Record { topology: Some(topology), .. }, entries)) = running(&cluster)
+        && let Err(error) = pod_logs::export(&entries, &topology.nodes, &directory)
+    {
+        note(&format!("WARNING: the logs of containers are incomplete: {error}"));
+    }
     Ok(format!("{}\n", directory.display()))
 }
 

@@ -73,6 +73,18 @@ impl Entries {
         self.cluster.text("server")
     }
 
+    /// The CA, the client certificate and its key. Each is empty if the entries lack it.
+    pub(crate) fn pem_texts(&self) -> Result<[String; 3], Box<dyn std::error::Error>> {
+        let decoded = |entry: &Value, name: &str| -> Result<_, Box<dyn std::error::Error>> {
+            Ok(String::from_utf8(STANDARD.decode(entry.text(&format!("{name}-data")))?)?)
+        };
+        Ok([
+            decoded(&self.cluster, AUTHORITY)?,
+            decoded(&self.user, CERTIFICATE)?,
+            decoded(&self.user, "client-key")?,
+        ])
+    }
+
     /// A kubeconfig with these entries alone.
     pub(crate) fn to_yaml(&self) -> String {
         text::yaml(&self.document())

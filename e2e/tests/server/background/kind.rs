@@ -72,12 +72,41 @@ fn a_configured_cluster_has_its_nodes_and_system_pods_when_create_returns() {
     assert!(home.ok("kind get kubeconfig --name dev").contains("current-context: kind-dev\n"));
     assert!(home.ok("kind load docker-image --name dev a:1 2>&1").contains("is not loaded"));
     assert_eq!(home.ok("kind export logs out --name dev"), "out\n");
-    assert_eq!(home.files("out/dev-control-plane"), ["apiserver.log"]);
+    assert_eq!(home.files("out/dev-control-plane"), ["apiserver.log", "containers", "pods"]);
     assert_eq!(
         home.ok("kind delete clusters -A 2>&1; kind get clusters 2>&1"),
         "Deleted nodes: [\"dev-control-plane\" \"dev-worker\" \"dev-worker2\"]\n\
          Deleted clusters: [\"dev\"]\nNo kind clusters found.\n"
     );
+}
+
+#[test]
+fn exported_logs_have_the_containers_of_each_node_and_the_failures_of_the_server() {
+    let home = Home::new();
+    let container =
+        |name: &str| json!({ "name": name, "image": "i", "command": ["echo", "é", name] });
+    let pod = json!({ "apiVersion": "v1", "kind": "Pod", "metadata": { "name": "p" }, "spec": {
+        "nodeName": "kind-worker", "restartPolicy": "Never",
+        "initContainers": [container("first")], "containers": [container("main")] } });
+    std::fs::write(home.path("pod.json"), pod.to_string()).unwrap();
+    let config = format!("{HEAD}nodes: [{{role: control-plane}}, {{role: worker}}]");
+    std::fs::write(home.path("config"), config).unwrap();
+    let (_, get) = create(&home, "--load=pod.json", "--config=config");
+    let pod = wait_for("the pod's end").until(
+        || get("/api/v1/namespaces/default/pods/p"),
+        |pod| pod["status"]["phase"] == "Succeeded",
+    );
+    assert_eq!(get("/api/v1/gadgets")["code"], 404);
+
+    assert_eq!(home.ok("kind export logs -q out 2>&1"), "out\n");
+    let uid = pod["metadata"]["uid"].as_str().unwrap();
+    for name in ["first", "main"] {
+        let log = home.ok(&format!("cat out/kind-worker/pods/default_p_{uid}/{name}/0.log"));
+        assert!(log.ends_with(&format!("Z stdout F é {name}\n")), "{log}");
+        assert_eq!(home.ok(&format!("cat out/kind-worker/containers/p_default_{name}-*.log")), log);
+    }
+    let refusals = home.ok("grep refused out/kind-control-plane/apiserver.log");
+    assert!(refusals.lines().count() == 1 && refusals.contains("gadgets"), "{refusals}");
 }
 
 #[test]
