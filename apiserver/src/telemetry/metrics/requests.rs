@@ -62,13 +62,10 @@ pub(crate) struct Answer {
 /// A request filter whose latency is recorded.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Filter {
-    /// Authentication.
     Authentication,
-    /// Impersonation.
     Impersonation,
     /// Waiting for seats.
     PriorityAndFairness,
-    /// Authorization.
     Authorization,
 }
 
@@ -81,16 +78,19 @@ pub(crate) struct RequestMetrics {
     unauthorized_endpoints: AtomicUsize,
     /// Indexed by [`Filter`].
     filters: [LazySeries<Histogram>; 4],
-    /// Authentication attempts, indexed by result: failure, success, error.
-    authentication: [AttemptSeries; 3],
-    /// Authorization attempts, indexed by result: denied, allowed, error, no opinion.
-    authorization: [AttemptSeries; 4],
+    authenticated: AttemptSeries,
+    unauthenticated: AttemptSeries,
+    authentication_errors: AttemptSeries,
+    allowed: AttemptSeries,
+    denied: AttemptSeries,
+    no_opinion: AttemptSeries,
+    authorization_errors: AttemptSeries,
     certificates: LazySeries<Histogram>,
     /// The (resource, subresource) pairs already used as labels for unavailable aggregated servers.
     aggregated_names: Mutex<BTreeSet<[String; 2]>>,
-    /// Request counters: one for each of [`KNOWN_USERS`], one for email addresses, and one for all
-    /// other user names.
-    users: [LazySeries<Counter>; 7],
+    known_users: BTreeMap<&'static str, LazySeries<Counter>>,
+    email_users: LazySeries<Counter>,
+    other_users: LazySeries<Counter>,
 }
 
 #[derive(Debug)]
@@ -183,7 +183,6 @@ impl RequestMetrics {
             count: families.counter(count, labels([("result", result)])),
             duration: families.histogram(duration, labels([("result", result)])),
         };
-
         let authentication =
             |result| attempts("authentication_attempts", "authentication_duration_seconds", result);
         let authorization = |result| {
@@ -195,19 +194,25 @@ impl RequestMetrics {
         // its own `/readyz` polls fail during startup.
         families.counter(TOTAL, with_code(500, Endpoint::readiness_labels())).get().inc_by(0);
 
-        let [admin, client, proxy, kubelet, account] = KNOWN_USERS;
         let user =
             |name| families.counter("authenticated_user_requests", labels([("username", name)]));
 
         Self {
             filters: ["authentication", impersonation, "priorityandfairness", "authorization"]
                 .map(filter),
-            authentication: ["failure", "success", "error"].map(authentication),
-            authorization: ["denied", "allowed", "error", "no-opinion"].map(authorization),
+            authenticated: authentication("success"),
+            unauthenticated: authentication("failure"),
+            authentication_errors: authentication("error"),
+            allowed: authorization("allowed"),
+            denied: authorization("denied"),
+            no_opinion: authorization("no-opinion"),
+            authorization_errors: authorization("error"),
             certificates: families
                 .histogram("apiserver_client_certificate_expiration_seconds", MetricLabels::new()),
             aggregated_names: Mutex::default(),
-            users: [admin, client, proxy, kubelet, account, "email_id", "other"].map(user),
+            known_users: KNOWN_USERS.map(|name| (name, user(name))).into(),
+            email_users: user("email_id"),
+            other_users: user("other"),
             endpoints: PerThread::default(),
             unauthorized_endpoints: AtomicUsize::new(0),
             families,
@@ -269,11 +274,8 @@ impl RequestMetrics {
     /// Records a response that was cut off after its headers. As in kube-apiserver, the request
     /// also counts in `apiserver_request_total`, with the status code that was sent.
     pub(crate) fn cut_off(&self, endpoint: &Endpoint) {
-        self.endpoint(endpoint)
-            .series_for_code(&self.families, endpoint, TIMED_OUT)
-            .terminations
-            .get()
-            .inc();
+        let mut series = self.endpoint(endpoint);
+        series.series_for_code(&self.families, endpoint, TIMED_OUT).terminations.get().inc();
         self.families.counter("apiserver_request_aborts_total", endpoint.info_labels()).get().inc();
     }
 
@@ -351,12 +353,10 @@ impl RequestMetrics {
 
     /// Records an authentication attempt; `user_name` is `None` if it failed.
     pub(crate) fn authenticated(&self, user_name: Option<&str>, took: Duration) {
-        self.authentication[usize::from(user_name.is_some())].record(took);
-        if let Some(name) = user_name {
-            let known = KNOWN_USERS.iter().position(|known| *known == name);
-            let mail = KNOWN_USERS.len();
-            self.users[known.unwrap_or(mail + usize::from(!name.contains('@')))].get().inc();
-        }
+        let Some(name) = user_name else { return self.unauthenticated.record(took) };
+        self.authenticated.record(took);
+        let unnamed = if name.contains('@') { &self.email_users } else { &self.other_users };
+        self.known_users.get(name).unwrap_or(unnamed).get().inc();
     }
 
     /// Like [`Self::authenticated`], but an invalid credential counts as an error.
@@ -367,7 +367,7 @@ impl RequestMetrics {
             Outcome::Unauthorized(error) if *error == AuthenticationError::default() => {
                 self.authenticated(None, took);
             }
-            Outcome::Unauthorized(_) => self.authentication[2].record(took),
+            Outcome::Unauthorized(_) => self.authentication_errors.record(took),
         }
     }
 
@@ -379,13 +379,12 @@ impl RequestMetrics {
 
     /// Records an authorization decision. Denials, errors and "no opinion" are separate results.
     pub(crate) fn decided(&self, verdict: &Verdict, took: Duration) {
-        let index = match verdict.authorization.decision {
-            Decision::Allow => 1,
-            _ if verdict.failure.is_some() => 2,
-            Decision::Deny => 0,
-            Decision::NoOpinion => 3,
-        };
-        self.authorization[index].record(took);
+        match verdict.authorization.decision {
+            Decision::Allow => self.allowed.record(took),
+            _ if verdict.failure.is_some() => self.authorization_errors.record(took),
+            Decision::Deny => self.denied.record(took),
+            Decision::NoOpinion => self.no_opinion.record(took),
+        }
     }
 }
 
