@@ -76,7 +76,7 @@ impl Entries {
     /// The CA, the client certificate and its key. Each is empty if the entries lack it.
     pub(crate) fn pem_texts(&self) -> Result<[String; 3], Box<dyn std::error::Error>> {
         let decoded = |entry: &Value, name: &str| -> Result<_, Box<dyn std::error::Error>> {
-            Ok(String::from_utf8(STANDARD.decode(entry.text(&format!("{name}-data")))?)?)
+            Ok(String::from_utf8(decode_base64(entry.text(&format!("{name}-data")))?)?)
         };
         Ok([
             decoded(&self.cluster, AUTHORITY)?,
