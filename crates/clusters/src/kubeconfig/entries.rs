@@ -76,7 +76,9 @@ impl Entries {
     /// The CA, the client certificate and its key. Each is empty if the entries lack it.
     pub(crate) fn pem_texts(&self) -> Result<[String; 3], Box<dyn std::error::Error>> {
         let decoded = |entry: &Value, name: &str| -> Result<_, Box<dyn std::error::Error>> {
-            Ok(String::from_utf8(decode_base64(entry.text(&format!("{name}-data")))?)?)
+            let bytes = decode_base64(entry.text(&format!("{name}-data")))
+                .map_err(|at| format!("{name}-data is not valid base64 at byte {at}"))?;
+            Ok(String::from_utf8(bytes)?)
         };
         Ok([
             decoded(&self.cluster, AUTHORITY)?,
