@@ -108,7 +108,7 @@ async fn an_aggregated_server_is_called_over_http2_and_its_watches_hold_up_nothi
     remote.check(&services).await.unwrap();
 
     let user = auth::User::new("alice");
-    let sender = Sender { user: &user, peer: [127, 0, 0, 1].into(), audit_id: "1" };
+    let sender = Sender { user: &user, peer: [127, 0, 0, 1].into(), audit_id: b"1" };
     let mut watches = Vec::new();
     for _ in 0..3 {
         let request = http::Request::get("/watch").body("".into()).unwrap();
