@@ -72,7 +72,7 @@ fn a_configured_cluster_has_its_nodes_and_system_pods_when_create_returns() {
     assert!(home.ok("kind get kubeconfig --name dev").contains("current-context: kind-dev\n"));
     assert!(home.ok("kind load docker-image --name dev a:1 2>&1").contains("is not loaded"));
     assert_eq!(home.ok("kind export logs out --name dev"), "out\n");
-    assert_eq!(home.files("out/dev-control-plane"), ["apiserver.log", "containers", "pods"]);
+    assert_eq!(home.ok("ls out/dev-control-plane"), "apiserver.log\ncontainers\npods\n");
     assert_eq!(
         home.ok("kind delete clusters -A 2>&1; kind get clusters 2>&1"),
         "Deleted nodes: [\"dev-control-plane\" \"dev-worker\" \"dev-worker2\"]\n\
