@@ -61,10 +61,7 @@ impl commands::Server for Program {
 
     fn start_temporary(&self, settings: Settings) -> Result<Box<dyn TemporaryServer>, ServerError> {
         let kept = KeptState::new(&settings)?;
-        free_memory::keep_for_reuse();
-        let started = RestartableServer::start(settings, kept);
-        free_memory::purge_on_own_thread();
-        started
+        RestartableServer::start(settings, kept)
     }
 
     fn start_logging(&self, output: &OutputSettings) {

@@ -28,7 +28,6 @@ pub(super) fn serve(
         tracing::debug!("up to {limit} files and sockets may be open");
     }
 
-    free_memory::keep_for_reuse();
     let parent = settings.ends_with_parent.then_some(parent);
     let mut builder = Builder::new_multi_thread();
     // One thread is enough in cluster mode, where most controllers run in other processes. A
@@ -38,7 +37,9 @@ pub(super) fn serve(
 
     until_stopped(builder, parent, async |shutdown| {
         let stop = shutdown.initiated.clone();
+        let starting = free_memory::StartGuard::new();
         let started = start::start_program(settings, shutdown, Arc::new(SystemClock)).await;
+        drop(starting);
         let (ready, started) = started.map_err(|error| error.to_string())?;
 
         tokio::spawn(free_memory::purge_periodically());

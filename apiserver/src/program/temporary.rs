@@ -6,6 +6,7 @@ use commands::{ServerError, TemporaryServer};
 use http::Uri;
 use settings::config::Settings;
 
+use super::free_memory;
 use crate::start::KeptState;
 use crate::start::test_server::TestServer;
 
@@ -21,7 +22,9 @@ impl RestartableServer {
         settings: Settings,
         kept: KeptState,
     ) -> Result<Box<dyn TemporaryServer>, ServerError> {
+        let _starting = free_memory::StartGuard::new();
         let server = TestServer::start_blocking_with(settings.clone(), kept.clone())?;
+        free_memory::purge_on_own_thread();
         Ok(Box::new(Self { server, settings, kept }))
     }
 }
