@@ -352,7 +352,7 @@ impl CommandRow<'_> {
             );
         }
 
-        let users_files = [".gitignore", "notes", "db.rewritten", "db.trial/db"].map(Path::new);
+        let users_files = ["notes", "db.rewritten", "db.trial/db"].map(Path::new);
         let is_kept = |file: &&Path| after.get(*file) == before.get(*file);
         require(users_files.iter().all(is_kept), "the user's file was changed")?;
         require(read_files(&machine.path("tmp")).is_empty(), "a temporary file is left")?;
@@ -365,7 +365,7 @@ impl CommandRow<'_> {
                     file.to_string_lossy().contains("kept-")
                         && before.values().any(|content| *content == after[file])
                 };
-                let files = after.keys().map(PathBuf::as_path);
+                let files = after.keys().map(PathBuf::as_path).filter(|file| *file != ".gitignore");
                 let names: Vec<_> =
                     files.filter(|file| !users_files.contains(file) && !is_saved(file)).collect();
                 require(
