@@ -4,9 +4,10 @@ use serde_json::Value;
 
 use super::{level, schema, shell};
 
-/// Runs `check` on two sides. `dump` is a cluster that also has the level `vendor`.
+/// Runs `check` on two sides. `dump` is a cluster with the levels `vendor` and `workload-low`.
 fn check(old: &str, new: &str, flags: &str) -> (i32, String) {
-    let dump = schema("vendor", "victor", "vendor") + &level("vendor", "");
+    let levels = level("vendor", "") + &level("workload-low", "");
+    let dump = schema("vendor", "victor", "vendor") + &levels;
     let expectation = "- {as: alice, request: GET /api/v1/pods, level: workload-low}";
     let files =
         [("old/a.yaml", old), ("new/a.yaml", new), ("dump", &dump), ("expect", expectation)];
