@@ -13,7 +13,7 @@ use crate::subcommands::formats::{self, Case, Format};
 
 const COMMAND: &str = "apiserver apf check";
 
-/// Fail a change of manifests that is invalid, adds a finding of lint, or harms a protected level
+/// Fail a pull request whose manifests harm flow control
 #[derive(Debug, Clone, PartialEq, clap::Args)]
 #[command(example = "apiserver apf check -R main/apf apf")]
 #[command(common_flags = &["recursive", "base", "fail-on", "expect", "allow", "output"])]
