@@ -248,8 +248,9 @@ fn a_snapshot_is_tried_after_an_intact_log_unless_it_is_ahead_of_the_log() {
     assert_eq!(sources.others, [RecoverySource::LogWithSnapshot(snapshot)]);
 }
 
+/// A rewrite syncs the tip first, so only a copy can bring back an earlier one.
 #[test]
-fn a_tip_file_older_than_a_rewrite_is_not_reported_as_damage() {
+fn a_tip_whose_records_a_rewrite_has_dropped_is_reported() {
     let folder = tempdir().unwrap();
     let tip = folder.path().join("tip");
     let mut subject = TestStore::open(folder.path());
@@ -259,7 +260,8 @@ fn a_tip_file_older_than_a_rewrite_is_not_reported_as_damage() {
     subject.rewrite();
     let copy = copy_of(folder.path());
     fs::write(copy.path().join("tip"), earlier_tip).unwrap();
-    subject.assert_stored_in(copy.path());
+    let broken = tools::check(copy.path()).unwrap().broken.concat();
+    assert!(broken.contains("`tip` belongs to an older log"), "{broken}");
 }
 
 #[test]
