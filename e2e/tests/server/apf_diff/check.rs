@@ -6,8 +6,8 @@ use super::{level, schema, shell};
 
 /// Runs `check` on two sides. `dump` is a cluster with the levels `vendor` and `workload-low`.
 fn check(old: &str, new: &str, flags: &str) -> (i32, String) {
-    let levels = level("vendor", "") + &level("workload-low", "");
-    let dump = schema("vendor", "victor", "vendor") + &levels;
+    let used_level = |name| schema(name, name, name) + &level(name, "");
+    let dump = ["vendor", "workload-low"].map(used_level).concat();
     let expectation = "- {as: alice, request: GET /api/v1/pods, level: workload-low}";
     let files =
         [("old/a.yaml", old), ("new/a.yaml", new), ("dump", &dump), ("expect", expectation)];
