@@ -7,35 +7,35 @@ use std::ffi::c_long;
 use std::sync::Once;
 use std::time::Duration;
 
-use mimalloc::sys::{mi_option_arena_purge_immediate_size, mi_option_purge_delay};
+use mimalloc::sys::{mi_option_arena_max_object_size, mi_option_purge_delay};
 use mimalloc::{option_get, option_set};
 
 const INTERVAL: Duration = Duration::from_secs(1);
 /// mimalloc's purge delay. mimalloc multiplies it by four, and so keeps freed memory for a second.
 const PURGE_DELAY_MILLISECONDS: c_long = 250;
-/// During a start, a freed block of this size is returned at once. sled's tables and buffers are
-/// this large and mostly untouched, but would be resident as a whole if they were in reused memory.
-const STARTING_PURGE_KILOBYTES_MIN: c_long = 1024;
+/// During a start, a larger block comes straight from the OS. sled's tables and buffers are larger
+/// and mostly untouched, but in reused memory they would be zeroed and so be resident as a whole.
+const STARTING_REUSED_KILOBYTES_MAX: c_long = 1024;
 
 /// Exists while a server starts.
 pub(super) struct StartGuard {
-    usual_purge_kilobytes_min: c_long,
+    usual_reused_kilobytes_max: c_long,
 }
 
 impl StartGuard {
     /// Keeps freed memory for reuse, also after the start. If it were returned immediately, page
     /// faults would take a third of the CPU time of writing a large object.
     pub(super) fn new() -> Self {
-        let usual_purge_kilobytes_min = option_get(mi_option_arena_purge_immediate_size);
-        option_set(mi_option_arena_purge_immediate_size, STARTING_PURGE_KILOBYTES_MIN);
+        let usual_reused_kilobytes_max = option_get(mi_option_arena_max_object_size);
+        option_set(mi_option_arena_max_object_size, STARTING_REUSED_KILOBYTES_MAX);
         option_set(mi_option_purge_delay, PURGE_DELAY_MILLISECONDS);
-        Self { usual_purge_kilobytes_min }
+        Self { usual_reused_kilobytes_max }
     }
 }
 
 impl Drop for StartGuard {
     fn drop(&mut self) {
-        option_set(mi_option_arena_purge_immediate_size, self.usual_purge_kilobytes_min);
+        option_set(mi_option_arena_max_object_size, self.usual_reused_kilobytes_max);
     }
 }
 
