@@ -39,23 +39,6 @@ impl Example<'_> {
             self.command.contains("<<EOF") && !self.command.ends_with("\nEOF");
         is_in_here_document || self.command.ends_with(['\\', '|'])
     }
-
-    /// The command for the shell. What `apf top` samples depends on how fast the machine starts
-    /// the clients, so it is repeated until it prints what the page shows.
-    fn script(&self) -> String {
-        let command = self.command.replace(DOCUMENTED_ADDRESS, "$ADDRESS");
-        if !command.starts_with("apiserver apf top") || command.contains("--audit") {
-            return command;
-        }
-        let pattern = self.output.join("\n").replace('\'', r"'\''").replace('…', "'*'");
-        format!(
-            r#"for try in $(seq 12); do
-                printed=$({command})
-                case $printed in '{pattern}') break; esac
-            done
-            printf '%s\n' "$printed""#
-        )
-    }
 }
 
 fn examples(page: &str) -> Vec<Example<'_>> {
@@ -92,8 +75,8 @@ fn outputs(examples: &[Example<'_>], flags: &[&str]) -> Vec<String> {
     symlink(binary::home().join("../manifests"), home.path().join("manifests")).unwrap();
 
     let mut script = format!("exec 2>&1; PATH=$PWD:$PATH; {FIND_ADDRESS}\n");
-    for example @ Example { command, .. } in examples {
-        script.extend([&example.script(), "\n"]);
+    for Example { command, .. } in examples {
+        script.extend([&command.replace(DOCUMENTED_ADDRESS, "$ADDRESS"), "\n"]);
         if command.starts_with("kubectl apply") || command.starts_with("kubectl patch") {
             script.extend([WAIT_FOR_FLOW_CONTROL, "\n"]);
         }
