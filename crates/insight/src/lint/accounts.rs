@@ -25,6 +25,10 @@ impl ServiceAccounts {
         let has = |namespace: &str| self.0.contains(&(namespace.into(), account.name.into()));
         has(account.namespace) || has("")
     }
+
+    fn all(&self) -> impl Iterator<Item = ServiceAccountName<'_>> {
+        self.0.iter().map(|(namespace, name)| ServiceAccountName { namespace, name })
+    }
 }
 
 /// Reports each subject in `objects` that names an account which `old` has and `new` lacks.
@@ -38,16 +42,11 @@ pub(crate) fn check_removed_accounts(
         let about = LintedObject { kind: SCHEMA, name, origin: entry.origin.as_ref() };
         for (number, rule) in entry.object.spec.rules.iter().enumerate() {
             for (index, subject) in rule.subjects.iter().enumerate() {
-                if let SubjectMatcher::User(user) = SubjectMatcher::new(subject)
-                    && let Some(account) = ServiceAccountName::from_user_name(&user)
-                    && old.contains(account)
-                    && !new.contains(account)
-                {
+                if let Some(account) = removed(&SubjectMatcher::new(subject), old, new) {
                     let field = format!("spec.rules[{number}].subjects[{index}]");
                     let message = format!(
-                        "schema {name} still names the ServiceAccount {}/{}, which this change \
-                         removes",
-                        account.namespace, account.name
+                        "schema {name} still names the ServiceAccount {account}, which this \
+                         change removes"
                     );
                     let fix = "give the subject the account's new name and namespace, or remove it";
                     findings.push(about.finding(Rule::RemovedAccount, &field, message, fix));
@@ -56,4 +55,27 @@ pub(crate) fn check_removed_accounts(
         }
     }
     findings
+}
+
+/// The account that `subject` loses, as `NAMESPACE/NAME`. A subject for a whole namespace counts
+/// only if no account is left there.
+fn removed(
+    subject: &SubjectMatcher,
+    old: &ServiceAccounts,
+    new: &ServiceAccounts,
+) -> Option<String> {
+    let account = match subject {
+        SubjectMatcher::User(user) => ServiceAccountName::from_user_name(user)
+            .filter(|it| old.contains(*it) && !new.contains(*it))?,
+        SubjectMatcher::UserNamePrefix(_) | SubjectMatcher::Group(_) => {
+            let account = old.all().find(|it| {
+                let [_, of_namespace] = it.groups();
+                subject.matches(&it.user_name(), &[of_namespace])
+            })?;
+            let is_left = new.all().any(|it| [account.namespace, ""].contains(&it.namespace));
+            (!is_left).then_some(account)?
+        }
+        SubjectMatcher::Everybody | SubjectMatcher::Nobody => return None,
+    };
+    Some(format!("{}/{}", account.namespace, account.name))
 }

@@ -23,6 +23,10 @@ fn with_scope_gap(name: &str, user: &str) -> String {
     schema(name, user, "workload-low").replace("clusterScope: true", "clusterScope: false")
 }
 
+fn account(metadata: &str) -> String {
+    format!("---\n{{apiVersion: v1, kind: ServiceAccount, metadata: {{{metadata}}}}}\n")
+}
+
 /// A manifest that sets only these fields in `spec.limited` of a default level.
 fn edit(name: &str, fields: &str) -> String {
     level(name, fields).replace("limitResponse: {type: Queue, queuing: {}}, ", "")
@@ -122,9 +126,6 @@ fn dilution_counts_from_the_old_side() {
 
 #[test]
 fn a_flow_schema_may_not_keep_the_name_of_a_removed_service_account() {
-    let account = |metadata: &str| {
-        format!("---\n{{apiVersion: v1, kind: ServiceAccount, metadata: {{{metadata}}}}}\n")
-    };
     let as_user = &schema("a", "'system:serviceaccount:shop:till'", "workload-low");
     let as_account = &schema("a", "till", "workload-low")
         .replace("User, user: {", "ServiceAccount, serviceAccount: {namespace: shop, ");
@@ -157,6 +158,28 @@ fn a_flow_schema_may_not_keep_the_name_of_a_removed_service_account() {
     let files =
         [("old", &**old), ("new", &account(till)), ("shared", &as_user.replace(": a}", ": b}"))];
     assert_outcome(shell(&files, "apiserver apf check old new -f shared"), 0, "0 errors");
+}
+
+#[test]
+fn a_flow_schema_may_not_keep_a_namespace_that_all_service_accounts_leave() {
+    let group = |name| schema("a", name, "workload-low").replace("User, user:", "Group, group:");
+    let by_group = &group("'system:serviceaccounts:shop'");
+    let by_wildcard = &schema("a", "'*'", "workload-low")
+        .replace("User, user: {", "ServiceAccount, serviceAccount: {namespace: shop, ");
+    let of_all = &group("'system:serviceaccounts'");
+
+    let (till, moved) = ("namespace: shop, name: till", "namespace: store, name: till");
+    for (flow, new, expected) in [
+        (by_group, moved, 1),
+        (by_wildcard, moved, 1),
+        (by_wildcard, "namespace: shop, name: desk", 0),
+        (by_wildcard, "name: till", 0),
+        (of_all, moved, 0),
+    ] {
+        let message = if expected == 0 { "0 errors" } else { "ServiceAccount shop/till" };
+        let outcome = check(&(account(till) + flow), &(account(new) + flow), "");
+        assert_outcome(outcome, expected, message);
+    }
 }
 
 #[test]
