@@ -215,6 +215,7 @@ fn a_target_branch_that_does_not_render_is_read_as_plain_files() {
         {
             let (code, text) = run_job(old, &listing(resources), &render_with("kubectl"), "");
             assert!(code == expected && text.contains(message), "{old:?}\n{code}: {text}");
+            assert!(text.contains("::warning::The target branch does not render"), "{text}");
         }
     }
 }
