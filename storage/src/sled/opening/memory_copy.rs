@@ -7,6 +7,21 @@ use std::path::Path;
 use rustix::fs::{FsWord, MemfdFlags, memfd_create, statfs};
 
 const TMPFS_MAGIC: FsWord = 0x0102_1994;
+/// The size of the largest store whose copy goes into memory although its disk has room.
+const PREFERRED_BYTES_MAX: u64 = 64 << 20;
+/// Such a copy needs this multiple of its size in free memory. Reading it can take more memory than
+/// the copy itself, and saving time is not worth being killed at a container's limit.
+const PREFERRED_FREE_FACTOR: u64 = 8;
+
+/// Whether a copy of this size is better made in memory than on disk. sled syncs the log that it
+/// opens, so a copy on disk makes the start wait until all of it is written and deleted again.
+pub(super) fn prefers_memory(bytes: u64) -> bool {
+    is_small(bytes, free_memory_bytes(Path::new("/")))
+}
+
+fn is_small(bytes: u64, free_bytes: Option<u64>) -> bool {
+    free_bytes.is_some_and(|free| bytes <= PREFERRED_BYTES_MAX.min(free / PREFERRED_FREE_FACTOR))
+}
 
 /// Creates an empty file in memory, if there is enough for a copy of this size.
 pub(super) fn create_memory_file(bytes: u64) -> io::Result<File> {
@@ -62,6 +77,21 @@ fn read_field(file: &Path, name: &str) -> Option<u64> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn memory_is_preferred_to_the_disk_only_if_plenty_is_free() {
+        // All sizes are in MiB.
+        for (store, free, expected) in [
+            (52, Some(1024), true),
+            (52, Some(128), false),
+            (8, Some(128), true),
+            (65, Some(8192), false),
+            (1, None, false),
+        ] {
+            let free_bytes = free.map(|free| free << 20);
+            assert_eq!(is_small(store << 20, free_bytes), expected, "{store} {free:?}");
+        }
+    }
 
     #[test]
     fn the_tightest_limit_decides_how_much_memory_is_free() {

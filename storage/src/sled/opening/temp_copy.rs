@@ -10,7 +10,7 @@ use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::path::{Path, PathBuf};
 
 #[cfg(target_os = "linux")]
-use super::memory_copy::{create_memory_file, would_exhaust_memory};
+use super::memory_copy::{create_memory_file, prefers_memory, would_exhaust_memory};
 use crate::os::{DESCRIPTORS, disk_space};
 use crate::sled::directory::{BLOBS, LOG, StoreDirectory, file_bytes};
 use crate::sled::errors::cannot;
@@ -20,9 +20,6 @@ use crate::sled::workspace::{Workspace, remove_marker_last};
 
 /// The store's size divided by this estimates the size of the snapshot that sled writes for a copy.
 const LOG_TO_SNAPSHOT_RATIO: u64 = 100;
-/// A store up to this size is copied into memory. sled syncs the log that it opens, so a copy on
-/// disk makes the start wait until all of it is written and deleted again.
-const IN_MEMORY_BYTES_MAX: u64 = 64 << 20;
 
 /// Where the directory of a copy may be. When sled reads a store from 0.1.6 or earlier, it can
 /// write objects into new blob files there.
@@ -80,7 +77,7 @@ impl TempStoreCopy {
             CopyMethod::SpaceSaving,
             CopyMethod::Full { spare_bytes: OPENING_BYTES },
         ];
-        if cfg!(target_os = "linux") && store_bytes <= IN_MEMORY_BYTES_MAX {
+        if prefers_memory(store_bytes) {
             first_methods.swap(0, 1);
         }
         let on_other_disks = elsewhere.iter().map(|place| CopyMethod::LogOnDiskOf(place));
@@ -171,6 +168,12 @@ fn try_writing(folder: &Path, bytes: u64) -> io::Result<()> {
     tempfile::tempfile_in(folder)
         .and_then(|mut file| file.write_all(&vec![0; bytes as usize]))
         .map_err(cannot("write a file in", folder))
+}
+
+/// Only Linux can make the copy in memory.
+#[cfg(not(target_os = "linux"))]
+fn prefers_memory(_bytes: u64) -> bool {
+    false
 }
 
 /// Copies a file into memory.
