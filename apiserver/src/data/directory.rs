@@ -2,6 +2,7 @@
 
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
+use std::path::{Path, absolute};
 
 use commands::gitignore;
 use settings::config::{OBJECTS, Settings};
@@ -16,7 +17,7 @@ const WRITABLE_BY_OTHERS: u32 = 0o022;
 pub(crate) fn keep_out_of_git(settings: &Settings, pki: &Pki) {
     let data_dir = &settings.storage.data_dir;
     // Under envtest it is `--cert-dir`, which belongs to the suite.
-    if *data_dir == settings.serving.cert_dir {
+    if is_same_path(data_dir, &settings.serving.cert_dir) {
         return;
     }
 
@@ -32,11 +33,17 @@ pub(crate) fn keep_out_of_git(settings: &Settings, pki: &Pki) {
     // removed its line, which must not come back at every start.
     let kubeconfig = data_dir.join("kubeconfig");
     if settings.output.writes_kubeconfig
-        && settings.output.kubeconfig_out == kubeconfig
+        && is_same_path(&settings.output.kubeconfig_out, &kubeconfig)
         && (was_unprotected || !kubeconfig.exists())
     {
         gitignore::hide_kubeconfig(data_dir);
     }
+}
+
+/// Whether two paths differ at most in spelling, as `data`, `./data` and `$PWD/data` do. They need
+/// not exist.
+pub(crate) fn is_same_path(one: &Path, other: &Path) -> bool {
+    one == other || absolute(one).is_ok_and(|one| absolute(other).is_ok_and(|other| one == other))
 }
 
 /// Takes the write permission for `pki` from other users, who could replace the CA. Versions up to

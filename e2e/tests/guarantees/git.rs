@@ -21,6 +21,11 @@ const ROWS: &[(&str, &str, &str)] = &[
     ("a new directory", "start; start", ".gitignore"),
     ("a store in memory", "start --storage-backend=memory", ".gitignore"),
     ("the default kubeconfig by name", "start --kubeconfig-out=data/kubeconfig", ".gitignore"),
+    (
+        "the default places in another spelling",
+        r#"start --kubeconfig-out=./data/kubeconfig --cert-dir="$(pwd -P)/data/pki""#,
+        ".gitignore",
+    ),
     ("a kubeconfig elsewhere", "start --kubeconfig-out=config", ""),
     (
         "the user's files beside the server's",

@@ -19,6 +19,7 @@ use super::store::{self, PairFiles, UnsavedFiles};
 use super::{
     Authority, CERTIFICATE_IDENTITIES, Error, Pair, PemFile, Subject, certificates, inspect,
 };
+use crate::data::directory::is_same_path;
 
 /// The file of the key that signs service account tokens.
 const SIGNING_KEY: &str = "sa.key";
@@ -102,8 +103,9 @@ impl PkiDirectory {
 
     /// The directory, if it is writable and one of the server's own in the data directory.
     pub(super) fn own_directory(&self, data_dir: &Path) -> Option<PathBuf> {
-        let own = [USUAL, SPARE].map(|name| data_dir.join(name));
-        self.directory.clone().filter(|directory| self.is_writable && own.contains(directory))
+        let directory = self.directory.as_ref().filter(|_| self.is_writable)?;
+        let mut own = [USUAL, SPARE].into_iter().map(|name| data_dir.join(name));
+        own.find(|own| is_same_path(own, directory))
     }
 
     pub(super) fn authority(&mut self) -> Result<Authority, Error> {
