@@ -253,6 +253,23 @@ fn a_malformed_image_and_an_unknown_port_hold_up_a_pod_unless_the_flag_is_off() 
 }
 
 #[test]
+fn the_event_about_an_unknown_port_has_the_words_of_the_served_version() {
+    let probe = json!({ "tcpSocket": { "port": "http" } });
+    let spec = json!({ "containers": [{ "name": "c", "image": "app", "readinessProbe": probe }] });
+    for (version, error) in [
+        ("--emulated-version=1.36", r#"strconv.Atoi: parsing "http": invalid syntax"#),
+        ("--emulated-version=1.37", r#"port "http" not found"#),
+    ] {
+        let server = Running::with(&[&FLAGS[..], &[version]].concat());
+        create_pod(&server, "default", "a", &spec);
+        let path = format!("{NAMESPACES}/default/events?fieldSelector=reason=Unhealthy");
+        let events = server.until(&path, |_, events| events["items"][0].is_object());
+        let expected = format!("Readiness probe errored and resulted in unknown state: {error}");
+        assert_eq!(events["items"][0]["message"], expected);
+    }
+}
+
+#[test]
 fn no_pod_waits_with_the_flag_off_or_under_an_authorization_webhook() {
     let server = Running::with(&[&FLAGS[..], &["--simulate-missing-config=false"]].concat());
     assert!(starts(&server, &mount_secret(&server, "default", "tls")));

@@ -122,6 +122,7 @@ changes! {
     37 CapacityRangeBounds "The values of a device capacity's validRange must fit an int64, and not be negative.";
     37 OnDeleteFinishes "A StatefulSet's update with OnDelete finishes once all pods are replaced.";
     37 UnavailablePodsReplacedFirst "maxUnavailable does not delay replacing a StatefulSet's unavailable pods.";
+    37 UnknownPortNameError "A kubelet says that a probe's port name is not found, and does not read it as a number.";
 }
 
 /// CEL functions, by the release that added their library.

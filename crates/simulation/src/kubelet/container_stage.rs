@@ -522,7 +522,7 @@ fn warn_about_failures(pass: &mut ReconcilePass<'_>, containers: &[Container<'_>
 
     let running = containers.iter().filter(|it| matches!(it.stage, ContainerStage::Running { .. }));
     for probe in running.filter_map(|it| it.broken_probe).take(MISTAKE_EVENTS_MAX) {
-        pass.warn("Unhealthy", probe.message());
+        pass.warn("Unhealthy", probe.message(pass.cluster.features));
     }
 
     let missing = containers.iter().filter_map(|it| match it.stage {

@@ -5,6 +5,7 @@
 
 use api::json::Fields;
 use api::quote::go_quote;
+use features::{Change, Features};
 use serde_json::Value;
 
 /// A probe whose port is unknown.
@@ -28,14 +29,15 @@ impl<'a> BrokenProbe<'a> {
         })
     }
 
-    /// The message of the event `Unhealthy`. It has the error of kubelets up to 1.36, which try to
-    /// read the name as a number, and then the clearer error of later ones.
-    pub(crate) fn message(self) -> String {
+    /// The message of the event `Unhealthy`.
+    pub(crate) fn message(self, features: Features) -> String {
         let probe = if self.is_startup { "Startup" } else { "Readiness" };
         let port = go_quote(self.port);
-        format!(
-            "{probe} probe errored and resulted in unknown state: \
-             strconv.Atoi: parsing {port}: invalid syntax; port {port} not found"
-        )
+        let error = if features.has(Change::UnknownPortNameError) {
+            format!("port {port} not found")
+        } else {
+            format!("strconv.Atoi: parsing {port}: invalid syntax")
+        };
+        format!("{probe} probe errored and resulted in unknown state: {error}")
     }
 }

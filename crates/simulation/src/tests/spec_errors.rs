@@ -141,8 +141,7 @@ fn a_broken_probe_outlasts_a_crash_and_a_new_image() {
         assert_eq!(model.pod_summary(&id), MAIN_IS_UNREADY);
         assert_eq!(model.status(&id)["containerStatuses"][0]["started"], is_started);
         let expected = format!(
-            "kubelet: {name} probe errored and resulted in unknown state: \
-             strconv.Atoi: parsing \"http\": invalid syntax; port \"http\" not found"
+            "kubelet: {name} probe errored and resulted in unknown state: port \"http\" not found"
         );
         assert_eq!(model.event_messages("Unhealthy"), [expected]);
     }
