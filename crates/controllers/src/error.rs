@@ -5,6 +5,8 @@ use auth::authorize::rbac::bootstrap::BootstrapError;
 use simulation::steering::StateError;
 use storage::cache::ReadError;
 
+use crate::runtime::isolation::error_for_log;
+
 /// Why a controller cannot start, or one of its passes failed.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
@@ -21,7 +23,7 @@ pub enum Error {
     #[error(transparent)]
     Store(#[from] storage::Error),
     /// The registry answered a request with this Status.
-    #[error("{}", .0.message)]
+    #[error("{}", error_for_log(.0))]
     Request(Box<Status>),
     /// One of several objects could not be written.
     #[error("{resource} {name}: {cause}")]

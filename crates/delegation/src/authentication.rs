@@ -51,9 +51,10 @@ impl TokenWebhook {
         let call = async {
             let status =
                 self.endpoint.review("authentication.k8s.io", "TokenReview", spec.clone()).await;
-            let status = status
-                .map_err(|failure| failure.why)
-                .inspect_err(|why| self.endpoint.log_failure("the authentication", why))?;
+            let status = status.map_err(|failure| {
+                self.endpoint.log_failure("the authentication", &failure.without_response);
+                failure.why
+            })?;
             Ok((user(&status, asked, &self.api_audiences)?, Some(self.ttl)))
         };
         self.cache.get(&spec, call).await

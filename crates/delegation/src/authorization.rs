@@ -105,7 +105,7 @@ impl AccessWebhook {
             let status = status.inspect_err(|it| endpoint.log_failure("an authorization", &it.why));
             let status = match status {
                 Ok(status) => status,
-                Err(ReviewFailure { why, is_restriction: true }) => {
+                Err(ReviewFailure { why, is_restriction: true, .. }) => {
                     if self.policy.on_failure == Decision::NoOpinion {
                         endpoint.log_denial_despite_no_opinion(&why);
                     }

@@ -48,6 +48,8 @@ impl Version {
 /// Why a webhook call returned no review.
 pub(crate) struct ReviewFailure {
     pub(crate) why: String,
+    /// Like `why`, but it quotes nothing of the response, which can repeat a token.
+    pub(crate) without_response: String,
     /// Whether the cause may be a limitation of this server, so that kube-apiserver might have
     /// received a review.
     pub(crate) is_restriction: bool,
@@ -55,7 +57,9 @@ pub(crate) struct ReviewFailure {
 
 impl From<client::Error> for ReviewFailure {
     fn from(error: client::Error) -> Self {
-        Self { why: error.to_string(), is_restriction: may_be_client_restriction(&error) }
+        let why = error.to_string();
+        let is_restriction = may_be_client_restriction(&error);
+        Self { without_response: why.clone(), why, is_restriction }
     }
 }
 
@@ -116,7 +120,8 @@ impl Endpoint {
         let body = sent.map_err(|_| self.connection.timed_out())??;
         review::status(&body, group, self.version.name(), kind).map_err(|why| {
             let is_restriction = review::may_hold_denial(&body);
-            ReviewFailure { why, is_restriction }
+            let without_response = format!("its response is no valid {kind}");
+            ReviewFailure { why, without_response, is_restriction }
         })
     }
 
@@ -150,8 +155,13 @@ async fn send(
     loop {
         let sent = connection.send(review.clone(), timeout).await;
         if !is_transient(&sent) || tries == TRIES {
-            return successful_body(sent?)
-                .map_err(|why| ReviewFailure { why, is_restriction: false });
+            let response = sent?;
+            let code = response.status().as_u16();
+            return successful_body(response).map_err(|why| ReviewFailure {
+                why,
+                without_response: format!("it responded with status {code}, and no review"),
+                is_restriction: false,
+            });
         }
         tokio::time::sleep(pause).await;
         pause = pause.mul_f64(PAUSE_FACTOR);

@@ -2,13 +2,14 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use e2e::case::Call;
+use e2e::case::{Call, Sender};
+use e2e::server::Backend;
 use eventually::wait_for;
 use serde_json::{Value, json};
 
 use crate::support::{
-    Requests as _, Running, Webhook, admission_review, crd, crd_version, json_call, named,
-    reference, usual_call, webhook_entry,
+    Requests as _, Running, Webhook, admission_review, crd, crd_version, json_call, kubeconfig_for,
+    launch, named, reference, usual_call, webhook_entry,
 };
 
 const REFUSED: &str = "a request was refused";
@@ -88,7 +89,7 @@ fn widget_version() -> Value {
 }
 
 fn rules_for(resource: &str) -> Value {
-    json!([{ "apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE", "DELETE"],
+    json!([{ "apiGroups": ["*"], "apiVersions": ["v1"], "operations": ["*"],
         "resources": [resource] }])
 }
 
@@ -103,6 +104,29 @@ fn add_policy(server: &Running, name: &str, resource: &str, message: &str, actio
         &format!("{ADMISSION}/validatingadmissionpolicybindings"),
         with_name(name, binding),
     );
+}
+
+fn add_mutating_policy(server: &Running, name: &str, resource: &str, patch: &str) {
+    let spec = json!({ "matchConstraints": { "resourceRules": [{ "apiGroups": ["*"],
+            "apiVersions": ["v1"], "operations": ["CREATE", "UPDATE"], "resources": [resource] }] },
+        "reinvocationPolicy": "Never",
+        "mutations": [{ "patchType": "JSONPatch", "jsonPatch": { "expression": patch } }] });
+    let policies = format!("{ADMISSION}/mutatingadmissionpolicies");
+    server.create(&policies, with_name(name, json!({ "spec": spec })));
+    let binding = with_name(name, json!({ "spec": { "policyName": name } }));
+    server.create(&format!("{ADMISSION}/mutatingadmissionpolicybindings"), binding);
+}
+
+/// Waits for a line with this message, and returns its field `error`.
+fn first_error(server: &Running, message: &str) -> String {
+    let errors =
+        wait_for(message).until(|| lines(server, message, &["error"]), |it| !it.is_empty());
+    errors[0].clone()
+}
+
+fn with_token(token: &str) -> Call {
+    let call = Call::of("GET", "/api").sent_by(Sender::Anonymous);
+    call.with_header("Authorization", &format!("Bearer {token}"))
 }
 
 #[test]
@@ -249,14 +273,7 @@ fn a_policy_is_named_without_its_message() {
     );
 
     let expression = "[JSONPatch{op: 'add', path: '/x', value: object.data[object.data.a]}]";
-    let spec = json!({ "matchConstraints": { "resourceRules": [{ "apiGroups": [""],
-            "apiVersions": ["v1"], "operations": ["CREATE"], "resources": ["configmaps"] }] },
-        "reinvocationPolicy": "Never",
-        "mutations": [{ "patchType": "JSONPatch", "jsonPatch": { "expression": expression } }] });
-    let policies = format!("{ADMISSION}/mutatingadmissionpolicies");
-    server.create(&policies, with_name("fails", json!({ "spec": spec })));
-    let binding = with_name("fails", json!({ "spec": { "policyName": "fails" } }));
-    server.create(&format!("{ADMISSION}/mutatingadmissionpolicybindings"), binding);
+    add_mutating_policy(&server, "fails", "configmaps", expression);
     send_leaking(&server, &post("configmaps", with_name("c", json!({ "data": { "a": SECRET } }))));
 
     assert_no_value(&server);
@@ -446,11 +463,69 @@ fn the_garbage_collector_logs_no_message_of_a_policy() {
     send_leaking(&server, &Call::of("DELETE", format!("{secrets}/s")));
 
     assert_eq!(server.delete(&format!("{DEFAULT}/configmaps/owner")).0, 200);
-    let errors = wait_for("the collector's retry").until(
-        || lines(&server, "the garbage collector tries again", &["error"]),
-        |errors| !errors.is_empty(),
+    assert_eq!(
+        first_error(&server, "the garbage collector tries again"),
+        "ValidatingAdmissionPolicy 'p' with binding 'p' denied request"
     );
-    assert_eq!(errors[0], "ValidatingAdmissionPolicy 'p' with binding 'p' denied request");
+    assert_no_value(&server);
+}
+
+#[test]
+fn the_refused_label_of_a_used_token_is_logged_without_the_policys_message() {
+    let server = start(&["--simulate-nodes=1"]);
+    server.wait_for_status(&format!("{DEFAULT}/serviceaccounts/default"), 200);
+    let secret = json!({ "type": "kubernetes.io/service-account-token", "stringData": { "a": SECRET },
+        "metadata": { "annotations": { "kubernetes.io/service-account.name": "default" } } });
+    server.create(&format!("{DEFAULT}/secrets"), with_name("s", secret));
+    let secret =
+        server.until(&format!("{DEFAULT}/secrets/s"), |_, it| it["data"]["token"].is_string());
+    let token = STANDARD.decode(secret["data"]["token"].as_str().unwrap()).unwrap();
+
+    add_policy(&server, "p", "secrets", "string(object.data.a)", &["Deny"]);
+    assert_eq!(server.status(&with_token(str::from_utf8(&token).unwrap())), 200);
+    assert_eq!(
+        first_error(&server, "a token's use is not noted"),
+        "ValidatingAdmissionPolicy 'p' with binding 'p' denied request"
+    );
+    assert_no_value(&server);
+}
+
+#[test]
+fn a_controller_logs_nothing_of_an_object_that_a_policy_has_broken() {
+    let server = start(&[]);
+    let patch = format!("[JSONPatch{{op: 'add', path: '/{SECRET}', value: 1}}]");
+    add_mutating_policy(&server, "p", "customresourcedefinitions/status", &patch);
+    let definition = crd("widgets", "Widget", &[widget_version()]);
+    server.create("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", definition);
+
+    assert_eq!(
+        first_error(&server, "a controller's write failed, and is tried again"),
+        "the result of a MutatingAdmissionPolicy cannot be converted or decoded"
+    );
+    assert_no_value(&server);
+}
+
+#[test]
+fn a_token_that_an_authentication_webhook_repeats_is_not_logged() {
+    // The webhook reuses this server's certificate.
+    let other = Running::new();
+    let webhook = Webhook::start(other.folder(), |review| {
+        Some(json!({ "kind": "Status", "status": "Failure", "message": review["spec"]["token"] }))
+    });
+    let server = Running::launched(|folder| {
+        let client = webhook.client_config("/");
+        let cluster =
+            json!({ "server": client["url"], "certificate-authority-data": client["caBundle"] });
+        let file = folder.join("webhook");
+        std::fs::write(&file, kubeconfig_for(&cluster, &json!({})).to_string()).unwrap();
+        launch(folder, Backend::Memory)
+            .flag("--logging-format=json")
+            .flag(format!("--authentication-token-webhook-config-file={}", file.display()))
+    });
+
+    assert_eq!(server.status(&with_token("hunter2")), 401);
+    let logged = lines(&server, "the authentication webhook failed", &["why"]);
+    assert_eq!(logged, ["its response is no valid TokenReview"]);
     assert_no_value(&server);
 }
 

@@ -13,7 +13,7 @@ use super::call::{CallPosition, RecordedCall};
 use super::change;
 use super::reinvocation::Reinvocation;
 use super::request::{Objects, Request};
-use super::webhook::{AdmissionWebhook, VersionedObjects};
+use super::webhook::{AdmissionWebhook, VersionedObjects, conversion_error};
 use crate::observer::CallEnding;
 use registry::resources::Resource;
 
@@ -65,7 +65,7 @@ pub(crate) async fn mutate(
 
         // kube-apiserver wraps this error twice.
         let objects = VersionedObjects::new(request, &resource, objects).await;
-        let objects = objects.map_err(|error| Status::internal_error(&error.message))?;
+        let objects = objects.map_err(|error| conversion_error(&error.message))?;
 
         let position =
             CallPosition { is_mutating: true, is_second_round: round.is_second(), index };

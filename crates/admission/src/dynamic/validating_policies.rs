@@ -15,6 +15,7 @@ use super::bound::{self, BoundPolicy, ParamError, Params, PolicyBinding, PolicyD
 use super::cel_inputs::CelInputs;
 use super::request::{Objects, Request};
 use super::stored::ParsedObjects;
+use super::webhook::conversion_error;
 use crate::observer::PolicyCheck;
 
 /// The policies that have a binding, sorted by name.
@@ -108,7 +109,7 @@ impl BoundPolicy<Policy> {
                 .collect())
         };
         let evaluated: Result<Vec<_>, String> = request.sender.evaluate(evaluate).await;
-        let evaluated = evaluated.map_err(|why| Status::internal_error(&why))?;
+        let evaluated = evaluated.map_err(|why| conversion_error(&why))?;
 
         let mut annotations = AuditAnnotations::default();
         for (binding, outcomes) in bindings.into_iter().zip(evaluated) {

@@ -352,7 +352,7 @@ impl<'o> VersionedObjects<'o> {
             converted.push(match each {
                 Some(object) => {
                     let object = request.converted(object, request.resource, resource).await;
-                    Some(object.map_err(|why| Status::internal_error(&why))?)
+                    Some(object.map_err(|why| conversion_error(&why))?)
                 }
                 None => None,
             });
@@ -360,4 +360,11 @@ impl<'o> VersionedObjects<'o> {
         let old = converted.pop().flatten();
         Ok(Self { object: converted.pop().flatten(), old })
     }
+}
+
+/// The error for an object that cannot be handed to a webhook or policy. `why` can quote a
+/// conversion webhook or the object.
+pub(super) fn conversion_error(why: &str) -> Status {
+    Status::internal_error(why)
+        .with_loggable_cause("the object cannot be converted for a webhook or policy")
 }

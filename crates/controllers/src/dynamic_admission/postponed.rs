@@ -12,6 +12,7 @@ use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use crate::Client;
+use crate::runtime::isolation::error_for_log;
 use crate::runtime::work_queue::back_off;
 
 /// The start stops waiting for a batch if no write finishes its first attempt for this long.
@@ -73,7 +74,7 @@ impl Batch {
                     if let Err(status) = &written {
                         tracing::error!(
                             object,
-                            error = status.message,
+                            error = error_for_log(status),
                             "not written yet, and is tried again"
                         );
                     }

@@ -20,6 +20,7 @@ use super::remote_lists::RemoteObject;
 use super::verdict::{Candidate, CollectionDecision, OwnerState, judge};
 use crate::Client;
 use crate::client::authorization;
+use crate::runtime::isolation::error_for_log;
 
 /// What to do with one dependent.
 pub(super) struct DependentStep {
@@ -38,7 +39,7 @@ enum DependentAction {
 
 #[derive(Debug, thiserror::Error)]
 pub(super) enum StepError {
-    #[error("{}", .0.message)]
+    #[error("{}", error_for_log(.0))]
     Local(Box<Status>),
     #[error(transparent)]
     Remote(#[from] ContentError),

@@ -35,7 +35,7 @@ pub(crate) enum Failure {
     #[error("the object has changed")]
     Outdated,
     /// The write is invalid. That is logged, and the next attempt waits for an event.
-    #[error("{}", .0.message)]
+    #[error("{}", error_for_log(.0))]
     Rejected(Box<Status>),
     /// An obstacle whose end causes no event, for example a denial by an authorizer, a webhook, a
     /// policy or a quota. The key is retried with back-off.

@@ -24,6 +24,7 @@ use super::{FIELD_MANAGER, write};
 use crate::Client;
 use crate::client::ResourceClient;
 use crate::dynamic_admission::postponed::Postponed;
+use crate::runtime::isolation::error_for_log;
 
 pub(crate) const NAME: &str = "extension-apiserver-authentication";
 const CLIENT_CA: &str = "client-ca-file";
@@ -82,7 +83,10 @@ pub(super) async fn start(
             (pause, retry) = match publish(&config_maps, &proxy, &current, now).await {
                 Ok(()) => (PERIOD, backoff.first),
                 Err(status) => {
-                    tracing::error!(error = status.message, "cannot write the ConfigMap {NAME}");
+                    tracing::error!(
+                        error = error_for_log(&status),
+                        "cannot write the ConfigMap {NAME}"
+                    );
                     (retry, backoff.after(retry))
                 }
             };

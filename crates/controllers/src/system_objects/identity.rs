@@ -13,6 +13,7 @@ use storage::cache::Freshness;
 use crate::Client;
 use crate::client::ResourceClient;
 use crate::client::write::{Write, unless_gone};
+use crate::runtime::isolation::error_for_log;
 use registry::Subresource;
 use registry::objects::metadata;
 use registry::write::UpdatedObject;
@@ -149,7 +150,7 @@ impl LeaseHolder {
 
 fn report(what: &str, outcome: Result<(), Status>) {
     if let Err(status) = outcome {
-        tracing::warn!(error = status.message, "{what}");
+        tracing::warn!(error = error_for_log(&status), "{what}");
     }
 }
 

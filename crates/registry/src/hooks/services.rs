@@ -564,7 +564,7 @@ async fn admission_allows_ip_deletion(
     };
     let admitted = Box::pin(registry.admission.admit_unstored(&request, &Value::Null));
     let Err(status) = SERVER.writes(admitted).await else { return true };
-    tracing::warn!(error = status.message, address, "an address cannot be released yet");
+    tracing::warn!(error = status.loggable_summary(), address, "an address cannot be released yet");
     false
 }
 

@@ -34,7 +34,10 @@ pub(super) async fn changed(
     object: &Value,
     change: Change,
 ) -> Result<Option<Value>, ApplyError> {
-    let internal = |why: String| ApplyError::Object(Box::new(Status::internal_error(&why)));
+    let internal = |why: String| {
+        let cause = "the result of a MutatingAdmissionPolicy cannot be converted or decoded";
+        ApplyError::Object(Box::new(Status::internal_error(&why).with_loggable_cause(cause)))
+    };
     let before = request.converted(object, request.resource, resource).await.map_err(internal)?;
 
     let (after, is_strict) = match change {
