@@ -10,6 +10,7 @@ mod failure;
 pub(crate) mod fallback;
 pub(crate) mod http2;
 mod identity;
+mod location;
 pub(crate) mod pool;
 mod proxy;
 mod replicas;
@@ -24,23 +25,21 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use http::header::{AUTHORIZATION, CONTENT_TYPE, LOCATION};
+use http::header::{AUTHORIZATION, CONTENT_TYPE};
 use http::uri::Authority;
 use http::{Method, Request, Response, StatusCode, Uri};
 use http_body_util::{BodyExt as _, LengthLimitError, Limited};
 use hyper::body::Incoming;
-use iri_string::types::{UriAbsoluteStr, UriReferenceStr};
-use percent_encoding::percent_encode;
 use rustls::ClientConfig;
 use rustls_pki_types::ServerName;
 use tokio::time::Instant;
 
-use crate::escapes::NEVER_IN_URL;
 use destination::Destination;
 pub use destination::ProxyTarget;
 pub use error::{Cause, Error, without_password};
 pub use http2::offering_http2;
 pub use identity::Identity;
+use location::{location, resolve};
 pub use pool::Loan;
 use pool::{Pool, Pools};
 use proxy::Proxies;
@@ -206,20 +205,6 @@ impl Client {
 fn is_same_host(one: &Uri, other: &Uri) -> bool {
     let port = |uri: &Uri| connect::port(uri);
     (one.scheme(), one.host(), port(one)) == (other.scheme(), other.host(), port(other))
-}
-
-/// Where a response redirects to, with the characters escaped that a URL cannot contain.
-fn location(response: &Response<Bytes>) -> Option<String> {
-    let redirects = matches!(response.status().as_u16(), 301..=303 | 307 | 308);
-    let location = response.headers().get(LOCATION).filter(|it| redirects && !it.is_empty())?;
-    Some(percent_encode(location.as_bytes(), NEVER_IN_URL).to_string())
-}
-
-fn resolve(base: &Uri, location: &str) -> Option<Uri> {
-    let base = percent_encode(base.to_string().as_bytes(), NEVER_IN_URL).to_string();
-    let target =
-        UriReferenceStr::new(location).ok()?.resolve_against(UriAbsoluteStr::new(&base).ok()?);
-    target.to_string().parse().ok()
 }
 
 /// Rewrites a request to follow a redirect. Only 307 and 308 keep the method and body. The

@@ -34,6 +34,7 @@ static SERVERS: &[(&str, &[Quirk])] = &[
         &[ONLY_HTTP1, Http1Response(|body| format!("HTTP/1.0 201 OK\r\n\r\n{body}"))],
     ),
     ("a redirect", &[ONLY_HTTP1, FirstResponds("307 Moved\r\nLocation: /there")]),
+    ("a lax redirect", &[ONLY_HTTP1, FirstResponds("307 Moved\r\nLocation: /a b[1]?c[]=1%#d#e")]),
     ("429 with Retry-After", &[ONLY_HTTP1, FirstResponds("429 Busy\r\nRetry-After: 0")]),
     ("503 with Retry-After", &[ONLY_HTTP1, FirstResponds("503 Busy\r\nRetry-After: 0")]),
     (
