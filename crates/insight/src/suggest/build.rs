@@ -74,7 +74,7 @@ pub fn suggest(
     if let Some(level) = draft.lease_level() {
         let seats = count_with_noun(new.seating.levels()[&level].limits.nominal, "seat");
         notes.push(format!(
-            "Its Lease requests get another {seats}, in level {level}, so that it can stay a leader."
+            "Its Lease requests get {seats} more, in level {level}, so that a leader can keep its Lease."
         ));
     }
     notes.extend(new_lint_findings(simulation.metrics.features.release(), before, &new)?);

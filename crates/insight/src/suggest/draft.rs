@@ -87,8 +87,8 @@ impl SuggestionDraft<'_> {
         [level].into_iter().chain(lease_level).chain(leases).chain([schema]).collect()
     }
 
-    /// The level for a jailed user's Leases. In `leader-election`, a flood of them would delay the
-    /// renewals of every other leader.
+    /// The level for a jail's Leases. In `leader-election`, a flood of them would delay the renewals
+    /// of every other leader. In the jail, renewals would wait behind the flood.
     pub(super) fn lease_level(&self) -> Option<String> {
         let has_level = self.goal == Goal::Jail && self.lease_precedence.is_some();
         has_level.then(|| lease_schema_name(&self.name))

@@ -24,9 +24,9 @@ use crate::{Configuration, Subject};
 const PRECEDENCE_LIMIT: i32 = 1000;
 /// The priority levels for health probes, leader election and node heartbeats. These requests
 /// should stay where they are, so the suggested FlowSchema need not precede the built-in
-/// FlowSchemas for these levels. To protect a user, it need not precede the custom ones either. A
-/// group gets no FlowSchema for Leases, so it need not precede those that its members have.
-/// But a jail precedes all FlowSchemas for leader election, unless it is for Kubernetes itself.
+/// FlowSchemas for these levels. For a protected user or for a group, it need not precede the custom
+/// ones either. But a jail precedes all FlowSchemas for leader election, unless it is for Kubernetes
+/// itself.
 const VITAL_LEVELS: [&str; 3] = [EXEMPT, LEADER_ELECTION, NODE_HIGH];
 const NAME_CHARACTERS: usize = 48;
 /// Above this many Lease requests per second, a user is doing more than leader election, which
@@ -59,30 +59,38 @@ pub(super) fn choose_name_and_precedences<'a>(
         || before.objects.schemas.values().filter(|it| !own.contains(&it.object.metadata.name));
 
     let leaves_leader_election = goal == Goal::Jail && !subject.is_kubernetes_itself();
-    let first = others()
-        .filter(|it| {
+    let first_to_precede = |is_for_leases: bool| {
+        let to_precede = others().filter(|it| {
             let level = level_name(&it.object);
+            if leaves_leader_election && level == LEADER_ELECTION {
+                return is_for_leases || !subject.is_group() || !takes_only_renewals(&it.object);
+            }
             let keeps_requests =
                 it.is_built_in || goal == Goal::Protect || (subject.is_group() && level != EXEMPT);
-            (leaves_leader_election && level == LEADER_ELECTION)
-                || !(keeps_requests && VITAL_LEVELS.contains(&level))
-        })
-        .map(|entry| &*entry.object)
-        .filter(|schema| subjects(schema).any(may_match))
-        .min_by_key(|schema| schema.spec.matching_precedence);
+            !(keeps_requests && VITAL_LEVELS.contains(&level))
+        });
+        to_precede
+            .map(|entry| &*entry.object)
+            .filter(|schema| subjects(schema).any(may_match))
+            .min_by_key(|schema| schema.spec.matching_precedence)
+    };
+    let taken: BTreeSet<_> = others().map(|it| it.object.spec.matching_precedence).collect();
+    let free_below = |limit: i32, first: Option<&FlowSchema>| {
+        let blocker = || first.map(|it| it.metadata.name.clone()).unwrap_or_default();
+        let free = (2..limit).rfind(|precedence| !taken.contains(precedence));
+        free.ok_or_else(|| Error::NoPrecedence(blocker()))
+    };
+
+    let first = first_to_precede(false);
     let limit = first.map_or(PRECEDENCE_LIMIT, |it| it.spec.matching_precedence);
     // A group's FlowSchema comes as late as it can, so that those for single members still win.
     let limit = if subject.is_group() { limit } else { limit.min(PRECEDENCE_LIMIT) };
+    let precedence = free_below(limit, first)?;
 
-    let taken: BTreeSet<_> = others().map(|it| it.object.spec.matching_precedence).collect();
-    let mut free = (2..limit).rev().filter(|precedence| !taken.contains(precedence));
-    let mut next = || {
-        let blocker = || first.map(|it| it.metadata.name.clone()).unwrap_or_default();
-        free.next().ok_or_else(|| Error::NoPrecedence(blocker()))
-    };
-    let precedence = next()?;
-
-    let lease_precedence = if subject.is_group() {
+    let first_for_leases = first_to_precede(true);
+    let lease_limit =
+        first_for_leases.map_or(precedence, |it| it.spec.matching_precedence.min(precedence));
+    let lease_precedence = if goal == Goal::Protect && subject.is_group() {
         notes.push(format!(
             "Leases are not kept apart: a whole group could crowd {LEADER_ELECTION}."
         ));
@@ -95,10 +103,10 @@ pub(super) fn choose_name_and_precedences<'a>(
     {
         notes.push(format!("Leases are not kept apart: so many would crowd {LEADER_ELECTION}."));
         None
-    } else if has_lease_schema(&user, before, precedence, &own) {
+    } else if has_lease_schema(&user, before, lease_limit, &own) {
         None
     } else {
-        Some(next()?)
+        Some(free_below(lease_limit, first_for_leases)?)
     };
 
     Ok(SuggestionDraft {
@@ -114,6 +122,17 @@ pub(super) fn choose_name_and_precedences<'a>(
 
 fn subjects(schema: &FlowSchema) -> impl Iterator<Item = SubjectMatcher> {
     schema.spec.rules.iter().flat_map(|rule| &rule.subjects).map(SubjectMatcher::new)
+}
+
+/// Whether the suggested FlowSchema for Leases matches every kind of request that this one does.
+fn takes_only_renewals(schema: &FlowSchema) -> bool {
+    schema.spec.rules.iter().all(|rule| {
+        rule.non_resource_rules.is_empty()
+            && rule.resource_rules.iter().all(|it| {
+                it.resources == ["leases"]
+                    && it.verbs.iter().all(|verb| LEASE_VERBS.contains(&verb.as_str()))
+            })
+    })
 }
 
 /// The user, in every group that the log shows for it.

@@ -87,11 +87,43 @@ fn a_jail_takes_a_flood_of_leases_out_of_leader_election() {
                 placement.level.starts_with("jail-") && placement.level_seats <= 12,
                 "{suggestion}"
             );
-            assert_eq!(placement.level.ends_with("-leases"), jailed == user, "{suggestion}");
+            assert!(placement.level.ends_with("-leases"), "{suggestion}");
 
             let is_announced = suggestion.to_string().contains("will report moved-leader-election");
             assert_eq!(is_announced, user == agent, "{suggestion}");
         }
+    }
+}
+
+#[test]
+fn a_jail_for_a_group_takes_its_leases_apart_and_leaves_a_protected_member_alone() {
+    let group = "system:serviceaccounts:ci";
+    let [member, protected] = ["runner", "op"].map(|it| format!("system:serviceaccount:ci:{it}"));
+    let leases = "/apis/coordination.k8s.io/v1/namespaces/ci/leases";
+    let (lease, jail) = (format!("{leases}/a"), "jail-serviceaccounts-ci");
+
+    // Only a FlowSchema that also takes lists of Leases has to follow the jail itself.
+    for (verbs, level_of_protected) in
+        [(json!(["get", "create", "update"]), "protect-ci-op"), (json!(["*"]), jail)]
+    {
+        let mut for_all = schema("leases", "leader-election", "*");
+        let rule = &mut for_all["spec"]["rules"][0];
+        rule["subjects"][0]["group"]["name"] = "system:serviceaccounts".into();
+        rule["resourceRules"][0]["resources"] = json!(["leases"]);
+        rule["resourceRules"][0]["verbs"] = verbs;
+
+        let mut objects = vec![for_all];
+        objects.extend(suggested(Goal::Protect, &protected, &objects).unwrap());
+        objects.extend(suggested(Goal::Jail, group, &objects).unwrap());
+        let new = on_bootstrap(&objects, Server::default());
+        let level = |user, method, uri| {
+            let request = Request::new(user, &[], method, uri).unwrap();
+            explain::request(&new, &Metrics::default(), &request).placement.unwrap().level
+        };
+
+        assert_eq!(level(&member, "PUT", &lease), format!("{jail}-leases"));
+        assert_eq!(level(&member, "GET", leases), jail);
+        assert_eq!(level(&protected, "GET", "/api/v1/pods"), level_of_protected);
     }
 }
 
@@ -128,7 +160,7 @@ fn a_log_sizes_the_level_and_must_have_the_user() {
 }
 
 #[test]
-fn a_group_gets_one_flow_schema_that_takes_its_members_but_not_vital_requests() {
+fn a_group_gets_a_flow_schema_that_takes_its_members_but_not_vital_requests() {
     // Without a log, an ordinary user may be in this group.
     let mut early = schema("early", "workload-high", "*");
     early["spec"]["matchingPrecedence"] = 20.into();
@@ -154,7 +186,11 @@ fn a_group_gets_one_flow_schema_that_takes_its_members_but_not_vital_requests() 
                 insight::suggest::suggest(goal, &subject, GivenSize::default(), &simulation, None)
                     .unwrap();
             assert_eq!(json!(suggestion)["group"], group);
-            let [level, _schema] = &suggestion.objects[..] else { panic!("{suggestion}") };
+            // The default FlowSchemas keep the Leases of nodes and of `kube-system`.
+            let has_lease_level =
+                goal == Goal::Jail && group != "system:nodes" && !group.ends_with("kube-system");
+            assert_eq!(suggestion.objects.len(), if has_lease_level { 4 } else { 2 }, "{group}");
+            let level = &suggestion.objects[0];
 
             let new =
                 on_bootstrap(&[&existing[..], &suggestion.objects].concat(), Server::default());
@@ -165,7 +201,7 @@ fn a_group_gets_one_flow_schema_that_takes_its_members_but_not_vital_requests() 
 
             let report = lint(Release::default(), &new, &base, &Policy::default()).unwrap();
             let mut own = report.findings.iter().filter(|finding| finding.name != "early");
-            assert!(own.all(|finding| finding.rule == Rule::LeasesInBulk), "{report}");
+            assert!(own.all(|it| it.rule == Rule::LeasesInBulk && !has_lease_level), "{report}");
         }
     }
 }
