@@ -32,10 +32,13 @@ fn a_suggested_jail_ends_the_others_429s_as_predicted() {
         let trace = trace(&log, &metrics);
         let suggestion = suggest(Goal::Jail, NOISY, &simulation, Some(&trace)).unwrap();
         let applied = jailed_state["objects"]["items"].as_array().unwrap();
-        // The client sends no Lease requests, and the recorded jail has no level for them.
-        let is_for_leases =
-            |it: &&Value| it["metadata"]["name"].as_str().unwrap().ends_with("-leases");
-        for object in suggestion.objects.iter().filter(|it| !is_for_leases(it)) {
+        // The recorded jail sends Leases to `leader-election`, and the client requests none.
+        let [level, _lease_level, leases, schema] = &suggestion.objects[..] else {
+            panic!("{suggestion}")
+        };
+        let mut leases = leases.clone();
+        leases["spec"]["priorityLevelConfiguration"]["name"] = "leader-election".into();
+        for object in [level, &leases, schema] {
             assert!(applied.iter().any(|it| it["spec"] == object["spec"]), "{object}");
         }
         let ((_, before), (noisy, after)) = (rejections(&log), rejections(&jailed_log));
