@@ -9,6 +9,8 @@ use std::time::Duration;
 
 use mimalloc::sys::{mi_option_arena_max_object_size, mi_option_purge_delay};
 use mimalloc::{option_get, option_set};
+use settings::config::{OBJECTS, Settings};
+use storage::sled::tools::disk_bytes;
 
 const INTERVAL: Duration = Duration::from_secs(1);
 /// mimalloc's purge delay. mimalloc multiplies it by four, and so keeps freed memory for a second.
@@ -16,6 +18,9 @@ const PURGE_DELAY_MILLISECONDS: c_long = 250;
 /// During a start, a larger block comes straight from the OS. sled's tables and buffers are larger
 /// and mostly untouched, but in reused memory they would be zeroed and so be resident as a whole.
 const STARTING_REUSED_KILOBYTES_MAX: c_long = 1024;
+/// A start on a larger store reuses no memory. That would raise its peak by a quarter or more, and
+/// the idle server's memory by a tenth.
+const REUSING_STORE_BYTES_MAX: u64 = 32 << 20;
 
 /// Exists while a server starts.
 pub(super) struct StartGuard {
@@ -23,12 +28,17 @@ pub(super) struct StartGuard {
 }
 
 impl StartGuard {
-    /// Keeps freed memory for reuse, also after the start. If it were returned immediately, page
-    /// faults would take a third of the CPU time of writing a large object.
-    pub(super) fn new() -> Self {
+    /// Keeps freed memory for reuse: after the start, and unless the store is large, during it. If it
+    /// were returned immediately, page faults would take a third of the CPU time of writing a large
+    /// object.
+    pub(super) fn new(settings: &Settings) -> Self {
         let usual_reused_kilobytes_max = option_get(mi_option_arena_max_object_size);
-        option_set(mi_option_arena_max_object_size, STARTING_REUSED_KILOBYTES_MAX);
-        option_set(mi_option_purge_delay, PURGE_DELAY_MILLISECONDS);
+        if has_large_store(settings) {
+            option_set(mi_option_purge_delay, 0);
+        } else {
+            option_set(mi_option_arena_max_object_size, STARTING_REUSED_KILOBYTES_MAX);
+            option_set(mi_option_purge_delay, PURGE_DELAY_MILLISECONDS);
+        }
         Self { usual_reused_kilobytes_max }
     }
 }
@@ -36,7 +46,14 @@ impl StartGuard {
 impl Drop for StartGuard {
     fn drop(&mut self) {
         option_set(mi_option_arena_max_object_size, self.usual_reused_kilobytes_max);
+        option_set(mi_option_purge_delay, PURGE_DELAY_MILLISECONDS);
     }
+}
+
+fn has_large_store(settings: &Settings) -> bool {
+    settings.storage.is_in_sled()
+        && disk_bytes(&settings.storage.data_dir.join(OBJECTS))
+            .is_ok_and(|bytes| bytes > REUSING_STORE_BYTES_MAX)
 }
 
 /// Returns freed memory to the OS, at once and then periodically.

@@ -37,7 +37,7 @@ pub(super) fn serve(
 
     until_stopped(builder, parent, async |shutdown| {
         let stop = shutdown.initiated.clone();
-        let starting = free_memory::StartGuard::new();
+        let starting = free_memory::StartGuard::new(settings);
         let started = start::start_program(settings, shutdown, Arc::new(SystemClock)).await;
         drop(starting);
         let (ready, started) = started.map_err(|error| error.to_string())?;

@@ -22,8 +22,9 @@ impl RestartableServer {
         settings: Settings,
         kept: KeptState,
     ) -> Result<Box<dyn TemporaryServer>, ServerError> {
-        let _starting = free_memory::StartGuard::new();
+        let starting = free_memory::StartGuard::new(&settings);
         let server = TestServer::start_blocking_with(settings.clone(), kept.clone())?;
+        drop(starting);
         free_memory::purge_on_own_thread();
         Ok(Box::new(Self { server, settings, kept }))
     }
