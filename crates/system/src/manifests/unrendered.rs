@@ -58,9 +58,11 @@ impl Unrendered {
 }
 
 /// Flux has a custom resource Kustomization, whose file may have the name of a kustomization.
+/// Helm ignores a `kind` in a `Chart.yaml`, but requires a `name` beside it.
 fn is_manifest(document: &Value) -> bool {
     let api_version = document.text("apiVersion");
     document.has("kind")
+        && !document.has("name")
         && !api_version.is_empty()
         && !api_version.starts_with("kustomize.config.k8s.io/")
 }

@@ -48,6 +48,7 @@ fn a_gate_refuses_every_kustomization_and_chart() {
         ("kustomization.yaml", "resources: [../../shared]"),
         ("Chart.yaml", "{name: shop, dependencies: [{name: operator}]}"),
         ("Chart.yaml", "version: @VERSION@"),
+        ("Chart.yaml", "{apiVersion: v2, kind: Chart, name: shop}"),
     ] {
         let marker = format!("mixed/größe/{marker}");
         let files = [("plain/a.yaml", &*manifest), ("mixed/a.yaml", &manifest), (&marker, content)];
