@@ -112,9 +112,12 @@ fn start(
     Ok(())
 }
 
-/// Audit events and the line that describes the started server belong only in the log file.
+/// Audit events and the line that describes the started server belong only in the log file. So do
+/// the lines of `--log-failures`, because timing decides which of them come before the server is ready.
 fn is_for_the_caller(line: &str) -> bool {
-    !audit_line::is_event(line) && !line.contains("apiserver::started")
+    let has_target = |target: &&str| line.contains(*target);
+    !audit_line::is_event(line)
+        && !["apiserver::started", "registry::failure_log"].iter().any(has_target)
 }
 
 /// Starts the server process. It inherits only the file descriptors that a flag names, as in
