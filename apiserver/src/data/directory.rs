@@ -2,13 +2,12 @@
 
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
-use std::path::{Path, absolute};
 
 use commands::gitignore;
 use settings::config::{OBJECTS, Settings};
 
 use super::store::has_sled_store;
-use crate::identity::pki::Pki;
+use crate::identity::pki::{Pki, is_same_path};
 
 const WRITABLE_BY_OTHERS: u32 = 0o022;
 
@@ -38,12 +37,6 @@ pub(crate) fn keep_out_of_git(settings: &Settings, pki: &Pki) {
     {
         gitignore::hide_kubeconfig(data_dir);
     }
-}
-
-/// Whether two paths differ at most in spelling, as `data`, `./data` and `$PWD/data` do. They need
-/// not exist.
-pub(crate) fn is_same_path(one: &Path, other: &Path) -> bool {
-    one == other || absolute(one).is_ok_and(|one| absolute(other).is_ok_and(|other| one == other))
 }
 
 /// Takes the write permission for `pki` from other users, who could replace the CA. Versions up to

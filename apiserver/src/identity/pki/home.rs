@@ -7,7 +7,7 @@
 //! The generated files then go into `pki` in the data directory, or into `pki-generated` if that
 //! `pki` is the `--cert-dir`. Generated files in a read-only directory are still used.
 
-use std::path::{Path, PathBuf};
+use std::path::{Path, PathBuf, absolute};
 
 use auth::authenticate::service_account::SigningKey;
 use rcgen::{KeyPair, PKCS_ECDSA_P256_SHA256};
@@ -19,7 +19,6 @@ use super::store::{self, PairFiles, UnsavedFiles};
 use super::{
     Authority, CERTIFICATE_IDENTITIES, Error, Pair, PemFile, Subject, certificates, inspect,
 };
-use crate::data::directory::is_same_path;
 
 /// The file of the key that signs service account tokens.
 const SIGNING_KEY: &str = "sa.key";
@@ -251,4 +250,10 @@ fn find_operator_provided_file(directory: &Path) -> Option<PathBuf> {
     let paths = pairs.into_iter().flat_map(|files| [files.certificate, files.key]);
     let mut paths = paths.chain([directory.join(SIGNING_KEY)]);
     paths.find(|path| path.metadata().is_ok_and(|metadata| metadata.len() > 0))
+}
+
+/// Whether two paths differ at most in spelling, as `data`, `./data` and `$PWD/data` do. They need
+/// not exist.
+pub(crate) fn is_same_path(one: &Path, other: &Path) -> bool {
+    one == other || absolute(one).is_ok_and(|one| absolute(other).is_ok_and(|other| one == other))
 }

@@ -24,6 +24,7 @@ use std::path::PathBuf;
 pub(crate) use authority::{Authority, Subject};
 pub(crate) use cluster_keys::ClusterKeys;
 pub(crate) use expiry::RenewalDue;
+pub(crate) use home::is_same_path;
 pub(crate) use https::x509::{CaBundle, Certificate, ChainError, Usage, certificates, signature};
 pub(crate) use identities::{
     ADMINISTRATORS, CERTIFICATE_IDENTITIES, CertificateIdentity, READERS, SERVICE_ACCOUNT_CONTEXT,

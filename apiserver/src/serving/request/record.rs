@@ -191,7 +191,8 @@ impl RequestContext {
         }
         let mut warnings = self.warnings.lock();
         let cut_chars = warnings.iter().flat_map(|(said, _)| said.chars().take(CUT_WARNING_CHARS));
-        if cut_chars.count() < WARNINGS_CHARS_MAX && warnings.iter().all(|(said, _)| *said != text) {
+        if cut_chars.count() < WARNINGS_CHARS_MAX && warnings.iter().all(|(said, _)| *said != text)
+        {
             warnings.push((text, logged));
         }
     }
