@@ -6,7 +6,7 @@ use api::decode::parse_json;
 use codec::yaml::exceeds_yaml_limit;
 use serde::de::IgnoredAny;
 
-use crate::client::{Cause, Error};
+use crate::client::{Cause, Error, has_international_host};
 use crate::webhook::is_json;
 use crate::x509::{ChainError, is_unreadable};
 
@@ -48,6 +48,7 @@ pub(crate) fn is_restriction(cause: &Cause) -> bool {
             | ChainError::UnknownAlgorithm
             | ChainError::TooManySignatureChecks,
         ) => true,
+        Cause::Location(location) => has_international_host(location),
         Cause::Proxy(cause) => is_restriction(cause),
         _ => false,
     }

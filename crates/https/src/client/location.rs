@@ -33,12 +33,21 @@ pub(super) fn resolve(base: &Uri, location: &str) -> Option<Uri> {
         format!("{origin}{}", utf8_percent_encode(rest, HIDDEN_FROM_RESOLVER))
     };
     let base = hide(&utf8_percent_encode(&base.to_string(), NEVER_IN_URL).to_string());
-    let location = hide(location);
+    // For Go, three slashes begin a path and not an empty host.
+    let base_origin = if location.starts_with("///") { split_origin(&base).0 } else { "" };
+    let location = hide(&format!("{base_origin}{location}"));
     let reference = UriReferenceStr::new(&location).ok()?;
     let target = reference.resolve_against(UriAbsoluteStr::new(&base).ok()?).to_string();
 
     let (origin, rest) = split_origin(&target);
     format!("{origin}{}", percent_decode_str(rest).decode_utf8().ok()?).parse().ok()
+}
+
+/// Whether the host of a [`location`] is not ASCII. Go converts such a name to Punycode, and this
+/// client cannot.
+pub(crate) fn has_international_host(location: &str) -> bool {
+    let host = split_origin(location).0.rsplit('@').next().unwrap_or_default();
+    percent_decode_str(host).any(|byte| !byte.is_ascii())
 }
 
 fn has_stray_percent(text: &str) -> bool {
@@ -71,6 +80,7 @@ mod tests {
             ("?d=https://[", Some("https://[::1]:1/a[0]/b?d=https://[")),
             ("//[::2]:2/[", Some("https://[::2]:2/[")),
             ("https://[::2]", Some("https://[::2]/")),
+            ("///d[1]", Some("https://[::1]:1///d[1]")),
             ("/100%", None),
             ("/d#%zz", None),
             ("https://[/", None),
@@ -78,5 +88,13 @@ mod tests {
             let found = resolve(&base, location).map(|uri| uri.to_string());
             assert_eq!(found.as_deref(), target, "{location}");
         }
+    }
+
+    #[test]
+    fn only_the_host_decides_whether_a_location_is_international() {
+        assert!(has_international_host("https://b%C3%BCcher.example:1/a"));
+        assert!(has_international_host("//b%C3%BCcher.example"));
+        assert!(!has_international_host("https://%C3%BC@example/%C3%BC%"));
+        assert!(!has_international_host("%C3%BC%"));
     }
 }

@@ -39,6 +39,7 @@ pub use destination::ProxyTarget;
 pub use error::{Cause, Error, without_password};
 pub use http2::offering_http2;
 pub use identity::Identity;
+pub(crate) use location::has_international_host;
 use location::{location, resolve};
 pub use pool::Loan;
 use pool::{Pool, Pools};

@@ -42,8 +42,8 @@ static FAILING_SERVERS: &[(&str, &[Quirk], ExpectedResponse)] = &[
         (500, "protocol error"),
     ),
     (
-        "a redirect with three slashes",
-        &[ONLY_HTTP1, Http1Response(|_| "HTTP/1.0 307 Moved\r\nLocation: ///a\r\n\r\n".into())],
+        "a redirect to a host that is not ASCII",
+        &[ONLY_HTTP1, FirstResponds("307 Moved\r\nLocation: //ü.invalid/")],
         (500, "Location"),
     ),
     (

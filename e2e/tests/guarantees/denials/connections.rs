@@ -35,6 +35,7 @@ static SERVERS: &[(&str, &[Quirk])] = &[
     ),
     ("a redirect", &[ONLY_HTTP1, FirstResponds("307 Moved\r\nLocation: /there")]),
     ("a lax redirect", &[ONLY_HTTP1, FirstResponds("307 Moved\r\nLocation: /a b[1]?c[]=1%#d#e")]),
+    ("a redirect with three slashes", &[ONLY_HTTP1, FirstResponds("307 Moved\r\nLocation: ///a")]),
     ("429 with Retry-After", &[ONLY_HTTP1, FirstResponds("429 Busy\r\nRetry-After: 0")]),
     ("503 with Retry-After", &[ONLY_HTTP1, FirstResponds("503 Busy\r\nRetry-After: 0")]),
     (
