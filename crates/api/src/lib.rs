@@ -19,7 +19,7 @@
 // The derive generates paths that start with `::api`, which must also resolve inside this crate.
 extern crate self as api;
 
-mod byte_set;
+pub mod byte_set;
 pub mod decode;
 pub mod field_selector;
 pub mod flowcontrol;

@@ -17,15 +17,8 @@ pub enum Order {
 }
 
 /// The bytes that may start an escaped character. 0xE2 starts U+2028 and U+2029.
-static MAY_BE_ESCAPED: ByteSet = {
-    let mut table = [false; 256];
-    let mut byte = 0;
-    while byte < table.len() {
-        table[byte] = matches!(byte as u8, ..b' ' | b'"' | b'\\' | b'<' | b'>' | b'&' | 0xE2);
-        byte += 1;
-    }
-    ByteSet(table)
-};
+static MAY_BE_ESCAPED: ByteSet =
+    crate::byte_set!(..b' ' | b'"' | b'\\' | b'<' | b'>' | b'&' | 0xE2);
 
 /// Appends a value as JSON.
 pub fn push_value(out: &mut String, value: &Value, order: Order) {

@@ -7,21 +7,21 @@
 use std::borrow::Cow;
 use std::sync::LazyLock;
 
-use regex::{Captures, Regex};
+use regex::{Match, Regex};
 
 /// Appended to a text without a final line break, because the Rust port of libyaml panics if a
 /// block scalar lacks one. YAML counts U+2028 as a line break but does not normalize it to `\n`, so
 /// it can be recognized and removed afterwards.
 const LINE_SEPARATOR: char = '\u{2028}';
 
-/// Matches the places that need a marker. The marker goes after the first group that matched:
+/// Matches the places that may need a marker, which goes after the first character:
 /// - `\'`, an escape that only go-yaml has. The marker turns it into `\/`, which libyaml accepts.
-/// - A colon that ends a word in a flow collection, as in `[redis:, b]`.
+/// - A colon before a flow indicator, if it ends a word, as in `[redis:, b]`.
 /// - A tag directly before a comma, on which the Rust port panics. With the marker it is an error.
-static NEEDS_MARKER: LazyLock<Option<Regex>> = LazyLock::new(|| {
-    let colon = r#"([^\s"'\[\]{},][ \t]*:)[,?\[\]{}]"#;
-    let tag = r"(!)(?:<[^<>\s]*>|[0-9A-Za-z_;/?:@&=+$.%~*'()-]*),";
-    Regex::new(&format!(r"(\\)'|{colon}|{tag}")).ok()
+///
+/// Each alternative begins with a literal, so that the search can skip all other text.
+static MAY_NEED_MARKER: LazyLock<Option<Regex>> = LazyLock::new(|| {
+    Regex::new(r"\\'|:[,?\[\]{}]|!(?:<[^<>\s]*>|[0-9A-Za-z_;/?:@&=+$.%~*'()-]*),").ok()
 });
 
 /// The text that is passed to libyaml, and what is needed to undo the changes to it.
@@ -33,16 +33,14 @@ pub(super) struct PreparedText<'t> {
 
 impl<'t> PreparedText<'t> {
     pub(super) fn new(text: &'t str) -> Self {
-        let trouble = NEEDS_MARKER.as_ref().filter(|trouble| trouble.is_match(text));
-        let marker = trouble.map(|_| marker(text));
-        let mut text = match trouble.zip(marker.as_ref()) {
-            Some((trouble, marker)) => trouble.replace_all(text, |found: &Captures<'_>| {
-                let split = found.iter().skip(1).flatten().next().map_or(0, |first| first.len());
-                let (front, back) = found[0].split_at(split);
-                // In `!a:,` the colon is part of the match, and needs its own marker.
-                [front, marker, &back.replace(":,", &format!(":{marker},"))].concat()
-            }),
-            None => text.into(),
+        let matches = MAY_NEED_MARKER.iter().flat_map(|regex| regex.find_iter(text));
+        let places = Vec::from_iter(
+            matches.filter(|it| !it.as_str().starts_with(':') || ends_word(&text[..it.start()])),
+        );
+        let marker = (!places.is_empty()).then(|| marker(text));
+        let mut text = match &marker {
+            Some(marker) => Cow::Owned(with_markers(text, &places, marker)),
+            None => Cow::Borrowed(text),
         };
 
         let is_padded = !text.ends_with(['\n', '\r', '\u{85}', LINE_SEPARATOR, '\u{2029}']);
@@ -67,6 +65,24 @@ impl<'t> PreparedText<'t> {
             _ => scalar,
         }
     }
+}
+
+/// Whether the text ends with a part of a plain scalar, and then possibly with blanks.
+fn ends_word(text: &str) -> bool {
+    let last = text.trim_end_matches([' ', '\t']).chars().next_back();
+    last.is_some_and(|last| !last.is_whitespace() && !"\"'[]{},".contains(last))
+}
+
+fn with_markers(text: &str, places: &[Match<'_>], marker: &str) -> String {
+    let mut marked = String::with_capacity(text.len() + (2 * places.len() + 1) * marker.len());
+    let mut copied = 0;
+    for place in places {
+        let (before, rest) = text[copied..place.end()].split_at(place.start() + 1 - copied);
+        // In `!a:,` the colon is part of the match, and needs its own marker.
+        marked.extend([before, marker, &rest.replace(":,", &format!(":{marker},"))]);
+        copied = place.end();
+    }
+    marked + &text[copied..]
 }
 
 /// Builds the marker: a slash and two private-use characters. The characters are derived from the

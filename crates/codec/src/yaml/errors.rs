@@ -1,5 +1,8 @@
 //! YAML errors, with the go-yaml messages that clients know.
 
+use api::byte_set;
+use api::byte_set::ByteSet;
+
 use super::limits;
 
 /// A YAML error and its line.
@@ -113,8 +116,12 @@ pub(super) fn invalid_utf8(bytes: &[u8], error: &std::str::Utf8Error) -> Error {
 
 /// Rejects a text with a character that YAML does not allow.
 pub(super) fn check_characters(text: &str) -> Result<(), Error> {
+    // The bytes that can begin such a character.
+    static SUSPECTS: ByteSet = byte_set!(0x00..=0x09 | 0x0b..=0x1f | 0x7f | 0xc2 | 0xef);
+
     let is_control = |character| !matches!(character, '\t' | '\n' | '\r' | ' '..='~' | '\u{85}' | '\u{a0}'..='\u{d7ff}' | '\u{e000}'..='\u{fffd}' | '\u{10000}'..);
-    let Some(at) = text.find(is_control) else { return Ok(()) };
+    let mut suspects = SUSPECTS.find_all(text.as_bytes());
+    let Some(at) = suspects.find(|&at| text[at..].starts_with(is_control)) else { return Ok(()) };
     let line = text[..at].matches('\n').count();
     Err(Problem::Encoding("control characters are not allowed").at(line))
 }
@@ -130,6 +137,8 @@ mod tests {
             (b"a: \xc3", "incomplete UTF-8 octet sequence"),
             (b"a: \xc3(", "invalid trailing UTF-8 octet"),
             (b"a: \xed\xa0\x80", "invalid Unicode character"),
+            (b"a: \xc2\xb5\t\xc2\x9f", "control characters are not allowed"),
+            (b"a: \xef\xbf\xbd\xef\xbf\xbe", "control characters are not allowed"),
             (b"a: [\x01", "control characters are not allowed"),
         ] {
             assert_eq!(parse(bytes).unwrap_err(), format!("yaml: {expected}"));

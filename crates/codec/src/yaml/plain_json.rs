@@ -1,6 +1,8 @@
 //! A fast path for YAML bodies that are plain JSON, as most server-side apply requests are. The
 //! YAML parser is several times slower than the JSON parser.
 
+use api::byte_set;
+use api::byte_set::ByteSet;
 use api::decode::{Tree, parse_json};
 
 use super::limits::DEPTH_MAX;
@@ -8,6 +10,9 @@ use super::limits::DEPTH_MAX;
 /// A field name of this length fits YAML's limit of 1,024 characters per key, even if every
 /// character is escaped.
 const NAME_BYTES_MAX: usize = 160;
+
+/// Quotes, backslashes, and all that is not printable ASCII.
+static NOTABLE: ByteSet = byte_set!(b'"' | b'\\' | ..b' ' | 0x7f..);
 
 /// Parses the text as JSON; `None` unless the YAML parser is sure to give the same result.
 pub(super) fn read(text: &[u8]) -> Option<Tree> {
@@ -20,23 +25,28 @@ pub(super) fn read(text: &[u8]) -> Option<Tree> {
 
 /// Whether YAML and JSON agree on each character and escape. The descriptions in a CRD often have
 /// characters beyond ASCII, and its patterns have backslashes.
-fn has_plain_characters(text: &str) -> bool {
+fn has_plain_characters(mut text: &str) -> bool {
     let mut is_in_string = false;
-    let mut rest = text.chars();
-    while let Some(character) = rest.next() {
-        match character {
-            '"' => is_in_string = !is_in_string,
-            '\\' => match rest.as_str().as_bytes() {
+    while let Some(at) = NOTABLE.find(text.as_bytes()) {
+        let (skipped, rest) = text.split_at(at);
+        if !is_in_string && skipped.len() > 1 && skipped.contains(" :") {
+            return false;
+        }
+
+        let mut rest = rest.chars();
+        match rest.next() {
+            Some('"') => is_in_string = !is_in_string,
+            Some('\\') => match rest.as_str().as_bytes() {
                 [b'/', ..] | [b'u', b'd' | b'D', ..] => return false,
                 _ => _ = rest.next(),
             },
-            ' ' if !is_in_string && rest.as_str().starts_with(':') => return false,
             // YAML reads U+2028 and U+2029 as line breaks.
-            ' '..='~' | '\u{a0}'..='\u{2027}' | '\u{202a}'..='\u{d7ff}' => {}
+            Some('\u{a0}'..='\u{2027}' | '\u{202a}'..='\u{d7ff}') => {}
             _ => return false,
         }
+        text = rest.as_str();
     }
-    true
+    !text.contains(" :")
 }
 
 /// Sorts fields as the YAML reader does. Returns `false` on anything that the YAML reader might
