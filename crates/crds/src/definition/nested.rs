@@ -2,10 +2,10 @@
 //! `additionalItems`. `JSONSchemaProps` types these keywords as arbitrary JSON, so the regular
 //! decoder skips them.
 
-use api::decode::{Tree, decode};
+use api::decode::decode_in_place;
 use api::json::Fields;
 use api::schema::TypeDef;
-use serde_json::{Map, Value};
+use serde_json::Value;
 
 /// Keywords whose subschemas the regular decoder skips.
 const UNTYPED: [&str; 3] = ["items", "additionalProperties", "additionalItems"];
@@ -95,10 +95,11 @@ fn needs_pruning(schema: &Value, props: &TypeDef) -> bool {
 }
 
 fn walk(schema: &mut Value, props: &TypeDef, is_decoded: bool) -> Result<(), String> {
-    let Value::Object(keywords) = schema else { return Ok(()) };
-    if !is_decoded {
-        decode_keywords(keywords, props)?;
+    if !is_decoded && schema.is_object() {
+        let decoded = decode_in_place(props, schema.take());
+        *schema = decoded.map_err(|mismatch| mismatch.to_string())?.value;
     }
+    let Value::Object(keywords) = schema else { return Ok(()) };
 
     if keywords.get("items").is_some_and(|items| !items.is_object() && !items.is_array()) {
         keywords.shift_remove("items");
@@ -109,7 +110,7 @@ fn walk(schema: &mut Value, props: &TypeDef, is_decoded: bool) -> Result<(), Str
         {
             return Err("boolean or JSON schema expected".to_owned());
         }
-        let is_decoded = is_decoded && !UNTYPED.contains(&&**keyword);
+        let is_decoded = !UNTYPED.contains(&&**keyword);
         for nested in subschemas(keyword, value) {
             walk(nested, props, is_decoded)?;
         }
@@ -128,38 +129,4 @@ fn subschemas<'v>(keyword: &str, value: &'v mut Value) -> Vec<&'v mut Value> {
         (Value::Array(schemas), _) => schemas.iter_mut().collect(),
         (schema, _) => vec![schema],
     }
-}
-
-/// Decodes one schema. Its subschemas are set aside meanwhile, so that each is decoded only once.
-fn decode_keywords(keywords: &mut Map<String, Value>, props: &TypeDef) -> Result<(), String> {
-    let mut set_aside = Vec::new();
-    for (keyword, value) in keywords.iter_mut() {
-        if let (true, Value::Object(schemas)) = (MAPS.contains(&&**keyword), &mut *value) {
-            // Decoding sorts map keys, and the subschemas are put back by position.
-            schemas.sort_keys();
-        }
-        let schemas = subschemas(keyword, value)
-            .into_iter()
-            .map(|schema| schema.as_object_mut().map(std::mem::take));
-        let schemas: Vec<_> = schemas.collect();
-        if !schemas.is_empty() {
-            set_aside.push((keyword.clone(), schemas));
-        }
-    }
-
-    let tree = Tree::from(Value::Object(std::mem::take(keywords)));
-    let mut decoded = decode(props, tree).map_err(|mismatch| mismatch.to_string())?.value;
-
-    for (keyword, schemas) in set_aside {
-        let Some(value) = decoded.get_mut(&keyword) else { continue };
-        for (slot, schema) in subschemas(&keyword, value).into_iter().zip(schemas) {
-            if let Some(schema) = schema {
-                *slot = Value::Object(schema);
-            }
-        }
-    }
-    if let Value::Object(decoded) = decoded {
-        *keywords = decoded;
-    }
-    Ok(())
 }

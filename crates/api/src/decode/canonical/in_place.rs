@@ -31,11 +31,18 @@ impl<'s> Decoder<'s> {
             (Shape::List(list), Value::Array(items)) => {
                 for (index, item) in items.iter_mut().enumerate() {
                     self.path.push(PathStep::Item(index));
-                    match &list.item {
-                        Shape::Struct(type_def) => self.structure_in_place(type_def, item)?,
-                        shape => *item = self.element(shape, item.take().into())?,
-                    }
+                    self.element_in_place(&list.item, item)?;
                     self.path.pop();
+                }
+            }
+            (Shape::Map(shape), Value::Object(members)) => {
+                for (name, member) in members.iter_mut() {
+                    self.path.push(PathStep::Key(name.clone()));
+                    self.element_in_place(shape, member)?;
+                    self.path.pop();
+                }
+                if !members.keys().is_sorted() {
+                    members.sort_keys();
                 }
             }
             _ => *value = self.value(shape, value.take().into())?,
@@ -43,8 +50,17 @@ impl<'s> Decoder<'s> {
         Ok(())
     }
 
+    /// Decodes a list item or map value.
+    fn element_in_place(&mut self, shape: &'s Shape, value: &mut Value) -> Result<(), Mismatch> {
+        match shape {
+            Shape::Struct(type_def) => self.structure_in_place(type_def, value)?,
+            shape => *value = self.element(shape, value.take().into())?,
+        }
+        Ok(())
+    }
+
     /// Decodes a struct in place. Falls back to [`Self::structure`] for a non-object, an open type,
-    /// a `deletionTimestamp`, or too many structs.
+    /// metadata with a `deletionTimestamp`, or too many structs.
     fn structure_in_place(
         &mut self,
         type_def: &'s TypeDef,
@@ -54,7 +70,9 @@ impl<'s> Decoder<'s> {
             Value::Object(members)
                 if !type_def.open
                     && self.structs < STRUCTS_MAX
-                    && find(members, DELETION_TIME).is_none() =>
+                    && find(members, DELETION_TIME)
+                        .and_then(|_| type_def.field(DELETION_TIME))
+                        .is_none() =>
             {
                 self.structs += 1;
                 if !self.fields_in_place(type_def, members)? {
