@@ -86,9 +86,9 @@ fn elements_max(node: &Node) -> Option<u64> {
     let bound = |bound: Option<i64>| bound.map(|bound| u64::try_from(bound).unwrap_or(0));
     match node.kind {
         Some(SchemaType::Object) if node.additional.is_some() => {
-            bound(node.constraints.max_properties)
+            bound(node.constraints().max_properties)
         }
-        Some(SchemaType::Array) => bound(node.constraints.max_items),
+        Some(SchemaType::Array) => bound(node.constraints().max_items),
         _ => Some(1),
     }
 }
@@ -131,7 +131,9 @@ impl SchemaWalker<'_> {
         }
 
         self.walk_properties(&mut found, schema, path, scope);
-        found.merge(self.walk(schema.member("not"), &path.child("not"), &scope.nested()));
+        if schema.has("not") {
+            found.merge(self.walk(schema.member("not"), &path.child("not"), &scope.nested()));
+        }
         for junctor in ["allOf", "oneOf", "anyOf"] {
             for (index, nested) in schema.items(junctor).iter().enumerate() {
                 found.merge(self.walk(nested, &path.child(junctor).index(index), &scope.nested()));
@@ -183,15 +185,13 @@ impl SchemaWalker<'_> {
             found.merge(self.walk(additional, &path, &below));
         }
 
+        let map_type = schema.member("x-kubernetes-map-type").as_str();
+        let has_meta = scope.is_root || schema.flag("x-kubernetes-embedded-resource");
         for (name, property) in properties {
             let mut below = scope.below(scope.node.and_then(|node| node.property(name)));
-            if !matches!(
-                schema["x-kubernetes-map-type"].as_str(),
-                None | Some("atomic" | "granular")
-            ) {
+            if !matches!(map_type, None | Some("atomic" | "granular")) {
                 below = below.uncorrelated(path);
             }
-            let has_meta = scope.is_root || schema.flag("x-kubernetes-embedded-resource");
             if has_meta && META.contains(&name.as_str()) {
                 below.in_meta = true;
                 if scope.is_root {
@@ -210,13 +210,16 @@ impl SchemaWalker<'_> {
         scope: &SubschemaContext<'_>,
     ) {
         let rules = schema.items("x-kubernetes-validations");
+        if rules.is_empty() {
+            return;
+        }
         let path = path.child("x-kubernetes-validations");
         for (index, rule) in rules.iter().enumerate() {
             validate_rule_fields(&mut found.schema, rule, schema, &path.index(index));
         }
 
         let Some(node) = scope.node else { return };
-        if rules.is_empty() || !found.schema.is_empty() {
+        if !found.schema.is_empty() {
             return;
         }
         match rules::check(node, scope.is_root || node.embedded, self.expressions) {

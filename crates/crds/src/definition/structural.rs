@@ -56,11 +56,11 @@ fn walk(errors: &mut ErrorList, schema: &Value, level: SchemaPosition, path: &Pa
         return;
     }
 
-    if schema.text("type") == "array" && !schema.has("items") {
+    if schema.has("items") {
+        walk(errors, schema.member("items"), SchemaPosition::Item, &path.child("items"));
+    } else if schema.text("type") == "array" {
         errors.push(Error::required(&path.child("items"), "must be specified"));
     }
-
-    walk(errors, schema.member("items"), SchemaPosition::Item, &path.child("items"));
     for (name, property) in schema.sorted("properties") {
         walk(errors, property, SchemaPosition::Field, &path.child("properties").key(name));
     }
@@ -101,15 +101,15 @@ fn check_extensions(errors: &mut ErrorList, schema: &Value, path: &Path) {
 
 fn check_types(errors: &mut ErrorList, schema: &Value, level: SchemaPosition, path: &Path) {
     let kind = schema.text("type");
-    let type_path = path.child("type");
+    let type_path = || path.child("type");
     let open = ["x-kubernetes-int-or-string", "x-kubernetes-preserve-unknown-fields"];
     let embedded = schema.flag("x-kubernetes-embedded-resource");
     if embedded && kind != "object" {
         let detail = "must be object if x-kubernetes-embedded-resource is true";
         errors.push(if kind.is_empty() {
-            Error::required(&type_path, detail)
+            Error::required(&type_path(), detail)
         } else {
-            Error::invalid(&type_path, kind, detail)
+            Error::invalid(&type_path(), kind, detail)
         });
     } else if kind.is_empty() && !open.iter().any(|mark| schema.flag(mark)) {
         let detail = match level {
@@ -117,7 +117,7 @@ fn check_types(errors: &mut ErrorList, schema: &Value, level: SchemaPosition, pa
             SchemaPosition::Item => "must not be empty for specified array items",
             SchemaPosition::Field => "must not be empty for specified object fields",
         };
-        errors.push(Error::required(&type_path, detail));
+        errors.push(Error::required(&type_path(), detail));
     }
 
     if embedded && schema.has("additionalProperties") {
@@ -125,19 +125,21 @@ fn check_types(errors: &mut ErrorList, schema: &Value, level: SchemaPosition, pa
         errors.push(Error::forbidden(&path.child("additionalProperties"), detail));
     }
     if level == SchemaPosition::Root && !kind.is_empty() && kind != "object" {
-        errors.push(Error::invalid(&type_path, kind, "must be object at the root"));
+        errors.push(Error::invalid(&type_path(), kind, "must be object at the root"));
     }
 }
 
 /// Checks the schemas of a resource's `kind`, `apiVersion` and `metadata`. At the root, `metadata`
 /// may constrain only `name` and `generateName`.
 fn check_metadata(errors: &mut ErrorList, schema: &Value, level: SchemaPosition, path: &Path) {
-    let has_metadata =
-        level == SchemaPosition::Root || schema.flag("x-kubernetes-embedded-resource");
+    if level != SchemaPosition::Root && !schema.flag("x-kubernetes-embedded-resource") {
+        return;
+    }
+
     let properties = path.child("properties");
     for name in ["kind", "apiVersion"] {
         let property = schema.member("properties").member(name);
-        if has_metadata && property.is_object() && property.text("type") != "string" {
+        if property.is_object() && property.text("type") != "string" {
             let path = properties.key(name).child("type");
             errors.push(Error::invalid(&path, property.text("type"), "must be string"));
         }
@@ -148,7 +150,7 @@ fn check_metadata(errors: &mut ErrorList, schema: &Value, level: SchemaPosition,
         return;
     }
     let path = properties.key("metadata");
-    if has_metadata && metadata.text("type") != "object" {
+    if metadata.text("type") != "object" {
         errors.push(Error::invalid(&path.child("type"), metadata.text("type"), "must be object"));
     }
     if level == SchemaPosition::Root && !constrains_only_names(metadata) {
@@ -205,7 +207,9 @@ fn check_value_validation(
     for (index, each) in schema.items("oneOf").iter().enumerate() {
         check_nested(errors, each, &path.child("oneOf").index(index), false);
     }
-    check_nested(errors, schema.member("not"), &path.child("not"), false);
+    if schema.has("not") {
+        check_nested(errors, schema.member("not"), &path.child("not"), false);
+    }
 
     let pattern = schema.text("pattern");
     if !pattern.is_empty()

@@ -55,7 +55,7 @@ pub(super) fn exists(node: &Node, is_resource: bool) -> bool {
 
 fn named(name: &str, node: &Node, is_resource: bool) -> Option<(Type, u64)> {
     if node.int_or_string {
-        let max = bound(node.constraints.max_length).map(|max| max.saturating_mul(4));
+        let max = bound(node.constraints().max_length).map(|max| max.saturating_mul(4));
         let max = max.filter(|_| node.release.has(Change::CelIntOrStringLength));
         let max = max.unwrap_or(REQUEST_BYTES_MAX - 2);
         return Some((Type::Dyn(max, DynValues::IntOrString), NUMBER_BYTES_MIN));
@@ -79,7 +79,7 @@ fn bound(bound: Option<i64>) -> Option<u64> {
 
 fn text(node: &Node) -> (Type, u64) {
     let format = node.format.as_ref().map(|format| format.name.as_str());
-    let max = bound(node.constraints.max_length);
+    let max = bound(node.constraints().max_length);
     match format {
         Some("byte") => (Type::Bytes(max.unwrap_or(REQUEST_BYTES_MAX - 2)), STRING_BYTES_MIN),
         Some("duration") => (Type::Duration, DURATION_BYTES_MIN),
@@ -87,7 +87,7 @@ fn text(node: &Node) -> (Type, u64) {
         Some("date-time") => (Type::Timestamp, DATE_TIME_BYTES_MIN),
         _ => {
             let enumerated =
-                node.constraints.enumerated.values.iter().filter_map(|value| value.as_str());
+                node.constraints().enumerated.values.iter().filter_map(|value| value.as_str());
             let longest = enumerated.map(str::len).max().and_then(|max| u64::try_from(max).ok());
             let max = max.map(|max| max.saturating_mul(4)).or(longest);
             (Type::Text(max.unwrap_or(REQUEST_BYTES_MAX - 2)), STRING_BYTES_MIN)
@@ -104,14 +104,14 @@ fn list(name: &str, node: &Node) -> Option<(Type, u64)> {
         ListKind::Set => Some(Vec::new()),
         ListKind::Map(keys) => Some(keys.clone()),
     };
-    let max = bound(node.constraints.max_items).unwrap_or(fitting);
+    let max = bound(node.constraints().max_items).unwrap_or(fitting);
     Some((Type::List(Arc::new(ListType { item, max, keys, declared: true })), BRACKETS_BYTES))
 }
 
 fn map(name: &str, node: &Node, schema: &Node) -> Option<(Type, u64)> {
     let (value, bytes_min) = named(&inner_name(name, "@elem"), schema, schema.embedded)?;
     let fitting = (REQUEST_BYTES_MAX - BRACKETS_BYTES) / (bytes_min + 6);
-    let max = bound(node.constraints.max_properties).unwrap_or(fitting);
+    let max = bound(node.constraints().max_properties).unwrap_or(fitting);
     // A schema cannot bound the length of map keys, and kube-apiserver estimates it as 0.
     let key = Type::Text(0);
     Some((Type::Map(Arc::new(MapType { key, value, max })), BRACKETS_BYTES))
@@ -139,7 +139,7 @@ fn object(type_name: &str, node: &Node, is_resource: bool) -> (Type, u64) {
         let mut metadata = BTreeMap::new();
         for (name, length_max) in [("name", 253), ("generateName", 252)] {
             let declared = node.property("metadata").and_then(|metadata| metadata.property(name));
-            let declared = declared.and_then(|name| bound(name.constraints.max_length));
+            let declared = declared.and_then(|name| bound(name.constraints().max_length));
             let bounded = Type::Text(4 * declared.unwrap_or(length_max).min(length_max));
             add(
                 &mut metadata,

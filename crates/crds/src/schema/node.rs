@@ -1,6 +1,7 @@
 //! The parsed form of a schema.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::LazyLock;
 
 use api::json::Fields;
 use expressions::format::Format;
@@ -100,7 +101,8 @@ pub(crate) struct Node {
     /// The names of the properties that have a default.
     pub(crate) defaulted: Vec<String>,
     pub(crate) additional: Option<Additional>,
-    pub(crate) constraints: Constraints,
+    /// Boxed, because they are large and most schemas have none.
+    constraints: Option<Box<Constraints>>,
     pub(crate) rules: Vec<RuleSpec>,
     pub(crate) contains: SubtreeFeatures,
 }
@@ -185,6 +187,21 @@ impl Node {
         Ok(node)
     }
 
+    /// Stands for a schema that cannot be parsed. It prunes nothing, and no value is valid.
+    pub(super) fn unreadable() -> Self {
+        let constraints = Constraints { not: Some(Box::default()), ..Constraints::default() };
+        Self {
+            preserves_unknown: true,
+            constraints: Some(Box::new(constraints)),
+            ..Self::default()
+        }
+    }
+
+    pub(crate) fn constraints(&self) -> &Constraints {
+        static NONE: LazyLock<Constraints> = LazyLock::new(Constraints::default);
+        self.constraints.as_deref().unwrap_or_else(|| &NONE)
+    }
+
     pub(crate) fn children(&self) -> impl Iterator<Item = &Self> {
         self.properties.values().chain(&self.items).map(Box::as_ref).chain(self.additional_schema())
     }
@@ -203,7 +220,7 @@ impl Node {
     }
 
     pub(crate) fn required(&self) -> BTreeSet<&str> {
-        self.constraints.required.iter().map(String::as_str).collect()
+        self.constraints().required.iter().map(String::as_str).collect()
     }
 
     /// The distinct patterns of this schema and its descendants.
@@ -211,7 +228,7 @@ impl Node {
         let mut found = BTreeMap::new();
         let mut next = vec![self];
         while let Some(node) = next.pop() {
-            let Constraints { pattern, all_of, any_of, one_of, not, .. } = &node.constraints;
+            let Constraints { pattern, all_of, any_of, one_of, not, .. } = node.constraints();
             found.extend(pattern.iter().map(|pattern| (&pattern.text, pattern)));
             next.extend(node.properties.values().chain(&node.items).chain(not).map(Box::as_ref));
             next.extend(all_of.iter().chain(any_of).chain(one_of).chain(node.additional_schema()));
@@ -243,47 +260,51 @@ fn list_kind(schema: &Value) -> ListKind {
 }
 
 impl Constraints {
-    fn parse(schema: &Value, release: Release) -> Result<Self, SchemaError> {
-        let float = |name| schema.member(name).as_f64();
-        let whole = |name| schema.member(name).as_i64();
+    /// Parses the constraints of a schema; `None` if it has none.
+    fn parse(schema: &Value, release: Release) -> Result<Option<Box<Self>>, SchemaError> {
         // This is a loop because iterator adapters would add a dozen stack frames for each nesting
         // level of a schema.
-        let nodes = |name| {
+        let nodes = |schemas: &Value| {
             let mut nodes = Vec::new();
-            for item in schema.items(name) {
+            for item in schemas.as_items() {
                 nodes.push(Node::parse(item, release)?);
             }
             Ok::<_, SchemaError>(nodes)
         };
 
-        let pattern = match schema.text("pattern") {
-            "" => None,
-            text => Some(
-                Pattern::compile(text).map_err(|error| SchemaError::Pattern(error.to_string()))?,
-            ),
-        };
-
-        Ok(Self {
-            maximum: float("maximum"),
-            exclusive_maximum: schema.flag("exclusiveMaximum"),
-            minimum: float("minimum"),
-            exclusive_minimum: schema.flag("exclusiveMinimum"),
-            multiple_of: float("multipleOf"),
-            max_length: whole("maxLength"),
-            min_length: whole("minLength"),
-            pattern,
-            max_items: whole("maxItems"),
-            min_items: whole("minItems"),
-            max_properties: whole("maxProperties"),
-            min_properties: whole("minProperties"),
-            required: schema.texts("required"),
-            enumerated: Enumeration::new(schema.items("enum")),
-            all_of: nodes("allOf")?,
-            any_of: nodes("anyOf")?,
-            one_of: nodes("oneOf")?,
-            not: boxed(schema.member("not"), release)?,
-        })
+        let mut found = Self::default();
+        let mut has_any = false;
+        for (keyword, value) in schema.as_object().into_iter().flatten() {
+            match keyword.as_str() {
+                "maximum" => found.maximum = value.as_f64(),
+                "exclusiveMaximum" => found.exclusive_maximum = *value == true,
+                "minimum" => found.minimum = value.as_f64(),
+                "exclusiveMinimum" => found.exclusive_minimum = *value == true,
+                "multipleOf" => found.multiple_of = value.as_f64(),
+                "maxLength" => found.max_length = value.as_i64(),
+                "minLength" => found.min_length = value.as_i64(),
+                "pattern" => found.pattern = pattern(value.as_text())?,
+                "maxItems" => found.max_items = value.as_i64(),
+                "minItems" => found.min_items = value.as_i64(),
+                "maxProperties" => found.max_properties = value.as_i64(),
+                "minProperties" => found.min_properties = value.as_i64(),
+                "required" => found.required = schema.texts(keyword),
+                "enum" => found.enumerated = Enumeration::new(value.as_items()),
+                "allOf" => found.all_of = nodes(value)?,
+                "anyOf" => found.any_of = nodes(value)?,
+                "oneOf" => found.one_of = nodes(value)?,
+                "not" => found.not = boxed(value, release)?,
+                _ => continue,
+            }
+            has_any = true;
+        }
+        Ok(has_any.then(|| Box::new(found)))
     }
+}
+
+fn pattern(text: &str) -> Result<Option<Pattern>, SchemaError> {
+    let compiled = (!text.is_empty()).then(|| Pattern::compile(text));
+    compiled.transpose().map_err(|error| SchemaError::Pattern(error.to_string()))
 }
 
 impl RuleSpec {

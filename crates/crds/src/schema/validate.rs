@@ -213,7 +213,7 @@ fn check_type(node: &Node, value: &Value, at: &ValuePath<'_>) -> Option<Error> {
 }
 
 fn check_enum(node: &Node, value: &Value, at: &ValuePath<'_>) -> Option<Error> {
-    let allowed = &node.constraints.enumerated;
+    let allowed = &node.constraints().enumerated;
     if allowed.allows(value) {
         return None;
     }
@@ -234,7 +234,7 @@ fn length(text: &str) -> i64 {
 }
 
 fn check_string(node: &Node, text: &str, at: &ValuePath<'_>) -> Option<Error> {
-    let constraints = &node.constraints;
+    let constraints = node.constraints();
     if let Some(max) = constraints.max_length.filter(|max| length(text) > *max) {
         return Some(Error::too_long(&at.field(), usize::try_from(max).unwrap_or(0)));
     }
@@ -275,10 +275,10 @@ fn check_items(
     }
 
     let size = items.len();
-    if let Some(min) = node.constraints.min_items.filter(|min| count(size) < *min) {
+    if let Some(min) = node.constraints().min_items.filter(|min| count(size) < *min) {
         outcome.extend(Some(at.too_few(size, min, "items", node.release)));
     }
-    if let Some(max) = node.constraints.max_items.filter(|max| count(size) > *max) {
+    if let Some(max) = node.constraints().max_items.filter(|max| count(size) > *max) {
         let max = usize::try_from(max).unwrap_or(0);
         outcome.extend(Some(Error::too_many(&at.field(), size, max)));
     }
@@ -294,10 +294,10 @@ fn check_properties(
 ) -> ValidationOutcome {
     let mut outcome = ValidationOutcome::default();
     let size = fields.len();
-    if let Some(min) = node.constraints.min_properties.filter(|min| count(size) < *min) {
+    if let Some(min) = node.constraints().min_properties.filter(|min| count(size) < *min) {
         outcome.extend(Some(at.too_few(size, min, "properties", node.release)));
     }
-    if let Some(max) = node.constraints.max_properties.filter(|max| count(size) > *max) {
+    if let Some(max) = node.constraints().max_properties.filter(|max| count(size) > *max) {
         let max = usize::try_from(max).unwrap_or(0);
         outcome.extend(Some(Error::too_many(&at.field(), size, max)));
     }
@@ -328,7 +328,7 @@ fn check_properties(
         outcome.merge(check(schema, child, old, &at.child(name)));
     }
 
-    for name in node.constraints.required.iter().filter(|name| find(fields, name).is_none()) {
+    for name in node.constraints().required.iter().filter(|name| find(fields, name).is_none()) {
         outcome.extend(Some(Error::required(&at.child(name).field(), "")));
     }
 
@@ -339,7 +339,7 @@ fn check_properties(
 /// Checks `anyOf`, `oneOf`, `allOf` and `not`, in this order. If all alternatives fail, the errors
 /// of the closest match are reported.
 fn check_junctors(node: &Node, value: &Value, at: &ValuePath<'_>) -> ValidationOutcome {
-    let constraints = &node.constraints;
+    let constraints = node.constraints();
     let mut outcome = ValidationOutcome::default();
     let run = |nodes: &[Node]| -> Vec<ValidationOutcome> {
         nodes.iter().map(|node| check_unratcheted(node, value, OldValue::Unknown, at)).collect()

@@ -426,6 +426,9 @@ pub fn escaped(name: &str) -> Option<String> {
     if !starts_well || !name.chars().all(is_known) {
         return None;
     }
+    if name.bytes().all(|byte| byte.is_ascii_alphanumeric()) {
+        return Some(name.to_owned());
+    }
     let name = name.replace("__", "__underscores__");
     Some(name.replace('.', "__dot__").replace('-', "__dash__").replace('/', "__slash__"))
 }

@@ -51,11 +51,11 @@ pub(super) fn check(node: &Node, number: &Number, at: &ValuePath<'_>) -> Vec<Err
             errors.extend(check(value, bound));
         };
 
-    let Constraints { multiple_of, minimum, maximum, .. } = node.constraints;
+    let Constraints { multiple_of, minimum, maximum, .. } = *node.constraints();
     bound(multiple_of, "MultipleOf", &|value, factor| multiple(value, factor, node.release, at));
-    let exclusive = node.constraints.exclusive_minimum;
+    let exclusive = node.constraints().exclusive_minimum;
     bound(minimum, "Minimum boundary", &|value, bound| value.minimum(bound, exclusive, at));
-    let exclusive = node.constraints.exclusive_maximum;
+    let exclusive = node.constraints().exclusive_maximum;
     bound(maximum, "Maximum boundary", &|value, bound| value.maximum(bound, exclusive, at));
     errors
 }
