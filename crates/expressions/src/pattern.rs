@@ -10,7 +10,7 @@
 mod alphabet;
 mod syntax;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
@@ -33,6 +33,11 @@ static LARGE: LargePatterns = LargePatterns(Mutex::new(Vec::new()));
 /// CRDs repeat a few patterns in thousands of places.
 static SHARED: Mutex<PatternCache> =
     Mutex::new(PatternCache { by_source: BTreeMap::new(), sweep_at: 0 });
+
+/// The patterns of normal size that were compiled last. They stay in use, because a CRD's validation
+/// drops its patterns just before they are needed to serve it, and to validate its sibling CRDs.
+static RECENT: Mutex<VecDeque<Pattern>> = Mutex::new(VecDeque::new());
+const RECENT_COUNT_MAX: usize = 32;
 
 struct PatternCache {
     by_source: BTreeMap<String, Weak<Matcher>>,
@@ -128,13 +133,20 @@ impl Pattern {
         if let Some(known) = SHARED.lock().find(text) {
             return Ok(known);
         }
-        let compiled = match Self::compile_within(text, COMPILED_BYTES_MAX) {
-            Err(error) if error.is_too_large() => {
-                Self::reduced(text, COMPILED_BYTES_MAX).or_else(|| LARGE.compile(text)).ok_or(error)
+        match Self::compile_within(text, COMPILED_BYTES_MAX) {
+            Ok(compiled) => {
+                let shared = SHARED.lock().add(compiled);
+                let mut recent = RECENT.lock();
+                recent.truncate(RECENT_COUNT_MAX - 1);
+                recent.push_front(shared.clone());
+                Ok(shared)
             }
-            compiled => compiled,
-        }?;
-        Ok(SHARED.lock().add(compiled))
+            Err(error) if error.is_too_large() => {
+                let large = Self::reduced(text, COMPILED_BYTES_MAX).or_else(|| LARGE.compile(text));
+                Ok(SHARED.lock().add(large.ok_or(error)?))
+            }
+            Err(error) => Err(error),
+        }
     }
 
     pub(crate) fn compile_within(text: &str, bytes_max: usize) -> Result<Self, PatternError> {
