@@ -135,7 +135,8 @@ pub struct Resource {
     pub short_names: Vec<String>,
     /// The categories that the resource belongs to, such as `all` in `kubectl get all`.
     pub categories: Vec<String>,
-    /// The type of the resource's objects.
+    /// The type of the resource's objects. That of a custom resource has only the fields that all
+    /// objects have.
     pub type_def: Arc<TypeDef>,
     /// The group and version that objects are stored in; `None` for kinds that are not stored.
     pub storage: Option<GroupVersion>,

@@ -4,14 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use api::json::Fields as _;
+use bytes::Bytes;
 use kinds::definition::{self, TakenNames, awaits_ca_bundle};
 use kinds::deletion::CLEANUP;
-use ring::digest::{Context, SHA256};
+use ring::digest::{SHA256, digest};
 use serde_json::{Value, json};
 use storage::Revision;
 
 use super::VERSIONS;
-use super::compiler::CrdCompiler;
 use super::fills::Fills;
 use super::names::NameIndex;
 use registry::catalog::{Catalog, CustomResource};
@@ -27,9 +27,8 @@ pub(super) struct CachedCrd {
     pub(super) summary: Value,
     modified: Revision,
     state: CrdState,
-    /// The last compilation's inputs and result. The result is `None` if the CRD cannot be served,
-    /// and until [`CrdCache::wait_for_compiler`].
-    compiled: Option<(CompileDigest, Option<Arc<Compiled>>)>,
+    /// The last compilation's inputs and result. The result is `None` if the CRD cannot be served.
+    compiled: Option<(CompileInputs, Option<Arc<Compiled>>)>,
     served: Option<ServedCrd>,
     /// Whether the cleanup has deleted all of the CRD's custom resources.
     pub(super) is_empty: bool,
@@ -41,18 +40,20 @@ struct ServedCrd {
     is_terminating: bool,
 }
 
-/// A digest of the inputs of compilation: a CRD is recompiled only when they change.
+/// The inputs of compilation: a CRD is recompiled only when they change.
 #[derive(Debug, PartialEq)]
-struct CompileDigest(Vec<u8>);
+struct CompileInputs {
+    /// Shared with the watch cache. Comparing this text is much cheaper than a digest of it.
+    versions: Option<Bytes>,
+    digest_of_the_rest: Vec<u8>,
+}
 
-impl CompileDigest {
+impl CompileInputs {
     fn of(Abridged { value: crd, list: versions }: &Abridged) -> Self {
         let names = definition::accepted_names(crd);
-        let inputs = (metadata::text(crd, "uid"), &crd["spec"], names, awaits_ca_bundle(crd));
-        let mut digest = Context::new(&SHA256);
-        digest.update(&serde_json::to_vec(&inputs).unwrap_or_default());
-        digest.update(versions.as_deref().unwrap_or_default());
-        Self(digest.finish().as_ref().to_vec())
+        let rest = (metadata::text(crd, "uid"), &crd["spec"], names, awaits_ca_bundle(crd));
+        let digest = digest(&SHA256, &serde_json::to_vec(&rest).unwrap_or_default());
+        Self { versions: versions.clone(), digest_of_the_rest: digest.as_ref().to_vec() }
     }
 }
 
@@ -123,7 +124,6 @@ pub(super) struct CrdCache {
     /// Whether a served CRD was deleted or recompiled, or the last attempt to serve the CRDs
     /// failed.
     must_serve_again: bool,
-    compiler: CrdCompiler,
 }
 
 impl CrdCache {
@@ -157,7 +157,7 @@ impl CrdCache {
     pub(super) async fn refresh(
         &mut self,
         stored: &[ObjectEntry],
-        resource: &Arc<Resource>,
+        resource: &Resource,
         catalog: &Catalog,
     ) {
         for entry in stored {
@@ -180,12 +180,12 @@ impl CrdCache {
         }
     }
 
-    /// Adds or updates a CRD, and starts to compile it if it is to be served.
+    /// Adds or updates a CRD, and compiles it if it is to be served.
     pub(super) async fn observe(
         &mut self,
         stored: &Object,
         modified: Revision,
-        resource: &Arc<Resource>,
+        resource: &Resource,
         catalog: &Catalog,
     ) {
         let name = &stored.metadata.name;
@@ -216,24 +216,18 @@ impl CrdCache {
         }
 
         if known.is_wanted() {
-            let digest = CompileDigest::of(&abridged);
-            if known.compiled.as_ref().is_none_or(|(before, _)| *before != digest) {
-                self.compiler.start(stored, resource, catalog.features().release()).await;
-                known.compiled = Some((digest, None));
-                self.must_serve_again |= known.served.take().is_some();
+            let inputs = CompileInputs::of(&abridged);
+            match &mut known.compiled {
+                // Keep the new copy, so that the bytes of the previous revision can be freed.
+                Some((before, _)) if *before == inputs => *before = inputs,
+                _ => {
+                    known.compiled = Some((inputs, compile(name, abridged, catalog).await));
+                    self.must_serve_again |= known.served.take().is_some();
+                }
             }
         }
 
         self.insert(name, known);
-    }
-
-    /// Waits until the observed CRDs are compiled. Call it before anything reads their compiled form.
-    pub(super) async fn wait_for_compiler(&mut self, catalog: &Catalog) {
-        while let Some((name, compiled)) = self.compiler.next(catalog).await {
-            if let Some(CachedCrd { compiled: Some((_, result)), .. }) = self.all.get_mut(&name) {
-                *result = compiled;
-            }
-        }
     }
 
     fn insert(&mut self, name: &str, known: CachedCrd) {
@@ -355,6 +349,29 @@ impl CrdCache {
     }
 }
 
+/// Compiles a CRD on a blocking thread; `None` if it cannot be served.
+async fn compile(name: &str, crd: Abridged, catalog: &Catalog) -> Option<Arc<Compiled>> {
+    let release = catalog.features().release();
+    let compiled = tokio::task::spawn_blocking(move || Compiled::of_abridged(&crd, release)).await;
+    let compiled = match compiled {
+        Ok(Ok(compiled)) => compiled,
+        Ok(Err(error)) => {
+            tracing::error!(%error, name, "a definition cannot be served");
+            return None;
+        }
+        Err(error) => {
+            tracing::error!(%error, name, "a definition could not be compiled");
+            return None;
+        }
+    };
+
+    if catalog.is_built_in(compiled.stored()) {
+        tracing::warn!(name, "a definition of a built-in kind is not served");
+        return None;
+    }
+    Some(Arc::new(compiled))
+}
+
 #[cfg(test)]
 mod tests {
     use registry::catalog::CatalogOptions;
@@ -382,7 +399,6 @@ mod tests {
         let resource = &served.stores.find(GROUP, PLURAL).unwrap().resource;
         let stored = Object::unstored(crd, resource.layout);
         known.observe(&stored, Revision(revision), resource, catalog).await;
-        known.wait_for_compiler(catalog).await;
     }
 
     /// A cache that has just read these CRDs.

@@ -1,15 +1,14 @@
 //! The CRD controller: accepts names, serves custom resources, and deletes them with their CRD.
 //!
-//! Contention: one task handles all CRDs. Each pass writes the accepted names of the changed CRDs,
-//! waits until other threads have compiled them, and visits every CRD. Separate tasks fill the
-//! watch caches. The catalog is swapped without a lock.
+//! Contention: one task handles all CRDs. Each pass compiles the changed CRDs, writes their
+//! accepted names, and visits every CRD. Separate tasks fill the watch caches. The catalog is
+//! swapped without a lock.
 //!
 //! A resource is served before its CRD becomes `Established`. If the cleanup finalizer is the CRD's
 //! last one, the resource stops being served before that finalizer is removed.
 
 pub(crate) mod api_services;
 mod cleanup;
-mod compiler;
 mod fills;
 mod known;
 mod names;
@@ -233,7 +232,6 @@ impl Controller {
 
     async fn serve(&mut self) -> Result<(), Error> {
         let catalog = &self.crds.client.catalog;
-        self.known.wait_for_compiler(catalog).await;
         if self.known.update_served() || self.fills.has_one_ended() {
             let swapped = self.fills.serve(catalog, self.known.served()).await;
             if swapped.is_err() {
@@ -265,7 +263,6 @@ impl Controller {
 
     /// Starts the cleanup of terminating CRDs, and removes the finalizer of empty ones.
     async fn clean_up(&mut self) {
-        self.known.wait_for_compiler(&self.crds.client.catalog).await;
         let is_due = |known: &CachedCrd| known.awaits_cleanup() && !known.is_filling(&self.fills);
         for name in self.known.unfinished(is_due) {
             let Some(known) = self.known.get(&name) else { continue };

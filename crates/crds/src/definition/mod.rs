@@ -21,10 +21,12 @@ mod structural;
 mod tests;
 mod validate;
 mod version_order;
+mod version_text;
 
 use std::sync::Arc;
 
 use api::time::Timestamp;
+use bytes::Bytes;
 use features::Release;
 use serde_json::{Map, Value};
 
@@ -33,6 +35,7 @@ pub use formats::unrecognized_formats;
 pub use nested::{decode_nested_schemas, nested_schemas_need_pruning, prune_nested_schemas};
 pub use validate::{validate_create, validate_status_update, validate_update};
 pub use version_order::version_order;
+pub use version_text::versions_json;
 
 use crate::float::truncate;
 use crate::schema::{Schema, SchemaError};
@@ -279,7 +282,21 @@ impl Definition {
     ///
     /// If it has no spec, or a schema has an unknown `type` or an invalid `pattern`.
     pub fn parse(definition: &Value, release: Release) -> Result<Self, DefinitionError> {
-        parse::definition(definition, release)
+        Self::with_versions(definition, &versions_json(definition), release)
+    }
+
+    /// Like [`Self::parse`], with the JSON of `spec.versions` in place of that field. The schemas
+    /// share these bytes.
+    ///
+    /// # Errors
+    ///
+    /// As for [`Self::parse`].
+    pub fn with_versions(
+        definition: &Value,
+        versions: &Bytes,
+        release: Release,
+    ) -> Result<Self, DefinitionError> {
+        parse::definition(definition, versions, release)
     }
 
     /// Looks up a version by name.

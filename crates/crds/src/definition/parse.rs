@@ -3,9 +3,11 @@
 use std::sync::Arc;
 
 use api::json::Fields;
+use bytes::Bytes;
 use features::Release;
 use serde_json::Value;
 
+use super::version_text::{self, VersionText};
 use super::{
     Column, Conversion, Definition, DefinitionError, FieldPath, JsonPath, Names, Scale, Version,
     Webhook, version_order,
@@ -14,6 +16,7 @@ use crate::schema::{KindName, SchemaReader};
 
 pub(super) fn definition(
     definition: &Value,
+    versions: &Bytes,
     release: Release,
 ) -> Result<Definition, DefinitionError> {
     let spec = definition.member("spec");
@@ -24,10 +27,12 @@ pub(super) fn definition(
     let names = Names::parse(spec.member("names"));
     let group = spec.text("group").to_owned();
     let mut schemas = SchemaReader::new(release);
-    let versions = spec.items("versions").iter();
-    let current = versions.clone().filter(|each| each.flag("served") && !each.flag("deprecated"));
+    let versions = version_text::split(versions).ok_or(DefinitionError::Missing("versions"))?;
+    let fields = versions.iter().map(|each| &each.fields);
+    let current = fields.filter(|each| each.flag("served") && !each.flag("deprecated"));
     let newest = current.map(|each| each.text("name")).min_by_key(|name| version_order(name));
     let versions = versions
+        .iter()
         .map(|each| version(&group, &names.kind, each, newest, &mut schemas))
         .collect::<Result<_, _>>()?;
 
@@ -69,7 +74,7 @@ fn conversion(conversion: &Value) -> Conversion {
 fn version(
     group: &str,
     kind: &str,
-    version: &Value,
+    VersionText { fields: version, schema }: &VersionText,
     newest: Option<&str>,
     schemas: &mut SchemaReader,
 ) -> Result<Version, DefinitionError> {
@@ -77,9 +82,8 @@ fn version(
     let subresources = version.member("subresources");
     let scale = subresources.member("scale");
     let kind_name = KindName { group, version: &name, kind };
-    let schema = version.member("schema").member("openAPIV3Schema");
     let schema = schemas
-        .read(kind_name, schema)
+        .read(kind_name, schema.clone())
         .map_err(|source| DefinitionError::Schema { version: name.clone(), source })?;
 
     let paths = version.items("selectableFields").iter();

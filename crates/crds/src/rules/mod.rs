@@ -172,7 +172,7 @@ impl Rule {
 }
 
 /// Whether [`Rules::compile`] would return rules: the schema has some, and has a CEL type.
-pub(crate) fn exist(node: &Node, is_resource: bool) -> bool {
+fn exist(node: &Node, is_resource: bool) -> bool {
     has_rules(node) && types::exists(node, is_resource)
 }
 

@@ -16,9 +16,11 @@ mod types;
 mod validate;
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::sync::{Arc, OnceLock};
 
 use api::schema::TypeDef;
+use bytes::Bytes;
 use features::{Change, Release};
 use serde_json::Value;
 use validation::field::{Error, ErrorList, Path};
@@ -57,14 +59,15 @@ pub enum SchemaError {
     },
 }
 
-/// The structural schema of one CRD version. At first it holds only its JSON, its compiled patterns
-/// and its [`TypeDef`]; the parsed tree, CEL rules and OpenAPI forms are built on first use.
+/// The structural schema of one CRD version. At first it holds only its JSON and its compiled
+/// patterns; the parsed tree, [`TypeDef`], CEL rules and OpenAPI forms are built on first use.
 #[derive(Debug)]
 pub struct Schema {
     group: String,
     version: String,
     source: Arc<Source>,
-    type_def: Arc<TypeDef>,
+    head: Arc<TypeDef>,
+    type_def: OnceLock<Arc<TypeDef>>,
     openapi_v2: OnceLock<Value>,
     openapi_v3: OnceLock<Value>,
 }
@@ -73,7 +76,7 @@ pub struct Schema {
 #[derive(Default)]
 pub(crate) struct SchemaReader {
     release: Release,
-    by_json: BTreeMap<String, (Arc<Source>, Arc<TypeDef>)>,
+    by_json: BTreeMap<Bytes, Arc<Source>>,
 }
 
 impl SchemaReader {
@@ -81,31 +84,20 @@ impl SchemaReader {
         Self { release, ..Self::default() }
     }
 
-    /// Builds a schema without compiling its CEL rules.
-    pub(crate) fn read(
-        &mut self,
-        kind: KindName<'_>,
-        schema: &Value,
-    ) -> Result<Schema, SchemaError> {
-        let json = serde_json::to_string(schema).unwrap_or_default();
-        let (source, type_def) = match self.by_json.get(&json) {
-            Some((source, type_def)) => {
-                (Arc::clone(source), Arc::new(types::renamed(kind, type_def)))
-            }
-            None => {
-                let root = Node::parse(schema, self.release)?;
-                let read =
-                    (Arc::new(Source::new(&json, &root)), Arc::new(types::type_def(kind, &root)));
-                self.by_json.insert(json, read.clone());
-                read
-            }
+    /// Builds a schema from its JSON, without compiling its CEL rules.
+    pub(crate) fn read(&mut self, kind: KindName<'_>, json: Bytes) -> Result<Schema, SchemaError> {
+        let head = Arc::new(types::head(kind));
+        let source = match self.by_json.entry(json.clone()) {
+            Entry::Occupied(known) => known.into_mut(),
+            Entry::Vacant(new) => new.insert(Arc::new(Source::new(json, &head, self.release)?)),
         };
 
         Ok(Schema {
             group: kind.group.to_owned(),
             version: kind.version.to_owned(),
-            source,
-            type_def,
+            source: Arc::clone(source),
+            head,
+            type_def: OnceLock::new(),
             openapi_v2: OnceLock::new(),
             openapi_v3: OnceLock::new(),
         })
@@ -134,7 +126,8 @@ impl Schema {
         open_api_v3_schema: &Value,
         release: Release,
     ) -> Result<Self, SchemaError> {
-        let schema = SchemaReader::new(release).read(kind, open_api_v3_schema)?;
+        let schema =
+            SchemaReader::new(release).read(kind, open_api_v3_schema.to_string().into())?;
         schema.compile_rules()?;
         Ok(schema)
     }
@@ -170,7 +163,7 @@ impl Schema {
     }
 
     fn kind(&self) -> KindName<'_> {
-        KindName { group: &self.group, version: &self.version, kind: &self.type_def.name }
+        KindName { group: &self.group, version: &self.version, kind: &self.head.name }
     }
 
     /// Removes the fields that the schema does not declare, leaving the root's `apiVersion`, `kind`
@@ -263,10 +256,10 @@ impl Schema {
         check_status(self, object, old).errors
     }
 
-    /// Whether the schema has `x-kubernetes-validations` at any level, and its root has a CEL type.
+    /// Whether any field in the schema is named `x-kubernetes-validations`.
     #[must_use]
-    pub fn has_rules(&self) -> bool {
-        self.source.has_rules
+    pub fn may_have_rules(&self) -> bool {
+        self.source.may_have_rules
     }
 
     /// Returns the CEL rule failures in unchanged values, which [`Self::validate`] ratchets.
@@ -289,7 +282,14 @@ impl Schema {
     /// [`Self::validate`], whose messages differ from the decoder's.
     #[must_use]
     pub fn type_def(&self) -> &Arc<TypeDef> {
-        &self.type_def
+        self.type_def.get_or_init(|| Arc::new(types::renamed(self.kind(), self.source.type_def())))
+    }
+
+    /// Like [`Self::type_def`] with only `apiVersion`, `kind` and `metadata`, for which the schema
+    /// need not be parsed.
+    #[must_use]
+    pub fn head(&self) -> &Arc<TypeDef> {
+        &self.head
     }
 
     /// The schema for the OpenAPI v2 document, with `x-kubernetes-group-version-kind` and without

@@ -1,59 +1,80 @@
-//! A schema's JSON, with its parsed tree and CEL rules built on first use.
+//! A schema's JSON, with its parsed tree, CEL rules and `TypeDef` built on first use.
 //!
 //! Most installed CRDs have no objects, and the compiled forms are several times larger than the
-//! JSON.
+//! JSON. Even to parse all schemas and drop them would take a tenth of a start with an operator's
+//! CRDs, and leave the allocator with megabytes of nearly empty pages.
 
-use std::hash::{DefaultHasher, Hasher as _};
-use std::sync::OnceLock;
+use std::collections::BTreeSet;
+use std::hash::BuildHasher as _;
+use std::sync::{Arc, OnceLock};
 
+use api::schema::TypeDef;
+use bytes::Bytes;
 use expressions::pattern::Pattern;
 use features::Release;
-use serde_json::Value;
+use memchr::memmem;
+use serde_json::{Deserializer, Value};
 
-use super::{Node, SchemaError};
-use crate::rules::{self, Rules};
+use super::{Node, SchemaError, SchemaType, types};
+use crate::rules::Rules;
 
 /// A schema that is known to parse. CRD versions with equal schemas share one `Source`.
 #[derive(Debug)]
 pub(super) struct Source {
-    json: Box<str>,
+    json: Bytes,
+    /// The [`types::head`] of the first version with this schema, which names the nested types.
+    head: Arc<TypeDef>,
     pub(super) fingerprint: u64,
     pub(super) release: Release,
-    /// Keeps the compiled patterns alive, so that parsing again cannot fail on the pattern limits.
+    /// Keeps the compiled patterns alive, so that parsing later cannot fail on the pattern limits.
     _patterns: Vec<Pattern>,
-    pub(super) has_rules: bool,
+    pub(super) may_have_rules: bool,
     root: OnceLock<Node>,
     rules: OnceLock<Result<Option<Rules>, SchemaError>>,
+    type_def: OnceLock<TypeDef>,
 }
 
 impl Source {
-    /// `root` must be the result of parsing `json`. It is inspected but not kept.
-    pub(super) fn new(json: &str, root: &Node) -> Self {
-        let mut hasher = DefaultHasher::new();
-        hasher.write(json.as_bytes());
-        Self {
-            json: json.into(),
-            fingerprint: hasher.finish(),
-            release: root.release,
-            _patterns: root.patterns(),
-            has_rules: rules::exist(root, true),
+    /// Checks that [`Node::parse`] accepts the schema.
+    pub(super) fn new(
+        json: Bytes,
+        head: &Arc<TypeDef>,
+        release: Release,
+    ) -> Result<Self, SchemaError> {
+        let patterns = match patterns_if_all_valid(&json) {
+            Some(patterns) => patterns,
+            None => Node::parse(&api::json::parse(&json).unwrap_or_default(), release)?.patterns(),
+        };
+        Ok(Self {
+            head: Arc::clone(head),
+            fingerprint: foldhash::quality::FixedState::default().hash_one(&json),
+            release,
+            _patterns: patterns,
+            may_have_rules: memmem::find(&json, br#""x-kubernetes-validations""#).is_some(),
+            json,
             root: OnceLock::new(),
             rules: OnceLock::new(),
-        }
+            type_def: OnceLock::new(),
+        })
     }
 
     /// The original schema as a JSON value.
     pub(super) fn value(&self) -> Value {
-        // Cannot hit the nesting limit: the schema was already parsed as part of its CRD.
-        api::json::parse(self.json.as_bytes()).unwrap_or_default()
+        api::json::parse(&self.json).unwrap_or_default()
     }
 
     pub(super) fn root(&self) -> &Node {
-        self.root.get_or_init(|| Node::parse(&self.value(), self.release).unwrap_or_default())
+        // Only a schema that this server has not validated can fail here, for example by its depth.
+        let parse = || Node::parse(&api::json::parse(&self.json)?, self.release).ok();
+        self.root.get_or_init(|| parse().unwrap_or_else(Node::unreadable))
     }
 
     pub(super) fn rules(&self) -> Result<Option<&Rules>, &SchemaError> {
         self.rules.get_or_init(|| Rules::compile(self.root())).as_ref().map(Option::as_ref)
+    }
+
+    pub(super) fn type_def(&self) -> &TypeDef {
+        self.type_def.get_or_init(|| types::whole(&self.head, self.root()))
     }
 
     /// Whether the tree has been parsed, and whether the rules have been compiled.
@@ -61,4 +82,23 @@ impl Source {
     pub(super) fn compiled(&self) -> (bool, bool) {
         (self.root.get().is_some(), self.rules.get().is_some())
     }
+}
+
+/// Compiles the patterns of a schema without parsing it. `None` if any field named `type` or
+/// `pattern` is invalid as such a keyword. That field may also be part of a default or an example.
+fn patterns_if_all_valid(json: &[u8]) -> Option<Vec<Pattern>> {
+    let mut types = strings_after(json, r#""type""#);
+    if !types.all(|name| SchemaType::parse(&name).is_some()) {
+        return None;
+    }
+    let patterns = BTreeSet::from_iter(strings_after(json, r#""pattern""#));
+    patterns.iter().map(|text| Pattern::compile(text).ok()).collect()
+}
+
+/// The strings that the fields with this quoted name hold, at any depth.
+fn strings_after(json: &[u8], quoted_name: &str) -> impl Iterator<Item = String> {
+    memmem::find_iter(json, quoted_name).filter_map(move |at| {
+        let rest = json[at + quoted_name.len()..].trim_ascii_start().strip_prefix(b":")?;
+        Deserializer::from_slice(rest).into_iter().next()?.ok()
+    })
 }

@@ -427,10 +427,15 @@ fn a_schema_is_compiled_when_first_needed_and_once_for_equal_versions() {
     let schema = json!({ "type": "object", "properties": { "spec": spec } });
     let mut reader = super::SchemaReader::default();
     let [v1, v2] = ["v1", "v2"].map(|version| {
-        reader.read(KindName { group: "example.com", version, kind: "Widget" }, &schema).unwrap()
+        reader
+            .read(
+                KindName { group: "example.com", version, kind: "Widget" },
+                schema.to_string().into(),
+            )
+            .unwrap()
     });
-    assert!(std::sync::Arc::ptr_eq(&v1.source, &v2.source) && v1.has_rules());
-    assert_eq!(v2.type_def().openapi_name, "com.example.v2.Widget");
+    assert!(std::sync::Arc::ptr_eq(&v1.source, &v2.source) && v1.may_have_rules());
+    assert_eq!(v2.head().openapi_name, "com.example.v2.Widget");
     assert_eq!(v2.to_openapi_v3()["x-kubernetes-group-version-kind"][0]["version"], "v2");
     assert_eq!(v1.source.compiled(), (false, false));
     assert!(v2.openapi_v3.get().is_none());
@@ -440,6 +445,32 @@ fn a_schema_is_compiled_when_first_needed_and_once_for_equal_versions() {
     assert_eq!(v1.source.compiled(), (true, false), "reading an object runs no rule");
     assert_eq!(v2.validate(&object, None).iter().count(), 1);
     assert_eq!(v1.source.compiled(), (true, true));
+    assert_eq!(v2.type_def().openapi_name, "com.example.v2.Widget");
+    assert!(v2.type_def().field("spec").is_some() && v2.head().field("spec").is_none());
+}
+
+#[test]
+fn an_invalid_type_or_pattern_is_found_before_first_use_but_only_as_a_keyword() {
+    let read = |field: &str| {
+        let kind = KindName { group: "example.com", version: "v1", kind: "Widget" };
+        let json = format!(r#"{{"type":"object","properties":{{"größe":{field}}}}}"#);
+        super::SchemaReader::default().read(kind, json.into()).err().map(|it| it.to_string())
+    };
+    assert_eq!(read(r#"{"items":{"type":"text"}}"#).unwrap(), r#"unknown type "text""#);
+    let unclosed = "error parsing regexp: missing closing ): `(\"é`";
+    assert_eq!(read(r#"{"not":{"pattern" : "(\"é"}}"#).unwrap(), unclosed);
+    assert_eq!(read(r#"{"default":{"type":"text"}}"#), None);
+    assert_eq!(read(r#"{"default":{"pattern":"("}}"#), None);
+    assert_eq!(read(r#"{"properties":{"type":{"description":"\"pattern\":\"(\""}}}"#), None);
+}
+
+#[test]
+fn a_stored_schema_that_is_too_deep_keeps_objects_whole_and_rejects_writes() {
+    let kind = KindName { group: "example.com", version: "v1", kind: "Widget" };
+    let json = r#"{"items":"#.repeat(200) + "{}" + &"}".repeat(200);
+    let schema = super::SchemaReader::default().read(kind, json.into()).unwrap();
+    let mut object = json!({ "spec": { "size": 1 } });
+    assert!(schema.prune(&mut object).is_empty() && !schema.validate(&object, None).is_empty());
 }
 
 #[test]
@@ -447,8 +478,10 @@ fn a_stored_rule_that_does_not_compile_rejects_objects() {
     let schema = json!({ "type": "object", "x-kubernetes-validations": [{ "rule": "self." }] });
     let kind = KindName { group: "example.com", version: "v1", kind: "Widget" };
     assert!(Schema::compile(kind, &schema, Release::RECORDED).is_err());
-    let errors =
-        super::SchemaReader::default().read(kind, &schema).unwrap().validate(&json!({}), None);
+    let errors = super::SchemaReader::default()
+        .read(kind, schema.to_string().into())
+        .unwrap()
+        .validate(&json!({}), None);
     assert!(errors.iter().any(|error| error.to_string().contains("rule compile error")));
 }
 

@@ -14,9 +14,16 @@ use super::{KindName, META};
 /// The shape of an arbitrary JSON value.
 const ANY: Shape = Shape::Json("io.k8s.apiextensions-apiserver.pkg.apis.apiextensions.v1.JSON");
 
-/// Builds the [`TypeDef`] of a version's objects from the root schema.
-pub(super) fn type_def(kind: KindName<'_>, node: &Node) -> TypeDef {
-    structure(kind.kind, &openapi_name(kind), node, StructScope { is_resource: true, open: false })
+const RESOURCE: StructScope = StructScope { is_resource: true, open: false };
+
+/// The [`TypeDef`] of a version's objects with only `apiVersion`, `kind` and `metadata`.
+pub(super) fn head(kind: KindName<'_>) -> TypeDef {
+    structure(kind.kind, &openapi_name(kind), &Node::default(), RESOURCE)
+}
+
+/// Builds the [`TypeDef`] of a version's objects from its [`head`] and the root schema.
+pub(super) fn whole(head: &TypeDef, root: &Node) -> TypeDef {
+    structure(&head.name, &head.openapi_name, root, RESOURCE)
 }
 
 /// Copies a [`TypeDef`] for another version with an equal schema. The nested types are shared and

@@ -19,7 +19,7 @@ use tokio::time::{Instant, timeout_at};
 pub(crate) use self::write_rules::WriteRules;
 use crate::catalog::Catalog;
 use crate::errors::try_again_later;
-use crate::objects::{ObjectEntry, ObjectStore, metadata};
+use crate::objects::{Abridged, ObjectEntry, ObjectStore, metadata};
 use crate::resources::Resource;
 
 /// How many requests may wait for CRDs at once. Most of them hold no APF seats, so flow control
@@ -116,7 +116,8 @@ fn write_rules_of_stored_crd(catalog: &Catalog, name: &str) -> Option<WriteRules
     {
         return Some(rules.clone());
     }
-    let rules = WriteRules::of(&stored.object.value(&crds.resource));
+    let crd = Abridged::of(&stored.object, &crds.resource, "versions");
+    let rules = WriteRules::of(&crd.value, crd.versions_json());
     known.lock().insert(name.to_owned(), (stored.modified, rules.clone()));
     Some(rules)
 }

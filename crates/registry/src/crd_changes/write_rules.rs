@@ -3,27 +3,65 @@
 //! The singular name, short names, categories, printer columns, selectable fields, deprecation and
 //! a schema's documentation affect no write.
 
-use api::json::{Order, push_object, push_value};
+use std::sync::{Arc, OnceLock};
+
+use api::json::{Fields as _, Order, push_object, push_value};
+use bytes::Bytes;
 use kinds::definition::{accepted_names, awaits_ca_bundle};
 use openapi::digest::sha512_hex;
 use serde_json::{Value, json};
 
 use crate::objects::metadata;
+use crate::work;
 
-/// A digest of the parts of a CRD that decide whether and how an object is stored. Only fields that
-/// are known to be harmless are left out, so a field that Kubernetes adds later is covered.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct WriteRules(String);
+/// The parts of a CRD that decide whether and how an object is stored. Only fields that are known
+/// to be harmless are left out, so a field that Kubernetes adds later is covered.
+#[derive(Debug, Clone)]
+pub(crate) struct WriteRules {
+    digest_without_versions: String,
+    versions: Bytes,
+    /// Computed only to compare different texts, because that takes a parse of all schemas.
+    versions_digest: Arc<OnceLock<String>>,
+}
 
 impl WriteRules {
-    pub(crate) fn of(crd: &Value) -> Self {
+    /// `versions` is the JSON of `spec.versions`, which is not read from `crd`.
+    pub(crate) fn of(crd: &Value, versions: Bytes) -> Self {
         let mut spec = String::new();
-        push_without(&mut spec, &crd["spec"], &[], push_spec_field);
+        push_without(&mut spec, &crd["spec"], &["versions"], push_spec_field);
 
         let names = accepted_names(crd);
         let uid = metadata::text(crd, "uid");
         let others = json!([uid, names["kind"], names["listKind"], awaits_ca_bundle(crd)]);
-        Self(sha512_hex(format!("{spec}{others}").as_bytes()))
+        let digest_without_versions = sha512_hex(format!("{spec}{others}").as_bytes());
+        Self { digest_without_versions, versions, versions_digest: Arc::default() }
+    }
+
+    fn versions_digest(&self) -> &str {
+        let omitted =
+            ["additionalPrinterColumns", "selectableFields", "deprecated", "deprecationWarning"];
+        let digest = || {
+            let mut kept = String::new();
+            for version in api::json::parse(&self.versions).unwrap_or_default().as_items() {
+                push_without(&mut kept, version, &omitted, push_version_field);
+            }
+            sha512_hex(kept.as_bytes())
+        };
+        match self.versions_digest.get() {
+            Some(known) => known,
+            None => {
+                work::parse_stored(self.versions.len(), || self.versions_digest.get_or_init(digest))
+            }
+        }
+    }
+}
+
+impl PartialEq for WriteRules {
+    fn eq(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.versions_digest, &other.versions_digest)
+            || (self.digest_without_versions == other.digest_without_versions
+                && (self.versions == other.versions
+                    || self.versions_digest() == other.versions_digest()))
     }
 }
 
@@ -42,21 +80,8 @@ fn push_whole(out: &mut String, _name: &str, value: &Value) {
 }
 
 fn push_spec_field(out: &mut String, name: &str, value: &Value) {
-    match (name, value) {
-        ("names", _) => {
-            push_without(out, value, &["singular", "shortNames", "categories"], push_whole);
-        }
-        ("versions", Value::Array(versions)) => {
-            let omitted = [
-                "additionalPrinterColumns",
-                "selectableFields",
-                "deprecated",
-                "deprecationWarning",
-            ];
-            for version in versions {
-                push_without(out, version, &omitted, push_version_field);
-            }
-        }
+    match name {
+        "names" => push_without(out, value, &["singular", "shortNames", "categories"], push_whole),
         _ => push_whole(out, name, value),
     }
 }
@@ -104,7 +129,8 @@ mod tests {
         ] {
             let mut changed = definition();
             changed.pointer_mut(parent).unwrap()[member] = json!("other");
-            let is_same = WriteRules::of(&changed) == WriteRules::of(&definition());
+            let rules = |crd: &Value| WriteRules::of(crd, crds::definition::versions_json(crd));
+            let is_same = rules(&changed) == rules(&definition());
             assert_eq!(is_same, is_harmless, "{parent}/{member}");
         }
     }

@@ -16,7 +16,7 @@ const LIST_END: &[u8] = br#"],"conversion":{"#;
 pub struct Abridged {
     /// The object. The list is `null` here, unless `list` is `None`.
     pub value: Value,
-    /// The JSON of the list; `None` if the whole object was parsed.
+    /// The JSON of the list, which shares the object's bytes; `None` if the whole object was parsed.
     pub list: Option<Bytes>,
 }
 
@@ -24,22 +24,31 @@ impl Abridged {
     /// Like [`Object::value`], but skips the field of the `spec` that is named `list`.
     #[must_use]
     pub fn of(object: &Object, resource: &Resource, list: &str) -> Self {
-        let json = Bytes::from(object.full_json(resource));
-        Self::split(&json, list)
+        let head = resource.is_stored_as_served().then(|| object.json_prefix(resource));
+        head.and_then(|head| Self::split(object, head, list))
             .unwrap_or_else(|| Self { value: object.value(resource), list: None })
+    }
+
+    /// The JSON of a CRD's `spec.versions`, whether or not it was left as text.
+    pub(crate) fn versions_json(&self) -> Bytes {
+        self.list.clone().unwrap_or_else(|| crds::definition::versions_json(&self.value))
     }
 
     /// Finds the list from both ends of the text, because even skipping over it would be most of
     /// the work of a status update. A match inside a schema leaves the rest unbalanced, and a match
     /// inside the metadata leaves it without the `null`, so both give `None`.
-    fn split(json: &Bytes, list: &str) -> Option<Self> {
+    fn split(object: &Object, head: &str, list: &str) -> Option<Self> {
+        let json = &object.json;
         let name = format!(r#""{list}":["#);
         let before = json.windows(name.len()).position(|text| text == name.as_bytes())?;
         let start = before + name.len() - "[".len();
         let length = json[start..].windows(LIST_END.len()).rposition(|text| text == LIST_END)?;
         let end = start + length + "]".len();
 
-        let rest = [&json[..start], b"null", &json[end..]].concat();
+        let mut rest = head.as_bytes().to_vec();
+        object.push_range(1..start, &mut rest);
+        rest.extend_from_slice(b"null");
+        object.push_range(end..json.len(), &mut rest);
         let value = work::parse_stored(rest.len(), || api::json::parse(&rest))?;
         let is_cut_out = value["spec"].get(list).is_some_and(Value::is_null);
         is_cut_out.then(|| Self { value, list: Some(json.slice(start..end)) })
@@ -49,6 +58,7 @@ impl Abridged {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::resources::Layout;
 
     #[test]
     fn the_list_is_cut_out_whole_or_not_at_all() {
@@ -61,7 +71,9 @@ mod tests {
             (r#"{"versions":[]}"#, format!(r#"{{"versions":{LIST},"conversion":{{}}}}"#), false),
         ] {
             let json = format!(r#"{{"metadata":{metadata},"spec":{spec},"status":{DECOY}}}"#);
-            let list = Abridged::split(&json.into(), "versions").and_then(|it| it.list);
+            let object =
+                Object::unstored(api::json::parse(json.as_bytes()).unwrap(), Layout::Typed);
+            let list = Abridged::split(&object, "{", "versions").and_then(|it| it.list);
             assert_eq!(list, is_cut_out.then(|| LIST.into()), "{metadata} {spec}");
         }
     }

@@ -83,6 +83,8 @@ pub struct Resource {
     /// webhook converts.
     conversion: Option<Box<dyn Convert>>,
     type_meta_json: String,
+    /// The schema of a custom resource.
+    schema: Option<Arc<crds::schema::Schema>>,
     pub(crate) crd_versions: custom::CrdVersions,
     /// Whether its CRD is not established because it lacks a valid `caBundle`. Discovery then omits
     /// the resource.
@@ -191,6 +193,7 @@ impl Resource {
                 "{{\"kind\":\"{}\",\"apiVersion\":\"{api_version}\",",
                 kind.kind
             ),
+            schema: None,
             crd_versions: custom::CrdVersions::default(),
             awaits_ca_bundle: false,
             row_fields: None,
@@ -232,10 +235,11 @@ impl Resource {
         &self.api_version
     }
 
-    /// The type definition that describes the fields of its objects.
+    /// The type definition that describes the fields of its objects. For a custom resource, the
+    /// first call parses the schema.
     #[must_use]
     pub fn type_def(&self) -> &Arc<TypeDef> {
-        &self.described.type_def
+        self.schema.as_ref().map_or(&self.described.type_def, |schema| schema.type_def())
     }
 
     /// The group and resource, which most error messages use.
@@ -375,7 +379,7 @@ impl Resource {
     /// The zero value of the kind, with `kind` and `apiVersion`.
     #[must_use]
     pub fn zero(&self) -> Value {
-        let mut object = self.type_def().zero();
+        let mut object = self.described.type_def.zero();
         self.set_type_meta(&mut object);
         object
     }

@@ -77,7 +77,7 @@ pub trait Strategy: Send + Sync {
         true
     }
 
-    /// Whether validation evaluates CEL, which may be slow.
+    /// Whether validation may evaluate CEL, which can be slow.
     fn has_expressions(&self) -> bool {
         false
     }

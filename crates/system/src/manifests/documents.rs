@@ -6,6 +6,7 @@ use std::borrow::Cow;
 
 use api::decode::Tree;
 use api::text::{self, EncodingError};
+use memchr::memmem;
 
 use codec::yaml::{self, Outline};
 
@@ -156,7 +157,7 @@ fn has_replacement_character(tree: &Tree) -> bool {
 }
 
 fn newlines(text: &str) -> usize {
-    text.bytes().filter(|byte| *byte == b'\n').count()
+    memchr::memchr_iter(b'\n', text.as_bytes()).count()
 }
 
 /// Splits the text at document separators, and returns each chunk with the number of its first
@@ -166,17 +167,21 @@ fn chunks(text: &str) -> Vec<Result<(usize, &str), Remark>> {
     let mut chunks = Vec::new();
     let mut start = 0;
     let mut start_line = 1;
-    let mut at = 0;
-    for (number, line) in (1..).zip(text.split_inclusive('\n')) {
-        if let Some(rest) = line.strip_prefix("---").map(str::trim) {
-            chunks.push(Ok((start_line, &text[start..at])));
-            if !rest.is_empty() && !rest.starts_with('#') {
-                chunks.push(Err(Remark { line: number, message: INVALID_SEPARATOR.to_owned() }));
-            }
-            start = at + line.len();
-            start_line = number + 1;
+    for at in memmem::find_iter(text.as_bytes(), "---") {
+        if at > 0 && !text[..at].ends_with('\n') {
+            continue;
         }
-        at += line.len();
+        let chunk = &text[start..at];
+        chunks.push(Ok((start_line, chunk)));
+
+        let number = start_line + newlines(chunk);
+        let line = text[at..].split_inclusive('\n').next().unwrap_or_default();
+        let rest = line["---".len()..].trim();
+        if !rest.is_empty() && !rest.starts_with('#') {
+            chunks.push(Err(Remark { line: number, message: INVALID_SEPARATOR.to_owned() }));
+        }
+        start = at + line.len();
+        start_line = number + 1;
     }
     chunks.push(Ok((start_line, &text[start..])));
     chunks

@@ -106,7 +106,9 @@ pub fn read(file: &Path, stdin: &mut dyn Read) -> io::Result<Vec<u8>> {
     if file == STDIN {
         stdin.take(BYTES_MAX + 1).read_to_end(&mut bytes)?;
     } else {
-        File::open(file)?.take(BYTES_MAX + 1).read_to_end(&mut bytes)?;
+        let file = File::open(file)?;
+        bytes.reserve(usize::try_from(file.metadata()?.len().min(BYTES_MAX)).unwrap_or(0));
+        file.take(BYTES_MAX + 1).read_to_end(&mut bytes)?;
     }
     if bytes.len() as u64 > BYTES_MAX {
         let why = format!("the file is larger than the limit of {} MiB", BYTES_MAX >> 20);

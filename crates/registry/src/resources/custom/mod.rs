@@ -1,7 +1,6 @@
 //! Builds the [`Resource`]s that serve a CRD's objects. Crate [`crds`] interprets the CRD.
 //!
-//! A version's CEL rules, discovery and OpenAPI are built when first needed. Its schema tree is
-//! dropped after compiling, and parsed again when first needed.
+//! A version's schema tree, CEL rules, discovery and OpenAPI are built when first needed.
 
 pub(crate) mod ca_bundle;
 mod convert;
@@ -20,8 +19,9 @@ use std::sync::atomic::AtomicBool;
 use api::json::Fields as _;
 use api::meta::GroupVersionKind;
 use api::schema::TypeDef;
+use bytes::Bytes;
 use codec::json::Projection;
-use crds::definition::{Conversion, Definition, DefinitionError, Version};
+use crds::definition::{Conversion, Definition, DefinitionError, Version, versions_json};
 use features::Release;
 use kinds::definition;
 use kinds::deprecation::Deprecation;
@@ -33,6 +33,7 @@ use serde_json::Value;
 use super::{Convert, Layout, Parts, Resource, SelectableFields};
 use crate::catalog::CustomResource;
 use crate::crd_changes::WriteRules;
+use crate::objects::Abridged;
 use convert::PruningConversion;
 use printer::PrinterColumns;
 use published::PublishedSchema;
@@ -120,8 +121,12 @@ impl AcceptedNames {
 }
 
 impl SharedCrdData {
-    fn new(object: &Value, release: Release) -> Result<Self, DefinitionError> {
-        let crd = Definition::parse(object, release)?;
+    fn new(
+        object: &Value,
+        versions_json: Bytes,
+        release: Release,
+    ) -> Result<Self, DefinitionError> {
+        let crd = Definition::with_versions(object, &versions_json, release)?;
         let names = AcceptedNames::accepted(object);
         let fields = crd.versions.iter().flat_map(|version| &version.selectable_fields);
         let selectors = fields.map(|field| field.selector());
@@ -137,7 +142,7 @@ impl SharedCrdData {
             },
             awaits_ca_bundle: definition::awaits_ca_bundle(object),
             is_outdated: Arc::default(),
-            write_rules: WriteRules::of(object),
+            write_rules: WriteRules::of(object, versions_json),
             names,
             crd,
         })
@@ -175,7 +180,19 @@ impl Compiled {
     ///
     /// If the CRD cannot be served. Validation rejects such a CRD when it is written.
     pub fn new(crd: &Value, release: Release) -> Result<Self, DefinitionError> {
-        let shared = SharedCrdData::new(crd, release)?;
+        Self::of_shared(SharedCrdData::new(crd, versions_json(crd), release)?)
+    }
+
+    /// Like [`Self::new`], for a CRD whose versions need not be parsed.
+    ///
+    /// # Errors
+    ///
+    /// As for [`Self::new`].
+    pub fn of_abridged(crd: &Abridged, release: Release) -> Result<Self, DefinitionError> {
+        Self::of_shared(SharedCrdData::new(&crd.value, crd.versions_json(), release)?)
+    }
+
+    fn of_shared(shared: SharedCrdData) -> Result<Self, DefinitionError> {
         let storage =
             shared.crd.storage_version().ok_or(DefinitionError::Missing("storage version"))?;
         let builder = ResourceBuilder { shared: &shared, storage, terminating: false };
@@ -246,6 +263,7 @@ impl ResourceBuilder<'_> {
             parts,
         );
 
+        resource.schema = Some(Arc::clone(&version.schema));
         resource.crd_versions = self.shared.versions.clone();
         resource.awaits_ca_bundle = self.shared.awaits_ca_bundle;
         resource.row_fields = Some(Arc::clone(&self.shared.row_fields));
@@ -276,7 +294,7 @@ impl ResourceBuilder<'_> {
 
     fn describe_for_discovery(&self, version: &Version) -> Described {
         let Definition { group, namespaced, names, .. } = &self.shared.crd;
-        let type_def = version.schema.type_def();
+        let type_def = version.schema.head();
         let is_listed = |verb: &Verb| {
             !self.terminating || !matches!(verb, Verb::Patch | Verb::Create | Verb::Update)
         };

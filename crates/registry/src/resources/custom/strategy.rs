@@ -93,7 +93,7 @@ impl Strategy for CustomStrategy {
     }
 
     fn has_expressions(&self) -> bool {
-        self.schema.has_rules()
+        self.schema.may_have_rules()
     }
 
     fn creation_refusal(&self) -> Option<&'static str> {
