@@ -34,6 +34,7 @@ pub(super) fn serve(
     // second thread would only add wake-ups.
     builder.worker_threads(if settings.cluster_mode.is_some() { 1 } else { OWN_THREADS });
     builder.thread_keep_alive(SPARE_THREAD_IDLE_MAX);
+    builder.on_thread_park(start::allocator::on_thread_park);
 
     until_stopped(builder, parent, async |shutdown| {
         let stop = shutdown.initiated.clone();

@@ -27,6 +27,7 @@ use tokio::runtime::Handle;
 use tokio::sync::watch;
 
 use super::StartError;
+use super::allocator::{self, CrdLoadGuard};
 use super::controller_manager::{ControllerManager, StartMode};
 use super::load::{self, LoadPlan, ManifestLoader, PendingManifestLoader};
 use crate::connections::ConnectionInfo;
@@ -283,6 +284,7 @@ pub(super) async fn populate(
     plan: &LoadPlan,
 ) -> Result<(Option<EndpointReconciler>, PendingManifestLoader), StartError> {
     let loader = ManifestLoader::new(server, administrator(pki)?);
+    let crd_load = plan.has_crds().then(CrdLoadGuard::new);
 
     // Migrate objects written by early versions of this server first, because a manifest may update
     // them.
@@ -303,6 +305,9 @@ pub(super) async fn populate(
         Box::pin(load::apply_foundations(&loader, &plan.foundations)).await?;
     }
 
+    if crd_load.is_some() {
+        allocator::purge();
+    }
     controllers.start(settings.renews_identity).await?;
     controllers.expire_events(settings.storage.event_ttl).await;
 

@@ -9,6 +9,7 @@
 //! 3. The result is `Ready`, which serves until shutdown. Meanwhile, `StartedServer` applies
 //!    the manifests that need a stored webhook.
 
+pub(crate) mod allocator;
 mod build;
 mod controller_manager;
 pub(crate) mod error;
@@ -102,10 +103,8 @@ async fn prepare_and_build(
     https::crypto::install_default();
     let workers = setup.workers.clone();
     let mut prepared = Box::pin(prepare(settings, &shutdown, setup)).await?;
-    // Return the memory in which the store and the manifests were read. If the server's lasting data
-    // reused it, each partly used page would stay resident as a whole. This does nothing in a
-    // program with another allocator.
-    mimalloc::collect(true);
+    // The store and the manifests have been read.
+    allocator::purge();
 
     // No data has been written so far. The steps below write the log files first, and then the
     // store and the certificates.

@@ -261,8 +261,11 @@ impl<'a> ManifestLoader<'a> {
             }
         };
 
-        let body = serde_json::to_vec(&*object)
-            .map_err(|error| ManifestFault::Malformed(error.to_string()))?;
+        let body = match (&manifest.crd_versions, &*object) {
+            (Some(versions), Value::Object(crd)) => versions.inserted_into(crd),
+            _ => serde_json::to_string(&*object)
+                .map_err(|error| ManifestFault::Malformed(error.to_string()))?,
+        };
         Request::builder()
             .method(method)
             .uri(uri)

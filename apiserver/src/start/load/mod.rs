@@ -8,6 +8,7 @@
 
 mod apply;
 mod controller_waits;
+mod crd_versions;
 mod default_roles;
 mod dependencies;
 mod dump;
@@ -151,7 +152,9 @@ impl ObjectKey {
 #[derive(Debug, Clone)]
 pub(crate) struct Manifest {
     location: Location,
+    /// The object. A CRD's `spec.versions` is `null` here if `crd_versions` has it.
     object: Value,
+    crd_versions: Option<crd_versions::CrdVersions>,
     /// The uid in the manifest file. If it is set, the object is treated as exported from a
     /// cluster.
     old_uid: Option<String>,

@@ -151,6 +151,10 @@ impl LoadPlan {
         Ok(Self { foundations, objects })
     }
 
+    pub(crate) fn has_crds(&self) -> bool {
+        self.foundations.iter().any(|manifest| manifest.group_kind() == CRD)
+    }
+
     /// The webhook configurations, policies and bindings.
     pub(crate) fn rules(&self) -> impl Iterator<Item = &Manifest> {
         self.objects.iter().filter(|manifest| manifest.is_admission_rule())

@@ -9,6 +9,8 @@ use system::manifests::documents::{Remark, Section, Text};
 use system::manifests::unrendered::Unrendered;
 use system::manifests::{files, objects};
 
+use super::crd_versions::CrdVersions;
+use super::order::CRD;
 use super::{Location, Manifest, ManifestError, ManifestFault, ManifestSource};
 use registry::objects::metadata;
 
@@ -165,13 +167,18 @@ fn parse(
             for field in metadata::SERVER_OWNED.into_iter().chain(["resourceVersion"]) {
                 metadata::set(&mut object, field, Value::Null);
             }
-            manifests.push(Manifest {
+            let mut manifest = Manifest {
                 location,
                 object,
+                crd_versions: None,
                 old_uid,
                 references: Vec::new(),
                 is_bound_to_loaded: false,
-            });
+            };
+            if manifest.group_kind() == CRD {
+                manifest.crd_versions = CrdVersions::take_from(&mut manifest.object);
+            }
+            manifests.push(manifest);
         }
     }
     Ok(manifests)
