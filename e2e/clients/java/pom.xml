@@ -2,12 +2,10 @@
 <!--
   Pitfalls of these libraries:
 
-  * kube-api-test 7.5.2 throws a ClassCastException if KUBE_API_TEST_OFFLINE_MODE or KUBE_API_TEST_STARTUP_TIMEOUT
+  * kube-api-test 7.6.1 throws a ClassCastException if KUBE_API_TEST_OFFLINE_MODE or KUBE_API_TEST_STARTUP_TIMEOUT
     is set. For offline mode, call withOfflineMode(true) on KubeAPIServerConfigBuilder instead.
   * kube-api-test works with kubernetes-client 8.0.0 only if you exclude its jackson-annotations dependency.
   * After a 429, kubernetes-client 8.0.0 retries earlier than Retry-After says.
-  * GenericKubernetesApi.updateStatus of client-java 24.0.0 gets a 415, as it does from Kubernetes. Use
-    CustomObjectsApi.replaceNamespacedCustomObjectStatus instead.
 -->
 <project xmlns="http://maven.apache.org/POM/4.0.0"
          xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance"

@@ -15,7 +15,6 @@ import io.kubernetes.client.informer.SharedInformerFactory;
 import io.kubernetes.client.openapi.ApiClient;
 import io.kubernetes.client.openapi.ApiException;
 import io.kubernetes.client.openapi.apis.CoreV1Api;
-import io.kubernetes.client.openapi.apis.CustomObjectsApi;
 import io.kubernetes.client.openapi.models.V1ConfigMap;
 import io.kubernetes.client.openapi.models.V1ConfigMapList;
 import io.kubernetes.client.openapi.models.V1Namespace;
@@ -207,10 +206,7 @@ class OfficialClientTest {
         var current = widgets.get(Tests.NAMESPACE, "dynamic").throwsApiException().getObject();
         var status = new JsonObject();
         status.addProperty("ready", 2);
-        current.getRaw().add("status", status);
-        // Not updateStatus of widgets: it patches with a media type that no server takes from patches.
-        new CustomObjectsApi(client).replaceNamespacedCustomObjectStatus(
-                "example.com", "v1", Tests.NAMESPACE, "widgets", "dynamic", current.getRaw()).execute();
+        widgets.updateStatus(current, ignored -> status).throwsApiException();
         var ready = widgets.get(Tests.NAMESPACE, "dynamic").throwsApiException().getObject();
         assertEquals(2, ready.getRaw().getAsJsonObject("status").get("ready").getAsInt());
         assertTrue(widgets.delete(Tests.NAMESPACE, "dynamic").isSuccess());
