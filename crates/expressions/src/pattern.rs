@@ -130,23 +130,31 @@ impl Pattern {
     ///
     /// [`PatternError`] if it is malformed, too large or nested too deeply.
     pub fn compile(text: &str) -> Result<Self, PatternError> {
-        if let Some(known) = SHARED.lock().find(text) {
-            return Ok(known);
-        }
-        match Self::compile_within(text, COMPILED_BYTES_MAX) {
-            Ok(compiled) => {
-                let shared = SHARED.lock().add(compiled);
-                let mut recent = RECENT.lock();
-                recent.truncate(RECENT_COUNT_MAX - 1);
-                recent.push_front(shared.clone());
-                Ok(shared)
-            }
+        match Self::compile_unless_large(text) {
             Err(error) if error.is_too_large() => {
                 let large = Self::reduced(text, COMPILED_BYTES_MAX).or_else(|| LARGE.compile(text));
                 Ok(SHARED.lock().add(large.ok_or(error)?))
             }
-            Err(error) => Err(error),
+            compiled => compiled,
         }
+    }
+
+    /// Like [`Self::compile`], but never takes one of the few places for large patterns.
+    ///
+    /// # Errors
+    ///
+    /// As for [`Self::compile`], and if a new pattern exceeds the normal size limit.
+    pub fn compile_unless_large(text: &str) -> Result<Self, PatternError> {
+        if let Some(known) = SHARED.lock().find(text) {
+            return Ok(known);
+        }
+        let compiled = Self::compile_within(text, COMPILED_BYTES_MAX)?;
+        let shared = SHARED.lock().add(compiled);
+
+        let mut recent = RECENT.lock();
+        recent.truncate(RECENT_COUNT_MAX - 1);
+        recent.push_front(shared.clone());
+        Ok(shared)
     }
 
     pub(crate) fn compile_within(text: &str, bytes_max: usize) -> Result<Self, PatternError> {

@@ -218,7 +218,7 @@ impl CrdCache {
         if known.is_wanted() {
             let inputs = CompileInputs::of(&abridged);
             match &mut known.compiled {
-                // Keep the new copy, so that the bytes of the previous revision can be freed.
+                // Keep the new text, or this would hold on to a revision that nothing else needs.
                 Some((before, _)) if *before == inputs => *before = inputs,
                 _ => {
                     known.compiled = Some((inputs, compile(name, abridged, catalog).await));

@@ -83,16 +83,17 @@ fn checked_status(client: &Client, policy: &Value) -> Value {
 }
 
 fn warnings(client: &Client, spec: &Value) -> Vec<TypeWarning> {
-    let kinds = kinds(client, &spec["matchConstraints"]["resourceRules"]);
-    let served = client.served();
-    let kind = spec.member("paramKind");
-    let params = match serving::locate(&served, kind.text("apiVersion"), kind.text("kind")) {
-        KindLocation::Local(resource, _) => Some(Arc::clone(resource.type_def())),
-        KindLocation::Aggregated(_) | KindLocation::Unserved => None,
-    };
-    // Blocks while another thread compiles the expressions.
+    // Blocks while the schemas of custom resources are parsed, and while another thread compiles
+    // the expressions.
     blocking::run(true, || {
-        type_warnings(spec, &kinds, params.as_deref(), client.features().release())
+        let kinds = kinds(client, &spec["matchConstraints"]["resourceRules"]);
+        let served = client.served();
+        let kind = spec.member("paramKind");
+        let params = match serving::locate(&served, kind.text("apiVersion"), kind.text("kind")) {
+            KindLocation::Local(resource, _) => Some(&**resource.type_def()),
+            KindLocation::Aggregated(_) | KindLocation::Unserved => None,
+        };
+        type_warnings(spec, &kinds, params, client.features().release())
     })
 }
 

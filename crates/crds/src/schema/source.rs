@@ -41,7 +41,7 @@ impl Source {
         head: &Arc<TypeDef>,
         release: Release,
     ) -> Result<Self, SchemaError> {
-        let patterns = match patterns_if_all_valid(&json) {
+        let patterns = match patterns_if_ordinary(&json) {
             Some(patterns) => patterns,
             None => Node::parse(&api::json::parse(&json).unwrap_or_default(), release)?.patterns(),
         };
@@ -77,6 +77,11 @@ impl Source {
         self.type_def.get_or_init(|| types::whole(&self.head, self.root()))
     }
 
+    #[cfg(test)]
+    pub(super) fn pattern_count(&self) -> usize {
+        self._patterns.len()
+    }
+
     /// Whether the tree has been parsed, and whether the rules have been compiled.
     #[cfg(test)]
     pub(super) fn compiled(&self) -> (bool, bool) {
@@ -85,14 +90,15 @@ impl Source {
 }
 
 /// Compiles the patterns of a schema without parsing it. `None` if any field named `type` or
-/// `pattern` is invalid as such a keyword. That field may also be part of a default or an example.
-fn patterns_if_all_valid(json: &[u8]) -> Option<Vec<Pattern>> {
+/// `pattern` is invalid as such a keyword, or is a large pattern: only a parse can tell whether that
+/// field is just a part of a default or an example.
+fn patterns_if_ordinary(json: &[u8]) -> Option<Vec<Pattern>> {
     let mut types = strings_after(json, r#""type""#);
     if !types.all(|name| SchemaType::parse(&name).is_some()) {
         return None;
     }
     let patterns = BTreeSet::from_iter(strings_after(json, r#""pattern""#));
-    patterns.iter().map(|text| Pattern::compile(text).ok()).collect()
+    patterns.iter().map(|text| Pattern::compile_unless_large(text).ok()).collect()
 }
 
 /// The strings that the fields with this quoted name hold, at any depth.

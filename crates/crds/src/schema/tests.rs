@@ -465,6 +465,17 @@ fn an_invalid_type_or_pattern_is_found_before_first_use_but_only_as_a_keyword() 
 }
 
 #[test]
+fn a_large_pattern_in_an_example_takes_no_place_of_a_real_one() {
+    let example = json!({ "pattern": "[a-z]{1000}".repeat(40) });
+    let schema = json!({ "type": "string", "pattern": "^a$", "example": example });
+    let kind = KindName { group: "example.com", version: "v1", kind: "Widget" };
+    assert_eq!(
+        Schema::compile(kind, &schema, Release::RECORDED).unwrap().source.pattern_count(),
+        1
+    );
+}
+
+#[test]
 fn a_stored_schema_that_is_too_deep_keeps_objects_whole_and_rejects_writes() {
     let kind = KindName { group: "example.com", version: "v1", kind: "Widget" };
     let json = r#"{"items":"#.repeat(200) + "{}" + &"}".repeat(200);

@@ -46,7 +46,8 @@ pub(super) fn resolve(base: &Uri, location: &str) -> Option<Uri> {
 /// Whether the host of a [`location`] is not ASCII. Go converts such a name to Punycode, and this
 /// client cannot.
 pub(crate) fn has_international_host(location: &str) -> bool {
-    let host = split_origin(location).0.rsplit('@').next().unwrap_or_default();
+    let without_fragment = location.split('#').next().unwrap_or_default();
+    let host = split_origin(without_fragment).0.rsplit('@').next().unwrap_or_default();
     percent_decode_str(host).any(|byte| !byte.is_ascii())
 }
 
@@ -95,6 +96,7 @@ mod tests {
         assert!(has_international_host("https://b%C3%BCcher.example:1/a"));
         assert!(has_international_host("//b%C3%BCcher.example"));
         assert!(!has_international_host("https://%C3%BC@example/%C3%BC%"));
+        assert!(!has_international_host("https://example#%C3%BC%"));
         assert!(!has_international_host("%C3%BC%"));
     }
 }

@@ -64,7 +64,7 @@ pub(crate) struct CrdsInForce {
     /// The applied state of each CRD, by name; `None` until the controller has made its first pass.
     states: watch::Sender<Option<BTreeMap<String, CrdState>>>,
     waiting: Semaphore,
-    /// Caches the `WriteRules` digests of stored CRDs, by name. Writes fill it on demand, and each
+    /// Caches the `WriteRules` of stored CRDs, by name. Writes fill it on demand, and each
     /// pass of the controller clears it.
     stored_rules: Mutex<BTreeMap<String, (Revision, WriteRules)>>,
 }
@@ -102,7 +102,7 @@ fn is_in_force(catalog: &Catalog, name: &str) -> bool {
     }
 }
 
-/// Returns the `WriteRules` digest of the stored CRD; `None` if the CRD is gone or being deleted.
+/// Returns the `WriteRules` of the stored CRD; `None` if the CRD is gone or being deleted.
 fn write_rules_of_stored_crd(catalog: &Catalog, name: &str) -> Option<WriteRules> {
     let served = catalog.now();
     let crds = served.stores.find("apiextensions.k8s.io", "customresourcedefinitions")?;

@@ -102,7 +102,7 @@ pub struct Resource {
     pub(crate) has_storage_schema: bool,
     /// Set once its CRD has changed or is gone. All versions of one compiled CRD share it.
     is_outdated: Arc<AtomicBool>,
-    /// A digest of the parts of the CRD that affect writes; `None` for a built-in resource.
+    /// The parts of the CRD that affect writes; `None` for a built-in resource.
     pub(crate) write_rules: Option<crate::crd_changes::WriteRules>,
     api_version: String,
     key_prefix: String,

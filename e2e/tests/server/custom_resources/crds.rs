@@ -94,3 +94,17 @@ fn exactly_one_of_several_concurrent_applies_creates_the_object() {
         assert_eq!(codes, [200, 200, 200, 201]);
     }
 }
+
+#[test]
+fn an_applied_keyword_of_the_wrong_type_is_named_by_its_path_below_items() {
+    let running = Running::with(&[AS_RECORDED]);
+    let items = json!({"type": "object", "properties": {"größe": {"type": 1}}});
+    let mut definition = widgets();
+    definition["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"] =
+        json!({"type": "array", "items": items});
+
+    let (status, message) = running.apply(CRDS, "test", &definition);
+    let cause = "json: cannot unmarshal number into Go struct field JSONSchemaProps.properties.type \
+                 of type string";
+    assert!(status == 500 && message.contains(cause), "{status} {message}");
+}
