@@ -1,5 +1,6 @@
 //! Reads manifests from files, directories and strings.
 
+use std::cmp::Reverse;
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -109,13 +110,20 @@ fn parse_in_parallel(sources: &[SourceFiles]) -> Vec<(usize, ParsedSection)> {
         sections.extend(text.sections().into_iter().map(|section| (*position, *file, section)));
     }
 
+    // The largest come first, so that no thread starts on one when the others are nearly done.
+    let mut sections = Vec::from_iter(sections.into_iter().enumerate());
+    sections.sort_by_key(|(_, (_, _, section))| Reverse(section.bytes()));
+
     let wanted = bytes / BYTES_PER_THREAD;
     let threads = if wanted > 1 { wanted.min(tasks::parallelism()) } else { 1 };
-    tasks::map_on_threads(&sections, threads, |(position, file, section)| {
-        let mut warnings = Vec::new();
-        let manifests = parse(file, section, &mut warnings);
-        (*position, ParsedSection { warnings, manifests })
-    })
+    let mut parsed =
+        tasks::map_on_threads(&sections, threads, |(order, (position, file, section))| {
+            let mut warnings = Vec::new();
+            let manifests = parse(file, section, &mut warnings);
+            (*order, (*position, ParsedSection { warnings, manifests }))
+        });
+    parsed.sort_unstable_by_key(|(order, _)| *order);
+    parsed.into_iter().map(|(_, section)| section).collect()
 }
 
 fn whole_file_location(file: &Path) -> Location {
@@ -154,9 +162,11 @@ fn parse(
             warnings.push(format!("{}: {message}; the last value is used", at(line, None)));
         }
 
-        for object in objects::of(tree) {
+        for mut object in objects::of(tree) {
             let location = at(document.line, object.items.first().copied());
             let fault = object.fault.map(|fault| fault.to_string());
+            let is_crd = (object.group(), object.kind()) == CRD;
+            let crd_versions = is_crd.then(|| CrdVersions::take_from(&mut object.tree)).flatten();
             let mut object = object.tree.into_value();
             if let Some(why) = fault.or_else(|| metadata_type_error(&object["metadata"])) {
                 return Err(location.error(ManifestFault::Malformed(why)));
@@ -167,18 +177,14 @@ fn parse(
             for field in metadata::SERVER_OWNED.into_iter().chain(["resourceVersion"]) {
                 metadata::set(&mut object, field, Value::Null);
             }
-            let mut manifest = Manifest {
+            manifests.push(Manifest {
                 location,
                 object,
-                crd_versions: None,
+                crd_versions,
                 old_uid,
                 references: Vec::new(),
                 is_bound_to_loaded: false,
-            };
-            if manifest.group_kind() == CRD {
-                manifest.crd_versions = CrdVersions::take_from(&mut manifest.object);
-            }
-            manifests.push(manifest);
+            });
         }
     }
     Ok(manifests)

@@ -133,6 +133,11 @@ impl<'b> Text<'b> {
 }
 
 impl<'t> Section<'t> {
+    /// The length of its text.
+    pub fn bytes(&self) -> usize {
+        self.chunk.as_ref().map_or(0, |(_, text)| text.len())
+    }
+
     /// Parses the section, as [`Text::documents`] does.
     pub fn documents(&self) -> Vec<Document<'t>> {
         let documents = match &self.chunk {
