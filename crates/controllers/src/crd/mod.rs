@@ -4,8 +4,8 @@
 //! accepted names, and visits every CRD. Separate tasks fill the watch caches. The catalog is
 //! swapped without a lock.
 //!
-//! A resource is served before its CRD becomes `Established`. If the cleanup finalizer is the CRD's
-//! last one, the resource stops being served before that finalizer is removed.
+//! A resource is served before a client sees that its CRD is `Established`. If the cleanup finalizer
+//! is the CRD's last one, the resource stops being served before that finalizer is removed.
 
 pub(crate) mod api_services;
 mod cleanup;
@@ -61,6 +61,7 @@ pub fn start(client: &Client) -> Starting<'_> {
 
         let mut controller = Controller::new(crds);
         controller.pass().await?;
+        controller.is_first_pass = false;
 
         let mut held = client.clone();
         held.held_until = client.rules.pending_start(client);
@@ -96,6 +97,8 @@ struct Controller {
     /// How often the CRD cache had been reset when the cleanups began.
     resets: u64,
     retry: bool,
+    /// The server accepts no connections until the first pass has ended.
+    is_first_pass: bool,
     /// The queue of the APIService registration controller, which must scan again when the served
     /// resources change.
     api_services: Option<Arc<Queue>>,
@@ -115,6 +118,7 @@ impl Controller {
             slots: cleanup::DeletionSlots::default(),
             resets: 0,
             retry: false,
+            is_first_pass: true,
             api_services: None,
         }
     }
@@ -204,7 +208,15 @@ impl Controller {
             }
 
             let hot_loops = Arc::clone(&self.name_hot_loops);
-            let change = self.known.naming(summary);
+            let naming = self.known.naming(summary);
+            // With no client to see the state between them, the two conditions need only one write.
+            // A second would also keep a second copy of the schemas in memory.
+            let may_establish = self.is_first_pass && !self.needs_admission(&name);
+            let change = move |live: &Value, now: &str| {
+                let named = naming(live, now)?;
+                let established = may_establish.then(|| definition::established(&named, now));
+                Some(established.flatten().unwrap_or(named))
+            };
             match self.correct_status(hot_loops, &name, change).await {
                 Ok(None) if self.needs_admission(&name) || self.writes.is_busy(&name) => {
                     unlisted.insert(name);
