@@ -43,8 +43,6 @@ impl ByteSet {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
-
     #[test]
     fn a_byte_is_found_at_every_offset() {
         let zero = byte_set!(0);
