@@ -175,10 +175,9 @@ impl DiskJournal {
             return false;
         }
         let disk = self.directory.space();
-        let is_idle = matches!(cause, MaintenanceCause::Compacted | MaintenanceCause::Closing);
         let is_wanted = cause == MaintenanceCause::MakeRoom
             || log.has_blobs()
-            || usage.is_too_large(is_idle)
+            || usage.is_too_large(cause)
             || usage.is_low_on_space(disk);
         // If the last rewrite ran out of disk space, wait for 25% more spare space before retrying.
         // Otherwise it would fail again.

@@ -7,6 +7,7 @@
 
 use tuning::Tunable;
 
+use super::journal::MaintenanceCause;
 use crate::backend::SpaceClass;
 use crate::os::DiskSpace;
 
@@ -38,6 +39,9 @@ const SLACK_BYTES: Tunable = Tunable::new(20 << 20).at_least(1 << 20);
 /// A lower threshold that is used instead of [`SLACK_BYTES`] right after a compaction and when the
 /// store is closed, so that the log of an idle store shrinks too.
 const COMPACTION_SLACK_BYTES: Tunable = Tunable::new(4 << 20);
+/// When the store is closed, this takes the place of the factor 4.5, because each later start on the
+/// log or on a copy has to read it.
+const CLOSING_FACTOR: u64 = 3;
 /// Obsolete records justify a log rewrite once they total at least this many bytes, and at least an
 /// eighth of the live data's size.
 const DEAD_BYTES_MIN: u64 = 256 << 10;
@@ -63,9 +67,13 @@ impl DiskUsage {
             || (self.may_have_gaps && self.log_bytes > explained)
     }
 
-    pub(super) fn is_too_large(self, is_idle: bool) -> bool {
-        let slack = if is_idle { COMPACTION_SLACK_BYTES } else { SLACK_BYTES };
-        self.log_bytes > self.live_bytes * 9 / 2 + slack.get() as u64
+    pub(super) fn is_too_large(self, cause: MaintenanceCause) -> bool {
+        let (allowed, slack) = match cause {
+            MaintenanceCause::Closing => (self.live_bytes * CLOSING_FACTOR, COMPACTION_SLACK_BYTES),
+            MaintenanceCause::Compacted => (self.live_bytes * 9 / 2, COMPACTION_SLACK_BYTES),
+            _ => (self.live_bytes * 9 / 2, SLACK_BYTES),
+        };
+        self.log_bytes > allowed + slack.get() as u64
     }
 
     /// Whether disk space is so low that a log rewrite must start now. It has to finish before
@@ -132,6 +140,19 @@ mod tests {
             let disk = DiskSpace { free_bytes: (340 - log) << 20, total_bytes: 340 << 20 };
             assert_eq!(usage.is_low_on_space(disk), expected, "{usage:?}");
         }
+    }
+
+    #[test]
+    fn a_log_that_is_left_after_loading_large_crds_is_too_large_to_close() {
+        let usage = |log: u64| DiskUsage {
+            live_bytes: 3 << 20,
+            dead_bytes: 3 << 20,
+            log_bytes: log << 20,
+            may_have_gaps: false,
+        };
+        assert!(usage(16).is_too_large(MaintenanceCause::Closing));
+        assert!(!usage(16).is_too_large(MaintenanceCause::Compacted));
+        assert!(!usage(10).is_too_large(MaintenanceCause::Closing));
     }
 
     #[test]
