@@ -196,6 +196,24 @@ async fn more_crds_than_are_applied_at_once_are_all_served_from_the_first_reques
     }
 }
 
+#[tokio::test]
+async fn a_loaded_crd_has_the_conditions_of_one_that_is_applied_later() {
+    const CRDS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
+    let mut converted: Value = serde_json::from_str(&crd("bs", "B")).unwrap();
+    let client_config = json!({ "url": "https://localhost:1", "caBundle": "bm90IFBFTQ==" });
+    let webhook = json!({ "conversionReviewVersions": ["v1"], "clientConfig": client_config });
+    converted["spec"]["conversion"] = json!({ "strategy": "Webhook", "webhook": webhook });
+    let text = format!("{}\n{converted}", crd("as", "A"));
+    let (_server, mut admin) = start_from(TestServer::builder().manifest_text(text)).await;
+
+    for (plural, established) in [("as", "InitialNamesAccepted"), ("bs", "InvalidCABundle")] {
+        let (_, stored) = admin.get(&format!("{CRDS}/{plural}.example.com")).await;
+        let conditions = stored["status"]["conditions"].as_array().unwrap();
+        let reasons = Vec::from_iter(conditions.iter().map(|condition| &condition["reason"]));
+        assert_eq!(reasons, ["NoConflicts", established]);
+    }
+}
+
 #[test]
 fn a_path_without_manifests_is_an_error_and_nothing_is_stored() {
     let directory = tempfile::tempdir().unwrap();

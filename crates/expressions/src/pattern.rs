@@ -284,7 +284,8 @@ mod tests {
         let mut shared = PatternCache { by_source: BTreeMap::new(), sweep_at: 0 };
         shared.add(one);
         for number in 0..20 {
-            shared.add(Pattern::compile(&format!("^dropped{number}$")).unwrap());
+            let text = format!("^dropped{number}$");
+            shared.add(Pattern::compile_within(&text, COMPILED_BYTES_MAX).unwrap());
         }
         assert!(shared.by_source.len() <= 3 && shared.find("^shared$").is_some());
     }

@@ -46,8 +46,8 @@ fn field_mut<'t>(object: &'t mut Tree, name: &str) -> Option<&'t mut Tree> {
     fields.iter_mut().rfind(|(field, _)| field == name).map(|(_, value)| value)
 }
 
-/// Serializes a tree as its `Value`. That is built only for an object whose fields may repeat, as
-/// they can in a JSON file.
+/// Serializes a tree as its `Value`. That is built only for an object whose fields are not sorted
+/// and so may repeat, as they can in a JSON file.
 struct AsValue<'t>(&'t Tree);
 
 impl Serialize for AsValue<'_> {

@@ -4,8 +4,9 @@
 //! accepted names, and visits every CRD. Separate tasks fill the watch caches. The catalog is
 //! swapped without a lock.
 //!
-//! A resource is served before a client sees that its CRD is `Established`. If the cleanup finalizer
-//! is the CRD's last one, the resource stops being served before that finalizer is removed.
+//! A resource is served before a client of this server sees that its CRD is `Established`. If the
+//! cleanup finalizer is the CRD's last one, the resource stops being served before that finalizer is
+//! removed.
 
 pub(crate) mod api_services;
 mod cleanup;
@@ -209,8 +210,8 @@ impl Controller {
 
             let hot_loops = Arc::clone(&self.name_hot_loops);
             let naming = self.known.naming(summary);
-            // With no client to see the state between them, the two conditions need only one write.
-            // A second would also keep a second copy of the schemas in memory.
+            // While this server has no clients, the two conditions need only one write. A second
+            // would also keep a second copy of the schemas in memory.
             let may_establish = self.is_first_pass && !self.needs_admission(&name);
             let change = move |live: &Value, now: &str| {
                 let named = naming(live, now)?;

@@ -43,7 +43,10 @@ static FAILING_SERVERS: &[(&str, &[Quirk], ExpectedResponse)] = &[
     ),
     (
         "a redirect to a host that is not ASCII",
-        &[ONLY_HTTP1, FirstResponds("307 Moved\r\nLocation: //ü.invalid/")],
+        &[
+            ONLY_HTTP1,
+            Http1Response(|_| "HTTP/1.0 307 Moved\r\nLocation: //ü.invalid/\r\n\r\n".into()),
+        ],
         (500, "Location"),
     ),
     (
