@@ -171,7 +171,12 @@ impl SuffixScale {
             Self::Decimal(exponent, _) => {
                 let places = places + i64::from(exponent);
                 let surplus = (length(digits) + places - i64::from(DIGITS_MAX)).max(0);
-                (rounded_up(digits, places - surplus), surplus.try_into().unwrap_or(u32::MAX))
+                let (nanos, surplus) = match rounded_up(digits, places - surplus) {
+                    // Rounding up a number of only nines has added a digit.
+                    nanos if nanos == 10 * FULL_PRECISION_MIN => (FULL_PRECISION_MIN, surplus + 1),
+                    nanos => (nanos, surplus),
+                };
+                (nanos, surplus.try_into().unwrap_or(u32::MAX))
             }
         }
     }
@@ -443,6 +448,16 @@ impl Quantity {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn nines_that_are_rounded_up_equal_the_next_power_of_ten() {
+        for (nines, power) in
+            [(format!("{}e220", "9".repeat(50)), "1e270"), ("9".repeat(38), "1e38")]
+        {
+            let [rounded, power] = [&*nines, power].map(|text| text.parse::<Quantity>().unwrap());
+            assert!(rounded.equals(power), "{nines}");
+        }
+    }
 
     #[test]
     fn quantities_are_written_in_canonical_form() {
