@@ -10,6 +10,7 @@ inputs:
     default: ""
 
 # A composite action has no `post` step, so it saves the cache itself, before any test can fail.
+# A repository can require commit hashes in `uses`, and GitHub then requires them here too.
 runs:
   using: composite
   steps:
@@ -23,7 +24,7 @@ runs:
         ACTION_REF: ${{ github.action_ref }}
     - id: cache
       if: steps.prepare.outputs.key != ''
-      uses: actions/cache/restore@v6
+      uses: actions/cache/restore@55cc8345863c7cc4c66a329aec7e433d2d1c52a9 # v6.1.0
       with:
         path: ${{ steps.prepare.outputs.binary }}
         key: ${{ steps.prepare.outputs.key }}
@@ -31,7 +32,7 @@ runs:
       shell: sh
       run: sh "$GITHUB_ACTION_PATH/packaging/action/setup" build
     - if: steps.prepare.outputs.key != '' && steps.cache.outputs.cache-hit != 'true'
-      uses: actions/cache/save@v6
+      uses: actions/cache/save@55cc8345863c7cc4c66a329aec7e433d2d1c52a9 # v6.1.0
       with:
         path: ${{ steps.prepare.outputs.binary }}
         key: ${{ steps.prepare.outputs.key }}
