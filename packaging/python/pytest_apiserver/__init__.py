@@ -38,17 +38,38 @@ class ApiServer:
 
     def restart(self) -> None:
         """Stops the server, and returns when it is ready again. It keeps its address, credentials and objects."""
-        if self not in _restarts:
-            pytest.fail("only the server of a fixture that is still in use can be restarted", pytrace=False)
-        _restarts[self]()
+        _controls_of(self, "be restarted").restart()
 
     def kubeconfig_for(self, namespace: str, service_account: str) -> Path:
         """A kubeconfig with only this account's permissions, for 24 hours. Raises LookupError if it does not exist."""
         return write_kubeconfig(self.url, self.kubeconfig, namespace, service_account)
 
+    @contextmanager
+    def acting_as(self, namespace: str, service_account: str) -> Iterator[None]:
+        """Clients and programs that are created in the block are this account. Earlier clients stay who they were."""
+        controls = _controls_of(self, "act as an account")
+        kubeconfig = self.kubeconfig_for(namespace, service_account)
+        with controls.isolation.acting_as(str(kubeconfig), controls.cache):
+            yield
+
+
+@dataclass(frozen=True)
+class _Controls:
+    """What a server has only while its fixture is in use."""
+
+    restart: Callable[[], None]
+    isolation: Isolation
+    cache: str
+
 
 # Not a field of ApiServer, which projects may copy, compare and serialize.
-_restarts: dict[ApiServer, Callable[[], None]] = {}
+_controls: dict[ApiServer, _Controls] = {}
+
+
+def _controls_of(server: ApiServer, action: str) -> _Controls:
+    if server not in _controls:
+        pytest.fail(f"only the server of a fixture that is still in use can {action}", pytrace=False)
+    return _controls[server]
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -100,19 +121,20 @@ def _wait_until_ready(lines: IO[str], log: ServerLog) -> tuple[str, str]:
     return kubeconfig, cache
 
 
-@contextmanager
-def _restartable(server: ApiServer, process: subprocess.Popen[bytes], lines: IO[str], log: ServerLog) -> Iterator[None]:
-    def restart() -> None:
-        # If the server has ended, the wait fails with its log.
-        with suppress(BrokenPipeError):
-            os.write(cast(IO[bytes], process.stdin).fileno(), b"restart\n")
-        _wait_until_ready(lines, log)
+def _restart(process: subprocess.Popen[bytes], lines: IO[str], log: ServerLog) -> None:
+    # If the server has ended, the wait fails with its log.
+    with suppress(BrokenPipeError):
+        os.write(cast(IO[bytes], process.stdin).fileno(), b"restart\n")
+    _wait_until_ready(lines, log)
 
-    _restarts[server] = restart
+
+@contextmanager
+def _in_use(server: ApiServer, controls: _Controls) -> Iterator[None]:
+    _controls[server] = controls
     try:
         yield
     finally:
-        del _restarts[server]
+        del _controls[server]
 
 
 @contextmanager
@@ -139,7 +161,8 @@ def _serve(config: pytest.Config, flags: Sequence[str], *, for_session: bool) ->
             server = ApiServer(url, Path(kubeconfig))
             serving = isolation.serving(url, kubeconfig, cache, for_session=for_session)
             reporting = log.in_each_report(config) if for_session else nullcontext()
-            with serving, reporting, _restartable(server, process, lines, log):
+            controls = _Controls(lambda: _restart(process, lines, log), isolation, cache)
+            with serving, reporting, _in_use(server, controls):
                 yield server
         finally:
             try:

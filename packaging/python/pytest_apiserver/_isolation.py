@@ -46,6 +46,15 @@ class _Step:
     is_shared: bool = False
 
 
+@dataclass(eq=False)
+class _Account:
+    """An open `acting_as` block."""
+
+    target: Target
+    # The test's server when the block began. A test's server that starts later is not affected by the block.
+    test_server: Target | None
+
+
 class Isolation:
     """A pytest plugin. It reads and changes nothing until a test has a server."""
 
@@ -57,6 +66,7 @@ class Isolation:
         self._no_server: Target | None = None
         self._session_server: Target | None = None
         self._test_server: Target | None = None
+        self._accounts: list[_Account] = []
         self._steps: list[_Step] = []
         # Fixtures of wider scope that were seen to get a server.
         self._providers: set[FixtureDef] = set()
@@ -88,6 +98,18 @@ class Isolation:
                 self._session_server, self._user.state = None, before
             else:
                 self._test_server = None
+            self._aim()
+
+    @contextmanager
+    def acting_as(self, kubeconfig: str, cache: str) -> Iterator[None]:
+        """Sends new clients to another kubeconfig of a running server."""
+        account = _Account(Target(kubeconfig, cache), self._test_server)
+        self._accounts.append(account)
+        try:
+            self._isolate_steps()
+            yield
+        finally:
+            self._accounts.remove(account)
             self._aim()
 
     @contextmanager
@@ -174,13 +196,17 @@ class Isolation:
             self._providers.update([step.fixture] if step.fixture else [])
         self._aim()
 
+    def _innermost_account(self) -> Target | None:
+        accounts = (it for it in reversed(self._accounts) if self._test_server in (None, it.test_server))
+        return next((account.target for account in accounts), None)
+
     def _aim(self) -> None:
         target = self._user
         step = self._steps[-1] if self._steps else _Step(is_isolated=False)
         self._guard.shared_fixture = step.fixture.argname if step.is_shared else None
         if step.is_isolated:
             self._no_server = self._no_server or Target(*self._placeholder)
-            target = self._test_server or self._session_server or self._no_server
+            target = self._innermost_account() or self._test_server or self._session_server or self._no_server
         if target is self._current:
             return
         if self._current is self._user:
