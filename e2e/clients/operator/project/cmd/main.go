@@ -4,7 +4,6 @@ package main
 
 import (
 	"encoding/json"
-	"flag"
 	"log"
 	"net/http"
 	"os"
@@ -25,15 +24,15 @@ type request struct {
 }
 
 func main() {
-	certificates := flag.String("webhook-cert-path", "", "the directory with tls.crt and tls.key")
-	flag.Parse()
+	// This is controller-runtime's default.
+	certificates := filepath.Join(os.TempDir(), "k8s-webhook-server", "serving-certs")
 
 	go reconcile()
 	http.Handle("POST /mutate", webhook(mutate))
 	http.Handle("POST /validate", webhook(validate))
 	http.Handle("POST /convert", webhook(convert))
 	log.Fatal(http.ListenAndServeTLS("127.0.0.1:"+os.Getenv("WEBHOOK_PORT"),
-		filepath.Join(*certificates, "tls.crt"), filepath.Join(*certificates, "tls.key"), nil))
+		filepath.Join(certificates, "tls.crt"), filepath.Join(certificates, "tls.key"), nil))
 }
 
 func reconcile() {

@@ -1,12 +1,18 @@
+//go:build e2e
+
 package e2e
 
 import (
 	"cmp"
+	"flag"
 	"os"
 	"os/exec"
 	"strings"
 	"testing"
 )
+
+// Ginkgo's flag, without the time that Ginkgo takes to build.
+var skipped = flag.String("ginkgo.skip", "", "the test to skip")
 
 func kubectl(input string, arguments ...string) (string, error) {
 	command := exec.Command("kubectl", arguments...)
@@ -19,6 +25,12 @@ func kubectl(input string, arguments ...string) (string, error) {
 func create(fields string) (string, error) {
 	order := "apiVersion: example.com/v1\nkind: Order\nmetadata: {generateName: order-}\n" + fields
 	return kubectl(order, "create", "-f", "-", "-o=jsonpath={.metadata.name}")
+}
+
+func TestTheSetupAndTheMetricsAreSkipped(t *testing.T) {
+	if os.Getenv("DEPLOYED") == "" || *skipped != "metrics" {
+		t.Fatal("a Kubebuilder suite would now need real containers")
+	}
 }
 
 func TestAnOrderWithoutAnItemIsDenied(t *testing.T) {

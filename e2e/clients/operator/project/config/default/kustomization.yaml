@@ -1,0 +1,2 @@
+namespace: shop-system
+resources: [foreign.yaml, namespace.yaml, operator.yaml, orders.yaml]
