@@ -14,6 +14,9 @@ use crate::status::{Cause, GroupResource};
 const HIDDEN: &str = "<hidden>";
 const HIDDEN_FIELD: &str = "unknown or duplicate field (not shown, as it may be part of a value)";
 
+const FIELD_OF_LARGE_BODY: &str = "unknown or duplicate field (not named in a body above 1 MiB)";
+/// A description needs another parsed copy of the body, which can take 30 times its size.
+const DESCRIBED_BYTES_MAX: usize = 1 << 20;
 const NAME_CHARACTERS_MAX: usize = 63;
 /// Validation cuts long keys in its paths, so only this many bytes of a key are compared.
 const COMPARED_BYTES_MAX: usize = 256;
@@ -31,15 +34,23 @@ pub struct FieldWarning {
     pub loggable: String,
 }
 
+/// Whether a request's body is small enough to be parsed or copied again for the log.
+#[must_use]
+pub fn is_described(body_bytes: usize) -> bool {
+    body_bytes <= DESCRIBED_BYTES_MAX
+}
+
 /// Pairs each strict decoding problem with its text for the log. `object` returns the document that
 /// has the problems, and is called only if there are any.
 pub fn field_warnings(
     type_def: &TypeDef,
     problems: Vec<String>,
+    body_bytes: usize,
     object: impl FnOnce() -> Value,
 ) -> Vec<FieldWarning> {
-    if problems.is_empty() {
-        return Vec::new();
+    if problems.is_empty() || !is_described(body_bytes) {
+        let unnamed = |text| FieldWarning { text, loggable: FIELD_OF_LARGE_BODY.to_owned() };
+        return problems.into_iter().map(unnamed).collect();
     }
 
     let object = object();
@@ -59,20 +70,29 @@ pub fn strict_failure(warnings: Vec<FieldWarning>) -> String {
 }
 
 /// The cause of a refusal of `object`, which did not decode.
-#[must_use]
-pub fn decoding_failure(type_def: &TypeDef, object: &Value) -> String {
-    problems_or_mismatch(type_def, object)
+pub fn decoding_failure(
+    type_def: &TypeDef,
+    body_bytes: usize,
+    object: impl FnOnce() -> Value,
+) -> String {
+    if !is_described(body_bytes) {
+        return "the body does not decode (no field is named in a body above 1 MiB)".to_owned();
+    }
+    problems_or_mismatch(type_def, &object())
         .err()
         .unwrap_or_else(|| "the body does not decode".to_owned())
 }
 
 /// The cause of a failed apply, if `applied` has an unknown field or one of the wrong type.
 #[must_use]
-pub fn apply_failure(type_def: &TypeDef, applied: &Value) -> Option<String> {
+pub fn apply_failure(type_def: &TypeDef, body_bytes: usize, applied: &Value) -> Option<String> {
+    if !is_described(body_bytes) {
+        return Some("the apply has failed (no field is named in a body above 1 MiB)".to_owned());
+    }
     match problems_or_mismatch(type_def, applied) {
         Ok(problems) if problems.is_empty() => None,
         Ok(problems) => {
-            Some(strict_failure(field_warnings(type_def, problems, || applied.clone())))
+            Some(strict_failure(field_warnings(type_def, problems, body_bytes, || applied.clone())))
         }
         Err(mismatch) => Some(mismatch),
     }
@@ -254,6 +274,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::schema::Described as _;
 
     #[test]
     fn a_key_is_judged_whole_although_it_has_dots_and_brackets() {
@@ -271,6 +292,27 @@ mod tests {
         ] {
             assert_eq!(shown_path(path, &object, false), shown);
         }
+    }
+
+    #[test]
+    fn a_large_body_is_not_copied_and_none_of_its_keys_is_shown() {
+        let type_def = crate::meta::DeleteOptions::type_def().unwrap();
+        let problems = || vec![r#"line 2: key "a" already set in map"#.to_owned()];
+        let object = json!({ "dryRun": 1 });
+
+        let size = DESCRIBED_BYTES_MAX;
+        let warnings = field_warnings(type_def, problems(), size, || object.clone());
+        assert_eq!(strict_failure(warnings), problems()[0]);
+        assert!(decoding_failure(type_def, size, || object.clone()).starts_with("dryRun"));
+        assert!(apply_failure(type_def, size, &object).unwrap().starts_with("dryRun"));
+
+        let size = DESCRIBED_BYTES_MAX + 1;
+        let copy = || panic!("the body is copied");
+        let warnings = field_warnings(type_def, problems(), size, copy);
+        assert_eq!(warnings[0].text, problems()[0]);
+        assert_eq!(strict_failure(warnings), FIELD_OF_LARGE_BODY);
+        assert!(decoding_failure(type_def, size, copy).contains("above 1 MiB"));
+        assert!(apply_failure(type_def, size, &object).unwrap().contains("above 1 MiB"));
     }
 
     #[test]

@@ -191,7 +191,8 @@ pub fn read(
         parse_body(text, media_type, Some(kind)).map_or(Value::Null, |body| body.tree.into_value())
     };
     let Decoded { mut value, problems } = read_as.decode(tree).map_err(|why| {
-        refuse(&why).with_loggable_cause(loggable::decoding_failure(read_as.type_def(), &as_sent()))
+        let cause = loggable::decoding_failure(read_as.type_def(), text.len(), as_sent);
+        refuse(&why).with_loggable_cause(cause)
     })?;
 
     // Unknown fields of a protobuf body, such as those of newer releases, are dropped silently.
@@ -200,7 +201,7 @@ pub fn read(
     let mut warnings = Vec::new();
     if is_checked && !(problems.is_empty() && repeated_keys.lines.is_empty()) {
         let all = [repeated_keys.lines.as_slice(), problems.as_slice()].concat();
-        warnings = loggable::field_warnings(read_as.type_def(), all, as_sent);
+        warnings = loggable::field_warnings(read_as.type_def(), all, text.len(), as_sent);
         if field_validation == FieldValidation::Strict {
             let problems = Vec::from_iter(repeated_keys.message().into_iter().chain(problems));
             return Err(refuse(&format!("strict decoding error: {}", problems.join(", ")))

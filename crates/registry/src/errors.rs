@@ -152,9 +152,14 @@ pub fn apply(error: ApplyError) -> Status {
 /// Names for the log the field of `applied` that has made an apply fail. kube-apiserver reports an
 /// unknown field or a wrong type as a 500, which looks like the server's fault.
 #[must_use]
-pub fn with_apply_cause(status: Status, type_def: &TypeDef, applied: &Value) -> Status {
+pub fn with_apply_cause(
+    status: Status,
+    type_def: &TypeDef,
+    body_bytes: usize,
+    applied: &Value,
+) -> Status {
     let lacks_cause = status.code == 500 && status.loggable_cause().is_none();
-    match lacks_cause.then(|| loggable::apply_failure(type_def, applied)).flatten() {
+    match lacks_cause.then(|| loggable::apply_failure(type_def, body_bytes, applied)).flatten() {
         Some(cause) => status.with_loggable_cause(cause),
         None => status,
     }

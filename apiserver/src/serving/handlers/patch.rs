@@ -90,6 +90,7 @@ pub(crate) async fn patch(mut call: ResourceRequest) -> Result<HandlerReply, Req
     let patcher = ObjectPatcher {
         patch_type,
         patch: &tree,
+        body_bytes: text.len(),
         field_validation: options.field_validation,
         type_def: resource.type_def(),
         raw: resource.raw,
@@ -106,7 +107,7 @@ pub(crate) async fn patch(mut call: ResourceRequest) -> Result<HandlerReply, Req
         .update(|live| {
             let (mut object, problems) = patcher.patched(live)?;
             *warnings.lock() = problems;
-            ignored_status::note(&call, live, &object, || tree.clone().into_value());
+            ignored_status::note(&call, live, &object, text.len(), || tree.clone().into_value());
             context.drop_repeated_owners(&mut object);
             context.check_name(&object)?;
             let as_sent = if may_respell { patcher.as_sent(live, &object) } else { None };
@@ -154,6 +155,7 @@ fn with_sorted_keys(document: &Value) -> Value {
 struct ApplyConfiguration {
     object: Value,
     repeated_keys: RepeatedKeys,
+    body_bytes: usize,
 }
 
 fn parse_apply_configuration(text: &[u8]) -> Result<ApplyConfiguration, Status> {
@@ -166,28 +168,28 @@ fn parse_apply_configuration(text: &[u8]) -> Result<ApplyConfiguration, Status> 
     let yaml::Document { tree, repeated_keys } = yaml::read(text).map_err(|why| {
         unparsable(Status::bad_request(format!("error {phase}: {why}")), MediaType::Yaml)
     })?;
-    Ok(ApplyConfiguration { object: tree.into_value(), repeated_keys })
+    Ok(ApplyConfiguration { object: tree.into_value(), repeated_keys, body_bytes: text.len() })
 }
 
 /// Serves a server-side apply, which creates the object if it is missing.
 async fn apply(
     call: ResourceRequest,
     options: &WriteQuery,
-    applied: ApplyConfiguration,
+    configuration: ApplyConfiguration,
     accepted: accept::Accepted,
 ) -> Result<HandlerReply, Status> {
-    let ApplyConfiguration { object: applied, repeated_keys } = &applied;
+    let ApplyConfiguration { object: ref applied, body_bytes, .. } = configuration;
     let context = call.context(options, &call.name).with_raw_json(RawJson::Maps);
 
     // Errors in the applied fields take precedence over a wrong name or duplicate keys.
     let apply = |live: Option<&Value>| {
-        let updated = context
-            .applied(live, applied, options.force)
-            .map_err(|status| with_apply_cause(status, call.resource.type_def(), applied))?;
+        let updated = context.applied(live, applied, options.force).map_err(|status| {
+            with_apply_cause(status, call.resource.type_def(), body_bytes, applied)
+        })?;
         context.check_name(&updated.object)?;
-        check_duplicate_keys(repeated_keys, applied, options, &call)?;
+        check_duplicate_keys(&configuration, options, &call)?;
         if let Some(live) = live {
-            ignored_status::note(&call, live, &updated.object, || applied.clone());
+            ignored_status::note(&call, live, &updated.object, body_bytes, || applied.clone());
         }
         Ok(updated)
     };
@@ -223,14 +225,13 @@ async fn apply(
 
 /// Rejects duplicate keys or warns about them, according to `fieldValidation`.
 fn check_duplicate_keys(
-    repeated_keys: &RepeatedKeys,
-    applied: &Value,
+    ApplyConfiguration { object, repeated_keys, body_bytes }: &ApplyConfiguration,
     options: &WriteQuery,
     call: &ResourceRequest,
 ) -> Result<(), Status> {
     let warnings = || {
         let lines = repeated_keys.lines.clone();
-        loggable::field_warnings(call.resource.type_def(), lines, || applied.clone())
+        loggable::field_warnings(call.resource.type_def(), lines, *body_bytes, || object.clone())
     };
     match (options.field_validation, repeated_keys.message()) {
         (FieldValidation::Strict, Some(message)) => Err(Status::bad_request(format!(

@@ -102,6 +102,7 @@ pub(crate) async fn patch(mut call: ResourceRequest) -> Result<HandlerReply, Req
     let patcher = ObjectPatcher {
         patch_type,
         patch: &patch,
+        body_bytes: text.len(),
         field_validation: options.field_validation,
         type_def: &manager.type_def,
         raw: &[],
@@ -133,7 +134,9 @@ async fn apply(
     let manager = FieldManager::of(&context)?;
     let propose = |live: &Value| {
         let applied = manager.apply(live, &scale, options.force);
-        applied.map_err(|status| errors::with_apply_cause(status, &manager.type_def, &scale))
+        applied.map_err(|status| {
+            errors::with_apply_cause(status, &manager.type_def, text.len(), &scale)
+        })
     };
     respond(call, write(call, &options, propose).await?, accepted)
 }

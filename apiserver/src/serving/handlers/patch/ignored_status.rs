@@ -4,6 +4,7 @@
 use std::sync::atomic::Ordering;
 
 use api::json::Fields as _;
+use api::loggable;
 use serde_json::Value;
 
 use crate::serving::handlers::ResourceRequest;
@@ -16,6 +17,7 @@ pub(super) fn note(
     call: &ResourceRequest,
     live: &Value,
     patched: &Value,
+    body_bytes: usize,
     patch: impl FnOnce() -> Value,
 ) {
     let resource = &call.resource;
@@ -25,6 +27,7 @@ pub(super) fn note(
         && call.subresource.is_none()
         && resource.status_is_subresource_only()
         && !is_crd
+        && loggable::is_described(body_bytes)
         && patched.member("status") != live.member("status")
         && sets_only_status(&patch());
     call.request.record.is_status_ignored.store(is_ignored, Ordering::Relaxed);

@@ -25,6 +25,8 @@ type DecodedObject = (Value, Vec<String>);
 pub(in crate::serving::handlers) struct ObjectPatcher<'a> {
     pub patch_type: PatchType,
     pub patch: &'a Tree,
+    /// The size of the patch as it was sent.
+    pub body_bytes: usize,
     pub field_validation: FieldValidation,
     pub type_def: &'a TypeDef,
     pub raw: &'static [RawMember],
@@ -56,7 +58,7 @@ impl ObjectPatcher<'_> {
         let rejected = |why: String| decoding_error(&self.document_for_error(live), &why);
         let undecoded = || self.apply_patch(live.clone()).map_or(Value::Null, |it| it.value);
         let (object, mut further) = self.decode_patched(value).map_err(|why| {
-            let cause = loggable::decoding_failure(self.type_def, &undecoded());
+            let cause = loggable::decoding_failure(self.type_def, self.body_bytes, undecoded);
             rejected(why).with_loggable_cause(cause)
         })?;
 
@@ -68,7 +70,9 @@ impl ObjectPatcher<'_> {
         }
         problems.extend(further);
 
-        let warnings = |problems| loggable::field_warnings(self.type_def, problems, undecoded);
+        let warnings = |problems| {
+            loggable::field_warnings(self.type_def, problems, self.body_bytes, undecoded)
+        };
         match self.field_validation {
             FieldValidation::Strict if !problems.is_empty() => {
                 let status = rejected(format!("strict decoding error: {}", problems.join(", ")));
