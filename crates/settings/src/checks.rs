@@ -3,14 +3,13 @@
 
 use std::path::Path;
 
-use api::json::Fields as _;
 use controllers::system_objects::may_be_endpoint;
 use features::{Availability, Gate};
 use http::{HeaderValue, Uri};
 use registry::resources::Resources;
 
 use crate::config::{EtcdRole, IssuerFlags, Settings};
-use crate::files;
+use crate::files::egress;
 use crate::flags;
 
 /// Returns an error for settings that the server must not start with, and logs warnings about flags
@@ -60,16 +59,11 @@ pub fn refused_flag(settings: &Settings) -> Option<&'static str> {
 /// Returns why a flag in `Settings::without_effect` fails startup, or `None` if it can be ignored.
 /// Startup fails for flags that are unsafe to ignore, such as those that control access, auditing
 /// or where traffic goes.
-pub fn cause(flag: &str, settings: &Settings) -> Option<&'static str> {
-    Some(match flag {
+pub fn cause(flag: &str, settings: &Settings) -> Option<String> {
+    let cause = match flag {
         "authorization-policy-file" => "the authorization mode ABAC is not supported",
         "authorization-webhook-config-file" => "it needs the mode Webhook in --authorization-mode",
-        "egress-selector-config-file"
-            if !settings.egress_selectors.as_deref().is_some_and(is_direct) =>
-        {
-            "egress selectors are not supported; the file must be readable, and every \
-             proxyProtocol in it Direct"
-        }
+        "egress-selector-config-file" => return egress_cause(settings.egress_selectors.as_deref()),
         "encryption-provider-config-automatic-reload" => "it needs --encryption-provider-config",
         "etcd-servers-overrides" if settings.storage.etcd().is_some() => {
             "storing resources in another etcd is not supported"
@@ -80,7 +74,17 @@ pub fn cause(flag: &str, settings: &Settings) -> Option<&'static str> {
         "tls-sni-cert-key" => "choosing a certificate by the server's name is not supported",
         "tracing-config-file" => "exporting traces is not supported",
         _ => return None,
-    })
+    };
+    Some(cause.to_owned())
+}
+
+fn egress_cause(file: Option<&Path>) -> Option<String> {
+    let rule = "egress selectors are not supported; the file must be valid, and every \
+        proxyProtocol in it Direct";
+    match file {
+        Some(file) => egress::check_direct(file).err().map(|why| format!("{rule}: {why}")),
+        None => Some(rule.to_owned()),
+    }
 }
 
 /// Warns about combinations of settings with which kube-apiserver would not start. They are not
@@ -144,15 +148,6 @@ fn warn_of_unserved_mutating_policies(settings: &Settings) {
              needs --runtime-config={GROUP}/{version}=true"
         );
     }
-}
-
-/// Whether an `EgressSelectorConfiguration` sends nothing through a proxy.
-fn is_direct(path: &Path) -> bool {
-    let tree = files::read(path).ok().and_then(|text| codec::yaml::parse(&text).ok());
-    let Some(file) = tree.map(|tree| tree.into_value()) else { return false };
-    let mut selections = file.items("egressSelections").iter();
-    file.text("kind") == "EgressSelectorConfiguration"
-        && selections.all(|each| each.member("connection").text("proxyProtocol") == "Direct")
 }
 
 /// Checks that this server supports the given `--feature-gates` and `--runtime-config`, and rejects

@@ -60,11 +60,16 @@ struct ProviderConfiguration {
     secretbox: Option<KeyList>,
     /// No encryption.
     #[serde(skip_serializing_if = "Option::is_none")]
-    identity: Option<Json>,
+    identity: Option<IdentityConfiguration>,
     /// Not supported.
     #[serde(skip_serializing_if = "Option::is_none")]
     kms: Option<Json>,
 }
+
+/// It has no fields, so that a provider that is indented below `identity` is an error.
+#[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize, Schema)]
+#[k8s(package = "io.k8s.apiserver.pkg.apis.apiserver.v1")]
+struct IdentityConfiguration {}
 
 /// The keys of a provider.
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize, Schema)]

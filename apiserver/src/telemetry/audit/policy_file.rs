@@ -30,8 +30,11 @@ pub fn from_text(text: &[u8]) -> Result<Policy, String> {
     let (document, problems) = files::object_and_problems::<PolicyDocument>(text, POLICY)
         .map_err(|why| format!("failed decoding: {why}"))?;
     if !problems.is_empty() {
-        // As in kube-apiserver, unknown fields are only a warning.
-        tracing::warn!(problems = problems.join(", "), "the audit policy has unknown fields");
+        // As in kube-apiserver, unknown and repeated fields are only a warning.
+        tracing::warn!(
+            problems = problems.join(", "),
+            "the audit policy has unknown or repeated fields"
+        );
     }
     document.check()
 }

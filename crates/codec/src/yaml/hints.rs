@@ -2,14 +2,12 @@
 //!
 //! API responses get no hints, because their messages must match kube-apiserver's.
 
-use api::decode::Tree;
-
 use super::errors::{Error, Problem};
-use super::{decode, node, parse};
+use super::{Document, decode, node, read};
 
-/// Like [`parse`], with a hint in the error.
-pub fn parse_yaml_file(bytes: &[u8]) -> Result<Tree, String> {
-    parse(bytes).map_err(|message| {
+/// Like [`read`], with a hint in the error.
+pub fn parse_yaml_file(bytes: &[u8]) -> Result<Document, String> {
+    read(bytes).map_err(|message| {
         let text = decode(bytes).unwrap_or_default();
         let hint = node::parse(&text).err().and_then(|error| hint(&error, &text, 1));
         message + &hint.unwrap_or_default()
@@ -68,7 +66,7 @@ mod tests {
             ("a:\n\u{a0}\u{a0}b: 1\n  c: 2\n", "line 2 has a non-breaking space, U+00A0,"),
             ("a:\u{3000}1\nb: 2\n", "line 1 has the character U+3000"),
         ] {
-            let plain = parse(text.as_bytes()).unwrap_err();
+            let plain = read(text.as_bytes()).unwrap_err();
             let expected = format!("{plain} ({hint} in place of a space)");
             assert_eq!(parse_yaml_file(text.as_bytes()).unwrap_err(), expected);
         }
@@ -77,7 +75,7 @@ mod tests {
     #[test]
     fn characters_in_values_and_comments_get_no_hint() {
         for text in ["a: 1\u{a0}kB\nb: @", "a:\tb\nc: @", "# a:\u{a0}\nb: @"] {
-            let plain = parse(text.as_bytes()).unwrap_err();
+            let plain = read(text.as_bytes()).unwrap_err();
             assert_eq!(parse_yaml_file(text.as_bytes()).unwrap_err(), plain);
         }
     }

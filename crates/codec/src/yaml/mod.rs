@@ -76,6 +76,18 @@ fn first_document(text: &[u8]) -> Result<(Tree, Vec<RepeatedKey>), Error> {
     decode(text).and_then(|text| expand::expand(&node::parse(&text)?.all))
 }
 
+/// The line at which a text goes on after the document that [`read`] returns, unless only comments
+/// and empty documents follow.
+pub fn line_after_first_document(text: &[u8]) -> Option<usize> {
+    let text = decode(text).ok()?;
+    let line = node::parse(&text).ok()?.trailing_line?;
+    let has_content = |line: &str| {
+        let rest = line.trim_start_matches(['-', '.']).trim_start();
+        !rest.is_empty() && !rest.starts_with('#')
+    };
+    text.lines().skip(line).any(has_content).then_some(line + 1)
+}
+
 /// Whether a YAML body is rejected for a limit that is lower than go-yaml's.
 pub fn exceeds_yaml_limit(text: &[u8]) -> bool {
     first_document(text)
@@ -219,6 +231,19 @@ mod tests {
     fn content_after_the_document_is_ignored() {
         for text in ["{\"a\": 1} x", "\n[é] {} {}"] {
             assert!(parse(text.as_bytes()).is_ok(), "{text}");
+        }
+    }
+
+    #[test]
+    fn only_a_second_document_with_content_has_a_line() {
+        for (text, line) in [
+            ("---\na: é\n", None),
+            ("a: 1\r\n---\r\n# é\r\n--- # b\r\n...\r\n", None),
+            ("a: 1\n\n---\nb: é", Some(3)),
+            ("a: 1\n---\n--- [b]", Some(2)),
+            ("{a: 1} {b: 2}", Some(1)),
+        ] {
+            assert_eq!(line_after_first_document(text.as_bytes()), line, "{text}");
         }
     }
 

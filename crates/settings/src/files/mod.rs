@@ -3,18 +3,21 @@
 
 pub mod admission;
 pub mod authorization;
+pub(crate) mod egress;
 pub mod outgoing;
 
 use std::io;
 use std::path::{Path, PathBuf};
 
-use api::decode::{Tree, decode};
+use api::decode::{Tree, decode, parse_json};
 use api::meta::GroupVersionKind;
 use api::schema::Described;
 use serde::de::DeserializeOwned;
 
 use codec::body::no_kind;
-use codec::yaml::{exceeds_strict_yaml_limit, parse_yaml_file};
+use codec::yaml::{
+    Document, exceeds_strict_yaml_limit, line_after_first_document, parse_yaml_file,
+};
 
 /// The group, versions and kind that a file must declare.
 #[derive(Debug, Clone, Copy)]
@@ -41,7 +44,7 @@ impl Expected {
 
 /// Older combinations of `apiVersion` and `kind` that kube-apiserver still accepts, each with the
 /// current kind that it stands for.
-const LEGACY_HEADERS: [(&str, Expected); 2] = [
+const LEGACY_HEADERS: [(&str, Expected); 4] = [
     (
         "EncryptionConfiguration",
         Expected { group: "", versions: &["v1"], kind: "EncryptionConfig" },
@@ -53,6 +56,18 @@ const LEGACY_HEADERS: [(&str, Expected); 2] = [
             versions: &["v1alpha1"],
             kind: "AdmissionConfiguration",
         },
+    ),
+    (
+        "ResourceQuotaConfiguration",
+        Expected {
+            group: "resourcequota.admission.k8s.io",
+            versions: &["v1beta1", "v1alpha1"],
+            kind: "Configuration",
+        },
+    ),
+    (
+        "WebhookAdmissionConfiguration",
+        Expected { versions: &["v1alpha1"], ..Expected::of_server("WebhookAdmission") },
     ),
 ];
 
@@ -129,20 +144,36 @@ pub fn object_and_problems<T: Described + DeserializeOwned>(
     text: &[u8],
     expected: Expected,
 ) -> Result<(T, Vec<String>), String> {
-    let tree = tree_of_kind(text, expected)?;
+    let Document { tree, repeated_keys } = parse_document(text)?;
+    check_kind(&tree, expected)?;
     let type_def = T::type_def().ok_or("this kind has no fields")?;
     let decoded = decode(type_def, tree).map_err(|mismatch| mismatch.to_string())?;
     let object = serde_json::from_value(decoded.value).map_err(|error| error.to_string())?;
-    Ok((object, decoded.problems))
+
+    if let Some(line) = line_after_first_document(text) {
+        tracing::warn!(
+            line,
+            "the file of the {} has a second document, which is ignored",
+            expected.kind
+        );
+    }
+    Ok((object, repeated_keys.message().into_iter().chain(decoded.problems).collect()))
 }
 
-/// Parses the text, and checks its `apiVersion` and `kind`.
-fn tree_of_kind(text: &[u8], expected: Expected) -> Result<Tree, String> {
+fn parse_document(text: &[u8]) -> Result<Document, String> {
     if text.is_empty() {
         return Err("empty config data".to_owned());
     }
-    let tree = parse_yaml_file(text)?;
+    // kube-apiserver reads such a file as JSON, which allows nothing after the object.
+    let after_brace = text.trim_ascii_start().strip_prefix(b"{");
+    if after_brace.is_some_and(|rest| rest.trim_ascii_start().starts_with(b"\"")) {
+        parse_json(text).map_err(|why| format!("json parse error: {why}"))?;
+    }
+    // Only this parser also finds the repeated keys of a plugin's inline configuration.
+    parse_yaml_file(text)
+}
 
+fn check_kind(tree: &Tree, expected: Expected) -> Result<(), String> {
     let member = |name: &str| tree.text_member(name).unwrap_or_default();
     let found = member("kind");
     let api_version = member("apiVersion");
@@ -158,7 +189,7 @@ fn tree_of_kind(text: &[u8], expected: Expected) -> Result<Tree, String> {
         let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
         return Err(no_kind(&GroupVersionKind::new(group, version, found)));
     }
-    Ok(tree)
+    Ok(())
 }
 
 #[cfg(test)]

@@ -191,8 +191,8 @@ pub(super) const FORMATS: &[Format] = &[
             "crates/clusters/src/kubeconfig",
             "crates/delegation/src/kubeconfig",
         ],
-        names: "as client-certificate-data client-key-data cluster clusters context contexts \
-            password token tokenFile users",
+        names: "as client-certificate-data client-key-data cluster clusters colors context \
+            contexts extensions password preferences token tokenFile users",
     },
     Format {
         title: "kind's Cluster",
@@ -218,9 +218,9 @@ pub(super) const FORMATS: &[Format] = &[
             tcpBeLiberal",
     },
     Format {
-        title: "EgressSelectorConfiguration",
-        modules: &["crates/settings/src/checks"],
-        names: "connection egressSelections proxyProtocol",
+        title: "AuthorizationConfiguration",
+        modules: &["crates/settings/src/files/authorization"],
+        names: "authorizedTTL authorizers unauthorizedTTL",
     },
     Format {
         title: "kustomizations and files encrypted by SOPS",

@@ -155,13 +155,13 @@ fn plugin_init_error(plugin: &str, why: &str) -> String {
 
 /// Checks the configuration of a webhook or policy plugin, and reads the credentials that it names.
 fn read_dynamic(plugin: &str, text: &[u8]) -> Result<CredentialsByHost, String> {
-    let read = |kind, versions| files::object(text, Expected { kind, versions, ..FILE });
-    let configuration: DynamicConfiguration = match plugin {
-        "MutatingAdmissionPolicy" => read("MutatingAdmissionPolicyConfiguration", &["v1"]),
-        "ValidatingAdmissionPolicy" => read("ValidatingAdmissionPolicyConfiguration", &["v1"]),
-        _ => read("WebhookAdmission", &["v1alpha1"])
-            .or_else(|_| read("WebhookAdmissionConfiguration", &["v1"])),
-    }?;
+    let kind = match plugin {
+        "MutatingAdmissionPolicy" => "MutatingAdmissionPolicyConfiguration",
+        "ValidatingAdmissionPolicy" => "ValidatingAdmissionPolicyConfiguration",
+        _ => "WebhookAdmissionConfiguration",
+    };
+    let configuration: DynamicConfiguration =
+        files::object(text, Expected { kind, versions: &["v1"], ..FILE })?;
     if !configuration.static_manifests_dir.is_empty() {
         return Err("staticManifestsDir is not supported; --load applies such manifests".to_owned());
     }

@@ -10,11 +10,6 @@ use crate::files::{self, Expected};
 
 const FILE: Expected =
     Expected { versions: &["v1"], ..Expected::of_server("ResourceQuotaConfiguration") };
-const OLDER_FILE: Expected = Expected {
-    group: "resourcequota.admission.k8s.io",
-    versions: &["v1beta1", "v1alpha1"],
-    kind: "Configuration",
-};
 /// The quota scopes that are supported in `matchScopes`.
 const SCOPES: [&str; 6] = [
     "BestEffort",
@@ -75,8 +70,7 @@ struct Scope {
 }
 
 pub(super) fn parse(text: &[u8]) -> Result<Vec<LimitedResource>, String> {
-    let ResourceQuotaConfiguration { limited_resources, .. } =
-        files::object(text, OLDER_FILE).or_else(|_| files::object(text, FILE))?;
+    let ResourceQuotaConfiguration { limited_resources, .. } = files::object(text, FILE)?;
     limited_resources
         .into_iter()
         .enumerate()

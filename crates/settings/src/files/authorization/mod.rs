@@ -8,6 +8,7 @@ use std::path::Path;
 
 use api::Schema;
 use api::decode::null_as_empty;
+use api::json::Fields as _;
 use auth::authorize::AuthorizationMode;
 use delegation::AccessWebhook;
 use features::Features;
@@ -91,6 +92,9 @@ pub fn load(file: &WatchedFile, features: Features) -> Result<Loaded, ConfigFile
 
 fn parse(text: &[u8], path: &Path, features: Features) -> Result<Loaded, ConfigFileError> {
     let configuration: AuthorizationConfiguration = files::parse(text, path, KIND)?;
+    if let Some(field) = blank_duration(text) {
+        return Err(content_error(path, &format!("{field}: time: invalid duration \"\"")));
+    }
     let mut restrictions = ErrorList::default();
     let (authorizers, errors) = check(&configuration.authorizers, features, &mut restrictions);
     let restriction = restrictions.aggregate().map(|why| content_error(path, &why));
@@ -100,6 +104,15 @@ fn parse(text: &[u8], path: &Path, features: Features) -> Result<Loaded, ConfigF
         }
         Some(errors) => Err(content_error(path, &errors)),
     }
+}
+
+/// Finds an optional duration that is null or empty, which decoding takes for an absent one.
+fn blank_duration(text: &[u8]) -> Option<&'static str> {
+    let file = codec::yaml::parse(text).ok()?.into_value();
+    ["authorizedTTL", "unauthorizedTTL"].into_iter().find(|field| {
+        let mut given = file.items("authorizers").iter().filter_map(|it| it["webhook"].get(field));
+        given.any(|value| value.is_null() || value == "")
+    })
 }
 
 fn content_error(path: &Path, why: &impl ToString) -> ConfigFileError {

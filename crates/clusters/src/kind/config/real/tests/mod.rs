@@ -373,7 +373,8 @@ fn a_file_of_this_machine_is_mounted_only_if_the_server_reads_just_that() {
 fn the_file_of_egress_selectors_is_read_through_the_mounts() {
     let folder = Folder::new();
     let flag = "--egress-selector-config-file=@egress";
-    let file = "{kind: EgressSelectorConfiguration, egressSelections: [{connection: {proxyProtocol: Direct}}]}";
+    let file = "{apiVersion: apiserver.k8s.io/v1beta1, kind: EgressSelectorConfiguration, \
+        egressSelections: [{name: cluster, connection: {proxyProtocol: Direct}}]}";
     folder.write("egress", file, 0o600);
     folder.printed("", flag);
     folder.write("egress", file.replace("Direct", "GRPC"), 0o600);

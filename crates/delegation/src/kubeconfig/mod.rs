@@ -1,5 +1,7 @@
 //! Reads a webhook's URL and credentials from a kubeconfig.
 
+mod format;
+
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -105,8 +107,10 @@ enum KubeconfigProblem {
     TwoTokens,
     #[error("it is no kubeconfig")]
     OtherKind,
-    #[error("it has two users named {0:?}")]
-    Duplicate(String),
+    #[error("it has two {0} named {1:?}")]
+    Duplicate(&'static str, String),
+    #[error("{path} must be of the type {expected}")]
+    Type { path: String, expected: &'static str },
     #[error("the user {0:?}: {1}")]
     User(String, Box<Self>),
     #[error(transparent)]
@@ -187,19 +191,17 @@ fn parse(path: &Path) -> Result<Value, KubeconfigProblem> {
         true => KubeconfigProblem::Limit(why),
         false => KubeconfigProblem::Syntax(why),
     };
-    Ok(codec::yaml::parse_yaml_file(text.as_bytes()).map_err(problem)?.into_value())
+    let config = codec::yaml::parse_yaml_file(text.as_bytes()).map_err(problem)?.tree.into_value();
+    format::check(&config)?;
+    if let Some(line) = codec::yaml::line_after_first_document(text.as_bytes()) {
+        tracing::warn!(line, "{} has a second document, which is ignored", path.display());
+    }
+    Ok(config)
 }
 
 fn users(path: &Path) -> Result<CredentialsByHost, KubeconfigProblem> {
     let config = parse(path)?;
     let directory = path.parent().unwrap_or(path);
-    if !matches!(config, Value::Object(_) | Value::Null)
-        || !matches!(config.text("kind"), "" | "Config")
-        || !matches!(config.member("users"), Value::Array(_) | Value::Null)
-    {
-        return Err(KubeconfigProblem::OtherKind);
-    }
-
     let credentials = |user: &Value| {
         check_supported(user)?;
         Ok(Credentials::new(identity(user, directory)?, token(user, directory)?))
@@ -209,9 +211,7 @@ fn users(path: &Path) -> Result<CredentialsByHost, KubeconfigProblem> {
         let name = entry.text("name");
         let read = credentials(entry.member("user"))
             .map_err(|why| KubeconfigProblem::User(name.to_owned(), Box::new(why)))?;
-        if users.insert(name.to_owned(), read).is_some() {
-            return Err(KubeconfigProblem::Duplicate(name.to_owned()));
-        }
+        users.insert(name.to_owned(), read);
     }
 
     let mut contexts = config.items("contexts").iter().filter(|each| !each.is_blank("name"));
@@ -324,19 +324,14 @@ fn roots(cluster: &Value, directory: &Path) -> Result<Roots, KubeconfigProblem> 
 }
 
 fn token(user: &Value, directory: &Path) -> Result<Token, KubeconfigProblem> {
-    // YAML reads an unquoted `1234` as a number, which must not count as an absent password.
-    let text = |member| match user.member(member) {
-        Value::Null | Value::String(_) => Ok(user.text(member)),
-        _ => Err(KubeconfigProblem::Member(member, "it must be a string".to_owned())),
-    };
-
     let bearer = |member, token: &str| {
         Token::bearer(token).ok_or_else(|| {
             KubeconfigProblem::Member(member, "it must be one line with a token".to_owned())
         })
     };
 
-    match (text("tokenFile")?, text("token")?, text("username")?, text("password")?) {
+    match (user.text("tokenFile"), user.text("token"), user.text("username"), user.text("password"))
+    {
         ("", "", "", "") => Ok(Token::default()),
         ("", "", name, password) => Ok(Token::basic(format!("{name}:{password}").as_bytes())),
         ("", token, "", "") => bearer("token", token),
@@ -381,11 +376,11 @@ mod tests {
         for (text, expected) in [
             ("a", "it is no kubeconfig"),
             ("kind: Secret", "it is no kubeconfig"),
-            ("users: {a: {token: a}}", "it is no kubeconfig"),
+            ("users: {a: {token: a}}", ".users must be of the type array"),
             ("users: [{name: a}, {name: a}]", "it has two users named \"a\""),
             ("users: [{name: a, user: {as: b}}]", "the user \"a\": as is not supported"),
             ("users: [{name: a, user: {token: a, username: b}}]", "but not both"),
-            ("users: [{name: a, user: {token: 1}}]", "token: it must be a string"),
+            ("users: [{name: a, user: {token: 1}}]", "token must be of the type string"),
             ("users: [{name: a, user: {token: \"a\\nb\"}}]", "token: it must be one line"),
             ("users: [{name: a, user: {tokenFile: b}}]", "/b: No such file"),
         ] {
