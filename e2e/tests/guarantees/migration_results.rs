@@ -133,6 +133,36 @@ fn the_old_key_is_needless_after_a_migration_that_follows_a_restart_or_a_new_fil
 }
 
 #[test]
+fn a_migration_waits_for_a_forgotten_restart() {
+    let server = with_old_key(&[]);
+    write_keys(server.folder(), &["new", "old"]);
+    begin(&server, "a", "", "secrets");
+    wait_until(&server, "a", "Running", "restart the server");
+    begin(&server, "unencrypted", "", "configmaps");
+    wait_until(&server, "unencrypted", "Succeeded", "");
+
+    let server = server.restarted();
+    wait_until(&server, "a", "Succeeded", "");
+    assert_old_key_is_needless(server);
+}
+
+#[test]
+fn without_reloads_a_key_file_that_is_invalid_gone_or_writes_the_same_blocks_nothing() {
+    let server = with_old_key(&[]);
+    let file = server.folder().join("keys.json");
+    let changes: [&dyn Fn(); 3] = [
+        &|| write_keys(server.folder(), &["old", "new"]),
+        &|| std::fs::write(&file, "{").unwrap(),
+        &|| std::fs::remove_file(&file).unwrap(),
+    ];
+    for (name, change) in NAMES.into_iter().zip(changes) {
+        change();
+        begin(&server, name, "", "secrets");
+        wait_until(&server, name, "Succeeded", "");
+    }
+}
+
+#[test]
 fn a_key_that_arrives_during_a_migration_is_used_for_all_objects() {
     let server = with_old_key(&[RELOAD]);
     during_migration(&server, "", "secrets", || write_keys(server.folder(), &["new", "old"]));
@@ -142,9 +172,13 @@ fn a_key_that_arrives_during_a_migration_is_used_for_all_objects() {
 #[test]
 fn a_migration_waits_for_a_key_file_that_can_be_loaded() {
     let server = with_old_key(&[RELOAD]);
-    std::fs::write(server.folder().join("keys.json"), "{").unwrap();
+    let file = server.folder().join("keys.json");
+    let second_block = r#","resources":[{"resources":["pods"],"providers":[{"identity":{}}]}]}"#;
+    let text = std::fs::read_to_string(&file).unwrap();
+    std::fs::write(&file, text.strip_suffix('}').unwrap().to_owned() + second_block).unwrap();
     begin(&server, "a", "", "secrets");
     wait_until(&server, "a", "Running", "the encryption configuration is not reloaded");
+    wait_for("the cause").until(|| server.log_tail(), |log| log.contains("already set in map"));
 
     write_keys(server.folder(), &["new", "old"]);
     wait_until(&server, "a", "Succeeded", "");

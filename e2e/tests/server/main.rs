@@ -28,6 +28,7 @@ mod https_proxy;
 mod identity;
 #[cfg(target_os = "linux")]
 mod interrupts;
+mod key_rotation;
 mod large_objects;
 mod life;
 mod live_view;
@@ -46,6 +47,7 @@ mod run;
 mod run_environment;
 mod secret_errors;
 mod sequences;
+mod settings_files;
 mod shell_jobs;
 mod simulated_config;
 mod simulated_nodes;

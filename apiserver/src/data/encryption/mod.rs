@@ -16,7 +16,7 @@ use std::time::Duration;
 
 use arc_swap::{ArcSwap, ArcSwapOption};
 use bytes::Bytes;
-use controllers::storage_migration::KeyReloadRequests;
+use controllers::storage_migration::{KeyReloadRequests, KeyState};
 use registry::objects::ObjectStore;
 use settings::config::EncryptionFlags;
 use settings::files;
@@ -107,8 +107,9 @@ impl StoreEncryption {
     }
 
     /// If automatic reloading is enabled, polls the configuration file, and reloads it at once for
-    /// each of `requests`. `followed` can be the object store of any resource. It is used only to
-    /// wait until the watch caches have caught up with `raw`.
+    /// each of `requests`. Otherwise these only compare the file with the loaded keys. `followed`
+    /// can be the object store of any resource. It is used only to wait until the watch caches have
+    /// caught up with `raw`.
     pub(crate) async fn keep_reloading(
         self: Arc<Self>,
         raw: Weak<dyn Backend>,
@@ -116,18 +117,39 @@ impl StoreEncryption {
         requests: KeyReloadRequests,
     ) {
         let Some(flags) = self.flags.as_ref().filter(|flags| flags.reloads) else {
-            return requests.answer_with(|| async { true }).await;
+            let compare = |storage_key: String| {
+                let this = Arc::clone(&self);
+                let state =
+                    tokio::task::spawn_blocking(move || this.compare_with_file(&storage_key));
+                async { state.await.unwrap_or(KeyState::NotReloaded) }
+            };
+            return requests.answer_with(compare).await;
         };
         let path = flags.file.clone();
         let file =
             EncryptionConfigFile { encryption: self, path, in_use: Arc::default(), raw, followed };
 
         let polling = reloading::keep_reloading(file.clone(), None);
-        let answering = requests.answer_with(|| {
+        let answering = requests.answer_with(|_| {
             let mut file = file.clone();
-            async move { file.reload().await.is_ok() }
+            async move { file.reload().await.map_or(KeyState::NotReloaded, |_| KeyState::Current) }
         });
         tokio::join!(polling, answering);
+    }
+
+    /// Tells whether a restart would write `storage_key` with another key or provider. A file that
+    /// cannot be read again blocks nothing, because some users delete it after the start.
+    fn compare_with_file(&self, storage_key: &str) -> KeyState {
+        // Opening a named pipe again would hang.
+        let path = self.flags.as_ref().map(|flags| &flags.file).filter(|path| path.is_file());
+        let in_file = path.and_then(|path| file::parse_with_kms(&read(path).ok()?).ok());
+        let sample = self.keys.load().store(storage_key, &Bytes::from_static(b"{}"));
+        match (in_file, sample) {
+            (Some(keys), Ok(sample)) if keys.is_stale(storage_key, &sample) => {
+                KeyState::NeedsRestart
+            }
+            _ => KeyState::Current,
+        }
     }
 
     /// Reloads the keys from the file, unless its content equals `in_use`. Returns whether the keys

@@ -24,7 +24,7 @@ use registry::write::{UpdatedObject, WriteContext};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-pub use self::keys::{KeyReloadRequests, KeyReloader};
+pub use self::keys::{KeyReloadRequests, KeyReloader, KeyState};
 use self::objects::{ListedObjects, Obstacle};
 use crate::Client;
 use crate::client::ResourceClient;
@@ -221,7 +221,10 @@ impl Migrator {
     ) -> Result<Outcome, Failure> {
         let Progress { total, done } = progress;
         let left = total - done;
-        if obstacle.is_transient() && self.stalled_for(migration, done) < STALL_MAX {
+        // A restart can take longer than `STALL_MAX`, and the migration goes on after it.
+        let waits = matches!(obstacle, Obstacle::KeysNeedRestart)
+            || (obstacle.is_transient() && self.stalled_for(migration, done) < STALL_MAX);
+        if waits {
             let count = match left {
                 0 => String::new(),
                 _ => format!(", {left}/{total} objects not yet migrated"),
@@ -340,15 +343,17 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn a_transient_obstacle_is_shown_and_fails_the_migration_after_a_minute() {
-        for (plural, are_keys_right, cause) in [
-            ("absent", true, "resource does not exist in discovery"),
-            ("secrets", false, "the encryption configuration is not reloaded"),
+    async fn a_transient_obstacle_is_shown_and_fails_the_migration_after_a_minute_unless_it_is_a_restart()
+     {
+        for (plural, key_state, cause, result) in [
+            ("absent", KeyState::Current, "resource does not exist in discovery", FAILED),
+            ("secrets", KeyState::NotReloaded, "configuration is not reloaded", FAILED),
+            ("secrets", KeyState::NeedsRestart, "restart the server", RUNNING),
         ] {
             let registry = registry::testing::TestCluster::start().await.registry;
             let client = Client::for_test(registry.into());
             let (keys, requests) = KeyReloader::channel();
-            tokio::spawn(requests.answer_with(move || async move { are_keys_right }));
+            tokio::spawn(requests.answer_with(move |_| async move { key_state }));
             start(&client, keys);
 
             let migrations = ResourceClient::find(&client, GROUP, PLURAL).unwrap();
@@ -359,7 +364,7 @@ mod tests {
             Write::Create(&migration).send(&context).await.unwrap();
 
             for (wait, shown) in
-                [(STALL_MAX - Duration::from_secs(1), RUNNING), (STALL_MAX / 2, FAILED)]
+                [(STALL_MAX - Duration::from_secs(1), RUNNING), (STALL_MAX / 2, result)]
             {
                 tokio::time::sleep(wait).await;
                 let migration = client.served().object(GROUP, PLURAL, "", "a").unwrap();

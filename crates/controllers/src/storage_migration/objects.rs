@@ -13,7 +13,7 @@ use registry::write::WriteContext;
 use storage::cache::{Freshness, List};
 use tokio::time::Instant;
 
-use super::{KeyReloader, MigratedResource};
+use super::{KeyReloader, KeyState, MigratedResource};
 use crate::Client;
 use crate::client::preferred::{PreferredClient, aggregated_versions, written_version};
 use crate::client::write::{Write, unless_outdated};
@@ -28,6 +28,11 @@ const CRD_WAIT_MAX: Duration = Duration::from_secs(10);
 pub(super) enum Obstacle {
     #[error("the encryption configuration is not reloaded, and the server's log says why")]
     KeysNotReloaded,
+    #[error(
+        "the encryption configuration now names another key or provider for this resource; \
+         restart the server to load it"
+    )]
+    KeysNeedRestart,
     #[error("resource does not exist in discovery")]
     UnknownResource,
     #[error("the objects of an aggregated API server are not migrated")]
@@ -48,9 +53,11 @@ impl Obstacle {
     /// Whether another attempt may succeed.
     pub(super) fn is_transient(&self) -> bool {
         match self {
-            Self::KeysNotReloaded | Self::UnknownResource | Self::StillStale(_) | Self::Read(_) => {
-                true
-            }
+            Self::KeysNotReloaded
+            | Self::KeysNeedRestart
+            | Self::UnknownResource
+            | Self::StillStale(_)
+            | Self::Read(_) => true,
             Self::Aggregated | Self::Unsupported(_) | Self::Damaged(_) => false,
             Self::Patch { status, .. } => matches!(status.code, 409 | 429 | 500..),
         }
@@ -74,15 +81,18 @@ impl<'a> ListedObjects<'a> {
         keys: &KeyReloader,
         resource: MigratedResource<'_>,
     ) -> Result<Self, Obstacle> {
-        if !keys.reload().await {
-            return Err(Obstacle::KeysNotReloaded);
-        }
         let MigratedResource { group, plural } = resource;
         let give_up = Instant::now() + CRD_WAIT_MAX;
         let in_force = wait_for_crd(&client.catalog, group, plural, CrdRequirement::All, give_up);
         in_force.await.map_err(|status| Obstacle::Read(Box::new(status)))?;
 
         let writer = writer_of(client, resource)?;
+        match keys.reload(writer.store.resource.key("default", "any")).await {
+            KeyState::Current => {}
+            KeyState::NotReloaded => return Err(Obstacle::KeysNotReloaded),
+            KeyState::NeedsRestart => return Err(Obstacle::KeysNeedRestart),
+        }
+
         // A write that was encrypted with the former key can still be in the store's queue.
         let drained = writer.store.backend().catch_up().await;
         drained.map_err(|error| Obstacle::Read(Box::new(errors::storage(&error))))?;
