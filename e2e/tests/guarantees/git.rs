@@ -132,6 +132,25 @@ fn git_stages_only_the_users_own_files() {
     assert!(failures.is_empty(), "{} rows fail:\n{}", failures.len(), failures.join("\n"));
 }
 
+#[test]
+fn git_does_not_stage_the_backups_of_the_guides() {
+    if skip_without("git") {
+        return;
+    }
+    for guide in ["storage.md", "etcd.md"] {
+        let page = std::fs::read_to_string(e2e::binary::home().join("../docs/guide").join(guide));
+        let page = page.unwrap();
+        let block = page.split("\n\n").find(|block| block.contains("storage export --data-dir"));
+        let lines = block.unwrap().lines().filter(|line| !line.contains("storage import"));
+        let backup = Vec::from_iter(lines).join("\n").replace("apiserver", r#""$SERVER""#);
+        let script = format!(
+            r#"start{nl}{backup}{nl}{backup}{nl}test -z "$(git status --porcelain)""#,
+            nl = '\n'
+        );
+        assert_eq!(check(&script, ""), Ok(()), "{guide}");
+    }
+}
+
 fn check(script: &str, expected: &str) -> Result<(), String> {
     let folder = tempfile::tempdir().unwrap();
     let script = format!("{{ {PREAMBLE}{script}; }} >&2; git add -A; git ls-files -z data");
