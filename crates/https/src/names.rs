@@ -8,6 +8,7 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::net::{IpAddr, SocketAddr, ToSocketAddrs as _};
+use std::os::unix::net::UnixDatagram;
 
 use parking_lot::Mutex;
 use tasks::shortage::Shortage;
@@ -34,13 +35,21 @@ pub struct Resolver {
 }
 
 fn ask_system(host: &str) -> Found {
-    // glibc can report a shortage as an unknown name, and leave the real cause only in `errno`.
     (host, 0).to_socket_addrs().map(Iterator::collect).or_else(|_| {
-        // A resolver that has waited in vain for a DNS server can leave `EAGAIN` there.
-        let cause =
-            Some(io::Error::last_os_error()).filter(|it| it.kind() != io::ErrorKind::WouldBlock);
-        cause.as_ref().and_then(Shortage::of).map_or(Ok(Vec::new()), Err)
+        let open_descriptor = || UnixDatagram::unbound().map(drop);
+        hidden_shortage(&io::Error::last_os_error(), open_descriptor).map_or(Ok(Vec::new()), Err)
     })
+}
+
+/// glibc can report a shortage as an unknown name, and leave the real cause only in `errno`. Some
+/// modules of `nsswitch.conf` overwrite that too, so this also tries to open a descriptor.
+fn hidden_shortage(
+    errno: &io::Error,
+    open_descriptor: impl FnOnce() -> io::Result<()>,
+) -> Option<Shortage> {
+    // A resolver that has waited in vain for a DNS server can leave `EAGAIN` in `errno`.
+    let reported = Shortage::of(errno).filter(|_| errno.kind() != io::ErrorKind::WouldBlock);
+    reported.or_else(|| Shortage::of(&open_descriptor().err()?))
 }
 
 impl Resolver {
@@ -112,6 +121,21 @@ mod tests {
     fn ask_and_give_up(resolver: &'static Resolver, host: &str) {
         let lookup = pin!(tokio::task::coop::unconstrained(resolver.lookup(host, 1)));
         assert!(lookup.poll(&mut Context::from_waker(Waker::noop())).is_pending());
+    }
+
+    #[test]
+    fn a_failed_lookup_is_a_shortage_by_errno_or_if_no_descriptor_is_left() {
+        use io::ErrorKind::{NotFound, OutOfMemory, PermissionDenied, WouldBlock};
+        const EMFILE: i32 = 24;
+        for (errno, opened, is_shortage) in [
+            (NotFound, Ok(()), false),
+            (WouldBlock, Ok(()), false),
+            (NotFound, Err(PermissionDenied.into()), false),
+            (OutOfMemory, Ok(()), true),
+            (NotFound, Err(io::Error::from_raw_os_error(EMFILE)), true),
+        ] {
+            assert_eq!(hidden_shortage(&errno.into(), || opened).is_some(), is_shortage, "{errno}");
+        }
     }
 
     #[tokio::test]
