@@ -67,7 +67,7 @@ fn check_transcoder(kind: &Kind, mut object: Value) {
 fn check_insertion(object: &Value, pointer: &str, placeholder: Value, unparsed: UnparsedText<'_>) {
     let mut emptied = object.clone();
     *emptied.pointer_mut(pointer).expect("it was read from there") = placeholder;
-    assert_eq!(insert_unparsed(to_vec(&emptied).into(), Some(unparsed)), to_vec(object));
+    assert_eq!(insert_unparsed(to_vec(&emptied).into(), Some(unparsed)).unwrap(), to_vec(object));
 }
 
 fn check_crd_versions(kind: &Kind, mut crd: Value) {

@@ -90,7 +90,7 @@ impl ObjectStore {
         expected: Revision,
     ) -> Result<ObjectEntry, Error> {
         let encoded = stored::encode(object, self.resource.layout, raw);
-        let encoded = insert_unparsed(encoded, fields);
+        let encoded = insert_unparsed(encoded, fields)?;
         self.put(key, encoded, Some(expected), (None, None)).await
     }
 
@@ -103,7 +103,7 @@ impl ObjectStore {
         expected: Option<Revision>,
         conditions: CommitConditions,
     ) -> Result<ObjectEntry, Error> {
-        let encoded = self.encode(key, object, raw, fields);
+        let encoded = self.encode(key, object, raw, fields)?;
         self.put(key, encoded.value.clone(), expected, conditions).await
     }
 
@@ -116,8 +116,8 @@ impl ObjectStore {
         object: Value,
         raw: &RawTexts,
         fields: Option<UnparsedText<'_>>,
-    ) -> EncodedObject<'a> {
-        let (value, summary) = stored::encode_and_summarize(object, &self.resource, raw, fields);
+    ) -> Result<EncodedObject<'a>, Error> {
+        let (value, summary) = stored::encode_and_summarize(object, &self.resource, raw, fields)?;
         let prepared = match summary {
             Some(summary) => Some(PreparedCacheEntry::Summary(summary)),
             None if CpuCost::parsing(value.len()).is_long() => Some(PreparedCacheEntry::Decoded(
@@ -126,7 +126,7 @@ impl ObjectStore {
             None => None,
         };
         let offer = prepared.map(|prepared| self.in_flight.register(key, value.clone(), prepared));
-        EncodedObject { value, _offer: offer }
+        Ok(EncodedObject { value, _offer: offer })
     }
 
     /// Deletes the object if it is at revision `expected`. Returns the revision of the deletion.

@@ -9,9 +9,9 @@ use api::json::{Order, push_object, push_value};
 use bytes::Bytes;
 use codec::raw::RawTexts;
 use serde_json::Value;
-use storage::KeyValue;
 use storage::cache::{Decoder, Outline};
 use storage::compressed::{decompress, is_compressed};
+use storage::{Error, KeyValue};
 
 use super::field_values::FieldValues;
 use super::in_flight::{PreparedCacheEntry, UncachedWrites};
@@ -72,12 +72,12 @@ pub(super) fn encode_and_summarize(
     resource: &Resource,
     raw: &RawTexts,
     fields: Option<UnparsedText<'_>>,
-) -> (Bytes, Option<Box<ObjectSummary>>) {
+) -> Result<(Bytes, Option<Box<ObjectSummary>>), Error> {
     if !raw.is_empty() || !resource.raw.is_empty() {
-        return (insert_unparsed(encode(&object, resource.layout, raw), fields), None);
+        return Ok((insert_unparsed(encode(&object, resource.layout, raw), fields)?, None));
     }
     let (encoded, offsets) = encode_with_offsets(&object, resource.layout);
-    let stored = insert_unparsed(encoded.clone(), fields);
+    let stored = insert_unparsed(encoded.clone(), fields)?;
     let summary = offsets.and_then(|mut offsets| {
         if !matches!(fields, Some(UnparsedText::SpecList(..))) {
             offsets.metadata.end += stored.len() - encoded.len();
@@ -89,7 +89,7 @@ pub(super) fn encode_and_summarize(
         || (object["apiVersion"] == resource.api_version()
             && resource.strategy.read_stored_if_changed(object).is_none_or(is_same));
     let summary = if is_read_as_stored { summary.map(Box::new) } else { None };
-    (stored, summary)
+    Ok((stored, summary))
 }
 
 fn may_change_on_read(resource: &Resource) -> bool {

@@ -16,6 +16,7 @@ use std::sync::LazyLock;
 use api::json::Members;
 use bytes::Bytes;
 use memchr::memmem::{self, Finder};
+use storage::Error;
 
 use super::Object;
 
@@ -78,8 +79,11 @@ pub enum UnparsedText<'a> {
 }
 
 /// Fills the placeholder in an object's JSON.
-#[must_use]
-pub fn insert_unparsed(json: Bytes, unparsed: Option<UnparsedText<'_>>) -> Bytes {
+///
+/// # Errors
+///
+/// If the placeholder is not found, because the object would be stored without that part.
+pub fn insert_unparsed(json: Bytes, unparsed: Option<UnparsedText<'_>>) -> Result<Bytes, Error> {
     let last_two_bytes_of = |field: &[u8]| {
         let end = memmem::find(&json, field)? + field.len();
         Some(end - 2..end)
@@ -89,15 +93,16 @@ pub fn insert_unparsed(json: Bytes, unparsed: Option<UnparsedText<'_>>) -> Bytes
         Some(range_in(&json, spec.get(name)?.as_bytes()))
     };
     let (placeholder, text) = match unparsed {
-        None => return json,
+        None => return Ok(json),
         Some(UnparsedText::FieldsV1(text)) => (last_two_bytes_of(br#""fieldsV1":{}"#), text),
         Some(UnparsedText::ManagedFields(text)) => {
             (last_two_bytes_of(br#""managedFields":[]"#), text)
         }
         Some(UnparsedText::SpecList(name, text)) => (spec_field(name), text),
     };
-    let Some(Range { start, end }) = placeholder else { return json };
-    [&json[..start], text, &json[end..]].concat().into()
+    let Range { start, end } = placeholder
+        .ok_or_else(|| Error::Corrupt("the object cannot be encoded completely".to_owned()))?;
+    Ok([&json[..start], text, &json[end..]].concat().into())
 }
 
 #[cfg(test)]
@@ -105,6 +110,18 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn a_text_without_its_placeholder_is_an_error() {
+        let json = Bytes::from_static(br#"{"metadata":{"name":"a"},"spec":{"group":"a"}}"#);
+        for unparsed in [
+            UnparsedText::FieldsV1(b"{}"),
+            UnparsedText::ManagedFields(b"[]"),
+            UnparsedText::SpecList("versions", b"[]"),
+        ] {
+            assert!(insert_unparsed(json.clone(), Some(unparsed)).is_err(), "{unparsed:?}");
+        }
+    }
 
     #[test]
     fn managed_fields_are_found_whatever_their_strings_and_neighbours_hold() {

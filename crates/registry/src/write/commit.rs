@@ -28,11 +28,12 @@ impl WriteContext<'_> {
         reserved: WriteReservations<'_>,
     ) -> Result<ObjectEntry, PutError> {
         let encoded = self.store.encode(put.key, object, put.raw, unparsed);
-        let stored = match self.wait_for_commit_permit().await {
-            Ok(()) => self.put_within_limit(&encoded.value, &put).await,
-            Err(error) => Err(error.into()),
-        };
-        drop(encoded);
+        let stored = async {
+            let encoded = encoded?;
+            self.wait_for_commit_permit().await?;
+            self.put_within_limit(&encoded.value, &put).await
+        }
+        .await;
         reserved.commit_or_cancel(stored.as_ref().err()).await;
         stored
     }

@@ -198,7 +198,8 @@ fn an_object_built_from_its_summary_equals_the_parsed_object() {
         (built_in("pods"), new_pod, Some(UnparsedText::FieldsV1(br#"{"f:spec":{}}"#))),
         (widgets(), widget("v1", &json!({ "size": 1, "color": "red" })), None),
     ] {
-        let (bytes, summary) = encode_and_summarize(value, &resource, &RawTexts::default(), fields);
+        let (bytes, summary) =
+            encode_and_summarize(value, &resource, &RawTexts::default(), fields).unwrap();
         let object = summary.unwrap().into_object(&key_value(&bytes), &resource);
         assert_eq!(format!("{object:?}"), format!("{:?}", decode(&resource, &bytes)));
     }
@@ -213,7 +214,12 @@ fn an_object_that_is_changed_on_read_gets_no_summary() {
         widget("v1", &json!({ "size": 1, "color": null })),
         widget("v0", &json!({ "size": 1, "color": "red" })),
     ] {
-        assert!(encode_and_summarize(value, &widgets(), &RawTexts::default(), None).1.is_none());
+        assert!(
+            encode_and_summarize(value, &widgets(), &RawTexts::default(), None)
+                .unwrap()
+                .1
+                .is_none()
+        );
     }
 }
 
@@ -222,7 +228,8 @@ fn a_prepared_cache_entry_is_used_only_for_the_bytes_of_an_in_flight_write() {
     let pods = built_in("pods");
     let in_flight = UncachedWrites::default();
     let offer = || {
-        let (bytes, summary) = encode_and_summarize(pod(), &pods, &RawTexts::default(), None);
+        let (bytes, summary) =
+            encode_and_summarize(pod(), &pods, &RawTexts::default(), None).unwrap();
         in_flight.register("/k", bytes, PreparedCacheEntry::Summary(summary.unwrap()))
     };
     let is_taken =
