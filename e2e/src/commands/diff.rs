@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use e2e::bench::Baseline;
 use e2e::diff::metrics::{self, Observed};
-use e2e::diff::{self, KubeApiserver, Plan, sequences};
+use e2e::diff::{self, KubeApiserver, Plan, identities, sequences};
 use e2e::diff::{Oracle, Reviews, diff_applies};
 use e2e::harness::Folder;
 use e2e::{Error, binary};
@@ -44,6 +44,9 @@ pub(crate) struct Diff {
     /// Write to every route, and compare what webhooks see. --save then records kube-apiserver's side.
     #[arg(long, requires = "emulated_version", conflicts_with_all = ["oracle", "sequences", "metrics", "kubectl"])]
     admission: bool,
+    /// Erase or change the kind, apiVersion, metadata and name in every form of write, instead of sending random mutants.
+    #[arg(long, conflicts_with_all = ["sequences", "metrics", "admission", "kubectl", "count"])]
+    identities: bool,
     /// Let this kubectl apply one mutant over another, client-side. --count then counts objects.
     #[arg(long, conflicts_with_all = ["oracle", "sequences", "metrics"])]
     kubectl: Option<PathBuf>,
@@ -143,6 +146,7 @@ impl Diff {
         } else {
             let report = match &self.kubectl {
                 Some(kubectl) => diff_applies(kubectl, reference, candidate, &plan)?,
+                None if self.identities => identities::run(reference, candidate, &plan)?,
                 None => diff::run(reference, candidate, &plan)?,
             };
             (report.to_string(), save.map(|folder| report.save(folder)), report.is_clean())

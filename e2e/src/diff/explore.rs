@@ -111,6 +111,7 @@ pub(super) fn check_seeds(
                 seed: Rc::clone(&seed.object),
                 operation: if stores { Operation::Store } else { Operation::Create },
                 edits: Vec::new(),
+                patch: None,
             };
 
             let status =
@@ -123,6 +124,7 @@ pub(super) fn check_seeds(
                     path: vec![Segment::Key("status".to_owned())],
                     value: Some(status.clone()),
                 }],
+                patch: None,
             });
 
             let mut is_valid = true;
@@ -159,7 +161,7 @@ impl Explorer<'_> {
         }
 
         let resource = Rc::clone(&subject.resource);
-        let mut trial = Trial { resource, seed, operation, edits: Vec::new() };
+        let mut trial = Trial::new(resource, seed, operation);
         for _ in 0..BATCH.min(self.left) {
             let Some(stored) = self.pair.prepare(&trial)? else {
                 subject.seeds.remove(chosen);

@@ -72,7 +72,9 @@ impl Group {
     pub(super) fn heading(&self) -> String {
         let title = self.trial.resource.title();
         let operation = self.trial.operation.name();
-        format!("{title}, {operation} {}", self.difference.field).trim_end().to_owned()
+        let patch =
+            self.trial.patch.map(|format| format!(" ({format:?} patch)")).unwrap_or_default();
+        format!("{title}, {operation}{patch} {}", self.difference.field).trim_end().to_owned()
     }
 }
 

@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 
 use super::discovery::Resource;
 use super::edit::Edit;
+use super::patches::PatchFormat;
 use crate::case::{Body, Call};
 use crate::harness::{APPLY_PATCH, MERGE_PATCH};
 
@@ -84,9 +85,16 @@ pub(super) struct Trial {
     pub(super) seed: Rc<Value>,
     pub(super) operation: Operation,
     pub(super) edits: Vec<Edit>,
+    /// If set, an operation that would PUT the edited object sends the edits as such a patch.
+    pub(super) patch: Option<PatchFormat>,
 }
 
 impl Trial {
+    /// A trial without edits.
+    pub(super) fn new(resource: Rc<Resource>, seed: Rc<Value>, operation: Operation) -> Self {
+        Self { resource, seed, operation, edits: Vec::new(), patch: None }
+    }
+
     pub(super) fn object_path(&self) -> String {
         let name = self.seed["metadata"]["name"].as_str().unwrap_or_default();
         format!("{}/{name}", self.resource.collection())
@@ -165,7 +173,12 @@ impl Trial {
             }
             _ => Call::of("PUT", subresource),
         };
-        call.with_body(Body::Json(body))
+        match self.patch {
+            Some(format) => Call::of("PATCH", call.path + "&fieldManager=m")
+                .with_header("Content-Type", format.content_type())
+                .with_body(Body::Json(format.body(&self.unedited(stored), &self.edits))),
+            None => call.with_body(Body::Json(body)),
+        }
     }
 }
 

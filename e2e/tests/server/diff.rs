@@ -46,6 +46,17 @@ fn the_server_does_not_differ_from_itself() {
 }
 
 #[test]
+fn identities_are_edited_in_every_form_of_write() {
+    let [one, other] = [start(&[]), start(&[])];
+    let report =
+        diff::identities::run(one.target(), other.target(), &plan(&["leases"], None)).unwrap();
+    assert!(report.is_clean(), "{report}");
+    // 21 edits in a create, an update and four kinds of patch.
+    let total = report.total();
+    assert!(total.sent == 21 * 6 && total.rejected > 60 && total.rejected < total.sent, "{report}");
+}
+
+#[test]
 #[ignore = "slow: creates an object of every kind"]
 fn every_served_kind_has_a_seed_that_is_accepted() {
     let one = start(&[]);

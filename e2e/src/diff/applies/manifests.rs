@@ -136,12 +136,11 @@ impl ManifestAuthor<'_> {
     }
 
     fn is_valid(&mut self, object: &Value) -> Result<bool, Error> {
-        let trial = Trial {
-            resource: Rc::clone(&self.subject.resource),
-            seed: Rc::new(object.clone()),
-            operation: Operation::Create,
-            edits: Vec::new(),
-        };
+        let trial = Trial::new(
+            Rc::clone(&self.subject.resource),
+            Rc::new(object.clone()),
+            Operation::Create,
+        );
         let mut create = trial.request(&Value::Null);
         create.path += "&fieldValidation=Strict";
         Ok(self.pair.send(Side::Reference, &create)?.is_accepted())

@@ -199,7 +199,7 @@ impl Batch<'_> {
 
     fn trial(&self, seed: &Rc<Value>, operation: Operation) -> Trial {
         let resource = Rc::clone(&self.subject.resource);
-        Trial { resource, seed: Rc::clone(seed), operation, edits: Vec::new() }
+        Trial::new(resource, Rc::clone(seed), operation)
     }
 
     fn path(&self, history: &History) -> String {
