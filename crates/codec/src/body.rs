@@ -262,7 +262,9 @@ fn check_version(found: &GroupVersionKind, text: &[u8]) -> Result<(), String> {
     if found.version.is_empty() { Err(missing_field_message("apiVersion", text)) } else { Ok(()) }
 }
 
-fn missing_field_message(name: &str, text: &[u8]) -> String {
+/// The error for a `text` without the field `name` of its type.
+#[must_use]
+pub fn missing_field_message(name: &str, text: &[u8]) -> String {
     format!("Object '{name}' is missing in '{}'", String::from_utf8_lossy(text))
 }
 

@@ -8,7 +8,7 @@ use api::quote::go_quote;
 use api::raw::RawMember;
 use api::schema::TypeDef;
 use api::status::{Cause, GroupResource, Status};
-use codec::body::{FieldValidation, no_kind, not_text};
+use codec::body::{FieldValidation, missing_field_message, no_kind, not_text};
 use codec::{json, raw};
 use patch::strategic::{remainder_after_merge, unknown_fields};
 use patch::typed::with_sent_quantities;
@@ -30,7 +30,8 @@ pub(in crate::serving::handlers) struct ObjectPatcher<'a> {
     pub field_validation: FieldValidation,
     pub type_def: &'a TypeDef,
     pub raw: &'static [RawMember],
-    /// The kind that the result must have; `None` if validation checks it.
+    /// The kind that the result must have; `None` for a custom resource, whose result only has to
+    /// declare some kind, because validation checks it.
     pub kind: Option<&'a GroupVersionKind>,
     /// If true, and a JSON or merge patch leaves the document without an `apiVersion`, it is
     /// decoded as an empty object and its fields are reported as unknown.
@@ -56,6 +57,11 @@ impl ObjectPatcher<'_> {
         // The error message quotes the patched document. Instead of keeping a copy, apply the patch
         // again if an error occurs.
         let rejected = |why: String| decoding_error(&self.document_for_error(live), &why);
+        if self.kind.is_none() {
+            self.check_custom_type_meta(&value, live).map_err(|status| {
+                status.with_loggable_cause("the patch removes or breaks kind or apiVersion")
+            })?;
+        }
         let undecoded = || self.apply_patch(live.clone()).map_or(Value::Null, |it| it.value);
         let (object, mut further) = self.decode_patched(value).map_err(|why| {
             let cause = loggable::decoding_failure(self.type_def, self.body_bytes, undecoded);
@@ -119,6 +125,28 @@ impl ObjectPatcher<'_> {
         self.apply_patch(live.clone()).ok().and_then(text).unwrap_or_default()
     }
 
+    /// Validation does not suffice, because a write of `status` takes both fields from the stored
+    /// object.
+    fn check_custom_type_meta(&self, patched: &Value, live: &Value) -> Result<(), Status> {
+        let rejected = |why: &str| decoding_error(&self.document_for_error(live), why);
+        check_type_meta_strings(patched).map_err(|why| rejected(&why))?;
+
+        let api_version = patched.text("apiVersion");
+        let (_, version) = api_version.split_once('/').unwrap_or(("", api_version));
+        if version.contains('/') {
+            return Err(rejected(&format!("unexpected GroupVersion string: {api_version}")));
+        }
+        if patched.text("kind").is_empty() {
+            let document = self.document_for_error(live);
+            return Err(rejected(&missing_field_message("Kind", document.as_bytes())));
+        }
+        if version.is_empty() {
+            let subject = b"object has no apiVersion field";
+            return Err(Status::internal_error(&missing_field_message("apiVersion", subject)));
+        }
+        Ok(())
+    }
+
     fn decode_patched(&self, mut value: Value) -> Result<DecodedObject, String> {
         if self.patch_type == PatchType::Strategic {
             patch::strategic::restore(self.type_def, &mut value)?;
@@ -154,15 +182,20 @@ fn may_touch_managed_fields(patch: &Tree) -> bool {
     }
 }
 
-/// Rejects a patched document that declares another kind. The result of a strategic merge patch is
-/// not checked: it is always decoded as the resource's kind.
-fn check_kind(own: &GroupVersionKind, value: &Value) -> Result<(), String> {
+fn check_type_meta_strings(value: &Value) -> Result<(), String> {
     for name in ["apiVersion", "kind"] {
         if let Some(other) = value.get(name).filter(|value| !(value.is_null() || value.is_string()))
         {
             return Err(not_text(name, kind_of(other)));
         }
     }
+    Ok(())
+}
+
+/// Rejects a patched document that declares another kind. The result of a strategic merge patch is
+/// not checked: it is always decoded as the resource's kind.
+fn check_kind(own: &GroupVersionKind, value: &Value) -> Result<(), String> {
+    check_type_meta_strings(value)?;
 
     let kind = Some(value.text("kind")).filter(|kind| !kind.is_empty()).unwrap_or(&own.kind);
     let api_version = value.text("apiVersion");
