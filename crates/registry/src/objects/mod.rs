@@ -200,11 +200,11 @@ impl Object {
 
     /// Some built-in objects are modified when they are read, for example by removing a field. This
     /// returns such an object without those modifications, but with defaults applied. Updates start
-    /// from this form, and subresources return it. Returns `None` for a custom resource, or if
-    /// reading does not modify the object.
+    /// from this form, and subresources return it. Returns `None` for a custom resource or another
+    /// version than the stored one, or if reading does not modify the object.
     #[must_use]
     pub fn undecorated(&self, resource: &Resource) -> Option<Value> {
-        if !resource.is_typed() || !self.is_outdated() {
+        if !resource.is_typed() || !resource.is_stored_as_served() || !self.is_outdated() {
             return None;
         }
         let mut object = self.as_stored();

@@ -17,6 +17,8 @@ pub(super) const KINDS: &[Kind] =
         .table(&table::HORIZONTAL_POD_AUTOSCALER)
         .rules(|errors, new| validation::validate_autoscaler(errors, &convert::stored(new)))
         .fill_defaults(defaults::fill)
+        // An autoscaler that was written as v1 is stored as v2, but without that version's defaults.
+        .read_stored(defaults::fill)
         .prepare_create(|new| convert::copy_status(new, &Value::Null))
         .prepare_update(convert::copy_status)
         .status(defaults::no_status)
