@@ -27,6 +27,18 @@ fn assert_exits_cleanly(server: &mut Server) {
     assert_eq!(status.code(), Some(0), "{}", server.log_tail());
 }
 
+#[test]
+#[ignore = "slow: waits for the periodic check of the system objects"]
+fn the_default_service_cidr_returns_before_the_full_pass_of_each_minute() {
+    const CIDRS: &str = "/apis/networking.k8s.io/v1/servicecidrs";
+    let server = Running::new();
+    server.call_ok("DELETE", CIDRS, json!({}));
+    let read = || server.get(&format!("{CIDRS}/kubernetes"));
+    wait_for("the ServiceCIDR")
+        .within(Duration::from_secs(45))
+        .until(read, |(code, _)| *code == 200);
+}
+
 /// An in-flight create whose body is not completely sent yet.
 struct UnfinishedCreate {
     connection: Connection,

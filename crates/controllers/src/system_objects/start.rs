@@ -1,5 +1,5 @@
 //! Creates the system objects at the start. The leader then reconciles them once a minute, and
-//! recreates a deleted Service `kubernetes` sooner.
+//! recreates a deleted Service or ServiceCIDR `kubernetes` sooner.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -14,10 +14,10 @@ use super::{ClusterInfo, TrustedCas, api_services, authentication, pass, repair_
 use crate::{Client, Starting};
 
 pub(super) const PERIOD: Duration = Duration::from_secs(60);
-/// How often the leader checks that the Service `kubernetes` and its endpoints exist, as
-/// kube-apiserver does.
+/// How often the leader checks that the Service `kubernetes`, its endpoints and the default
+/// ServiceCIDR exist, as kube-apiserver does.
 const SERVICE_PERIOD: Duration = Duration::from_secs(10);
-const SERVICE_RESOURCES: [&str; 3] = ["services", "endpoints", "endpointslices"];
+const SERVICE_RESOURCES: [&str; 4] = ["servicecidrs", "services", "endpoints", "endpointslices"];
 /// How long a replica retries the first pass. Replicas that start together compete for the
 /// ClusterIP of the `kubernetes` Service. If the winner dies before it has stored the Service, its
 /// allocation is repaired within this time.
