@@ -6,10 +6,12 @@ use std::collections::BTreeSet;
 use api::quote::go_quote;
 
 /// kube-apiserver's plugins, and whether each is enabled by default.
-const KNOWN: [(&str, bool); 39] = [
+const KNOWN: [(&str, bool); 40] = [
     ("AlwaysAdmit", false),
     ("AlwaysDeny", false),
     ("AlwaysPullImages", false),
+    // It acts only on conditional decisions, which no authorizer of this server returns.
+    ("AuthorizationConditionsEnforcer", true),
     ("CertificateApproval", true),
     ("CertificateSigning", true),
     ("CertificateSubjectRestriction", true),
@@ -127,6 +129,13 @@ impl AdmissionPlugins {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_default_plugin_of_conditional_authorization_can_be_named() {
+        let name = "AuthorizationConditionsEnforcer";
+        assert_eq!(AdmissionPlugins::parse(&[name], &[]), Ok(AdmissionPlugins::default()));
+        assert!(!AdmissionPlugins::parse(&[], &[name]).unwrap().has(name));
+    }
 
     #[test]
     fn plugins_are_switched_on_and_off_by_name() {
