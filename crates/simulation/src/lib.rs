@@ -9,6 +9,7 @@
 mod cluster;
 pub mod config;
 pub mod credentials;
+mod hashing;
 mod kubelet;
 mod network;
 mod nodes;

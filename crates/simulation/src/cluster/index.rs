@@ -7,8 +7,8 @@ use super::Cluster;
 use super::members::IndexMembers;
 use super::object::{Id, Object, Resource};
 use crate::credentials;
+use crate::hashing::hash;
 use crate::network::address;
-use crate::reconcile::run::hash;
 use crate::volumes::volume;
 use crate::workloads::autoscaler;
 

@@ -29,6 +29,8 @@ pub(crate) const ENDED_MAX: usize = 1000 / SCALE;
 /// [`max_units_per_owner`] units.
 pub(crate) const CREATED_PER_SECOND: usize = 10;
 pub(crate) const MILLIS_PER_UNIT: Millis = 1000 / CREATED_PER_SECOND as Millis;
+/// The longest pause before a failed run is retried.
+pub(crate) const RETRY_MAX: Millis = 10_000;
 
 /// If the cluster has more pods than this, routine pod events such as `Scheduled` and `Started` are
 /// recorded only with `--simulate-pod-events`. They double the number of writes and the memory use.

@@ -6,9 +6,16 @@ pub(crate) mod conditions;
 pub(crate) mod event;
 pub(crate) mod expected;
 pub(crate) mod generation;
+mod memory;
 pub(crate) mod plan;
-pub(crate) mod run;
+mod repeats;
+mod report;
+mod run;
+mod step;
 mod verbs;
 
 pub use event::event_identity;
-pub use run::{Memory, Recorded, Refusal, Run, Step};
+pub use memory::Memory;
+pub use report::Recorded;
+pub use run::Run;
+pub use step::{Refusal, Step};

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use api::json::Fields;
 use serde_json::Value;
 
-use crate::reconcile::run::hash;
+use crate::hashing::hash;
 
 /// Maps the hash of each disk's identity to whether the pod needs exclusive access.
 #[derive(Debug, Default, Hash)]

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use crate::cluster::Cluster;
 use crate::cluster::object::{Object, Resource};
-use crate::reconcile::run::hash;
+use crate::hashing::hash;
 use crate::scheduler::census::{DomainCountCache, PodsPerDomain};
 use crate::scheduler::placement::{BLOCKING, NodeConstraints, REQUIRED};
 use crate::scheduler::term::AffinityTerm;

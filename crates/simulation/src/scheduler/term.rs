@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use crate::cluster::Cluster;
 use crate::cluster::object::{Object, Resource};
-use crate::reconcile::run::hash;
+use crate::hashing::hash;
 
 #[derive(Debug)]
 pub(crate) struct AffinityTerm {

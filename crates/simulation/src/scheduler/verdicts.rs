@@ -9,7 +9,7 @@ use api::json::Fields;
 use tuning::Tunable;
 
 use crate::cluster::object::Object;
-use crate::reconcile::run::hash;
+use crate::hashing::hash;
 use crate::scheduler::census::DomainCountCache;
 use crate::scheduler::node_features::NodeFeatures;
 use crate::scheduler::repulsion::AntiAffinityFilter;

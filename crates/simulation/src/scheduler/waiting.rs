@@ -11,8 +11,8 @@ use std::collections::BTreeMap;
 use api::json::Fields;
 
 use crate::cluster::{Cluster, Index};
+use crate::hashing::hash;
 use crate::reconcile::event::FAILED_SCHEDULING;
-use crate::reconcile::run::hash;
 use crate::reconcile::{conditions, generation};
 use crate::scheduler::repulsion::AntiAffinityFilter;
 use crate::scheduler::verdicts::RequirementHashes;

@@ -11,7 +11,7 @@ use crate::cluster::object::{Object, number};
 use crate::reconcile::bounds::{
     CREATED_PER_SECOND, ENDED_MAX, PLAN_MAX, max_units_per_owner, units,
 };
-use crate::reconcile::run::STRAYS_MAX;
+use crate::reconcile::expected::STRAYS_MAX;
 use crate::reconcile::{Memory, Refusal, Run, conditions};
 use crate::steering::state;
 use crate::{CONTROLLERS, Failure, Id, Millis, Resource, Verb};
