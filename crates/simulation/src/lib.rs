@@ -24,9 +24,7 @@ mod workloads;
 
 use self::cluster::object::Object;
 pub use self::cluster::object::{Id, Resource};
-pub use self::cluster::{
-    Affected, Cluster, ClusterOptions, ReferenceKind, References, Source, readers_of,
-};
+pub use self::cluster::{Affected, Cluster, ClusterOptions, ReferenceKind, Source};
 use self::network::service;
 pub use self::nodes::declared_features::declared_features;
 pub use self::nodes::node::{NODES_MAX, new_node};

@@ -13,7 +13,7 @@ use std::time::Duration;
 use auth::authorize::rbac::Binding;
 use auth::user::ServiceAccountName;
 use registry::objects::{ObjectEntry, ObjectStore};
-use simulation::config::{ConfigStore, Suppliers};
+use simulation::config::ConfigStore;
 use simulation::{Cluster, Id, Resource};
 use storage::EventKind;
 use tokio::time::Instant;
@@ -38,18 +38,15 @@ const WORKLOADS: [Resource; 8] = [
     Resource::CronJob,
 ];
 
-/// The config that no pod waits for from the start. If a namespace already has a workload, nobody
-/// knows which hooks ran there, or which Secrets a dump has left out.
-pub(super) fn initial_suppliers(client: &Client) -> Suppliers {
-    let mut suppliers = Suppliers::default();
+/// If a namespace already has a workload at the start, nobody knows which hooks ran there, or which
+/// Secrets a dump has left out.
+pub(super) fn namespaces_with_workloads(client: &Client) -> BTreeSet<String> {
+    let mut namespaces = BTreeSet::new();
     for workloads in WORKLOADS.iter().filter_map(|it| client_for(client, *it).ok()) {
         let list = workloads.store.cache.peek_list();
-        let namespaces = list.entries.iter().map(|entry| &entry.object.metadata.namespace);
-        for namespace in namespaces.collect::<BTreeSet<_>>() {
-            suppliers.exempt(namespace);
-        }
+        namespaces.extend(list.entries.iter().map(|it| it.object.metadata.namespace.clone()));
     }
-    suppliers
+    namespaces
 }
 
 pub(super) fn is_policy(store: &ObjectStore) -> bool {
@@ -176,7 +173,7 @@ impl StartedAccounts {
                 if namespace.is_empty() && !rights.is_empty() {
                     cluster_wide.insert(account.clone());
                 }
-                if cluster.suppliers.add(namespace, rights) {
+                if cluster.add_write_rights(namespace, rights) {
                     widened.insert(namespace.to_owned());
                 }
             }
@@ -197,9 +194,7 @@ impl StartedAccounts {
         if new.is_empty() || !std::mem::take(&mut self.may_have_lost_rights) {
             return;
         }
-        let namespaces = cluster.ids(Resource::Namespace);
-        let older = namespaces.iter().map(|id| &*id.name).filter(|name| !new.contains(*name));
-        cluster.suppliers.confine_to(older);
+        cluster.withhold_write_rights_from(&new);
         self.due.append(&mut self.cluster_wide);
     }
 

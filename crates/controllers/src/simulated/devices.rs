@@ -2,7 +2,8 @@
 //! they are served.
 
 use registry::objects::{ObjectEntry, ObjectStore};
-use simulation::scheduler::{ClaimKind, DeviceClaims};
+use simulation::scheduler::ClaimKind;
+use simulation::{Affected, Cluster};
 use storage::EventKind;
 
 use crate::informer::InformerEvent;
@@ -16,26 +17,26 @@ pub(super) fn kind_of(store: &ObjectStore) -> Option<ClaimKind> {
     store.resource.is_typed().then_some(kind)
 }
 
-/// Applies an event to `claims`, and returns whether a pending pod may have become schedulable.
-pub(super) fn observe(claims: &mut DeviceClaims, event: &InformerEvent) -> bool {
+/// Applies an event to the cluster, if it is about claims or templates.
+pub(super) fn observe(cluster: &mut Cluster, event: &InformerEvent) -> Option<Affected> {
     match event {
-        InformerEvent::Changed(store, event) => kind_of(store)
-            .is_some_and(|kind| set(claims, kind, &event.current, event.kind == EventKind::Put)),
-        InformerEvent::All(store, list) => {
-            let Some(kind) = kind_of(store) else { return false };
-            claims.clear(kind);
-            for entry in list.entries.iter() {
-                set(claims, kind, entry, true);
-            }
-            true
+        InformerEvent::Changed(store, event) => {
+            let kind = kind_of(store)?;
+            let metadata = &event.current.object.metadata;
+            let is_usable = event.kind == EventKind::Put && is_usable(kind, &event.current);
+            Some(cluster.set_device_claim(kind, &metadata.namespace, &metadata.name, is_usable))
         }
-        InformerEvent::Unserved(_) => false,
+        InformerEvent::All(store, list) => {
+            let kind = kind_of(store)?;
+            let usable = list.entries.iter().filter(|entry| is_usable(kind, entry));
+            let names =
+                usable.map(|it| (&*it.object.metadata.namespace, &*it.object.metadata.name));
+            Some(cluster.replace_device_claims(kind, names))
+        }
+        InformerEvent::Unserved(_) => None,
     }
 }
 
-fn set(claims: &mut DeviceClaims, kind: ClaimKind, entry: &ObjectEntry, exists: bool) -> bool {
-    let metadata = &entry.object.metadata;
-    let is_usable =
-        exists && (kind == ClaimKind::Template || metadata.deletion_timestamp.is_none());
-    claims.set(kind, &metadata.namespace, &metadata.name, is_usable)
+fn is_usable(kind: ClaimKind, entry: &ObjectEntry) -> bool {
+    kind == ClaimKind::Template || entry.object.metadata.deletion_timestamp.is_none()
 }

@@ -65,12 +65,12 @@ pub fn start<'a>(
             rules,
             signer,
             config,
+            exempt_namespaces: accounts::namespaces_with_workloads(client),
             has_all_pod_events: settings.has_pod_events,
             finds_spec_errors: settings.finds_spec_errors,
             has_ipv6,
         };
-        let mut cluster = Cluster::new(*client.features(), options);
-        cluster.suppliers = accounts::initial_suppliers(client);
+        let cluster = Cluster::new(*client.features(), options);
 
         for resource in Resource::all().filter(|resource| !resource.is_optional()) {
             client_for(client, resource)?;

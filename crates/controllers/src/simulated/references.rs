@@ -1,9 +1,9 @@
 //! Gives the simulation the objects that it reads but never writes, such as CSIDrivers, in
 //! whichever version they are served.
 
+use registry::objects::ObjectStore;
 use registry::objects::parts::without_managed_fields;
-use registry::objects::{ObjectEntry, ObjectStore};
-use simulation::{ReferenceKind, References};
+use simulation::{Affected, Cluster, ReferenceKind};
 use storage::EventKind;
 
 use crate::informer::InformerEvent;
@@ -20,27 +20,26 @@ pub(super) fn kind_of(store: &ObjectStore) -> Option<ReferenceKind> {
     store.resource.is_typed().then_some(kind)
 }
 
-/// Applies an event to `references`, and returns the kind that has changed.
-pub(super) fn observe(references: &mut References, event: &InformerEvent) -> Option<ReferenceKind> {
-    let (InformerEvent::Changed(store, _) | InformerEvent::All(store, _)) = event else {
-        return None;
-    };
-    let kind = kind_of(store)?;
-    let set = |references: &mut References, entry: &ObjectEntry, exists: bool| {
-        let value = exists.then(|| without_managed_fields(&entry.object, &store.resource));
-        references.set(kind, &entry.object.metadata.namespace, &entry.object.metadata.name, value);
-    };
+/// Applies an event to the cluster, if it is about one of these kinds.
+pub(super) fn observe(cluster: &mut Cluster, event: &InformerEvent) -> Option<Affected> {
     match event {
-        InformerEvent::Changed(_, event) => {
-            set(references, &event.current, event.kind == EventKind::Put);
+        InformerEvent::Changed(store, event) => {
+            let kind = kind_of(store)?;
+            let object = &event.current.object;
+            let value = (event.kind == EventKind::Put)
+                .then(|| without_managed_fields(object, &store.resource));
+            let metadata = &object.metadata;
+            Some(cluster.set_reference(kind, &metadata.namespace, &metadata.name, value))
         }
-        InformerEvent::All(_, list) => {
-            references.reset(kind);
-            for entry in list.entries.iter() {
-                set(references, entry, true);
-            }
+        InformerEvent::All(store, list) => {
+            let kind = kind_of(store)?;
+            let objects = list.entries.iter().map(|entry| {
+                let metadata = &entry.object.metadata;
+                let value = without_managed_fields(&entry.object, &store.resource);
+                (&*metadata.namespace, &*metadata.name, value)
+            });
+            Some(cluster.replace_references(kind, objects))
         }
-        InformerEvent::Unserved(_) => {}
+        InformerEvent::Unserved(_) => None,
     }
-    Some(kind)
 }

@@ -201,10 +201,9 @@ impl Runner {
     }
 
     fn observe(&mut self, event: InformerEvent) {
-        self.rounds.is_wanted |= devices::observe(&mut self.cluster.device_claims, &event);
-
-        if let Some(kind) = references::observe(&mut self.cluster.references, &event) {
-            let affected = simulation::readers_of(&self.cluster, kind);
+        let by_input = devices::observe(&mut self.cluster, &event)
+            .or_else(|| references::observe(&mut self.cluster, &event));
+        if let Some(affected) = by_input {
             self.rounds.is_wanted |= affected.may_fit;
             self.enqueue(affected.ids, None);
         }
@@ -252,7 +251,6 @@ impl Runner {
     fn replace(&mut self, id: &Id, source: Option<Source>) {
         if id.resource == Resource::Namespace && source.is_none() {
             self.accounts.forget_namespace(&id.name);
-            self.cluster.suppliers.forget(&id.name);
         } else if id.resource == Resource::Namespace && !self.cluster.contains(id) {
             self.accounts.add_namespace(&id.name);
         }

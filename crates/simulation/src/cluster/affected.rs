@@ -134,8 +134,7 @@ pub(crate) fn by_change(cluster: &Cluster, old: Option<&Object>, new: Option<&Ob
 }
 
 /// Returns what must be reconciled or rescheduled after an object of this kind has changed.
-#[must_use]
-pub fn readers_of(cluster: &Cluster, kind: ReferenceKind) -> Affected {
+pub(super) fn readers_of(cluster: &Cluster, kind: ReferenceKind) -> Affected {
     if kind != ReferenceKind::AttributesClass {
         return Affected { may_fit: true, ..Affected::default() };
     }

@@ -4,6 +4,7 @@
 pub(crate) mod affected;
 pub(crate) mod content;
 mod index;
+mod inputs;
 pub(crate) mod labels;
 mod members;
 pub(crate) mod object;
@@ -23,6 +24,7 @@ use serde_json::Value;
 use self::content::{LazyJson, ParsedQueue};
 use self::members::IndexMembers;
 use self::object::{Id, Object, Resource};
+use self::references::References;
 
 use crate::config::{ConfigStore, Suppliers};
 use crate::credentials::Signer;
@@ -31,10 +33,10 @@ use crate::scheduler::devices::DeviceClaims;
 use crate::scheduler::verdicts::SchedulerCache;
 use crate::steering::rules::Rules;
 
-pub use self::affected::{Affected, readers_of};
+pub use self::affected::Affected;
 pub use self::content::Source;
 pub(crate) use self::index::Index;
-pub use self::references::{ReferenceKind, References};
+pub use self::references::ReferenceKind;
 
 /// The objects that controllers read.
 #[derive(Debug, Default)]
@@ -53,8 +55,8 @@ pub struct Cluster {
     pub(crate) signer: AssertUnwindSafe<Option<Arc<dyn Signer>>>,
     /// The Secrets and ConfigMaps. Without them, no pod waits for one.
     pub(crate) config: AssertUnwindSafe<Option<Arc<dyn ConfigStore>>>,
-    /// The config that no pod waits for, which the caller keeps up to date.
-    pub suppliers: Suppliers,
+    /// The config that no pod waits for.
+    pub(crate) suppliers: Suppliers,
     /// The objects. The indexes refer to an object by its position (slot) here. An update keeps the
     /// slot, so most updates leave the indexes unchanged.
     slots: Vec<Option<Box<Object>>>,
@@ -66,10 +68,10 @@ pub struct Cluster {
     /// Maps each node's pod count and name to its position in `slots`, so the emptiest node is
     /// first.
     by_load: BTreeMap<(usize, String), usize>,
-    /// The ResourceClaims and templates, which the caller keeps up to date.
-    pub device_claims: DeviceClaims,
-    /// The read-only objects, such as CSINodes and PodGroups, which the caller keeps up to date.
-    pub references: References,
+    /// The ResourceClaims and templates.
+    pub(crate) device_claims: DeviceClaims,
+    /// The read-only objects, such as CSINodes and PodGroups.
+    pub(crate) references: References,
     pub(crate) parsed: ParsedQueue,
     pub(crate) verdicts: AssertUnwindSafe<Mutex<SchedulerCache>>,
     index: BTreeMap<Index, IndexMembers>,
@@ -87,6 +89,8 @@ pub struct ClusterOptions {
     pub signer: Option<Arc<dyn Signer>>,
     /// The Secrets and ConfigMaps. Without them, no pod waits for one.
     pub config: Option<Arc<dyn ConfigStore>>,
+    /// The namespaces whose past is unknown, so that no pod there waits for config.
+    pub exempt_namespaces: BTreeSet<String>,
     /// Whether routine pod events are recorded however many pods there are.
     pub has_all_pod_events: bool,
     /// Whether a malformed image, or a probe's unknown port, holds up a container.
@@ -104,6 +108,7 @@ impl Cluster {
             rules: options.rules,
             signer: AssertUnwindSafe(options.signer),
             config: AssertUnwindSafe(options.config),
+            suppliers: Suppliers::new(options.exempt_namespaces),
             has_all_pod_events: options.has_all_pod_events,
             finds_spec_errors: options.finds_spec_errors,
             has_ipv6: options.has_ipv6,
@@ -115,6 +120,10 @@ impl Cluster {
     /// caller decides when to retry the unscheduled pods.
     pub fn set(&mut self, id: &Id, source: Option<Source>) -> Affected {
         self.drop_oldest_parsed_json();
+        if id.resource == Resource::Namespace && source.is_none() {
+            self.suppliers.forget(&id.name);
+        }
+
         let content = source.map(|source| match id.resource {
             // Keep these resources parsed, because a single reconcile may read all their objects.
             Resource::Node

@@ -22,16 +22,22 @@ pub enum ReferenceKind {
 
 /// The objects of each served kind, by namespace and name.
 #[derive(Debug, Default)]
-pub struct References(BTreeMap<ReferenceKind, BTreeMap<(String, String), Value>>);
+pub(crate) struct References(BTreeMap<ReferenceKind, BTreeMap<(String, String), Value>>);
 
 impl References {
     /// Marks a kind as served by the API server, and clears its cached objects.
-    pub fn reset(&mut self, kind: ReferenceKind) {
+    pub(crate) fn reset(&mut self, kind: ReferenceKind) {
         self.0.insert(kind, BTreeMap::new());
     }
 
     /// Adds, replaces or removes an object.
-    pub fn set(&mut self, kind: ReferenceKind, namespace: &str, name: &str, value: Option<Value>) {
+    pub(crate) fn set(
+        &mut self,
+        kind: ReferenceKind,
+        namespace: &str,
+        name: &str,
+        value: Option<Value>,
+    ) {
         let objects = self.0.entry(kind).or_default();
         let key = (namespace.to_owned(), name.to_owned());
         match value {

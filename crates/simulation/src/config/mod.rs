@@ -1,7 +1,7 @@
 //! The Secrets and ConfigMaps that pods need, together called *config*.
 //!
 //! A pod waits for config that is missing, unless a program that is only simulated might have
-//! supplied it. [`Suppliers`] knows what those programs may write.
+//! supplied it. `Suppliers` knows what those programs may write.
 
 pub(crate) mod awaited;
 pub(crate) mod missing;
@@ -10,7 +10,8 @@ mod suppliers;
 
 use std::fmt::Debug;
 
-pub use self::suppliers::{Suppliers, WriteRights};
+pub(crate) use self::suppliers::Suppliers;
+pub use self::suppliers::WriteRights;
 use crate::Id;
 
 /// A kind of config.

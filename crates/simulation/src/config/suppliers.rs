@@ -35,15 +35,19 @@ impl WriteRights {
 /// The rights that programs have ever had, by namespace. They outlive their roles, because Helm
 /// deletes a hook's role before it creates the pods that need the hook's Secret.
 #[derive(Debug, Default)]
-pub struct Suppliers {
+pub(crate) struct Suppliers {
     rights: BTreeMap<String, WriteRights>,
     /// The namespaces whose past is unknown, so that any config may have been there.
     exempt: BTreeSet<String>,
 }
 
 impl Suppliers {
+    pub(crate) fn new(exempt: BTreeSet<String>) -> Self {
+        Self { rights: BTreeMap::new(), exempt }
+    }
+
     /// Adds rights in a namespace, or in all if it is empty. Returns whether any of them is new.
-    pub fn add(&mut self, namespace: &str, rights: WriteRights) -> bool {
+    pub(crate) fn add(&mut self, namespace: &str, rights: WriteRights) -> bool {
         if rights.is_empty() {
             return false;
         }
@@ -54,7 +58,7 @@ impl Suppliers {
     }
 
     /// Turns the rights in all namespaces into rights in these only.
-    pub fn confine_to<'a>(&mut self, namespaces: impl Iterator<Item = &'a str>) {
+    pub(crate) fn confine_to<'a>(&mut self, namespaces: impl Iterator<Item = &'a str>) {
         let Some(everywhere) = self.rights.remove(ALL) else { return };
         for namespace in namespaces {
             self.add(namespace, everywhere.clone());
@@ -62,14 +66,9 @@ impl Suppliers {
     }
 
     /// Forgets the rights in a deleted namespace, because what was written there is gone.
-    pub fn forget(&mut self, namespace: &str) {
+    pub(crate) fn forget(&mut self, namespace: &str) {
         self.rights.remove(namespace);
         self.exempt.remove(namespace);
-    }
-
-    /// Lets no pod in this namespace wait.
-    pub fn exempt(&mut self, namespace: &str) {
-        self.exempt.insert(namespace.to_owned());
     }
 
     pub(super) fn is_exempt(&self, namespace: &str) -> bool {

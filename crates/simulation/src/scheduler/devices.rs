@@ -19,11 +19,17 @@ pub enum ClaimKind {
 
 /// The claims and templates that pods can use, by kind, namespace and name.
 #[derive(Debug, Default)]
-pub struct DeviceClaims(BTreeSet<(ClaimKind, String, String)>);
+pub(crate) struct DeviceClaims(BTreeSet<(ClaimKind, String, String)>);
 
 impl DeviceClaims {
     /// Adds or removes a claim or template. Returns whether it has become usable.
-    pub fn set(&mut self, kind: ClaimKind, namespace: &str, name: &str, is_usable: bool) -> bool {
+    pub(crate) fn set(
+        &mut self,
+        kind: ClaimKind,
+        namespace: &str,
+        name: &str,
+        is_usable: bool,
+    ) -> bool {
         let key = (kind, namespace.to_owned(), name.to_owned());
         if !is_usable {
             self.0.remove(&key);
@@ -32,7 +38,7 @@ impl DeviceClaims {
     }
 
     /// Removes all claims, or all templates.
-    pub fn clear(&mut self, kind: ClaimKind) {
+    pub(crate) fn clear(&mut self, kind: ClaimKind) {
         self.0.retain(|key| key.0 != kind);
     }
 

@@ -35,7 +35,7 @@ use crate::reconcile::event;
 use crate::volumes::{ephemeral, volume};
 use crate::{ReconcilePass, Verb};
 
-pub use self::devices::{ClaimKind, DeviceClaims};
+pub use self::devices::ClaimKind;
 pub use self::waiting::{Offer, Round};
 
 const CLAIM_TAKEN: &str =

@@ -153,7 +153,7 @@ fn a_pod_waits_for_its_resource_claim_and_template() {
     model.add_pod("p", json!({ "resourceClaims": claims }));
     for kind in [ClaimKind::Claim, ClaimKind::Template] {
         assert_eq!(model.settled_pods_per_node(), [0; 4]);
-        model.may_fit = model.cluster.device_claims.set(kind, "n", "gpu", true);
+        model.may_fit = model.cluster.set_device_claim(kind, "n", "gpu", true).may_fit;
     }
     assert_eq!(model.settled_pods_per_node(), [1, 0, 0, 0]);
 }

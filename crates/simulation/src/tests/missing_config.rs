@@ -362,8 +362,8 @@ fn a_supplier_counts_only_for_its_namespace_kind_and_names() {
         let mut model = Scene::new("", &mounting_absent()).model;
         let mut rights = WriteRights::default();
         rights.add(kind, names);
-        assert!(model.cluster.suppliers.add(namespace, rights.clone()));
-        assert!(!model.cluster.suppliers.add(namespace, rights));
+        assert!(model.cluster.add_write_rights(namespace, rights.clone()));
+        assert!(!model.cluster.add_write_rights(namespace, rights));
         model.enqueue(model.cluster.pods_awaiting_any(namespace).collect());
         model.wait(1000);
         assert_eq!(model.ready_pods(), i64::from(starts), "{namespace} {kind:?} {names:?}");

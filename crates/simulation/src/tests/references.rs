@@ -32,8 +32,7 @@ fn csi_node(driver: &str, count: u32) -> Value {
 impl ClusterModel {
     fn put_reference(&mut self, kind: ReferenceKind, name: &str, value: Value) {
         let namespace = if matches!(kind, Capacity | PodGroup) { "n" } else { "" };
-        self.cluster.references.set(kind, namespace, name, Some(value));
-        let affected = crate::cluster::readers_of(&self.cluster, kind);
+        let affected = self.cluster.set_reference(kind, namespace, name, Some(value));
         self.enqueue(affected.ids);
         self.may_fit |= affected.may_fit;
     }
@@ -147,7 +146,7 @@ fn two_claims_of_a_pod_need_two_free_volumes() {
 fn a_claim_waits_for_an_attributes_class_of_its_driver() {
     let mut model = ClusterModel::new(0);
     model.add_class(DRIVER, "Immediate");
-    model.cluster.references.reset(AttributesClass);
+    model.cluster.replace_references(AttributesClass, []);
     let mut spec = claim();
     spec.set("volumeAttributesClassName", "gold");
     let id = model.add(Resource::Claim, "a", &spec);
