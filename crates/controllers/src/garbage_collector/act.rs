@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use storage::cache::Freshness;
 
 use super::events::{FOREGROUND, ORPHAN};
-use super::graph::{DeletedOwners, Dependents, Job, ObjectRef, Task, Uid};
+use super::graph::{Dependents, Job, ObjectRef, OwnerHistory, Task, Uid};
 use super::recent_deletions::RecentDeletions;
 use super::remote_lists::{RemoteLists, RemoteObject};
 use super::remote_owners::RemoteOwners;
@@ -115,8 +115,8 @@ impl Actor {
         };
 
         let done = match job {
-            Job::Check { object_ref, dependents, deleted_owners } => {
-                self.check(&resource_client, uid, object_ref, *dependents, deleted_owners).await
+            Job::Check { object_ref, dependents, history } => {
+                self.check(&resource_client, uid, object_ref, *dependents, history).await
             }
             Job::Finish { object_ref } => {
                 change(&resource_client, uid, object_ref, |it| remove_finalizer(it, FOREGROUND))
@@ -145,7 +145,7 @@ impl Actor {
         uid: &Uid,
         object_ref: &ObjectRef,
         dependents: Dependents,
-        deleted_owners: &DeletedOwners,
+        history: &OwnerHistory,
     ) -> Result<Outcome, Status> {
         let Some(live) = live(&resource_client.store, object_ref).await? else {
             return Ok(Outcome::Done);
@@ -158,13 +158,14 @@ impl Actor {
         let mut owners = Vec::new();
         for owner in &found.owner_references {
             let uid = Uid::from(owner.uid.as_str());
-            let deleted = deleted_owners.get(&uid);
+            let deleted = history.deleted.get(&uid);
             let is_deleted =
                 deleted.is_some_and(|it| it.was_found_by(owner, &object_ref.namespace));
             let state = match self.look_up(owner, &object_ref.namespace).await? {
                 OwnerState::Unknown if is_deleted => OwnerState::Absent,
                 state => state,
             };
+            let state = history.state_of(&uid, state);
             owners.push((uid, state));
         }
 

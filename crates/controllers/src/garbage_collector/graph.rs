@@ -89,11 +89,19 @@ const CYCLE_SEARCH_MAX: usize = 1_000;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Job {
     /// Look up the owners, and act on [`super::verdict::judge`].
-    Check { object_ref: ObjectRef, dependents: Dependents, deleted_owners: DeletedOwners },
+    Check { object_ref: ObjectRef, dependents: Dependents, history: OwnerHistory },
     /// No dependent blocks any more: remove the finalizer.
     Finish { object_ref: ObjectRef },
     /// Remove the owner reference from each dependent, then remove the finalizer.
     Orphan { object_ref: ObjectRef, dependents: Vec<(Uid, ObjectRef)> },
+}
+
+/// What has happened to an object's owners that a lookup may no longer show.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct OwnerHistory {
+    pub(super) deleted: DeletedOwners,
+    /// The owners whose foreground deletion has begun since the object was last checked.
+    pub(super) in_foreground: BTreeSet<Uid>,
 }
 
 /// Whether an object has dependents.
@@ -121,6 +129,9 @@ pub(super) struct Graph {
     prefixes: BTreeSet<Arc<str>>,
     /// A deleted owner is remembered for as long as it has dependents.
     deleted: DeletedOwners,
+    /// By dependent, the owners whose foreground deletion does not wait for it. Such a deletion can
+    /// end before the dependent is checked, so it is remembered until then.
+    foreground_owners: BTreeMap<Uid, BTreeSet<Uid>>,
     tasks: BTreeSet<Task>,
 }
 
@@ -139,6 +150,9 @@ impl Graph {
         }
         if has_new_owners && !node.owners.is_empty() {
             self.tasks.insert(Task::Check(Arc::clone(uid)));
+            for owner in &node.owners {
+                self.remember_foreground_deletion(&owner.uid, uid);
+            }
         }
 
         self.prefixes.insert(Arc::clone(&node.object_ref.prefix));
@@ -173,6 +187,7 @@ impl Graph {
     /// Removes an object that is deleted or no longer watched.
     pub(super) fn forget(&mut self, uid: &Uid) {
         let Some(node) = self.nodes.remove(uid) else { return };
+        self.foreground_owners.remove(uid);
         self.unlink(uid, &node.owners);
         self.forget_deleted(&node.owners);
         self.check_dependents(uid);
@@ -202,6 +217,14 @@ impl Graph {
 
     pub(super) fn requeue(&mut self, task: Task) {
         self.tasks.insert(task);
+    }
+
+    /// Records that a check has decided about an object. A check that was queued meanwhile may be
+    /// for a later deletion, so it keeps what is remembered.
+    pub(super) fn end_check(&mut self, uid: &Uid) {
+        if !self.tasks.contains(&Task::Check(Arc::clone(uid))) {
+            self.foreground_owners.remove(uid);
+        }
     }
 
     /// The next job, skipping tasks that are in flight.
@@ -273,13 +296,15 @@ impl Graph {
                 let deleted =
                     owners.iter().filter_map(|owner| self.deleted.get_key_value(&owner.uid));
                 let object_ref = object_ref.clone();
-                let deleted_owners =
+                let deleted =
                     deleted.map(|(uid, owner)| (Arc::clone(uid), Arc::clone(owner))).collect();
-                Some(Job::Check {
-                    object_ref,
-                    dependents: self.dependents_state(uid),
-                    deleted_owners,
-                })
+                // A second request can turn a foreground deletion into one that keeps the dependents.
+                let in_foreground = self.foreground_owners.get(uid).into_iter().flatten();
+                let in_foreground = in_foreground
+                    .filter(|owner| self.phase_of(owner) != Some(DeletionPhase::Orphaning));
+                let history =
+                    OwnerHistory { deleted, in_foreground: in_foreground.cloned().collect() };
+                Some(Job::Check { object_ref, dependents: self.dependents_state(uid), history })
             }
             Task::Finish(uid) => self.finish(uid),
             Task::Orphan(uid) => {
@@ -352,8 +377,21 @@ impl Graph {
             }
             DeletionPhase::Foreground => {
                 self.check_dependents(uid);
+                for dependent in Vec::from_iter(self.dependents.of(uid).cloned()) {
+                    self.remember_foreground_deletion(uid, &dependent);
+                }
                 self.tasks.insert(Task::Finish(Arc::clone(uid)));
             }
+        }
+    }
+
+    /// If `owner` is in a foreground deletion that does not wait for `dependent`, remembers that.
+    fn remember_foreground_deletion(&mut self, owner: &Uid, dependent: &Uid) {
+        if self.phase_of(owner) == Some(DeletionPhase::Foreground)
+            && !self.blocking.contains(owner, dependent)
+        {
+            let owners = self.foreground_owners.entry(Arc::clone(dependent)).or_default();
+            owners.insert(Arc::clone(owner));
         }
     }
 

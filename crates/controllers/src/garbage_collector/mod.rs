@@ -312,6 +312,10 @@ impl Collector {
             self.failed.done(&task);
         }
 
+        if let (Task::Check(uid), Outcome::Done | Outcome::OwnersMissing(_)) = (&task, &outcome) {
+            self.graph.end_check(uid);
+        }
+
         match outcome {
             Outcome::Done => {
                 // The deletion of an owner whose kind is not watched yet causes no event.

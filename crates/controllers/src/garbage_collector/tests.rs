@@ -66,6 +66,9 @@ impl ModelCluster {
         let mut steps = 0;
         while let Some((task, job)) = self.graph.next(&BTreeSet::new()) {
             self.perform(&task, job);
+            if let Task::Check(uid) = &task {
+                self.graph.end_check(uid);
+            }
             steps += 1;
             assert!(steps < STEPS_MAX, "it never ends");
         }
@@ -82,12 +85,17 @@ impl ModelCluster {
                 }
                 self.remove(uid);
             }
-            Job::Check { dependents, .. } => {
+            Job::Check { dependents, history, .. } => {
                 let Some(node) = self.objects.get(uid) else { return };
                 let owners: Vec<_> = node
                     .owners
                     .iter()
-                    .map(|owner| (Arc::clone(&owner.uid), self.state(&owner.uid)))
+                    .map(|owner| {
+                        (
+                            Arc::clone(&owner.uid),
+                            history.state_of(&owner.uid, self.state(&owner.uid)),
+                        )
+                    })
                     .collect();
                 let is_terminating = node.phase != DeletionPhase::Live;
                 let propagation = Propagation::Background;
@@ -122,6 +130,45 @@ impl ModelCluster {
 
     fn names(&self) -> Vec<&str> {
         self.objects.keys().map(|uid| &**uid).collect()
+    }
+}
+
+/// The owners in whose foreground deletion the next job takes its object to be.
+fn foreground_owners_of_next_check(graph: &mut Graph) -> Vec<Uid> {
+    let mut jobs = std::iter::from_fn(|| graph.next(&BTreeSet::new()));
+    let found = jobs.find_map(|(_, job)| match job {
+        Job::Check { history, .. } => Some(history.in_foreground),
+        _ => None,
+    });
+    Vec::from_iter(found.unwrap())
+}
+
+#[test]
+fn a_foreground_deletion_is_remembered_until_the_dependent_is_checked() {
+    for (last_phase, is_remembered) in [
+        (None, true),
+        (Some(DeletionPhase::Terminating), true),
+        (Some(DeletionPhase::Orphaning), false),
+    ] {
+        let [owner, child] = ["owner", "child"].map(uid);
+        let mut cluster = ModelCluster::default();
+        cluster.add("owner", &[]);
+        cluster.add("child", &[("owner", false)]);
+        assert_eq!(foreground_owners_of_next_check(&mut cluster.graph), []);
+
+        // The check that began before the deletion ends only afterwards.
+        cluster.delete(&owner, Propagation::Foreground);
+        match last_phase {
+            Some(phase) => cluster.put(&owner, Node { phase, ..cluster.objects[&owner].clone() }),
+            None => cluster.remove(&owner),
+        }
+        cluster.graph.end_check(&child);
+        let expected = Vec::from_iter(is_remembered.then_some(owner));
+        assert_eq!(foreground_owners_of_next_check(&mut cluster.graph), expected);
+
+        cluster.graph.end_check(&child);
+        cluster.graph.requeue(Task::Check(child));
+        assert_eq!(foreground_owners_of_next_check(&mut cluster.graph), []);
     }
 }
 

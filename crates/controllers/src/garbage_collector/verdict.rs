@@ -1,6 +1,6 @@
 //! Decides what to do with an object, given the state of its owners. Pure.
 
-use super::graph::{Dependents, Uid};
+use super::graph::{Dependents, OwnerHistory, Uid};
 use registry::options::Propagation;
 
 /// The result of looking up an owner.
@@ -22,6 +22,15 @@ pub(super) enum OwnerState {
     Orphaning,
     /// The owner's kind is not served, or the owner cannot be read.
     Unknown,
+}
+
+impl OwnerHistory {
+    /// Corrects the result of an owner's lookup. If its foreground deletion has yet to reach the
+    /// object, the owner counts as waiting, even if it is gone or held only by another finalizer.
+    pub(super) fn state_of(&self, owner: &Uid, found: OwnerState) -> OwnerState {
+        let is_known = matches!(found, OwnerState::Present | OwnerState::Absent);
+        if is_known && self.in_foreground.contains(owner) { OwnerState::Waiting } else { found }
+    }
 }
 
 /// The object being checked.

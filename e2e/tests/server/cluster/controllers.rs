@@ -62,6 +62,35 @@ fn a_quota_keeps_every_digit_of_a_huge_limit() {
     server.wait_for_object(&format!("{quotas}/a"), |quota| quota["status"]["hard"] == hard);
 }
 
+#[test]
+fn a_foreground_deletion_reaches_dependents_that_do_not_block_it() {
+    let server = Running::with(&["--controllers=garbage-collector"]);
+    let create = |name: &str, owner: Option<(&Value, bool)>, is_held: bool| {
+        let references = owner.map(|(owner, blocks)| {
+            let metadata = &owner["metadata"];
+            json!([{ "apiVersion": "v1", "kind": "ConfigMap", "name": metadata["name"],
+                "uid": metadata["uid"], "blockOwnerDeletion": blocks }])
+        });
+        let finalizers = is_held.then_some(["example.com/hold"]);
+        let metadata =
+            json!({ "name": name, "ownerReferences": references, "finalizers": finalizers });
+        server.create(CONFIG_MAPS, json!({ "metadata": metadata }))
+    };
+
+    for round in 0..10 {
+        let [top, middle, bottom] = ["top", "middle", "bottom"].map(|it| format!("{it}{round}"));
+        let owner = create(&top, None, round % 2 == 0);
+        let dependent = create(&middle, Some((&owner, false)), false);
+        create(&bottom, Some((&dependent, true)), true);
+
+        server.delete_with(&format!("{CONFIG_MAPS}/{top}"), "Foreground");
+        let is_terminating = |it: &Value| it["metadata"]["deletionTimestamp"].is_string();
+        server.wait_for_object(&format!("{CONFIG_MAPS}/{bottom}"), is_terminating);
+        let waiting = server.find(&format!("{CONFIG_MAPS}/{middle}")).unwrap();
+        assert_eq!(waiting["metadata"]["finalizers"], json!(["foregroundDeletion"]));
+    }
+}
+
 /// If the quota's usage were unknown, the aggregated server would deny every create.
 #[test]
 fn the_usage_of_an_aggregated_resource_is_zero_with_a_warning() {
