@@ -1,6 +1,7 @@
 //! Removes the protection finalizer from terminating PVCs, PVs, VolumeAttributesClasses and
 //! PodGroups once they are unused. The admission plugins StorageObjectInUseProtection and
-//! PodGroupProtection add it.
+//! PodGroupProtection add it. If a write removes it before the deletion, it is added again, except
+//! to a PodGroup.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -26,6 +27,8 @@ pub(super) struct Protected {
     group: &'static str,
     plural: &'static str,
     finalizer: &'static str,
+    /// Whether an object that is not being deleted gets the finalizer back.
+    is_restored: bool,
     /// Selects the resources to watch: the protected resource, and the resources that can refer to
     /// it.
     watches: fn(&ObjectStore) -> bool,
@@ -42,6 +45,7 @@ pub(super) const CLAIMS: Protected = Protected {
     group: "",
     plural: "persistentvolumeclaims",
     finalizer: "kubernetes.io/pvc-protection",
+    is_restored: true,
     watches: |it| holds(it, "", "persistentvolumeclaims") || holds(it, "", "pods"),
     is_relevant: |store, change| !holds(store, "", "pods") || changes_protection(store, change),
     used: |client, namespace| {
@@ -63,6 +67,7 @@ pub(super) const VOLUMES: Protected = Protected {
     group: "",
     plural: "persistentvolumes",
     finalizer: "kubernetes.io/pv-protection",
+    is_restored: true,
     watches: |it| holds(it, "", "persistentvolumes"),
     is_relevant: |_, _| true,
     used: |_, _| BTreeSet::new(),
@@ -73,6 +78,7 @@ pub(super) const CLASSES: Protected = Protected {
     group: "storage.k8s.io",
     plural: "volumeattributesclasses",
     finalizer: "kubernetes.io/vac-protection",
+    is_restored: true,
     watches: |it| {
         holds(it, "storage.k8s.io", "volumeattributesclasses")
             || holds(it, "", "persistentvolumeclaims")
@@ -90,6 +96,7 @@ pub(super) const POD_GROUPS: Protected = Protected {
     group: "scheduling.k8s.io",
     plural: "podgroups",
     finalizer: "scheduling.k8s.io/podgroup-protection",
+    is_restored: false,
     watches: |it| holds(it, "scheduling.k8s.io", "podgroups") || holds(it, "", "pods"),
     is_relevant: |_, _| true,
     used: |client, namespace| referenced_names(client, "pods", namespace, used_group),
@@ -151,6 +158,22 @@ impl Controller {
         }
         unused
     }
+
+    fn lacks_protection(&self, entry: &ObjectEntry) -> bool {
+        let metadata = &entry.object.metadata;
+        self.protected.is_restored
+            && metadata.deletion_timestamp.is_none()
+            && !metadata.finalizers.iter().any(|it| it == self.protected.finalizer)
+    }
+
+    /// Returns the object with the finalizer, unless it has that already or is being deleted.
+    fn with_protection(&self, live: &Value) -> Option<Value> {
+        let finalizer = self.protected.finalizer;
+        let mut object = live.clone();
+        let is_protected = metadata::finalizers(live).iter().any(|it| it == finalizer);
+        object["metadata"].push_item("finalizers", finalizer.into());
+        (!is_protected && !metadata::is_being_deleted(live)).then_some(object)
+    }
 }
 
 impl Reconciler for Controller {
@@ -159,6 +182,14 @@ impl Reconciler for Controller {
             && !(self.protected.is_relevant)(store, change)
         {
             return;
+        }
+
+        if let InformerEvent::Changed(store, _) | InformerEvent::All(store, _) = event
+            && holds(store, self.protected.group, self.protected.plural)
+        {
+            for entry in event.entries().iter().filter(|entry| self.lacks_protection(entry)) {
+                queue.add(entry.key.as_str());
+            }
         }
 
         let is_creation = matches!(event, InformerEvent::Changed(_, it)
@@ -182,16 +213,25 @@ impl Reconciler for Controller {
 
     fn reconcile<'a>(&'a self, key: &'a str, attempt: &'a Attempt<'a>) -> Reconciling<'a> {
         Box::pin(async move {
-            let entry = self.unused.lock().get(key).cloned();
-            if let Some(entry) = entry.filter(|entry| self.objects.is_current(entry))
-                && let Some(objects) =
-                    PreferredClient::of(&self.objects.client, &self.objects.store)
-            {
-                let found = &entry.object.metadata;
-                let context = objects.context(FIELD_MANAGER, (&found.namespace, &found.name));
-                let change = |it: &mut Value| remove_finalizer(it, self.protected.finalizer);
+            let ResourceClient { client, store } = &self.objects;
+            let Some((entry, objects)) =
+                store.cache.peek(key).zip(PreferredClient::of(client, store))
+            else {
+                return Ok(Outcome::Done);
+            };
+
+            let finalizer = self.protected.finalizer;
+            let found = &entry.object.metadata;
+            let context = objects.context(FIELD_MANAGER, (&found.namespace, &found.name));
+            let is_unused =
+                self.unused.lock().get(key).is_some_and(|seen| seen.modified == entry.modified);
+            if is_unused {
+                let change = |it: &mut Value| remove_finalizer(it, finalizer);
                 let write = Write::Edit { uid: Some(&found.uid), change: &change };
                 attempt.write(&context, write).await?;
+            } else if self.lacks_protection(&entry) {
+                let protect = |live: &Value| self.with_protection(live);
+                attempt.restore(&context, finalizer, Write::Correct(&protect)).await?;
             }
             Ok(Outcome::Done)
         })

@@ -63,6 +63,31 @@ fn a_quota_keeps_every_digit_of_a_huge_limit() {
 }
 
 #[test]
+fn a_claim_and_a_volume_get_their_protection_back() {
+    let server = Running::new();
+    let modes = ["ReadWriteOnce"];
+    let size = json!({ "storage": "1Gi" });
+    let claim = json!({ "accessModes": modes, "resources": { "requests": size } });
+    let volume = json!({ "accessModes": modes, "capacity": size, "hostPath": { "path": "/a" } });
+    for (collection, spec, finalizer) in [
+        (
+            "/api/v1/namespaces/default/persistentvolumeclaims",
+            claim,
+            "kubernetes.io/pvc-protection",
+        ),
+        ("/api/v1/persistentvolumes", volume, "kubernetes.io/pv-protection"),
+    ] {
+        let path = format!("{collection}/a");
+        let mut object =
+            server.create(collection, json!({ "metadata": { "name": "a" }, "spec": spec }));
+        object["metadata"] = json!({ "name": "a", "finalizers": ["example.com/own"] });
+        assert_eq!(server.send("PUT", &path, object).0, 200);
+        let expected = json!(["example.com/own", finalizer]);
+        server.wait_for_object(&path, |object| object["metadata"]["finalizers"] == expected);
+    }
+}
+
+#[test]
 fn a_foreground_deletion_reaches_dependents_that_do_not_block_it() {
     let server = Running::with(&["--controllers=garbage-collector"]);
     let create = |name: &str, owner: Option<(&Value, bool)>, is_held: bool| {
