@@ -22,7 +22,7 @@ use std::time::Duration;
 use api::status::Status;
 use futures_util::future::BoxFuture;
 use kinds::admission::quota::charge_status;
-use kinds::admission::quota::{Amounts, Counted, added, charge, concerns};
+use kinds::admission::quota::{Amounts, Counted, added, charge, concerns, with_known_count};
 use registry::admission::{Admitting, Attributes, Operation, Phase, Plugin, Reservation};
 use registry::errors::try_again_later;
 use registry::objects::{ObjectEntry, ObjectStore, metadata, undo};
@@ -313,11 +313,19 @@ impl Plugin for ResourceQuota {
 
             let is_status = old.is_some() && request.subresource == "status";
             let charge = if is_status { charge_status } else { charge };
+            // This server's controller gives no usage to a resource that is not served. If a CRD
+            // has added the resource since the last count, this is its first object.
+            let charge = |quota: &Value, delta: &Amounts| {
+                if request.resource.is_typed() || !self.0.can_recount(quota) {
+                    return charge(quota, counted, object, delta);
+                }
+                charge(&with_known_count(quota, counted), counted, object, delta)
+            };
             // Nothing is charged until all quotas are known to have room.
             let mut due = Vec::new();
             for quota in quotas() {
                 let delta = delta(&quota);
-                let used = charge(&quota, counted, object, delta);
+                let used = charge(&quota, delta);
                 let used = used.map_err(|why| request.forbidden(object, &why.0))?;
                 due.extend(used.map(|_| (metadata::text(&quota, "name").to_owned(), delta)));
             }
@@ -335,7 +343,7 @@ impl Plugin for ResourceQuota {
             });
             for (name, delta) in due {
                 // Charges the stored quota, which another replica may have charged since the check.
-                let more = |live: &Value| match charge(live, counted, object, delta) {
+                let more = |live: &Value| match charge(live, delta) {
                     Ok(used) => Ok(used.unwrap_or_else(|| live["status"]["used"].clone())),
                     Err(why) => Err(request.forbidden(object, &why.0)),
                 };

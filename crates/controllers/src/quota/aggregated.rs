@@ -22,7 +22,7 @@ pub(super) fn warn_of_uncounted(served: &Served, quota: &Value) {
 
 /// Whether a `count/` limit names a resource that discovery does not list, or an unknown resource
 /// in a group of an aggregated server.
-fn is_uncounted(served: &Served, limit: &str) -> bool {
+pub(super) fn is_uncounted(served: &Served, limit: &str) -> bool {
     let resource = limit.strip_prefix("count/").and_then(|name| name.split_once('.'));
     let Some((plural, group)) = resource else { return false };
     if let Some(store) = served.stores.find(group, plural) {

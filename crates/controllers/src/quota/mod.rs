@@ -17,6 +17,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use admission::QuotaLocks;
+use api::json::Fields as _;
 use api::quantity::Quantity;
 use api::status::Status;
 use kinds::admission::quota::{Amounts, Counted, count_many, counted_status};
@@ -37,6 +38,7 @@ use crate::informer::{InformerEvent, holds};
 use crate::runtime::isolation::log_rejection;
 use crate::runtime::pause::{PAUSE_MAX, pause_after};
 use crate::runtime::{self, Attempt, Failure, Options, Outcome, Queue, Reconciler, Reconciling};
+use registry::catalog::Served;
 use registry::objects::{Object, ObjectEntry, ObjectStore, metadata};
 use registry::write::{UpdatedObject, WriteContext};
 use registry::{Subresource, errors, serving};
@@ -320,8 +322,8 @@ impl QuotaCounter {
         objects: impl Fn(&ObjectStore) -> Option<Vec<ObjectEntry>>,
         tallies: &mut Tallies<'_>,
     ) -> Option<Vec<Amounts>> {
-        let mut sums = vec![Amounts::new(); quotas.len()];
         let served = self.quotas.client.served();
+        let mut sums: Vec<_> = quotas.iter().map(|quota| zero_usage(&served, quota)).collect();
         for store in served.stores.iter().filter(|store| is_counted(store)) {
             let counted = counted(store);
             let concerned = quotas.iter().zip(&mut sums).filter(|(quota, _)| counted.is_in(quota));
@@ -345,6 +347,17 @@ impl QuotaCounter {
         }
         Some(sums)
     }
+}
+
+/// A usage of zero for each of the quota's limits that something served counts towards. An
+/// aggregated server's resources have one too, because that server would otherwise deny all creates.
+fn zero_usage(served: &Served, quota: &Value) -> Amounts {
+    let limits = quota["spec"].entries("hard").map(|(name, _)| name).filter(|name| {
+        let mut stores = served.stores.iter().filter(|store| is_counted(store));
+        stores.any(|store| counted(store).matches_quota_resource(name))
+            || aggregated::is_uncounted(served, name)
+    });
+    limits.map(|name| (name.clone(), Quantity::ZERO)).collect()
 }
 
 /// Adds to `sums` what admission has charged since the count. That is the growth of `status.used`

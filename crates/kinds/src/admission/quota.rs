@@ -1,5 +1,6 @@
 //! The ResourceQuota plugin, and the usage sums for a quota's status.
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 use api::json::Fields;
@@ -165,23 +166,41 @@ fn check_containers(pod: &Value, relevant: &[&String]) -> Result<(), String> {
     Err(format!("must specify {}", parts.collect::<Vec<_>>().join("; ")))
 }
 
-/// The status of a quota with the usage `counted`, or `None` if its status is up to date.
+/// Returns the quota with a usage of zero for the number of these objects, if it limits that number
+/// and has no usage for it.
+#[must_use]
+pub fn with_known_count<'q>(quota: &'q Value, counted: Counted<'_>) -> Cow<'q, Value> {
+    let name = counted.count_name();
+    let status = quota.member("status");
+    let mut quota = Cow::Borrowed(quota);
+    if status.member("hard").has(&name) && !status.member("used").has(&name) {
+        quota.to_mut().ensure("status").ensure("used").set(&name, "0");
+    }
+    quota
+}
+
+/// The status of a quota with the usage `counted`, or `None` if its status is up to date. A limit
+/// that has never been counted has no usage, which is how a misspelt resource shows.
 #[must_use]
 pub fn counted_status(quota: &Value, counted: &Amounts) -> Option<Value> {
     let hard = quota.member("spec").member("hard");
-    let used = quantities(hard).into_keys().map(|name| {
-        let quantity = counted.get(&name).copied().unwrap_or(Quantity::ZERO);
-        (name, quantity)
+    let earlier = quota.member("status").member("used");
+    let used = quantities(hard).into_keys().filter_map(|name| {
+        let quantity = counted.get(&name).copied().or(earlier.has(&name).then_some(Quantity::ZERO));
+        Some((name, quantity?))
     });
-    let used = to_json(&used.collect());
+    let used: Amounts = used.collect();
     let status = quota.member("status");
-    if status.member("hard") == hard && status.member("used") == &used {
+    // An empty `used` is not stored.
+    let has_same_usage =
+        if used.is_empty() { status.is_blank("used") } else { *earlier == to_json(&used) };
+    if status.member("hard") == hard && has_same_usage {
         return None;
     }
     let mut status = Map::new();
     if !hard.is_null() {
         status.insert("hard".to_owned(), hard.clone());
-        status.insert("used".to_owned(), used);
+        status.insert("used".to_owned(), to_json(&used));
     }
     Some(Value::Object(status))
 }
@@ -296,16 +315,33 @@ mod tests {
     #[test]
     fn an_overdue_pod_counts_only_as_a_stored_object() {
         let quota = quota(&json!({"count/pods": "5", "pods": "5", "cpu": "5"}), &json!({}));
+        let zero = |name: &str| (name.to_owned(), Quantity::ZERO);
         let mut pod = pod(&json!({"cpu": "1"}));
         pod["metadata"] =
             json!({"deletionTimestamp": "2026-01-01T00:00:30Z", "deletionGracePeriodSeconds": 30});
 
         for (now, used) in [("2026-01-01T00:00:59Z", "1"), ("2026-01-01T00:01:00Z", "0")] {
-            let mut sums = Amounts::new();
+            let mut sums = Amounts::from(["cpu", "pods"].map(zero));
             count(&quota, PODS, &pod, now.parse().unwrap(), &mut sums);
             let status = counted_status(&quota, &sums).unwrap();
             assert_eq!(status["used"], json!({"count/pods": "1", "cpu": used, "pods": used}));
         }
+    }
+
+    #[test]
+    fn a_limit_that_was_never_counted_has_no_usage() {
+        let hard = json!({"count/new.example.com": "1", "count/former.example.com": "1"});
+        let former = quota(&hard, &json!({"count/former.example.com": "1"}));
+        let status = counted_status(&former, &Amounts::new()).unwrap();
+        assert_eq!(status["used"], json!({"count/former.example.com": "0"}));
+        assert_eq!(counted_status(&quota(&hard, &Value::Null), &Amounts::new()), None);
+    }
+
+    #[test]
+    fn a_limit_on_the_limits_of_an_extended_resource_needs_no_usage() {
+        let quota = quota(&json!({"limits.example.com/gpu": "1"}), &json!({}));
+        let pod = pod(&json!({}));
+        assert!(matches!(charge(&quota, PODS, &pod, &PODS.usage(&pod)), Ok(None)));
     }
 
     #[test]

@@ -77,7 +77,9 @@ impl Counted<'_> {
         })
     }
 
-    pub(super) fn matches_quota_resource(self, name: &str) -> bool {
+    /// Whether these objects count towards the limit with this name.
+    #[must_use]
+    pub fn matches_quota_resource(self, name: &str) -> bool {
         if name == self.count_name() {
             return true;
         }
@@ -145,8 +147,7 @@ impl Counted<'_> {
 
 fn is_compute_resource(name: &str) -> bool {
     let plain = ["cpu", "memory", "ephemeral-storage"];
-    plain.contains(&name)
-        || name.starts_with("limits.")
+    plain.contains(&name.strip_prefix("limits.").unwrap_or(name))
         || name.starts_with("hugepages-")
         || (name.starts_with("requests.") && name != "requests.storage")
 }

@@ -63,6 +63,28 @@ fn a_quota_keeps_every_digit_of_a_huge_limit() {
 }
 
 #[test]
+fn a_quota_has_no_usage_for_a_resource_until_that_is_served() {
+    let server = Running::new();
+    let quotas = format!("{NAMESPACES}/default/resourcequotas");
+    let hard = json!({ "pods": "1", "count/widgets.example.com": "1" });
+    server.create(&quotas, json!({ "metadata": { "name": "a" }, "spec": { "hard": hard } }));
+    let quota = server.wait_for_object(&format!("{quotas}/a"), |it| it["status"]["hard"] == hard);
+    assert_eq!(quota["status"]["used"], json!({ "pods": "0" }));
+
+    // The first object does not wait for a recount, and is charged.
+    let version = crd_version("v1", &json!({ "type": "object" }));
+    server.create(CRDS, crd_in("example.com", "Namespaced", "widgets", "Widget", &[version]));
+    let widgets = "/apis/example.com/v1/namespaces/default/widgets";
+    server.wait_until_found(widgets);
+    let codes = ["a", "b"].map(|name| {
+        let widget =
+            json!({ "apiVersion": "example.com/v1", "kind": "Widget", "metadata": { "name": name } });
+        server.send("POST", widgets, widget).0
+    });
+    assert_eq!(codes, [201, 403]);
+}
+
+#[test]
 fn a_claim_and_a_volume_get_their_protection_back() {
     let server = Running::new();
     let modes = ["ReadWriteOnce"];
